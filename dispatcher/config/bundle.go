@@ -1,7 +1,9 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -15,9 +17,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Bundle reads a configuration file and the templates that it names into a
-// version: YAML, Templates and SHA256 are set, the rest is for whoever proposes
-// it. Templates are named by their path from the file's folder, those outside of
+// Bundle reads a configuration file, the templates that it names and the tocsin.yml beside
+// it into a version: the texts and SHA256 are set, the rest is for whoever proposes
+// it. Tocsin is nil only if that file is not there.
+//
+// Templates are named by their path from the file's folder, those outside of
 // it by their whole path. A pattern that matches nothing is no error, as in
 // Alertmanager. A file that cannot be parsed is bundled without templates: Check
 // says what is wrong with it.
@@ -32,14 +36,23 @@ func Bundle(path string) (*model.ConfigVersion, error) {
 			return nil, err
 		}
 	}
+	// The main file may have that name itself.
+	if filepath.Base(path) != ExtensionsFile {
+		if v.Tocsin, err = os.ReadFile(ExtensionsPath(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("read configuration: %w", err)
+		}
+	}
 	v.SHA256 = v.Sum()
 	return v, nil
 }
 
+// ExtensionsPath is where the tocsin.yml of a main file is.
+func ExtensionsPath(main string) string { return filepath.Join(filepath.Dir(main), ExtensionsFile) }
+
 // readTemplates reads all files that the globs match, each once, ascending by
 // name.
-func readTemplates(dir string, globs []string) ([]model.TemplateFile, error) {
-	var files []model.TemplateFile
+func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
+	var files []model.ConfigFile
 	seen := make(map[string]bool)
 	for _, g := range globs {
 		if !filepath.IsAbs(g) {
@@ -59,10 +72,10 @@ func readTemplates(dir string, globs []string) ([]model.TemplateFile, error) {
 			if err != nil {
 				return nil, fmt.Errorf("read template: %w", err)
 			}
-			files = append(files, model.TemplateFile{Name: name, Text: text})
+			files = append(files, model.ConfigFile{Name: name, Text: text})
 		}
 	}
-	slices.SortFunc(files, func(a, b model.TemplateFile) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(files, func(a, b model.ConfigFile) int { return strings.Compare(a.Name, b.Name) })
 	return files, nil
 }
 

@@ -94,7 +94,7 @@ func TestTemplateProblems(t *testing.T) {
 		{"\n{{ define \"mine\" }}{{ template \"your\" }}{{ end }}", `a.tmpl:2: there is no template "your"`},
 		{`{{ define "mime" }}{{ end }}`, `x.yml:3:76: there is no template "mine"; did you mean mime?`},
 	} {
-		v := &model.ConfigVersion{YAML: []byte(yaml), Templates: []model.TemplateFile{{Name: "a.tmpl", Text: []byte(tc.file)}}}
+		v := &model.ConfigVersion{YAML: []byte(yaml), Templates: []model.ConfigFile{{Name: "a.tmpl", Text: []byte(tc.file)}}}
 		got := config.CheckVersion("x.yml", v, config.Options{}).Error()
 		first, _, _ := strings.Cut(got, "\n")
 		if got != tc.want && (tc.want == "" || !strings.Contains(got, tc.want)) {
@@ -112,7 +112,7 @@ func TestTemplateProblems(t *testing.T) {
 func TestFileOfTwoPatterns(t *testing.T) {
 	c, err := config.Load(&model.ConfigVersion{
 		YAML: []byte("templates: [custom.tmpl, '*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r}]\n"),
-		Templates: []model.TemplateFile{
+		Templates: []model.ConfigFile{
 			{Name: "base.tmpl", Text: []byte(`{{ define "team" }}base{{ end }}`)}, {Name: "custom.tmpl", Text: []byte(`{{ define "team" }}custom{{ end }}`)},
 		},
 	}, config.Options{})

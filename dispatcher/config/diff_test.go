@@ -20,7 +20,7 @@ receivers:
       - url: http://a.example/hook-one
 `
 
-func versionOf(rev uint64, yaml string, templates ...model.TemplateFile) *model.ConfigVersion {
+func versionOf(rev uint64, yaml string, templates ...model.ConfigFile) *model.ConfigVersion {
 	return &model.ConfigVersion{Rev: rev, YAML: []byte(yaml), Templates: templates}
 }
 
@@ -56,7 +56,7 @@ func TestCompare(t *testing.T) {
 // wherever it stands, and finds the place of those that differ.
 func TestCompareHidesSecrets(t *testing.T) {
 	other := strings.NewReplacer("hunter22", "hunter33", "hook-one", "hook-two", "swordfish1", "swordfish2").Replace(diffBase)
-	leak := model.TemplateFile{Name: "a.tmpl", Text: []byte("{{ define \"x\" }}hunter33{{ end }}\nno end")}
+	leak := model.ConfigFile{Name: "a.tmpl", Text: []byte("{{ define \"x\" }}hunter33{{ end }}\nno end")}
 	d, err := config.Compare(versionOf(3, diffBase), versionOf(4, other, leak))
 	if err != nil {
 		t.Fatal(err)

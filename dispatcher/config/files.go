@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	amconfig "github.com/prometheus/alertmanager/config"
 	commoncfg "github.com/prometheus/common/config"
 )
 
@@ -44,7 +43,7 @@ func (f File) Mark(key []byte) (string, error) {
 
 // localFiles are all files that a configuration in the folder dir names, ascending by
 // path, each once.
-func localFiles(c *amconfig.Config, dir string) []File {
+func localFiles(c any, dir string) []File {
 	keys := make(map[string]string)
 	eachText(reflect.ValueOf(c), "", func(key, text string) {
 		if text != "" && (strings.HasSuffix(key, "_file") || key == "files") {
@@ -93,13 +92,16 @@ func eachText(v reflect.Value, key string, visit func(key, text string)) {
 // setDirectory makes the relative paths of HTTP settings start from dir. As in
 // Alertmanager that is all of them but incident.io's; the paths of other files
 // start from where the program runs.
-func setDirectory(c *amconfig.Config, dir string) {
+func (c *Config) setDirectory(dir string) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return
 	}
-	c.Global.HTTPConfig.SetDirectory(dir)
-	for _, r := range c.Receivers {
+	for _, client := range c.Extensions.clients() {
+		client.SetDirectory(dir)
+	}
+	c.Upstream.Global.HTTPConfig.SetDirectory(dir)
+	for _, r := range c.Upstream.Receivers {
 		v := reflect.ValueOf(r)
 		for i := range v.NumField() {
 			key, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")

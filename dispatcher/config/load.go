@@ -61,7 +61,8 @@ func (l *loader) prepare() error {
 		c.Template.ExternalURL = &url.URL{}
 	}
 	c.masked = maskedText(c.Upstream, l.check.walker.doc)
-	setDirectory(c.Upstream, l.options.BaseDir)
+	c.Extensions = l.check.extensions
+	c.setDirectory(l.options.BaseDir)
 	l.config = c
 	return nil
 }
@@ -76,12 +77,12 @@ func (l *loader) compile() error {
 	c.InhibitRules = c.Upstream.InhibitRules
 	c.Intervals = timeinterval.NewIntervener(intervalsOf(c.Upstream))
 	c.ResolveTimeout = time.Duration(c.Upstream.Global.ResolveTimeout)
-	c.Files = localFiles(c.Upstream, l.options.BaseDir)
+	c.Files = localFiles([]any{c.Upstream, c.Extensions.clients()}, l.options.BaseDir)
 	for _, rc := range c.Upstream.Receivers {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}
 	c.Receivers = make(map[string]*notify.Receiver)
-	for _, rc := range running(c.Upstream).Receivers {
+	for _, rc := range l.check.running().Receivers {
 		r, err := notify.Build(rc, l.buildOptions(rc.Name))
 		switch {
 		case err == nil:
@@ -95,7 +96,7 @@ func (l *loader) compile() error {
 
 // masked is err without the configuration's secrets.
 func (l *loader) masked(err error) error {
-	return Problems{{File: l.check.name, Message: l.check.walker.masked(err.Error())}}
+	return Problems{{File: l.check.name, Message: l.check.masked(err.Error())}}
 }
 
 func (l *loader) buildOptions(receiver string) notify.Options {

@@ -12,7 +12,7 @@ func TestLostTemplates(t *testing.T) {
 	version := func(patterns string, names ...string) *model.ConfigVersion {
 		v := &model.ConfigVersion{Rev: 7, YAML: []byte("templates: [" + patterns + "]\n")}
 		for _, n := range names {
-			v.Templates = append(v.Templates, model.TemplateFile{Name: n})
+			v.Templates = append(v.Templates, model.ConfigFile{Name: n})
 		}
 		return v
 	}

@@ -52,7 +52,7 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 	if err != nil {
 		return Proof{}, errUnparsed
 	}
-	setDirectory(c, baseDir)
+	(&Config{Upstream: c}).setDirectory(baseDir)
 	return proofIn(c)
 }
 

@@ -172,7 +172,7 @@ func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
 }
 
 // matching counts the templates that a pattern finds.
-func matching(dir, pattern string, files []model.TemplateFile) (n int) {
+func matching(dir, pattern string, files []model.ConfigFile) (n int) {
 	from := func(path string) string {
 		if filepath.IsAbs(path) {
 			return path

@@ -51,7 +51,7 @@ func newTemplates() (*templates, error) {
 // add parses one template file. As when Alertmanager reads files, the file's own
 // text becomes a template by its name without folders, and what is defined later
 // takes the place of what was defined before.
-func (t *templates) add(f model.TemplateFile) error {
+func (t *templates) add(f model.ConfigFile) error {
 	name := path.Base(f.Name)
 	if _, err := t.text.New(name).Parse(string(f.Text)); err != nil {
 		return fmt.Errorf("parse template: %w", err)
@@ -75,8 +75,8 @@ func (t *templates) names() []string {
 // them: glob by glob, and within a glob by name. It reads a file again for each glob
 // that names it, and the last definition holds, so the last glob counts. Files that no
 // glob names come last.
-func order(files []model.TemplateFile, globs []string) []model.TemplateFile {
-	rank := func(f model.TemplateFile) int {
+func order(files []model.ConfigFile, globs []string) []model.ConfigFile {
+	rank := func(f model.ConfigFile) int {
 		for i, g := range slices.Backward(globs) {
 			if matchesGlob(g, f.Name) {
 				return i
@@ -85,7 +85,7 @@ func order(files []model.TemplateFile, globs []string) []model.TemplateFile {
 		return len(globs)
 	}
 	out := slices.Clone(files)
-	slices.SortStableFunc(out, func(a, b model.TemplateFile) int {
+	slices.SortStableFunc(out, func(a, b model.ConfigFile) int {
 		return cmp.Or(rank(a)-rank(b), strings.Compare(a.Name, b.Name))
 	})
 	return out
@@ -102,7 +102,7 @@ func matchesGlob(glob, name string) bool {
 }
 
 // addFiles parses the template files of a version, and reports whether all are well.
-func (w *walker) addFiles(t *templates, files []model.TemplateFile) bool {
+func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
 	good := true
 	for _, f := range order(files, globsOf(w.doc.root)) {
 		if err := t.add(f); err != nil {
@@ -116,7 +116,7 @@ func (w *walker) addFiles(t *templates, files []model.TemplateFile) bool {
 
 // lacking looks in template files for calls of templates that are not there. Those that
 // the configuration leads to are broken, all others idle: they do no harm yet.
-func (t *templates) lacking(files []model.TemplateFile, c *amconfig.Config) (broken, idle Problems) {
+func (t *templates) lacking(files []model.ConfigFile, c *amconfig.Config) (broken, idle Problems) {
 	var used map[string]bool
 	for _, f := range files {
 		missing, _ := t.undefined(path.Base(f.Name), string(f.Text)) // it was parsed a moment ago
@@ -206,9 +206,9 @@ func globNodes(root *yaml.Node) []*yaml.Node {
 }
 
 // fruitless are the entries of templates that no file comes from.
-func fruitless(root *yaml.Node, files []model.TemplateFile) []*yaml.Node {
+func fruitless(root *yaml.Node, files []model.ConfigFile) []*yaml.Node {
 	return slices.DeleteFunc(globNodes(root), func(n *yaml.Node) bool {
-		return slices.ContainsFunc(files, func(f model.TemplateFile) bool { return matchesGlob(n.Value, f.Name) })
+		return slices.ContainsFunc(files, func(f model.ConfigFile) bool { return matchesGlob(n.Value, f.Name) })
 	})
 }
 

@@ -23,6 +23,8 @@ type walker struct {
 	secrets []string
 	// templates are the texts that are templates, unfilled those with a placeholder.
 	templates, unfilled []place
+	// writtenAs are the types whose values are written like those of another.
+	writtenAs map[reflect.Type]reflect.Type
 }
 
 // place is where the walker is.
@@ -53,6 +55,9 @@ func (w *walker) complain(at *yaml.Node, format string, args ...any) {
 
 // visit checks what is at p and below.
 func (w *walker) visit(p place) {
+	if other, ok := w.writtenAs[p.typ]; ok {
+		p.typ = other
+	}
 	if isSecret(p.typ) && p.node.Kind == yaml.ScalarNode && p.node.Value != "" {
 		if p.node.Value == secretMark {
 			// Alertmanager takes it for a secret, and then reaches nobody.

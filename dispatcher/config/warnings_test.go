@@ -61,13 +61,13 @@ route: {receiver: other}
 func TestBrokenTemplatesThatNothingUses(t *testing.T) {
 	version := func(title, pack string) *model.ConfigVersion {
 		text := "templates: ['*.tmpl']\nroute: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: 'http://x', channel: a" + title + "}]}]\n"
-		return &model.ConfigVersion{YAML: []byte(text), Templates: []model.TemplateFile{{Name: "pack.tmpl", Text: []byte(pack)}}}
+		return &model.ConfigVersion{YAML: []byte(text), Templates: []model.ConfigFile{{Name: "pack.tmpl", Text: []byte(pack)}}}
 	}
 	const title = `, title: '{{ template "good" . }}'`
 	const pack = `{{ define "good" }}x{{ end }}` + "\n" + `{{ define "never" }}{{ template "gone" . }}{{ end }}`
 	warned(t, version(title, pack), `pack.tmpl:2: there is no template "gone"; it is called in "never", which no receiver uses`)
 	replaced := version(title, pack)
-	replaced.Templates = append(replaced.Templates, model.TemplateFile{Name: "z.tmpl", Text: []byte(`{{ define "never" }}new{{ end }}{{ define "good" }}{{ template "never" }}{{ end }}`)})
+	replaced.Templates = append(replaced.Templates, model.ConfigFile{Name: "z.tmpl", Text: []byte(`{{ define "never" }}new{{ end }}{{ define "good" }}{{ template "never" }}{{ end }}`)})
 	warned(t, replaced, `pack.tmpl:2: there is no template "gone"`)
 	for title, pack := range map[string]string{
 		title: `{{ define "good" }}{{ if .Status }}{{ template "gone" . }}{{ end }}{{ end }}`,

@@ -156,15 +156,15 @@ func TestDegradedMailSaysSo(t *testing.T) {
 	const mark = "(sent without a quorum)"
 	s := newMailServer(t)
 	text := mailConfig(s, "{to: 'a@example.com', headers: {X-Alone: '{{ .RouteLabels.tocsin_degraded }}'}, send_resolved: true}")
-	own := model.TemplateFile{Name: "own.tmpl", Text: []byte(`{{ define "__subject" }}ours{{ end }}`)}
+	own := model.ConfigFile{Name: "own.tmpl", Text: []byte(`{{ define "__subject" }}ours{{ end }}`)}
 	for _, c := range []struct {
 		degraded       bool
-		files          []model.TemplateFile
+		files          []model.ConfigFile
 		subject, alone string
 	}{
 		{true, nil, mark, "true"},
 		{false, nil, "", ""},
-		{true, []model.TemplateFile{own}, "ours", "true"},
+		{true, []model.ConfigFile{own}, "ours", "true"},
 	} {
 		loaded, err := config.Load(&model.ConfigVersion{YAML: []byte(text), Templates: c.files}, config.Options{})
 		if err != nil {

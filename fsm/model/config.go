@@ -29,9 +29,13 @@ type ConfigVersion struct {
 	// YAML is the text as it was proposed.
 	YAML []byte
 	// Templates are the template files, in the order of their names.
-	Templates []TemplateFile
-	Author    string
-	Comment   string
+	Templates []ConfigFile
+	// Tocsin is the text of tocsin.yml; empty without one.
+	Tocsin []byte
+	// Teams are the teams' files, in the order of the teams' names.
+	Teams   []ConfigFile
+	Author  string
+	Comment string
 	// Stamp is when it was accepted, by the leader's clock.
 	Stamp Millis
 	// SHA256 is what Sum was when the version was proposed.
@@ -41,10 +45,15 @@ type ConfigVersion struct {
 	Token Token
 }
 
-// TemplateFile is one template of a ConfigVersion.
-type TemplateFile struct {
+// ConfigFile is a template or a team's file.
+type ConfigFile struct {
 	Name string
 	Text []byte
+}
+
+// Texts is a version with the same texts and their sum, and nothing else.
+func (c *ConfigVersion) Texts() *ConfigVersion {
+	return &ConfigVersion{YAML: c.YAML, Templates: c.Templates, Tocsin: c.Tocsin, Teams: c.Teams, SHA256: c.Sum()}
 }
 
 // Hash is the first 12 hexadecimal digits of SHA256, for people.
@@ -63,7 +72,7 @@ type Node struct {
 	Commands uint32
 }
 
-// Sum is the SHA-256 over the YAML and the templates, each part behind its
+// Sum is the SHA-256 over all texts, each part behind its
 // length in eight bytes, so that no two versions share one by shifting text.
 func (c *ConfigVersion) Sum() [32]byte {
 	h := sha256.New()
@@ -75,6 +84,14 @@ func (c *ConfigVersion) Sum() [32]byte {
 	}
 	part(c.YAML)
 	for _, t := range c.Templates {
+		part([]byte(t.Name))
+		part(t.Text)
+	}
+	if len(c.Tocsin) > 0 || len(c.Teams) > 0 {
+		h.Write([]byte{0xff}) // no length begins so
+		part(c.Tocsin)
+	}
+	for _, t := range c.Teams {
 		part([]byte(t.Name))
 		part(t.Text)
 	}

@@ -55,9 +55,9 @@ func TestOverlayMarkCovers(t *testing.T) {
 func TestSumTellsPartsApart(t *testing.T) {
 	sums := [][32]byte{
 		(&model.ConfigVersion{YAML: []byte("ab")}).Sum(),
-		(&model.ConfigVersion{YAML: []byte("a"), Templates: []model.TemplateFile{{Name: "b"}}}).Sum(),
-		(&model.ConfigVersion{YAML: []byte("a"), Templates: []model.TemplateFile{{Text: []byte("b")}}}).Sum(),
-		(&model.ConfigVersion{Templates: []model.TemplateFile{{Name: "ab"}}}).Sum(),
+		(&model.ConfigVersion{YAML: []byte("a"), Templates: []model.ConfigFile{{Name: "b"}}}).Sum(),
+		(&model.ConfigVersion{YAML: []byte("a"), Templates: []model.ConfigFile{{Text: []byte("b")}}}).Sum(),
+		(&model.ConfigVersion{Templates: []model.ConfigFile{{Name: "ab"}}}).Sum(),
 	}
 	for i, s := range sums {
 		if slices.Contains(sums[i+1:], s) {

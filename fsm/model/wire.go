@@ -229,10 +229,12 @@ func (c *ConfigVersion) Wire(w *wire.Codec) {
 	wire.Int(w, 6, &c.Stamp)
 	wire.Array(w, 7, c.SHA256[:])
 	wire.Array(w, 8, c.Token[:])
+	wire.Bytes(w, 9, &c.Tocsin)
+	wire.List(w, 10, &c.Teams)
 }
 
-// Wire is the form of TemplateFile.
-func (t *TemplateFile) Wire(w *wire.Codec) {
+// Wire is the form of ConfigFile.
+func (t *ConfigFile) Wire(w *wire.Codec) {
 	wire.Text(w, 1, &t.Name)
 	wire.Bytes(w, 2, &t.Text)
 }

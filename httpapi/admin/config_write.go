@@ -150,7 +150,7 @@ func (a *API) proposed(p *Proposal) (*model.ConfigVersion, error) {
 	}
 	v := &model.ConfigVersion{YAML: []byte(p.YAML), Author: p.Author, Comment: p.Comment}
 	for _, t := range p.Templates {
-		v.Templates = append(v.Templates, model.TemplateFile{Name: t.Name, Text: []byte(t.Text)})
+		v.Templates = append(v.Templates, model.ConfigFile{Name: t.Name, Text: []byte(t.Text)})
 	}
 	if p.FromRev != 0 {
 		old, err := a.version(p.FromRev)
@@ -159,7 +159,7 @@ func (a *API) proposed(p *Proposal) (*model.ConfigVersion, error) {
 		}
 		v.YAML, v.Templates = old.YAML, old.Templates
 	}
-	slices.SortFunc(v.Templates, func(x, y model.TemplateFile) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(v.Templates, func(x, y model.ConfigFile) int { return strings.Compare(x.Name, y.Name) })
 	v.SHA256 = v.Sum()
 	return v, nil
 }

@@ -270,7 +270,7 @@ func version(rev uint64, yaml string) *model.ConfigVersion {
 	v := &model.ConfigVersion{
 		Rev: rev, YAML: []byte(yaml), Author: "anna", Comment: "because",
 		Stamp:     model.Millis(now.UnixMilli()),
-		Templates: []model.TemplateFile{{Name: "a.tmpl", Text: []byte(`{{ define "a" }}x{{ end }}`)}},
+		Templates: []model.ConfigFile{{Name: "a.tmpl", Text: []byte(`{{ define "a" }}x{{ end }}`)}},
 	}
 	v.SHA256 = v.Sum()
 	return v

@@ -1,0 +1,251 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+	"gopkg.in/yaml.v3"
+)
+
+// Defaults of tocsin.yml.
+const (
+	defaultHeartbeatAfter = 5 * time.Minute
+	defaultPingEvery      = time.Minute
+	defaultForwardValid   = 15 * time.Minute
+	defaultPartnerAfter   = time.Minute
+)
+
+// Bounds of tocsin.yml. maxEntries is for every list and mapping that has no other.
+const (
+	maxExtensionsBytes = 256 << 10
+	maxEntries         = 1000
+	maxSteps           = 10
+	maxAddresses       = 16
+	maxLabels          = 32
+	maxMessages        = 10_000
+)
+
+// reader makes Extensions of tocsin.yml, section by section. Its walker has checked keys
+// and types before; a value that failed there counts as not given, without a second complaint.
+type reader struct {
+	*walker
+	// main is the root of the main file; nil if that is no document, and then any receiver may exist.
+	main *yaml.Node
+	// steps are the places where a receiver leads to another, by the name of the first.
+	steps map[string][]*yaml.Node
+}
+
+// extend reads tocsin.yml.
+func (c *check) extend(text []byte) {
+	name := ExtensionsPath(c.name)
+	if len(text) > maxExtensionsBytes {
+		c.early = append(c.early, tooLarge(name, len(text), maxExtensionsBytes))
+		return
+	}
+	if isBlank(text) {
+		return
+	}
+	d, problems := newDocument(name, text)
+	c.early = append(c.early, problems...)
+	if d == nil {
+		return
+	}
+	r := reader{walker: newWalker(d), steps: make(map[string][]*yaml.Node)}
+	if c.walker != nil {
+		r.main = c.walker.doc.root
+	}
+	r.writtenAs = writtenAs
+	r.visit(place{node: d.root, typ: extensionsType})
+	r.ignored(text)
+	c.second, c.extensions = r.walker, r.all(d.root)
+}
+
+func (r *reader) all(root *yaml.Node) Extensions {
+	e := Extensions{Receivers: make(map[string]Policy), Teams: make(map[string]Team)}
+	for name, n := range r.pairs(root, "teams", maxEntries) {
+		e.Teams[r.name(name)] = Team{Matchers: r.someMatchers(n, "matchers", `[team="db"]`)}
+	}
+	for name, n := range r.pairs(root, "receivers", maxEntries) {
+		e.Receivers[r.receiver(name)] = r.policy(name.Value, n)
+	}
+	r.circles()
+	for _, n := range r.items(root, "heartbeats", maxEntries) {
+		e.Heartbeats = append(e.Heartbeats, r.heartbeat(n))
+	}
+	heartbeats := r.names([]string{"heartbeats"}, "heartbeat")
+	var pinged []*yaml.Node
+	for _, n := range r.items(root, "pings", maxEntries) {
+		e.Pings = append(e.Pings, r.ping(n, heartbeats))
+		pinged = append(pinged, r.given(n, "receiver"))
+	}
+	r.once(pinged)
+	if n := r.given(root, "partner"); n != nil {
+		e.Partner = r.partner(n)
+	}
+	return e
+}
+
+func (r *reader) policy(name string, n *yaml.Node) Policy {
+	p := Policy{Escalate: r.escalation(name, r.items(n, "escalate", maxSteps))}
+	if n := r.given(n, "fallback"); n != nil {
+		step := r.step(name, n)
+		p.Fallback = &step
+	}
+	if n := r.given(n, "limit"); n != nil {
+		p.Limit = r.limit(n)
+	}
+	if n := r.given(n, "forward"); n != nil {
+		p.Forward = &Forward{
+			To: r.urls(n), Labels: r.labels(n), HTTPConfig: r.client(n),
+			Valid: r.duration(r.given(n, "valid"), defaultForwardValid),
+		}
+	}
+	return p
+}
+
+func (r *reader) escalation(from string, list []*yaml.Node) []Step {
+	var steps []Step
+	var targets []*yaml.Node
+	for i, n := range list {
+		s := r.step(from, n)
+		if i > 0 && s.After != 0 && s.After <= steps[i-1].After {
+			r.complain(lookup(n, "after"), "every step counts from the first notification; make this one later than the %s before it", lookup(list[i-1], "after").Value)
+		}
+		steps, targets = append(steps, s), append(targets, r.given(n, "to"))
+	}
+	r.once(targets)
+	return steps
+}
+
+func (r *reader) step(from string, n *yaml.Node) Step {
+	to := r.needed(n, "to", "RECEIVER")
+	if to != nil {
+		r.steps[from] = append(r.steps[from], to)
+	}
+	return Step{After: r.duration(r.needed(n, "after", "15m"), 0), To: r.target(to)}
+}
+
+// circles complains of each step that leads back to where it came from.
+func (r *reader) circles() {
+	done := make(map[string]bool)
+	var follow func(path []string)
+	follow = func(path []string) {
+		from := path[len(path)-1]
+		if done[from] {
+			return
+		}
+		for _, to := range r.steps[from] {
+			if i := slices.Index(path, to.Value); i >= 0 {
+				r.complain(to, "this makes a circle, %s → %s; name another receiver", strings.Join(path[i:], " → "), to.Value)
+				continue
+			}
+			follow(append(path, to.Value))
+		}
+		done[from] = true
+	}
+	for name := range r.pairs(r.doc.root, "receivers", maxEntries) {
+		follow([]string{name.Value})
+	}
+}
+
+func (r *reader) limit(n *yaml.Node) *Limit {
+	l := &Limit{
+		Per:    r.duration(r.needed(n, "per", "10m"), 0),
+		Always: newMatchers(&labels.Matcher{Type: labels.MatchEqual, Name: "severity", Value: "critical"}),
+	}
+	if at := r.needed(n, "messages", "30"); at != nil {
+		if l.Messages = valueOf[int](at); l.Messages < 1 || l.Messages > maxMessages {
+			r.complain(at, "messages: write a number from 1 to %d", maxMessages)
+		}
+	}
+	if r.given(n, "always") != nil {
+		l.Always = r.someMatchers(n, "always", `[severity="critical"]`)
+	}
+	return l
+}
+
+func (r *reader) heartbeat(n *yaml.Node) Heartbeat {
+	h := Heartbeat{
+		Name: r.name(r.needed(n, "name", "prometheus")), Labels: r.labels(n),
+		After: r.duration(r.given(n, "after"), defaultHeartbeatAfter),
+	}
+	if lookup(n, "matchers") != nil {
+		h.Matchers = r.someMatchers(n, "matchers", `[alertname="Watchdog"]`)
+	} else if key, _ := pair(n, "by"); key != nil {
+		r.complain(key, "a heartbeat without matchers is called by HTTP and has no labels to watch by; add matchers or remove by")
+	}
+	names := slices.Clone(r.items(n, "by", maxLabels))
+	for _, label := range names {
+		h.By = append(h.By, r.label(label))
+	}
+	for label := range r.pairs(n, "labels", maxLabels) {
+		names = append(names, label)
+	}
+	r.once(names)
+	for _, label := range names {
+		if label.Value == "alertname" || label.Value == HeartbeatLabel {
+			r.complain(label, "the alert %s sets the label %s itself; remove it here", HeartbeatLost, label.Value)
+		}
+	}
+	return h
+}
+
+func (r *reader) ping(n *yaml.Node, heartbeats []string) Ping {
+	p := Ping{Receiver: r.target(r.needed(n, "receiver", "RECEIVER")), Every: r.duration(r.given(n, "every"), defaultPingEvery)}
+	for _, name := range r.items(n, "heard", maxEntries) {
+		if !slices.Contains(heartbeats, name.Value) {
+			r.complain(name, "there is no heartbeat %q%s", name.Value, orWord(didYouMean(name.Value, heartbeats), "; add it under heartbeats"))
+		}
+		p.Heard = append(p.Heard, name.Value)
+	}
+	for _, name := range r.items(n, "delivers", maxEntries) {
+		if name.Value == p.Receiver {
+			r.complain(name, "after one outage of %s its pings would never start again; remove it from delivers", name.Value)
+		}
+		p.Delivers = append(p.Delivers, r.target(name))
+	}
+	return p
+}
+
+func (r *reader) partner(n *yaml.Node) *Partner {
+	return &Partner{
+		Name: r.name(r.needed(n, "name", "us")), To: r.urls(n), HTTPConfig: r.client(n),
+		Home:  r.someMatchers(n, "home", `[region="eu"]`),
+		After: r.duration(r.given(n, "after"), defaultPartnerAfter),
+	}
+}
+
+// receiver is the name at n, which the main file has to know.
+func (r *reader) receiver(n *yaml.Node) string {
+	if r.main != nil && receiverNode(r.main, n.Value) == r.main {
+		var names []string
+		for _, e := range elements(lookup(r.main, "receivers")) {
+			names = append(names, valueOf[string](lookup(e, "name")))
+		}
+		r.complain(n, "there is no receiver %q%s", n.Value, orWord(didYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
+	}
+	return n.Value
+}
+
+// target is receiver for one that has to reach somebody; n may be nil.
+func (r *reader) target(n *yaml.Node) string {
+	if n == nil {
+		return ""
+	}
+	forwards := r.given(lookup(lookup(r.doc.root, "receivers"), n.Value), "forward") != nil
+	if at := receiverNode(r.main, n.Value); at != r.main && !hasIntegrations(at) && !forwards {
+		r.complain(n, "the receiver %q has no integrations, so it notifies nobody; add one in %s or name another receiver", n.Value, MainFile)
+	}
+	return r.receiver(n)
+}
+
+func hasIntegrations(receiver *yaml.Node) bool {
+	for i := 0; i+1 < len(receiver.Content); i += 2 {
+		if _, ok := integrationKey(receiver.Content[i].Value); ok && len(receiver.Content[i+1].Content) > 0 {
+			return true
+		}
+	}
+	return false
+}

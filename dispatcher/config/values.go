@@ -1,0 +1,216 @@
+package config
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	amcommon "github.com/prometheus/alertmanager/config/common"
+	"github.com/prometheus/alertmanager/matcher/compat"
+	commoncfg "github.com/prometheus/common/config"
+	prommodel "github.com/prometheus/common/model"
+	yamlv2 "gopkg.in/yaml.v2"
+	"gopkg.in/yaml.v3"
+)
+
+var extensionsType = reflect.TypeFor[Extensions]()
+
+// writtenAs has durations and matchers in tocsin.yml read as in the main file. It is only read.
+var writtenAs = map[reflect.Type]reflect.Type{
+	reflect.TypeFor[time.Duration](): reflect.TypeFor[prommodel.Duration](),
+	reflect.TypeFor[Matchers]():      matchersType,
+}
+
+// Bounds of single values in tocsin.yml.
+const (
+	maxDuration   = 366 * 24 * time.Hour
+	maxLabelBytes = 1024
+)
+
+// isBlank reports whether a text has comments at most.
+func isBlank(text []byte) bool {
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var d yaml.Node
+		if err := documents.Decode(&d); err != nil || len(d.Content) > 0 && !isNull(d.Content[0]) {
+			return errors.Is(err, io.EOF)
+		}
+	}
+}
+
+func tooLarge(file string, size, most int) Problem {
+	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to %d", size, most)}
+}
+
+// valueOf reads a node that the walker found well; zero for nil and for any other.
+func valueOf[T any](n *yaml.Node) T {
+	var value, zero T
+	if n == nil {
+		return zero
+	}
+	if text, err := encode(n); err != nil || yamlv2.Unmarshal(text, &value) != nil {
+		return zero
+	}
+	return value
+}
+
+// given is the value of a key; nil if there is none or it is of no use.
+func (r *reader) given(n *yaml.Node, key string) *yaml.Node {
+	if value := lookup(n, key); value != nil && !isNull(value) && !r.spent[value] {
+		return value
+	}
+	return nil
+}
+
+// needed is given for a key that has to be there. Beside an unknown key it is not
+// missed: it is most likely misspelled.
+func (r *reader) needed(n *yaml.Node, key, example string) *yaml.Node {
+	for i := 0; i < len(n.Content); i += 2 {
+		if r.spent[n.Content[i]] {
+			return r.given(n, key)
+		}
+	}
+	if value := lookup(n, key); value == nil || isNull(value) {
+		r.complain(n, "%s is missing; add it, as in %s: %s", key, key, example)
+	}
+	return r.given(n, key)
+}
+
+// items are the usable entries of the list under a key; none if there are more than most.
+func (r *reader) items(n *yaml.Node, key string, most int) []*yaml.Node {
+	list := elements(r.given(n, key))
+	if len(list) > most {
+		r.complain(list[most], "%s has %d entries; keep at most %d", key, len(list), most)
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(e *yaml.Node) bool { return r.spent[e] })
+}
+
+// pairs is items for a mapping.
+func (r *reader) pairs(n *yaml.Node, key string, most int) iter.Seq2[*yaml.Node, *yaml.Node] {
+	return func(yield func(k, v *yaml.Node) bool) {
+		m := r.given(n, key)
+		if m == nil {
+			return
+		}
+		if len(m.Content) > 2*most {
+			r.complain(m.Content[2*most], "%s has %d entries; keep at most %d", key, len(m.Content)/2, most)
+			return
+		}
+		for i := 0; i+1 < len(m.Content); i += 2 {
+			if k, v := m.Content[i], m.Content[i+1]; !r.spent[k] && !r.spent[v] && !yield(k, v) {
+				return
+			}
+		}
+	}
+}
+
+// once complains of texts that come twice. It skips nil.
+func (r *reader) once(texts []*yaml.Node) {
+	lines := make(map[string]int)
+	for _, n := range texts {
+		if n == nil {
+			continue
+		}
+		if line, ok := lines[n.Value]; ok {
+			r.complain(n, "%s is in line %d already; keep one of the two", n.Value, line)
+		}
+		lines[n.Value] = n.Line
+	}
+}
+
+// duration is the one at n, or otherwise if n is nil.
+func (r *reader) duration(n *yaml.Node, otherwise time.Duration) time.Duration {
+	if n == nil {
+		return otherwise
+	}
+	d := time.Duration(valueOf[prommodel.Duration](n))
+	if d < time.Second || d > maxDuration {
+		r.complain(n, "write a duration from 1s to %s, not %s", prommodel.Duration(maxDuration), n.Value)
+	}
+	return d
+}
+
+// plainName is fit for a URL's path, a file's name and a command line.
+var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+
+// name is that of a heartbeat, a partner or a team; n may be nil.
+func (r *reader) name(n *yaml.Node) string {
+	if n == nil {
+		return ""
+	}
+	if !plainName.MatchString(n.Value) {
+		r.complain(n, "write a name of at most 63 letters, digits, dots, - and _ that begins with a letter or a digit")
+	}
+	return n.Value
+}
+
+// someMatchers are the matchers under a key, of which there has to be one at least.
+func (r *reader) someMatchers(n *yaml.Node, key, example string) Matchers {
+	at := r.needed(n, key, example)
+	list := valueOf[amcommon.Matchers](at)
+	if at != nil && (len(list) == 0 || len(list) > maxLabels) {
+		r.complain(at, "%s: write 1 to %d matchers, as in %s", key, maxLabels, example)
+	}
+	return newMatchers(list...)
+}
+
+func (r *reader) label(n *yaml.Node) string {
+	if len(n.Value) > maxLabelBytes || !compat.IsValidLabelName(prommodel.LabelName(n.Value)) {
+		r.complain(n, "this is no name for a label; write one such as cluster")
+	}
+	return n.Value
+}
+
+// labels are those under the key labels; nil if there are none.
+func (r *reader) labels(n *yaml.Node) map[string]string {
+	var all map[string]string
+	for name, value := range r.pairs(n, "labels", maxLabels) {
+		if isNull(value) || value.Value == "" || len(value.Value) > maxLabelBytes {
+			r.complain(value, "give the label a value of 1 to %d bytes", maxLabelBytes)
+		}
+		if all == nil {
+			all = make(map[string]string)
+		}
+		all[r.label(name)] = value.Value
+	}
+	return all
+}
+
+// urls are the addresses under the key to. They are shown to people, so they may hold no secret.
+func (r *reader) urls(n *yaml.Node) []string {
+	const example = "https://alerts.example.com:9093"
+	if list := r.needed(n, "to", "["+example+"]"); list != nil && len(list.Content) == 0 {
+		r.complain(list, "to is empty; add the address of each node, such as %s", example)
+	}
+	var all []string
+	for _, e := range r.items(n, "to", maxAddresses) {
+		address := strings.TrimRight(e.Value, "/")
+		switch u, err := url.Parse(address); {
+		case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+			r.complain(e, "write a URL such as %s", example)
+		case u.User != nil || strings.ContainsAny(address, "?#"):
+			r.complain(e, "write the URL without a user, ? and #; credentials belong in http_config")
+		case strings.HasSuffix(u.Path, "/api/v2/alerts"):
+			r.complain(e, "write the URL without /api/v2/alerts")
+		case slices.Contains(all, address):
+			r.complain(e, "this address is in the list already; keep one of the two")
+		}
+		all = append(all, address)
+	}
+	return all
+}
+
+// client is the settings under the key http_config, or the default ones.
+func (r *reader) client(n *yaml.Node) *commoncfg.HTTPClientConfig {
+	plain := commoncfg.DefaultHTTPClientConfig
+	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.given(n, "http_config")), &plain)
+}
