@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -28,6 +29,27 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 				}
 			}
 			r.until(10*time.Second, "it is ready", again.isReady)
+		}
+		stopAll(nodes...)
+	})
+}
+
+// TestFollowersLearnOfACommitAtOnce: a proposal waits for the network and for no timer, also
+// on the follower that gets the entry after it is committed.
+func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
+	bubble(t, func(r *rig) {
+		nodes := r.trio()
+		leader := leaderOf(nodes...)
+		const delay = time.Millisecond
+		r.net.Delay(ip(leader.i), ip(others(nodes, leader)[0].i), delay)
+		for i := range 30 {
+			time.Sleep(70 * time.Millisecond)
+			n, began := nodes[i%3], time.Now()
+			n.put(strconv.Itoa(i))
+			// Some proposals have to dial first.
+			if took := time.Since(began); took > 15*delay {
+				t.Errorf("a proposal of node %d took %v", n.i, took)
+			}
 		}
 		stopAll(nodes...)
 	})

@@ -20,6 +20,8 @@ type adapter struct {
 	dog     *watchdog
 	faults  DiskFaults
 	fail    func(error) // returns after the node can no longer be heard
+	// committed is called before each batch, so that followers apply it while the leader does.
+	committed func()
 
 	mu     ChanMutex // serialises changes of machine, guards the rest
 	failed error
@@ -37,6 +39,7 @@ func (a *adapter) Apply(log *raft.Log) any { return a.ApplyBatch([]*raft.Log{log
 // ApplyBatch has the machine apply logs. The answer to each is its results, or
 // an error.
 func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
+	a.committed()
 	batch := make([]fsm.LogEntry, len(logs))
 	for i, l := range logs {
 		batch[i] = fsm.LogEntry{Index: l.Index, Term: l.Term}

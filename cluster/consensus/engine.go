@@ -35,9 +35,10 @@ const (
 	// way: that follower gets nothing any more, though heartbeats go on, and
 	// Raft never shuts down. Nothing is lost: what queues up is batched.
 	rpcsInFlight = 1
-	// A follower learns that an entry is committed with the next request, which
-	// comes after one to two of these. Its own callers wait for that.
-	commitTimeout = 20 * time.Millisecond
+	// An idle leader sends each follower a request after one to two of these. No proposal
+	// waits for it (see announcer), but it is Raft's retry of a failed request, and it keeps
+	// the leader's lease on a lossy network while the heartbeats' connection stalls.
+	commitTimeout = 250 * time.Millisecond
 )
 
 // engine is one instance of Raft on this node's files. It is replaced when
@@ -113,6 +114,7 @@ func (e *engine) start(r *Raft) error {
 		Timeout:                 raftIOTimeout,
 		MsgpackUseNewTimeFormat: true,
 	}))
+	e.state.committed = e.trans.commits.announce
 	e.raft, err = raft.NewRaft(cfg, e.state, logs, e.disk, &snapshots{files, e.unreadable}, e.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w: start raft: %w", ErrStorage, err), e.trans.Close())

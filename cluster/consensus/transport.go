@@ -26,6 +26,8 @@ type holdingTransport struct {
 	ctx  context.Context // of the instance's connections
 	raft atomic.Pointer[raft.Raft]
 
+	commits announcer
+
 	mu sync.Mutex // guards unreachable
 	// unreachable has the followers whose last request failed. The channel is closed
 	// when a heartbeat succeeds.
@@ -40,7 +42,30 @@ var (
 )
 
 func newHoldingTransport(ctx context.Context, t *raft.NetworkTransport) *holdingTransport {
-	return &holdingTransport{NetworkTransport: t, ctx: ctx, unreachable: make(map[raft.ServerID]chan struct{})}
+	h := &holdingTransport{NetworkTransport: t, ctx: ctx, unreachable: make(map[raft.ServerID]chan struct{})}
+	h.commits = announcer{send: t.AppendEntries, committed: h.committed, followers: make(map[raft.ServerID]*follower)}
+	return h
+}
+
+// Close closes the connections and waits for announcements. Raft calls it after its own
+// goroutines have ended.
+func (h *holdingTransport) Close() error {
+	defer h.commits.senders.Wait()
+	return h.NetworkTransport.Close()
+}
+
+// committed is the commit index if this node leads in that term, else 0.
+func (h *holdingTransport) committed(term uint64) uint64 {
+	r := h.raft.Load()
+	if r == nil {
+		return 0
+	}
+	// The index is read before the term: an index of a later term refers to another log.
+	index := r.CommitIndex()
+	if r.State() != raft.Leader || r.CurrentTerm() != term {
+		return 0
+	}
+	return index
 }
 
 // holdCheckInterval is how often a held request checks whether it is still needed.
@@ -60,6 +85,8 @@ func (h *holdingTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		h.setUnreachable(id)
 	case beat:
 		h.setReachable(id)
+	case resp.Success:
+		h.commits.accepted(id, target, *req)
 	}
 	return err
 }

@@ -33,9 +33,6 @@ var exact = []change{
 	{"go/runtime/stack.go", "var startingStackSize uint32 = fixedStack\n", "var startingStackSize uint32 = 2 * fixedStack\n"},
 	{"go/text/template/parse/parse.go", "	treeSet := make(map[string]*Tree)\n	t := New(name)\n	t.text = text\n	_, err := t.Parse(text, leftDelim, rightDelim, treeSet, funcs...)\n	return treeSet, err\n", parseOnce},
 	{"go/text/template/parse/parse.go", "// Parse returns a map from template name to [Tree],", parsedSource + "// Parse returns a map from template name to [Tree],"},
-	// A third of the time of a run went into these two.
-	{"cluster/consensus/engine.go", "	commitTimeout = 20 * time.Millisecond\n", "	commitTimeout = 100 * time.Millisecond\n"},
-	{"cluster/gossip/gossip.go", "	cfg := memberlist.DefaultLANConfig()\n", "	cfg := memberlist.DefaultLANConfig()\n	cfg.EnableCompression = false\n"},
 }
 
 // orderedSource are the children of a context by age.
