@@ -238,10 +238,14 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 
 func TestBatchesShareEntries(t *testing.T) {
 	bubble(t, func(r *rig) {
-		n := r.start(1)
+		d, slow := &disk{}, make(chan struct{})
+		n := r.start(1, func(o *cluster.Options) { o.Disk = d })
 		<-n.Ready()
 		n.put("first")
 		before := n.Status().Node.LastIndex
+		// The writes arrive while the disk is busy with the first of them.
+		d.set(func() { d.hang = slow })
+		time.AfterFunc(time.Millisecond, func() { close(slow) })
 		var wg sync.WaitGroup
 		const writes = 500
 		for i := range writes {

@@ -183,8 +183,12 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		if a, b := red.Status(), blue.Status(); a.Cluster.ID == b.Cluster.ID || a.Cluster.Quorum.Voters != 1 || b.Cluster.Quorum.Voters != 1 {
 			r.Errorf("the clusters mixed: %+v, %+v", a, b)
 		}
-		if got := strings.Count(r.log(1), "refused a"); got != 1 {
+		if got := strings.Count(r.log(1), "refused a node"); got != 1 {
 			r.Errorf("red said %d times that it refused a node, want once:\n%s", got, r.log(1))
+		}
+		// Whether blue also dials red depends on the order in which its parts start.
+		if got := strings.Count(r.log(1), "refused a"); got > 2 {
+			r.Errorf("red logged %d refusals, want one of gossip and at most one of a connection:\n%s", got, r.log(1))
 		}
 		// The one that was told to join says so as well, and its status goes on to.
 		if got := strings.Count(r.log(2), "refused a node of another cluster"); got != 1 || !strings.Contains(r.log(2), "empty data folder") {
