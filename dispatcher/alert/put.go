@@ -161,6 +161,9 @@ func merged(old, in *Alert) *Alert {
 		upd = mergeStates(old, in)
 	}
 	upd.Labels, upd.keptUntil = old.Labels, 0
+	if start, ok := old.restoredAt(); ok && upd.UpdatedAt < start {
+		upd = Restored(upd, Time(start), false)
+	}
 	return &upd
 }
 

@@ -68,9 +68,9 @@ const maxPatience = 5 * time.Minute
 // So the alert is kept until the source has had that time once more since the
 // start, five minutes at most. Until then it is Kept once its end has passed: it
 // is not resolved and inhibits others, but it is no news to anybody either. What
-// its source says, to this node or to any other, takes its place, as does any
-// newer state that another node has. It is not part of the wire form, so no
-// other node ever takes it for more than it is.
+// its source says, to this node or to any other, takes its place. A refresh from
+// before the start that another node has is kept in the same way: that node may
+// have been down, too. Being kept is not part of the wire form.
 //
 // The file need not have the last refresh for this, because the time between
 // update and end is the same for all; see Drifted.
@@ -83,6 +83,11 @@ func Restored(a Alert, now time.Time, over bool) Alert {
 		a.keptUntil = until
 	}
 	return a
+}
+
+// restoredAt is the start of the process, in nanoseconds, if Restored keeps the alert.
+func (a *Alert) restoredAt() (int64, bool) {
+	return a.keptUntil - int64(a.patience()), a.keptUntil != 0
 }
 
 // Kept reports whether the alert timed out while the process was not there to take a

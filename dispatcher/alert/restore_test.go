@@ -53,13 +53,14 @@ func TestRestored(t *testing.T) {
 	}
 }
 
-// What anybody says of an alert is worth more than that it was kept.
+// A kept alert gives way to its end, and to whatever its source has posted since the start.
 func TestKeptGivesWay(t *testing.T) {
 	start := base.Add(10 * time.Minute)
 	saved := build("a", "x", times{-time.Minute, 4 * time.Minute, 0})
 	fires := build("a", "x", times{-time.Minute, 14*time.Minute + 5*time.Second, 10*time.Minute + 5*time.Second})
 	ended := build("a", "x", times{-time.Minute, 9 * time.Minute, 10*time.Minute + 5*time.Second})
 	lapsed := build("a", "x", times{-time.Minute, 5 * time.Minute, time.Minute})
+	endedBefore := build("a", "x", times{-time.Minute, time.Minute, time.Minute})
 	older := build("a", "x", times{-time.Minute, 3 * time.Minute, -time.Second})
 	for _, c := range []struct {
 		name           string
@@ -72,7 +73,8 @@ func TestKeptGivesWay(t *testing.T) {
 		{"a peer has heard that it fires", fires, alert.Merged, alert.Changed, false, false},
 		{"the source says that it is over", ended, alert.Posted, alert.Resolved, false, true},
 		{"a peer has heard that it is over", ended, alert.Merged, alert.Resolved, false, true},
-		{"a peer has heard more, and saw it lapse", lapsed, alert.Merged, alert.Resolved, false, true},
+		{"a peer has a later refresh from before the start", lapsed, alert.Merged, alert.Changed, true, false},
+		{"a peer has heard before the start that it is over", endedBefore, alert.Merged, alert.Resolved, false, true},
 		{"a peer has the same", saved, alert.Merged, 0, true, false},
 		{"a peer has less", older, alert.Merged, 0, true, false},
 	} {

@@ -20,7 +20,6 @@ import (
 // swarm is nodes that are nothing but an alert store and its exchange, in a
 // bubble.
 type swarm struct {
-	*rapid.T
 	net   *clustertest.Network
 	nodes []*swarmNode
 	stop  context.CancelFunc
@@ -34,8 +33,8 @@ type swarmNode struct {
 	skew time.Duration
 }
 
-func newSwarm(rt *rapid.T, size int, skews []time.Duration) *swarm {
-	s := &swarm{T: rt, net: clustertest.New(1)}
+func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
+	s := &swarm{net: clustertest.New(1)}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	for i := range size {
@@ -44,7 +43,7 @@ func newSwarm(rt *rapid.T, size int, skews []time.Duration) *swarm {
 		n.port = &alertPort{alerts: store, now: n.now, merge: func(as []alert.Alert) alert.PutResult { return hold(store.Merge(n.now(), as)) }}
 		listener, err := s.net.Host(n.ip).Listen(9094)
 		if err != nil {
-			rt.Fatal(err)
+			t.Fatal(err)
 		}
 		n.Exchange = exchange.New(exchange.Options{
 			Self: n.ip, Store: n.port, Dial: s.net.Host(n.ip).Dial, Listener: listener, Expected: true, Now: n.now,
@@ -236,6 +235,42 @@ func TestNoTimeoutWhileRefreshed(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+// TestRestartedNodesResolveNothing: all nodes were down until their alerts timed out, and their
+// files have different refreshes. Comparing them is no news from the source (I17).
+func TestRestartedNodesResolveNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 3, make([]time.Duration, 3))
+		defer s.close()
+		saved := alert.Of(alert.NewLabels(map[string]string{"alertname": "saved"}))
+		for i, n := range s.nodes {
+			at := time.Now().Add(-time.Hour + time.Duration(i)*time.Minute)
+			saved.StartsAt, saved.UpdatedAt, saved.EndsAt = 1, at.UnixNano(), at.Add(4*time.Minute).UnixNano()
+			n.port.merge([]alert.Alert{alert.Restored(saved, time.Now(), false)})
+		}
+		// A kept alert is compared only if another alert of its bucket differs.
+		for i := 0; ; i++ {
+			if a := alert.Of(alert.NewLabels(map[string]string{"alertname": fmt.Sprint(i)})); a.Hash>>48 == saved.Hash>>48 {
+				s.nodes[2].port.merge([]alert.Alert{a})
+				break
+			}
+		}
+		time.Sleep(3 * time.Minute)
+		compared := 0
+		for i, n := range s.nodes {
+			r, _ := n.port.alerts.Get(saved.Hash)
+			if r.Load().UpdatedAt == saved.UpdatedAt {
+				compared++
+			}
+			if !r.Load().Kept(time.Now()) {
+				t.Errorf("node %d has resolved the alert before its source could post it", i)
+			}
+		}
+		if compared < 2 {
+			t.Error("no node got the last refresh")
+		}
 	})
 }
 
