@@ -1,11 +1,10 @@
-// Command bench measures a Tocsin binary, next to Alertmanager if that is
-// installed: how fast it takes alerts in and at what cost, how fast it lists
-// them, what memory they take, and, with three nodes, how fast and how late
-// notifications go out.
+// Command bench measures a Tocsin binary, beside Alertmanager if that is installed: what alerts
+// cost to take in, keep and list, how fast notifications go out, and how the costs grow.
 //
-// All servers run on loopback addresses of this machine and share its
-// processors with the load, so the figures are for comparing, not for quoting.
-// The load is bounded in number; bench ends by itself and stops what it started.
+// All servers run on loopback addresses of this machine and share its processors with the load.
+// CPU seconds are those of the servers alone. The programs take turns, and a table has the
+// medians. The bounds in milliseconds are of one quiet machine: elsewhere, read the ratios.
+// bench ends by itself and stops what it started.
 package main
 
 import (
@@ -17,28 +16,23 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"strconv"
+	"runtime"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"tocsin/cmd/bench/server"
 )
 
 // plan is what to measure.
 type plan struct {
-	programs []server.Program
-	// sizes are the numbers of alerts, repeats how often each is measured for
-	// every program in turn.
-	sizes   []int
+	setup
+	// other is the program to compare with; its Path is empty if there is none.
+	other   server.Program
+	rows    []string
 	repeats int
-	// rounds is how often all alerts are refreshed, at least.
-	rounds      int
-	connections int
-	// gets is how often each list is asked for.
-	gets int
-	// groups is how many groups are due at once, singles how many one by one,
-	// on a cluster of nodes.
-	groups, singles, nodes int
+	long    time.Duration
 }
 
 func main() {
@@ -59,96 +53,79 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var in []ingest
-	for _, n := range p.sizes {
-		for range p.repeats {
-			for _, prog := range p.programs {
-				fmt.Fprintf(log, "%s: %d alerts\n", prog.Name, n)
-				r, err := p.ingest(ctx, prog, n)
-				if err != nil {
-					return fmt.Errorf("measure %s with %d alerts: %w", prog.Name, n, err)
-				}
-				in = append(in, r)
-			}
+	fmt.Fprintf(out, "%s, %s, %d cores\n", time.Now().Format(time.DateOnly), runtime.GOARCH, runtime.NumCPU())
+	if p.long > 0 {
+		return long(ctx, p.setup, p.long, out)
+	}
+	t := newTable(out, "work", p.other.Name, p.program.Name, "ratio", "must", "reached")
+	for _, m := range measurements {
+		if err == nil && slices.Contains(p.rows, m.name) {
+			err = p.compare(ctx, m, t, log)
 		}
 	}
-	var told []delivery
-	for range p.repeats {
-		for _, prog := range p.programs {
-			fmt.Fprintf(log, "%s: %d nodes, %d groups\n", prog.Name, p.nodes, p.groups)
-			d, err := p.delivery(ctx, prog)
-			if err != nil {
-				return fmt.Errorf("measure %d nodes of %s: %w", p.nodes, prog.Name, err)
-			}
-			told = append(told, d)
+	if err := errors.Join(err, t.Flush()); err != nil || !slices.Contains(p.rows, "growth") {
+		return err
+	}
+	return growth(ctx, p.setup, out)
+}
+
+// compare measures the programs in turns, and adds the rows to t.
+func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Writer) error {
+	programs := []server.Program{p.program, p.other}
+	if m.alone || p.other.Path == "" {
+		programs = programs[:1]
+	}
+	values := make([][2][]float64, len(m.rows))
+	for turn := range p.repeats * len(programs) {
+		s, which := p.setup, turn%len(programs)
+		s.program, s.nodes = programs[which], m.nodes
+		var got []float64
+		if err := s.run(ctx, func(r *rig) { got = m.measure(r) }); err != nil {
+			return fmt.Errorf("measure %s of %s: %w", m.name, s.program.Name, err)
+		}
+		fmt.Fprintf(log, "%s, %s: %.2f\n", m.name, s.program.Name, got)
+		for i, v := range got {
+			values[i][which] = append(values[i][which], v)
 		}
 	}
-	return report(out, in, told)
+	for i, r := range m.rows {
+		t.line(r.cells(values[i][0], values[i][1])...)
+	}
+	return nil
 }
 
 func parse(args []string, log io.Writer) (plan, error) {
+	var names []string
+	for _, m := range measurements {
+		names = append(names, m.name)
+	}
+	names = append(names, "growth")
+	debians, _ := exec.LookPath("prometheus-alertmanager") // empty if it is not installed
+	p := plan{setup: setup{routes: 50, rules: 1}}
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(log)
-	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary; empty for none")
-	am := fs.String("alertmanager", "auto", "the Alertmanager binary; auto for prometheus-alertmanager or alertmanager from PATH if there is one, empty for none")
-	sizes := fs.String("alerts", "1000,10000,50000", "how many alerts, a list")
-	short := fs.Bool("short", false, "a quick run: fewer alerts and groups, once each")
-	p := plan{gets: 5, nodes: 3}
-	fs.IntVar(&p.repeats, "repeats", 2, "how often to measure each, in turns")
-	fs.IntVar(&p.rounds, "rounds", 3, "how often to refresh all alerts, at least")
-	fs.IntVar(&p.connections, "connections", 4, "how many connections post alerts")
-	fs.IntVar(&p.groups, "groups", 2000, "how many groups are due at once on the cluster; 0 leaves the cluster out")
-	fs.IntVar(&p.singles, "singles", 40, "how many groups are due one by one on the cluster")
+	bin := fs.String("bin", "bin/tocsin", "the Tocsin binary")
+	am := fs.String("alertmanager", debians, "the Alertmanager binary; empty for none")
+	base := fs.String("base", "", "another Tocsin binary, to compare with instead of Alertmanager")
+	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
+	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")
+	fs.BoolVar(&p.notify, "notify", false, "have the many alerts of post, get, million and growth notified meanwhile")
+	fs.DurationVar(&p.long, "long", 0, "instead of the tables: run at 80 % load for so long, and print memory, goroutines and files")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}
-	if *short {
-		*sizes, p.repeats, p.groups, p.singles = "1000", 1, 200, 10
+	p.program, p.other, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
+	if *base != "" {
+		p.other = server.Tocsin(*base)
+		p.other.Name = "base"
 	}
-	if err := p.setSizes(*sizes); err != nil {
-		return p, err
-	}
-	if p.repeats < 1 || p.rounds < 1 || p.connections < 1 || p.groups < 0 || p.singles < 0 || fs.NArg() > 0 {
-		return p, errors.New("numbers must be positive, and there are no arguments but flags")
-	}
-	return p, p.setPrograms(*bin, *am)
-}
-
-func (p *plan) setSizes(list string) error {
-	for s := range strings.SplitSeq(list, ",") {
-		if s == "" {
-			continue
-		}
-		n, err := strconv.Atoi(strings.TrimSpace(s))
-		if err != nil || n < 1 || n > maxAlerts {
-			return fmt.Errorf("-alerts: %q is not a number from 1 to %d", s, maxAlerts)
-		}
-		p.sizes = append(p.sizes, n)
-	}
-	return nil
-}
-
-// maxAlerts bounds the load: the bodies are made beforehand and kept.
-const maxAlerts = 200_000
-
-func (p *plan) setPrograms(bin, am string) error {
-	if bin != "" {
-		p.programs = append(p.programs, server.Tocsin(bin))
-	}
-	if am == "auto" {
-		am = ""
-		for _, name := range []string{"prometheus-alertmanager", "alertmanager"} {
-			if path, err := exec.LookPath(name); err == nil {
-				am = path
-				break
-			}
+	for _, name := range p.rows {
+		if !slices.Contains(names, name) {
+			return p, fmt.Errorf("-rows: %q is none of %s", name, strings.Join(names, ", "))
 		}
 	}
-	if am != "" {
-		p.programs = append(p.programs, server.Alertmanager(am))
+	if p.repeats < 1 || fs.NArg() > 0 {
+		return p, errors.New("-repeats must be positive, and there are no arguments but flags")
 	}
-	if len(p.programs) == 0 {
-		return errors.New("there is nothing to measure")
-	}
-	return nil
+	return p, nil
 }

@@ -3,61 +3,82 @@ package load
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"time"
 )
 
-// PerRequest is how many alerts a request has, as many as Prometheus sends at
-// once by default.
-const PerRequest = 64
+// PerRequest is how many alerts a request has, as many as Prometheus 3 sends at once.
+const PerRequest = 256
 
-// names is how many alertnames the alerts of Bodies have.
-const names = 20
+// Lifetime is how far away the end of a firing alert is when Prometheus posts it.
+const Lifetime = 4 * time.Minute
 
-// layout is a time as Prometheus writes it.
+// layout is a time as Prometheus writes it. In a body it stands in for the end.
 const layout = "2006-01-02T15:04:05.000Z"
 
-// Bodies are requests with n alerts of 8 labels and about 300 bytes of
-// annotations, of which instance and pod are each alert's own. They start at
-// start and end at end.
-func Bodies(n int, start, end time.Time) [][]byte {
-	return split(n, func(b *bytes.Buffer, i int) {
-		fmt.Fprintf(b, `{"annotations":{"description":"The filesystem at /var/lib of host node-%06d.example.org has %d%% of its space left and will be full within four hours if nothing is done; add a disk to the volume.","runbook_url":"https://runbooks.example.org/node/filesystem-almost-full","summary":"Filesystem of node-%06d is almost full (instance node-%06d:9100)"},`,
-			i, i%100, i, i)
-		fmt.Fprintf(b, `"startsAt":"%s","endsAt":"%s","generatorURL":"http://prometheus.example.org/graph?g0.expr=rule%d&g0.tab=1",`,
-			start.UTC().Format(layout), end.UTC().Format(layout), i%names)
-		fmt.Fprintf(b, `"labels":{"alertname":"Filesystem%d","cluster":"eu-west-%d","device":"/dev/sda%d","env":"production","instance":"node-%06d:9100","job":"node","pod":"exporter-%06d","severity":"warning"}}`,
-			i%names, i%4, i%8, i, i)
-	})
+// Alerts are request bodies that lack only their end.
+type Alerts struct {
+	// Len counts the alerts.
+	Len    int
+	bodies [][]byte
 }
 
-// Single is a request with one alert whose label id is the given one.
-func Single(id string, start, end time.Time) []byte {
-	return fmt.Appendf(nil, `[{"labels":{"alertname":"Single","id":%q,"job":"bench"},"annotations":{"summary":"One of many groups"},"startsAt":"%s","endsAt":"%s"}]`,
-		id, start.UTC().Format(layout), end.UTC().Format(layout))
-}
-
-// Singles are requests with n alerts that differ in the label id, which is the
-// prefix and a number.
-func Singles(prefix string, n int, start, end time.Time) [][]byte {
-	return split(n, func(b *bytes.Buffer, i int) {
-		one := Single(fmt.Sprintf("%s%d", prefix, i), start, end)
-		b.Write(one[1 : len(one)-1])
-	})
-}
-
-func split(n int, write func(*bytes.Buffer, int)) [][]byte {
-	var out [][]byte
-	for i := 0; i < n; i += PerRequest {
-		var b bytes.Buffer
-		b.WriteByte('[')
-		for j := i; j < min(n, i+PerRequest); j++ {
-			if j > i {
-				b.WriteByte(',')
+// Ending returns the bodies, each with ends that are d after the moment it is asked for.
+func (a Alerts) Ending(d time.Duration) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, b := range a.bodies {
+			if !yield(bytes.ReplaceAll(b, []byte(layout), []byte(stamp(time.Now().Add(d))))) {
+				return
 			}
-			write(&b, j)
 		}
-		b.WriteByte(']')
-		out = append(out, b.Bytes())
+	}
+}
+
+// Pods returns n alerts, numbered from first on, with 10 labels and 3 annotations. Instance, pod
+// and description are each alert's own. There are 50 namespaces and 40 alertnames.
+func Pods(first, n int, start time.Time) Alerts {
+	const format = `{"annotations":{"description":"Pod team-%02[1]d/%[2]s (app) is in waiting state (reason: CrashLoopBackOff).",` +
+		`"runbook_url":"https://runbooks.example.com/runbooks/kubernetes/kubepodcrashlooping","summary":"Pod is crash looping."},` +
+		`"endsAt":"` + layout + `","startsAt":"%[3]s","generatorURL":"http://prometheus.example.com/graph?g0.expr=max_over_time%%28` +
+		`kube_pod_container_status_waiting_reason%%7Breason%%3D%%22CrashLoopBackOff%%22%%7D%%5B5m%%5D%%29+%%3E%%3D+%[4]d\u0026g0.tab=1",` +
+		`"labels":{"alertname":"KubePodCrashLooping%02[4]d","cluster":"prod-eu-%[5]d","container":"app","instance":"%[6]s",` +
+		`"job":"kube-state-metrics","namespace":"team-%02[1]d","pod":"%[2]s","prometheus":"monitoring/k8s","service":"svc-%03[7]d","severity":"%[8]s"}}`
+	return split(n, func(b []byte, i int) []byte {
+		i += first
+		instance := fmt.Sprintf("10.%d.%d.%d:8080", i>>16&255, i>>8&255, i&255)
+		return fmt.Appendf(b, format, i%50, Pod(i), stamp(start), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
+	})
+}
+
+// Pod returns the label pod of alert number i.
+func Pod(i int) string { return fmt.Sprintf("svc-%03d-7d9f8b6c5d-%06d", i%200, i) }
+
+// Pages returns n alerts named Page that start now. Their label id counts from first on.
+func Pages(first, n int) Alerts {
+	return split(n, func(b []byte, i int) []byte {
+		return fmt.Appendf(b, `{"annotations":{"summary":"One of many groups"},"endsAt":"%s","startsAt":"%s","labels":{"alertname":"Page","id":"%d","job":"bench"}}`,
+			layout, stamp(time.Now()), first+i)
+	})
+}
+
+// Silence returns the body of a silence for the pod of alert number i.
+func Silence(i int) []byte {
+	return fmt.Appendf(nil, `{"matchers":[{"name":"pod","value":%q,"isRegex":false}],"startsAt":"%s","endsAt":"%s","createdBy":"bench","comment":"load"}`,
+		Pod(i), stamp(time.Now()), stamp(time.Now().Add(time.Hour)))
+}
+
+func stamp(t time.Time) string { return t.UTC().Format(layout) }
+
+func split(n int, add func(b []byte, i int) []byte) Alerts {
+	out := Alerts{Len: n}
+	var b []byte
+	for i := 0; i < n; i += PerRequest {
+		b = append(b[:0], '[')
+		for j := i; j < min(n, i+PerRequest); j++ {
+			b = append(add(b, j), ',')
+		}
+		b[len(b)-1] = ']'
+		out.bodies = append(out.bodies, bytes.Clone(b))
 	}
 	return out
 }

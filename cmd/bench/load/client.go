@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 )
@@ -22,25 +22,24 @@ type Client struct {
 // number of alerts.
 const requestTime = time.Minute
 
-// NewClient makes a client with so many connections to each server.
+// NewClient makes a client whose PostAll uses so many connections.
 func NewClient(connections int) *Client {
 	return &Client{connections: connections, http: &http.Client{
 		Timeout:   requestTime,
-		Transport: &http.Transport{MaxConnsPerHost: connections, MaxIdleConnsPerHost: connections},
+		Transport: &http.Transport{MaxIdleConnsPerHost: 2 * connections},
 	}}
 }
 
 // Close lets the connections go.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// PostAll posts each body once to the server at url, over all connections, and
-// says how long that took. It stops at the first answer that is not 200.
-func (c *Client) PostAll(ctx context.Context, url string, bodies [][]byte) (time.Duration, error) {
+// PostAll posts each body once to url, over all connections.
+// It stops at the first answer that is not 200.
+func (c *Client) PostAll(ctx context.Context, url string, bodies iter.Seq[[]byte]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	work := make(chan []byte)
 	var wg sync.WaitGroup
-	start := time.Now()
 	for range c.connections {
 		wg.Go(func() {
 			for b := range work {
@@ -50,7 +49,7 @@ func (c *Client) PostAll(ctx context.Context, url string, bodies [][]byte) (time
 			}
 		})
 	}
-	for _, b := range bodies {
+	for b := range bodies {
 		if ctx.Err() != nil {
 			break
 		}
@@ -58,46 +57,29 @@ func (c *Client) PostAll(ctx context.Context, url string, bodies [][]byte) (time
 	}
 	close(work)
 	wg.Wait()
-	return time.Since(start), context.Cause(ctx)
+	return context.Cause(ctx)
 }
 
-// Post posts alerts to the server at url.
+// Post posts JSON to url.
 func (c *Client) Post(ctx context.Context, url string, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/api/v2/alerts", bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("post alerts: %w", err)
+		return fmt.Errorf("post to %s: %w", url, err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	if _, err := c.do(req); err != nil {
-		return fmt.Errorf("post alerts: %w", err)
+		return fmt.Errorf("post to %s: %w", url, err)
 	}
 	return nil
 }
 
-// Get is how long an answer took, to its last byte, and how large it was.
-type Get struct {
-	Took time.Duration
-	Size int64
-}
-
-// GetMedian asks so many times, one after the other, and returns the median by
-// time.
-func (c *Client) GetMedian(ctx context.Context, url string, times int) (Get, error) {
-	var all []Get
-	for range times {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return Get{}, fmt.Errorf("get %s: %w", url, err)
-		}
-		start := time.Now()
-		size, err := c.do(req)
-		if err != nil {
-			return Get{}, fmt.Errorf("get %s: %w", url, err)
-		}
-		all = append(all, Get{Took: time.Since(start), Size: size})
+// Get reads an answer to its last byte, and returns its size.
+func (c *Client) Get(ctx context.Context, url string) (int64, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 0, fmt.Errorf("get %s: %w", url, err)
 	}
-	slices.SortFunc(all, func(a, b Get) int { return int(a.Took - b.Took) })
-	return all[len(all)/2], nil
+	return c.do(req)
 }
 
 func (c *Client) do(req *http.Request) (int64, error) {
@@ -110,9 +92,18 @@ func (c *Client) do(req *http.Request) (int64, error) {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 512))
 		return 0, fmt.Errorf("answer is %s: %s", resp.Status, text)
 	}
-	n, err := io.Copy(io.Discard, resp.Body)
+	n, err := discard(resp.Body)
 	if err != nil {
 		return n, fmt.Errorf("read the answer: %w", err)
 	}
 	return n, nil
+}
+
+var buffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
+
+// discard reads in large pieces. With the 8 KiB of io.Discard, the reader would be what is measured.
+func discard(r io.Reader) (int64, error) {
+	buf := buffers.Get().(*[256 << 10]byte)
+	defer buffers.Put(buf)
+	return io.CopyBuffer(struct{ io.Writer }{io.Discard}, r, buf[:])
 }

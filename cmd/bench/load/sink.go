@@ -1,42 +1,86 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
 	"time"
-
-	"tocsin/cmd/tocsin/testkit"
 )
 
-// Told is when the group of each id was first told of, and how many messages came
-// about groups that had been told of before.
-func Told(sink *testkit.Sink) (first map[string]time.Time, repeats int) {
-	first = make(map[string]time.Time)
-	for _, a := range sink.Accepted() {
-		if a.Message == nil {
-			continue
-		}
-		id := a.Message.GroupLabels["id"]
-		if _, told := first[id]; told {
-			repeats++
-		} else {
-			first[id] = a.At
-		}
-	}
-	return first, repeats
+// Sink receives webhooks. It does as little as it can, because it shares the processors with
+// what is measured. It counts the groups of Pages at PagePath, and discards everything else.
+// The caller must call Close.
+type Sink struct {
+	*httptest.Server
+	arrived chan struct{}
+
+	mu      sync.Mutex // guards what follows
+	seen    map[string]bool
+	last    time.Time
+	repeats int
 }
 
-// AwaitTold waits until n groups were told of, and returns when each first was.
-func AwaitTold(ctx context.Context, sink *testkit.Sink, n int) (map[string]time.Time, error) {
+// PagePath is where a Sink counts.
+const PagePath = "/page"
+
+// NewSink listens on a loopback address.
+func NewSink() *Sink {
+	s := &Sink{arrived: make(chan struct{}, 1), seen: make(map[string]bool)}
+	s.Server = httptest.NewServer(http.HandlerFunc(s.receive))
+	return s
+}
+
+func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != PagePath {
+		_, _ = discard(r.Body)
+		return
+	}
+	body, err := io.ReadAll(r.Body)
+	_, id, found := bytes.Cut(body, []byte(`"id":"`))
+	if err != nil || !found {
+		return
+	}
+	id, _, _ = bytes.Cut(id, []byte(`"`))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.seen[string(id)] {
+		s.repeats++
+		return
+	}
+	s.seen[string(id)], s.last = true, time.Now()
+	select {
+	case s.arrived <- struct{}{}:
+	default:
+	}
+}
+
+// Await waits until n groups were notified, and returns when the last one was. One goroutine
+// may wait at a time.
+func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
 	for {
-		first, _ := Told(sink)
-		if len(first) >= n {
-			return first, nil
+		s.mu.Lock()
+		got, last := len(s.seen), s.last
+		s.mu.Unlock()
+		if got >= n {
+			return last, nil
 		}
 		select {
-		case <-time.After(50 * time.Millisecond):
+		case <-s.arrived:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for %d notifications, %d came: %w", n, len(first), ctx.Err())
+			return last, fmt.Errorf("wait for %d notifications, %d came: %w", n, got, ctx.Err())
 		}
 	}
+}
+
+// Repeats counts the notifications of groups that were notified before.
+func (s *Sink) Repeats() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.repeats
 }

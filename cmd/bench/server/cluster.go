@@ -54,11 +54,11 @@ func (c *Cluster) Stop() {
 func (c *Cluster) CPU() (time.Duration, error) {
 	var sum time.Duration
 	for _, n := range c.Nodes {
-		u, err := n.Usage()
+		used, err := n.CPU()
 		if err != nil {
 			return 0, err
 		}
-		sum += u.CPU
+		sum += used
 	}
 	return sum, nil
 }

@@ -36,14 +36,14 @@ func TestStartFindsTheAddressAndStopEnds(t *testing.T) {
 	if config, err := os.ReadFile(filepath.Join(s.Dir, "config.yml")); err != nil || string(config) != "route: {}" {
 		t.Errorf("configuration is %q: %v", config, err)
 	}
-	if u, err := s.Usage(); err != nil || u.RSS == 0 {
+	if u, err := s.Resident(); err != nil || u == 0 {
 		t.Errorf("usage is %+v: %v", u, err)
 	}
 	s.Stop()
 	if s.Ended() == nil {
 		t.Errorf("the process runs after Stop")
 	}
-	if _, err := s.Usage(); err == nil {
+	if _, err := s.CPU(); err == nil {
 		t.Errorf("a process that ended has usage")
 	}
 	if _, err := os.Stat(s.Dir); !errors.Is(err, os.ErrNotExist) {

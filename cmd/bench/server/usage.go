@@ -1,72 +1,75 @@
 package server
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
 	"os"
-	"strconv"
+	"path/filepath"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// Usage is what a process has used so far.
-type Usage struct {
-	// CPU is processor time, in steps of 10 ms.
-	CPU time.Duration
-	// RSS is resident memory now, Peak the most that it was, in bytes.
-	RSS, Peak int64
+// CPU returns the processor time that the process has used so far.
+func (s *Server) CPU() (time.Duration, error) {
+	var t unix.Timespec
+	clock := int32(^s.PID()<<3 | 2) // as clock_getcpuclockid(3) makes it on Linux
+	if err := errors.Join(s.Ended(), unix.ClockGettime(clock, &t)); err != nil {
+		return 0, fmt.Errorf("read processor time: %w", err)
+	}
+	return time.Duration(t.Nano()), nil
 }
 
-// ticks is how many steps of processor time Linux tells in a second. It is 100
-// on all architectures that Go runs on.
-const ticks = 100
-
-// Usage reads /proc.
-func (s *Server) Usage() (Usage, error) {
-	if err := s.Ended(); err != nil {
-		return Usage{}, err
-	}
-	dir := fmt.Sprintf("/proc/%d/", s.PID())
-	stat, err := os.ReadFile(dir + "stat")
+// Resident returns the resident memory, in bytes.
+func (s *Server) Resident() (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
 	if err != nil {
-		return Usage{}, fmt.Errorf("read processor time: %w", err)
+		return 0, fmt.Errorf("read memory: %w", err)
 	}
-	status, err := os.ReadFile(dir + "status")
+	kib, err := field(status, "VmRSS:")
+	return kib << 10, err
+}
+
+// Holdings are what must not grow in a long run.
+type Holdings struct {
+	// Files counts open descriptors, Disk the bytes in the server's folder.
+	Goroutines, Files, Disk int64
+}
+
+// Holdings reads the server's metrics and its folder.
+func (s *Server) Holdings(ctx context.Context) (h Holdings, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/metrics", nil)
 	if err != nil {
-		return Usage{}, fmt.Errorf("read memory: %w", err)
+		return h, err
 	}
-	return ParseUsage(stat, status)
-}
-
-var errStat = errors.New("not as proc(5) says")
-
-// ParseUsage reads the texts of /proc/PID/stat and /proc/PID/status.
-func ParseUsage(stat, status []byte) (Usage, error) {
-	// The program's name, in brackets, may hold anything.
-	end := bytes.LastIndexByte(stat, ')')
-	fields := strings.Fields(string(stat[end+1:]))
-	const utime, stime = 11, 12
-	if end < 0 || len(fields) <= stime {
-		return Usage{}, fmt.Errorf("parse stat: %w", errStat)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return h, err
 	}
-	user, err1 := strconv.ParseInt(fields[utime], 10, 64)
-	system, err2 := strconv.ParseInt(fields[stime], 10, 64)
-	rss, err3 := statusField(status, "VmRSS:")
-	peak, err4 := statusField(status, "VmHWM:")
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		return Usage{}, fmt.Errorf("parse usage: %w", err)
-	}
-	return Usage{CPU: time.Duration(user+system) * time.Second / ticks, RSS: rss, Peak: peak}, nil
-}
-
-func statusField(status []byte, name string) (int64, error) {
-	for line := range strings.Lines(string(status)) {
-		f := strings.Fields(line)
-		if len(f) == 3 && f[0] == name && f[2] == "kB" {
-			kib, err := strconv.ParseInt(f[1], 10, 64)
-			return kib << 10, err
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	var errs [3]error
+	h.Goroutines, errs[0] = field(metrics, "go_goroutines ")
+	h.Files, errs[1] = field(metrics, "process_open_fds ")
+	errs[2] = filepath.Walk(s.Dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil { // files come and go
+			h.Disk += info.Size()
 		}
+		return nil
+	})
+	return h, errors.Join(append(errs[:], err)...)
+}
+
+// field returns the number in the line that begins with name.
+func field(text []byte, name string) (n int64, err error) {
+	_, rest, _ := strings.Cut(string(text), "\n"+name)
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		return 0, fmt.Errorf("find %q: %w", name, err)
 	}
-	return 0, fmt.Errorf("find %s: %w", name, errStat)
+	return n, nil
 }

@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"tocsin/cmd/bench/load"
+	"tocsin/cmd/bench/server"
+)
+
+const (
+	alertsPath   = "/api/v2/alerts"
+	groupsPath   = "/api/v2/alerts/groups"
+	silencesPath = "/api/v2/silences"
+	// filterPath selects one of the 50 namespaces.
+	filterPath = alertsPath + "?filter=namespace%3D%22team-07%22"
+
+	connections = 4
+)
+
+// setup is what the servers of a measurement run with.
+type setup struct {
+	program              server.Program
+	nodes, routes, rules int
+	// notify: the groups of load.Pods are notified while the measurement lasts. Those of
+	// load.Pages always are, at once.
+	notify bool
+	flags  []string
+}
+
+// config has the routes that match last, so that an alert passes all others. Each inhibition
+// rule has sources and targets, but no two alerts have the same pod, so none is inhibited.
+func (s setup) config(sink string) string {
+	wait := "1h"
+	if s.notify {
+		wait = "1s"
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, `receivers:
+- {name: team, webhook_configs: [{url: %q}]}
+- {name: pager, webhook_configs: [{url: %q}]}
+route:
+  receiver: team
+  group_by: [alertname, namespace]
+  group_wait: %s
+  group_interval: 1m
+  routes:
+  - {matchers: [alertname="Page"], receiver: pager, group_by: [id], group_wait: 0s}
+`, sink, sink+load.PagePath, wait)
+	for i := s.routes - 1; i >= 0; i-- {
+		fmt.Fprintf(&b, "  - matchers: [namespace=\"team-%02d\"]\n", i)
+	}
+	b.WriteString("inhibit_rules:\n")
+	for i := range s.rules {
+		fmt.Fprintf(&b, `- {source_matchers: [severity="critical", service="svc-%03[1]d"], target_matchers: [severity="warning", service="svc-%03[1]d"], equal: [pod]}`+"\n", i)
+	}
+	return b.String()
+}
+
+// rig is running servers with a client and a receiver. The first error ends its context, and
+// every later step then returns at once, so a measurement needs no checks of its own.
+type rig struct {
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	cluster *server.Cluster
+	client  *load.Client
+	sink    *load.Sink
+	// paged counts the alerts of load.Pages that were posted.
+	paged int
+}
+
+// run starts the servers, has them do everything once, measures, and stops them.
+func (s setup) run(ctx context.Context, measure func(*rig)) (err error) {
+	r := &rig{client: load.NewClient(connections), sink: load.NewSink()}
+	defer r.sink.Close()
+	if r.cluster, err = s.start(ctx, s.config(r.sink.URL)); err != nil {
+		return err
+	}
+	defer r.cluster.Stop()
+	defer r.client.Close()
+	r.ctx, r.fail = context.WithCancelCause(ctx)
+	defer r.fail(nil)
+	r.page(1)
+	r.get(alertsPath, 1, 1)
+	r.get(groupsPath, 1, 1)
+	measure(r)
+	return context.Cause(r.ctx)
+}
+
+func (s setup) start(ctx context.Context, config string) (*server.Cluster, error) {
+	if s.nodes > 1 {
+		return server.StartCluster(ctx, s.program, config, s.nodes)
+	}
+	one, err := server.Start(ctx, s.program, config, append(s.flags, "--cluster.listen-address=")...)
+	return &server.Cluster{Nodes: []*server.Server{one}}, err
+}
+
+func (r *rig) check(err error) {
+	if err != nil {
+		r.fail(err)
+	}
+}
+
+func (r *rig) node() *server.Server { return r.cluster.Nodes[0] }
+
+// post gives the alerts to all nodes at once, as Prometheus does, with ends that are so far away.
+func (r *rig) post(a load.Alerts, ends time.Duration) {
+	var wg sync.WaitGroup
+	for _, n := range r.cluster.Nodes {
+		wg.Go(func() { r.check(r.client.PostAll(r.ctx, n.URL+alertsPath, a.Ending(ends))) })
+	}
+	wg.Wait()
+}
+
+// page posts n alerts with a group each, and returns the time until the last one is notified.
+func (r *rig) page(n int) time.Duration {
+	pages := load.Pages(r.paged, n)
+	r.paged += n
+	began := time.Now()
+	r.post(pages, time.Hour)
+	last, err := r.sink.Await(r.ctx, r.paged)
+	r.check(err)
+	return last.Sub(began)
+}
+
+// get returns the median time of a listing, in milliseconds. It must be long enough for so many alerts.
+func (r *rig) get(path string, times, alerts int) float64 {
+	const leastBytes = 300
+	return median(times, func(int) time.Duration {
+		began := time.Now()
+		size, err := r.client.Get(r.ctx, r.node().URL+path)
+		if r.check(err); size < int64(alerts)*leastBytes {
+			r.fail(errors.New("alerts are missing in " + path))
+		}
+		return time.Since(began)
+	})
+}
+
+// cpu returns the CPU seconds that all nodes use during work.
+func (r *rig) cpu(work func()) float64 {
+	before, err := r.cluster.CPU()
+	r.check(err)
+	work()
+	after, err := r.cluster.CPU()
+	r.check(err)
+	return (after - before).Seconds()
+}
+
+// resident returns the first node's resident memory, in bytes.
+func (r *rig) resident() float64 {
+	n, err := r.node().Resident()
+	r.check(err)
+	return float64(n)
+}
+
+// pause returns false if the measurement has failed.
+func (r *rig) pause(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-r.ctx.Done():
+	}
+	return r.ctx.Err() == nil
+}

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tocsin/cmd/bench/load"
+)
+
+// row is a line of the table. Less is better in all of them. must is 0 where there is no bound.
+type row struct {
+	title string
+	must  float64
+}
+
+// measurement is rows that come from one run of the servers.
+type measurement struct {
+	name  string
+	nodes int
+	// alone: Alertmanager is left out, because it would take many gigabytes and minutes.
+	alone bool
+	// measure returns a value for each row.
+	measure func(*rig) []float64
+	rows    []row
+}
+
+func burstRows(nodes string, seconds, cpu float64) []row {
+	return []row{{"burst of 5,000 groups, " + nodes + ", s", seconds}, {"… CPU-s", cpu}, {"… duplicates", 0}}
+}
+
+var measurements = []measurement{
+	{name: "post", measure: posts, rows: []row{
+		{"first POST of 50k alerts, CPU-s per 100k", 0.7},
+		{"… with the 3 s after it", 1.2},
+		{"refresh, CPU-s per 100k", 0.3},
+		{"resident per alert after refreshes, KiB", 1.2},
+	}},
+	{name: "get", measure: gets, rows: []row{
+		{"GET /api/v2/alerts, 50k, ms", 45},
+		{"GET /api/v2/alerts/groups, 50k, ms", 60},
+		{"GET with a matcher that hits 2 %, ms", 2},
+	}},
+	{name: "burst", measure: burst, rows: burstRows("one node", 1, 1.5)},
+	{name: "burst3", nodes: 3, measure: burst, rows: burstRows("three nodes", 2.5, 0)},
+	{name: "single", measure: single, rows: []row{{"one alert to its webhook, p50, ms", 1.2}}},
+	{name: "silence", measure: silence, rows: []row{{"making a silence, p50, ms", 0.5}}},
+	{name: "million", alone: true, measure: million, rows: []row{
+		{"1,000,000 alerts: resident, GiB", 1},
+		{"… refresh, CPU-s per 100k", 0.4},
+		{"… slowest page meanwhile, ms", 100},
+	}},
+}
+
+const (
+	// usual is how many alerts there are where a row does not say.
+	usual = 50_000
+	// settle is the time for work that a server does after its last answer.
+	settle = 3 * time.Second
+)
+
+// cost posts the alerts so many times, and returns the CPU seconds per 100,000.
+func (r *rig) cost(a load.Alerts, rounds int) float64 {
+	return r.cpu(func() {
+		for range rounds {
+			r.post(a, load.Lifetime)
+		}
+	}) * 100_000 / float64(rounds*a.Len)
+}
+
+func posts(r *rig) []float64 {
+	pods, empty := load.Pods(0, usual, time.Now()), r.resident()
+	first := r.cost(pods, 1)
+	after := r.cpu(func() { r.pause(settle) }) * 100_000 / usual
+	refresh := r.cost(pods, 10)
+	return []float64{first, first + after, refresh, (r.resident() - empty) / 1024 / usual}
+}
+
+func gets(r *rig) []float64 {
+	r.post(load.Pods(0, usual, time.Now()), load.Lifetime)
+	r.pause(settle)
+	return []float64{r.get(alertsPath, 5, usual), r.get(groupsPath, 5, usual), r.get(filterPath, 21, usual/50)}
+}
+
+// burst counts the CPU of the second after the last webhook too: deliveries settle in it.
+func burst(r *rig) []float64 {
+	r.pause(settle)
+	var took time.Duration
+	cpu := r.cpu(func() {
+		took = r.page(5000)
+		r.pause(time.Second)
+	})
+	return []float64{took.Seconds(), cpu, float64(r.sink.Repeats())}
+}
+
+func single(r *rig) []float64 {
+	return []float64{median(201, func(int) time.Duration {
+		r.pause(10 * time.Millisecond)
+		return r.page(1)
+	})}
+}
+
+func silence(r *rig) []float64 {
+	return []float64{median(201, func(i int) time.Duration {
+		body, began := load.Silence(i), time.Now()
+		r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, body))
+		return time.Since(began)
+	})}
+}
+
+func million(r *rig) []float64 {
+	pods := load.Pods(0, 1_000_000, time.Now())
+	var refresh float64
+	slowest := r.slowestPage(100*time.Millisecond, func() {
+		r.post(pods, load.Lifetime)
+		r.pause(settle)
+		refresh = r.cost(pods, 4)
+	})
+	return []float64{r.resident() / (1 << 30), refresh, slowest}
+}
+
+// slowestPage posts single alerts during work, and returns the longest time to a webhook, in milliseconds.
+func (r *rig) slowestPage(every time.Duration, work func()) float64 {
+	var slowest time.Duration
+	var done atomic.Bool
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for !done.Load() && r.pause(every) {
+			slowest = max(slowest, r.page(1))
+		}
+	})
+	work()
+	done.Store(true)
+	wg.Wait()
+	return slowest.Seconds() * 1000
+}
+
+// median returns the median of n times, in milliseconds.
+func median(n int, take func(i int) time.Duration) float64 {
+	all := make([]float64, n)
+	for i := range all {
+		all[i] = take(i).Seconds() * 1000
+	}
+	return middle(all)
+}
+
+func middle(all []float64) float64 {
+	slices.Sort(all)
+	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
+}
