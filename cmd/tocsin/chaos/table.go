@@ -9,7 +9,7 @@ import (
 // figures in brackets behind Tocsin's.
 func Table(rows []Row) string {
 	var b strings.Builder
-	b.WriteString("| scenario | groups | missed | duplicates | false resolves | ends never told | first telling, median / longest, s | POST p99, ms |\n")
+	b.WriteString("| scenario | groups | missed | duplicates | false resolves | missed resolves | first notification, median / longest, s | POST p99, ms |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	done := map[string]bool{}
 	for _, r := range rows {
@@ -70,7 +70,7 @@ func (r *Row) cells() [7]string {
 // String is the row in one line, for a log.
 func (r Row) String() string {
 	c := r.cells()
-	s := fmt.Sprintf("%-12s %s: groups %s, missed %s, duplicates %s, false resolves %s, ends never told %s, first %s s, POST p99 %s ms",
+	s := fmt.Sprintf("%-12s %s: groups %s, missed %s, duplicates %s, false resolves %s, missed resolves %s, first %s s, POST p99 %s ms",
 		r.System, r.Scenario, c[0], c[1], c[2], c[3], c[4], c[5], c[6])
 	if len(r.Wrong) > 0 && r.System == Tocsin {
 		s += "; NOT as wanted: " + strings.Join(r.Wrong, "; ")
