@@ -18,6 +18,19 @@ var whyCases = []whyCase{ // only read
 		happens: func(r *rig) { r.fire("CertExpires severity=info"); r.until(10 * minute) },
 	},
 	{
+		name: "fires for the third time", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			for _, at := range []time.Duration{10 * minute, 30 * minute} {
+				r.fire("DiskFull")
+				r.until(at)
+				r.resolve("DiskFull")
+				r.until(at + 10*minute)
+			}
+			r.fire("DiskFull")
+			r.until(50 * minute)
+		},
+	},
+	{
 		name: "waits for group_wait", ask: []string{`alertname="DiskFull"`},
 		happens: func(r *rig) { r.fire("DiskFull severity=critical"); r.until(10 * sec) },
 	},

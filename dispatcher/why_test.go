@@ -45,7 +45,8 @@ func (n *node) why(known *acks, matchers ...string) string {
 func (n *node) teller(known *acks) *why.Teller {
 	book := ack.NewBook(func() ack.View { return known }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
-		Acks: book.Of,
+		Acks:  book.Of,
+		Notes: func(string) []*model.Note { return nil },
 		Entries: func() iter.Seq[*model.Entry] {
 			n.rig.ledger.mu.Lock()
 			defer n.rig.ledger.mu.Unlock()

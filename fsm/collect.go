@@ -13,16 +13,21 @@ func (s *stage) collect(c command.GC) command.Result {
 	if c.EntriesBefore > 0 {
 		s.collectEntries(c.EntriesBefore)
 	}
-	s.collectAcks()
+	s.collectRecords()
 	s.collectHistory(c)
 	return command.Result{Code: command.CodeOK}
 }
 
-// collectAcks drops acknowledgements that have expired: they say nothing any more.
-func (s *stage) collectAcks() {
+// collectRecords drops the acknowledgements and notes that have expired.
+func (s *stage) collectRecords() {
 	var gone []model.Record
 	for r := range s.v.Records(model.RecordAck) {
 		if a, err := model.AckOf(r); err != nil || a.Until <= s.stamp {
+			gone = append(gone, r)
+		}
+	}
+	for r := range s.v.Records(model.RecordNote) {
+		if r.Stamp+model.NoteRetention <= s.stamp {
 			gone = append(gone, r)
 		}
 	}

@@ -60,7 +60,8 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	f := &fakes{store: store}
 	n.opts = httpapi.Options{
 		Alerts: store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
-		Acks: ack.NewBook(func() ack.View { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
+		Notes: &intake.Notes{Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now},
+		Acks:  ack.NewBook(func() ack.View { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
 		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Keys: n.keys,
 		Config:     func() *intake.Config { return nil },
 		Status:     func() model.Status { return n.status },

@@ -148,7 +148,7 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 		need, _ := access.Need(route.Method, route.Path)
 		for _, c := range callers {
 			may := c.may
-			if strings.HasPrefix(route.Path, admin.Path) && !strings.HasPrefix(route.Path, admin.Path+"/acks") {
+			if strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) {
 				may = c.own
 			}
 			status := n.ask(route.Method, route.Path, c.from)
@@ -164,6 +164,11 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 	}
 }
 
+// likeSilences reports whether a route of Tocsin's own is as open as silences are.
+func likeSilences(path string) bool {
+	return strings.HasPrefix(path, admin.Path+"/acks") || strings.HasPrefix(path, admin.Path+"/notes")
+}
+
 // What changes something is for those who may.
 func TestNoWriteIsForReaders(t *testing.T) {
 	n := newNode(t, nil)
@@ -176,7 +181,7 @@ func TestNoWriteIsForReaders(t *testing.T) {
 			t.Errorf("%s %s needs no more than %v", r.Method, r.Path, need)
 		}
 		// These look at a configuration, say who works on an alert, and send a test.
-		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || strings.HasPrefix(r.Path, admin.Path+"/acks") ||
+		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || likeSilences(r.Path) ||
 			r.Path == admin.Path+"/receivers/:name/test"
 		if !reads && strings.HasPrefix(r.Path, admin.Path) && need != all && !harmless {
 			t.Errorf("%s %s changes the cluster and needs only %v", r.Method, r.Path, need)

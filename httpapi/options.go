@@ -59,6 +59,8 @@ type Options struct {
 	Acks intake.KnownAcks
 	// Records changes them. Needed.
 	Records access.Writer
+	// Notes are the notes at groups. Needed.
+	Notes *intake.Notes
 	// MaxSilenceBytes bounds a silence's size; 0 or less: no bound of its own.
 	MaxSilenceBytes int
 	// Config is the active configuration, nil before the first; Status is the
@@ -124,6 +126,8 @@ type Web struct {
 	// CORSOrigin is a regular expression of the origins that browsers may call
 	// API v2 from, anchored at both ends; empty: none.
 	CORSOrigin string
+	// CookieDomain is for access.Options.
+	CookieDomain string
 	// ConfigFile is exporter-toolkit's file of TLS, users and headers; may be
 	// empty.
 	ConfigFile string
@@ -136,7 +140,7 @@ var ErrOptions = errors.New("bad options of the HTTP server")
 
 func (o *Options) validate() error {
 	for name, missing := range map[string]bool{
-		"Alerts": o.Alerts == nil, "Dispatcher": o.Dispatcher == nil, "Decoder": o.Decoder == nil,
+		"Alerts": o.Alerts == nil, "Dispatcher": o.Dispatcher == nil, "Decoder": o.Decoder == nil, "Notes": o.Notes == nil,
 		"Silences": o.Silences == nil, "Writer": o.Writer == nil, "Acks": o.Acks == nil, "Records": o.Records == nil, "Config": o.Config == nil,
 		"Status": o.Status == nil, "Versions": o.Versions == nil, "Planner": o.Planner == nil, "Members": o.Members == nil, "Joining": o.Joining == nil,
 		"Ledger": o.Ledger == nil, "Backups": o.Backups == nil, "Audit": o.Audit == nil, "Receivers": o.Receivers == nil, "Keys": o.Keys == nil, "Reload": o.Reload == nil, "Revision": o.Revision == nil, "Ready": o.Ready == nil,
@@ -219,6 +223,7 @@ func (o *Options) v1(door *intake.Door) v1.Options {
 
 func (o *Options) admin() admin.Options {
 	return admin.Options{
+		Notes:  o.Notes,
 		Why:    o.why(),
 		Status: o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
 		Now: o.Now, Logger: o.Logger,
@@ -229,12 +234,13 @@ func (o *Options) admin() admin.Options {
 func (o *Options) why() *why.Teller {
 	return why.New(why.Options{
 		Dispatcher: o.Dispatcher, Silence: o.Silences.Silence, Acks: o.Acks.Of, History: o.Ledger.Deliveries, Entries: o.Ledger.Entries, Changes: o.Changes,
-		Status: o.Status, Logger: o.Logger, Now: o.Now,
+		Notes: o.Notes.Of, Status: o.Status, Logger: o.Logger, Now: o.Now,
 	})
 }
 
 func (o *Options) ui(gate ui.Sessions) ui.Options {
 	return ui.Options{
+		Notes:      o.Notes,
 		Why:        o.why(),
 		Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.silencer(), Acks: o.acks(), Status: o.Status, Versions: o.Versions, Planner: o.Planner, Receivers: o.Receivers, Sessions: gate,
 		History: o.Ledger.Deliveries, Audit: o.Audit.Audit,

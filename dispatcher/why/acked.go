@@ -32,3 +32,12 @@ func Acked(a *model.Ack) Verdict {
 func acked(a *model.Ack) Step {
 	return Step{At: model.AtMillis(a.At), Kind: Attended, Text: a.By + " is on it", Note: a.Comment}
 }
+
+// addNotes puts the notes of the group among the steps. Those of an earlier time that it
+// fired come first.
+func (t *Teller) addNotes(s *Story) {
+	for _, n := range t.opts.Notes(GroupID(s.Receiver, s.Group)) {
+		s.Steps = append(s.Steps, Step{At: model.AtMillis(n.At), Kind: Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
+	}
+	slices.SortStableFunc(s.Steps, func(a, b Step) int { return a.At.Compare(b.At.Time) })
+}

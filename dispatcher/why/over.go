@@ -89,6 +89,7 @@ func (t *Teller) OverStory(e *Ended) Story {
 	known := t.remembered(c.Hash, e.Receiver, e.Group)
 	holds := t.held(known, e.route)
 	s.Steps = append(received(c.Began, known), t.routed(e.route, c.Labels, e.Receiver, names))
+	s.Steps[0].Note = t.Recent().Again(c.Hash, c.Began)
 	s.Steps = append(s.Steps, holds...)
 	q := &sendings{receiver: e.Receiver, group: e.Group, since: c.Began, holds: holds, names: make(map[string]string)}
 	for i, id := range ids {
@@ -107,6 +108,7 @@ func (t *Teller) OverStory(e *Ended) Story {
 		}
 	}
 	inOrder(s.Steps)
+	t.addNotes(&s)
 	if e.view != nil {
 		s.Steps = append(s.Steps, t.coming(&Group{GroupView: e.view}, nil, t.opts.Dispatcher.Outlook(e.view))...)
 	}

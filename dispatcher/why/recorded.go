@@ -17,6 +17,7 @@ func (t *Teller) Recorded(receiver, group string) Told {
 	s := Story{Labels: route.KeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
 	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
 	s.Notified = slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Kind == Sent })
+	t.addNotes(&s)
 	return Told{Story: s, Verdict: Verdict{First: "Over", Then: "only the notifications of its group are known"}}
 }
 

@@ -27,6 +27,7 @@ func (t *Teller) Story(g *Group) Story {
 	}
 	began := alert.Time(a.StartsAt)
 	s.Steps = append(received(began, known), t.routed(g.Route, a.Labels, g.Receiver, IntegrationNames(out)))
+	s.Steps[0].Note = t.Recent().Again(a.Hash, began)
 	if len(out) == 0 {
 		s.Steps = append(s.Steps, nobody(g.Receiver))
 	}
@@ -48,6 +49,7 @@ func (t *Teller) Story(g *Group) Story {
 		s.Steps = append(s.Steps, acked(ack))
 	}
 	inOrder(s.Steps)
+	t.addNotes(&s)
 	s.Steps = append(s.Steps, t.coming(g, ack, out)...)
 	return s
 }

@@ -35,13 +35,19 @@ func (a *Answer) Write(w io.Writer) error {
 	return err
 }
 
-func (s *Told) write(b *strings.Builder, now time.Time) {
+// Title names the alert of the story by all its labels.
+func (s *Story) Title() string {
 	title := cmp.Or(s.Labels["alertname"], "(no alertname)")
 	for _, name := range slices.Sorted(maps.Keys(s.Labels)) {
 		if name != "alertname" {
 			title += " " + name + "=" + s.Labels[name]
 		}
 	}
+	return title
+}
+
+func (s *Told) write(b *strings.Builder, now time.Time) {
+	title := s.Title()
 	if s.More > 0 {
 		title += fmt.Sprintf(" and %d more of its group", s.More)
 	}
@@ -87,7 +93,7 @@ func (s *Step) Sentence(now time.Time) string {
 	if s.Note == "" {
 		return text
 	}
-	if first, _ := utf8.DecodeRuneInString(s.Note); unicode.IsUpper(first) && strings.HasSuffix(s.Note, ".") {
+	if first, _ := utf8.DecodeRuneInString(s.Note); s.Kind != Noted && unicode.IsUpper(first) && strings.HasSuffix(s.Note, ".") {
 		return text + ". " + s.Note
 	}
 	return text + ": " + s.Note

@@ -38,6 +38,8 @@ type Options struct {
 	Silence func(id string) (*model.Silence, bool)
 	// Acks returns who works on an alert at a time, the newest first.
 	Acks func(*alert.Alert, time.Time) []*model.Ack
+	// Notes returns the notes of the group with this GroupID, the oldest first.
+	Notes func(group string) []*model.Note
 	// History returns notifications, newest first.
 	History func(model.HistoryQuery) ([]model.Delivery, error)
 	// Entries are what the cluster knows of each receiver.
@@ -85,6 +87,8 @@ type Step struct {
 	Silence  string            `json:"silence,omitempty"`
 	By       map[string]string `json:"by,omitempty"`
 	Delivery uint64            `json:"delivery,omitempty"`
+	// NoteID is the ID of the note, in a step of the kind Noted.
+	NoteID string `json:"note_id,omitempty"`
 }
 
 // Kind is the kind of a step.
@@ -97,6 +101,7 @@ const (
 	Held     Kind = "held"   // silenced, inhibited or muted
 	Freed    Kind = "freed"  // and not any more
 	Attended Kind = "acked"  // somebody works on it
+	Noted    Kind = "noted"  // somebody wrote a note
 	Sent     Kind = "sent"   // an integration was notified
 	Failed   Kind = "failed" // it was not, and should have been
 	Paused   Kind = "paused" // nothing is sent now

@@ -270,6 +270,16 @@ func (a *Ack) Wire(w *wire.Codec) {
 	wire.Int(w, 7, &a.Newest)
 }
 
+// Wire is the form of Note.
+func (n *Note) Wire(w *wire.Codec) {
+	wire.Text(w, 1, &n.ID)
+	wire.Text(w, 2, &n.By)
+	wire.Text(w, 3, &n.Text)
+	wire.Int(w, 4, &n.At)
+	wire.ListOf(w, 5, &n.Groups, func(w *wire.Codec, id *string) { wire.Text(w, 1, id) })
+	wire.Text(w, 6, &n.About)
+}
+
 // Wire is the form of Actor.
 func (a *Actor) Wire(w *wire.Codec) {
 	wire.Text(w, 1, &a.Name)

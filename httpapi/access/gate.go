@@ -20,6 +20,9 @@ type Options struct {
 	WebConfigFile string
 	// Prefix is the route prefix, without a slash at its end.
 	Prefix string
+	// CookieDomain is the domain whose hosts all get the cookie of a sign-in; empty: only
+	// the host that was asked.
+	CookieDomain string
 	// Posts remembers who posts alerts without a token; nil: nobody does.
 	Posts      *Posts
 	Now        func() time.Time
@@ -33,6 +36,7 @@ type Gate struct {
 	keys     *Keys
 	users    users
 	prefix   string
+	domain   string
 	logger   *slog.Logger
 	failures *throttle
 	said     *throttle
@@ -46,7 +50,7 @@ type Gate struct {
 // need is what one route needs.
 type need struct {
 	role Role
-	// own: it is of Tocsin's own API, and no acknowledgement. page: it is a page, or beside them.
+	// own: it is of Tocsin's own API, and no acknowledgement or note. page: it is a page, or beside them.
 	own, page bool
 }
 
@@ -56,7 +60,7 @@ func NewGate(o Options) *Gate {
 		o.Registerer.MustRegister(expiries{o.Keys})
 	}
 	g := &Gate{
-		keys: o.Keys, posts: o.Posts, users: users{o.WebConfigFile}, prefix: o.Prefix, logger: o.Logger,
+		keys: o.Keys, posts: o.Posts, users: users{o.WebConfigFile}, prefix: o.Prefix, domain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")), logger: o.Logger,
 		failures: newThrottle(o.Now), said: newThrottle(o.Now), needs: map[string]need{},
 		refused: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_http_access_refused_total",
@@ -78,7 +82,7 @@ func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
 		path := strings.TrimPrefix(r.Path, g.prefix)
 		role, _ := needOf(r.Method, path)
-		g.needs[r.Method+" "+r.Path] = need{role, strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath), strings.Count(path, "/") == 1}
+		g.needs[r.Method+" "+r.Path] = need{role, strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath), strings.Count(path, "/") == 1}
 	}
 }
 
@@ -185,7 +189,7 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *Refusal)
 // neither. An old session is not refused: its browser is not signed in any more.
 func (g *Gate) tokenOf(r *http.Request, n *known, secret string) (*Token, error) {
 	if secret == "" {
-		return g.keys.resume(n, r), nil
+		return g.keys.resume(n, r, g.cookie(r).Name), nil
 	}
 	return g.keys.find(n, secret)
 }

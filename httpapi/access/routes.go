@@ -40,8 +40,11 @@ type row struct {
 // ownPath is where Tocsin's own API is.
 const ownPath = "/api/tocsin/v1"
 
-// acksPath is where acknowledgements are.
-const acksPath = ownPath + "/acks"
+// Where acknowledgements and notes are.
+const (
+	acksPath  = ownPath + "/acks"
+	notesPath = ownPath + "/notes"
+)
 
 // table has a row for every route: the only place that says who may do what. A
 // route without one needs Admin, and fails a test. It is only read.
@@ -65,8 +68,12 @@ var table = [...]row{
 	{"POST", "/sign-out", None},
 	{"GET", "/", Viewer},
 	{"GET", "/group", Viewer},
+	{"GET", "/ack", Operator}, // so that a link in a message leads through the sign-in
 	{"POST", "/ack", Operator},
 	{"POST", "/ack-end", Operator},
+	{"GET", "/note", Operator},
+	{"POST", "/note", Operator},
+	{"POST", "/note-remove", Operator},
 	{"GET", "/silences", Viewer},
 	{"POST", "/silences", Operator},
 	{"GET", "/silence-new", Viewer},
@@ -113,10 +120,13 @@ var table = [...]row{
 	{"GET", "/api/v1/silence/:sid", Viewer},
 	{"DELETE", "/api/v1/silence/:sid", Operator},
 
-	// Tocsin's own. Who may silence may acknowledge, so these are as open as silences.
+	// Tocsin's own. Who may silence may acknowledge and write notes, so these are as open as silences.
 	{"GET", acksPath, Viewer},
 	{"POST", acksPath, Operator},
 	{"DELETE", acksPath + "/:id", Operator},
+	{"GET", notesPath, Viewer},
+	{"POST", notesPath, Operator},
+	{"DELETE", notesPath + "/:id", Operator},
 	{"GET", ownPath + "/openapi.yaml", Viewer},
 	{"GET", ownPath + "/status", Viewer},
 	{"GET", ownPath + "/config", Viewer},

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ import (
 
 const (
 	sessionCookie = "tocsin_session"
+	// domainCookie has a name of its own: else a host's older cookie would outlive a sign-out.
+	domainCookie = "tocsin_domain_session"
 	// sessionTTL is how long a browser stays signed in.
 	sessionTTL = 30 * 24 * time.Hour
 )
@@ -50,8 +53,8 @@ func (t *Token) session(secret string, expires time.Time) string {
 }
 
 // resume is the token of a request's cookie; nil if there is none that counts.
-func (k *Keys) resume(n *known, r *http.Request) *Token {
-	cookie, err := r.Cookie(sessionCookie)
+func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
+	cookie, err := r.Cookie(name)
 	if err != nil {
 		return nil
 	}
@@ -85,17 +88,29 @@ func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 		g.refused.WithLabelValues(refusal.reason).Inc()
 		return nil, refusal
 	}
-	c := g.SignOut(r)
+	c := g.cookie(r)
 	expires := g.keys.now().Add(sessionTTL)
 	c.Value, c.MaxAge = t.session(strings.TrimSpace(secret), expires), int(sessionTTL.Seconds())
 	return c, nil
 }
 
-// SignOut is the cookie that has a browser forget the other one. Neither has a path: the
-// browser takes that of the pages, which only a proxy may know.
+// SignOut is the cookie that has a browser forget the other one.
 func (g *Gate) SignOut(r *http.Request) *http.Cookie {
-	return &http.Cookie{
-		Name: sessionCookie, MaxAge: -1, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+	c := g.cookie(r)
+	c.MaxAge = -1
+	return c
+}
+
+// cookie is that of a session, without a value. It has no path: the browser takes that of the
+// pages, which only a proxy may know.
+func (g *Gate) cookie(r *http.Request) *http.Cookie {
+	c := &http.Cookie{
+		Name: sessionCookie, HttpOnly: true, SameSite: http.SameSiteLaxMode,
 		Secure: r.TLS != nil || strings.EqualFold(r.Header.Get("X-Forwarded-Proto"), "https"),
 	}
+	// A browser refuses the cookie of a domain from a host outside of it, such as an address.
+	if host := (&url.URL{Host: r.Host}).Hostname(); g.domain != "" && strings.HasSuffix("."+host, "."+g.domain) {
+		c.Name, c.Domain = domainCookie, g.domain
+	}
+	return c
 }

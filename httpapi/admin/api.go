@@ -58,6 +58,7 @@ type Options struct {
 	// Groups are the groups of alerts that fire, Acks takes acknowledgements of these.
 	Groups func(dispatcher.GroupFilter) []dispatcher.GroupView
 	Acks   *intake.Acks
+	Notes  *intake.Notes
 	Why    Why
 	// Doctor gathers the facts of all nodes, a list that becomes JSON; nil:
 	// none are told.
@@ -95,6 +96,9 @@ func (a *API) Register(g *echo.Group) {
 	g.GET("/acks", a.getAcks, noStore)
 	g.POST("/acks", a.addAck, noStore)
 	g.DELETE("/acks/:id", a.endAck, noStore)
+	g.GET("/notes", a.getNotes, noStore)
+	g.POST("/notes", a.addNote, noStore)
+	g.DELETE("/notes/:id", a.removeNote, noStore)
 	g.GET("/why", a.getWhy, noStore)
 	a.registerConfig(g)
 	a.registerMembers(g)

@@ -56,6 +56,43 @@ func (l *list) offerAck(r *row, groups []*why.Group, choice ...string) {
 	}
 }
 
+// getAck shows what would be acknowledged, and asks for a reason. Links in messages lead
+// here. It changes nothing, because mail scanners open links.
+func (p *Pages) getAck(c echo.Context) error {
+	ctx, q := c.Request().Context(), c.Request().URL.Query()
+	l, a := p.newList(ctx), askedOf(q)
+	b := commentBody{Back: a.With("page", ""), Label: "Reason (optional)", Lead: a.Problem}
+	if a.Problem != "" {
+		return p.show(c, "comment", frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b})
+	}
+	// Only the choice is passed on: a link must not put words into somebody's mouth.
+	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Query}, "receiver": {a.Receiver}, "severity": {a.Severity}}
+	chosen, _ := l.picked(ctx, q)
+	b.Preview = previewOf(chosen, false, l)
+	switch on := l.ackOfAll(chosen); {
+	case len(chosen) == 0:
+		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
+	case on != nil:
+		b.Lead, b.Hint = on.By+" is on it already", on.Comment
+	default:
+		b.Lead, b.Hint = b.Preview.What()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
+		b.Action, b.Button = "ack?"+q.Encode(), "Acknowledge "+b.Preview.What()
+	}
+	return p.show(c, "comment", frame{Title: "Acknowledge", Body: b})
+}
+
+// ackOfAll is an acknowledgement of one of the alerts; nil unless each of them has one.
+func (l *list) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
+	for _, a := range alerts {
+		acks := l.acksOf(a)
+		if len(acks) == 0 {
+			return nil
+		}
+		one = acks[0]
+	}
+	return one
+}
+
 // acknowledge is for the alerts of the groups that were chosen, or that a search finds. It
 // leads to the page of the one group, or back to the list.
 func (p *Pages) acknowledge(c echo.Context) error {
@@ -105,7 +142,7 @@ func (p *Pages) doneAck(c echo.Context) *toast {
 		return &toast{"Nobody is on it now: it notifies again.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". This ends when they are resolved, or in " + why.Span(timeOf(a.Until).Sub(p.opts.Now())) + ".",
+			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + why.Span(timeOf(a.Until).Sub(p.opts.Now())) + ".",
 			address("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:

@@ -44,8 +44,8 @@ func TestAcknowledge(t *testing.T) {
 		t.Error("the alert does not need somebody")
 	}
 	one := list.press(h, "Ack")
-	one.says("<article>", "Nobody can pay", "ann is on it acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
-	one.says("#toast", "You are on 1 alert. This ends when they are resolved, or in 8 h.")
+	one.says("<article>", "Nobody can pay", "ann is on it · acknowledged 0 s ago", "firing, ann is on it", "not before, because ann is on it")
+	one.says("#toast", "You are on 1 alert. Repeats stop for up to 8 h.")
 	list = read(t, get(h, "/"))
 	list.says("row", "Critical: Nobody can pay", "ann is on it")
 	if len(list.all("hot")) != 0 || len(list.all("calm")) != 1 {
@@ -141,4 +141,24 @@ func TestRefusedAcknowledgement(t *testing.T) {
 	if w := post(h, "/ack?q=Down", ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("without a quorum: %d", w.Code)
 	}
+}
+
+// The link of a message changes nothing. Its button acknowledges that group and no other.
+func TestAckLink(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	n.add("Down severity=critical cluster=eu", "Nobody can pay", time.Hour)
+	n.add("Down severity=critical cluster=us", "Nobody can order", time.Hour)
+	h := n.handler(t)
+	const link = "/ack?receiver=team&filter=alertname%3DDown&filter=cluster%3Deu"
+	p := read(t, get(h, link))
+	p.says("form", "Nobody can pay", "Acknowledge 1 critical alert")
+	if said := n.records.Said(); len(said) > 0 {
+		t.Errorf("opening the link did %v", said)
+	}
+	post(h, "/"+attr(p.all("form")[0], "action"), "comment=calling+the+bank")
+	read(t, get(h, link)).says("form", "ann is on it already", "calling the bank")
+	read(t, get(h, "/ack?filter=cluster%3Dus")).says("form", "Acknowledge 1 critical alert")
+	read(t, get(h, "/ack?filter=cluster%3Dap")).says("form", "Nothing to acknowledge")
+	read(t, get(h, "/ack?filter=a%3D~%22(%22")).says("form", "cannot be read")
 }

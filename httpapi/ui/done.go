@@ -54,20 +54,20 @@ func (p *Pages) reason(err error) (int, string) {
 	var denied *answer.Denied
 	switch r, refused := answer.RefusalOf(err); {
 	case refused:
-		p.opts.Logger.Warn("A silence was not written", "err", err, "cause", r.Cause)
+		p.opts.Logger.Warn("A change was not written", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, mute.ErrNotFound), errors.Is(err, answer.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence does not exist any more."
 	case errors.Is(err, mute.ErrPast), errors.Is(err, mute.ErrOrder):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
-	case errors.Is(err, mute.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, errForm):
+	case errors.Is(err, mute.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
 	case errors.As(err, &denied):
 		return http.StatusBadRequest, "Not saved: " + denied.Error() + "."
 	case errors.Is(err, answer.ErrConflict):
 		return http.StatusServiceUnavailable, "Not saved: others are changing this silence. Try again."
 	default:
-		p.opts.Logger.Error("A silence was not written", "err", err)
+		p.opts.Logger.Error("A change was not written", "err", err)
 		return http.StatusInternalServerError, "Not saved: the reason is in the log of this node."
 	}
 }

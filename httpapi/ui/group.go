@@ -24,7 +24,9 @@ type groupBody struct {
 	MoreAlerts  int
 	// Why is the title of the story.
 	Why   string
-	Story []storyLine
+	story why.Story
+	// May: who asks may write notes.
+	May bool
 	// Gone: nothing of the group fires any more. Then there is a story at most.
 	Gone bool
 }
@@ -51,36 +53,38 @@ type labelFact struct{ Name, Value, Query string }
 const maxAlerts = 50
 
 func (p *Pages) getGroup(c echo.Context) error {
-	l := p.newList(c.Request().Context())
-	id := c.QueryParam("id")
+	b, ok := p.newList(c.Request().Context()).group(c.QueryParam("id"))
+	if !ok {
+		return p.show(c, "group", frame{Status: http.StatusNotFound, Title: "Not firing", Live: true, Toast: p.doneAck(c), Body: groupBody{Gone: true}})
+	}
+	return p.show(c, "group", frame{Title: b.Title, Live: true, Toast: p.doneAck(c), Body: b})
+}
+
+// group is the group of an ID, whether it fires or is over.
+func (l *list) group(id string) (groupBody, bool) {
 	for i := range l.all {
 		if v := &l.all[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
 			g := why.NewGroup(v)
-			b := l.groupBodyOf(&g)
-			return p.show(c, "group", frame{Title: b.Title, Live: true, Toast: p.doneAck(c), Body: b})
+			return l.groupBodyOf(&g), true
 		}
 	}
-	if b, ok := l.pastBody(id); ok {
-		return p.show(c, "group", frame{Title: b.Title, Live: true, Toast: p.doneAck(c), Body: b})
-	}
-	return p.show(c, "group", frame{Status: http.StatusNotFound, Title: "Not firing", Live: true, Toast: p.doneAck(c), Body: groupBody{Gone: true}})
+	return l.pastBody(id)
 }
 
 // pastBody is a group of which nothing fires any more: as this node remembers it, or else as
 // far as somebody was notified of it.
 func (l *list) pastBody(id string) (groupBody, bool) {
-	b := groupBody{Gone: true, Why: "What happened"}
+	b := groupBody{row: row{ID: id}, May: l.may, Gone: true, Why: "What happened"}
 	for _, e := range l.page.opts.Why.Ended(func(alert.Labels) bool { return true }) {
 		if why.GroupID(e.Receiver, e.Group) == id {
-			story := l.page.opts.Why.OverStory(&e)
-			b.Receiver, b.Title, b.Story = clip(e.Receiver), groupText(e.Group), linesOf(&story)
+			b.Receiver, b.Title, b.story = clip(e.Receiver), groupText(e.Group), l.page.opts.Why.OverStory(&e)
 			return b, true
 		}
 	}
 	for e := range l.page.opts.Entries() {
 		if why.GroupID(e.Key.Receiver, e.Key.Group) == id {
 			told := l.page.opts.Why.Recorded(e.Key.Receiver, e.Key.Group)
-			b.Receiver, b.Title, b.Story = clip(e.Key.Receiver), groupText(e.Key.Group), linesOf(&told.Story)
+			b.Receiver, b.Title, b.story = clip(e.Key.Receiver), groupText(e.Key.Group), told.Story
 			return b, true
 		}
 	}
@@ -93,7 +97,9 @@ type storyLine struct {
 	Link, LinkText string
 }
 
-func linesOf(s *why.Story) []storyLine {
+// Story is the lines of the story.
+func (b groupBody) Story() []storyLine {
+	s := &b.story
 	out := make([]storyLine, len(s.Steps))
 	for i, step := range s.Steps {
 		out[i].Step = step
@@ -122,13 +128,12 @@ func matchersOfLabels(of map[string]string, separator string) string {
 }
 
 func (l *list) groupBodyOf(g *why.Group) groupBody {
-	b := groupBody{row: l.rowOf(g), Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
+	b := groupBody{row: l.rowOf(g), May: l.may, Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
 	out := l.page.opts.Dispatcher.Outlook(g.GroupView)
 	for i, name := range why.IntegrationNames(out) {
 		b.Notified = append(b.Notified, notified{name, out[i]})
 	}
-	story := l.page.opts.Why.Story(g)
-	b.Story, b.Why = linesOf(&story), "Why no one was notified"
+	b.story, b.Why = l.page.opts.Why.Story(g), "Why no one was notified"
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
 		b.Why = "Why you were notified"
 	}

@@ -67,11 +67,11 @@ func (l *list) resolved() []past {
 		at[id] = len(newest)
 		newest = append(newest, past{ID: id, At: timeOf(e.Stamp), key: e.Key})
 	}
-	return l.recent(newest)
+	return newestFirst(newest)
 }
 
-// recent sorts groups, and gives texts to those that are shown.
-func (l *list) recent(all []past) []past {
+// newestFirst sorts groups, and gives texts to those that are shown.
+func newestFirst(all []past) []past {
 	slices.SortFunc(all, func(a, b past) int { return b.At.Compare(a.At) })
 	all = all[:min(len(all), maxPast)]
 	for i := range all {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -22,10 +23,12 @@ type list struct {
 	all  []dispatcher.GroupView
 	// may: who asks may silence.
 	may bool
+	// recent is read when the first row needs it.
+	recent func() *why.Recent
 }
 
 func (p *Pages) listOf(ctx context.Context, of *snapshot) *list {
-	return &list{page: p, now: p.opts.Now(), all: of.groups, may: access.May(ctx, access.Operator)}
+	return &list{page: p, now: p.opts.Now(), all: of.groups, recent: sync.OnceValue(p.opts.Why.Recent), may: access.May(ctx, access.Operator)}
 }
 
 func (p *Pages) newList(ctx context.Context) *list {

@@ -245,12 +245,14 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	tb.Helper()
 	clock := func() time.Time { return now }
 	acks := ack.NewBook(func() ack.View { return &n.records }, slog.New(slog.DiscardHandler))
+	notes := &intake.Notes{Records: func() access.Records { return &n.records }, Writer: &n.records, Now: clock}
 	teller := why.New(why.Options{
-		Acks: acks.Of, Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Dispatcher: n, Silence: n.Silence, History: n.deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
+		Notes: notes.Of,
+		Acks:  acks.Of, Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Dispatcher: n, Silence: n.Silence, History: n.deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(ui.Options{
-		Why: teller, Dispatcher: n, Silences: n, Silencer: &intake.Silences{Known: n, Writer: n, Now: clock},
+		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: &intake.Silences{Known: n, Writer: n, Now: clock},
 		Acks:     &intake.Acks{Known: acks, Writer: &n.records, Now: clock},
 		Versions: n, Planner: n, Receivers: n, Sessions: n, Revision: n.changed.Load, History: n.deliveries, Audit: n.audit,
 		Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Status: func() model.Status { return n.status },

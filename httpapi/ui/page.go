@@ -61,6 +61,7 @@ type Options struct {
 	Silences  Silences
 	Silencer  *intake.Silences
 	Acks      *intake.Acks
+	Notes     *intake.Notes
 	Versions  Versions
 	Planner   Planner
 	Receivers Receivers
@@ -111,7 +112,7 @@ var tabs = []tab{ // only read
 // New makes the pages.
 func New(opts Options) (*Pages, error) {
 	p := &Pages{opts: opts, templates: make(map[string]*template.Template)}
-	for _, name := range []string{"alerts", "group", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
+	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // it has the same rows
@@ -136,7 +137,7 @@ func New(opts Options) (*Pages, error) {
 
 func (p *Pages) funcs() template.FuncMap {
 	return template.FuncMap{
-		"age": p.age, "clock": p.clock, "clip": clip, "count": count, "thousands": thousands, "span": why.Span, "marked": marked,
+		"age": p.age, "clock": p.clock, "clip": clip, "count": count, "thousands": thousands, "span": why.Span, "marked": marked, "linked": linked,
 	}
 }
 
@@ -145,8 +146,12 @@ func (p *Pages) Register(g *echo.Group) {
 	zip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
 	g.GET("/", p.getAlerts, zip)
 	g.GET("/group", p.getGroup, zip)
+	g.GET("/ack", p.getAck, zip)
 	g.POST("/ack", p.acknowledge)
 	g.POST("/ack-end", p.endAck)
+	g.GET("/note", p.getNote, zip)
+	g.POST("/note", p.postNote)
+	g.POST("/note-remove", p.removeNote)
 	g.GET("/silences", p.getSilences, zip)
 	g.POST("/silences", p.postSilence)
 	g.GET("/silence-new", p.getSilence, zip)
@@ -201,8 +206,10 @@ type frame struct {
 	Status int
 	Toast  *toast
 	// User says who asks. Signed: he can sign out. May: he may change silences.
-	User            string
-	Signed, May     bool
+	User        string
+	Signed, May bool
+	// Nameless: the script has to ask for a name, because no token or user gives one.
+	Nameless        bool
 	Version, Assets string
 	Body            any
 }
@@ -219,6 +226,7 @@ func (p *Pages) show(c echo.Context, name string, f frame) error {
 func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	status, who := p.opts.Status(), access.Actor(ctx)
 	f.Now, f.Assets, f.User, f.Signed = p.opts.Now().UTC(), p.assets, userOf(who), strings.HasPrefix(who.Name, "token:")
+	f.Nameless = access.SignedIn(who) == ""
 	if f.May = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // others see nothing of the cluster
 		f.Tabs, f.Health, f.Version = tabs, healthOf(&status), status.Build.Version
 		for _, n := range otherNodes(&status) {

@@ -28,6 +28,11 @@ type row struct {
 	Links []link
 	Who   why.Verdict
 	Since time.Time
+	// Again says how often it has fired, Notes counts its notes. Unsilenced is when its silence
+	// expired, if that was a short time ago.
+	Again      string
+	Notes      int
+	Unsilenced time.Time
 	// Where is what a line of a fold differs in, Spread what a fold is spread over.
 	Where, Spread string
 	Lines         []row
@@ -63,6 +68,10 @@ func (l *list) lineOf(g *why.Group) row {
 		Title: titleOf(g.Lead), More: g.Shown - 1, Where: clip(alert.Where(g.Labels)),
 		Since: alert.Time(g.Lead.StartsAt), Who: l.page.opts.Why.Verdict(g),
 		Filter: filterOf(g.Labels),
+	}
+	r.Again, r.Notes = l.recent().Again(g.Lead.Hash, r.Since), len(l.page.opts.Notes.Of(r.ID))
+	if at := l.recent().SilenceExpired(g.Lead.Hash); !g.Held && l.now.Sub(at) < time.Hour {
+		r.Unsilenced = at
 	}
 	l.offerSilence(&r)
 	l.offerAck(&r, []*why.Group{g}, "group", r.ID)

@@ -15,6 +15,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/mute"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -193,7 +194,7 @@ func previewOf(found []*dispatcher.GroupedAlert, empty bool, l *list) preview {
 	pr.More = pr.N - len(pr.Rows)
 	all := 0
 	l.each(func(*dispatcher.GroupedAlert) { all++ })
-	pr.NearlyAll = pr.N > 10 && pr.N*10 >= all*9
+	pr.NearlyAll = mute.NearlyAll(pr.N, all)
 	return pr
 }
 

@@ -3,6 +3,7 @@ package ui
 import (
 	"fmt"
 	"html/template"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -32,6 +33,10 @@ func clip(text string) string {
 		}
 		text = text[:end] + "…"
 	}
+	return readable(text)
+}
+
+func readable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return ' '
@@ -109,4 +114,20 @@ func marked(text string) template.HTML {
 		b.WriteString(part)
 	}
 	return template.HTML(b.String())
+}
+
+// addressPattern finds addresses in a text, without the punctuation that follows them.
+var addressPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
+
+// linked is a short text of somebody, with its addresses as links.
+func linked(text string) template.HTML {
+	var b strings.Builder
+	text, done := readable(text), 0
+	for _, at := range addressPattern.FindAllStringIndex(text, -1) {
+		if address := template.HTMLEscapeString(safeAddress(text[at[0]:at[1]])); address != "" {
+			fmt.Fprintf(&b, `%s<a href="%s" rel="noreferrer">%[2]s</a>`, template.HTMLEscapeString(text[done:at[0]]), address)
+			done = at[1]
+		}
+	}
+	return template.HTML(b.String() + template.HTMLEscapeString(text[done:]))
 }

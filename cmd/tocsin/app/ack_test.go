@@ -56,3 +56,38 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 		pages(2, "after nobody works on it any more")
 	})
 }
+
+// A note made at one node is in the story at all, also when the alert fires again.
+func TestNotesAreReplicated(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLabOf(t, 3, func(*labNode) {})
+		add := func(matcher, text string, want int) {
+			t.Helper()
+			if w := l.nodes[1].do("POST", "/api/tocsin/v1/notes", `{"by":"ann","matchers":["`+matcher+`"],"text":"`+text+`"}`); w.Code != want {
+				t.Fatalf("%s: got %d %s, want %d", matcher, w.Code, w.Body, want)
+			}
+		}
+		l.post(`{"alertname":"Disk"}`, time.Now().Add(10*time.Second))
+		time.Sleep(time.Minute)
+		add("alertname=Disk", "old WAL files", 201)
+		for _, name := range []string{"Disk", "A", "B", "C"} {
+			l.post(`{"alertname":"`+name+`"}`, time.Now().Add(time.Hour))
+		}
+		time.Sleep(5 * time.Second)
+		for _, n := range l.nodes {
+			if story := n.mustDo(t, "GET", "/api/tocsin/v1/why?filter=alertname%3DDisk", ""); !strings.Contains(story, `"Note by ann","note":"old WAL files"`) {
+				t.Errorf("%s says %s", n.ip, story)
+			}
+		}
+		add("alertname=None", "x", 404)
+		add("{", "x", 400)
+		add("alertname=~.+", "too many groups", 400)
+		add("alertname=Disk", " ", 400)
+		add("alertname=Disk", strings.Repeat("x", 501), 400)
+		for range 19 {
+			add("alertname=Disk", "more", 201)
+		}
+		add("alertname=Disk", "the 21st", 400)
+	})
+}

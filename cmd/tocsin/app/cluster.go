@@ -98,6 +98,9 @@ func nodeName(c *ClusterSettings) string {
 
 // apiAddress is where the other nodes are told that this one's API is.
 func (n *Node) apiAddress() string {
+	if given := n.opts.Settings.Web.AdvertiseAddress; given != "" {
+		return given
+	}
 	listen := n.WebAddress()
 	_, port, err := net.SplitHostPort(listen)
 	if err != nil {

@@ -65,6 +65,8 @@ func (s *Flags) registerWeb(fs set) {
 	fs.text(&w.AdminSocket, "web.admin-socket", "Unix socket on which this machine's administrator may do all. A relative path is below --storage.path; empty: none.")
 	fs.text(&w.ExternalURL, "web.external-url", "URL under which the node is reachable from outside, for links in notifications. Its path prefixes all endpoints. If empty, it is derived from host name and port.")
 	fs.text(&w.RoutePrefix, "web.route-prefix", "Prefix of the internal routes. Defaults to the path of --web.external-url.")
+	fs.text(&w.AdvertiseAddress, "web.advertise-address", "Host and port at which browsers reach this very node. A page goes on there when its own node dies. If empty, the node's IP address.")
+	fs.text(&w.CookieDomain, "web.cookie-domain", "Domain of the nodes' names, so that one sign-in counts for all of them. Every host in it gets the cookie. If empty, each host needs its own sign-in.")
 	fs.text(&w.CORSOrigin, "web.cors.origin", "Regex of the CORS origins that may call the API, anchored at both ends. If empty, no CORS headers are sent.")
 	fs.number(&w.GetConcurrency, "web.get-concurrency", "Maximum number of GET requests at a time. If negative or zero, GOMAXPROCS or 8, whichever is larger.")
 	fs.duration(&w.Timeout, "web.timeout", "Timeout of HTTP requests. If negative or zero, none.")

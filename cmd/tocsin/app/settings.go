@@ -79,6 +79,11 @@ type WebSettings struct {
 	ExternalURL string
 	RoutePrefix string
 	CORSOrigin  string
+	// AdvertiseAddress is the host:port at which browsers reach this very node; empty: its IP
+	// address.
+	AdvertiseAddress string
+	// CookieDomain is the domain in which one sign-in counts for all hosts; may be empty.
+	CookieDomain string
 	// GetConcurrency bounds the GETs under way; 0 or less means GOMAXPROCS or
 	// 8, whichever is larger.
 	GetConcurrency int

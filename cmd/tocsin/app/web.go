@@ -85,6 +85,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Writer:          silences,
 		Acks:            n.acks,
 		Records:         records{n.propose, n.proposeLater},
+		Notes:           n.notes(),
 		MaxSilenceBytes: n.opts.Settings.Silences.MaxSizeBytes,
 		Config:          n.configs.shown.Load,
 		Status:          reporter{n}.status,
@@ -120,6 +121,7 @@ func (n *Node) webSettings() httpapi.Web {
 		MaxConnections: maxConnections(),
 		Timeout:        w.Timeout,
 		MaxBodyBytes:   w.MaxBodyBytes,
+		CookieDomain:   w.CookieDomain,
 		CORSOrigin:     w.CORSOrigin,
 		ConfigFile:     w.ConfigFile,
 		Pprof:          w.EnablePprof,
@@ -145,6 +147,10 @@ func (n *Node) silences() *silences {
 		s.log = n.opts.Logger
 	}
 	return s
+}
+
+func (n *Node) notes() *intake.Notes {
+	return &intake.Notes{Records: func() access.Records { return n.machine.View() }, Writer: records{propose: n.propose}, Now: n.cluster.Now}
 }
 
 // firstConfig bounds how long a starting node waits for a configuration before

@@ -18,6 +18,8 @@ func TestAcknowledge(t *testing.T) {
 		p.awaitText("#sec-crit", name+" it is")
 	}
 	p.press("ja")
+	p.write("dialog [name=name]", "ann") // only the first one asks
+	p.write("dialog [name=comment]", "calling the bank\r")
 	p.awaitText("#toast", "You are on 1 alert.")
 	p.await("a calm row", `document.querySelectorAll(".row.calm").length === 1`)
 
@@ -31,5 +33,13 @@ func TestAcknowledge(t *testing.T) {
 	p.click("#toast button")
 	p.await("one calm row", `document.querySelectorAll(".row.calm").length === 1`)
 	other := open(t, c.Nodes[2].Base+"/")
-	other.awaitText("#sec-crit .calm", "is on it")
+	other.awaitText("#sec-crit .calm", "ann is on it")
+	other.awaitText("#sec-crit .calm", "calling the bank")
+
+	p.click("#sec-crit .calm .what")
+	p.click("#pane [data-key=n]")
+	p.awaitText("dialog[open]", "New note")
+	p.write("dialog [name=comment]", "it was DNS\r")
+	p.awaitText("#pane .noted", "it was DNS")
+	other.awaitText("#sec-crit .calm", "1 note")
 }

@@ -32,11 +32,14 @@ func TestSilence(t *testing.T) {
 	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 
+	p.click("#sec-crit .what")
+	p.awaitText("#pane", "Who was notified")
 	p.click("#sec-crit .do a")
 	p.awaitText("dialog #preview", "1 critical alert would be silenced now")
 	p.write("dialog [name=name]", "ann")
 	p.write("dialog [name=comment]", "being replaced\r")
 	p.awaitText("#toast", "Silenced for 4 h")
+	p.awaitText("#pane", "Silenced by ann") // though its row has moved
 	p.awaitText("#groups", "Nothing is firing")
 
 	p.click(`.tabs a[href="silences"]`)

@@ -37,7 +37,7 @@ func TestPages(t *testing.T) {
 	group := p.text(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
 		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?filter=alertname%3D%22DiskFull%22", "notifications", "routing?labels=a%3Db",
-		"config", "cluster", "wall", "sign-in",
+		"config", "cluster", "wall", "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(n.Base + "/" + page))
 		p.text(string(checker) + "; ''")

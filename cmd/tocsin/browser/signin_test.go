@@ -3,6 +3,10 @@ package browser_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +60,45 @@ func TestSignIn(t *testing.T) {
 	if p.cookie() != "" {
 		t.Error("the cookie is still there")
 	}
+}
+
+// TestOneSignIn: nodes have names in one domain. A page whose node dies goes on at another
+// name, and is still signed in there.
+func TestOneSignIn(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	var made struct{ Secret string }
+	if err := c.Nodes[0].Ask(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &made); err != nil {
+		t.Fatal(err)
+	}
+	var proxies []*httptest.Server
+	var names []string
+	for _, n := range c.Nodes[:2] { // Chromium finds all names below localhost at 127.0.0.1
+		proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(n.Base, "http://")}))
+		t.Cleanup(proxy.Close)
+		name := strings.Replace(proxy.URL, "http://127.0.0.1", n.Name+".tocsin.localhost", 1)
+		proxies, names = append(proxies, proxy), append(names, name)
+		n.Terminate(t, patience)
+		n.Restart(t, "--web.advertise-address="+name, "--web.cookie-domain=tocsin.localhost")
+	}
+	c.AwaitAgreement(t, patience)
+	if !testkit.Eventually(patience, 50*time.Millisecond, func() bool { return strings.Contains(c.Nodes[0].Get("/").Body, names[1]) }) {
+		t.Fatal("the page does not know the other node by its name")
+	}
+	c.Nodes[2].Kill()
+
+	p := open(t, "http://"+names[0]+"/sign-in")
+	p.write("[name=token]", made.Secret+"\r")
+	p.awaitText("footer", "n1, signed in as ann")
+	p.awaitElement("footer")
+	proxies[0].Close()
+	p.awaitText("footer", "n2, signed in as ann")
+	p.click("footer button")
+	p.await("signed out", `document.querySelector("footer a[href=sign-in]")`)
+
+	p.do(chromedp.Navigate(c.Nodes[1].Base + "/sign-in")) // an address is outside of the domain
+	p.write("[name=token]", made.Secret+"\r")
+	p.awaitText("footer", "signed in as ann")
 }
 
 // cookie is the page's, as a browser sends it. Its script does not see it.

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/cmd/tocsin/client"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/mute"
 )
 
 func newSilence(s Streams) *cobra.Command {
@@ -156,6 +158,27 @@ func (r *remote) sayMatched(ctx context.Context, c *client.Client, s *client.Sil
 		fmt.Fprintf(r.Err, "%s. Matches 1 firing alert.\n", active)
 	default:
 		fmt.Fprintf(r.Err, "%s. Matches %d firing alerts.\n", active, len(alerts))
+	}
+	r.warnBroad(ctx, c, alerts)
+}
+
+// warnBroad warns of a silence that matches critical alerts, or nearly all.
+func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
+	critical := 0
+	for i := range matched {
+		if alert.SeverityOf(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
+			critical++
+		}
+	}
+	if critical > 0 {
+		fmt.Fprintf(r.Err, "Warning: it matches critical alerts: %d.\n", critical)
+	}
+	if len(matched) <= mute.FewAlerts {
+		return
+	}
+	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	if err == nil && mute.NearlyAll(len(matched), len(all)) {
+		fmt.Fprintf(r.Err, "Warning: it matches nearly all alerts, %d of %d.\n", len(matched), len(all))
 	}
 }
 

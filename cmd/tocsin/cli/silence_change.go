@@ -79,6 +79,9 @@ func newSilenceExpire(r *remote) *cobra.Command {
 					return err
 				}
 				fmt.Fprintf(r.Err, "Expired: %s (%s)\n", matcherText(s.Matchers), strings.TrimSpace(s.Comment))
+				if !expired(s) {
+					fmt.Fprintf(r.Err, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
+				}
 				return nil
 			})
 		},

@@ -1,0 +1,61 @@
+package ui_test
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/why"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/answer"
+)
+
+func TestNotes(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	n.add("Down severity=critical", "Nobody can pay", time.Hour)
+	n.add("Slow severity=warning", "Search is slow", time.Hour)
+	h, id := n.handler(t), why.GroupID("team", n.groups[0].LedgerKey)
+	const note = `<b>see</b> https://t.example/4?a=1&b="x, not javascript:alert(1)`
+	post(h, "/note?group="+id, "name=mallory&comment="+url.QueryEscape(note))
+	p := read(t, get(h, "/group?id="+id))
+	p.says("noted", "Note by ann", note)
+	if !strings.Contains(p.body, `href="https://t.example/4?a=1&amp;b="`) || strings.Contains(p.body, `href="javascript`) {
+		t.Errorf("the links are wrong: %s", p.body)
+	}
+	if tags := read(t, get(h, "/")).all("tag"); len(tags) != 1 || text(tags[0]) != "1 note" {
+		t.Errorf("%d groups have a note", len(tags))
+	}
+	n.role = access.Viewer
+	if body := get(h, "/group?id="+id).Body.String(); strings.Contains(body, "Remove") || strings.Contains(body, "Add a note") {
+		t.Error("who may only read is offered a change")
+	}
+	n.role = access.Operator
+	if len(p.press(h, "Remove").all("noted")) != 0 {
+		t.Error("the note is still there")
+	}
+	read(t, post(h, "/note?group=none", "comment=x")).says("#toast", "not known")
+	n.records.Fail = &answer.Refusal{}
+	if w := post(h, "/note?group="+id, "comment=typed"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `value="typed"`) {
+		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
+	}
+}
+
+func TestListSaysWhatHappenedBefore(t *testing.T) {
+	t.Parallel()
+	for earlier, want := range map[int]string{1: "2nd", 8: "9th", 11: "12th", 20: "21st"} {
+		n := newNode()
+		a := n.add("Down severity=critical", "Nobody can pay", 10*time.Minute)
+		n.changes = changes.New(func() time.Time { return now }, nil)
+		for i := range 2 * earlier { // two groups notice each end
+			at := now.Add(time.Duration(i/2-earlier) * time.Hour)
+			n.changes.Note(changes.Change{Kind: changes.TimedOut, Hash: a.Hash, Began: at, At: at})
+		}
+		n.changes.Note(changes.Change{Kind: changes.Silenced, Hash: a.Hash, At: now.Add(-9 * time.Minute)})
+		n.changes.Note(changes.Change{Kind: changes.Unmuted, Hash: a.Hash, At: now.Add(-4 * time.Minute)})
+		n.page(t, "/").says("row", " "+want+" time in 24 h", "silence expired 4 min ago")
+	}
+}
