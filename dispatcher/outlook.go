@@ -21,6 +21,8 @@ type Outlook struct {
 	Notified bool
 	// Told are the alerts that it was certainly notified of as firing.
 	Told model.AlertSet
+	// Valid is how long forwarded alerts fire at the target; 0 unless it forwards.
+	Valid time.Duration
 	// Failures counts the failed tries since then. Sending: Node is sending now.
 	Failures int
 	Sending  bool
@@ -70,7 +72,7 @@ func (f *forecast) of(d *delivery) Outlook {
 	base := d.known()
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
-		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil,
+		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(),
 	}
 	if o.Sending {
 		o.Node = base.Claim.Node
@@ -98,6 +100,7 @@ func (f *forecast) reason(d *delivery, base *model.Entry, at time.Time) model.Re
 	v := f.viewAt(at)
 	s := v.situation(d.to.SendResolved(), false, base)
 	s.Now = millis(at)
+	s = d.forwarded(v, s, base)
 	if len(s.Firing) == 0 && !s.SendResolved {
 		return model.ReasonNone // the ledger is told, and the receiver is not
 	}

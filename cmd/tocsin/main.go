@@ -54,6 +54,10 @@
 //	     as a majority keeps its disks. There is one 40 s after enough nodes to found
 //	     it reach each other. Until then each of them pages by its own file (I10).
 //	I20  A node that comes late joins the cluster that is there, within 10 s.
+//	I23  What fires at home fires at the target within its time: an alert that is
+//	     forwarded is there within the time of I1, and without a gap unless no node
+//	     reaches the target for half of valid. It ends there within the same time, and
+//	     at the latest valid after the last post, also in a ring of clusters.
 package main
 
 import (

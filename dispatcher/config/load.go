@@ -33,6 +33,9 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.compile(); err != nil {
 		return nil, err
 	}
+	if err := l.addForwards(); err != nil {
+		return nil, err
+	}
 	return l.config, nil
 }
 

@@ -71,6 +71,7 @@ func (r *reader) all(root *yaml.Node) Extensions {
 		e.Receivers[r.receiver(name)] = r.policy(name.Value, n)
 	}
 	r.circles()
+	r.forwardsAlone()
 	for _, n := range r.items(root, "heartbeats", maxEntries) {
 		e.Heartbeats = append(e.Heartbeats, r.heartbeat(n))
 	}

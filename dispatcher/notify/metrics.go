@@ -16,6 +16,7 @@ type Metrics struct {
 	requests       *prometheus.CounterVec
 	requestsFailed *prometheus.CounterVec
 	latency        *prometheus.HistogramVec
+	forwarded      *prometheus.GaugeVec
 }
 
 // MetricsOptions are what NewMetrics needs.
@@ -73,9 +74,12 @@ func NewMetrics(o MetricsOptions) *Metrics {
 			Buckets:                     []float64{1, 5, 10, 15, 20},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}, names),
+		forwarded: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "tocsin_forward_last_success_timestamp_seconds", Help: "When this node last forwarded alerts to the receiver's cluster.",
+		}, []string{"receiver"}),
 	}
 	if o.Registerer != nil {
-		o.Registerer.MustRegister(m.latency)
+		o.Registerer.MustRegister(m.latency, m.forwarded)
 	}
 	if !o.ReceiverNames {
 		for _, t := range Types() {
@@ -146,4 +150,10 @@ func (m *Metrics) values(i *Integration) []string {
 		return []string{i.Name(), i.receiver}
 	}
 	return []string{i.Name()}
+}
+
+func (m *Metrics) forwardedNow(i *Integration) {
+	if m != nil {
+		m.forwarded.WithLabelValues(i.receiver).SetToCurrentTime()
+	}
 }

@@ -180,7 +180,8 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	var out []MissedResolved
 	for e := range in.Entries {
 		open := e.Must.Union(e.Maybe)
-		if len(open) == 0 || !before.getsResolved(e.Key) {
+		// Forwarded alerts expire at the target.
+		if len(open) == 0 || notify.Forwards(e.Key.Integration) || !before.getsResolved(e.Key) {
 			continue
 		}
 		key := groupKey{e.Key.Receiver, e.Key.Group}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -92,6 +93,9 @@ func stepOf(d *model.Delivery, name string) Step {
 	switch d.Outcome {
 	case model.OutcomeSent:
 		s.Kind, s.Text = Sent, name+" notified"
+		if notify.Forwards(d.Key.Integration) {
+			s.Text = "Forwarded to " + d.Key.Receiver
+		}
 		s.Note = MessageText(d) + fmt.Sprintf(", accepted in %d ms", d.Took)
 		if d.Degraded {
 			s.Note += ", sent without a quorum"

@@ -156,6 +156,8 @@ func (t *Teller) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []St
 		switch {
 		case o.Sending:
 			steps = append(steps, Step{At: model.At(t.opts.Now()), Kind: Next, Text: names[i] + " is being notified", Note: sender(&status, o.Node)})
+		case !o.Next.IsZero() && o.Valid > 0 && o.Failures == 0:
+			steps = append(steps, forwarding(o))
 		case !o.Next.IsZero():
 			s := next(names[i], o, g)
 			if ack != nil && o.Reason == model.ReasonRepeat {

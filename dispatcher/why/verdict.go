@@ -59,6 +59,8 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 		return Verdict{First: "No one reached: " + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
 	case len(failed) > 0:
 		return Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
+	case len(known) > 0 && all[0].Valid > 0 && all[0].Notified:
+		return Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
 	case len(known) > 0:
 		return Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
 	case sending:

@@ -158,6 +158,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 		}
 	})
 	wg.Go(func() { f.Receivers = e.targets(ctx) })
+	wg.Go(func() { f.Forwards = e.forwards(ctx) })
 	wg.Go(func() { f.Twins = doctor.FindTwins(e.firing()) })
 	f.Sources = e.sources.List()
 	f.Refused = e.refusedPosts()
@@ -265,6 +266,7 @@ const (
 	certificateMetric = "tocsin_certificate_expiry_timestamp_seconds"
 	backupMetric      = "tocsin_backup_last_success_timestamp_seconds"
 	applyMetric       = "tocsin_fsm_apply_duration_seconds"
+	loopedMetric      = "tocsin_forward_looped_total"
 	// enoughApplied is how many batches make a hundredth worth naming.
 	enoughApplied = 200
 )
@@ -286,6 +288,8 @@ func (e examiner) measured(f *doctor.Facts) {
 				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 {
 					f.Backup = &at
 				}
+			case loopedMetric:
+				f.Looped = int(m.GetCounter().GetValue())
 			case applyMetric:
 				for _, b := range m.GetHistogram().GetBucket() {
 					if total := m.GetHistogram().GetSampleCount(); total >= enoughApplied && float64(b.GetCumulativeCount()) <= 0.99*float64(total) {

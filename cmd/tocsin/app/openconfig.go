@@ -107,6 +107,7 @@ func (n *Node) loadOptions() config.Options {
 	return config.Options{
 		BaseDir:     filepath.Dir(n.opts.Settings.ConfigFile),
 		ExternalURL: n.external,
+		OwnURL:      ownURL(n.external, n.listeners),
 		Logger:      n.opts.Logger,
 		HTTP:        n.opts.Replace.ReceiverHTTP,
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),

@@ -12,6 +12,7 @@ import (
 
 	"tocsin/cmd/tocsin/client"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/plan"
 	"tocsin/httpapi/admin"
 )
@@ -133,6 +134,10 @@ func (r *remote) printTold(p *admin.ConfigPlan) {
 	}
 	for i := range p.Notifications {
 		n := &p.Notifications[i]
+		if notify.Forwards(n.Integration) {
+			r.printf("  %s would be forwarded to %s, such as %s\n", count(n.Firing, "alert"), n.Receiver, labelText(n.Example))
+			continue
+		}
 		r.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, labelText(n.Example))
 	}
 	if len(p.LeftOpen) > 0 {

@@ -8,7 +8,8 @@
 // is made of: package app fills them in.
 //
 // Nothing here changes anything but a temporary file in the data folder, and
-// nothing is sent to a receiver: a connection is made and closed. Facts hold no
+// nothing is sent to a receiver: a connection is made and closed. A cluster that
+// alerts are forwarded to gets an empty list of them. Facts hold no
 // secret: of a receiver's address only host and port.
 package doctor
 

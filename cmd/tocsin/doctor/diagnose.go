@@ -28,6 +28,7 @@ const (
 	CheckFile         = "configuration file"
 	CheckLocalFiles   = "files that receivers need"
 	CheckReceivers    = "receivers"
+	CheckForwards     = "forwarding"
 	CheckDeliveries   = "deliveries"
 	CheckPaused       = "notifications"
 	CheckDoors        = "who may join"
@@ -86,6 +87,7 @@ func Diagnose(answers []Answer) []Check {
 		machine(&f, n.label(), &n.Machine)
 		applying(&f, n)
 		refusals(&f, n)
+		forwards(&f, n)
 	}
 	newcomers(&f, nodes)
 	checkSplitCluster(&f, nodes)

@@ -58,6 +58,10 @@ type Facts struct {
 	// OtherClusterNodes are nodes of other clusters that it meets.
 	OtherClusterNodes []model.OtherClusterNode `json:"foreigners,omitempty"`
 	Receivers         []Target                 `json:"receivers,omitempty"`
+	// Forwards are the addresses that it forwards alerts to. Looped counts the forwarded alerts
+	// that it has dropped.
+	Forwards []Forward `json:"forwards,omitempty"`
+	Looped   int       `json:"forwards_looped,omitempty"`
 	// Files are marked so that they can be compared within one Round of questions.
 	Round   string      `json:"round,omitempty"`
 	Files   []LocalFile `json:"files,omitempty"`

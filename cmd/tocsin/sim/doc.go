@@ -48,6 +48,12 @@
 // A run ends when nothing has been left to do for a while after all faults are
 // over; one in sixteen goes on for as long as the product may take at all.
 //
+// # Several clusters
+//
+// sites_test.go puts several clusters on one network, with faults of their own: kills of whole
+// sites, and cuts between them in each direction. forward_test.go checks I23 there. These runs
+// take -sim.seed, -sim.runs and -sim.log, too; a seed is a schedule.
+//
 // # What can be repeated
 //
 // In a plain `go test` a seed is a schedule: the same steps at the same times,
