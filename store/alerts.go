@@ -86,22 +86,22 @@ func (l *Local) Sends() ([]model.Send, error) {
 
 // keyConfigFile has the number of a version of the configuration, and the
 // SHA-256 of what the node's own file said when that version came.
-var keyConfigFile = []byte("config file")
+func keyConfigFile(name string) []byte { return []byte("config file " + name) }
 
-// ConfigFileAt is the SHA-256 of what this node's configuration file said when
+// ConfigFileAt is the SHA-256 of what this node's configuration file of a name said when
 // version rev of the cluster's configuration came. If nothing is kept for rev, now
 // is kept and returned. Only the newest answer is kept.
 //
 // Errors: ErrDiskFull, ErrClosed, those of the disk.
-func (l *Local) ConfigFileAt(rev uint64, now [32]byte) (then [32]byte, err error) {
+func (l *Local) ConfigFileAt(name string, rev uint64, now [32]byte) (then [32]byte, err error) {
 	then = now
 	err = l.db.Update(func(tx *bbolt.Tx) error {
 		node := tx.Bucket(bucketNode)
-		if b := node.Get(keyConfigFile); len(b) == 8+len(then) && numberOf(b[:8]) == rev {
+		if b := node.Get(keyConfigFile(name)); len(b) == 8+len(then) && numberOf(b[:8]) == rev {
 			copy(then[:], b[8:])
 			return nil
 		}
-		return node.Put(keyConfigFile, append(number(rev), now[:]...))
+		return node.Put(keyConfigFile(name), append(number(rev), now[:]...))
 	})
 	if err != nil {
 		return then, fmt.Errorf("look up what the configuration file said: %w", classify(err))
@@ -113,14 +113,14 @@ func (l *Local) ConfigFileAt(rev uint64, now [32]byte) (then [32]byte, err error
 // came, in place of what was kept. It writes only if that is something else.
 //
 // Errors: ErrDiskFull, ErrClosed, those of the disk.
-func (l *Local) SetConfigFileAt(rev uint64, sum [32]byte) error {
+func (l *Local) SetConfigFileAt(name string, rev uint64, sum [32]byte) error {
 	want, known := append(number(rev), sum[:]...), false
 	err := l.db.View(func(tx *bbolt.Tx) error {
-		known = bytes.Equal(tx.Bucket(bucketNode).Get(keyConfigFile), want)
+		known = bytes.Equal(tx.Bucket(bucketNode).Get(keyConfigFile(name)), want)
 		return nil
 	})
 	if err == nil && !known {
-		err = l.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketNode).Put(keyConfigFile, want) })
+		err = l.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketNode).Put(keyConfigFile(name), want) })
 	}
 	if err != nil {
 		return fmt.Errorf("keep what the configuration file says: %w", classify(err))

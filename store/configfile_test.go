@@ -11,7 +11,7 @@ func TestWhatTheConfigurationFileSaid(t *testing.T) {
 	l := openLocal(t, path, time.Unix(1, 0))
 	want := func(rev uint64, now, then byte) {
 		t.Helper()
-		if got, err := l.ConfigFileAt(rev, [32]byte{now}); err != nil || got != [32]byte{then} {
+		if got, err := l.ConfigFileAt("a.yml", rev, [32]byte{now}); err != nil || got != [32]byte{then} {
 			t.Errorf("at version %d: %v, %v, want %d", rev, got[0], err, then)
 		}
 	}
@@ -23,7 +23,7 @@ func TestWhatTheConfigurationFileSaid(t *testing.T) {
 	l = openLocal(t, path, time.Unix(2, 0))
 	want(1, 'c', 'a')
 	want(2, 'c', 'c')
-	if err := l.SetConfigFileAt(2, [32]byte{'d'}); err != nil {
+	if err := l.SetConfigFileAt("a.yml", 2, [32]byte{'d'}); err != nil {
 		t.Fatal(err)
 	}
 	want(2, 'c', 'd')

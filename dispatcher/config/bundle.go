@@ -46,6 +46,12 @@ func Bundle(path string) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
+// HasRoute reports whether a text has a route: then it is a main file, whatever its name.
+func HasRoute(text []byte) bool {
+	d, _ := newDocument(MainFile, text)
+	return d != nil && lookup(d.root, "route") != nil
+}
+
 // ExtensionsPath is where the tocsin.yml of a main file is.
 func ExtensionsPath(main string) string { return filepath.Join(filepath.Dir(main), ExtensionsFile) }
 

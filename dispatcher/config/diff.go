@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -61,7 +60,7 @@ func Compare(from, to *model.ConfigVersion) (Diff, error) {
 			d.Secrets = append(d.Secrets, place)
 		}
 	}
-	d.Silent = d.Empty() && from != nil && to != nil && !bytes.Equal(from.YAML, to.YAML)
+	d.Silent = d.Empty() && from != nil && to != nil && from.Sum() != to.Sum()
 	return d, nil
 }
 
@@ -123,21 +122,45 @@ func writtenOf(v *model.ConfigVersion) (written, error) {
 		w.label = "version " + strconv.FormatUint(v.Rev, 10)
 	}
 	c := newCheck(MainFile, v.YAML)
-	if c.walker == nil {
+	c.extend(v.Tocsin)
+	if c.walker == nil || c.second == nil && !isBlank(v.Tocsin) {
 		return w, c.early
 	}
-	root := c.walker.doc.root
-	text, err := encode(maskedNode(root, configType))
-	if err != nil {
-		return w, err
-	}
 	// Nothing that is a secret in one place may show in another.
-	w.files[MainFile] = c.walker.masked(string(text))
 	for _, t := range v.Templates {
-		w.files[t.Name] = c.walker.masked(string(t.Text))
+		w.files[t.Name] = c.masked(string(t.Text))
 	}
-	collectSecrets(root, configType, "", w.secrets)
-	return w, nil
+	if c.second != nil {
+		if err := w.add(c, c.second.doc, extensionsType); err != nil {
+			return w, err
+		}
+	}
+	return w, w.add(c, c.walker.doc, configType)
+}
+
+// add adds a document without the secrets that c knows.
+func (w written) add(c *check, d *document, typ reflect.Type) error {
+	text, err := encode(maskedNode(d.root, typ))
+	if err != nil {
+		return err
+	}
+	w.files[d.name] = c.masked(string(text))
+	secrets := make(map[string]string)
+	collectSecrets(d.root, typ, "", secrets)
+	for place, secret := range secrets {
+		if d.name != MainFile {
+			place = d.name + ": " + place
+		}
+		w.secrets[place] = secret
+	}
+	return nil
+}
+
+// Shown are a version's files by name as Compare shows them: without comments and secrets.
+// The error is that of Compare.
+func Shown(v *model.ConfigVersion) (map[string]string, error) {
+	w, err := writtenOf(v)
+	return w.files, err
 }
 
 // collectSecrets notes the secrets at and below a node by their place, in which

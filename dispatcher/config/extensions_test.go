@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -66,6 +67,104 @@ partner: {name: us, to: ["http://b"], home: [region="eu"]}
 	} {
 		if !reflect.DeepEqual(pair[0], pair[1]) {
 			t.Errorf("%d: got %v, want %v", i, pair[0], pair[1])
+		}
+	}
+}
+
+// refused wants these problems, each by its beginning, and no others.
+func refused(t *testing.T, got config.Problems, want ...string) {
+	t.Helper()
+	if !slices.EqualFunc(got, want, func(p config.Problem, w string) bool { return strings.HasPrefix(p.String(), w) }) {
+		t.Errorf("the problems are\n%v\nwant\n%s", got, strings.Join(want, "\n"))
+	}
+}
+
+func TestAllProblemsOfBothFilesComeAtOnce(t *testing.T) {
+	v := with(`receivers:
+  oncal: {limit: {messages: 0, per: 10}}
+  oncall:
+    fallback: {after: 5m, to: global}
+    escalate: [{after: 15m, to: leads}, {after: 5m, to: leads}]
+  leads:
+    fallback: {after: 10ms, to: oncall}
+    forward: {to: [am1, "http://u:hunter22@am2"]}
+heartbeats:
+  - {name: a/b, by: [cluster]}
+  - {name: p, matchers: [], labels: {alertname: x}}
+  - {name: p, timeout: 5m}
+pings: [{receiver: snitch, heard: [q], delivers: [snitch]}]
+partner: {name: us, to: ["http://b"]}
+route: {}
+`)
+	v.YAML = append(v.YAML, "heartbeats: []\n---\npings: []\n"...)
+	refused(t, config.CheckVersion("d/a.yml", v, config.Options{}),
+		"d/a.yml:9:1: unknown key heartbeats; it belongs in tocsin.yml",
+		"d/a.yml:11:1: only the first document of a file is read; move this to tocsin.yml",
+		`d/tocsin.yml:2:3: there is no receiver "oncal"; did you mean oncall?`,
+		"d/tocsin.yml:2:29: messages: write a number from 1",
+		"d/tocsin.yml:2:37: per: ",
+		`d/tocsin.yml:4:31: the receiver "global" has no integrations`,
+		"d/tocsin.yml:5:49: every step counts from the first notification",
+		"d/tocsin.yml:5:57: leads is in line 5 already",
+		"d/tocsin.yml:7:23: write a duration from 1s",
+		"d/tocsin.yml:7:33: this makes a circle, oncall → leads → oncall",
+		"d/tocsin.yml:8:20: write a URL",
+		"d/tocsin.yml:8:25: write the URL without a user",
+		"d/tocsin.yml:10:12: write a name",
+		"d/tocsin.yml:10:17: a heartbeat without matchers",
+		"d/tocsin.yml:11:25: matchers: write 1 to",
+		"d/tocsin.yml:11:38: the alert HeartbeatLost sets the label alertname",
+		`d/tocsin.yml:12:12: there is a heartbeat "p" in line 11`,
+		"d/tocsin.yml:12:15: unknown key timeout; the keys here are after, by,",
+		`d/tocsin.yml:13:36: there is no heartbeat "q"`,
+		"d/tocsin.yml:13:51: after one outage of snitch",
+		"d/tocsin.yml:14:10: home is missing",
+		"d/tocsin.yml:15:1: unknown key route; it belongs in alertmanager.yml")
+}
+
+func TestExtensionsThatCannotWorkHere(t *testing.T) {
+	o := config.Options{BaseDir: t.TempDir(), NeedFiles: true}
+	for text, want := range map[string]string{
+		"heartbeats: [{name: a}, {name: b, labels: {severity: info}}]":                                 ":1:25: no one would be notified of its loss",
+		"partner: {name: us, to: ['http://b'], home: [a=b], http_config:\n {bearer_token_file: gone}}": ":2:22: read file",
+		"heartbeats: [{name: a, matchers: ['a=~\"" + strings.Repeat("(.*a){999}", 20) + "\"']}]":       ":1:35: regular expression is too costly",
+		"pings: [" + strings.Repeat("{},", 1001) + "]":                                                 ":1:3009: pings has 1001 entries",
+		"---\n---\npings: []":          ":1:1: the file is empty",
+		strings.Repeat("#", 256<<10+1): ": the file has 262145 bytes",
+	} {
+		v := with(text)
+		v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{matchers: [severity=info], receiver: global}]}", 1))
+		refused(t, config.CheckVersion("a.yml", v, o), "tocsin.yml"+want)
+	}
+}
+
+func TestWarningsOfExtensions(t *testing.T) {
+	v := with(`receivers:
+  unused: {limit: {messages: 1, per: 1m}}
+  global: {forward: {to: ["http://a"]}}
+heartbeats: [{name: a, matchers: [a=b], after: 1m}, {name: b, after: 1m}]
+partner: {name: us, to: ["http://b"], home: [region=eu]}
+`)
+	v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{receiver: global, continue: true}]}", 1))
+	warned(t, v,
+		"f.yml:1:27: a group can have alerts of this cluster and of its partner",
+		`f.yml:1:59: alerts that take this route are forwarded, and "oncall" is not notified`,
+		"tocsin.yml:2:3: no route leads to",
+		"tocsin.yml:4:48: Prometheus sends an alert again only")
+}
+
+// A value of the wrong kind is a problem wherever it stands, and no panic.
+func TestExtensionsOfAnyShape(t *testing.T) {
+	for _, frame := range []string{
+		"receivers: X", "receivers: {oncall: X}", "receivers: {oncall: {fallback: X, escalate: X, limit: X, forward: X}}",
+		"receivers: {oncall: {escalate: [X, {after: X, to: X}, X], forward: {to: X, labels: X, http_config: X}}}",
+		"heartbeats: X", "heartbeats: [X, {name: X, matchers: X, by: X}]", "pings: [X, {receiver: X, heard: X, delivers: X}]",
+		"partner: X", "teams: {a: X, b: {matchers: X}}",
+	} {
+		for _, x := range []string{"5", "[null]", "[[a]]", "{a: [b]}", "''"} {
+			if text := strings.ReplaceAll(frame, "X", x); len(config.CheckVersion("a.yml", with(text), config.Options{})) == 0 {
+				t.Errorf("%s is taken", text)
+			}
 		}
 	}
 }

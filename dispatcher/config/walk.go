@@ -156,7 +156,17 @@ func templatedBelow(p place, key string, typ reflect.Type) bool {
 
 func (w *walker) unknown(key *yaml.Node, typ reflect.Type) {
 	known := slices.Collect(maps.Keys(shapeOf(base(typ)).keys))
-	w.complain(key, "unknown key %s%s", key.Value, didYouMean(key.Value, append(known, ours(typ)...)))
+	advice := didYouMean(key.Value, append(known, ours(typ)...))
+	switch has := func(t reflect.Type) bool { return shapeOf(t).typeOf(key.Value) != nil }; {
+	case typ == configType && has(extensionsType), base(typ) == receiverType && has(reflect.TypeFor[Policy]()):
+		advice = "; it belongs in " + ExtensionsFile
+	case typ == extensionsType && has(configType):
+		advice = "; it belongs in " + MainFile
+	case advice == "" && base(typ).PkgPath() == extensionsType.PkgPath():
+		slices.Sort(known)
+		advice = "; the keys here are " + strings.Join(known, ", ")
+	}
+	w.complain(key, "unknown key %s%s", key.Value, advice)
 	w.give(key)
 }
 

@@ -70,10 +70,8 @@ func (p *Plan) config(living, backup *fsm.View, o RestoreOptions) {
 	if is != nil {
 		base = is.Rev
 	}
-	v := model.ConfigVersion{
-		YAML: was.YAML, Templates: was.Templates, SHA256: was.Sum(), Author: o.Author,
-		Comment: fmt.Sprintf("version %d of the backup of %s", was.Rev, o.Name),
-	}
+	v := *was.Texts()
+	v.Author, v.Comment = o.Author, fmt.Sprintf("version %d of the backup of %s", was.Rev, o.Name)
 	p.ConfigFrom = was.Rev
 	p.Config = &command.PutConfig{BaseRev: base, Version: v}
 	// The same restore, tried again, is the same proposal.

@@ -16,9 +16,13 @@
 package model
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"slices"
+	"strings"
 )
 
 // ConfigVersion is one version of the configuration, with the templates that
@@ -26,6 +30,9 @@ import (
 type ConfigVersion struct {
 	// Rev counts versions from 1.
 	Rev uint64
+	// MainRev is the version in which YAML or Templates last changed, TocsinRev the same for Tocsin.
+	// Who proposes the version sets them by Follow; 0 stands for Rev.
+	MainRev, TocsinRev uint64
 	// YAML is the text as it was proposed.
 	YAML []byte
 	// Templates are the template files, in the order of their names.
@@ -51,9 +58,48 @@ type ConfigFile struct {
 	Text []byte
 }
 
+// Equal reports whether two files have the same name and text.
+func (f ConfigFile) Equal(o ConfigFile) bool { return f.Name == o.Name && bytes.Equal(f.Text, o.Text) }
+
 // Texts is a version with the same texts and their sum, and nothing else.
 func (c *ConfigVersion) Texts() *ConfigVersion {
 	return &ConfigVersion{YAML: c.YAML, Templates: c.Templates, Tocsin: c.Tocsin, Teams: c.Teams, SHA256: c.Sum()}
+}
+
+// Over is Texts of the version that c makes of base, which may be nil. A file that is nil in c stays
+// as it is in base, the main file with its templates; so do the teams' files that c does not
+// list. An empty file removes.
+func (c *ConfigVersion) Over(base *ConfigVersion) *ConfigVersion {
+	var v ConfigVersion
+	if base != nil {
+		v = *base
+	}
+	if c.YAML != nil {
+		v.YAML, v.Templates = c.YAML, c.Templates
+	}
+	if c.Tocsin != nil {
+		v.Tocsin = c.Tocsin
+	}
+	v.Teams = slices.Concat(c.Teams, v.Teams)
+	slices.SortStableFunc(v.Teams, func(a, b ConfigFile) int { return strings.Compare(a.Name, b.Name) })
+	v.Teams = slices.CompactFunc(v.Teams, func(a, b ConfigFile) bool { return a.Name == b.Name })
+	v.Teams = slices.DeleteFunc(v.Teams, func(f ConfigFile) bool { return len(f.Text) == 0 })
+	return v.Texts()
+}
+
+// Follow numbers c as the version after before, which is nil for the first.
+func (c *ConfigVersion) Follow(before *ConfigVersion) {
+	if before == nil {
+		c.Rev, c.MainRev, c.TocsinRev = 1, 1, 1
+		return
+	}
+	c.Rev, c.MainRev, c.TocsinRev = before.Rev+1, cmp.Or(before.MainRev, before.Rev), cmp.Or(before.TocsinRev, before.Rev)
+	if !bytes.Equal(c.YAML, before.YAML) || !slices.EqualFunc(c.Templates, before.Templates, ConfigFile.Equal) {
+		c.MainRev = c.Rev
+	}
+	if !bytes.Equal(c.Tocsin, before.Tocsin) {
+		c.TocsinRev = c.Rev
+	}
 }
 
 // Hash is the first 12 hexadecimal digits of SHA256, for people.

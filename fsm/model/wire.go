@@ -231,6 +231,8 @@ func (c *ConfigVersion) Wire(w *wire.Codec) {
 	wire.Array(w, 8, c.Token[:])
 	wire.Bytes(w, 9, &c.Tocsin)
 	wire.List(w, 10, &c.Teams)
+	wire.Uint(w, 11, &c.MainRev)
+	wire.Uint(w, 12, &c.TocsinRev)
 }
 
 // Wire is the form of ConfigFile.

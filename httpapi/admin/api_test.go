@@ -80,7 +80,7 @@ func TestApplyConfig(t *testing.T) {
 	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `"2"`); n.fake.base != 2 {
 		t.Errorf("If-Match: base %d", n.fake.base)
 	}
-	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `*`); n.fake.base != 0 {
+	if n.do("POST", "/config", `{"yaml":"x"}`, "If-Match", `*`); n.fake.base != 2 { // the other files are those of version 2
 		t.Errorf("If-Match: *: base %d", n.fake.base)
 	}
 	for _, match := range []string{`"x"`, `"3"`} {

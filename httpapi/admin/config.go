@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/answer"
 )
 
-// ConfigVersion is a version of the configuration. YAML and Templates are left
+// ConfigVersion is a version of the configuration. The files are left
 // out of lists.
 type ConfigVersion struct {
 	Rev     uint64     `json:"rev"`
@@ -26,6 +26,8 @@ type ConfigVersion struct {
 	DifferingFile string     `json:"differing_file,omitempty"`
 	YAML          string     `json:"yaml,omitempty"`
 	Templates     []Template `json:"templates,omitempty"`
+	// Tocsin is tocsin.yml.
+	Tocsin string `json:"tocsin,omitempty"`
 }
 
 // Template is a template file.
@@ -77,6 +79,13 @@ func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFil
 	out.YAML, out.DifferingFile = masked, differingFile
 	for _, t := range v.Templates {
 		out.Templates = append(out.Templates, Template{Name: t.Name, Text: string(t.Text)})
+	}
+	if len(v.Tocsin) > 0 {
+		shown, err := config.Shown(v)
+		if err != nil {
+			return err
+		}
+		out.Tocsin = shown[config.ExtensionsFile]
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
 	answer.JSON(c.Response(), http.StatusOK, out)

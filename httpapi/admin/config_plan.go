@@ -79,11 +79,11 @@ func (a *API) planConfig(c echo.Context) error {
 	if err := readBody(c, &p); err != nil {
 		return err
 	}
-	v, err := a.proposed(&p)
+	active := a.opts.Versions.Active()
+	v, err := a.proposed(&p, active)
 	if err != nil {
 		return err
 	}
-	active := a.opts.Versions.Active()
 	out := ConfigPlan{Base: revOf(active), Moves: []Move{}, Notifications: []PlannedNotification{}, LeftOpen: []LeftOpen{}}
 	if out.Problems = a.opts.Versions.Check(v); len(out.Problems) > 0 {
 		answer.JSON(c.Response(), http.StatusOK, out)

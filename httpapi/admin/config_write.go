@@ -27,14 +27,17 @@ const (
 	maxRemark    = 4 << 10
 )
 
-// Proposal is the body of POST /config and POST /config/check.
+// Proposal is the body of POST /config and POST /config/check. A file that it does not
+// have stays as it is.
 type Proposal struct {
 	YAML      string     `json:"yaml,omitempty"`
 	Templates []Template `json:"templates,omitempty"`
-	Author    string     `json:"author,omitempty"`
-	Comment   string     `json:"comment,omitempty"`
-	BaseRev   uint64     `json:"base_rev,omitempty"`
-	FromRev   uint64     `json:"from_rev,omitempty"`
+	// Tocsin is tocsin.yml; an empty one removes.
+	Tocsin  *string `json:"tocsin,omitempty"`
+	Author  string  `json:"author,omitempty"`
+	Comment string  `json:"comment,omitempty"`
+	BaseRev uint64  `json:"base_rev,omitempty"`
+	FromRev uint64  `json:"from_rev,omitempty"`
 }
 
 func (a *API) checkConfig(c echo.Context) error {
@@ -42,7 +45,7 @@ func (a *API) checkConfig(c echo.Context) error {
 	if err := readBody(c, &p); err != nil {
 		return err
 	}
-	v, err := a.proposed(&p)
+	v, err := a.proposed(&p, a.opts.Versions.Active())
 	if err != nil {
 		return err
 	}
@@ -65,33 +68,45 @@ func (a *API) applyConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	v, err := a.proposed(&p)
-	if err != nil {
-		return err
+	out, err := a.apply(c, &p, base)
+	for i := 1; i < applyTries && base == 0 && errors.Is(err, answer.ErrConflict); i++ {
+		out, err = a.apply(c, &p, base)
 	}
-	active := a.opts.Versions.Active()
-	if base != 0 && revOf(active) != base {
-		return a.overtaken(base)
-	}
-	if active != nil && active.Sum() == v.Sum() {
-		same := a.meta(active)
-		same.Unchanged = true
-		answer.JSON(c.Response(), http.StatusOK, same)
-		return nil
-	}
-	v.Author = authorOf(access.Actor(c.Request().Context()), p.Author)
-	rev, err := a.opts.Versions.Apply(c.Request().Context(), v, base)
 	if base != 0 && errors.Is(err, answer.ErrConflict) {
 		return a.overtaken(base)
 	}
 	if err != nil {
 		return err
 	}
-	a.opts.Logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
-	answer.JSON(c.Response(), http.StatusOK, ConfigVersion{
-		Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment,
-	})
+	answer.JSON(c.Response(), http.StatusOK, out)
 	return nil
+}
+
+// applyTries is how often a proposal is laid over the active version while others are first.
+const applyTries = 32
+
+// apply makes the version after the active one, and after no other: the files that p does not
+// have are taken from it. Error: answer.ErrConflict if another version was first.
+func (a *API) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, error) {
+	ctx, active := c.Request().Context(), a.opts.Versions.Active()
+	v, err := a.proposed(p, active)
+	switch {
+	case err != nil:
+		return ConfigVersion{}, err
+	case base != 0 && revOf(active) != base:
+		return ConfigVersion{}, answer.ErrConflict
+	case active != nil && active.Sum() == v.Sum():
+		same := a.meta(active)
+		same.Unchanged = true
+		return same, nil
+	}
+	v.Author, v.Comment = authorOf(access.Actor(ctx), p.Author), p.Comment
+	rev, err := a.opts.Versions.Apply(ctx, v, revOf(active))
+	if err != nil {
+		return ConfigVersion{}, err
+	}
+	a.opts.Logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
+	return ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment}, nil
 }
 
 // authorOf is who a version is by: the name by which the node knows who asks, beside
@@ -143,32 +158,42 @@ func revOf(v *model.ConfigVersion) uint64 {
 	return v.Rev
 }
 
-// proposed is the version that the body asks for, with its sum.
-func (a *API) proposed(p *Proposal) (*model.ConfigVersion, error) {
+// proposed is the texts, with their sum, that the body makes of active, which may be nil.
+func (a *API) proposed(p *Proposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
 	if err := p.check(); err != nil {
 		return nil, err
 	}
-	v := &model.ConfigVersion{YAML: []byte(p.YAML), Author: p.Author, Comment: p.Comment}
+	if p.FromRev == 0 {
+		return p.files().Over(active), nil
+	}
+	old, err := a.version(p.FromRev)
+	if err != nil {
+		return nil, err
+	}
+	return old.Texts(), nil
+}
+
+// files has the files of the proposal; the others are nil.
+func (p *Proposal) files() *model.ConfigVersion {
+	v := new(model.ConfigVersion)
+	if p.YAML != "" {
+		v.YAML = []byte(p.YAML)
+	}
+	if p.Tocsin != nil {
+		v.Tocsin = []byte(*p.Tocsin)
+	}
 	for _, t := range p.Templates {
 		v.Templates = append(v.Templates, model.ConfigFile{Name: t.Name, Text: []byte(t.Text)})
 	}
-	if p.FromRev != 0 {
-		old, err := a.version(p.FromRev)
-		if err != nil {
-			return nil, err
-		}
-		v.YAML, v.Templates = old.YAML, old.Templates
-	}
 	slices.SortFunc(v.Templates, func(x, y model.ConfigFile) int { return strings.Compare(x.Name, y.Name) })
-	v.SHA256 = v.Sum()
-	return v, nil
+	return v
 }
 
 func (p *Proposal) check() error {
 	switch {
-	case p.FromRev != 0 && (p.YAML != "" || len(p.Templates) > 0):
-		return badRequest("from_rev excludes yaml and templates", "give one or the other")
-	case p.FromRev == 0 && p.YAML == "":
+	case p.FromRev != 0 && (p.YAML != "" || len(p.Templates) > 0 || p.Tocsin != nil):
+		return badRequest("from_rev excludes yaml, templates and tocsin", "give one or the other")
+	case p.FromRev == 0 && p.YAML == "" && (p.Tocsin == nil || len(p.Templates) > 0):
 		return badRequest("yaml is missing", "give the configuration as a string, or from_rev to bring an older version back")
 	case len(p.YAML) > maxYAML:
 		return badRequest("yaml is longer than 4 MiB", "")

@@ -55,8 +55,8 @@ func (p *Pages) planRollback(ctx context.Context, v *model.ConfigVersion, active
 
 // textsOf is a new version with the texts of an old one.
 func textsOf(old *model.ConfigVersion) *model.ConfigVersion {
-	v := &model.ConfigVersion{YAML: old.YAML, Templates: old.Templates, Comment: fmt.Sprintf("rollback to version %d", old.Rev)}
-	v.SHA256 = v.Sum()
+	v := old.Texts()
+	v.Comment = fmt.Sprintf("rollback to version %d", old.Rev)
 	return v
 }
 

@@ -25,33 +25,75 @@ import (
 // What counts is that the file changed here, not what it says: to go back to an old
 // text, by a revert in Git for instance, needs no other steps than any edit. Who wants
 // an overruled file to run says so with `tocsin config apply`.
+//
+// The main file and tocsin.yml are judged each by itself. So an edit of one does not bring
+// an old text of the other back, and a version overrules only the files that it changed.
 
-// fileMemory keeps what the file said, over restarts.
+// fileMemory keeps what the files said, over restarts.
 type fileMemory interface {
-	ConfigFileAt(rev uint64, now [32]byte) (then [32]byte, err error)
-	SetConfigFileAt(rev uint64, sum [32]byte) error
+	ConfigFileAt(name string, rev uint64, now [32]byte) (then [32]byte, err error)
+	SetConfigFileAt(name string, rev uint64, sum [32]byte) error
 }
 
-// changed reports whether the file was changed after the active version came.
-func (c *configs) changed(active, file *model.ConfigVersion) (bool, error) {
+// ownFile is the main file with its templates, or tocsin.yml, as this node has it.
+type ownFile struct {
+	name, path string
+	// texts has nothing of the other file. sum is zero if the file is not there.
+	texts *model.ConfigVersion
+	sum   [32]byte
+	// rev is the version in which the cluster's text of this file last changed.
+	rev uint64
+}
+
+func (c *configs) ownFiles(active, read *model.ConfigVersion) []ownFile {
+	main := ownFile{
+		name: config.MainFile, path: c.opts.File, rev: cmp.Or(active.MainRev, active.Rev),
+		texts: &model.ConfigVersion{YAML: read.YAML, Templates: read.Templates},
+	}
+	second := ownFile{
+		name: config.ExtensionsFile, path: config.ExtensionsPath(c.opts.File), rev: cmp.Or(active.TocsinRev, active.Rev),
+		texts: &model.ConfigVersion{Tocsin: read.Tocsin},
+	}
+	if main.sum = main.texts.Sum(); read.Tocsin != nil {
+		second.sum = second.texts.Sum()
+	}
+	return []ownFile{main, second}
+}
+
+// edited is the active version with the files that were changed after it came; active itself
+// if none was. Error: errConflict if it has overruled one of the files.
+func (c *configs) edited(active, read *model.ConfigVersion) (*model.ConfigVersion, error) {
 	if active == nil {
-		return true, nil
+		return read, nil
 	}
-	if active.Sum() == file.Sum() {
-		return false, nil
+	next := active
+	for _, f := range c.ownFiles(active, read) {
+		then := f.sum
+		if f.texts.Over(active).SHA256 != active.SHA256 {
+			var err error
+			if then, err = c.opts.Said.ConfigFileAt(f.name, f.rev, f.sum); err != nil {
+				return nil, err
+			}
+		}
+		if then != f.sum {
+			next = f.texts.Over(next)
+		} else if !c.agrees(active, f) {
+			return nil, overruledBy(active, f.path)
+		}
 	}
-	then, err := c.opts.Said.ConfigFileAt(active.Rev, file.Sum())
-	return then != file.Sum(), err
+	return next, nil
 }
 
-// came notes what the file says when version rev comes.
-func (c *configs) came(rev uint64) {
-	file, err := config.Bundle(c.opts.File)
+// came notes what the files say when a version comes.
+func (c *configs) came(v *model.ConfigVersion) {
+	read, err := config.Bundle(c.opts.File)
 	if err != nil {
 		return // compare says so
 	}
-	if _, err := c.opts.Said.ConfigFileAt(rev, file.Sum()); err != nil {
-		c.opts.Logger.Warn("the next reload may misjudge whether the configuration file has changed", "err", err)
+	for _, f := range c.ownFiles(v, read) {
+		if _, err := c.opts.Said.ConfigFileAt(f.name, f.rev, f.sum); err != nil {
+			c.opts.Logger.Warn("the next reload may misjudge whether the configuration file has changed", "err", err)
+		}
 	}
 }
 
@@ -68,20 +110,22 @@ func overruledBy(active *model.ConfigVersion, file string) error {
 
 // agrees reports whether the file says what is active, comments and layout aside,
 // and remembers it.
-func (c *configs) agrees(active, file *model.ConfigVersion) bool {
-	if active.Sum() != file.Sum() {
-		if d, err := config.Compare(active, file); err != nil || !d.Empty() {
+func (c *configs) agrees(active *model.ConfigVersion, f ownFile) bool {
+	if with := f.texts.Over(active); with.SHA256 != active.SHA256 {
+		if d, err := config.Compare(active, with); err != nil || !d.Empty() {
 			return false
 		}
 	}
-	c.remember(active.Rev, file)
+	c.remember(f)
 	return true
 }
 
-// remember has the file count as unchanged as long as it stays as it is.
-func (c *configs) remember(rev uint64, file *model.ConfigVersion) {
-	if err := c.opts.Said.SetConfigFileAt(rev, file.Sum()); err != nil {
-		c.opts.Logger.Warn("the next reload may misjudge whether the configuration file has changed", "err", err)
+// remember has files count as unchanged as long as they stay as they are.
+func (c *configs) remember(files ...ownFile) {
+	for _, f := range files {
+		if err := c.opts.Said.SetConfigFileAt(f.name, f.rev, f.sum); err != nil {
+			c.opts.Logger.Warn("the next reload may misjudge whether the configuration file has changed", "err", err)
+		}
 	}
 }
 

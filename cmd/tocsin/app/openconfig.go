@@ -29,7 +29,7 @@ func (n *Node) checkFirst() error {
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) {
 		return nil
 	}
-	if _, err := readNewConfig(s.ConfigFile, n.load, n.opts.Logger); err != nil {
+	if _, err := readNewConfig(s.ConfigFile, nil, n.load, n.opts.Logger); err != nil {
 		return fmt.Errorf("--config.file=%s cannot be the first configuration of this node:\n%w", s.ConfigFile, err)
 	}
 	return nil

@@ -156,7 +156,8 @@ func TestReloadRightAfterTheStart(t *testing.T) {
 		b := newBench(t, "route: {}")
 		b.write(secondYAML)
 		b.before = func() {
-			b.remember(1, &model.ConfigVersion{YAML: []byte(firstYAML)})
+			first := &model.ConfigVersion{Rev: 1, YAML: []byte(firstYAML)}
+			b.remember(b.ownFiles(first, first)...)
 			b.put(firstYAML)
 		}
 		if err := b.Reload(t.Context()); err != nil {

@@ -87,6 +87,9 @@ func (v *versions) Apply(ctx context.Context, c *model.ConfigVersion, baseRev ui
 	if problems := v.Check(c); len(problems) > 0 {
 		return 0, &admin.Invalid{Problems: problems}
 	}
+	if active := v.machine.View().Config(); active != nil && active.Rev == baseRev {
+		c.Follow(active)
+	}
 	rev, err := v.configs.put(ctx, command.PutConfig{BaseRev: baseRev, Token: newToken(), Version: *c})
 	if errors.Is(err, answer.ErrConflict) {
 		return 0, &answer.Denied{Reason: answer.ErrConflict, Text: "the configuration was changed meanwhile"}

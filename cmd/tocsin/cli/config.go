@@ -45,6 +45,9 @@ func newConfigShow(r *remote) *cobra.Command {
 					return err
 				}
 				r.printf("# version %d, %s, by %s: %s\n%s", v.Rev, when(v.At), dash(v.Author), dash(v.Comment), v.YAML)
+				for _, f := range furtherFiles(&v) {
+					r.printf("---\n# %s\n%s", f.Name, f.Text)
+				}
 				r.sayFileDiffers(&v)
 				if r.output == asJSON {
 					return printJSON(r.Out, v)
@@ -55,6 +58,15 @@ func newConfigShow(r *remote) *cobra.Command {
 	}
 	cmd.Flags().Uint64Var(&rev, "rev", 0, "Another version than the active one.")
 	return cmd
+}
+
+// furtherFiles are those of a version that only Tocsin reads.
+func furtherFiles(v *admin.ConfigVersion) []admin.Template {
+	var files []admin.Template
+	if v.Tocsin != "" {
+		files = append(files, admin.Template{Name: config.ExtensionsFile, Text: v.Tocsin})
+	}
+	return files
 }
 
 // sayFileDiffers says how to have the cluster run the node's file instead of v.
@@ -108,7 +120,8 @@ func newConfigCheck(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE...",
 		Short: "Find all that is wrong with configuration files, without a node",
-		Long: "Find all that is wrong with configuration files, without a node.\n\n" +
+		Long: "Find all that is wrong with configuration files, without a node. A main file and\n" +
+			"the tocsin.yml beside it are checked together.\n\n" +
 			"Files that a configuration names (url_file, password_file, ca_file, templates) are\n" +
 			"looked for on this machine, as the user that you are. It cannot know what is on the\n" +
 			"nodes, so one that cannot be read here is a warning on the standard error\n" +
@@ -143,6 +156,9 @@ func newConfigCheck(r *remote) *cobra.Command {
 
 // check says what is in a file; the error is all that is wrong with it.
 func (r *remote) check(file string) error {
+	if text, ok := extensionsIn(file); ok {
+		return r.checkExtensions(file, text)
+	}
 	v, err := config.Bundle(file)
 	if err != nil {
 		return err
@@ -161,6 +177,29 @@ func (r *remote) check(file string) error {
 	return r.print(summary(file, v, loaded, missing, warnings), func(t *table) {
 		t.row(fmt.Sprintf("%s: good: %d receivers, %d inhibit rules, %d templates",
 			file, len(loaded.ReceiverNames), len(loaded.InhibitRules), len(v.Templates)))
+		if e := &loaded.Extensions; v.Tocsin != nil {
+			t.row(fmt.Sprintf("%s: good: %d receivers, %d heartbeats, %d pings, %d teams",
+				config.ExtensionsPath(file), len(e.Receivers), len(e.Heartbeats), len(e.Pings), len(e.Teams)))
+		}
+	})
+}
+
+// checkExtensions checks a tocsin.yml with the main file beside it, or else alone.
+func (r *remote) checkExtensions(file, text string) error {
+	main := filepath.Join(filepath.Dir(file), config.MainFile)
+	if _, err := os.Stat(main); err == nil {
+		return r.check(main)
+	}
+	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
+		return err
+	}
+	return r.goodAlone(file, "the names of its receivers")
+}
+
+// goodAlone says that a file is good, but for what only the cluster can check.
+func (r *remote) goodAlone(file, unchecked string) error {
+	return r.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
+		t.row(fmt.Sprintf("%s: good by itself; `tocsin config plan` also checks %s", file, unchecked))
 	})
 }
 
@@ -216,8 +255,8 @@ func newConfigExport(r *remote) *cobra.Command {
 		Use:   "export FOLDER",
 		Short: "Write what the cluster runs into a folder, as Alertmanager reads it",
 		Long: "Write the active version into a folder: alertmanager.yml, which Alertmanager reads\n" +
-			"too, and its templates. Secrets are masked, since nodes never give them out: put\n" +
-			"them in before you use it.",
+			"too, its templates and tocsin.yml. Secrets are masked, since nodes never give them\n" +
+			"out: put them in before you use it.",
 		Args: between(1, 1, "a folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -248,7 +287,7 @@ func export(v *admin.ConfigVersion, folder string) ([]string, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("export configuration: %w", err)
 	}
-	files := []admin.Template{{Name: "alertmanager.yml", Text: v.YAML}}
+	files := append([]admin.Template{{Name: config.MainFile, Text: v.YAML}}, furtherFiles(v)...)
 	for _, t := range v.Templates {
 		files = append(files, admin.Template{Name: filepath.Base(t.Name), Text: t.Text})
 	}

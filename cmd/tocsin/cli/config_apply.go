@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -16,18 +18,20 @@ import (
 func newConfigApply(r *remote) *cobra.Command {
 	var p admin.Proposal
 	cmd := &cobra.Command{
-		Use:   "apply [FILE]",
+		Use:   "apply [FILE [tocsin.yml]]",
 		Short: "Apply a configuration file and its templates to all nodes",
 		Long: "Apply a configuration file and the templates that it names to all nodes, or with\n" +
 			"--from-rev an older version again. All nodes change at once. A file that\n" +
-			"says what runs already changes nothing and makes no version.",
-		Args: between(0, 1, "one configuration file"),
+			"says what runs already changes nothing and makes no version.\n\n" +
+			"A tocsin.yml beside the file is applied with it. You can also name one, alone or as\n" +
+			"the second file. A file that is not given stays as it is; an empty tocsin.yml removes.",
+		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := propose(&p, args)
+			from, err := propose(&p, args)
 			if err != nil {
 				return err
 			}
-			return r.apply(cmd, p, file)
+			return r.apply(cmd, p, from)
 		},
 	}
 	applyFlags(cmd, &p)
@@ -78,7 +82,7 @@ func newConfigRollback(r *remote) *cobra.Command {
 			if p.Comment == "" {
 				p.Comment = "rollback to version " + args[0]
 			}
-			return r.apply(cmd, p, "")
+			return r.apply(cmd, p, nil)
 		},
 	}
 	applyFlags(cmd, &p)
@@ -103,14 +107,14 @@ func applyFlags(cmd *cobra.Command, p *admin.Proposal) {
 const fileStays = "The nodes' configuration files were not changed. Change them as well: after the next edit of one, a reload proposes all that\n" +
 	"it says, which undoes this. `tocsin config diff` shows what this changed"
 
-// apply has the cluster run a proposal; file is what the user gave, if anything.
-func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, file string) error {
+// apply has the cluster run a proposal.
+func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.waiting("the nodes are asked whether they can load it")
 		v, err := c.ApplyConfig(ctx, p)
 		done()
 		if err != nil {
-			return r.withProblems(err, file)
+			return r.withProblems(err, from)
 		}
 		err = r.print(v, func(t *table) {
 			if v.Unchanged {
@@ -126,27 +130,60 @@ func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, file string) error 
 	})
 }
 
-// propose fills p with the file that the arguments name, unless it has the number
-// of a version: one of the two. It returns the name of the file, if any.
-func propose(p *admin.Proposal, args []string) (file string, err error) {
-	if (len(args) == 1) == (p.FromRev != 0) {
-		return "", usagef("give a configuration file or --from-rev, one of them")
+// sources are the paths that the user gave, by the names that the files have in a version.
+type sources map[string]string
+
+// propose fills p with the files that the arguments name, unless it has the number
+// of a version: one of the two.
+func propose(p *admin.Proposal, args []string) (sources, error) {
+	if (len(args) > 0) == (p.FromRev != 0) {
+		return nil, usagef("give a configuration file or --from-rev, one of them")
 	}
-	if len(args) == 0 {
-		return "", nil
+	from := make(sources)
+	for _, file := range args {
+		name := config.MainFile
+		if text, ok := extensionsIn(file); ok {
+			name, p.Tocsin = config.ExtensionsFile, &text
+		}
+		if from[name] != "" {
+			return nil, usagef("of two files one is the main file, and the other is named %s", config.ExtensionsFile)
+		}
+		from[name] = file
 	}
-	return args[0], bundle(p, args[0])
+	if from[config.MainFile] == "" {
+		return from, nil
+	}
+	return from, bundle(p, from)
 }
 
-// bundle fills p with a file and its templates.
-func bundle(p *admin.Proposal, file string) error {
+// extensionsIn is the text of a file, if that is a tocsin.yml. It reads no other: that may be a pipe.
+func extensionsIn(file string) (string, bool) {
+	if filepath.Base(file) != config.ExtensionsFile {
+		return "", false
+	}
+	text, err := os.ReadFile(file)
+	return string(text), err == nil && !config.HasRoute(text)
+}
+
+// bundle fills p with the main file, its templates and, unless p has one, the tocsin.yml beside it.
+func bundle(p *admin.Proposal, from sources) error {
+	file := from[config.MainFile]
 	v, err := config.Bundle(file)
 	if err != nil {
 		return err
 	}
+	if len(v.YAML) == 0 {
+		return config.Check(file, nil) // a node would take it for one that was not given
+	}
 	p.YAML = string(v.YAML)
 	for _, t := range v.Templates {
 		p.Templates = append(p.Templates, admin.Template{Name: t.Name, Text: string(t.Text)})
+		if !filepath.IsAbs(t.Name) {
+			from[t.Name] = filepath.Join(filepath.Dir(file), filepath.FromSlash(t.Name))
+		}
+	}
+	if text := string(v.Tocsin); v.Tocsin != nil && p.Tocsin == nil {
+		p.Tocsin, from[config.ExtensionsFile] = &text, config.ExtensionsPath(file)
 	}
 	return nil
 }
@@ -160,14 +197,14 @@ type refusal struct {
 
 // withProblems writes the problems of a refused configuration, one a line, with
 // the names of the files as the user gave them; all of it where the output is JSON.
-func (r *remote) withProblems(err error, file string) error {
+func (r *remote) withProblems(err error, from sources) error {
 	var refused *client.Error
 	if !errors.As(err, &refused) {
 		return err
 	}
 	out := refusal{Error: refused.Message, Hint: refused.Next}
 	for _, p := range refused.Problems {
-		p.File = givenName(p.File, file)
+		p.File = from.path(p.File)
 		out.Problems = append(out.Problems, config.Problem(p))
 		fmt.Fprintln(r.Err, config.Problem(p))
 	}
@@ -179,17 +216,5 @@ func (r *remote) withProblems(err error, file string) error {
 	return err
 }
 
-// givenName is the path of a file that the node knows by the name which it has
-// in a version.
-func givenName(name, file string) string {
-	switch {
-	case file == "":
-		return name
-	case name == config.MainFile:
-		return file
-	case filepath.IsAbs(name):
-		return name
-	default:
-		return filepath.Join(filepath.Dir(file), filepath.FromSlash(name))
-	}
-}
+// path is where the user has the file that a node knows by name.
+func (s sources) path(name string) string { return cmp.Or(s[name], name) }

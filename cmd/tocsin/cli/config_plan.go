@@ -23,27 +23,27 @@ var errNoPlan = errors.New("this configuration cannot be applied")
 func newConfigPlan(r *remote) *cobra.Command {
 	var p admin.Proposal
 	cmd := &cobra.Command{
-		Use:   "plan [FILE]",
+		Use:   "plan [FILE [tocsin.yml]]",
 		Short: "Show what a configuration would change for the alerts firing now",
 		Long: "Show what would change if the cluster ran a configuration file now, and change\n" +
 			"nothing: the difference, alerts that would go elsewhere, notifications that would be\n" +
 			"sent because of it, receivers that would miss a resolved notification, and whether\n" +
 			"all nodes can load it. With --from-rev the same for a rollback.\n\n" +
 			"Exit codes: 0 nothing changes, 2 something does, 1 it cannot be applied.",
-		Args: between(0, 1, "one configuration file"),
+		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := propose(&p, args)
+			from, err := propose(&p, args)
 			if err != nil {
 				return err
 			}
-			return r.plan(cmd, p, file)
+			return r.plan(cmd, p, from)
 		},
 	}
 	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Look at this older version instead of a file.")
 	return cmd
 }
 
-func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, file string) error {
+func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error {
 	var found admin.ConfigPlan
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.waiting("the nodes are asked whether they can load it")
@@ -62,14 +62,14 @@ func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, file string) error {
 	} else {
 		r.printPlan(&found)
 	}
-	return r.verdict(&found, file)
+	return r.verdict(&found, from)
 }
 
 // verdict is the exit code of a plan, with what is in the way of an apply.
-func (r *remote) verdict(found *admin.ConfigPlan, file string) error {
+func (r *remote) verdict(found *admin.ConfigPlan, from sources) error {
 	say := func(problems config.Problems, node string) {
 		for _, p := range problems {
-			p.File = givenName(p.File, file)
+			p.File = from.path(p.File)
 			fmt.Fprintf(r.Err, "%s%v\n", node, config.Problem(p))
 		}
 	}

@@ -167,7 +167,7 @@ func routesOf(file string) (*route.Tree, error) {
 	var problems config.Problems
 	if errors.As(err, &problems) {
 		for i := range problems {
-			problems[i].File = givenName(problems[i].File, file)
+			problems[i].File = sources{config.MainFile: file}.path(problems[i].File)
 		}
 		return nil, problems
 	}

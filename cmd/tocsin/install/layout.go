@@ -120,7 +120,8 @@ type File struct {
 func (f File) IsDir() bool { return f.Mode.IsDir() }
 
 // Files are all files and folders of an installation, folders before what is in
-// them. Binary is the program's content.
+// them. Binary is the program's content. There is no tocsin.yml: an empty one would remove the
+// cluster's at the next `config apply` on this machine.
 func Files(l Layout, binary []byte, docs []Doc) []File {
 	files := []File{
 		{Path: ConfigDir, What: "configuration folder", Mode: fs.ModeDir | 0o750, Group: Account, Theirs: true},
