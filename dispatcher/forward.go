@@ -57,12 +57,8 @@ func (d *delivery) forwarded(v *view, s Situation, base *model.Entry) Situation 
 	return s
 }
 
-const (
-	// pathAnnotation lists the clusters that have forwarded an alert, with commas between.
-	pathAnnotation = "tocsin_path"
-	// maxHops is how often an alert may be forwarded.
-	maxHops = 5
-)
+// maxHops is how often an alert may be forwarded.
+const maxHops = 5
 
 // pathName is this cluster in a path. A node that has no cluster yet stands for itself.
 func (d *Dispatcher) pathName() string { return cmp.Or(string(d.opts.Cluster()), string(d.opts.Node)) }
@@ -71,15 +67,15 @@ func (d *Dispatcher) pathName() string { return cmp.Or(string(d.opts.Cluster()),
 // from those that go to people.
 func (d *delivery) markPaths(alerts []notify.MessageAlert) {
 	for i := range alerts {
-		path := alerts[i].Alert.Annotations.Get(pathAnnotation)
+		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)
 		if path == "" && !d.forwards() {
 			continue
 		}
 		a := *alerts[i].Alert
 		annotations := a.Annotations.Map()
-		delete(annotations, pathAnnotation)
+		delete(annotations, alert.PathAnnotation)
 		if d.forwards() {
-			annotations[pathAnnotation] = strings.TrimPrefix(path+","+d.group.epoch.core.pathName(), ",")
+			annotations[alert.PathAnnotation] = strings.TrimPrefix(path+","+d.group.epoch.core.pathName(), ",")
 		}
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a
@@ -91,7 +87,7 @@ func (d *delivery) markPaths(alerts []notify.MessageAlert) {
 // alerts for ever.
 func (d *Dispatcher) withoutLooped(alerts []alert.Alert) []alert.Alert {
 	looped := func(a alert.Alert) bool {
-		path := a.Annotations.Get(pathAnnotation)
+		path := a.Annotations.Get(alert.PathAnnotation)
 		return path != "" && (strings.Count(path, ",") >= maxHops || slices.Contains(strings.Split(path, ","), d.pathName()))
 	}
 	if !slices.ContainsFunc(alerts, looped) {

@@ -128,6 +128,8 @@ type Setup struct {
 	Template *template.Template
 	// Receivers are the integrations of each receiver that a route names.
 	Receivers map[string][]Integration
+	// Extensions are what tocsin.yml says.
+	Extensions config.Extensions
 }
 
 // Integration is one way to notify a receiver.
@@ -148,7 +150,7 @@ type Integration interface {
 func SetupOf(c *config.Config, metrics *notify.Metrics) Setup {
 	s := Setup{
 		Rev: c.Rev, Routes: c.Routes, InhibitRules: c.InhibitRules, Intervals: c.Intervals,
-		Template: c.Template, Receivers: make(map[string][]Integration, len(c.Receivers)),
+		Template: c.Template, Extensions: c.Extensions, Receivers: make(map[string][]Integration, len(c.Receivers)),
 	}
 	for name, r := range c.Receivers {
 		for _, i := range r.Integrations {

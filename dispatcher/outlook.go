@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -30,28 +31,72 @@ type Outlook struct {
 	// Next is when the next message is due, Reason why; the zero time if none is to come.
 	Next   time.Time
 	Reason model.Reason
+	// Limit is the limit of the receiver while a message waits for it. Next is not known then.
+	Limit *config.Limit
 }
 
 // Outlook returns one for each integration of the group's receiver, in the order of the
 // configuration. It asks the same functions that decide what is sent.
 func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
-	g := v.group
-	if g == nil || len(g.deliveries) == 0 {
+	if v.group == nil || len(v.group.direct) == 0 {
 		return nil
 	}
-	f := forecast{group: g, records: g.records(), now: d.opts.Now()}
+	return d.forecast(v).ofStage(nil)
+}
+
+// Escalation is the outlook of a further receiver of a group.
+type Escalation struct {
+	Stage
+	// Trigger is the first of its triggers to hold if nothing changes; nil if none will.
+	Trigger  *Trigger
+	Outlooks []Outlook
+}
+
+// Escalations returns one for each further receiver of the group.
+func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
+	if v.group == nil || len(v.group.stages) == 0 {
+		return nil
+	}
+	f := d.forecast(v)
+	next := f.viewAt(f.tick)
+	f.unacked = v.group.unackedAt(next)
+	next.unacked = f.unacked
+	all := make([]Escalation, len(v.group.stages))
+	for i := range all {
+		s := &v.group.stages[i]
+		all[i].Stage, f.opens = *s, time.Time{}
+		if at, why := s.opens(next, next.firing); !at.IsZero() {
+			all[i].Trigger, f.opens = &why, f.now.Add(max(0, at.Sub(f.began)))
+		}
+		all[i].Outlooks = f.ofStage(s)
+	}
+	return all
+}
+
+func (d *Dispatcher) forecast(v *GroupView) *forecast {
+	g := v.group
+	f := &forecast{group: g, records: g.records(), now: d.opts.Now(), began: time.Now()}
 	f.tick, f.asOf = f.now, d.sources.asOf(v.mode, f.now)
 	if at, ok := d.schedule.due(&g.slot); ok {
 		f.tick = later(f.now, f.now.Add(time.Until(at)))
 	}
-	out := make([]Outlook, len(g.deliveries))
-	held := d.HeldUntil()
-	for i, to := range g.deliveries {
-		if out[i] = f.of(to); !out[i].Next.IsZero() {
-			out[i].Next = later(out[i].Next, held)
+	return f
+}
+
+// ofStage returns the outlooks of a stage, or with nil those of the route's receiver.
+func (f *forecast) ofStage(s *Stage) (all []Outlook) {
+	held := f.group.epoch.core.HeldUntil()
+	for _, to := range f.group.deliveries {
+		if to.stage != s {
+			continue
 		}
+		o := f.of(to)
+		if !o.Next.IsZero() {
+			o.Next = later(o.Next, held)
+		}
+		all = append(all, o)
 	}
-	return out
+	return all
 }
 
 // forecast finds the next message of a group. It assumes that alerts stay as they are, and
@@ -62,6 +107,11 @@ type forecast struct {
 	records []*alert.Record
 	// now and tick, the group's next, are by the wall clock.
 	now, tick time.Time
+	// began is now by the monotonic clock.
+	began time.Time
+	// unacked are the counts at the next tick; opens is when the stage in question does.
+	unacked unacked
+	opens   time.Time
 	// asOf is the time at which timeouts and inhibition are evaluated.
 	asOf time.Time
 	// views are those made so far, by their time.
@@ -79,6 +129,10 @@ func (f *forecast) of(d *delivery) Outlook {
 	}
 	if base.Stamp > 0 {
 		o.Last = time.UnixMilli(int64(base.Stamp)).UTC()
+	}
+	if d.limited.Load() {
+		o.Limit = d.budget.limit
+		return o
 	}
 	if d.pending.Load() {
 		if o.Reason = f.reason(d, &base, f.now); o.Reason != model.ReasonNone {
@@ -98,9 +152,8 @@ func (f *forecast) of(d *delivery) Outlook {
 // reason is why a message would be due at a tick at that time.
 func (f *forecast) reason(d *delivery, base *model.Entry, at time.Time) model.Reason {
 	v := f.viewAt(at)
-	s := v.situation(d.to.SendResolved(), false, base)
+	s := d.situation(v, false, base)
 	s.Now = millis(at)
-	s = d.forwarded(v, s, base)
 	if len(s.Firing) == 0 && !s.SendResolved {
 		return model.ReasonNone // the ledger is told, and the receiver is not
 	}
@@ -116,7 +169,8 @@ func (f *forecast) viewAt(at time.Time) *view {
 	}
 	m := f.group.epoch.muterAsOf(f.group.route, at, f.asOf)
 	m.quiet = true
-	v := f.group.newView(f.records, time.Now(), m)
+	v := f.group.newView(f.records, f.began.Add(at.Sub(f.now)), m)
+	v.unacked = f.unacked
 	f.views = append(f.views, v)
 	return v
 }
@@ -126,6 +180,9 @@ func (f *forecast) moments(base *model.Entry) []time.Time {
 	rt := f.group.route
 	repeat := time.UnixMilli(int64(base.Stamp)).Add(rt.RepeatInterval + time.Millisecond)
 	all := []time.Time{f.open(f.tick), f.open(f.tickFrom(repeat))}
+	if len(base.Must) == 0 {
+		all = append(all, f.opens)
+	}
 	v := f.viewAt(f.now)
 	if end := v.ackedUntil(v.firing); !end.IsZero() {
 		all = append(all, f.open(f.tickFrom(later(end, repeat))))

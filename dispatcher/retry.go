@@ -45,6 +45,8 @@ type retryState struct {
 	// waitingSince is since when what is due has waited for a quorum; zero while it does
 	// not.
 	waitingSince time.Time
+	// queued: the message waits in the queue of a budget.
+	queued bool
 	// turn says when this node may send without a quorum.
 	turn degradedTurn
 	// pausedUntil is until when nothing is proposed, to give the ledger time to change.
@@ -67,6 +69,9 @@ type retryState struct {
 
 // observe updates the state with the ledger's entry.
 func (r *retryState) observe(v *view, e model.Entry, now time.Time) {
+	if r.queued {
+		r.queued, r.dueSince, r.turnsFrom, r.failures = false, now, now, e.Attempt
+	}
 	if r.dueSince.IsZero() {
 		r.dueSince, r.turnsFrom, r.failures = v.tick, v.tick, e.Attempt
 	}
@@ -84,7 +89,7 @@ func (r *retryState) observe(v *view, e model.Entry, now time.Time) {
 // reset is called when nothing is due any more.
 func (r *retryState) reset() {
 	r.dueSince, r.turnsFrom, r.unmergedSince = time.Time{}, time.Time{}, time.Time{}
-	r.degradedFailures, r.nextTry = 0, time.Time{}
+	r.degradedFailures, r.nextTry, r.queued = 0, time.Time{}, false
 	r.claimRefused, r.ineligibleSince, r.waitingSince, r.turn = false, time.Time{}, time.Time{}, degradedTurn{}
 }
 

@@ -50,6 +50,17 @@ func (q *schedule) push(s *slot, at time.Time) {
 	}
 }
 
+// pushEarlier schedules s for at, unless it is scheduled for earlier.
+func (q *schedule) pushEarlier(s *slot, at time.Time) {
+	q.mu.Lock()
+	if s.index == 0 {
+		s.at = at.Add(forever)
+		heap.Push(&q.slots, s)
+	}
+	q.mu.Unlock()
+	q.advance(s, at)
+}
+
 // advance schedules s for at if it is scheduled for later.
 func (q *schedule) advance(s *slot, at time.Time) {
 	q.mu.Lock()

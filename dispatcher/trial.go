@@ -71,7 +71,7 @@ func named(e *epoch, receiver string) bool {
 			return true
 		}
 	}
-	return false
+	return len(e.setup.Receivers[receiver]) > 0 // tocsin.yml names it
 }
 
 // testName is the alertname of tests.

@@ -292,6 +292,34 @@ var whyCases = []whyCase{ // only read
 		happens: func(r *rig) { r.fire("Cart team=shop severity=critical"); r.until(10 * minute) },
 	},
 	{
+		name: "will be escalated", conf: escalates, ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) { r.fire("DiskFull"); r.until(9 * minute) },
+	},
+	{
+		name: "escalated", conf: escalates, ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) { r.fire("DiskFull"); r.until(40 * minute) },
+	},
+	{
+		name: "acknowledged before the escalation", conf: escalates, acked: "DiskFull", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) { r.fire("DiskFull"); r.until(9 * minute) },
+	},
+	{
+		name: "will fall back", conf: fallsBack, ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) { r.breaks("hook", 0, time.Hour, fails("503")); r.fire("DiskFull"); r.until(2 * minute) },
+	},
+	{
+		name: "fell back", conf: fallsBack, ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) { r.breaks("hook", 0, time.Hour, fails("503")); r.fire("DiskFull"); r.until(8 * minute) },
+	},
+	{
+		name: "waits for the limit", conf: limits, ask: []string{`alertname=~"w0011|AlertStorm"`},
+		happens: func(r *rig) { r.storm(12); r.until(3 * minute) },
+	},
+	{
+		name: "a heartbeat is lost", conf: extended(prometheusBeat), ask: []string{`alertname="HeartbeatLost"`},
+		happens: func(r *rig) { r.beats(2*minute, "Watchdog job=eu"); r.until(10 * minute) },
+	},
+	{
 		name: "many groups", ask: []string{`team="x"`},
 		happens: func(r *rig) {
 			r.fire("A team=x severity=info", "B team=x severity=warning", "C team=x severity=critical", "D team=x", "E team=x", "F team=x", "G team=x")

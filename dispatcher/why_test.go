@@ -153,7 +153,7 @@ func TestWhy(t *testing.T) {
 	for _, c := range whyCases {
 		t.Run(c.name, func(t *testing.T) {
 			known := &acks{}
-			inBubble(t, max(1, c.nodes), whyConf, func(r *rig) {
+			inBubble(t, max(1, c.nodes), cmp.Or(c.conf, whyConf), func(r *rig) {
 				c.happens(r)
 				if c.acked != "" {
 					known.set(known.of(r, 8*time.Hour, c.acked))
@@ -176,6 +176,7 @@ func TestWhy(t *testing.T) {
 type whyCase struct {
 	name    string
 	nodes   int
+	conf    string
 	happens func(*rig)
 	// acked is an alert that somebody is on then.
 	acked string

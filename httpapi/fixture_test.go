@@ -62,7 +62,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Alerts: store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
 		Notes: &intake.Notes{Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now},
 		Acks:  ack.NewBook(func() ack.View { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
-		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Keys: n.keys,
+		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
 		Config:     func() *intake.Config { return nil },
 		Status:     func() model.Status { return n.status },
 		Revision:   func() uint64 { return 0 },
@@ -169,3 +169,13 @@ func (f *fakes) Restore(context.Context, io.Reader, admin.RestoreOptions) (r adm
 }
 
 func get(n *node, target string) *httptest.ResponseRecorder { return n.do(http.MethodGet, target, "") }
+
+func (f *fakes) Escalations(*dispatcher.GroupView) []dispatcher.Escalation { return nil }
+
+type noHeartbeats struct{}
+
+func (noHeartbeats) List() (none model.Heartbeats) { return none }
+func (noHeartbeats) Beat(_, _ string) error        { return nil }
+func (noHeartbeats) Forget(context.Context, string, map[string]string) ([]model.Heartbeat, error) {
+	return nil, nil
+}

@@ -148,7 +148,7 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 		need, _ := access.Need(route.Method, route.Path)
 		for _, c := range callers {
 			may := c.may
-			if strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) {
+			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) {
 				may = c.own
 			}
 			status := n.ask(route.Method, route.Path, c.from)
@@ -175,14 +175,14 @@ func TestNoWriteIsForReaders(t *testing.T) {
 	for _, r := range n.server.Routes() {
 		need, _ := access.Need(r.Method, r.Path)
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-		alerts := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts")
+		alerts := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
 		signs := strings.HasPrefix(r.Path, "/sign-") // in or out: that changes nothing here
 		if !reads && !alerts && !signs && need != operator && need != all {
 			t.Errorf("%s %s needs no more than %v", r.Method, r.Path, need)
 		}
 		// These look at a configuration, say who works on an alert, and send a test.
 		harmless := strings.HasPrefix(r.Path, admin.Path+"/config/") || likeSilences(r.Path) ||
-			r.Path == admin.Path+"/receivers/:name/test"
+			r.Path == admin.Path+"/receivers/:name/test" || strings.HasPrefix(r.Path, admin.Path+"/heartbeats/")
 		if !reads && strings.HasPrefix(r.Path, admin.Path) && need != all && !harmless {
 			t.Errorf("%s %s changes the cluster and needs only %v", r.Method, r.Path, need)
 		}

@@ -78,6 +78,8 @@ type Options struct {
 	Backups   admin.Backups
 	Audit     admin.Audit
 	Receivers admin.Receivers
+	// Heartbeats serves the admin API and the Cluster page. Needed.
+	Heartbeats admin.Heartbeats
 	// Refused is for admin.Options.
 	Refused func(error) error
 	// Keys are the API tokens, and what those without one may do. Needed.
@@ -143,7 +145,7 @@ func (o *Options) validate() error {
 		"Alerts": o.Alerts == nil, "Dispatcher": o.Dispatcher == nil, "Decoder": o.Decoder == nil, "Notes": o.Notes == nil,
 		"Silences": o.Silences == nil, "Writer": o.Writer == nil, "Acks": o.Acks == nil, "Records": o.Records == nil, "Config": o.Config == nil,
 		"Status": o.Status == nil, "Versions": o.Versions == nil, "Planner": o.Planner == nil, "Members": o.Members == nil, "Joining": o.Joining == nil,
-		"Ledger": o.Ledger == nil, "Backups": o.Backups == nil, "Audit": o.Audit == nil, "Receivers": o.Receivers == nil, "Keys": o.Keys == nil, "Reload": o.Reload == nil, "Revision": o.Revision == nil, "Ready": o.Ready == nil,
+		"Ledger": o.Ledger == nil, "Backups": o.Backups == nil, "Audit": o.Audit == nil, "Receivers": o.Receivers == nil, "Heartbeats": o.Heartbeats == nil, "Keys": o.Keys == nil, "Reload": o.Reload == nil, "Revision": o.Revision == nil, "Ready": o.Ready == nil,
 	} {
 		if missing {
 			return fmt.Errorf("%w: %s is not set", ErrOptions, name)
@@ -225,7 +227,7 @@ func (o *Options) admin() admin.Options {
 	return admin.Options{
 		Notes:  o.Notes,
 		Why:    o.why(),
-		Status: o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
+		Status: o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Heartbeats: o.Heartbeats, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
 		Now: o.Now, Logger: o.Logger,
 	}
 }
@@ -243,7 +245,7 @@ func (o *Options) ui(gate ui.Sessions) ui.Options {
 		Notes:      o.Notes,
 		Why:        o.why(),
 		Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.silencer(), Acks: o.acks(), Status: o.Status, Versions: o.Versions, Planner: o.Planner, Receivers: o.Receivers, Sessions: gate,
-		History: o.Ledger.Deliveries, Audit: o.Audit.Audit,
+		History: o.Ledger.Deliveries, Audit: o.Audit.Audit, Heartbeats: o.Heartbeats.List,
 		Entries: o.Ledger.Entries, Prefix: o.Web.prefix(), Revision: o.Revision, Logger: o.Logger, Now: o.Now,
 	}
 }

@@ -54,6 +54,11 @@
 //	     as a majority keeps its disks. There is one 40 s after enough nodes to found
 //	     it reach each other. Until then each of them pages by its own file (I10).
 //	I20  A node that comes late joins the cluster that is there, within 10 s.
+//	I21  No false loss of a heartbeat: it is not called lost while its source reaches
+//	     the majority, or the node that decides, within its time. One that stops is
+//	     notified once, and only a beat resolves it.
+//	I22  No escalation comes before its time, or after an acknowledgement that was
+//	     answered before its grant. Without one it comes, whichever nodes die.
 //	I23  What fires at home fires at the target within its time: an alert that is
 //	     forwarded is there within the time of I1, and without a gap unless no node
 //	     reaches the target for half of valid. It ends there within the same time, and

@@ -23,6 +23,9 @@ func (s *Store) Merge(now time.Time, batch []Alert) PutResult {
 	return s.apply(now, batch, Merged)
 }
 
+// Raise is Put for an alert that this node has made itself.
+func (s *Store) Raise(now time.Time, a Alert) PutResult { return s.apply(now, []Alert{a}, Raised) }
+
 // intake is one batch on its way into the store.
 type intake struct {
 	now  int64
@@ -57,7 +60,7 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 		return
 	}
 	old := r.Load()
-	if !old.Labels.Equal(in.Labels) {
+	if !old.Labels.Equal(in.Labels) || old.IsMarker() && !in.IsMarker() {
 		b.res.Collided++
 		return
 	}
@@ -98,7 +101,7 @@ func (b *intake) note(c Change, refreshed bool) {
 func (s *Store) insert(in *Alert, b *intake) {
 	a := *in
 	r := &Record{}
-	if b.from == Posted {
+	if b.from != Merged {
 		r.arrived = a.UpdatedAt
 	}
 	r.alert.Store(&a)
@@ -115,7 +118,10 @@ func (s *Store) insert(in *Alert, b *intake) {
 // next says what becomes of old, the alert in the record, when in arrives. It is
 // old itself if nothing changes.
 func (r *Record) next(old, in *Alert, b *intake) *Alert {
-	if b.from == Posted && b.now-in.UpdatedAt < int64(Late) {
+	if in.IsMarker() && !old.IsMarker() {
+		return new(*in)
+	}
+	if b.from != Merged && b.now-in.UpdatedAt < int64(Late) {
 		return r.post(old, in)
 	}
 	return merged(old, in)

@@ -20,6 +20,13 @@ type Record struct {
 // gone is the value of Record.holds after the record left the store.
 const gone = -1
 
+// NewRecord returns a record that is in no store, so its alert never changes.
+func NewRecord(a Alert) *Record {
+	r := &Record{}
+	r.alert.Store(&a)
+	return r
+}
+
 // Load is the alert as it is now. It is never nil.
 func (r *Record) Load() *Alert { return r.alert.Load() }
 

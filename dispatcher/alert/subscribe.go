@@ -26,6 +26,8 @@ const (
 	Posted Origin = iota
 	// Merged: it came from another node, or from this one before a restart.
 	Merged
+	// Raised: this node made it (Raise).
+	Raised
 )
 
 // String is one word for logs and tests.
@@ -35,6 +37,8 @@ func (o Origin) String() string {
 		return "posted"
 	case Merged:
 		return "heard"
+	case Raised:
+		return "raised"
 	default:
 		return "unknown"
 	}

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -94,6 +96,7 @@ func (l *loader) compile() error {
 			return l.masked(err)
 		}
 	}
+	c.Routes = c.Routes.WithStorms(slices.Sorted(maps.Keys(c.Receivers)))
 	return nil
 }
 

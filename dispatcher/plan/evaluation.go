@@ -184,7 +184,8 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 		if len(open) == 0 || notify.Forwards(e.Key.Integration) || !before.getsResolved(e.Key) {
 			continue
 		}
-		key := groupKey{e.Key.Receiver, e.Key.Group}
+		var key groupKey
+		key.receiver, key.ledger = e.Key.Routed()
 		lost := open.Intersect(before.members(key))
 		if after.getsResolved(e.Key) {
 			lost = lost.Minus(after.members(key))
@@ -219,6 +220,12 @@ func (p *evaluation) has(receiver, identity string) bool {
 
 // getsResolved reports whether the integration exists and wants resolved notifications.
 func (p *evaluation) getsResolved(key model.DeliveryKey) bool {
+	if first, _ := key.Routed(); first != key.Receiver {
+		stages := dispatcher.Stages(p.extensions().Receivers, first)
+		if !slices.ContainsFunc(stages, func(s dispatcher.Stage) bool { return s.Receiver == key.Receiver }) {
+			return false
+		}
+	}
 	return slices.ContainsFunc(p.integrations(key.Receiver), func(i *notify.Integration) bool {
 		return i.Identity() == key.Integration && i.SendResolved()
 	})

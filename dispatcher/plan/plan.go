@@ -35,11 +35,13 @@ type Plan struct {
 	// Added, Removed and Changed are names of receivers; a changed one has other
 	// integrations than before. One that no route names exists, and is unchanged.
 	Added, Removed, Changed []string
+	// Warnings say what heartbeats, escalations and limits would do, a sentence each.
+	Warnings []string
 }
 
 // Empty reports whether nothing would change for anybody.
 func (p *Plan) Empty() bool {
-	return len(p.Moves)+len(p.Notifications)+len(p.MissedResolved)+len(p.Added)+len(p.Removed)+len(p.Changed) == 0
+	return len(p.Moves)+len(p.Notifications)+len(p.MissedResolved)+len(p.Added)+len(p.Removed)+len(p.Changed)+len(p.Warnings) == 0
 }
 
 // Place is where an alert goes: a group of a receiver, and what mutes it there, if
@@ -92,7 +94,9 @@ type Input struct {
 	// Entry is what the ledger knows of a key, Entries all that it knows.
 	Entry   func(model.DeliveryKey) (*model.Entry, bool)
 	Entries iter.Seq[*model.Entry]
-	Now     time.Time
+	// Sent returns the last messages that arrived at a receiver, newest first.
+	Sent func(receiver string) []model.Delivery
+	Now  time.Time
 }
 
 // Of compares.
@@ -111,6 +115,7 @@ func Of(in Input) (Plan, error) {
 	p.Notifications = notifications(&in, before, after)
 	p.MissedResolved = missedResolved(&in, before, after)
 	p.Added, p.Removed, p.Changed = receivers(in.Old, in.New)
+	p.Warnings = warnings(&in, before, after)
 	return p, nil
 }
 

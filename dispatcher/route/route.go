@@ -49,6 +49,8 @@ type Route struct {
 	ID string
 	// Idx numbers the routes of a tree, children before their parents.
 	Idx int
+	// Own is the name of the alert that a Direct route is for; empty for routes of the tree.
+	Own string
 
 	// Receiver is the name of who is told.
 	Receiver string

@@ -29,6 +29,7 @@ const (
 type Tree struct {
 	root   *Route
 	routes []*Route
+	storms map[string]*Route // by receiver
 }
 
 // New compiles a routing tree. The error says which matcher is not valid; a
@@ -78,7 +79,12 @@ func (t *Tree) Match(ls alert.Labels) []*Route { return t.AppendMatch(nil, ls) }
 
 // AppendMatch is Match for callers that bring their own slice; it allocates
 // only if dst is too short.
-func (t *Tree) AppendMatch(dst []*Route, ls alert.Labels) []*Route { return t.root.append(dst, ls) }
+func (t *Tree) AppendMatch(dst []*Route, ls alert.Labels) []*Route {
+	if r := t.storm(ls); r != nil {
+		return append(dst, r)
+	}
+	return t.root.append(dst, ls)
+}
 
 // LedgerKeys are the ledger keys of all groups whose key Alertmanager writes like
 // this for the receiver: more than one where routes share a key, none where no

@@ -75,7 +75,7 @@ func (t *Teller) tell(g *Group) Told {
 	case g.Held:
 		told.Verdict = t.heldBy(g)
 	default:
-		told.Verdict = verdictOf(g.Receiver, t.outlook(g))
+		told.Verdict = t.withEscalation(g, verdictOf(g.Receiver, t.outlook(g)))
 	}
 	return told
 }

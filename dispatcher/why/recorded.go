@@ -26,7 +26,8 @@ func (t *Teller) Recorded(receiver, group string) Told {
 func (t *Teller) recorded(ms []*labels.Matcher) []Told {
 	last := make(map[model.DeliveryKey]time.Time)
 	for e := range t.opts.Entries() {
-		key := model.DeliveryKey{Receiver: e.Key.Receiver, Group: e.Key.Group}
+		var key model.DeliveryKey
+		key.Receiver, key.Group = e.Key.Routed()
 		if at := model.AtMillis(e.Stamp).Time; !e.Open() && at.After(last[key]) && mayHold(route.KeyLabels(key.Group), ms) {
 			last[key] = at
 		}

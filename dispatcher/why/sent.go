@@ -45,6 +45,9 @@ func (t *Teller) sent(q *sendings) []Step {
 			continue
 		}
 		name := cmp.Or(q.names[id], IntegrationName(id))
+		if d.Key.Receiver != q.receiver {
+			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
+		}
 		s := stepOf(&d, name)
 		if s.Kind != Failed {
 			delete(tries, id)

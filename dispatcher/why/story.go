@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -28,6 +29,9 @@ func (t *Teller) Story(g *Group) Story {
 	began := alert.Time(a.StartsAt)
 	s.Steps = append(received(began, known), t.routed(g.Route, a.Labels, g.Receiver, IntegrationNames(out)))
 	s.Steps[0].Note = t.Recent().Again(a.Hash, began)
+	if a.Name() == config.HeartbeatLost {
+		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
+	}
 	if len(out) == 0 {
 		s.Steps = append(s.Steps, nobody(g.Receiver))
 	}
@@ -50,7 +54,9 @@ func (t *Teller) Story(g *Group) Story {
 	}
 	inOrder(s.Steps)
 	t.addNotes(&s)
-	s.Steps = append(s.Steps, t.coming(g, ack, out)...)
+	coming := append(t.coming(g, ack, out), t.escalating(g)...)
+	slices.SortStableFunc(coming, byTime)
+	s.Steps = append(s.Steps, coming...)
 	return s
 }
 
@@ -62,8 +68,10 @@ func inOrder(steps []Step) {
 			steps[i].At = first
 		}
 	}
-	slices.SortStableFunc(steps, func(a, b Step) int { return a.At.Compare(b.At.Time) })
+	slices.SortStableFunc(steps, byTime)
 }
+
+func byTime(a, b Step) int { return a.At.Compare(b.At.Time) }
 
 // outlook is the dispatcher's, but for the alert that stands for the group: one that came
 // after the last message is not notified.
@@ -104,7 +112,9 @@ func (t *Teller) routed(rt *route.Route, labels alert.Labels, receiver string, i
 	if running.Routes == nil || rt == nil {
 		return s
 	}
-	if matchers := trail(running.Routes.Root(), rt); len(matchers) > 0 {
+	if rt.Own != "" {
+		s.Text = "Tocsin sends this alert to receiver " + receiver + " only"
+	} else if matchers := trail(running.Routes.Root(), rt); len(matchers) > 0 {
 		s.Text = "Route `" + strings.Join(matchers, "`, `") + "` leads to receiver " + receiver
 	}
 	var others []string
@@ -154,6 +164,8 @@ func (t *Teller) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []St
 	for i := range out {
 		o := &out[i]
 		switch {
+		case o.Limit != nil:
+			steps = append(steps, limited(names[i], o, t.opts.Now()))
 		case o.Sending:
 			steps = append(steps, Step{At: model.At(t.opts.Now()), Kind: Next, Text: names[i] + " is being notified", Note: sender(&status, o.Node)})
 		case !o.Next.IsZero() && o.Valid > 0 && o.Failures == 0:

@@ -27,8 +27,10 @@ func (t *Teller) Verdict(g *Group) Verdict {
 	if g.Held {
 		return t.heldBy(g)
 	}
-	return verdictOf(g.Receiver, t.opts.Dispatcher.Outlook(g.GroupView))
+	return t.withEscalation(g, verdictOf(g.Receiver, t.opts.Dispatcher.Outlook(g.GroupView)))
 }
+
+const noOneReached = "No one reached: "
 
 // verdictOf puts failures first, then who knows.
 func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
@@ -56,13 +58,15 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 	to := receiver + ": " + strings.Join(names, ", ")
 	switch {
 	case len(failed) > 0 && len(known) == 0:
-		return Verdict{First: "No one reached: " + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
+		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
 	case len(failed) > 0:
 		return Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
 	case len(known) > 0 && all[0].Valid > 0 && all[0].Notified:
 		return Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
 	case len(known) > 0:
 		return Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
+	case all[0].Limit != nil:
+		return Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
 	case sending:
 		return Verdict{First: to, Then: "is being notified"}
 	case next.IsZero():

@@ -24,6 +24,7 @@ import (
 type Dispatcher interface {
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 	Outlook(*dispatcher.GroupView) []dispatcher.Outlook
+	Escalations(*dispatcher.GroupView) []dispatcher.Escalation
 	// Muted returns the time intervals that mute a route now, and until when.
 	Muted(*route.Route) (by []string, until time.Time)
 	// InhibitedBy returns the alert that inhibits another, and the number of the rule.

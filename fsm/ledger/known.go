@@ -210,3 +210,16 @@ func withKnown(e model.Entry, f *model.Entry) model.Entry {
 	e.Doubt, e.Branches = f.Doubt, nil
 	return e
 }
+
+// Stamped returns an entry that a rule has changed at stamp, with the times that follow from
+// that.
+func Stamped(e model.Entry, stamp model.Millis) model.Entry {
+	since := func(was model.Millis, holds bool) model.Millis {
+		if !holds {
+			return 0
+		}
+		return cmp.Or(was, stamp)
+	}
+	e.Changed, e.Opened, e.Failing = stamp, since(e.Opened, e.Open()), since(e.Failing, e.Attempt > 0)
+	return e
+}

@@ -1,6 +1,10 @@
 package model
 
-import "cmp"
+import (
+	"cmp"
+	"strconv"
+	"strings"
+)
 
 // DeliveryKey names what is notified: one integration of one receiver for one
 // group. It is the key of the ledger.
@@ -20,6 +24,29 @@ type DeliveryKey struct {
 // String is for logs and people; it is not parsed back.
 func (k DeliveryKey) String() string {
 	return k.Receiver + "/" + k.Integration + "/" + k.Group
+}
+
+// via stands in the Group of a further receiver, before the name of the group's own.
+const via = ` via "`
+
+// Further returns the key of the same group at a receiver that it is escalated or falls back
+// to. It differs from the key that a route to that receiver would have.
+func (k DeliveryKey) Further(receiver string) DeliveryKey {
+	k.Group, k.Receiver = k.Group+via+strconv.Quote(k.Receiver)[1:], receiver
+	return k
+}
+
+// Routed returns the receiver that the group is routed to, and the Group that it has there. It
+// is the reverse of Further.
+func (k DeliveryKey) Routed() (receiver, group string) {
+	if rest, quoted := strings.CutSuffix(k.Group, `"`); quoted {
+		if i := strings.LastIndex(rest, via); i >= 0 {
+			if name, err := strconv.Unquote(k.Group[i+len(via)-1:]); err == nil {
+				return name, k.Group[:i]
+			}
+		}
+	}
+	return k.Receiver, k.Group
 }
 
 // Compare orders keys by group, receiver, integration.

@@ -2,11 +2,15 @@ package model
 
 import "strings"
 
-// HistoryQuery picks rows of the delivery history. An empty field picks all.
+// HistoryQuery picks rows of the delivery history. An empty field picks all. A Group also
+// picks what was sent of it to further receivers.
 type HistoryQuery struct {
 	Group, Receiver, Integration string
 	Node                         NodeID
 	Outcome                      Outcome
+	// NoPings leaves out pings that arrived, unless a group or a receiver is asked for: in a list
+	// for people they would hide all else.
+	NoPings bool
 	// Before picks rows with a smaller Seq: that of the last row of the page
 	// before.
 	Before uint64
@@ -16,8 +20,15 @@ type HistoryQuery struct {
 
 // Picks reports whether a row is wanted, whatever its Seq.
 func (q *HistoryQuery) Picks(d *Delivery) bool {
-	return (q.Group == "" || q.Group == d.Key.Group) &&
-		(q.Receiver == "" || q.Receiver == d.Key.Receiver) &&
+	if d.Key.Group == PingGroup && d.Outcome == OutcomeSent && q.Group == "" && q.Receiver == "" && q.NoPings {
+		return false
+	}
+	receiver, group := d.Key.Receiver, d.Key.Group
+	if q.Group != "" && q.Group != group {
+		receiver, group = d.Key.Routed()
+	}
+	return (q.Group == "" || q.Group == group) &&
+		(q.Receiver == "" || q.Receiver == receiver) &&
 		(q.Integration == "" || q.Integration == d.Key.Integration) &&
 		(q.Node == "" || q.Node == d.Node) &&
 		(q.Outcome == 0 || q.Outcome == d.Outcome)

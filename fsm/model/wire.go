@@ -63,6 +63,8 @@ func (e *Entry) Wire(w *wire.Codec) {
 	wire.Bool(w, 18, &e.Blank)
 	wire.Uint(w, 19, &e.Doubt.Cause)
 	wire.Set(w, 20, &e.Doubt.Alerts)
+	wire.Int(w, 21, &e.Opened)
+	wire.Int(w, 22, &e.Failing)
 }
 
 // Wire is the form of Claim.

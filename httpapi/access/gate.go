@@ -132,9 +132,9 @@ func (g *Gate) admit(r *http.Request, need need) (caller, *Refusal) {
 		return who, err
 	}
 	role := who.role
-	if who.stranger && need.own {
+	if who.stranger && need.own && need.role != Ingest {
 		// Alertmanager lets everybody silence; what is ours lets nobody in
-		// particular do more than read.
+		// particular do more than read, or call a heartbeat.
 		role = min(role, Viewer)
 	}
 	switch {

@@ -120,6 +120,10 @@ var table = [...]row{
 	{"GET", "/api/v1/silence/:sid", Viewer},
 	{"DELETE", "/api/v1/silence/:sid", Operator},
 
+	{"GET", ownPath + "/heartbeats", Viewer},
+	{"POST", ownPath + "/heartbeats/:name", Ingest},
+	{"POST", ownPath + "/heartbeats/:name/forget", Operator},
+
 	// Tocsin's own. Who may silence may acknowledge and write notes, so these are as open as silences.
 	{"GET", acksPath, Viewer},
 	{"POST", acksPath, Operator},

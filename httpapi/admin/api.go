@@ -62,9 +62,10 @@ type Options struct {
 	Why    Why
 	// Doctor gathers the facts of all nodes, a list that becomes JSON; nil:
 	// none are told.
-	Doctor    func(context.Context) any
-	Audit     Audit
-	Receivers Receivers
+	Doctor     func(context.Context) any
+	Audit      Audit
+	Receivers  Receivers
+	Heartbeats Heartbeats
 	// Silences are all silences, as this node's state has them.
 	Silences func() iter.Seq[*model.Silence]
 	// Refused says in the words of package refusal why the cluster did not take a write,
@@ -103,6 +104,7 @@ func (a *API) Register(g *echo.Group) {
 	a.registerConfig(g)
 	a.registerMembers(g)
 	a.registerAccess(g)
+	heartbeats{a.opts.Heartbeats}.register(g)
 	g.GET("/receivers", a.getReceivers, noStore)
 	g.POST("/receivers/:name/test", a.testReceiver, noStore)
 	g.GET("/report", a.getReport, noStore)

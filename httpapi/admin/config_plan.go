@@ -35,6 +35,7 @@ type ConfigPlan struct {
 	Moves         []Move                `json:"moves"`
 	Notifications []PlannedNotification `json:"notifications"`
 	LeftOpen      []LeftOpen            `json:"left_open"`
+	Warnings      []string              `json:"warnings,omitempty"`
 	// More: the lists are cut.
 	More bool `json:"more,omitempty"`
 }
@@ -106,7 +107,7 @@ func (a *API) planConfig(c echo.Context) error {
 }
 
 func (out *ConfigPlan) fill(p *plan.Plan) {
-	out.Alerts = p.Alerts
+	out.Alerts, out.Warnings = p.Alerts, p.Warnings
 	out.Receivers = ReceiverChanges{Added: p.Added, Removed: p.Removed, Changed: p.Changed}
 	for i := range bounded(p.Moves, &out.More) {
 		m := &p.Moves[i]

@@ -102,7 +102,7 @@ func deliveryQuery(c echo.Context) (model.HistoryQuery, error) {
 	}
 	q := model.HistoryQuery{
 		Receiver: c.QueryParam("receiver"), Group: c.QueryParam("group"),
-		Integration: c.QueryParam("integration"), Limit: limit,
+		Integration: c.QueryParam("integration"), Limit: limit, NoPings: true,
 	}
 	if text := c.QueryParam("before"); text != "" {
 		if q.Before, err = strconv.ParseUint(text, 10, 64); err != nil {

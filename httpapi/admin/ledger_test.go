@@ -12,7 +12,7 @@ var key = model.DeliveryKey{Group: `{}:{alertname="A"}`, Receiver: "team-x", Int
 func TestDeliveries(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "GET", "/deliveries", "", 200, `{"deliveries":[]}`)
-	if want := (model.HistoryQuery{Limit: 100}); n.fake.query != want {
+	if want := (model.HistoryQuery{Limit: 100, NoPings: true}); n.fake.query != want {
 		t.Errorf("got %+v", n.fake.query)
 	}
 	at := model.Millis(now.UnixMilli())
@@ -26,7 +26,7 @@ func TestDeliveries(t *testing.T) {
 		`{"seq":0,"id":"d3",`+k+`,"node":"id-z","outcome":"sent","reason":"first notification","firing":1,"resolved":0,"tries":1,"at":"2026-11-21T02:03:04.567Z","took_ms":0,"degraded":true,"unmerged":true},`+
 		`{"seq":2,"id":"d2",`+k+`,"node":"id-a","node_name":"a","outcome":"failed","reason":"repeat interval elapsed","firing":1,"resolved":0,"tries":2,"at":"2026-11-21T02:03:04.567Z","took_ms":1500,"error":"500 <oops>","degraded":true},`+
 		`{"seq":1,"id":"d1",`+k+`,"node":"id-b","node_name":"b","outcome":"sent","reason":"first notification","firing":3,"resolved":1,"tries":1,"at":"2026-11-21T02:03:04.567Z","took_ms":0}]}`)
-	want := model.HistoryQuery{Receiver: "team-x", Group: "g", Integration: "i", Outcome: model.OutcomeFailed, Before: 9, Limit: 2}
+	want := model.HistoryQuery{Receiver: "team-x", Group: "g", Integration: "i", Outcome: model.OutcomeFailed, Before: 9, Limit: 2, NoPings: true}
 	if n.fake.query != want {
 		t.Errorf("got %+v, want %+v", n.fake.query, want)
 	}

@@ -3,8 +3,10 @@ package admin
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/labstack/echo/v4"
 
@@ -30,7 +32,8 @@ type Receiver struct {
 	Routes []string `json:"routes"`
 }
 
-// ReceiversOf lists the receivers in the order in which routes name them.
+// ReceiversOf lists the receivers in the order in which routes name them, then those that only
+// tocsin.yml names.
 func ReceiversOf(running dispatcher.Running) []Receiver {
 	out := []Receiver{}
 	if running.Routes == nil {
@@ -45,6 +48,11 @@ func ReceiversOf(running dispatcher.Running) []Receiver {
 			out = append(out, Receiver{Name: r.Receiver, Integrations: append([]string{}, running.Integrations[r.Receiver]...)})
 		}
 		out[i].Routes = append(out[i].Routes, r.Key)
+	}
+	for _, name := range slices.Sorted(maps.Keys(running.Integrations)) {
+		if _, routed := at[name]; !routed {
+			out = append(out, Receiver{Name: name, Integrations: running.Integrations[name], Routes: []string{}})
+		}
 	}
 	return out
 }

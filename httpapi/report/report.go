@@ -141,7 +141,7 @@ type counting struct {
 // read counts the rows of the history, from the newest to the first that is too old.
 func (n *counting) read(deliveries func(model.HistoryQuery) ([]model.Delivery, error), r *Report) error {
 	n.works = make(map[place]bool)
-	q := model.HistoryQuery{Limit: pageRows}
+	q := model.HistoryQuery{NoPings: true, Limit: pageRows}
 	for range maxRows / pageRows {
 		rows, err := deliveries(q)
 		if err != nil {

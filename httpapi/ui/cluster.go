@@ -88,6 +88,7 @@ type clusterBody struct {
 	// Steps say what to do; empty if nothing is to be done.
 	Steps   []string
 	Pending int
+	Watched model.Heartbeats
 	Facts   [][2]string
 }
 
@@ -100,7 +101,7 @@ type nodeRow struct {
 
 func (p *Pages) getCluster(c echo.Context) error {
 	st := p.opts.Status()
-	b := clusterBody{Pending: st.Node.PendingDeliveries}
+	b := clusterBody{Pending: st.Node.PendingDeliveries, Watched: p.opts.Heartbeats()}
 	voters, up := 0, 0
 	var down []string
 	for i := range st.Peers {

@@ -33,8 +33,16 @@ type groupBody struct {
 
 // notified is what became of one integration's notifications.
 type notified struct {
-	Name string
+	// To is the receiver, and for a further one when it is notified.
+	Name, To string
 	dispatcher.Outlook
+}
+
+func notifiedOf(to string, out []dispatcher.Outlook) (all []notified) {
+	for i, name := range why.IntegrationNames(out) {
+		all = append(all, notified{name, to, out[i]})
+	}
+	return all
 }
 
 // alertFacts is one alert with its labels.
@@ -130,8 +138,13 @@ func matchersOfLabels(of map[string]string, separator string) string {
 func (l *list) groupBodyOf(g *why.Group) groupBody {
 	b := groupBody{row: l.rowOf(g), May: l.may, Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
 	out := l.page.opts.Dispatcher.Outlook(g.GroupView)
-	for i, name := range why.IntegrationNames(out) {
-		b.Notified = append(b.Notified, notified{name, out[i]})
+	b.Notified = notifiedOf(b.Receiver, out)
+	for _, e := range l.page.opts.Dispatcher.Escalations(g.GroupView) {
+		when := ", after " + why.Span(e.Triggers[0].After) + " without an ack"
+		if e.Triggers[0].Fallback {
+			when = ", if " + clip(e.Triggers[0].From) + " fails"
+		}
+		b.Notified = append(b.Notified, notifiedOf(clip(e.Receiver)+when, e.Outlooks)...)
 	}
 	b.story, b.Why = l.page.opts.Why.Story(g), "Why no one was notified"
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {

@@ -59,7 +59,7 @@ func (l *list) resolved() []past {
 		if e.Open() || len(e.Resolved) == 0 || e.Stamp < since {
 			continue
 		}
-		id := why.GroupID(e.Key.Receiver, e.Key.Group)
+		id := why.GroupID(e.Key.Routed())
 		if i, known := at[id]; known {
 			newest[i].At = later(newest[i].At, timeOf(e.Stamp))
 			continue

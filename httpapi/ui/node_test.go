@@ -253,8 +253,9 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	})
 	p, err := ui.New(ui.Options{
 		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: &intake.Silences{Known: n, Writer: n, Now: clock},
-		Acks:     &intake.Acks{Known: acks, Writer: &n.records, Now: clock},
-		Versions: n, Planner: n, Receivers: n, Sessions: n, Revision: n.changed.Load, History: n.deliveries, Audit: n.audit,
+		Heartbeats: func() (none model.Heartbeats) { return none },
+		Acks:       &intake.Acks{Known: acks, Writer: &n.records, Now: clock},
+		Versions:   n, Planner: n, Receivers: n, Sessions: n, Revision: n.changed.Load, History: n.deliveries, Audit: n.audit,
 		Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
@@ -364,3 +365,5 @@ func (p page) says(which string, wants ...string) {
 		}
 	}
 }
+
+func (n *node) Escalations(*dispatcher.GroupView) []dispatcher.Escalation { return nil }

@@ -78,7 +78,7 @@ func (p *Pages) getNotifications(c echo.Context) error { return p.showNotificati
 func (p *Pages) showNotifications(c echo.Context, status int, said *toast) error {
 	l := p.newList(c.Request().Context())
 	b := notificationsBody{Outcome: c.QueryParam("outcome")}
-	q := model.HistoryQuery{Limit: historyRows, Receiver: c.QueryParam("receiver")}
+	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: c.QueryParam("receiver")}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
 	if b.Outcome == "failed" {
 		q.Outcome = model.OutcomeFailed
@@ -87,7 +87,7 @@ func (p *Pages) showNotifications(c echo.Context, status int, said *toast) error
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
-	counted, err := p.opts.History(model.HistoryQuery{Limit: countedRows})
+	counted, err := p.opts.History(model.HistoryQuery{NoPings: true, Limit: countedRows})
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
@@ -223,7 +223,7 @@ func newIntegrationRow(name, receiver string) *integrationRow {
 func (l *list) historyRow(d *model.Delivery) historyRow {
 	r := historyRow{
 		At: timeOf(d.At), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
-		ID: why.GroupID(d.Key.Receiver, d.Key.Group), Title: groupText(d.Key.Group), Message: why.MessageText(d),
+		ID: why.GroupID(d.Key.Routed()), Title: groupText(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
 	}
 	switch d.Outcome {

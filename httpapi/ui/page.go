@@ -57,16 +57,17 @@ type Versions interface {
 type Options struct {
 	Dispatcher why.Dispatcher
 	// Why tells why somebody was notified, or no one.
-	Why       *why.Teller
-	Silences  Silences
-	Silencer  *intake.Silences
-	Acks      *intake.Acks
-	Notes     *intake.Notes
-	Versions  Versions
-	Planner   Planner
-	Receivers Receivers
-	History   History
-	Entries   Entries
+	Why        *why.Teller
+	Silences   Silences
+	Silencer   *intake.Silences
+	Acks       *intake.Acks
+	Notes      *intake.Notes
+	Versions   Versions
+	Planner    Planner
+	Receivers  Receivers
+	History    History
+	Entries    Entries
+	Heartbeats func() model.Heartbeats
 	// Audit returns what people did, newest first.
 	Audit    func(model.AuditQuery) ([]model.AuditRow, error)
 	Status   func() model.Status

@@ -89,7 +89,7 @@ func effects(p *plan.Plan) []string {
 	for _, o := range p.MissedResolved {
 		missed.add(why.IntegrationName(o.Key.Integration)+" of "+clip(o.Key.Receiver), o.Alerts)
 	}
-	var out []string
+	out := slices.Clone(p.Warnings)
 	for _, way := range moved.first() {
 		out = append(out, count(moved.n[way], "alert")+" would notify "+way)
 	}

@@ -168,7 +168,7 @@ var _ exchange.Store = (*alertPort)(nil)
 // listen has x told of what is posted to this node, until cancel is called.
 func (p *alertPort) listen(x *exchange.Exchange) (cancel func()) {
 	return p.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
-		if from == alert.Posted {
+		if from != alert.Merged {
 			p.tell(x, changes)
 		}
 	})

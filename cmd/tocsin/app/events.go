@@ -42,7 +42,7 @@ func (n *Node) recordAlerts() {
 	}
 	cancel := n.alerts.Subscribe(func(changes []alert.Change, _ alert.Origin) {
 		for _, c := range changes {
-			if c.Kind == alert.New {
+			if c.Kind == alert.New && !c.New.IsMarker() {
 				n.events.Created(c.New)
 			}
 		}

@@ -30,8 +30,35 @@ func (r receivers) Try(ctx context.Context, t dispatcher.Trial) ([]dispatcher.Tr
 		}
 		said = append(said, tried[i].Integration+became)
 	}
-	detail := strings.Join(said, ", ")
-	note := command.Note("receiver.test", t.Receiver, strings.ToValidUTF8(detail[:min(len(detail), model.MaxDetailBytes)], ""))
+	note := command.Note("receiver.test", t.Receiver, auditDetail(strings.Join(said, ", ")))
 	r.audit.noteOrLog(context.WithoutCancel(ctx), note)
 	return tried, nil
+}
+
+// heartbeats are the heartbeats and pings of the active configuration, for the API.
+type heartbeats struct {
+	dispatch *dispatcher.Dispatcher
+	audit    members
+}
+
+// List implements admin.Heartbeats.
+func (h heartbeats) List() model.Heartbeats {
+	return model.Heartbeats{Heartbeats: h.dispatch.Heartbeats().List(), Pings: h.dispatch.Pings()}
+}
+
+// Beat implements admin.Heartbeats.
+func (h heartbeats) Beat(name, from string) error { return h.dispatch.Heartbeats().Beat(name, from) }
+
+// Forget implements admin.Heartbeats. It needs no quorum; without one it is only logged.
+func (h heartbeats) Forget(ctx context.Context, name string, labels map[string]string) ([]model.Heartbeat, error) {
+	gone, err := h.dispatch.Heartbeats().Forget(name, labels)
+	if err == nil {
+		note := command.Note("heartbeat.forget", name, auditDetail(model.Heartbeat{Name: name, Labels: labels}.Source()))
+		h.audit.noteOrLog(context.WithoutCancel(ctx), note)
+	}
+	return gone, err
+}
+
+func auditDetail(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), model.MaxDetailBytes)], "")
 }

@@ -49,6 +49,11 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, fmt.Sprintf("addresses whose posts of alerts were refused in the last 5 minutes: %d; "+
 			"nobody is told of what was in them; `tocsin doctor` names them, and what to do", refused))
 	}
+	for _, p := range r.dispatch.Pings() {
+		if p.Held != "" {
+			all = append(all, fmt.Sprintf("no pings go to %s, so it will page: %s", p.Receiver, p.Held))
+		}
+	}
 	return append(all, r.unreached.warnings()...)
 }
 

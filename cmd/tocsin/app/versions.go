@@ -123,6 +123,13 @@ func (p *planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 			return len(p.node.dispatch.Status(a).SilencedBy) > 0
 		},
 		Acked: func(a *alert.Alert, at time.Time) bool { return !p.node.acks.Until(a, at).IsZero() },
+		Sent: func(receiver string) []model.Delivery {
+			rows, err := p.node.machine.History(model.HistoryQuery{Receiver: receiver, Outcome: model.OutcomeSent, Limit: admin.MaxLimit})
+			if err != nil {
+				p.node.opts.Logger.Error("the history cannot be read: the plan says nothing of limits", "err", err)
+			}
+			return rows
+		},
 		Entry: view.Entry, Entries: view.Entries(),
 		Now: p.node.cluster.Now(),
 	})

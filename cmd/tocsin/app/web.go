@@ -99,6 +99,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Doctor:          n.Examine,
 		Audit:           audit{n.machine},
 		Receivers:       receivers{n.dispatch, members{n.cluster, n.opts.Logger, n.stopSoon}},
+		Heartbeats:      heartbeats{n.dispatch, members{n.cluster, n.opts.Logger, n.stopSoon}},
 		Keys:            n.keys(),
 		Posts:           n.posts,
 		Changes:         n.changes,

@@ -109,6 +109,9 @@ func (r *remote) printPlan(p *admin.ConfigPlan) {
 	}
 	r.printMoves(p)
 	r.printTold(p)
+	for _, w := range p.Warnings {
+		r.printf("%s.\n", w)
+	}
 	if p.More {
 		r.printf("there is more than is shown\n")
 	}
@@ -127,9 +130,9 @@ func (r *remote) printMoves(p *admin.ConfigPlan) {
 }
 
 func (r *remote) printTold(p *admin.ConfigPlan) {
-	if len(p.Notifications) == 0 {
+	if len(p.Notifications)+len(p.Warnings) == 0 {
 		r.printf("No notification would be sent because of this change.\n")
-	} else {
+	} else if len(p.Notifications) > 0 {
 		r.printf("Notifications sent because of this change: %d\n", len(p.Notifications))
 	}
 	for i := range p.Notifications {

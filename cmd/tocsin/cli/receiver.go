@@ -34,7 +34,7 @@ func newReceiverList(r *remote) *cobra.Command {
 				return r.list(all, func(t *table) {
 					t.row("RECEIVER", "INTEGRATIONS", "ROUTES")
 					for _, one := range all {
-						t.row(one.Name, cmp.Or(strings.Join(one.Integrations, ", "), "none: no one is notified"), strings.Join(one.Routes, ", "))
+						t.row(one.Name, cmp.Or(strings.Join(one.Integrations, ", "), "none: no one is notified"), cmp.Or(strings.Join(one.Routes, ", "), "none: tocsin.yml names it"))
 					}
 				})
 			})

@@ -1,0 +1,214 @@
+package dispatcher_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
+)
+
+// extended is a configuration with a tocsin.yml. Routes lead to hook only.
+func extended(tocsin string) string {
+	yaml := simple("10s", "2m", "4h")
+	for _, name := range []string{"leads", "boss", "sms", "snitch"} {
+		yaml += "- {name: " + name + ", webhook_configs: [{url: 'http://localhost/'}]}\n"
+	}
+	return yaml + secondFile + tocsin
+}
+
+var (
+	escalates = extended("receivers: {hook: {escalate: [{after: 15m, to: leads}, {after: 30m, to: boss}]}}")
+	fallsBack = extended("receivers: {hook: {fallback: {after: 5m, to: sms}}}")
+)
+
+// restartAll replaces all nodes by new processes that have the same alerts.
+func (r *rig) restartAll(yaml string) {
+	old := r.nodes
+	r.nodes = nil
+	for i, was := range old {
+		was.stop()
+		n := r.add(i, len(old))
+		for record := range was.store.All() {
+			n.Merge([]alert.Alert{*record.Load()})
+		}
+		n.use(1, yaml)
+	}
+}
+
+// breaks has one receiver answer like this between two moments.
+func (r *rig) breaks(receiver string, from, to time.Duration, answer func(context.Context, int, *notify.Message) notify.Result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.answer = func(ctx context.Context, n int, m *notify.Message) notify.Result {
+		if at := time.Since(r.zero); m.Receiver == receiver && from <= at && at < to {
+			return answer(ctx, n, m)
+		}
+		return notify.Result{}
+	}
+}
+
+// to returns what one receiver got, in short.
+func (r *rig) to(receiver string) (all []string) {
+	for _, t := range r.tellings() {
+		if t.receiver == receiver {
+			all = append(all, t.String())
+		}
+	}
+	return all
+}
+
+func TestEscalatesStepByStep(t *testing.T) {
+	inBubble(t, 3, escalates, func(r *rig) {
+		r.fire("a")
+		r.until(20 * minute)
+		if got := r.last().alerts[0].Alert.Annotations.Get("escalation"); got != "Nobody at hook acknowledged this within 15m." {
+			t.Errorf("leads read %q", got)
+		}
+		r.fire("b")
+		r.until(31 * minute)
+		r.resolve("a", "b")
+		r.until(2 * time.Hour)
+		r.sort()
+		r.wants("10s hook firing a", "15m10s leads firing a", "21m10s hook firing a,b", "21m10s leads firing a,b", "30m10s boss firing a,b",
+			"32m10s boss resolved a,b", "32m10s hook resolved a,b", "32m10s leads resolved a,b")
+		if left := r.nodes[0].Groups(dispatcher.GroupFilter{Resolved: true}); len(left) > 0 {
+			t.Errorf("groups are left: %v", left)
+		}
+	})
+}
+
+// I22. Something happens ten minutes after the alert began.
+func TestCountTowardsEscalation(t *testing.T) {
+	for name, c := range map[string]struct {
+		happens func(*rig, *acks)
+		want    string
+	}{
+		"resolved":     {func(r *rig, _ *acks) { r.resolve("a") }, ""},
+		"acknowledged": {func(r *rig, k *acks) { k.set(k.of(r, time.Hour, "a")) }, ""},
+		"acknowledged in the last second": {func(r *rig, k *acks) {
+			r.until(15*minute + 9*sec)
+			k.set(k.of(r, time.Hour, "a"))
+		}, ""},
+		"the acknowledgement ends": {func(r *rig, k *acks) { k.set(k.of(r, 10*minute, "a")) }, "35m10s leads firing a"},
+		"the silence ends":         {func(r *rig, _ *acks) { r.sils.put("s", "a", r.zero, r.zero.Add(20*minute)) }, "35m10s leads firing a"},
+		"a reload after the silence": {func(r *rig, _ *acks) {
+			r.sils.put("s", "a", r.zero, r.zero.Add(20*minute))
+			r.until(25 * minute)
+			r.nodes[0].use(1, escalates)
+		}, "35m10s leads firing a"},
+		"a new alert after the acknowledgement": {func(r *rig, k *acks) {
+			k.set(k.of(r, time.Hour, "a"))
+			r.fire("b")
+		}, "25m10s leads firing a,b"},
+		"the sender dies": {func(r *rig, _ *acks) { r.nodes[0].stop() }, "15m10.5s leads firing a"},
+		"all restart after a second message": {func(r *rig, _ *acks) {
+			r.fire("b")
+			r.until(13 * minute)
+			r.restartAll(escalates)
+		}, "15m10s leads firing a,b"},
+		"a clock jumps": {func(r *rig, _ *acks) { r.nodes[0].shift.Store(int64(10 * minute)) }, "15m10s leads firing a"},
+		"no quorum, and a heal": {func(r *rig, _ *acks) {
+			island(7, r.nodes...)
+			r.until(20 * minute)
+			for _, n := range r.nodes {
+				n.find()
+			}
+		}, "15m10s leads firing a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := &acks{}
+			inBubble(t, 3, escalates, func(r *rig) {
+				r.fire("a")
+				r.until(10 * minute)
+				c.happens(r, k)
+				r.until(45 * minute)
+				if got := fmt.Sprint(r.to("leads")); got != "["+c.want+"]" {
+					r.t.Errorf("leads got %s, want [%s]", got, c.want)
+				}
+			}, k.use)
+		})
+	}
+}
+
+// I22: the gate is asked again after the grant.
+func TestAcknowledgedWhileEscalationIsClaimed(t *testing.T) {
+	k := &acks{}
+	inBubble(t, 1, escalates, func(r *rig) {
+		r.fire("a")
+		r.until(15 * minute)
+		record := k.of(r, time.Hour, "a")
+		r.ledger.mu.Lock()
+		r.ledger.onGrant = func() { k.set(record) }
+		r.ledger.mu.Unlock()
+		r.until(45 * minute)
+		r.wants("10s hook firing a")
+		if k.RecordRev() == 0 {
+			t.Error("no claim was granted")
+		}
+	}, k.use)
+}
+
+// Who was escalated to gets the end of what it knows, and nothing else after an acknowledgement.
+func TestAcknowledgedAfterEscalation(t *testing.T) {
+	k := &acks{}
+	inBubble(t, 3, escalates, func(r *rig) {
+		r.fire("a")
+		r.until(16 * minute)
+		r.forget()
+		k.set(k.of(r, time.Hour, "a"))
+		r.fire("b")
+		r.until(20 * minute)
+		r.resolve("a", "b")
+		r.until(time.Hour)
+		r.sort()
+		r.wants("17m10s hook firing a,b", "21m10s hook resolved a,b", "21m10s leads resolved a")
+	}, k.use)
+}
+
+func TestFallback(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer  func(context.Context, int, *notify.Message) notify.Result
+		until   time.Duration
+		happens func(*rig)
+		want    string
+	}{
+		"refused":      {fails("503"), 20 * minute, func(*rig) {}, "5m10s sms firing a"},
+		"no answer":    {sleeps(time.Hour), 20 * minute, func(*rig) {}, "5m10s sms firing a"},
+		"back in time": {fails("503"), 3 * minute, func(*rig) {}, ""},
+		"no quorum":    {fails("503"), 20 * minute, func(r *rig) { r.nodes[0].stop(); r.nodes[1].stop(); island(3, r.nodes[2]) }, "5m10s sms firing a"},
+		"all restart":  {fails("503"), 20 * minute, func(r *rig) { r.restartAll(fallsBack) }, "5m10.5s sms firing a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, fallsBack, func(r *rig) {
+				r.breaks("hook", 0, c.until, c.answer)
+				r.fire("a")
+				r.until(3 * minute)
+				c.happens(r)
+				r.until(30 * minute)
+				r.fire("b") // hook works again: this is none of the fallback's business
+				r.until(45 * minute)
+				if got := fmt.Sprint(r.to("sms")); got != "["+c.want+"]" || len(r.to("hook")) != 2 {
+					r.t.Errorf("sms got %s, want [%s]; hook got %v, want two", got, c.want, r.to("hook"))
+				}
+			})
+		})
+	}
+}
+
+func TestStages(t *testing.T) {
+	got := dispatcher.Stages(map[string]config.Policy{
+		"a": {Escalate: []config.Step{{After: minute, To: "b"}, {After: time.Hour, To: "c"}}, Fallback: &config.Step{After: sec, To: "b"}},
+		"b": {Escalate: []config.Step{{After: minute, To: "c"}}, Fallback: &config.Step{After: sec, To: "d"}},
+		"d": {Fallback: &config.Step{After: sec, To: "e"}},
+	}, "a")
+	const want = "[{b [Nobody at a acknowledged this within 1m. Nothing got through to a for 1s.]} {c [Nobody at a acknowledged this within 2m.]}" +
+		" {d [Nothing got through to b for 1s.]} {e [Nothing got through to d for 1s.]}]"
+	if fmt.Sprint(got) != want {
+		t.Errorf("got  %v\nwant %v", got, want)
+	}
+}

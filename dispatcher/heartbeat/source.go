@@ -1,0 +1,224 @@
+package heartbeat
+
+import (
+	"cmp"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// source is one thing that sends a heartbeat.
+type source struct {
+	of *watched
+	// marker is held in the store. beat is what it said when it was last read.
+	marker *alert.Record
+	beat   beat
+	// since is from when its silence counts, by the monotonic clock.
+	since time.Time
+	// lost are the labels of its alert.
+	lost alert.Labels
+}
+
+// watched: a heartbeat that was never heard has one source without labels, until it is.
+func (s *source) watched() bool {
+	return s.beat.event == heard || s.beat.event == added && s.of.sources == 0
+}
+
+func (s *source) status() model.Heartbeat {
+	h := model.Heartbeat{Name: s.of.Name, Labels: byValues(s.of.Heartbeat, s.marker.Load().Labels), After: model.Seconds(s.of.After.Seconds()), From: s.beat.from}
+	if s.beat.event == heard {
+		h.Last = model.At(s.beat.at)
+	}
+	return h
+}
+
+const (
+	// stalled is the time between two checks from which on the process counts as suspended.
+	stalled = 3 * time.Second
+	// cutOffFactor multiplies the time that a node waits while it is cut off, and for catchUp
+	// after that, in which the beats arrive that it has missed.
+	cutOffFactor = 3
+	catchUp      = 5 * time.Second
+	// startGrace bounds how long after a start nothing is lost. A longer time would let restarts
+	// hide that a nightly job is missing.
+	startGrace = 10 * time.Minute
+	// keepForgotten is how long a source is remembered as forgotten, for nodes that are away.
+	keepForgotten = 7 * 24 * time.Hour
+)
+
+// Check raises and resolves the alerts. Call it every second, once there is a configuration.
+func (w *Watcher) Check() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := time.Now()
+	if gap := now.Sub(w.checked); gap > stalled && !w.checked.IsZero() {
+		for _, s := range w.sources {
+			s.since = s.since.Add(min(gap, now.Sub(s.since)))
+		}
+	}
+	w.read(now)
+	if w.checked = now; len(w.sources)+len(w.raised) == 0 {
+		return
+	}
+	if !w.opts.Connected() {
+		w.cutOffAt = now
+	}
+	lost := make(map[model.AlertHash]bool)
+	for _, s := range w.sources {
+		if s.watched() && w.judge(s, now) {
+			lost[s.lost.Hash()] = true
+		} else if s.beat.event == forgotten && now.Sub(s.since) > keepForgotten {
+			w.drop(s.marker)
+		}
+	}
+	w.resolveAllBut(lost)
+}
+
+// read takes in the inbox.
+func (w *Watcher) read(now time.Time) {
+	w.inboxMu.Lock()
+	in := w.inbox
+	w.inbox = newInbox()
+	w.inboxMu.Unlock()
+	for r := range in.own {
+		if r.Load().IsMarker() {
+			w.adopt(r)
+		} else {
+			w.raised[r] = struct{}{}
+		}
+	}
+	w.countSources()
+	for _, h := range *w.watched.Load() {
+		for r := range in.beats {
+			if a := r.Load(); h.matches(a) {
+				w.hear(h, a)
+			}
+		}
+		h.since = cmp.Or(h.since, now)
+		if labels := sourceLabels(h.Heartbeat, nil); h.sources == 0 && w.sources[labels.Hash()] == nil {
+			// As old as can be, so that it never replaces a beat that another node knows of.
+			a := beat{event: added, at: w.opts.Now()}.marker(labels)
+			a.UpdatedAt = 1
+			w.put(a)
+		}
+	}
+}
+
+func (w *Watcher) countSources() {
+	for _, h := range *w.watched.Load() {
+		h.sources = 0
+	}
+	for _, s := range w.sources {
+		if s.beat.event == heard {
+			s.of.sources++
+		}
+	}
+}
+
+// write replaces the marker of a source, also if the clock went back.
+func (w *Watcher) write(labels alert.Labels, b beat) {
+	a := b.marker(labels)
+	a.UpdatedAt = alert.Nanos(b.at)
+	if r, ok := w.opts.Store.Get(a.Hash); ok {
+		a.UpdatedAt = max(a.UpdatedAt, r.Load().UpdatedAt+1)
+	}
+	w.put(a)
+}
+
+func (w *Watcher) put(marker alert.Alert) {
+	w.opts.Raise(marker)
+	if r, ok := w.opts.Store.Get(marker.Hash); ok {
+		w.adopt(r)
+	}
+}
+
+// adopt reads a marker, and holds it while the configuration has its heartbeat.
+func (w *Watcher) adopt(marker *alert.Record) {
+	a := marker.Load()
+	h := w.named(a.Labels.Get(nameLabel))
+	if h == nil || !a.IsMarker() || !a.Labels.Equal(sourceLabels(h.Heartbeat, a.Labels)) {
+		w.drop(marker)
+		return
+	}
+	s := w.sources[a.Hash]
+	if s == nil {
+		if !marker.Hold() {
+			return
+		}
+		s = &source{marker: marker}
+		w.sources[a.Hash] = s
+	}
+	s.of, s.lost = h, lostLabels(h.Heartbeat, a.Labels)
+	if b := beatOf(a); b != s.beat {
+		s.beat, s.since = b, time.Now()
+		if h.since.IsZero() { // it is from before the start
+			s.since = s.since.Add(min(0, b.at.Sub(w.opts.Now())))
+		}
+	}
+}
+
+func (w *Watcher) drop(marker *alert.Record) {
+	if hash := marker.Load().Hash; w.sources[hash] != nil && w.sources[hash].marker == marker {
+		delete(w.sources, hash)
+		marker.Drop()
+	}
+}
+
+// loss returns the alert of a source if it fires, and is about the source's last beat. One that
+// is newer than the marker may have overtaken a later marker, or come from a node that was cut
+// off; the times of the beats tell which.
+func (w *Watcher) loss(s *source) *alert.Alert {
+	r, ok := w.opts.Store.Get(s.lost.Hash())
+	if !ok {
+		return nil
+	}
+	a := r.Load()
+	last := a.Annotations.Get(lastBeatAnnotation)
+	at, err := time.Parse(time.RFC3339Nano, last)
+	ahead := err == nil && at.After(s.beat.at) && a.UpdatedAt > s.marker.Load().UpdatedAt
+	if a.Resolved(w.opts.Now()) || last != s.beat.String() && !ahead {
+		return nil
+	}
+	return a
+}
+
+// judge reports whether a source is lost, and raises its alert.
+func (w *Watcher) judge(s *source, now time.Time) (lost bool) {
+	wall, cutOff := w.opts.Now(), now.Sub(w.cutOffAt) < catchUp
+	if a := w.loss(s); a != nil {
+		if alert.Time(a.EndsAt).Sub(wall) < lostLasts/2 {
+			w.opts.Raise(s.lostAlert(wall, cutOff))
+		}
+		return true
+	}
+	wait := s.of.After
+	if cutOff {
+		wait *= cutOffFactor
+	}
+	if now.Sub(s.since) < wait || now.Sub(s.of.since) < min(wait, startGrace) {
+		return false
+	}
+	w.opts.Logger.Warn("heartbeat is lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", cutOff)
+	w.opts.Raise(s.lostAlert(wall, cutOff))
+	return true
+}
+
+// resolveAllBut resolves the alerts of sources that were heard or forgotten, or that the
+// configuration does not have any more. A node that is cut off leaves alone those of heartbeats
+// that it does not know: its configuration may be old.
+func (w *Watcher) resolveAllBut(lost map[model.AlertHash]bool) {
+	now := w.opts.Now()
+	for r := range w.raised {
+		switch a := *r.Load(); {
+		case a.Resolved(now) || !raisedHere(&a):
+			delete(w.raised, r)
+		case lost[a.Hash], time.Since(w.cutOffAt) < catchUp && w.named(a.Labels.Get(config.HeartbeatLabel)) == nil:
+		default:
+			a.EndsAt, a.UpdatedAt = alert.Nanos(now), max(alert.Nanos(now), a.UpdatedAt+1)
+			a.StartsAt = min(a.StartsAt, a.EndsAt)
+			w.opts.Raise(a)
+		}
+	}
+}

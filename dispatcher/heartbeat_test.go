@@ -1,0 +1,167 @@
+package dispatcher_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/heartbeat"
+)
+
+const (
+	prometheusBeat = "heartbeats: [{name: prom, matchers: [alertname=Watchdog], by: [job]}]\n"
+	calledBeat     = "heartbeats: [{name: backup, after: 1h}]\n"
+)
+
+// beats posts alerts, which are silenced, every minute until a moment. The last post is a minute
+// before it.
+func (r *rig) beats(until time.Duration, specs ...string) {
+	r.sils.put("s", "Watchdog", r.zero, r.zero.Add(24*time.Hour))
+	for at := time.Since(r.zero); at < until; at += minute {
+		r.until(at + 500*ms) // between two checks
+		for _, n := range r.nodes {
+			n.post(4*minute, specs...)
+		}
+		r.until(at + minute)
+	}
+}
+
+// I21.
+func TestHeartbeatIsLostOnce(t *testing.T) {
+	yaml := extended(prometheusBeat)
+	inBubble(t, 3, yaml, func(r *rig) {
+		r.beats(11*minute, "Watchdog job=eu", "Watchdog job=us")
+		r.beats(20*minute, "Watchdog job=us")
+		lost := r.last().alerts[0].Alert
+		if lost.Labels.Get("job") != "eu" || lost.Annotations.Get("description") != "Last heard at 2000-01-01 00:10:01 UTC." {
+			t.Errorf("%v says %v", lost.Labels, lost.Annotations.Map())
+		}
+		r.wants("15m11s hook firing HeartbeatLost")
+		for _, n := range r.nodes {
+			n.store.GC(n.now())
+		}
+		r.restartAll(yaml)
+		r.beats(40*minute, "Watchdog job=us")
+		r.wants()
+		r.beats(50*minute, "Watchdog job=eu", "Watchdog job=us")
+		r.wants("42m0s hook resolved HeartbeatLost")
+	})
+}
+
+// The source has beaten until 10m, and something happens a minute later.
+func TestWhenHeartbeatIsLost(t *testing.T) {
+	yaml := extended(prometheusBeat)
+	for name, c := range map[string]struct {
+		happens func(*rig)
+		want    []string
+	}{
+		"a reload":            {func(r *rig) { r.nodes[0].use(1, yaml) }, []string{"15m11s hook firing HeartbeatLost"}},
+		"a clock jumps":       {func(r *rig) { r.nodes[0].shift.Store(int64(time.Hour)) }, []string{"15m11s hook firing HeartbeatLost"}},
+		"resolved is no beat": {func(r *rig) { r.resolve("Watchdog job=eu") }, []string{"15m11s hook firing HeartbeatLost"}},
+		"cut off":             {func(r *rig) { island(3, r.nodes[0]) }, []string{"25m11s hook firing HeartbeatLost"}},
+		"down for longer than its time": {func(r *rig) {
+			r.nodes[0].stop()
+			r.until(20 * minute)
+			r.restartAll(yaml)
+		}, []string{"25m11s hook firing HeartbeatLost"}},
+		"removed after the loss": {func(r *rig) {
+			r.until(20 * minute)
+			r.nodes[0].use(1, extended(""))
+		}, []string{"15m11s hook firing HeartbeatLost", "22m0s hook resolved HeartbeatLost"}},
+		"other labels in by": {func(r *rig) {
+			r.nodes[0].use(1, strings.Replace(yaml, "by: [job]}", "by: [job, zone]}", 1))
+			r.beats(30*minute, "Watchdog job=eu zone=a")
+		}, nil},
+		"forgotten": {func(r *rig) {
+			r.beats(20*minute, "Watchdog job=us")
+			if gone, err := r.nodes[0].Heartbeats().Forget("prom", map[string]string{"job": "eu"}); len(gone) != 1 {
+				r.t.Errorf("forgot %v: %v", gone, err)
+			}
+			r.beats(30*minute, "Watchdog job=us")
+		}, []string{"15m11s hook firing HeartbeatLost", "21m11s hook resolved HeartbeatLost"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, yaml, func(r *rig) {
+				r.beats(11*minute, "Watchdog job=eu")
+				c.happens(r)
+				r.until(30 * minute)
+				r.wants(c.want...)
+			})
+		})
+	}
+}
+
+func TestHeartbeatThatWasNeverHeard(t *testing.T) {
+	inBubble(t, 3, extended(prometheusBeat), func(r *rig) {
+		r.until(10 * minute)
+		r.beats(20*minute, "Watchdog job=eu")
+		r.wants("5m11s hook firing HeartbeatLost", "11m11s hook resolved HeartbeatLost")
+	})
+}
+
+// A call reaches the other nodes as a marker, and restarts do not put off the loss.
+func TestCalledHeartbeat(t *testing.T) {
+	yaml := extended(calledBeat)
+	inBubble(t, 2, yaml, func(r *rig) {
+		r.until(30 * minute)
+		called, other := r.nodes[0], r.nodes[1]
+		if err := called.Heartbeats().Beat("backup", "10.0.0.9"); err != nil {
+			t.Fatal(err)
+		}
+		if err := called.Heartbeats().Beat("backpu", ""); !errors.Is(err, heartbeat.ErrUnknown) {
+			t.Errorf("a wrong name: %v", err)
+		}
+		for record := range called.store.All() {
+			other.Merge([]alert.Alert{*record.Load()})
+			forged := alert.Of(record.Load().Labels)
+			forged.StartsAt, forged.UpdatedAt = alert.Nanos(other.now()), alert.Nanos(other.now())+1
+			if other.Post([]alert.Alert{forged}).Collided != 1 {
+				t.Error("a post replaced a marker")
+			}
+		}
+		r.until(70 * minute)
+		r.restartAll(yaml)
+		r.until(100 * minute)
+		r.wants("1h30m10s hook firing HeartbeatLost")
+	})
+}
+
+func TestSourcesAreBounded(t *testing.T) {
+	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+		var specs []string
+		for i := range heartbeat.MaxSources + 50 {
+			specs = append(specs, fmt.Sprint("Watchdog job=", i))
+		}
+		r.beats(2*minute, specs...)
+		if got := len(r.nodes[0].Heartbeats().List()); got != heartbeat.MaxSources {
+			t.Errorf("%d sources are watched", got)
+		}
+	})
+}
+
+func TestPings(t *testing.T) {
+	inBubble(t, 3, extended(prometheusBeat+"pings: [{receiver: snitch, heard: [prom], delivers: [hook]}]"), func(r *rig) {
+		phase := func(pings int, held string) {
+			t.Helper()
+			if got, is := r.to("snitch"), r.nodes[1].Pings()[0].Held; len(got) != pings || is != held {
+				t.Errorf("got %v, held %q; want %d pings, held %q", got, is, pings, held)
+			}
+			r.forget()
+		}
+		r.sils.put("all", "TocsinPing", r.zero, r.zero.Add(24*time.Hour))
+		r.beats(10*minute, "Watchdog job=eu")
+		phase(11, "")
+		r.nodes[0].stop()
+		r.until(20 * minute)
+		phase(4, "heartbeat prom is lost")
+		r.beats(30*minute, "Watchdog job=eu")
+		phase(10, "")
+		r.breaks("hook", 0, time.Hour, fails("503"))
+		r.fire("a")
+		r.beats(40*minute, "Watchdog job=eu")
+		phase(5, "a notification does not get through to hook")
+	})
+}
