@@ -73,6 +73,18 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
+// crowd adds slow clients until another client is refused. A fixed number would not do: the
+// request of that other client may keep one of them out.
+func crowd(t *testing.T, addAndAsk func() (status int)) {
+	t.Helper()
+	for range 200 {
+		if addAndAsk() == http.StatusServiceUnavailable {
+			return
+		}
+	}
+	t.Fatal("slow clients keep nobody out")
+}
+
 // TestSlowReadersMakeRoom: who asks for long answers and does not read them keeps
 // others waiting for a moment only, and the admin socket not at all.
 func TestSlowReadersMakeRoom(t *testing.T) {
@@ -92,17 +104,16 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	go n.server.ServeSocket(l) // ends with the server
-	for range 2 {
-		dial(t, address, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
-	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	url := "http://" + address + "/api/v2/status"
-	for {
-		status, _ := fetch(t, client, url, nil)
-		if status == http.StatusServiceUnavailable {
-			break // both are being answered
+	crowd(t, func() int {
+		slow := dial(t, address, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
+		if _, err := slow.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
 		}
-	}
+		status, _ := fetch(t, client, url, nil)
+		return status
+	})
 	if status, body := fetch(t, socketClient(path), "http://localhost/api/v2/status", nil); status != http.StatusOK {
 		t.Errorf("the admin socket: got %d %s", status, body)
 	}
@@ -123,9 +134,6 @@ func TestSlowSendersMakeRoom(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
 	address := serve(t, n)
 	const head = "POST /api/v2/alerts HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 1000\r\n\r\n"
-	for range 8 {
-		dial(t, address, head+"["+strings.Repeat(" ", 997))
-	}
 	post := func() int {
 		resp, err := http.Post("http://"+address+"/api/v2/alerts", "application/json", strings.NewReader("["+strings.Repeat(" ", 900)+"]"))
 		if err != nil {
@@ -134,8 +142,10 @@ func TestSlowSendersMakeRoom(t *testing.T) {
 		resp.Body.Close()
 		return resp.StatusCode
 	}
-	for post() != http.StatusServiceUnavailable { // until all have arrived
-	}
+	crowd(t, func() int {
+		dial(t, address, head+"["+strings.Repeat(" ", 997))
+		return post()
+	})
 	for began := time.Now(); post() != http.StatusOK; {
 		if time.Since(began) > 20*time.Second {
 			t.Fatal("alerts are still refused")
