@@ -3,7 +3,6 @@ package model
 import (
 	"maps"
 	"slices"
-	"time"
 )
 
 // Heartbeats is what a cluster waits for, and what it sends so that others can wait for it.
@@ -70,12 +69,6 @@ func (p Ping) State() string {
 		return "ok"
 	}
 }
-
-// Seconds is a duration as JSON has it.
-type Seconds float64
-
-// Duration is the same as a time.Duration.
-func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
 
 // PingName is the alertname of pings, PingGroup their group in the ledger.
 const (

@@ -246,3 +246,9 @@ func (t Time) String() string { return t.UTC().Format("2006-01-02T15:04:05.000Z"
 
 // MarshalJSON implements json.Marshaler.
 func (t Time) MarshalJSON() ([]byte, error) { return []byte(`"` + t.String() + `"`), nil }
+
+// Seconds is a duration as JSON has it.
+type Seconds float64
+
+// Duration is the same as a time.Duration.
+func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
