@@ -2,7 +2,7 @@ package alert
 
 import (
 	"cmp"
-	"unique"
+	"strings"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
 )
@@ -13,7 +13,7 @@ func CompareFingerprint(a, b *Alert) int { return cmp.Compare(a.Fingerprint, b.F
 // Compare orders alerts as a group lists them, in the API and in messages: by
 // job, by instance, then by labels. An alert without the label comes last.
 func Compare(a, b *Alert) int {
-	for _, name := range [...]Symbol{job, instance} {
+	for _, name := range [...]string{"job", "instance"} {
 		if c := compareOn(name, a.Labels, b.Labels); c != 0 {
 			return c
 		}
@@ -21,17 +21,12 @@ func Compare(a, b *Alert) int {
 	return CompareLabels(a.Labels, b.Labels)
 }
 
-var (
-	job      = unique.Make("job")
-	instance = unique.Make("instance")
-)
-
-func compareOn(name Symbol, a, b Labels) int {
-	av, aok := a.Lookup(name)
-	bv, bok := b.Lookup(name)
+func compareOn(name string, a, b Labels) int {
+	av, aok := a.Find(name)
+	bv, bok := b.Find(name)
 	switch {
 	case aok && bok:
-		return compareSymbols(av, bv)
+		return strings.Compare(av, bv)
 	case aok:
 		return -1
 	case bok:
@@ -49,49 +44,41 @@ func CompareLabels(a, b Labels) int {
 		return c
 	}
 	for i := range a {
-		if c := compareSymbols(b[i].Name, a[i].Name); c != 0 {
-			return c
-		}
-		if c := compareSymbols(a[i].Value, b[i].Value); c != 0 {
-			return c
+		if a[i] != b[i] {
+			return cmp.Or(strings.Compare(b[i].Name(), a[i].Name()), strings.Compare(a[i].Value(), b[i].Value()))
 		}
 	}
 	return 0
 }
 
-func compareSymbols(a, b Symbol) int {
-	if a == b {
-		return 0
-	}
-	return cmp.Compare(a.Value(), b.Value())
-}
-
 // Filter is a list of matchers as the API's filter parameter has them: all must
 // match. It is immutable and safe for concurrent use. The zero Filter lets
 // everything pass.
-type Filter struct{ terms []term }
-
-type term struct {
-	matcher *labels.Matcher
-	name    Symbol
-	value   Symbol
+type Filter struct {
+	terms []term
+	// needs are the labels without which nothing passes.
+	needs signature
 }
+
+type term struct{ matcher *labels.Matcher }
 
 // NewFilter compiles the matchers.
 func NewFilter(matchers []*labels.Matcher) Filter {
-	f := Filter{terms: make([]term, 0, len(matchers))}
+	var terms []term
+	var needs []Label
 	for _, m := range matchers {
-		f.terms = append(f.terms, term{
-			matcher: m, name: unique.Make(m.Name), value: unique.Make(m.Value),
-		})
+		terms = append(terms, term{m})
+		if m.Type == labels.MatchEqual && m.Value != "" {
+			needs = append(needs, NewLabel(m.Name, m.Value))
+		}
 	}
-	return f
+	return Filter{terms, signatureOf(needs)}
 }
 
 // Match reports whether all matchers match the labels.
 func (f Filter) Match(ls Labels) bool {
 	for _, t := range f.terms {
-		if !t.match(ls) {
+		if !t.matchText(ls.Find(t.matcher.Name)) {
 			return false
 		}
 	}
@@ -107,21 +94,6 @@ func (f Filter) MatchMap(ls map[string]string) bool {
 		}
 	}
 	return true
-}
-
-func (t term) match(ls Labels) bool {
-	v, present := ls.Lookup(t.name)
-	if !present {
-		return t.matchText("", false)
-	}
-	switch t.matcher.Type {
-	case labels.MatchEqual:
-		return v == t.value
-	case labels.MatchNotEqual:
-		return v != t.value || t.matcher.Value == ""
-	default:
-		return t.matchText(v.Value(), true)
-	}
 }
 
 // matchText knows the two special cases of Alertmanager's API, which ask for

@@ -20,7 +20,7 @@ type Known interface {
 
 // DecoderOptions says how a Decoder behaves.
 type DecoderOptions struct {
-	// Known is asked for labels that are interned already; nil for none.
+	// Known is asked for labels that are stored already; nil for none.
 	Known Known
 	// ValidName says which label and annotation names are allowed; nil allows
 	// every non-empty valid UTF-8.
@@ -41,6 +41,8 @@ type Arrival struct {
 	Now time.Time
 	// ResolveTimeout is how long after Now an alert without an end is over.
 	ResolveTimeout time.Duration
+	// Room is overwritten with the batch's alerts, as far as they fit. It may be nil.
+	Room []Alert
 }
 
 // Batch is what a body holds.
@@ -86,16 +88,31 @@ func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 		r.close()
 		d.scratch.Put(r)
 	}()
-	b := Batch{Alerts: make([]Alert, 0, len(body)/typicalAlertBytes+1)}
+	b := Batch{Alerts: at.Room[:0]}
+	if d.scanArray(&scanner{body: body}, r, at, &b) {
+		return b, nil
+	}
+	b = Batch{Alerts: b.Alerts[:0]}
 	if err := d.decodeArray(r, at, &b); err != nil {
 		return Batch{}, err
 	}
 	return b, nil
 }
 
-// typicalAlertBytes is a low guess of an alert's size in a body; it only saves
-// growing the batch.
-const typicalAlertBytes = 600
+// scanArray is decodeArray for the usual body. It returns false for any other.
+func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
+	for more := s.first('[', ']'); more; more = s.next(']') {
+		if s.alert(r); s.gaveUp {
+			return false
+		}
+		known := d.identify(r)
+		if r.check(0, known) != nil {
+			return false
+		}
+		d.take(r, known, at, b)
+	}
+	return !s.gaveUp
+}
 
 func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 	switch r.json.PeekKind() {
@@ -167,24 +184,23 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 		return errors.New("at least one label pair required")
 	}
 	if known == nil {
-		if err := r.labels.validate(d.opts.ValidName); err != nil {
+		a.Labels, a.Fingerprint, a.Hash = r.labels.labels(), r.labels.fingerprint(), r.labels.hash()
+		if err := a.Labels.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid label set: %w", err)
 		}
-		a.Labels, a.Fingerprint, a.Hash = r.labels.intern(), r.labels.fingerprint(), r.labels.hash()
 	} else {
 		a.Labels, a.Fingerprint, a.Hash = known.Labels, known.Fingerprint, known.Hash
 	}
 	r.notes.normalize(keepEmpty)
-	r.packed = r.notes.pack(r.packed[:0])
-	if known != nil && known.Annotations.packed == string(r.packed) {
+	if known != nil && r.notes.equal(known.Annotations.list) {
 		a.Annotations = known.Annotations
 	} else {
-		if err := r.notes.validate(d.opts.ValidName); err != nil {
+		a.Annotations = Annotations{r.notes.labels()}
+		if err := a.Annotations.list.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid annotations: %w", err)
 		}
-		a.Annotations = Annotations{packed: string(r.packed)}
 	}
-	a.GeneratorURL = r.generatorSymbol(known)
+	a.GeneratorURL = r.url
 	return nil
 }
 

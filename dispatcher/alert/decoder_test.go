@@ -35,7 +35,7 @@ func TestDecodeTakesAnAlert(t *testing.T) {
 	if a.Hash != a.Labels.Hash() || a.Fingerprint != a.Labels.Fingerprint() {
 		t.Errorf("hash %x and fingerprint %x are not those of the labels", a.Hash, a.Fingerprint)
 	}
-	if got := a.Annotations; got != alert.NewAnnotations(map[string]string{"summary": "full", "empty": ""}) {
+	if got := a.Annotations; !got.Equal(alert.NewAnnotations(map[string]string{"summary": "full", "empty": ""})) {
 		t.Errorf("annotations are %v", got.Map())
 	}
 	if a.StartsAt != at(-time.Hour)+123456789 || a.EndsAt != at(5*time.Minute) || a.UpdatedAt != at(0) || a.Timeout {

@@ -3,8 +3,8 @@ package alert
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"strconv"
 	"unique"
@@ -16,9 +16,6 @@ import (
 // two costs one machine word. The zero Symbol is not a string and must not be
 // asked for its Value; the empty string is unique.Make("").
 type Symbol = unique.Handle[string]
-
-// Label is a name with its value.
-type Label struct{ Name, Value Symbol }
 
 // Labels are an alert's labels: ascending by name, without repeats, immutable.
 // The nil slice has no labels.
@@ -32,9 +29,9 @@ func NewLabels(m map[string]string) Labels {
 	}
 	ls := make(Labels, 0, len(m))
 	for n, v := range m {
-		ls = append(ls, Label{Name: unique.Make(n), Value: unique.Make(v)})
+		ls = append(ls, NewLabel(n, v))
 	}
-	slices.SortFunc(ls, func(a, b Label) int { return cmp.Compare(a.Name.Value(), b.Name.Value()) })
+	slices.SortFunc(ls, func(a, b Label) int { return cmp.Compare(a.Name(), b.Name()) })
 	return ls
 }
 
@@ -47,28 +44,21 @@ func (ls Labels) Get(name string) string {
 // Find is the value of the label, and whether there is one.
 func (ls Labels) Find(name string) (string, bool) {
 	for _, l := range ls {
-		if l.Name.Value() == name {
-			return l.Value.Value(), true
+		if !l.mayBe(name) {
+			continue
+		}
+		if n, v := l.pair(); n == name {
+			return v, true
 		}
 	}
 	return "", false
-}
-
-// Lookup is Find for an interned name: it compares words, not texts.
-func (ls Labels) Lookup(name Symbol) (Symbol, bool) {
-	for _, l := range ls {
-		if l.Name == name {
-			return l.Value, true
-		}
-	}
-	return Symbol{}, false
 }
 
 // All goes through the labels in ascending order of their names.
 func (ls Labels) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for _, l := range ls {
-			if !yield(l.Name.Value(), l.Value.Value()) {
+			if !yield(l.pair()) {
 				return
 			}
 		}
@@ -101,77 +91,65 @@ func (ls Labels) String() string {
 		if i > 0 {
 			b = append(b, ", "...)
 		}
-		b = append(b, l.Name.Value()...)
+		b = append(b, l.Name()...)
 		b = append(b, '=')
-		b = strconv.AppendQuote(b, l.Value.Value())
+		b = strconv.AppendQuote(b, l.Value())
 	}
 	return string(append(b, '}'))
 }
 
-// Annotations are an alert's annotations: ascending by name, without repeats,
-// immutable, packed into one string. The zero value has none. Two of them are
-// equal (==) exactly if they hold the same names and values.
-type Annotations struct {
-	// packed is, for each annotation, the name and the value, each behind its
-	// length as a varint.
-	packed string
+// AppendJSON appends the labels as a JSON object.
+func (ls Labels) AppendJSON(dst []byte) []byte {
+	dst = append(dst, '{')
+	for i, l := range ls {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, l.json()...)
+	}
+	return append(dst, '}')
 }
+
+// validate finds the first name that is not allowed. Values were made valid UTF-8 when they
+// were read.
+func (ls Labels) validate(valid func(string) bool) error {
+	for _, l := range ls {
+		if !valid(l.Name()) {
+			return fmt.Errorf("invalid name %q", l.Name())
+		}
+	}
+	return nil
+}
+
+// Annotations are an alert's annotations: ascending by name, without repeats,
+// immutable. The zero value has none.
+type Annotations struct{ list Labels }
 
 // NewAnnotations makes Annotations of a map.
-func NewAnnotations(m map[string]string) Annotations {
-	var b []byte
-	for _, n := range slices.Sorted(maps.Keys(m)) {
-		b = appendPacked(b, n, m[n])
-	}
-	return Annotations{packed: string(b)}
-}
+func NewAnnotations(m map[string]string) Annotations { return Annotations{NewLabels(m)} }
 
+// Get is the annotation's value, or the empty string if there is none.
+func (as Annotations) Get(name string) string { return as.list.Get(name) }
+
+// All goes through the annotations in ascending order of their names.
+func (as Annotations) All() iter.Seq2[string, string] { return as.list.All() }
+
+// Len counts the annotations.
+func (as Annotations) Len() int { return len(as.list) }
+
+// Map is a new map of the annotations.
+func (as Annotations) Map() map[string]string { return as.list.Map() }
+
+// Equal reports whether both have the same annotations.
+func (as Annotations) Equal(o Annotations) bool { return as.list.Equal(o.list) }
+
+// AppendJSON appends the annotations as a JSON object.
+func (as Annotations) AppendJSON(dst []byte) []byte { return as.list.AppendJSON(dst) }
+
+// appendPacked appends the name and the value, each behind its length as a varint.
 func appendPacked[S string | []byte](b []byte, name, value S) []byte {
 	b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
-}
-
-// Get is the annotation's value, or the empty string if there is none.
-func (as Annotations) Get(name string) string {
-	for n, v := range as.All() {
-		if n == name {
-			return v
-		}
-	}
-	return ""
-}
-
-// All goes through the annotations in ascending order of their names. The
-// strings share the packed memory.
-func (as Annotations) All() iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
-		for rest := as.packed; rest != ""; {
-			var n, v string
-			n, rest = unpack(rest)
-			v, rest = unpack(rest)
-			if !yield(n, v) {
-				return
-			}
-		}
-	}
-}
-
-// Len counts the annotations.
-func (as Annotations) Len() int {
-	n := 0
-	for range as.All() {
-		n++
-	}
-	return n
-}
-
-// Map is a new map of the annotations.
-func (as Annotations) Map() map[string]string {
-	m := make(map[string]string, 4)
-	for n, v := range as.All() {
-		m[n] = v
-	}
-	return m
 }
 
 // unpack takes one string off the front of p. Only this package makes packed

@@ -122,7 +122,7 @@ func TestAnnotationsKeepWhatTheyGot(t *testing.T) {
 		if !slices.IsSorted(names) {
 			t.Fatalf("names are not ascending: %q", names)
 		}
-		if as != alert.NewAnnotations(maps.Clone(m)) {
+		if !as.Equal(alert.NewAnnotations(maps.Clone(m))) {
 			t.Fatalf("equal annotations differ")
 		}
 	})

@@ -113,7 +113,7 @@ func TestOvertakenUpdateChangesNothing(t *testing.T) {
 	firing := build("x", "old", times{start: 0, end: 6 * time.Minute, updated: time.Minute})
 	s.Put(base, []alert.Alert{resolved})
 	res := s.Put(base, []alert.Alert{firing})
-	if got := record(t, s, firing).Load(); got.EndsAt != resolved.EndsAt || got.Annotations != resolved.Annotations {
+	if got := record(t, s, firing).Load(); got.EndsAt != resolved.EndsAt || !got.Annotations.Equal(resolved.Annotations) {
 		t.Errorf("an older update made of %s: %s", show(&resolved), show(got))
 	}
 	if len(res.Changes) != 0 || res.Refreshed != 1 {

@@ -2,11 +2,9 @@ package alert
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
-	"unique"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/go-openapi/strfmt"
@@ -103,42 +101,23 @@ func (p *pairs) equal(ls Labels) bool {
 		return false
 	}
 	for i, s := range p.spans {
-		if string(p.value(s)) != ls[i].Value.Value() || string(p.name(s)) != ls[i].Name.Value() {
+		if !ls[i].is(p.name(s), p.value(s)) {
 			return false
 		}
 	}
 	return true
 }
 
-// validate finds the first name that is not allowed. Values need no look: they
-// were made valid UTF-8 when they were read.
-func (p *pairs) validate(valid func(string) bool) error {
-	for _, s := range p.spans {
-		if n := string(p.name(s)); !valid(n) {
-			return fmt.Errorf("invalid name %q", n)
-		}
+// labels makes Labels of the pairs, which are normal.
+func (p *pairs) labels() Labels {
+	if len(p.spans) == 0 {
+		return nil
 	}
-	return nil
-}
-
-// intern makes Labels.
-func (p *pairs) intern() Labels {
 	ls := make(Labels, len(p.spans))
 	for i, s := range p.spans {
-		ls[i] = Label{
-			Name:  unique.Make(string(p.name(s))),
-			Value: unique.Make(string(p.value(s))),
-		}
+		ls[i] = sharedLabel(p.name(s), p.value(s))
 	}
 	return ls
-}
-
-// pack adds the pairs to dst in the form of Annotations.
-func (p *pairs) pack(dst []byte) []byte {
-	for _, s := range p.spans {
-		dst = appendPacked(dst, p.name(s), p.value(s))
-	}
-	return dst
 }
 
 // field is a field of an alert in the API.

@@ -110,7 +110,7 @@ func (s *Store) insert(in *Alert, b *intake) {
 		s.metrics.limit(in)
 		return
 	}
-	s.shard(a.Hash).records[a.Hash] = r
+	s.shard(a.Hash).add(r)
 	s.size.Add(1)
 	b.note(Change{Record: r, New: &a, Kind: New}, s.opts.TellRefreshed)
 }
@@ -254,7 +254,7 @@ func mergeEqual(a, b *Alert) Alert {
 func compareContent(a, b *Alert) int {
 	return cmp.Or(
 		compareBool(a.Timeout, b.Timeout),
-		cmp.Compare(a.Annotations.packed, b.Annotations.packed),
+		CompareLabels(a.Annotations.list, b.Annotations.list),
 		cmp.Compare(a.Generator(), b.Generator()),
 	)
 }
@@ -275,7 +275,7 @@ func compareBool(a, b bool) int {
 func sameContent(a, b *Alert) bool {
 	return a.StartsAt == b.StartsAt &&
 		a.GeneratorURL == b.GeneratorURL &&
-		a.Annotations == b.Annotations
+		a.Annotations.Equal(b.Annotations)
 }
 
 // sameState reports whether a and b differ in their time of update at most.

@@ -3,10 +3,8 @@ package alert
 import (
 	"math"
 	"sync"
-	"unique"
 
 	"github.com/prometheus/client_golang/prometheus"
-	prommodel "github.com/prometheus/common/model"
 )
 
 // quotas keeps the number of firing alerts of each alertname at a limit. A nil
@@ -15,7 +13,7 @@ import (
 type quotas struct {
 	limit int
 	mu    sync.Mutex
-	names map[Symbol]*quota
+	names map[string]*quota
 }
 
 // quota is the firing alerts of one alertname. Alerts that resolved by time are
@@ -30,7 +28,7 @@ func newQuotas(limit int) *quotas {
 	if limit <= 0 {
 		return nil
 	}
-	return &quotas{limit: limit, names: make(map[Symbol]*quota)}
+	return &quotas{limit: limit, names: make(map[string]*quota)}
 }
 
 // move tells of r's change from old (nil if it is new) to upd, and reports
@@ -41,7 +39,7 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64) bool {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	name := nameOf(upd)
+	name := upd.Name()
 	n := q.names[name]
 	if n == nil {
 		n = &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64}
@@ -68,14 +66,14 @@ func (q *quotas) leave(r *Record, last *Alert) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	name := nameOf(last)
+	name := last.Name()
 	if n := q.names[name]; n != nil {
 		delete(n.firing, r)
 		q.tidy(name, n)
 	}
 }
 
-func (q *quotas) tidy(name Symbol, n *quota) {
+func (q *quotas) tidy(name string, n *quota) {
 	if len(n.firing) == 0 {
 		delete(q.names, name)
 	}
@@ -108,14 +106,6 @@ func (n *quota) sweep(now int64) {
 		}
 		n.nextEnd = min(n.nextEnd, end)
 	}
-}
-
-var alertname = unique.Make(prommodel.AlertNameLabel)
-
-// nameOf is the alertname; the zero Symbol stands for alerts without one.
-func nameOf(a *Alert) Symbol {
-	v, _ := a.Labels.Lookup(alertname)
-	return v
 }
 
 // metrics are the store's. The first two have Alertmanager's names.

@@ -22,8 +22,12 @@ type reader struct {
 	hasLabels        bool
 	startsAt, endsAt int64
 	generator        []byte
-	// text and packed are room for one string and for packed annotations.
-	text, packed []byte
+	// url is generator once it is checked.
+	url Symbol
+	// text is room for one string.
+	text []byte
+	// urls are the generator URLs of this body that were checked.
+	urls map[string]Symbol
 }
 
 // maxKept bounds the room that a reader keeps for later bodies, in bytes a
@@ -43,20 +47,25 @@ func (r *reader) open(body []byte) {
 
 // close lets go of the body and of room that was unusually large.
 func (r *reader) close() {
-	r.src = bytes.Buffer{}
+	r.src, r.urls = bytes.Buffer{}, nil
 	r.json.Reset(&r.src)
-	if cap(r.labels.text)+cap(r.notes.text)+cap(r.generator)+cap(r.text)+cap(r.packed) > maxKept {
+	if cap(r.labels.text)+cap(r.notes.text)+cap(r.generator)+cap(r.text) > maxKept {
 		*r = reader{json: r.json}
 	}
+}
+
+// reset forgets the alert that was read last.
+func (r *reader) reset() {
+	r.labels.reset()
+	r.notes.reset()
+	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
 }
 
 // readAlert reads the next element of the array. As with Go's encoding/json,
 // names match in any case, unknown ones are skipped, and of a name that repeats
 // the last counts, except that the contents of objects add up.
 func (r *reader) readAlert() error {
-	r.labels.reset()
-	r.notes.reset()
-	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
+	r.reset()
 	if r.json.PeekKind() != jsontext.KindBeginObject {
 		return r.unexpected("an alert")
 	}
@@ -218,11 +227,9 @@ func (r *reader) failed(err error) error {
 	return parseError(r.json.InputOffset(), err)
 }
 
-// check finds what the API's schema does not allow in alert number i. What the
-// store knows was checked before.
+// check finds what the API's schema does not allow in alert number i.
 func (r *reader) check(i int, known *Alert) *BodyError {
-	familiar := known != nil && known.Generator() == string(r.generator)
-	if len(r.generator) > 0 && !familiar && !isURI(r.generator) {
+	if !r.checkURL(known) {
 		return &BodyError{
 			Code: CodeFormat, Offset: -1,
 			message: fmt.Sprintf("%d.generatorURL in body must be of type uri: %q", i, r.generator),
@@ -242,11 +249,24 @@ func isURI(b []byte) bool {
 	return err == nil
 }
 
-func (r *reader) generatorSymbol(known *Alert) Symbol {
+// checkURL sets r.url, and reports whether it is valid. What the store knows was checked before.
+func (r *reader) checkURL(known *Alert) (ok bool) {
 	if known != nil && known.Generator() == string(r.generator) {
-		return known.GeneratorURL
+		r.url = known.GeneratorURL
+		return true
 	}
-	return unique.Make(string(r.generator))
+	if r.url, ok = r.urls[string(r.generator)]; ok {
+		return true
+	}
+	if len(r.generator) > 0 && !isURI(r.generator) {
+		return false
+	}
+	if r.urls == nil {
+		r.urls = make(map[string]Symbol)
+	}
+	r.url = unique.Make(string(r.generator))
+	r.urls[r.url.Value()] = r.url
+	return true
 }
 
 func kindName(k jsontext.Kind) string {

@@ -3,7 +3,6 @@ package alert
 import (
 	"context"
 	"iter"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,15 +38,6 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// Now is the wall clock for Run; time.Now if nil.
 	Now func() time.Time
-}
-
-// shardCount is a power of two. With 64 alerts a request and a few requests at
-// a time, two of them rarely meet on a shard.
-const shardCount = 64
-
-type shard struct {
-	mu      sync.RWMutex
-	records map[model.AlertHash]*Record
 }
 
 // Kind says what an update did to a record.
@@ -153,11 +143,15 @@ func (s *Store) Get(hash model.AlertHash) (*Record, bool) {
 // All goes through the records, in no order. It sees every record that is in
 // the store throughout; one that comes or goes meanwhile may or may not be
 // seen. No lock is held while the caller looks at a record.
-func (s *Store) All() iter.Seq[*Record] {
+func (s *Store) All() iter.Seq[*Record] { return s.Candidates(Filter{}) }
+
+// Candidates is All without most of the records that lack a label which the filter needs.
+// The caller still has to ask the filter.
+func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
 		var batch []*Record
 		for i := range s.shards {
-			batch = s.shards[i].list(batch[:0])
+			batch = s.shards[i].list(batch[:0], f.needs)
 			for _, r := range batch {
 				if !yield(r) {
 					return
@@ -183,24 +177,3 @@ func (s *Store) GC(now time.Time) []*Record {
 }
 
 func (s *Store) shard(hash model.AlertHash) *shard { return &s.shards[hash%shardCount] }
-
-func (sh *shard) list(dst []*Record) []*Record {
-	sh.mu.RLock()
-	defer sh.mu.RUnlock()
-	for _, r := range sh.records {
-		dst = append(dst, r)
-	}
-	return dst
-}
-
-func (sh *shard) collect(dst []*Record, now int64) []*Record {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	for h, r := range sh.records {
-		if r.Load().resolvedAt(now) && r.retire() {
-			delete(sh.records, h)
-			dst = append(dst, r)
-		}
-	}
-	return dst
-}

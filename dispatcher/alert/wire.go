@@ -36,8 +36,8 @@ var (
 // AppendWire writes a behind dst. It returns dst as it is if a part of a is
 // larger than MaxWireSection.
 func AppendWire(dst []byte, a *Alert) []byte {
-	labels, generator := wireLabels(a.Labels), a.Generator()
-	if labels > MaxWireSection || len(generator) > MaxWireSection || len(a.Annotations.packed) > MaxWireSection {
+	labels, annotations, generator := wireLabels(a.Labels), wireLabels(a.Annotations.list), a.Generator()
+	if max(labels, annotations, len(generator)) > MaxWireSection {
 		return dst
 	}
 	var flags byte
@@ -49,21 +49,33 @@ func AppendWire(dst []byte, a *Alert) []byte {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(ns))
 	}
 	dst = append(binary.AppendUvarint(dst, uint64(len(generator))), generator...)
-	dst = binary.AppendUvarint(dst, uint64(labels))
-	for _, l := range a.Labels {
-		dst = appendPacked(dst, l.Name.Value(), l.Value.Value())
+	dst = appendLabels(binary.AppendUvarint(dst, uint64(labels)), a.Labels)
+	return appendLabels(binary.AppendUvarint(dst, uint64(annotations)), a.Annotations.list)
+}
+
+// Size is about how many bytes the wire form has. It reads none of the labels' text.
+func (a *Alert) Size() int {
+	n := wireHead + len(a.Generator())
+	for _, ls := range [...]Labels{a.Labels, a.Annotations.list} {
+		for _, l := range ls {
+			n += len(l.text)
+		}
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(a.Annotations.packed)))
-	return append(dst, a.Annotations.packed...)
+	return n
+}
+
+func appendLabels(dst []byte, ls Labels) []byte {
+	for name, value := range ls.All() {
+		dst = appendPacked(dst, name, value)
+	}
+	return dst
 }
 
 // wireLabels is how many bytes ls take.
 func wireLabels(ls Labels) int {
 	n := 0
-	for _, l := range ls {
-		for _, s := range [...]string{l.Name.Value(), l.Value.Value()} {
-			n += uvarintLen(uint64(len(s))) + len(s)
-		}
+	for name, value := range ls.All() {
+		n += uvarintLen(uint64(len(name))) + len(name) + uvarintLen(uint64(len(value))) + len(value)
 	}
 	return n
 }
@@ -105,10 +117,9 @@ func ReadWire(b []byte) (Alert, error) {
 	if a.Labels, err = readLabels(labels); err != nil {
 		return Alert{}, err
 	}
-	if err := wirePairs(annotations, func(_, _ []byte) {}); err != nil {
+	if a.Annotations.list, err = readLabels(annotations); err != nil {
 		return Alert{}, err
 	}
-	a.Annotations = Annotations{packed: string(annotations)}
 	a.Hash, a.Fingerprint = a.Labels.Hash(), a.Labels.Fingerprint()
 	return a, nil
 }
@@ -120,7 +131,7 @@ func readLabels(b []byte) (Labels, error) {
 	}
 	ls := make(Labels, 0, n)
 	err := wirePairs(b, func(name, value []byte) {
-		ls = append(ls, Label{Name: unique.Make(string(name)), Value: unique.Make(string(value))})
+		ls = append(ls, sharedLabel(name, value))
 	})
 	return ls, err
 }
@@ -156,7 +167,7 @@ func wireSection(b []byte) (section, rest []byte, ok bool) {
 // Sum is a checksum of what an alert says but for its end and its time of
 // update: two states of an alert with equal sums differ at most in those.
 func (a *Alert) Sum() uint64 {
-	var room [512]byte
+	var room [1024]byte
 	b := binary.LittleEndian.AppendUint64(room[:0], a.Fingerprint)
 	b = binary.LittleEndian.AppendUint64(b, uint64(a.StartsAt))
 	var flags byte
@@ -167,6 +178,6 @@ func (a *Alert) Sum() uint64 {
 	generator := a.Generator()
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(generator)))
 	b = append(b, generator...)
-	b = append(b, a.Annotations.packed...)
+	b = appendLabels(b, a.Annotations.list)
 	return xxhash.Sum64(b)
 }

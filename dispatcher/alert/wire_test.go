@@ -33,7 +33,7 @@ func TestWireKeepsAll(t *testing.T) {
 			rt.Fatal(err)
 		}
 		if show(&got) != show(&a) || got.Generator() != a.Generator() || !got.Labels.Equal(a.Labels) ||
-			got.Hash != a.Hash || got.Fingerprint != a.Fingerprint || got.Annotations != a.Annotations {
+			got.Hash != a.Hash || got.Fingerprint != a.Fingerprint || !got.Annotations.Equal(a.Annotations) {
 			rt.Fatalf("written %s, read %s", show(&a), show(&got))
 		}
 		same := bytes.Equal(alert.AppendWire(nil, &a), alert.AppendWire(nil, &b))

@@ -59,7 +59,7 @@ func (c *Change) size() int {
 	size := 200 + len(c.By) + len(c.Group)
 	for _, of := range [...]alert.Labels{c.Labels, c.Source} {
 		for _, l := range of {
-			size += 16 + len(l.Value.Value())
+			size += 16 + len(l.Value())
 		}
 	}
 	return size

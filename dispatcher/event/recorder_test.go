@@ -20,7 +20,7 @@ import (
 )
 
 func made() *alert.Alert {
-	return &alert.Alert{Labels: alert.Labels{{Name: unique.Make("alertname"), Value: unique.Make("Down")}}, GeneratorURL: unique.Make("")}
+	return &alert.Alert{Labels: alert.Labels{alert.NewLabel("alertname", "Down")}, GeneratorURL: unique.Make("")}
 }
 
 // TestNothing: without a recorder nothing is written, nothing breaks, and nothing

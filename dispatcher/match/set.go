@@ -3,7 +3,7 @@
 //
 // It owns the compiled list (Set) and the index over lists by the labels that
 // they demand (Index). It is a leaf above alert: it must not know what a match
-// means, so silences and inhibition rules share it. Everything in it is
+// means, so routes, silences and inhibition rules share it. Everything in it is
 // immutable once built, and free of time.
 //
 // It also bounds regular expressions (Work): silences, filters and configurations
@@ -14,8 +14,8 @@
 package match
 
 import (
+	"slices"
 	"strings"
-	"unique"
 
 	"github.com/prometheus/alertmanager/matcher/parse"
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -26,26 +26,15 @@ import (
 
 // Set is a list of matchers that must all match. The zero Set matches
 // everything. Immutable and safe for concurrent use.
-type Set struct{ terms []term }
+type Set struct{ matchers []*labels.Matcher }
 
-type term struct {
-	name, value alert.Symbol
-	matcher     *labels.Matcher
-}
-
-// NewSet compiles matchers. They must not change afterwards.
-func NewSet(ms []*labels.Matcher) Set {
-	s := Set{terms: make([]term, 0, len(ms))}
-	for _, m := range ms {
-		s.terms = append(s.terms, term{name: unique.Make(m.Name), value: unique.Make(m.Value), matcher: m})
-	}
-	return s
-}
+// NewSet makes a set of matchers. They must not change afterwards.
+func NewSet(ms []*labels.Matcher) Set { return Set{ms} }
 
 // Match reports whether all matchers match the labels.
 func (s Set) Match(ls alert.Labels) bool {
-	for i := range s.terms {
-		if !s.terms[i].match(ls) {
+	for _, m := range s.matchers {
+		if !m.Matches(ls.Get(m.Name)) {
 			return false
 		}
 	}
@@ -53,37 +42,28 @@ func (s Set) Match(ls alert.Labels) bool {
 }
 
 // Demands is every label that the set can only match in the presence of.
-func (s Set) Demands() []alert.Label {
-	var out []alert.Label
-	for _, t := range s.terms {
-		if t.matcher.Type == labels.MatchEqual && t.matcher.Value != "" {
-			out = append(out, alert.Label{Name: t.name, Value: t.value})
+func (s Set) Demands() []model.Pair {
+	var out []model.Pair
+	for _, m := range s.matchers {
+		if m.Type == labels.MatchEqual && m.Value != "" {
+			out = append(out, model.Pair{Name: m.Name, Value: m.Value})
 		}
 	}
 	return out
-}
-
-func (t *term) match(ls alert.Labels) bool {
-	v, ok := ls.Lookup(t.name)
-	if !ok {
-		return t.matcher.Matches("")
-	}
-	switch t.matcher.Type {
-	case labels.MatchEqual:
-		return v == t.value
-	case labels.MatchNotEqual:
-		return v != t.value
-	default:
-		return t.matcher.Matches(v.Value())
-	}
 }
 
 // Index finds, of many sets, those that could match an alert: each set that
 // demands labels is filed under the one of them that the fewest sets demand. It
 // is immutable; T is whatever the caller knows a set by.
 type Index[T any] struct {
-	byLabel map[alert.Label][]T
-	rest    []T
+	names []byValue[T]
+	rest  []T
+}
+
+// byValue is what is filed under one name. Many sets ask for few names.
+type byValue[T any] struct {
+	name  string
+	items map[string][]T
 }
 
 // Entry is a set with what it is known by.
@@ -94,24 +74,30 @@ type Entry[T any] struct {
 
 // NewIndex files the entries. Candidates come in their order within one label.
 func NewIndex[T any](entries []Entry[T]) *Index[T] {
-	demanded := make(map[alert.Label]int)
+	demanded := make(map[model.Pair]int)
 	for _, e := range entries {
 		for _, l := range e.Set.Demands() {
 			demanded[l]++
 		}
 	}
-	x := &Index[T]{byLabel: make(map[alert.Label][]T)}
+	x, byName := &Index[T]{}, make(map[string]map[string][]T)
 	for _, e := range entries {
-		if l, ok := rarest(e.Set.Demands(), demanded); ok {
-			x.byLabel[l] = append(x.byLabel[l], e.Item)
-		} else {
+		l, ok := rarest(e.Set.Demands(), demanded)
+		if !ok {
 			x.rest = append(x.rest, e.Item)
+			continue
 		}
+		items := byName[l.Name]
+		if items == nil {
+			items = make(map[string][]T)
+			byName[l.Name], x.names = items, append(x.names, byValue[T]{l.Name, items})
+		}
+		items[l.Value] = append(items[l.Value], e.Item)
 	}
 	return x
 }
 
-func rarest(demands []alert.Label, demanded map[alert.Label]int) (best alert.Label, ok bool) {
+func rarest(demands []model.Pair, demanded map[model.Pair]int) (best model.Pair, ok bool) {
 	for _, l := range demands {
 		if !ok || demanded[l] < demanded[best] {
 			best, ok = l, true
@@ -123,12 +109,17 @@ func rarest(demands []alert.Label, demanded map[alert.Label]int) (best alert.Lab
 // Append adds to dst the items whose sets could match the labels, in no order.
 // The sets have to be asked still.
 func (x *Index[T]) Append(dst []T, ls alert.Labels) []T {
-	if len(x.byLabel) > 0 {
-		for _, l := range ls {
-			dst = append(dst, x.byLabel[l]...)
+	for _, n := range x.names {
+		if value, ok := ls.Find(n.name); ok {
+			dst = append(dst, n.items[value]...)
 		}
 	}
 	return append(dst, x.rest...)
+}
+
+// Any reports whether Append would add an item.
+func (x *Index[T]) Any(ls alert.Labels) bool {
+	return len(x.rest) > 0 || slices.ContainsFunc(x.names, func(n byValue[T]) bool { return n.items[ls.Get(n.name)] != nil })
 }
 
 // TypeOf is Alertmanager's word for a comparison.

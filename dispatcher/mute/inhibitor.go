@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-	"unique"
 
 	amcommon "github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -97,7 +96,7 @@ func (ih *Inhibitor) Sweep(now time.Time) {
 // rule is one compiled inhibition rule with its sources.
 type rule struct {
 	source, target match.Set
-	equal          []alert.Symbol
+	equal          []string
 	sources        *sources
 }
 
@@ -110,12 +109,8 @@ func newRule(r amcommon.InhibitRule) (*rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := slices.Sorted(slices.Values(r.Equal))
-	out := &rule{source: match.NewSet(source), target: match.NewSet(target), sources: newSources()}
-	for _, n := range slices.Compact(names) {
-		out.equal = append(out.equal, unique.Make(n))
-	}
-	return out, nil
+	equal := slices.Compact(slices.Sorted(slices.Values(r.Equal)))
+	return &rule{source: match.NewSet(source), target: match.NewSet(target), equal: equal, sources: newSources()}, nil
 }
 
 // matchersOf joins the two old forms and the current one.
@@ -143,10 +138,7 @@ func matchersOf(equal map[string]string, regexps amcommon.MatchRegexps, ms amcom
 // one.
 func (r *rule) key(b []byte, ls alert.Labels) []byte {
 	for _, n := range r.equal {
-		if v, ok := ls.Lookup(n); ok {
-			b = append(b, v.Value()...)
-		}
-		b = append(b, 0xff)
+		b = append(append(b, ls.Get(n)...), 0xff)
 	}
 	return b
 }

@@ -32,8 +32,9 @@ type library struct {
 	index   *match.Index[*compiled]
 	// changed are those that came or changed since, each in the place of the
 	// indexed one with its ID; recent are the same, ascending by revision.
-	changed map[string]*compiled
-	recent  []*compiled
+	changed     map[string]*compiled
+	recent      []*compiled
+	recentIndex *match.Index[*compiled]
 }
 
 func newLibrary() *library { return (&library{}).build(nil) }
@@ -97,16 +98,22 @@ func (l *library) all(v View, changed []*compiled) []*compiled {
 func (l *library) build(cs []*compiled) *library {
 	n := &library{indexed: make(map[string]*compiled, len(cs)), byRev: cs}
 	slices.SortFunc(n.byRev, byRevision)
-	var entries []match.Entry[*compiled]
 	for _, c := range cs {
 		n.indexed[c.ID] = c
 		n.top = max(n.top, c.Rev)
+	}
+	n.index, n.recentIndex = indexOf(cs), indexOf(nil)
+	return n
+}
+
+func indexOf(cs []*compiled) *match.Index[*compiled] {
+	var entries []match.Entry[*compiled]
+	for _, c := range cs {
 		for _, set := range c.sets {
 			entries = append(entries, match.Entry[*compiled]{Set: set, Item: c})
 		}
 	}
-	n.index = match.NewIndex(entries)
-	return n
+	return match.NewIndex(entries)
 }
 
 // amend is l with these in the place of what it had by their IDs.
@@ -121,14 +128,18 @@ func (l *library) amend(changed []*compiled) *library {
 		n.top = max(n.top, c.Rev)
 	}
 	n.recent = slices.SortedFunc(maps.Values(n.changed), byRevision)
+	n.recentIndex = indexOf(n.recent)
 	return n
 }
+
+// touches reports whether a silence could match the labels.
+func (l *library) touches(ls alert.Labels) bool { return l.index.Any(ls) || l.recentIndex.Any(ls) }
 
 // matching are all silences that match the labels and have not expired at t,
 // ascending by ID, and how many were looked at for that.
 func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, held int) {
 	var room [16]*compiled
-	return l.sorted(append(l.index.Append(room[:0], ls), l.recent...), ls, t)
+	return l.sorted(l.recentIndex.Append(l.index.Append(room[:0], ls), ls), ls, t)
 }
 
 // since is what matching becomes after l replaced an older library of the same

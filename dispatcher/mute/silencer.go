@@ -11,7 +11,8 @@
 // state has it, for new alerts and for old ones alike (I7, I14). It remembers per alert which
 // silences match its labels, and decides each time whether they are active; both ends belong to
 // a silence's time. After a change only the silences that changed are compiled and matched again.
-// Expired silences are not matched at all.
+// Expired silences are not matched at all. An alert for which the index has no silence is neither
+// matched nor remembered.
 //
 // All regular expressions of a silence together may cost match.MaxWork, so that no silence can
 // hold pages up. ValidateSilence refuses the others. If one is in the state all the same, it mutes
@@ -89,7 +90,7 @@ func (m *Silencer) LogTo(l *slog.Logger) *Silencer { m.logger = l; return m }
 func (m *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
 	l := m.current()
 	m.metrics.queries.Inc()
-	if l.count == 0 {
+	if !l.touches(a.Labels) {
 		return nil
 	}
 	t := model.Millis(now.UnixMilli())

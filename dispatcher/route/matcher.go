@@ -14,12 +14,12 @@ import (
 // test is one matcher in the form that is quickest to ask. Exactly one of its
 // ways is used, told by how.
 type test struct {
-	name   alert.Symbol
+	name   string
 	how    how
 	negate bool
 
-	value    alert.Symbol
-	literals map[alert.Symbol]struct{}
+	value    string
+	literals map[string]struct{}
 	prefix   string
 	regexp   *regexp.Regexp
 	// empty says whether a label that is not there matches, before negate.
@@ -38,11 +38,11 @@ const (
 // compile makes the test of a matcher.
 func compile(m *labels.Matcher) test {
 	t := test{
-		name:   intern(m.Name),
+		name:   m.Name,
 		negate: m.Type == labels.MatchNotEqual || m.Type == labels.MatchNotRegexp,
 	}
 	if m.Type == labels.MatchEqual || m.Type == labels.MatchNotEqual {
-		t.how, t.value, t.empty = howEqual, intern(m.Value), m.Value == ""
+		t.how, t.value, t.empty = howEqual, m.Value, m.Value == ""
 		return t
 	}
 	anchored := "^(?:" + m.Value + ")$"
@@ -57,16 +57,16 @@ func compile(m *labels.Matcher) test {
 	if prefix, ok := prefixOf(tree.Simplify()); ok {
 		t.how, t.prefix = howPrefix, prefix
 	} else if texts, ok := literalsOf(tree.Simplify()); ok {
-		t.how, t.literals = howOneOf, make(map[alert.Symbol]struct{}, len(texts))
+		t.how, t.literals = howOneOf, make(map[string]struct{}, len(texts))
 		for _, s := range texts {
-			t.literals[intern(s)] = struct{}{}
+			t.literals[s] = struct{}{}
 		}
 	}
 	return t
 }
 
 func (t *test) matches(ls alert.Labels) bool {
-	v, ok := ls.Lookup(t.name)
+	v, ok := ls.Find(t.name)
 	if !ok {
 		return t.empty != t.negate
 	}
@@ -77,10 +77,9 @@ func (t *test) matches(ls alert.Labels) bool {
 	case howOneOf:
 		_, hit = t.literals[v]
 	case howPrefix:
-		s := v.Value()
-		hit = strings.HasPrefix(s, t.prefix) && strings.IndexByte(s[len(t.prefix):], '\n') < 0
+		hit = strings.HasPrefix(v, t.prefix) && strings.IndexByte(v[len(t.prefix):], '\n') < 0
 	default:
-		hit = t.regexp.MatchString(v.Value())
+		hit = t.regexp.MatchString(v)
 	}
 	return hit != t.negate
 }

@@ -16,7 +16,7 @@
 //
 // # Where it differs
 //
-// Matching looks at interned labels without building a map, and a regular
+// Matching skips the routes that need a label which the alert lacks, and a regular
 // expression that only lists literals or only asks for a prefix is not run.
 // Routes with the same key and receiver share a group key in Alertmanager, so
 // their groups take each other's place in its log; LedgerKey keeps them apart.
@@ -37,6 +37,7 @@ import (
 	prommodel "github.com/prometheus/common/model"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/fsm/model"
 )
 
@@ -74,8 +75,9 @@ type Route struct {
 	// Routes are the children, in the order of the configuration.
 	Routes []*Route
 
-	tests    []test
-	groupBy  map[alert.Symbol]struct{}
+	tests []test
+	// children finds the places in Routes that could match; nil if there are no Routes.
+	children *match.Index[int]
 	sameness string
 }
 
@@ -84,30 +86,17 @@ func (r *Route) GroupLabels(ls alert.Labels) alert.Labels {
 	if r.GroupByAll {
 		return ls
 	}
-	n := 0
-	for _, l := range ls {
-		if r.groups(l.Name) {
-			n++
-		}
-	}
-	switch n {
-	case 0:
-		return nil
-	case len(ls):
-		return ls
-	}
-	out := make(alert.Labels, 0, n)
-	for _, l := range ls {
-		if r.groups(l.Name) {
-			out = append(out, l)
-		}
-	}
-	return out
+	return r.AppendGroupLabels(nil, ls)
 }
 
-func (r *Route) groups(name alert.Symbol) bool {
-	_, ok := r.groupBy[name]
-	return ok
+// AppendGroupLabels is GroupLabels for callers that bring their own slice.
+func (r *Route) AppendGroupLabels(dst, ls alert.Labels) alert.Labels {
+	for _, l := range ls {
+		if r.GroupByAll || slices.Contains(r.GroupBy, l.Name()) {
+			dst = append(dst, l)
+		}
+	}
+	return dst
 }
 
 // GroupKey is Alertmanager's key of the group with these labels. It is what
@@ -125,9 +114,14 @@ func (r *Route) append(dst []*Route, ls alert.Labels) []*Route {
 			return dst
 		}
 	}
-	before := len(dst)
-	for _, child := range r.Routes {
-		was := len(dst)
+	if r.children == nil {
+		return append(dst, r)
+	}
+	var room [32]int
+	before, places := len(dst), r.children.Append(room[:0], ls)
+	slices.Sort(places)
+	for _, i := range places {
+		child, was := r.Routes[i], len(dst)
 		if dst = child.append(dst, ls); len(dst) > was && !child.Continue {
 			break
 		}
@@ -149,10 +143,6 @@ func (r *Route) walk(visit func(*Route)) {
 // setGroupBy takes the labels to group by, in any order.
 func (r *Route) setGroupBy(names []string) {
 	r.GroupBy = slices.Compact(slices.Sorted(slices.Values(names)))
-	r.groupBy = make(map[alert.Symbol]struct{}, len(r.GroupBy))
-	for _, n := range r.GroupBy {
-		r.groupBy[intern(n)] = struct{}{}
-	}
 }
 
 // unknownReason is what Alertmanager gives route labels for the notification's

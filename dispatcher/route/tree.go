@@ -9,12 +9,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unique"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/fsm/model"
 )
 
@@ -129,9 +129,21 @@ func (b *builder) build(cr *amconfig.Route, parent *Route, place int) (*Route, e
 		}
 		r.Routes = append(r.Routes, child)
 	}
+	r.children = indexOf(r.Routes)
 	r.Idx = b.count
 	b.count++
 	return r, nil
+}
+
+func indexOf(routes []*Route) *match.Index[int] {
+	if len(routes) == 0 {
+		return nil
+	}
+	entries := make([]match.Entry[int], len(routes))
+	for i, r := range routes {
+		entries[i] = match.Entry[int]{Set: match.NewSet(r.Matchers), Item: i}
+	}
+	return match.NewIndex(entries)
 }
 
 // sameness is what keeps r apart from routes visited before it that have the
@@ -181,7 +193,7 @@ func inherit(cr *amconfig.Route, parent *Route) *Route {
 	}
 	if parent != nil {
 		r.Receiver, r.Labels = parent.Receiver, parent.Labels
-		r.GroupBy, r.groupBy, r.GroupByAll = parent.GroupBy, parent.groupBy, parent.GroupByAll
+		r.GroupBy, r.GroupByAll = parent.GroupBy, parent.GroupByAll
 		r.GroupWait, r.GroupInterval, r.RepeatInterval = parent.GroupWait, parent.GroupInterval, parent.RepeatInterval
 	}
 	if cr.Receiver != "" {
@@ -231,5 +243,3 @@ func mergeLabels(parent []model.Pair, cr *amconfig.Route) []model.Pair {
 	}
 	return out
 }
-
-func intern(s string) alert.Symbol { return unique.Make(s) }

@@ -92,7 +92,7 @@ func made(t *testing.T, source string, pairs ...string) *alert.Alert {
 	t.Helper()
 	a := &alert.Alert{GeneratorURL: unique.Make(source)}
 	for i := 0; i < len(pairs); i += 2 {
-		a.Labels = append(a.Labels, alert.Label{Name: unique.Make(pairs[i]), Value: unique.Make(pairs[i+1])})
+		a.Labels = append(a.Labels, alert.NewLabel(pairs[i], pairs[i+1]))
 	}
 	return a
 }

@@ -152,7 +152,7 @@ func FindTwins(alerts iter.Seq[*alert.Alert]) []Twin {
 
 // add puts the alert without its label i where its twins are.
 func add(groups map[twinKey]*twins, a *alert.Alert, i int) {
-	name := a.Labels[i].Name.Value()
+	name := a.Labels[i].Name()
 	if !namesReplica(name) {
 		return
 	}
@@ -162,7 +162,7 @@ func add(groups map[twinKey]*twins, a *alert.Alert, i int) {
 		g = &twins{example: a.Name()}
 		groups[key] = g
 	}
-	g.values = insert(g.values, a.Labels[i].Value.Value())
+	g.values = insert(g.values, a.Labels[i].Value())
 }
 
 func insert(list []string, s string) []string {
@@ -180,9 +180,9 @@ func without(ls alert.Labels, skip int) uint64 {
 		if i == skip {
 			continue
 		}
-		d.WriteString(l.Name.Value())
+		d.WriteString(l.Name())
 		d.Write([]byte{0xff})
-		d.WriteString(l.Value.Value())
+		d.WriteString(l.Value())
 		d.Write([]byte{0})
 	}
 	return d.Sum64()
