@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,8 +31,13 @@ import (
 // From then on it is looked at every group interval. So a new alert of an old
 // group is told no earlier than the ledger allows, and when it does at the
 // latest.
-func (n *Node) keepAlerts() *alertSaver {
-	s := newAlertSaver(n.local, n.alerts, n.cluster.Now, n.opts.Logger, n.opts.Registerer)
+func (n *Node) keepAlerts() (*alertSaver, error) {
+	path := filepath.Join(n.opts.Settings.DataDir, alertsFile)
+	file, err := recovered(n, path, func() (*store.AlertLog, error) { return store.OpenAlertLog(path, store.Options{}) })
+	if err != nil {
+		return nil, err
+	}
+	s := newAlertSaver(file, n.alerts, n.cluster.Now, n.opts.Logger, n.opts.Registerer)
 	s.load(n.dispatch.Merge)
 	cancel := n.alerts.Subscribe(s.changed)
 	n.background("saving of alerts", closeFile, func(ctx context.Context) error {
@@ -39,7 +45,7 @@ func (n *Node) keepAlerts() *alertSaver {
 		s.run(ctx)
 		return nil
 	})
-	return s
+	return s, nil
 }
 
 // The first byte of a saved alert; behind it is the wire form.
@@ -51,9 +57,9 @@ const (
 
 var errSavedAlert = errors.New("not a saved alert")
 
-// appendSaved writes the alert behind dst as it is saved at now. It is false if
+// appendSaved writes the alert behind dst as it is saved at now. It writes nothing if
 // it is too large to be saved.
-func appendSaved(dst []byte, a *alert.Alert, now time.Time) ([]byte, bool) {
+func appendSaved(dst []byte, a *alert.Alert, now time.Time) []byte {
 	var flags byte = savedAlert
 	if a.TimedOut(now) {
 		flags = savedOver
@@ -62,9 +68,9 @@ func appendSaved(dst []byte, a *alert.Alert, now time.Time) ([]byte, bool) {
 	dst = append(dst, flags)
 	dst = alert.AppendWire(dst, a)
 	if len(dst) == start+1 {
-		return dst[:start], false
+		return dst[:start]
 	}
-	return dst, true
+	return dst
 }
 
 // readSaved is the saved alert as it is for a process that starts at now.
@@ -92,13 +98,13 @@ func (s *alertSaver) load(merge func([]alert.Alert) alert.PutResult) {
 	var loaded, kept, bad int
 	var first error
 	batch := make([]alert.Alert, 0, loadBatch)
-	err := s.file.Alerts(func(r store.AlertRecord) error {
+	err := s.file.Read(func(r store.AlertRecord) {
 		a, err := readSaved(r, now)
 		if err != nil {
 			bad++
 			first = cmp.Or(first, err)
 			s.put(model.AlertHash(r.Hash))
-			return nil
+			return
 		}
 		if a.Kept(now) {
 			kept++
@@ -108,7 +114,6 @@ func (s *alertSaver) load(merge func([]alert.Alert) alert.PutResult) {
 			merge(batch)
 			batch = batch[:0]
 		}
-		return nil
 	})
 	merge(batch)
 	s.metrics.loaded.Set(float64(loaded))

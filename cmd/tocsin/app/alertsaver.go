@@ -2,6 +2,9 @@ package app
 
 import (
 	"context"
+	"errors"
+	"io/fs"
+	"iter"
 	"log/slog"
 	"sync"
 	"time"
@@ -13,7 +16,7 @@ import (
 	"tocsin/store"
 )
 
-// alertSaver brings the alerts into the local file, from a goroutine of its own.
+// alertSaver brings the alerts into their file, from a goroutine of its own.
 // It is told which alerts have changed and remembers their hashes only; what is
 // written is what the store says of them at that moment. So a change costs a
 // place in a set, the newest state is written however often it changes before,
@@ -24,6 +27,9 @@ import (
 // (alert.Drifted). That an alert's time has run out is no update, so the saver
 // looks for it every sweepAlerts, and marks the record: a restart must know which
 // alerts were over before. An alert that was collected leaves the file.
+//
+// The file only grows, so it is rewritten from the store when more than half of it is outdated.
+// Changes wait for that, some seconds for a million alerts.
 type alertSaver struct {
 	file   alertFile
 	alerts *alert.Store
@@ -38,29 +44,32 @@ type alertSaver struct {
 	bound int
 	// dirty are the alerts whose record is not what it should be.
 	dirty map[model.AlertHash]struct{}
-	// all: dirty was full; every alert has to be looked at.
+	// all: dirty was full; the file has to be rewritten.
 	all bool
+	// writing counts the alerts of the write that is under way.
+	writing int
+	// compactAt is the size of the file from which on it may be worth a rewrite.
+	compactAt int64
 	// swept is up to when alerts were looked for whose time has run out.
 	swept time.Time
 	// failing: the last write has failed, and that was said.
 	failing bool
 }
 
-// alertFile is what an alertSaver asks of the local file.
+// alertFile is what an alertSaver asks of a store.AlertLog.
 type alertFile interface {
-	WriteAlerts(put []store.AlertRecord, drop []uint64) error
-	Alerts(fn func(store.AlertRecord) error) error
+	Read(func(store.AlertRecord)) error
+	Append(iter.Seq[store.AlertRecord]) error
+	Rewrite(iter.Seq[store.AlertRecord]) error
+	Size() int64
 }
 
 const (
 	// savePause is between two writes at least. It is also how long the first
 	// change after a while waits for others.
 	savePause = 150 * time.Millisecond
-	// saveBusy is between two writes under load.
-	saveBusy = 500 * time.Millisecond
-	// saveBatch bounds the alerts of one transaction, so that other records
-	// which wait for the file get in between soon.
-	saveBatch = 4096
+	// minCompact is how many bytes of the file may always be outdated.
+	minCompact = 1 << 20
 	// saveRetry is when what the disk did not take is tried again.
 	saveRetry = 5 * time.Second
 	// sweepAlerts is how often alerts are looked for whose time has run out.
@@ -119,6 +128,7 @@ func (s *alertSaver) collected(records []*alert.Record) {
 	for _, r := range records {
 		s.put(r.Load().Hash)
 	}
+	s.compactAt = 0
 	s.mu.Unlock()
 	s.wake()
 }
@@ -137,7 +147,7 @@ func (s *alertSaver) pending() int {
 	if s.all {
 		return max(len(s.dirty), s.alerts.Len())
 	}
-	return len(s.dirty)
+	return max(len(s.dirty), s.writing)
 }
 
 // run writes until ctx ends, and then what is left.
@@ -151,20 +161,10 @@ func (s *alertSaver) run(ctx context.Context) {
 			return
 		case <-sweep.C:
 			s.sweep()
-			continue
+			s.compact()
 		case <-s.kick:
-		}
-		for pause := savePause; pause > 0; {
-			if !pauseFor(ctx, pause) {
-				return
-			}
-			if pause = s.write(); pause == 0 {
-				break
-			}
-			select {
-			case <-sweep.C: // also where writing never ends
-				s.sweep()
-			default:
+			for pause := savePause; pauseFor(ctx, pause) && !s.write(); {
+				pause = saveRetry
 			}
 		}
 	}
@@ -182,41 +182,37 @@ func pauseFor(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// flush writes all that is left, until it is there or the disk refuses.
+// flush writes all that is left, unless the disk refuses.
 func (s *alertSaver) flush() {
 	s.sweep()
-	for wait := s.write(); wait > 0 && wait < saveRetry; wait = s.write() {
-	}
+	s.write()
 }
 
-// write brings the file up to date with one transaction, and says how long to
-// wait before the next; 0 if nothing is left.
-func (s *alertSaver) write() (wait time.Duration) {
-	s.rescan()
-	batch := s.take()
-	if len(batch) == 0 {
-		return 0
+// write brings the file up to date, and reports whether the disk took it.
+func (s *alertSaver) write() bool {
+	batch, all := s.take()
+	var err error
+	switch {
+	case all:
+		err = s.file.Rewrite(s.everything)
+	case len(batch) > 0:
+		err = s.file.Append(s.records(batch))
+	default:
+		return true
 	}
-	put, drop := s.records(batch)
-	err := s.file.WriteAlerts(put, drop)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil {
-		for _, h := range batch {
-			s.put(h)
-		}
-		s.failed(err)
-		return saveRetry
+	n := s.writing
+	if s.writing = 0; err == nil {
+		s.saved(n)
+		return true
 	}
-	s.saved(len(batch))
-	switch {
-	case len(s.dirty) >= saveBatch || s.all:
-		return savePause
-	case len(batch) >= saveBatch/4:
-		return saveBusy
-	default:
-		return 0
+	for h := range batch {
+		s.put(h)
 	}
+	s.all = s.all || all || errors.Is(err, fs.ErrNotExist)
+	s.failed(err)
+	return false
 }
 
 func (s *alertSaver) failed(err error) {
@@ -236,40 +232,45 @@ func (s *alertSaver) saved(n int) {
 	}
 }
 
-// take is what one transaction takes of the dirty alerts.
-func (s *alertSaver) take() []model.AlertHash {
+// take returns what is to be written.
+func (s *alertSaver) take() (batch map[model.AlertHash]struct{}, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch := make([]model.AlertHash, 0, min(len(s.dirty), saveBatch))
-	for h := range s.dirty {
-		if len(batch) == saveBatch {
-			break
-		}
-		batch = append(batch, h)
-		delete(s.dirty, h)
+	batch, all, s.writing = s.dirty, s.all, len(s.dirty)
+	if all {
+		s.writing = s.alerts.Len()
 	}
-	return batch
+	s.dirty, s.all = make(map[model.AlertHash]struct{}), false
+	return batch, all
 }
 
-// records are the alerts as they are now, and those that are no more.
-func (s *alertSaver) records(batch []model.AlertHash) (put []store.AlertRecord, drop []uint64) {
-	now := s.now()
-	var room []byte
-	for _, h := range batch {
-		r, ok := s.alerts.Get(h)
-		if !ok {
-			drop = append(drop, uint64(h))
-			continue
+// records are the alerts as they are now; those that are gone have no body.
+func (s *alertSaver) records(batch map[model.AlertHash]struct{}) iter.Seq[store.AlertRecord] {
+	return func(yield func(store.AlertRecord) bool) {
+		now := s.now()
+		var body []byte
+		for h := range batch {
+			body = body[:0]
+			if r, ok := s.alerts.Get(h); ok {
+				body = appendSaved(body, r.Load(), now)
+			}
+			if !yield(store.AlertRecord{Hash: uint64(h), Body: body}) {
+				return
+			}
 		}
-		start := len(room)
-		var kept bool
-		if room, kept = appendSaved(room, r.Load(), now); !kept {
-			drop = append(drop, uint64(h))
-			continue
-		}
-		put = append(put, store.AlertRecord{Hash: uint64(h), Body: room[start:len(room):len(room)]})
 	}
-	return put, drop
+}
+
+// everything is records for all alerts.
+func (s *alertSaver) everything(yield func(store.AlertRecord) bool) {
+	now := s.now()
+	var body []byte
+	for r := range s.alerts.All() {
+		a := r.Load()
+		if body = appendSaved(body[:0], a, now); !yield(store.AlertRecord{Hash: uint64(a.Hash), Body: body}) {
+			return
+		}
+	}
 }
 
 // sweep finds the alerts whose time has run out since the last look.
@@ -295,39 +296,32 @@ func (s *alertSaver) sweep() {
 	s.wake()
 }
 
-// rescan looks at everything after there were too many changes to remember: at
-// all alerts, and at all records of alerts that are no more.
-func (s *alertSaver) rescan() {
+// compact rewrites the file if more than half of it is outdated. Finding that out reads all
+// alerts, so it is done only when the file has grown by a quarter, or alerts were collected.
+func (s *alertSaver) compact() {
+	size := s.file.Size()
 	s.mu.Lock()
-	all := s.all && len(s.dirty) < saveBatch
-	if all {
-		s.all = false
+	due := size > max(s.compactAt, minCompact)
+	if due {
+		s.compactAt = size + size/4
 	}
 	s.mu.Unlock()
-	if !all {
+	if !due {
 		return
 	}
-	hashes := make([]model.AlertHash, 0, s.alerts.Len())
+	var live int64
 	for r := range s.alerts.All() {
-		hashes = append(hashes, r.Load().Hash)
+		live += int64(r.Load().Size())
 	}
-	err := s.file.Alerts(func(r store.AlertRecord) error {
-		if h := model.AlertHash(r.Hash); !s.has(h) {
-			hashes = append(hashes, h)
-		}
-		return nil
-	})
-	if err != nil {
-		s.log.Warn("saved alerts cannot be gone through; some that are over may stay in the file", "err", err)
+	if size <= 2*live {
+		return
+	}
+	if err := s.file.Rewrite(s.everything); err != nil {
+		s.metrics.failed.Inc()
+		s.log.Warn("the file of alerts cannot be compacted; changes are still appended to it", "bytes", size, "err", err)
+		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, h := range hashes {
-		s.dirty[h] = struct{}{} // no more than there are alerts
-	}
-}
-
-func (s *alertSaver) has(h model.AlertHash) bool {
-	_, ok := s.alerts.Get(h)
-	return ok
+	s.compactAt = 0
 }

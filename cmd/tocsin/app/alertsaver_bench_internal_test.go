@@ -24,13 +24,13 @@ func fullStore(now time.Time, changed func([]alert.Change, alert.Origin)) *alert
 // them into a new store.
 func BenchmarkSaveAndLoad(b *testing.B) {
 	for b.Loop() {
-		local, err := store.OpenLocal(filepath.Join(b.TempDir(), "local.db"), store.Options{})
+		file, err := store.OpenAlertLog(filepath.Join(b.TempDir(), alertsFile), store.Options{})
 		if err != nil {
 			b.Fatal(err)
 		}
 		log := slog.New(slog.DiscardHandler)
 		now := time.Now()
-		saver := newAlertSaver(local, alert.NewStore(alert.Options{}), time.Now, log, nil)
+		saver := newAlertSaver(file, alert.NewStore(alert.Options{}), time.Now, log, nil)
 		saver.alerts = fullStore(now, saver.changed)
 		began := time.Now()
 		saver.flush()
@@ -38,14 +38,11 @@ func BenchmarkSaveAndLoad(b *testing.B) {
 
 		began = time.Now()
 		fresh := alert.NewStore(alert.Options{})
-		newAlertSaver(local, fresh, time.Now, log, nil).load(func(batch []alert.Alert) alert.PutResult { return fresh.Merge(now, batch) })
+		newAlertSaver(file, fresh, time.Now, log, nil).load(func(batch []alert.Alert) alert.PutResult { return fresh.Merge(now, batch) })
 		b.ReportMetric(saved.Seconds(), "s/save")
 		b.ReportMetric(time.Since(began).Seconds(), "s/load")
 		if fresh.Len() != savedAlerts {
 			b.Fatalf("%d alerts were loaded", fresh.Len())
-		}
-		if err := local.Close(); err != nil {
-			b.Fatal(err)
 		}
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -20,14 +22,24 @@ type fakeFile struct {
 	mu      sync.Mutex
 	records map[uint64][]byte
 	writes  []time.Time // of those that succeeded
-	most    int         // records in one write
+	size    int64
 	err     error
 	hang    chan struct{}
 }
 
 func newFakeFile() *fakeFile { return &fakeFile{records: make(map[uint64][]byte)} }
 
-func (f *fakeFile) WriteAlerts(put []store.AlertRecord, drop []uint64) error {
+func (f *fakeFile) Append(records iter.Seq[store.AlertRecord]) error { return f.write(records, false) }
+
+func (f *fakeFile) Rewrite(records iter.Seq[store.AlertRecord]) error { return f.write(records, true) }
+
+func (f *fakeFile) Size() int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.size
+}
+
+func (f *fakeFile) write(records iter.Seq[store.AlertRecord], replace bool) error {
 	f.mu.Lock()
 	hang := f.hang
 	f.mu.Unlock()
@@ -39,24 +51,25 @@ func (f *fakeFile) WriteAlerts(put []store.AlertRecord, drop []uint64) error {
 	if f.err != nil {
 		return f.err
 	}
-	for _, r := range put {
-		f.records[r.Hash] = append([]byte(nil), r.Body...)
+	if replace {
+		f.records, f.size = make(map[uint64][]byte), 0
 	}
-	for _, h := range drop {
-		delete(f.records, h)
+	for r := range records {
+		f.size += int64(len(r.Body))
+		if f.records[r.Hash] = append([]byte(nil), r.Body...); len(r.Body) == 0 {
+			delete(f.records, r.Hash)
+		}
 	}
-	f.writes, f.most = append(f.writes, time.Now()), max(f.most, len(put)+len(drop))
+	f.writes = append(f.writes, time.Now())
 	return nil
 }
 
-func (f *fakeFile) Alerts(fn func(store.AlertRecord) error) error {
+func (f *fakeFile) Read(fn func(store.AlertRecord)) error {
 	f.mu.Lock()
 	all := maps.Clone(f.records)
 	f.mu.Unlock()
 	for h, b := range all {
-		if err := fn(store.AlertRecord{Hash: h, Body: b}); err != nil {
-			return err
-		}
+		fn(store.AlertRecord{Hash: h, Body: b})
 	}
 	return nil
 }
@@ -222,7 +235,7 @@ func TestSaverSweepsUnderLoad(t *testing.T) {
 		d := newDesk(t, file)
 		a := d.post("lapses", 2*time.Second)
 		for i := range 40 { // ten seconds, twice the time between two sweeps
-			for j := range saveBatch / 4 {
+			for j := range 100 {
 				d.post(fmt.Sprintf("%d/%d", i, j), time.Hour)
 			}
 			time.Sleep(250 * time.Millisecond)
@@ -238,16 +251,13 @@ func TestSaverSweepsUnderLoad(t *testing.T) {
 func TestSaverFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk(t, newFakeFile())
-		for i := range 2*saveBatch + 1 {
+		for i := range 1000 {
 			d.post(fmt.Sprint(i), time.Hour)
 		}
 		began := time.Now()
 		d.stop()
-		if records, _ := d.file.count(); records != 2*saveBatch+1 || time.Since(began) > time.Second {
+		if records, _ := d.file.count(); records != 1000 || time.Since(began) > time.Second {
 			t.Errorf("%d are saved after %v at the end", records, time.Since(began))
-		}
-		if d.file.most > saveBatch { // nobody writes any more
-			t.Errorf("one write has %d alerts", d.file.most)
 		}
 	})
 }
@@ -269,9 +279,9 @@ func TestSaverBound(t *testing.T) {
 		file := newFakeFile()
 		file.records[42] = []byte{savedAlert} // of an alert that is no more, and cannot be read
 		d := newDesk(t, file)
-		const n = saveBatch + 5000
+		const n = 500
 		d.saver.mu.Lock()
-		d.saver.bound = saveBatch + 100
+		d.saver.bound = 100
 		d.saver.mu.Unlock()
 		file.fail(errors.New("disk full"))
 		for i := range n {
@@ -330,6 +340,30 @@ func TestSaverRestart(t *testing.T) {
 		d = newDesk(t, file)
 		if r, ok := d.alerts.Get(lapses.Hash); !ok || !r.Load().Resolved(time.Now()) {
 			t.Error("what was kept in vain is kept once more")
+		}
+	})
+}
+
+// The file stays in proportion to the alerts, and shrinks when they are gone.
+func TestSaverCompacts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const n, each = 20, 60 << 10
+		d := newDesk(t, newFakeFile())
+		for range 10 {
+			for i := range n {
+				d.post(strings.Repeat("x", each+i), time.Hour)
+			}
+			time.Sleep(sweepAlerts + time.Second)
+			if records, _ := d.file.count(); records != n || d.file.Size() > 3*n*each {
+				t.Fatalf("the file has %d alerts in %d bytes", records, d.file.Size())
+			}
+		}
+		time.Sleep(time.Hour + time.Minute)
+		d.saver.collected(d.alerts.GC(time.Now()))
+		time.Sleep(2 * sweepAlerts)
+		if size := d.file.Size(); size > minCompact {
+			t.Errorf("%d bytes are left of no alerts", size)
 		}
 	})
 }

@@ -15,8 +15,9 @@ import (
 // The files of the data folder. An Alertmanager's silences and nflog may lie
 // beside them; see takeover.
 const (
-	stateFile = "state.db"
-	localFile = "local.db"
+	stateFile  = "state.db"
+	localFile  = "local.db"
+	alertsFile = "alerts.wal"
 )
 
 // closeFile bounds closing a file.

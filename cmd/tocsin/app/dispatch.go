@@ -46,7 +46,10 @@ func (n *Node) openDispatcher() error {
 	n.dispatch = dispatcher.New(n.dispatcherOptions())
 	n.hearSources()
 	n.recordAlerts()
-	saver := n.keepAlerts()
+	saver, err := n.keepAlerts()
+	if err != nil {
+		return err
+	}
 	n.openExchange()
 	n.background("alerts", closeFile, func(ctx context.Context) error {
 		n.alerts.Run(ctx, saver.collected)

@@ -219,13 +219,13 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 	postOne(t, n, "A")
 	want(t, got, "A")
 	shut(t, n)
-	for _, file := range []string{"state.db", "local.db"} {
+	for _, file := range []string{"state.db", "local.db", "alerts.wal"} {
 		if err := os.WriteFile(filepath.Join(o.Settings.DataDir, file), []byte("not a database"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	n = open(t, o)
-	for _, file := range []string{"state.db", "local.db"} {
+	for _, file := range []string{"state.db", "local.db", "alerts.wal"} {
 		if aside, err := filepath.Glob(filepath.Join(o.Settings.DataDir, file+"*")); err != nil || len(aside) < 2 {
 			t.Errorf("%s was not set aside: %v, %v", file, aside, err)
 		}

@@ -1,0 +1,140 @@
+package store_test
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"tocsin/store"
+)
+
+// logModel is an AlertLog beside a map that says what it must have.
+type logModel struct {
+	path string
+	log  *store.AlertLog
+	want map[uint64]string
+	// written is the file that was opened last.
+	written *os.File
+}
+
+func noError(t rapid.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+var someRecords = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) store.AlertRecord {
+	return store.AlertRecord{Hash: rapid.Uint64Max(5).Draw(t, "hash"), Body: rapid.SliceOfN(rapid.Byte(), 0, 4).Draw(t, "body")}
+}), 0, 5)
+
+func (m *logModel) apply(records ...store.AlertRecord) {
+	for _, r := range records {
+		if m.want[r.Hash] = string(r.Body); len(r.Body) == 0 {
+			delete(m.want, r.Hash)
+		}
+	}
+}
+
+func (m *logModel) bytes(t *rapid.T) []byte {
+	b, err := os.ReadFile(m.path)
+	noError(t, err)
+	return b
+}
+
+func (m *logModel) Open(t *rapid.T) {
+	var err error
+	m.log, err = store.OpenAlertLog(m.path, store.Options{NoSync: true, OpenFile: func(name string, flag int, perm os.FileMode) (f *os.File, err error) {
+		m.written, err = os.OpenFile(name, flag, perm)
+		return m.written, err
+	}})
+	noError(t, err)
+}
+
+func (m *logModel) Append(t *rapid.T) {
+	records := someRecords.Draw(t, "records")
+	noError(t, m.log.Append(slices.Values(records)))
+	m.apply(records...)
+}
+
+func (m *logModel) Rewrite(t *rapid.T) {
+	records := someRecords.Draw(t, "records")
+	noError(t, m.log.Rewrite(slices.Values(records)))
+	clear(m.want)
+	m.apply(records...)
+}
+
+// Fail has the disk refuse a write of which a part is in the file.
+func (m *logModel) Fail(t *rapid.T) {
+	records := func(yield func(store.AlertRecord) bool) {
+		yield(store.AlertRecord{Hash: 1, Body: make([]byte, 70<<10)})
+		m.written.Close()
+		yield(store.AlertRecord{Hash: 2})
+	}
+	if m.log.Append(records) == nil || m.log.Rewrite(records) == nil {
+		t.Fatal("a write that failed returns no error")
+	}
+}
+
+// PowerCut loses the end of an append, or one byte in it. The records before that stay.
+func (m *logModel) PowerCut(t *rapid.T) {
+	before, records := m.bytes(t)[:m.log.Size()], someRecords.Draw(t, "records")
+	noError(t, m.log.Append(slices.Values(records)))
+	tail := m.bytes(t)[len(before):]
+	good := rapid.IntRange(0, len(tail)).Draw(t, "good bytes")
+	if good < len(tail) && rapid.Bool().Draw(t, "hole") {
+		tail[good]++
+	} else {
+		tail = tail[:good]
+	}
+	noError(t, os.WriteFile(m.path, append(before, tail...), 0o600))
+	for _, r := range records {
+		if good -= 16 + len(r.Body); good >= 0 {
+			m.apply(r)
+		}
+	}
+	m.Open(t)
+}
+
+func (m *logModel) Check(t *rapid.T) {
+	got, n := map[uint64]string{}, 0
+	noError(t, m.log.Read(func(r store.AlertRecord) { got[r.Hash], n = string(r.Body), n+1 }))
+	if !maps.Equal(got, m.want) || n != len(got) {
+		t.Fatalf("%d records were read: %v, want %v", n, got, m.want)
+	}
+}
+
+func TestAlertLogAgainstAMap(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(rt *rapid.T) {
+		m := &logModel{path: filepath.Join(t.TempDir(), "alerts.wal"), want: map[uint64]string{}}
+		m.Open(rt)
+		rt.Repeat(rapid.StateMachineActions(m))
+	})
+}
+
+// What was synced is never taken for a write that was cut.
+func TestAlertLogNoticesDamage(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "alerts.wal")
+	l, err := store.OpenAlertLog(path, store.Options{})
+	noError(t, err)
+	noError(t, l.Append(slices.Values([]store.AlertRecord{{Hash: 1, Body: []byte("firing")}, {Hash: 1, Body: []byte("resolved")}})))
+	whole, err := os.ReadFile(path)
+	noError(t, err)
+	for i := range whole {
+		flipped := slices.Clone(whole)
+		flipped[i] ^= 0x80
+		for how, b := range map[string][]byte{"flipped": flipped, "cut": whole[:i]} {
+			noError(t, os.WriteFile(path, b, 0o600))
+			if _, err := store.OpenAlertLog(path, store.Options{}); !errors.Is(err, store.ErrDamaged) {
+				t.Errorf("%s at %d: %v", how, i, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package store_test
+
+import (
+	"errors"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"tocsin/fsm/model"
+	"tocsin/store"
+)
+
+func TestSends(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "local.db")
+	l := openLocal(t, path, time.Unix(1, 0))
+	key := model.DeliveryKey{Group: "a", Receiver: "r"}
+	begun := model.Send{Key: key, Token: model.Token{1}, Phase: model.SendBegun}
+	done := model.Send{
+		Key: key, Token: model.Token{2}, Phase: model.SendDone,
+		Settlement: model.Settlement{Key: key, Token: model.Token{2}, Firing: model.NewAlertSet(3, 4)},
+	}
+	for _, s := range []model.Send{done, begun, {Key: key, Token: model.Token{3}}} {
+		l.PutSend(s)
+	}
+	l.DropSend(model.Token{3})
+	l.DropSend(model.Token{4})
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	l = openLocal(t, path, time.Unix(1, 0))
+	got, err := l.Sends()
+	if want := []model.Send{begun, done}; err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("kept are %+v, %v, want %+v", got, err, want)
+	}
+	l.DropSend(begun.Token)
+	l.DropSend(done.Token)
+	if err := l.Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := l.Sends(); err != nil || len(got) != 0 {
+		t.Errorf("after dropping all: %+v, %v", got, err)
+	}
+}
+
+// A file of a program that knew nothing of sends gets their bucket.
+func TestOlderLocalFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "local.db")
+	l := openLocal(t, path, time.Unix(1, 0))
+	overlay := model.Overlay{Key: model.DeliveryKey{Group: "a"}, Origin: "n1", Epoch: 1, Seq: 1}
+	l.PutOverlay(overlay)
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	editBolt(t, path, func(tx *bbolt.Tx) error {
+		return tx.DeleteBucket([]byte("sends"))
+	})
+	l = openLocal(t, path, time.Unix(1, 0))
+	if got, err := l.Sends(); err != nil || len(got) != 0 {
+		t.Errorf("sends are %v, %v", got, err)
+	}
+	if got, err := l.Overlays(); err != nil || len(got) != 1 {
+		t.Errorf("overlays are %v, %v", got, err)
+	}
+}
+
+// Records that cannot be read are damage.
+func TestDamagedLocalRecords(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "local.db")
+	if err := openLocal(t, path, time.Unix(1, 0)).Close(); err != nil {
+		t.Fatal(err)
+	}
+	editBolt(t, path, func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("sends")).Put(make([]byte, 16), []byte{0xff})
+	})
+	l := openLocal(t, path, time.Unix(1, 0))
+	if _, err := l.Sends(); !errors.Is(err, store.ErrDamaged) {
+		t.Errorf("a send that is not one: %v", err)
+	}
+}
