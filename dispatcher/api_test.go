@@ -27,7 +27,7 @@ func TestStatusAtOnce(t *testing.T) {
 		a := recordOf(n, "a sev=warning job=x")
 		is := func(want string) {
 			t.Helper()
-			st := n.Status(a)
+			st := n.Status(a, time.Now())
 			got := fmt.Sprint(st.State, " silenced ", len(st.SilencedBy), " inhibited ", len(st.InhibitedBy))
 			if got != want {
 				t.Errorf("%s, want %s", got, want)
@@ -38,7 +38,7 @@ func TestStatusAtOnce(t *testing.T) {
 		is("suppressed silenced 1 inhibited 0")
 		n.fire("src sev=critical job=x")
 		is("suppressed silenced 1 inhibited 1")
-		if by := n.Status(a).InhibitedBy[0]; by != fmt.Sprintf("%016x", recordOf(n, "src sev=critical job=x").Fingerprint) {
+		if by := n.Status(a, time.Now()).InhibitedBy[0]; by != fmt.Sprintf("%016x", recordOf(n, "src sev=critical job=x").Fingerprint) {
 			t.Errorf("inhibited by %s", by)
 		}
 		r.sils.put("s1", "a", r.zero, time.Now().Add(-time.Millisecond))
@@ -54,7 +54,7 @@ func TestStatusBeforeAnyConfiguration(t *testing.T) {
 	if res := d.Post([]alert.Alert{a}); len(res.Changes) != 1 {
 		t.Errorf("post: %+v", res)
 	}
-	if st := d.Status(&a); st.State != dispatcher.StateUnprocessed || d.Groups(dispatcher.GroupFilter{}) != nil || d.Receivers(&a) != nil {
+	if st := d.Status(&a, time.Now()); st.State != dispatcher.StateUnprocessed || d.Groups(dispatcher.GroupFilter{}) != nil || d.Receivers(&a) != nil {
 		t.Errorf("status %+v", st)
 	}
 	if err := d.Stop(t.Context()); err != nil {

@@ -233,11 +233,11 @@ func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
 		r.wants("6.001s hook firing a")
 		// The silence is over, and the alert was looked at since; now it is
 		// extended.
-		if st := n.Status(recordOf(n, "a")); st.State != "active" {
+		if st := n.Status(recordOf(n, "a"), time.Now()); st.State != "active" {
 			t.Fatalf("status %+v", st)
 		}
 		r.sils.put("s", "a", r.zero, time.Now().Add(100*sec))
-		if st := n.Status(recordOf(n, "a")); len(st.SilencedBy) != 1 {
+		if st := n.Status(recordOf(n, "a"), time.Now()); len(st.SilencedBy) != 1 {
 			t.Errorf("status %+v", st)
 		}
 		r.until(100 * sec)

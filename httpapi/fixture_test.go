@@ -109,7 +109,7 @@ type fakes struct {
 
 func (f *fakes) Post(a []alert.Alert) alert.PutResult { return f.store.Put(time.Now(), a) }
 
-func (f *fakes) Status(*alert.Alert) dispatcher.AlertStatus {
+func (f *fakes) Status(*alert.Alert, time.Time) dispatcher.AlertStatus {
 	if f.status != nil {
 		f.status()
 	}

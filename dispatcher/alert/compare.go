@@ -2,6 +2,7 @@ package alert
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -12,28 +13,44 @@ func CompareFingerprint(a, b *Alert) int { return cmp.Compare(a.Fingerprint, b.F
 
 // Compare orders alerts as a group lists them, in the API and in messages: by
 // job, by instance, then by labels. An alert without the label comes last.
-func Compare(a, b *Alert) int {
-	for _, name := range [...]string{"job", "instance"} {
-		if c := compareOn(name, a.Labels, b.Labels); c != 0 {
-			return c
-		}
+func Compare(a, b *Alert) int { return new(sortKeyOf(a.Labels)).compare(new(sortKeyOf(b.Labels))) }
+
+// Sort orders records as Compare does. It looks up the labels once for each.
+func Sort(records []*Record) {
+	type keyed struct {
+		sortKey
+		record *Record
 	}
-	return CompareLabels(a.Labels, b.Labels)
+	keys, order := make([]keyed, len(records)), make([]*keyed, len(records))
+	for i, r := range records {
+		keys[i], order[i] = keyed{sortKeyOf(r.Load().Labels), r}, &keys[i]
+	}
+	slices.SortFunc(order, func(a, b *keyed) int { return a.compare(&b.sortKey) })
+	for i, k := range order {
+		records[i] = k.record
+	}
 }
 
-func compareOn(name string, a, b Labels) int {
-	av, aok := a.Find(name)
-	bv, bok := b.Find(name)
-	switch {
-	case aok && bok:
-		return strings.Compare(av, bv)
-	case aok:
-		return -1
-	case bok:
-		return 1
-	default:
-		return 0
+type sortKey struct {
+	job, instance string
+	labels        Labels
+}
+
+func sortKeyOf(ls Labels) sortKey {
+	value := func(name string) string {
+		if v, ok := ls.Find(name); ok {
+			return v
+		}
+		return "\xff" // after all UTF-8
 	}
+	return sortKey{value("job"), value("instance"), ls}
+}
+
+func (k *sortKey) compare(o *sortKey) int {
+	if c := cmp.Or(strings.Compare(k.job, o.job), strings.Compare(k.instance, o.instance)); c != 0 {
+		return c
+	}
+	return CompareLabels(k.labels, o.labels)
 }
 
 // CompareLabels orders label sets as Alertmanager does: fewer labels first;

@@ -29,20 +29,22 @@ func FuzzDecode(f *testing.F) {
 	} {
 		f.Add([]byte(body))
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		s := alert.NewStore(alert.Options{})
-		d := alert.NewDecoder(alert.DecoderOptions{Known: s})
-		got, err := d.Decode(body, arrival)
-		want := decodeByAlertmanager(body)
-		if code := codeOf(t, err); code != want.code {
-			t.Fatalf("code %d (%v), want %d (%v)", code, err, want.code, want.refused)
-		}
-		want.compare(t, got)
-		// Reading it again, with the labels known, gives the same.
-		s.Put(base, slices.Clone(got.Alerts))
-		again, _ := d.Decode(body, arrival)
-		want.compare(t, again)
-	})
+	f.Fuzz(decodesAsAlertmanager)
+}
+
+func decodesAsAlertmanager(t *testing.T, body []byte) {
+	s := alert.NewStore(alert.Options{})
+	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	got, err := d.Decode(body, arrival)
+	want := decodeByAlertmanager(body)
+	if code := codeOf(t, err); code != want.code {
+		t.Fatalf("%q: code %d (%v), want %d (%v)", body, code, err, want.code, want.refused)
+	}
+	want.compare(t, got)
+	// Reading it again, with the labels known, gives the same.
+	s.Put(base, slices.Clone(got.Alerts))
+	again, _ := d.Decode(body, arrival)
+	want.compare(t, again)
 }
 
 func codeOf(t *testing.T, err error) alert.Code {

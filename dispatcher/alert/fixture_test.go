@@ -55,7 +55,7 @@ func build(name, summary string, ts times) alert.Alert {
 	return a
 }
 
-func record(t testing.TB, s *alert.Store, a alert.Alert) *alert.Record {
+func record(t rapid.TB, s *alert.Store, a alert.Alert) *alert.Record {
 	t.Helper()
 	r, ok := s.Get(a.Hash)
 	if !ok {

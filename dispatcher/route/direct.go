@@ -40,7 +40,7 @@ func (t *Tree) WithStorms(receivers []string) *Tree {
 
 // storm returns the route of a storm alert; nil for all other alerts.
 func (t *Tree) storm(ls alert.Labels) *Route {
-	if len(ls) == 0 || ls[0].Value.Value() != StormName || !ls.Equal(StormLabels(ls.Get("receiver"))) {
+	if len(ls) == 0 || ls[0].Value() != StormName || !ls.Equal(StormLabels(ls.Get("receiver"))) {
 		return nil
 	}
 	return t.storms[ls.Get("receiver")]

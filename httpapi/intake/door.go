@@ -17,7 +17,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -34,7 +36,7 @@ type Decoder interface {
 	Decode(body []byte, at alert.Arrival) (alert.Batch, error)
 }
 
-// Dispatcher takes the alerts. It must not wait for anything but memory.
+// Dispatcher takes the alerts. It must not wait for anything but memory, nor keep the slice.
 // *dispatcher.Dispatcher is one.
 type Dispatcher interface {
 	Post([]alert.Alert) alert.PutResult
@@ -83,19 +85,22 @@ func New(opts Options) *Door {
 }
 
 // Take reads the body of r and hands its valid alerts on, even if others are
-// not valid: what is wrong with those is in the batch. The error is one of
+// not valid: what is wrong with those is in the batch, whose Alerts are nil. The error is one of
 // reading, or the decoder's *alert.BodyError; then nothing was taken. version
 // is the API's, "v1" or "v2".
 func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	span := trace.StartOf(r, trace.PostAlerts)
 	defer span.End()
-	body, err := read(r)
+	room := rooms.Get().(*room)
+	defer room.release()
+	body, err := read(r, room.body)
 	if err != nil {
 		return alert.Batch{}, fmt.Errorf("read the posted alerts: %w", err)
 	}
 	batch, err := d.opts.Decoder.Decode(body, alert.Arrival{
-		Now: arrived(r, d.opts.Now()), ResolveTimeout: d.resolveTimeout(),
+		Now: arrived(r, d.opts.Now()), ResolveTimeout: d.resolveTimeout(), Room: room.alerts,
 	})
+	room.body, room.alerts = body, batch.Alerts
 	if err != nil {
 		return alert.Batch{}, err
 	}
@@ -112,6 +117,7 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 		res := d.opts.Dispatcher.Post(batch.Alerts)
 		d.opts.Changes.Posted(host(r.RemoteAddr), &res)
 	}
+	batch.Alerts = nil
 	return batch, nil
 }
 
@@ -134,10 +140,25 @@ func (d *Door) resolveTimeout() time.Duration {
 // to have.
 const firstRead = 1 << 20
 
-// read is io.ReadAll with one allocation for a body of known, usual length.
-func read(r *http.Request) ([]byte, error) {
+// room is the memory of one request, which later ones use again.
+type room struct {
+	body   []byte
+	alerts []alert.Alert
+}
+
+var rooms = sync.Pool{New: func() any { return new(room) }}
+
+func (r *room) release() {
+	if cap(r.body) <= firstRead {
+		clear(r.alerts)
+		rooms.Put(r)
+	}
+}
+
+// read is io.ReadAll into body, with one allocation at most for a known, usual length.
+func read(r *http.Request, body []byte) ([]byte, error) {
 	size := min(max(r.ContentLength, 0), firstRead)
-	body := make([]byte, 0, size+1)
+	body = slices.Grow(body[:0], int(size)+1)
 	for {
 		if len(body) == cap(body) {
 			body = append(body, 0)[:len(body)]

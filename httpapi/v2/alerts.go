@@ -43,7 +43,7 @@ func (a *API) getAlerts(c echo.Context) error {
 	b := newBuffer(c.Response())
 	b.b = append(b.b, '[')
 	first := true
-	ctx := c.Request().Context()
+	ctx, now := c.Request().Context(), a.opts.Now()
 	for _, found := range a.matching(ctx, filter) {
 		if ctx.Err() != nil {
 			break
@@ -52,7 +52,7 @@ func (a *API) getAlerts(c echo.Context) error {
 		if !receivers.any(names) {
 			continue
 		}
-		st := a.opts.Dispatcher.Status(found.alert)
+		st := a.opts.Dispatcher.Status(found.alert, now)
 		if !show.show(&st) {
 			continue
 		}
@@ -82,7 +82,7 @@ type found struct {
 func (a *API) matching(ctx context.Context, filter alert.Filter) []found {
 	now := a.opts.Now().Add(-1) // at its very end an alert is shown
 	var out []found
-	for r := range a.opts.Alerts.All() {
+	for r := range a.opts.Alerts.Candidates(filter) {
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -105,14 +105,14 @@ func (a *API) config() *intake.Config {
 
 // Alerts are the alerts in this node's memory. *alert.Store is one.
 type Alerts interface {
-	// All goes through the alerts in any order.
-	All() iter.Seq[*alert.Record]
+	// Candidates goes through the alerts that may pass the filter, in any order.
+	Candidates(alert.Filter) iter.Seq[*alert.Record]
 }
 
 // Dispatcher knows where alerts stand. *dispatcher.Dispatcher is one.
 type Dispatcher interface {
 	// Status and Receivers are asked of each alert of a listing.
-	Status(*alert.Alert) dispatcher.AlertStatus
+	Status(*alert.Alert, time.Time) dispatcher.AlertStatus
 	Receivers(*alert.Alert) []string
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 }

@@ -1,13 +1,10 @@
 package v2
 
 import (
-	"iter"
 	"net/http"
 	"strconv"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
@@ -23,12 +20,17 @@ type buffer struct {
 	rc   *http.ResponseController
 	sent bool
 	err  error
+	// seconds are times that were formatted. Ends and updates lie within a few minutes.
+	seconds [512]struct {
+		unix int64
+		text []byte
+	}
 }
 
 // A piece is sent when it is longer than sendAt. The reader of a piece has
 // pieceTimeout to take it.
 const (
-	sendAt       = 64 << 10
+	sendAt       = 256 << 10
 	pieceTimeout = time.Minute
 	// room is what a buffer has beyond sendAt, so that it seldom grows: one
 	// alert.
@@ -91,8 +93,7 @@ func (b *buffer) raw(s string) { b.b = append(b.b, s...) }
 
 // text appends s as a JSON string. Bytes that are not UTF-8 become U+FFFD.
 func (b *buffer) text(s string) {
-	// The error says that there were such bytes; the result is good anyway.
-	b.b, _ = jsontext.AppendQuote(b.b, s)
+	b.b = alert.AppendJSON(b.b, s)
 }
 
 // texts appends an array of strings.
@@ -114,9 +115,13 @@ func (b *buffer) moment(ns int64) {
 		b.raw(`"0001-01-01T00:00:00.000Z"`)
 		return
 	}
-	b.b = append(b.b, '"')
-	b.b = time.Unix(0, ns).UTC().AppendFormat(b.b, "2006-01-02T15:04:05.000Z")
-	b.b = append(b.b, '"')
+	t := time.Unix(0, ns).UTC()
+	s := &b.seconds[uint64(t.Unix())%uint64(len(b.seconds))]
+	if s.text == nil || s.unix != t.Unix() {
+		s.unix, s.text = t.Unix(), t.AppendFormat(s.text[:0], `"2006-01-02T15:04:05.`)
+	}
+	ms := t.Nanosecond() / 1e6
+	b.b = append(append(b.b, s.text...), '0'+byte(ms/100), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
 }
 
 const hexDigits = "0123456789abcdef"
@@ -133,7 +138,7 @@ func (b *buffer) fingerprint(fp uint64) {
 // alert appends one alert in Alertmanager's order of fields.
 func (b *buffer) alert(a *alert.Alert, st *dispatcher.AlertStatus, receivers []string) {
 	b.raw(`{"annotations":`)
-	b.pairs(a.Annotations.All())
+	b.b = a.Annotations.AppendJSON(b.b)
 	b.raw(`,"endsAt":`)
 	b.moment(a.EndsAt)
 	b.raw(`,"fingerprint":`)
@@ -162,28 +167,12 @@ func (b *buffer) alert(a *alert.Alert, st *dispatcher.AlertStatus, receivers []s
 		b.text(g)
 	}
 	b.raw(`,"labels":`)
-	b.pairs(a.Labels.All())
+	b.b = a.Labels.AppendJSON(b.b)
 	b.b = append(b.b, '}')
 }
 
 func (b *buffer) receiver(name string) {
 	b.raw(`{"name":`)
 	b.text(name)
-	b.b = append(b.b, '}')
-}
-
-// pairs appends an object of strings.
-func (b *buffer) pairs(all iter.Seq2[string, string]) {
-	b.b = append(b.b, '{')
-	first := true
-	for n, v := range all {
-		if !first {
-			b.b = append(b.b, ',')
-		}
-		first = false
-		b.text(n)
-		b.b = append(b.b, ':')
-		b.text(v)
-	}
 	b.b = append(b.b, '}')
 }

@@ -29,7 +29,7 @@ func (r *reader) Write(p []byte) (int, error) {
 
 func TestLongAnswersAreSentInPieces(t *testing.T) {
 	n := newNode(t)
-	for i := range 2000 {
+	for i := range 8000 {
 		n.put(fmt.Sprintf("alertname=A,instance=host-%d", i))
 	}
 	r := &reader{sink: sink{header: http.Header{}}, limit: 1000}
@@ -37,13 +37,13 @@ func TestLongAnswersAreSentInPieces(t *testing.T) {
 	if r.pieces < 5 || r.deadlines != r.pieces {
 		t.Errorf("%d pieces with %d deadlines of their own", r.pieces, r.deadlines)
 	}
-	if r.bytes < 500_000 || r.header.Get("Content-Length") != "" {
+	if r.bytes < 2_000_000 || r.header.Get("Content-Length") != "" {
 		t.Errorf("%d bytes, Content-Length %q", r.bytes, r.header.Get("Content-Length"))
 	}
 	n.disp.asked = 0
 	gone := &reader{sink: sink{header: http.Header{}}, limit: 1}
 	n.handler.ServeHTTP(gone, httptest.NewRequest("GET", "/api/v2/alerts", nil))
-	if gone.pieces > 2 || n.disp.asked > 1000 {
-		t.Errorf("%d pieces were sent to a reader who was gone, and %d of 2000 alerts looked at", gone.pieces, n.disp.asked)
+	if gone.pieces > 2 || n.disp.asked > 4000 {
+		t.Errorf("%d pieces were sent to a reader who was gone, and %d of 8000 alerts looked at", gone.pieces, n.disp.asked)
 	}
 }

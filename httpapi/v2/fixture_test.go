@@ -148,7 +148,7 @@ type fakeDispatcher struct {
 
 func (d *fakeDispatcher) Post(alerts []alert.Alert) alert.PutResult { return d.store.Put(now, alerts) }
 
-func (d *fakeDispatcher) Status(a *alert.Alert) dispatcher.AlertStatus {
+func (d *fakeDispatcher) Status(a *alert.Alert, _ time.Time) dispatcher.AlertStatus {
 	d.asked++
 	if st, ok := d.status[a.Fingerprint]; ok {
 		return st
@@ -174,7 +174,7 @@ func (d *fakeDispatcher) Groups(f dispatcher.GroupFilter) []dispatcher.GroupView
 		}
 		var kept []dispatcher.GroupedAlert
 		for _, a := range g.Alerts {
-			if f.Alert(a.Alert, d.Status(a.Alert)) {
+			if f.Alert(a.Alert, d.Status(a.Alert, time.Time{})) {
 				kept = append(kept, a)
 			}
 		}

@@ -1,7 +1,6 @@
 package v2
 
 import (
-	"maps"
 	"net/http"
 	"slices"
 
@@ -66,17 +65,11 @@ func (b *buffer) group(g *dispatcher.GroupView) bool {
 		}
 	}
 	b.raw(`],"labels":`)
-	b.pairs(g.Labels.All())
+	b.b = g.Labels.AppendJSON(b.b)
 	b.raw(`,"receiver":`)
 	b.receiver(g.Receiver)
 	b.raw(`,"routeLabels":`)
-	b.pairs(func(yield func(string, string) bool) {
-		for _, n := range slices.Sorted(maps.Keys(g.RouteLabels)) {
-			if !yield(n, g.RouteLabels[n]) {
-				return
-			}
-		}
-	})
+	b.b = alert.NewLabels(g.RouteLabels).AppendJSON(b.b)
 	b.b = append(b.b, '}')
 	return b.spill()
 }

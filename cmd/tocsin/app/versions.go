@@ -120,7 +120,7 @@ func (p *planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 		Old: p.node.configs.running.Load(), New: next,
 		Alerts: p.node.alerts.All(),
 		Silenced: func(a *alert.Alert, _ time.Time) bool {
-			return len(p.node.dispatch.Status(a).SilencedBy) > 0
+			return len(p.node.dispatch.Status(a, p.node.cluster.Now()).SilencedBy) > 0
 		},
 		Acked: func(a *alert.Alert, at time.Time) bool { return !p.node.acks.Until(a, at).IsZero() },
 		Sent: func(receiver string) []model.Delivery {

@@ -242,6 +242,10 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	if err != nil {
 		return err
 	}
+	n.background("pace of the garbage collector", closeFile, func(ctx context.Context) error {
+		paceCollector(ctx, n.alerts.Len)
+		return nil
+	})
 	systemd.ready(n)
 	err = n.wait(ctx, reload, systemd)
 	systemd.stopping()

@@ -1,0 +1,126 @@
+package alert_test
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+	"pgregory.net/rapid"
+
+	"tocsin/dispatcher/alert"
+)
+
+// plainAlert is an alert made of maps.
+type plainAlert struct {
+	Labels      map[string]string `json:"labels"`
+	Annotations map[string]string `json:"annotations"`
+	EndsAt      time.Time         `json:"endsAt"`
+}
+
+// storeModel is a store with its decoder, beside a map that says what they must have.
+type storeModel struct {
+	store *alert.Store
+	now   time.Time
+	want  map[string]plainAlert
+}
+
+// someText is often the same, and covers both layouts of a label.
+var someText = rapid.OneOf(
+	rapid.SampledFrom([]string{"a", "b", `a":"b`, `\`, "ü", "a long line\n<&>", strings.Repeat("n", 255), strings.Repeat("n", 257)}),
+	rapid.SampledFrom([]string{"a", "b"}),
+	rapid.StringN(1, 20, -1),
+)
+
+func toJSON(v any) []byte {
+	b, _ := json.Marshal(v) // maps of strings cannot fail
+	return b
+}
+
+func (m *storeModel) Post(t *rapid.T) {
+	m.now = m.now.Add(time.Second)
+	p := plainAlert{
+		Labels:      rapid.MapOfN(someText, someText, 1, 2).Draw(t, "labels"),
+		Annotations: rapid.MapOfN(someText, someText, 0, 2).Draw(t, "annotations"),
+		EndsAt:      m.now.Add(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds")) * time.Second),
+	}
+	b, err := alert.NewDecoder(alert.DecoderOptions{Known: m.store}).Decode(toJSON([]plainAlert{p}), alert.Arrival{Now: m.now})
+	if err != nil || b.Err() != nil {
+		t.Fatal(err, b.Err())
+	}
+	m.store.Put(m.now, b.Alerts)
+	m.want[string(toJSON(p.Labels))] = p
+}
+
+func (m *storeModel) Collect(*rapid.T) {
+	m.store.GC(m.now)
+	maps.DeleteFunc(m.want, func(_ string, p plainAlert) bool { return !p.EndsAt.After(m.now) })
+}
+
+func (m *storeModel) Copy(t *rapid.T) {
+	to := alert.NewStore(alert.Options{})
+	for r := range m.store.All() {
+		a, err := alert.ReadWire(alert.AppendWire(nil, r.Load()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		to.Merge(m.now, []alert.Alert{a})
+	}
+	m.store = to
+}
+
+func (m *storeModel) Search(t *rapid.T) {
+	by := &labels.Matcher{
+		Type: rapid.SampledFrom([]labels.MatchType{labels.MatchEqual, labels.MatchNotEqual}).Draw(t, "type"),
+		Name: someText.Draw(t, "name"), Value: rapid.OneOf(someText, rapid.Just("")).Draw(t, "value"),
+	}
+	want := maps.Clone(m.want)
+	maps.DeleteFunc(want, func(_ string, p plainAlert) bool { return !by.Matches(p.Labels[by.Name]) })
+	m.compare(t, alert.NewFilter([]*labels.Matcher{by}), want)
+}
+
+func (m *storeModel) Check(t *rapid.T) { m.compare(t, alert.Filter{}, m.want) }
+
+func (m *storeModel) compare(t *rapid.T, f alert.Filter, want map[string]plainAlert) {
+	got, n := map[string]plainAlert{}, 0
+	for r := range m.store.Candidates(f) {
+		if a := r.Load(); f.Match(a.Labels) {
+			p := plainAlert{Annotations: a.Annotations.Map(), EndsAt: alert.Time(a.EndsAt)}
+			if err := json.Unmarshal(a.Labels.AppendJSON(nil), &p.Labels); err != nil || record(t, m.store, *a) != r {
+				t.Fatalf("%s is no JSON, or has two records: %v", a.Labels, err)
+			}
+			got[string(toJSON(a.Labels.Map()))], n = p, n+1
+		}
+	}
+	if !reflect.DeepEqual(got, want) || n != len(want) || m.store.Len() != len(m.want) {
+		t.Fatalf("%d of %d alerts: %v, want %v", n, m.store.Len(), got, want)
+	}
+}
+
+func storeAgainstMaps(t *rapid.T) {
+	t.Repeat(rapid.StateMachineActions(&storeModel{alert.NewStore(alert.Options{}), base, map[string]plainAlert{}}))
+}
+
+func TestStoreAgainstMaps(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, storeAgainstMaps)
+}
+
+func FuzzStore(f *testing.F) { f.Fuzz(rapid.MakeFuzz(storeAgainstMaps)) }
+
+// Every body that is one byte away from a usual one is read as Alertmanager reads it, by the
+// scanner or by the general decoder.
+func TestBodiesNearAUsualOne(t *testing.T) {
+	t.Parallel()
+	const usual = `[{"annotations":{},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"labels":{"c":""}}]`
+	for i := range len(usual) {
+		decodesAsAlertmanager(t, []byte(usual[:i]))
+		for _, c := range append(strings.Split("\"\\,:{}[] \n\x1f\x7f\xffx", ""), "") {
+			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i:]))
+			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i+1:]))
+		}
+	}
+}
