@@ -32,6 +32,7 @@ type moment struct {
 	old    *config.Config
 	alerts *alert.Store
 	ledger map[model.DeliveryKey]*model.Entry
+	sent   []model.Delivery
 	silent string // alertname that is silenced
 	acked  string // team that somebody works for
 }
@@ -48,7 +49,8 @@ func newMoment(t *testing.T, yaml string) *moment {
 
 func (m *moment) load(yaml string) *config.Config {
 	m.t.Helper()
-	c, err := config.Load(&model.ConfigVersion{YAML: []byte(yaml)}, config.Options{})
+	yaml, tocsin, _ := strings.Cut(yaml, "# tocsin.yml")
+	c, err := config.Load(&model.ConfigVersion{YAML: []byte(yaml), Tocsin: []byte(tocsin)}, config.Options{})
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -88,6 +90,7 @@ func (m *moment) plan(yaml string) plan.Plan {
 		Silenced: func(a *alert.Alert, _ time.Time) bool { return m.silent != "" && a.Labels.Get("alertname") == m.silent },
 		Acked:    func(a *alert.Alert, _ time.Time) bool { return a.Labels.Get("team") == m.acked && m.acked != "" },
 		Entry:    func(k model.DeliveryKey) (*model.Entry, bool) { e, ok := m.ledger[k]; return e, ok },
+		Sent:     func(string) []model.Delivery { return m.sent },
 		Entries:  maps.Values(m.ledger),
 	})
 	if err != nil {
@@ -210,5 +213,28 @@ func TestFirstConfiguration(t *testing.T) {
 	m.old = nil
 	if got, want := text(m.plan(base)), "added all,db\nmove 1 Up  > all\ntell all {}:{alertname=\"Up\"} first notification"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	const with = base + `# tocsin.yml
+receivers:
+  db: {escalate: [{after: 30s, to: all}], limit: {messages: 2, per: 10m}}
+heartbeats: [{name: heard, matchers: [alertname=A]}, {name: typo, matchers: [alertname=a]}, {name: job, after: 1h}]`
+	m := newMoment(t, base)
+	m.fires(true, "alertname", "A", "team", "db")
+	m.fires(false, "alertname", "B", "team", "db")
+	for _, minutes := range []time.Duration{1, 2, 3, 30} {
+		m.sent = append(m.sent, model.Delivery{At: model.Millis(now.Add(-minutes * time.Minute).UnixMilli())})
+	}
+	const want = `all would be notified at once of groups that nobody has acknowledged: 1
+Nothing matches heartbeat typo now: it would page in 5m
+Heartbeat job would page in 1h, unless it is called before
+Messages to db that were beyond this limit in the last 24 hours: 1`
+	if got := strings.Join(m.plan(with).Warnings, "\n"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if m.old = m.load(with); len(m.plan(with).Warnings) > 0 {
+		t.Errorf("without a change: %q", m.plan(with).Warnings)
 	}
 }

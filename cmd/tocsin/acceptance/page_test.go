@@ -29,7 +29,7 @@ type deployment struct {
 const patience = time.Minute
 
 var (
-	example     = regexp.MustCompile(`(?m)^    # (?:/etc/tocsin/(\S+) in|on) (.+)\n((?:    .*\n)+)`)
+	example     = regexp.MustCompile(`(?m)^    # (?:/etc/tocsin/(\S+) (?:in|on each)|on) (.+)\n((?:    .*\n)+)`)
 	pageAddress = regexp.MustCompile(`[a-z]+\d:9093`)
 	pageHook    = regexp.MustCompile(`https://hooks\.example\.com/\w+`)
 	pageWait    = regexp.MustCompile(`(group_wait|group_interval): \w+`)

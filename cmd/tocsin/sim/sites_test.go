@@ -63,6 +63,8 @@ type machine struct {
 	life int
 	node *app.Node // nil while it is down
 	web  *http.Server
+	// wrong is how far its clock is ahead of the site's, in nanoseconds.
+	wrong atomic.Int64
 }
 
 // rule is an alert as Prometheus has it.
@@ -271,7 +273,7 @@ func (m *machine) start() {
 		}
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) }
-	o := app.Options{Settings: s, Now: func() time.Time { return time.Now().Add(m.skew) }, Replace: app.Replace{
+	o := app.Options{Settings: s, Now: func() time.Time { return time.Now().Add(m.skew + time.Duration(m.wrong.Load())) }, Replace: app.Replace{
 		NoWeb: true, ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)},
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: host.Dial, Resolve: host.Resolve},
 	}}
