@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/changes"
+	"tocsin/fsm/model"
 )
 
 const minute = time.Minute
@@ -48,6 +49,24 @@ var whyCases = []whyCase{ // only read
 		happens: func(r *rig) {
 			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(4*time.Hour))
 			r.fire("DiskFull severity=critical")
+			r.until(10 * minute)
+		},
+	},
+	{
+		name: "in a maintenance window", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			r.sils.put("s1", "DiskFull", r.zero, r.zero.Add(2*time.Hour),
+				model.Pair{Name: model.SilenceLength, Value: "2h"}, model.Pair{Name: model.SilenceRepeat, Value: "sat 01:00"},
+				model.Pair{Name: model.SilenceSince, Value: "1999-12-01T00:00:00Z"}, model.Pair{Name: model.SilenceZone, Value: "Europe/Berlin"})
+			r.fire("DiskFull")
+			r.until(10 * minute)
+		},
+	},
+	{
+		name: "silenced until resolved", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			r.sils.put("s1", "DiskFull", r.zero, r.zero.AddDate(0, 0, 7), model.Pair{Name: model.SilenceUntil, Value: model.UntilResolved})
+			r.fire("DiskFull")
 			r.until(10 * minute)
 		},
 	},

@@ -39,7 +39,7 @@ func (s *stage) collectRecords() {
 func (s *stage) collectSilences(before model.Millis) {
 	var gone []*model.Silence
 	for sil := range s.v.Silences() {
-		if sil.EndsAt < before {
+		if sil.Over(before) {
 			gone = append(gone, sil)
 		}
 	}

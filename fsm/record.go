@@ -117,21 +117,21 @@ func (s *stage) setSilence(c command.PutSilence) command.Result {
 
 // expireSilence ends a silence. One that is active ends at the given time and
 // is active in that millisecond still, as both ends belong to it; one that is
-// pending never starts.
+// pending never starts, and one that repeats gets no further window.
 func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	old, exists := s.v.Silence(c.ID)
 	if !exists {
 		return command.Result{Code: command.CodeNotFound, Detail: "there is no such silence"}
 	}
-	ended := *old
-	switch old.State(c.At) {
-	case model.SilenceExpired:
+	if old.Over(c.At) {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
-	case model.SilencePending:
+	}
+	ended := *old
+	if old.State(c.At) != model.SilenceActive {
 		ended.StartsAt = c.At
 	}
 	ended.EndsAt = c.At
-	if sameSilence(old, &ended) {
+	if sameSilence(old, &ended) && !old.Repeats() {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended.UpdatedAt = c.At

@@ -35,7 +35,7 @@ func ValidateTimes(s *model.Silence, now time.Time) error {
 	if s.StartsAt >= s.EndsAt {
 		return ErrOrder
 	}
-	if time.UnixMilli(int64(s.EndsAt)).Before(now) {
+	if time.UnixMilli(int64(s.EndsAt)).Before(now) && s.Annotation(model.SilenceRepeat) == "" { // else it moves to its next window
 		return ErrPast
 	}
 	return nil
@@ -153,12 +153,15 @@ func ChangeSilence(existing *model.Silence, want model.Silence, now time.Time, n
 		return SilenceChange{}, ErrNotFound
 	}
 	want.UpdatedAt = at
+	if err := applyRule(existing, &want, now); err != nil {
+		return SilenceChange{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	if existing != nil && keepsID(existing, &want, at) {
 		want.ID = existing.ID
 		return SilenceChange{ID: want.ID, Put: want, BaseRev: existing.Rev}, nil
 	}
 	p := SilenceChange{At: at}
-	if existing != nil && existing.State(at) != model.SilenceExpired {
+	if existing != nil && !existing.Over(at) {
 		p.Expire = existing.ID
 	}
 	want.ID, want.StartsAt = newID(), max(want.StartsAt, at)

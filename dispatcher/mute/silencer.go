@@ -18,6 +18,13 @@
 // hold pages up. ValidateSilence refuses the others. If one is in the state all the same, it mutes
 // nothing and the log says so: pages go out.
 //
+// # Rules
+//
+// Annotations may give a silence a rule: it repeats, or it lasts until its alerts are resolved.
+// The Silencer does not know of rules. A silence always holds one window, and the leader's Keeper
+// changes it in the log. So all nodes and all clients agree on when it is active, and what fails
+// about a window mutes too little, never too much.
+//
 // # Inhibition
 //
 // An Inhibitor is told of alerts by Observe and reads their records, so it always judges by the

@@ -102,6 +102,7 @@ func (t *Teller) holdNow(g *Group) Step {
 		}
 		s := t.silenced(last.ID)
 		s.Until = model.AtMillis(last.EndsAt)
+		s.Note = withRule(last, now)
 		return s
 	}
 }
@@ -136,6 +137,22 @@ func (t *Teller) silenced(id string) Step {
 		s.At, s.Text, s.Note = model.AtMillis(known.StartsAt), silencedText(known), known.Comment
 	}
 	return s
+}
+
+// withRule is the comment of an active silence, and what its rule will do.
+func withRule(s *model.Silence, now time.Time) string {
+	rule := mute.RuleText(s)
+	switch next, _ := mute.NextWindows(s, now, 1); { // a rule that cannot be read has no next window
+	case rule == "":
+		return s.Comment
+	case mute.UntilResolved(s):
+		rule = "expires earlier when its alerts have been resolved for " + Span(mute.ResolvedAfter)
+	case len(next) == 0:
+		rule += "; this is the last window"
+	default:
+		rule += "; next " + next[0].Start.Format("Mon Jan 2 15:04 MST")
+	}
+	return strings.TrimSpace(s.Comment + " (" + rule + ")")
 }
 
 func inhibited(by alert.Labels, rule string) Step {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/mute"
 	"tocsin/fsm/model"
 )
 
@@ -95,7 +96,11 @@ func (t *Teller) heldBy(g *Group) Verdict {
 		if last == nil {
 			return Verdict{First: "Silenced"}
 		}
-		return Verdict{First: silencedText(last), Then: "for another", At: model.AtMillis(last.EndsAt), Note: last.Comment}
+		then := "for another"
+		if mute.UntilResolved(last) {
+			then = "until resolved, at most"
+		}
+		return Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}
 	}
 }
 

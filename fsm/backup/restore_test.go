@@ -68,6 +68,9 @@ func live(t *rapid.T, m *fsm.Machine, n int, seed byte) {
 			applied(t, m, command.PutConfig{Token: tok, Version: v})
 		case 1, 2:
 			sil := model.Silence{ID: s, StartsAt: 1, EndsAt: model.Millis(rapid.SampledFrom([]int{100, 1e6}).Draw(t, "end")), Comment: fmt.Sprint(i)}
+			if rapid.Bool().Draw(t, "repeats") {
+				sil.Annotations = []model.Pair{{Name: model.SilenceRepeat, Value: "day 03:00"}}
+			}
 			var base uint64
 			if old, ok := m.View().Silence(s); ok {
 				base = old.Rev
@@ -222,7 +225,7 @@ func judge(t *rapid.T, before, after, backup *fsm.View, same bool) {
 	for _, v := range [][2]*fsm.View{{backup, after}, {after, backup}} {
 		for s := range v[0].Silences() {
 			other, ok := v[1].Silence(s.ID)
-			if live := s.State(2001) != model.SilenceExpired; live && (!ok || other.Comment != s.Comment || other.EndsAt != s.EndsAt) {
+			if live := !s.Over(2001); live && (!ok || other.Comment != s.Comment || other.EndsAt != s.EndsAt) {
 				t.Fatalf("silence %s is not the same: %+v, %+v", s.ID, s, other)
 			}
 		}

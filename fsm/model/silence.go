@@ -114,6 +114,36 @@ func (s *Silence) State(now Millis) SilenceState {
 	}
 }
 
+// The annotations that give a silence a rule. Package mute reads their values.
+const (
+	// SilenceRepeat says when its windows begin, and SilenceZone in which time zone.
+	SilenceRepeat = "tocsin_repeat"
+	SilenceZone   = "tocsin_zone"
+	// SilenceLength is how long each window lasts. The rule counts from SilenceSince.
+	SilenceLength = "tocsin_length"
+	SilenceSince  = "tocsin_since"
+	// SilenceUntil has one value, UntilResolved.
+	SilenceUntil  = "tocsin_until"
+	UntilResolved = "resolved"
+)
+
+// Annotation is the value of an annotation; empty if there is none.
+func (s *Silence) Annotation(name string) string {
+	for _, p := range s.Annotations {
+		if p.Name == name {
+			return p.Value
+		}
+	}
+	return ""
+}
+
+// Repeats reports whether the leader is to write the next window when this one has ended.
+// That is not so after somebody expired the silence, which sets UpdatedAt to its end.
+func (s *Silence) Repeats() bool { return s.UpdatedAt < s.EndsAt && s.Annotation(SilenceRepeat) != "" }
+
+// Over reports whether the silence has expired at now, and no further window follows.
+func (s *Silence) Over(now Millis) bool { return now > s.EndsAt && !s.Repeats() }
+
 // NodeID names a node for life. It is random, kept in the data folder, and
 // never derived from an address: addresses change, nodes stay.
 type NodeID string

@@ -79,6 +79,7 @@ var table = [...]row{
 	{"GET", "/silence-new", Viewer},
 	{"POST", "/silence-expire", Operator},
 	{"POST", "/silence-extend", Operator},
+	{"POST", "/silence-skip", Operator},
 	{"POST", "/silence-renew", Operator},
 	{"GET", "/notifications", Viewer},
 	{"GET", "/report", Viewer},

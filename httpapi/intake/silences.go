@@ -76,7 +76,7 @@ func (s *Silences) Expire(ctx context.Context, id string) error {
 			return mute.ErrNotFound
 		}
 		now := model.Millis(s.Now().UnixMilli())
-		if known.State(now) == model.SilenceExpired {
+		if known.Over(now) {
 			return nil
 		}
 		return s.Writer.WriteSilence(ctx, mute.SilenceChange{ID: id, Expire: id, At: now})

@@ -29,15 +29,25 @@ func (p *Pages) done(c echo.Context) *toast {
 		return nil
 	}
 	left := why.Span(timeOf(s.EndsAt).Sub(p.opts.Now()))
+	when := "for " + left
+	if start := timeOf(s.StartsAt); start.After(p.opts.Now()) {
+		when = "in " + why.Span(start.Sub(p.opts.Now())) + ", for " + why.Span(timeOf(s.EndsAt).Sub(start))
+	}
+	undo := address("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {
 	case "created":
-		return &toast{"Silenced for " + left + ".", address("silence-expire", "id", id)}
+		if mute.UntilResolved(s) {
+			when = "until resolved, " + when + " at most"
+		}
+		return &toast{"Silenced " + when + ".", address("silence-expire", "id", id)}
 	case "extended":
-		return &toast{"This silence expires in " + left + ".", address("silence-renew", "id", id, "end", end)}
+		return &toast{"This silence expires in " + left + ".", undo}
+	case "skipped":
+		return &toast{"Skipped. It is active again " + when + ".", undo}
 	case "expired":
-		return &toast{"Silence expired.", address("silence-renew", "id", id, "end", end)}
+		return &toast{"Silence expired.", undo}
 	default:
-		return &toast{"This silence is active for " + left + ".", ""}
+		return &toast{"This silence is active " + when + ".", ""}
 	}
 }
 

@@ -83,15 +83,19 @@ func newestFirst(all []past) []past {
 // endOf is when a silence is to expire: after the time that was chosen, or at what was
 // typed. The script adds how far the browser's clock is ahead of UTC, in minutes.
 func endOf(q url.Values, now time.Time) (time.Time, error) {
-	text := q.Get("for")
-	if text == "other" || text == "" {
-		text = q.Get("until")
-	}
 	minutes, err := strconv.Atoi(q.Get("zone"))
 	if err != nil || minutes < -14*60 || minutes > 14*60 {
 		minutes = 0
 	}
-	return parseUntil(text, now.In(time.FixedZone("", minutes*60)))
+	return parseUntil(lengthText(q), now.In(time.FixedZone("", minutes*60)))
+}
+
+// lengthText is the time that was chosen or typed.
+func lengthText(q url.Values) string {
+	if text := q.Get("for"); text != "other" && text != "" {
+		return text
+	}
+	return q.Get("until")
 }
 
 // parseUntil reads "2h", "3d", "09:00" or "Fri 18:00", the next one after now.

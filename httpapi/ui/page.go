@@ -158,6 +158,7 @@ func (p *Pages) Register(g *echo.Group) {
 	g.GET("/silence-new", p.getSilence, zip)
 	g.POST("/silence-expire", p.expireSilence)
 	g.POST("/silence-extend", p.extendSilence)
+	g.POST("/silence-skip", p.skipWindow)
 	g.POST("/silence-renew", p.renewSilence)
 	g.GET("/notifications", p.getNotifications, zip)
 	g.GET("/report", p.getReport, zip)

@@ -29,6 +29,7 @@ type silenceBody struct {
 	Typed   string
 	For     []choice
 	Until   string
+	Repeat  repetition
 	Comment string
 	// Name is who is signed in, or what was typed. Signed: it cannot be changed.
 	Name    string
@@ -82,7 +83,7 @@ func (p *Pages) silenceForm(c echo.Context, q url.Values) silenceBody {
 	who := access.SignedIn(access.Actor(c.Request().Context()))
 	b := silenceBody{
 		May: l.may, Comment: q.Get("comment"), Name: cmp.Or(who, q.Get("name")), Signed: who != "", Until: q.Get("until"),
-		For: choices(cmp.Or(q.Get("for"), "4h")),
+		For: choices(cmp.Or(q.Get("for"), "4h")), Repeat: repetitionOf(q, l.now),
 	}
 	texts := chosen(q)
 	ms, err := match.Parse(texts)
@@ -137,6 +138,7 @@ func choices(on string) []choice {
 		{Value: "4h", Text: "4 h"},
 		{Value: "1d", Text: "1 day"},
 		{Value: "1w", Text: "1 week"},
+		{Value: model.UntilResolved, Text: "until resolved"},
 		{Value: "other", Text: "other"},
 	}
 	for i := range all {
@@ -236,13 +238,10 @@ func (p *Pages) create(c echo.Context, q url.Values) (string, error) {
 	case name == "" || len(name) > maxText:
 		return "", fmt.Errorf("%w: say who you are", errForm)
 	}
-	now := p.opts.Now()
-	end, err := endOf(q, now)
-	if err != nil {
+	s := silenceOf(ms)
+	if err := setTimes(s, q, p.opts.Now()); err != nil {
 		return "", err
 	}
-	s := silenceOf(ms)
-	s.StartsAt, s.EndsAt = model.Millis(now.UnixMilli()), model.Millis(end.UnixMilli())
 	s.CreatedBy, s.Comment = name, comment
 	return p.opts.Silencer.Put(c.Request().Context(), *s, false)
 }

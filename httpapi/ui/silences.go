@@ -36,6 +36,8 @@ type silenceSection struct {
 
 type silenceRow struct {
 	ID, Comment, Matchers, By string
+	// Rule says when it repeats, or that it lasts until resolved.
+	Rule string
 	// Alerts says how many it matches now; Unused: none.
 	Alerts string
 	Unused bool
@@ -121,7 +123,7 @@ func partOf(s *model.Silence, now model.Millis) int {
 	case model.SilencePending:
 		return 2
 	case model.SilenceExpired:
-		return 3
+		return 2 + btoi(s.Over(now))
 	default:
 		return btoi(s.EndsAt-now > model.Millis(soon.Milliseconds()))
 	}
@@ -133,7 +135,7 @@ func (l *list) sorted() []*model.Silence {
 	now := model.Millis(l.now.UnixMilli())
 	var all []*model.Silence
 	for s := range l.page.opts.Silences.Silences() {
-		if now-s.EndsAt < model.Millis(expiredFor.Milliseconds()) {
+		if s.Repeats() || now-s.EndsAt < model.Millis(expiredFor.Milliseconds()) {
 			all = append(all, s)
 		}
 	}
@@ -187,11 +189,14 @@ func (l *list) each(do func(*dispatcher.GroupedAlert)) {
 func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
-		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: timeOf(s.EndsAt), Then: "left",
+		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: timeOf(s.EndsAt), Then: "left", Rule: clip(mute.RuleText(s)),
 	}
 	switch part {
 	case 2:
-		r.At, r.Then = timeOf(s.StartsAt), "until it starts"
+		r.At, r.Then = timeOf(s.StartsAt), "to go"
+		if !r.At.After(l.now) {
+			r.Alerts, r.At, r.Then = "next window not set yet", timeOf(s.EndsAt), "ago"
+		}
 	case 3:
 		r.Then = "ago"
 		if len(s.MatcherSets) == 1 && l.may {
@@ -202,10 +207,7 @@ func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
 	if l.may {
-		for _, by := range []struct{ text, value, class string }{{"+1 h", "1h", "opt"}, {"+4 h", "4h", "opt"}, {"+1 d", "1d", "opt"}} {
-			r.Actions = append(r.Actions, action{by.text, address("silence-extend", "id", s.ID, "by", by.value), by.class})
-		}
-		r.Actions = append(r.Actions, action{"Expire", address("silence-expire", "id", s.ID), ""})
+		r.Actions = actionsOf(s)
 	}
 	return r
 }
@@ -236,7 +238,7 @@ func (p *Pages) expireSilence(c echo.Context) error {
 		return p.refuse(c, err)
 	}
 	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, address("silences", "done", "expired", "id", id, "end", millisText(s.EndsAt)))
+	return c.Redirect(http.StatusSeeOther, address("silences", "done", "expired", "id", id, "start", millisText(s.StartsAt), "end", millisText(s.EndsAt)))
 }
 
 // extendSilence moves the end of a silence.
@@ -254,7 +256,7 @@ func (p *Pages) extendSilence(c echo.Context) error {
 	return p.put(c, want, "done", "extended", "end", millisText(s.EndsAt))
 }
 
-// renewSilence sets the end of a silence, and makes it again if it has expired.
+// renewSilence sets the times of a silence, and makes it again if it has expired.
 func (p *Pages) renewSilence(c echo.Context) error {
 	s := p.silence(c.QueryParam("id"))
 	if s == nil {
@@ -262,9 +264,10 @@ func (p *Pages) renewSilence(c echo.Context) error {
 	}
 	want := *s
 	want.EndsAt = millisOf(c.QueryParam("end"))
-	if now := model.Millis(p.opts.Now().UnixMilli()); s.State(now) == model.SilenceExpired {
+	if now := model.Millis(p.opts.Now().UnixMilli()); s.Over(now) {
 		want.ID, want.StartsAt = "", now
 	}
+	want.StartsAt = cmp.Or(millisOf(c.QueryParam("start")), want.StartsAt)
 	return p.put(c, want, "done", "renewed")
 }
 

@@ -31,7 +31,7 @@ func TestSilences(t *testing.T) {
 	p.says("chips", "All 3", "Mine 2", "Matching nothing 1")
 	p.says("sec", "Expire soon Then 1 critical alert will notify again", "db4 is being rebuilt", `instance="db4"`, "1 alert now by ben", "9 min left")
 	p.says("#s-s2", "matches nothing by ann", "9 h left")
-	p.says("#s-s3", "60 min until it starts")
+	p.says("#s-s3", "60 min to go")
 	p.says("#expired", "load test", "60 min ago", "Renew")
 	if strings.Contains(p.body, "long over") {
 		t.Error("a silence is shown that expired yesterday")
@@ -125,4 +125,24 @@ func TestRefusedSilence(t *testing.T) {
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(p.body, `value="keep this"`) || len(n.silences) > 0 {
 		t.Errorf("%d, and what was typed is gone", w.Code)
 	}
+}
+
+func TestSilencesWithRules(t *testing.T) {
+	t.Parallel()
+	n := newNode()
+	h := n.handler(t)
+	const form = "matcher=cluster%3Ddb&comment=patches&tz=Europe/Berlin&every=tue+22:00&for="
+	read(t, get(h, "/silence-new?"+form+"4h")).says("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
+	read(t, post(h, "/silences", form+"1w")).says("#toast", "Not saved", "until the next begins")
+	read(t, post(h, "/silences", form+"resolved")).says("#toast", "how long each window lasts")
+	post(h, "/silences", form+"4h")
+	p := read(t, get(h, "/silences"))
+	p.says("sil", "every tue 22:00 for 4h, Europe/Berlin", "4 d to go")
+	p = p.press(h, "Skip once")
+	p.says("sil", "11 d to go")
+	post(h, "/"+attr(p.all("#toast")[0].LastChild, "action"), "")
+	read(t, get(h, "/silences")).says("sil", "4 d to go")
+
+	post(h, "/silences", "matcher=a%3Db&comment=disk&for=resolved")
+	read(t, get(h, "/silences")).says("sil", "until resolved", "7 d left")
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/dispatcher/mute"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -79,6 +80,9 @@ func silenceText(s *model.Silence) string {
 		sets = append(sets, "{"+strings.Join(matchers, ", ")+"}")
 	}
 	text := strings.Join(sets, " or ") + " until " + time.UnixMilli(int64(s.EndsAt)).UTC().Format(time.RFC3339)
+	if rule := mute.RuleText(s); rule != "" {
+		text += " (" + rule + ")"
+	}
 	if s.CreatedBy != "" {
 		text += ", created by " + s.CreatedBy
 	}

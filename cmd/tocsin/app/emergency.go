@@ -37,6 +37,9 @@ func (s *silences) writeWithoutQuorum(ctx context.Context, p mute.SilenceChange)
 }
 
 func (s *silences) putWithoutQuorum(ctx context.Context, p *mute.SilenceChange) error {
+	if p.Put.Repeats() {
+		return &answer.Refusal{Why: "without a quorum a silence that repeats can only be expired; add an ordinary silence for now"}
+	}
 	action := "silence.change"
 	if p.BaseRev == 0 {
 		action = "silence.create"

@@ -45,6 +45,21 @@ func TestSilence(t *testing.T) {
 	p.click(`.tabs a[href="silences"]`)
 	p.awaitText("#groups", "being replaced")
 	p.awaitText("#groups", "1 alert now")
+	p.click(`[formaction^="silence-extend"]`)
+	p.awaitText("#groups", "5 h left")
+	p.click(`.sil [formaction^="silence-expire"]`)
+	p.awaitText("#groups", "Expired in the last")
+	p.click("#toast button")
+	p.awaitText("#groups", "5 h left")
+
+	p.click(".head [data-open]")
+	p.write("dialog .add", "cluster=db")
+	p.focus("#repeat summary")
+	p.press("\r")
+	p.write("dialog [name=every]", "tue 22:00")
+	p.awaitText("#windows", "22:00 to Wed")
+	p.write("dialog [name=comment]", "patches\r")
+	p.awaitText("#groups", "every tue 22:00 for 4h")
 }
 
 // TestSeveral silences two alerts together, with nothing but the keyboard.

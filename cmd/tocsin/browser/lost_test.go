@@ -8,7 +8,8 @@ import (
 	"tocsin/cmd/tocsin/testkit"
 )
 
-// TestNodeDies kills the node behind a page, which goes on at another one, and then all.
+// TestNodeDies kills the node behind a page, which goes on at another one, then the quorum, and
+// then all.
 func TestNodeDies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -24,8 +25,20 @@ func TestNodeDies(t *testing.T) {
 	p.awaitText("#pane", "Who was notified")
 	p.awaitText("#banner", "Down: n1")
 
-	c.Nodes[1].Kill()
-	c.Nodes[2].Kill()
+	shown, other := c.Nodes[1], c.Nodes[2]
+	if p.text("location.origin") != shown.Base {
+		shown, other = other, shown
+	}
+	other.Kill()
+	p.awaitText("#banner", "an hour at most")
+	p.click("#pane [data-key=s]")
+	p.write("dialog [name=name]", "ann")
+	p.write("dialog [name=comment]", "being replaced\r")
+	p.awaitText("#toast", "Silenced for 60 min")
+	p.awaitText("#pane", "emergency silence")
+	p.click("#sec-held summary")
+
+	shown.Kill()
 	p.await("it says that nobody answers", `document.querySelector("html.stale #live")`)
 	if said := p.says("#live"); !strings.Contains(said, "does not answer since") || !strings.Contains(p.says("#groups"), "The disk of db1") {
 		t.Errorf("it says %q, and of alerts %q", said, p.says("#groups"))

@@ -36,8 +36,8 @@ func TestPages(t *testing.T) {
 	p.awaitText("#groups", hostile[:20])
 	group := p.text(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
-		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?filter=alertname%3D%22DiskFull%22", "notifications", "routing?labels=a%3Db",
-		"config", "cluster", "wall", "sign-in", "ack?q=disk",
+		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
+		"config", "cluster", "wall", "report", "sign-in", "ack?q=disk",
 	} {
 		p.do(chromedp.Navigate(n.Base + "/" + page))
 		p.text(string(checker) + "; ''")
@@ -98,4 +98,25 @@ func (p *tab) picture(name string) {
 	if err := os.WriteFile(filepath.Join(dir, name+".png"), png, 0o644); err != nil {
 		p.t.Error(err)
 	}
+}
+
+// TestOtherActions follows a link of Alertmanager, tests a receiver and rolls back.
+func TestOtherActions(t *testing.T) {
+	t.Parallel()
+	first := fmt.Sprintf(config, testkit.NewSink(t, "team").URL)
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: first})
+	if n.WriteConfig(t, strings.Replace(first, "100ms", "200ms", 1)); !n.Reload(t) {
+		t.Fatal("the second version was not loaded")
+	}
+	p := open(t, n.Base+"/")
+	p.text(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
+	p.awaitText("#silence .chips", `job="db"`)
+
+	p.click(`.tabs a[href="notifications"]`)
+	p.click(`[formaction^="receiver-test"]`)
+	p.awaitText("#toast", "Webhook took the test message")
+
+	p.do(chromedp.Navigate(n.Base + "/config?version=1"))
+	p.click(`[action^="config-rollback"] button`)
+	p.awaitText("#toast", "Version 1 is in use again")
 }

@@ -19,7 +19,8 @@ import (
 
 func newSilence(s Streams) *cobra.Command {
 	cmd, r := attach(group("silence", "Show, add, change and end silences"), s)
-	cmd.AddCommand(newSilenceAdd(r), newSilenceQuery(r), newSilenceUpdate(r), newSilenceExtend(r), newSilenceExpire(r), newSilenceImport(r))
+	cmd.AddCommand(newSilenceAdd(r), newSilenceQuery(r), newSilenceUpdate(r), newSilenceExtend(r), newSilenceExpire(r), newSilenceImport(r),
+		newSilenceNext(r), newSilenceSkip(r))
 	return cmd
 }
 
@@ -73,6 +74,7 @@ type addition struct {
 	author, comment string
 	annotations     []string
 	dryRun          bool
+	rule            ruleFlags
 }
 
 func newSilenceAdd(r *remote) *cobra.Command {
@@ -81,13 +83,14 @@ func newSilenceAdd(r *remote) *cobra.Command {
 		Use:   "add MATCHER...",
 		Short: "Add a silence and print its ID",
 		Long: "Silence the alerts that all given matchers match. With --dry-run these are listed,\n" +
-			"and nothing is silenced.\n\n" + matcherForms,
+			"and nothing is silenced. `tocsin help maintenance` covers silences that repeat.\n\n" + matcherForms,
 		Args: between(1, -1, "at least one matcher"),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
 	}
 	n.register(cmd, "1h")
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
+	n.rule.register(fs, &n.duration)
 	fs.BoolVar(&n.dryRun, "dry-run", false, "List the alerts that it would silence now, and silence nothing.")
 	fs.StringVarP(&n.author, "author", "a", username(), "Who adds the silence.")
 	fs.StringVarP(&n.comment, "comment", "c", "", "Why the silence is added.")
@@ -98,6 +101,9 @@ func newSilenceAdd(r *remote) *cobra.Command {
 func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) error {
 	ms, err := parseMatchers(args)
 	if err != nil {
+		return err
+	}
+	if err := n.addRule(cmd.Flags()); err != nil {
 		return err
 	}
 	if n.dryRun {
@@ -117,7 +123,7 @@ func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) erro
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		if err := r.putSilence(ctx, c, s); err != nil {
+		if err := r.putSilence(ctx, c, &s); err != nil {
 			return err
 		}
 		r.sayMatched(ctx, c, &s, withAlertname(args))
@@ -125,22 +131,32 @@ func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) erro
 	})
 }
 
-// putSilence stores s and prints its ID.
-func (r *remote) putSilence(ctx context.Context, c *client.Client, s client.Silence) error {
-	id, err := c.PutSilence(ctx, s)
+// putSilence stores s and prints its ID. Then s has the times that the node gave it: those
+// of its first window, or an hour without a quorum.
+func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
+	id, err := c.PutSilence(ctx, *s)
 	if err != nil {
 		return err
+	}
+	if stored, err := c.Silence(ctx, id); err == nil { // it is stored even if this fails
+		*s = stored
 	}
 	return r.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
 }
 
 // activeText says when a silence is active.
 func (r *remote) activeText(s *client.Silence) string {
-	text := "Active until " + when(s.EndsAt)
+	text := "Active until " + when(s.EndsAt) + " (" + r.relative(s.EndsAt) + ")"
 	if s.StartsAt.After(r.now()) {
-		return "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
+		text = "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
 	}
-	return text + " (" + r.relative(s.EndsAt) + ")"
+	switch rule := ruled(s); {
+	case mute.UntilResolved(rule):
+		text += ", or until resolved"
+	case rule.Repeats():
+		text += ", then " + mute.RuleText(rule)
+	}
+	return text
 }
 
 // sayMatched says until when a new silence is active, and how many alerts it silences: one
@@ -255,7 +271,7 @@ func (q *silenceQuery) keep(now time.Time) (func(client.Silence) bool, error) {
 	return func(s client.Silence) bool {
 		left := s.EndsAt.Sub(now)
 		switch {
-		case (left < 0) != q.expired:
+		case (left < 0 && !ruled(&s).Repeats()) != q.expired:
 			return false
 		case within != 0 && left.Abs() > within:
 			return false
@@ -281,7 +297,7 @@ func (r *remote) silenceRows(t *table, silences []client.Silence) {
 		if s.Status != nil {
 			state = s.Status.State
 		}
-		t.row(r.shortID(s.ID), state, r.when(s.EndsAt), matcherText(s.Matchers), s.CreatedBy, strings.TrimSpace(s.Comment))
+		t.row(r.shortID(s.ID), state, r.when(s.EndsAt), matcherText(s.Matchers), s.CreatedBy, commentWithRule(&s))
 	}
 }
 

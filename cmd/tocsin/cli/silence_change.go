@@ -34,7 +34,7 @@ func newSilenceUpdate(r *remote) *cobra.Command {
 				if err := sp.over(s, r.now()); err != nil {
 					return err
 				}
-				return r.putSilence(ctx, c, *s)
+				return r.putSilence(ctx, c, s)
 			})
 		},
 	}
@@ -57,7 +57,7 @@ func newSilenceExtend(r *remote) *cobra.Command {
 			}
 			return r.changeSilences(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				s.EndsAt = s.EndsAt.Add(time.Duration(by))
-				if err := r.putSilence(ctx, c, *s); err != nil {
+				if err := r.putSilence(ctx, c, s); err != nil {
 					return err
 				}
 				fmt.Fprintln(r.Err, r.activeText(s))
@@ -71,14 +71,14 @@ func newSilenceExpire(r *remote) *cobra.Command {
 	return r.namesSilences(&cobra.Command{
 		Use:     "expire ID...",
 		Short:   "End silences now",
-		Long:    "End silences now.\n\n" + silenceForms,
+		Long:    "End silences now. One that repeats gets no further window.\n\n" + silenceForms,
 		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if err := c.ExpireSilence(ctx, s.ID); err != nil {
 					return err
 				}
-				fmt.Fprintf(r.Err, "Expired: %s (%s)\n", matcherText(s.Matchers), strings.TrimSpace(s.Comment))
+				fmt.Fprintf(r.Err, "Expired: %s (%s)\n", matcherText(s.Matchers), commentWithRule(s))
 				if !expired(s) {
 					fmt.Fprintf(r.Err, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
 				}
@@ -176,4 +176,6 @@ func silenceNamed(all []client.Silence, name string) (client.Silence, error) {
 	}
 }
 
-func expired(s *client.Silence) bool { return s.Status != nil && s.Status.State == "expired" }
+func expired(s *client.Silence) bool {
+	return s.Status != nil && s.Status.State == "expired" && !ruled(s).Repeats()
+}

@@ -48,13 +48,14 @@ func TestSilenceQuery(t *testing.T) {
 
 func TestSilenceAdd(t *testing.T) {
 	n := newNode(t, map[string]answer{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: twoAlerts}})
+	n.answers["GET /api/v2/silence/abc"] = answer{code: 500} // it is stored all the same
 	got := n.run("silence", "add", "DiskFull", "instance!~db.*", "-a", "ada", "-c", "new disk", "-d", "2d", "--annotation", "ticket=7",
 		"--start", "2126-11-20T08:00:00Z")
 	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n" {
 		t.Fatal(got)
 	}
-	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~db.%2A&inhibited=true&silenced=true&unprocessed=true"; n.asked[1].what != want {
-		t.Errorf("asked %s, want %s", n.asked[1].what, want)
+	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~db.%2A&inhibited=true&silenced=true&unprocessed=true"; n.asked[2].what != want {
+		t.Errorf("asked %s, want %s", n.asked[2].what, want)
 	}
 	sameJSON(t, n.asked[0].body, `{"matchers":[{"name":"alertname","value":"DiskFull","isRegex":false,"isEqual":true},
 		{"name":"instance","value":"db.*","isRegex":true,"isEqual":false}],"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-22T08:00:00Z",
@@ -94,6 +95,7 @@ func changing(t *testing.T) *node {
 	return newNode(t, map[string]answer{
 		"GET /api/v2/silences":  {body: twoSilences},
 		"POST /api/v2/silences": {body: `{"silenceID":"` + activeID + `"}`}, "DELETE /api/v2/silence/" + activeID: {},
+		"GET /api/v2/silence/" + activeID: {code: 500},
 	})
 }
 
@@ -103,7 +105,7 @@ const activeID = "11111111-0000-4000-8000-000000000000"
 func (n *node) put() client.Silence {
 	n.t.Helper()
 	var s client.Silence
-	if err := json.Unmarshal([]byte(n.asked[len(n.asked)-1].body), &s); err != nil {
+	if err := json.Unmarshal([]byte(n.asked[len(n.asked)-2].body), &s); err != nil { // then it was read back
 		n.t.Fatal(err)
 	}
 	return s
@@ -187,5 +189,33 @@ func TestSilenceImport(t *testing.T) {
 	got = run(twoSilences, "silence", "import", "-w", "1", "--address", refusing.URL)
 	if got.code != 1 || !strings.Contains(got.err, "couldn't import 2 out of 2 silences") {
 		t.Error(got)
+	}
+}
+
+func TestSilenceRuleFlags(t *testing.T) {
+	n := newNode(t, nil)
+	for flags, want := range map[string]string{
+		"--every=x --rrule=y": "only one of", "--every=x --until-resolved": "only one of", "--zone=UTC": "--zone needs",
+		"--every=x --end=2126-11-20T08:00:00Z": "give --for", "--rrule=FREQ=DAILY": "time of day",
+	} {
+		if got := n.run(strings.Fields("silence add Disk -c x " + flags)...); got.code != 2 || !strings.Contains(got.err, want) || len(n.asked) > 0 {
+			t.Errorf("%s: %+v", flags, got)
+		}
+	}
+}
+
+// The command reports the silence that the node stored, and warns of a broad one.
+func TestSilenceAddReports(t *testing.T) {
+	const critical = `{"labels":{"severity":"critical"}}`
+	n := newNode(t, map[string]answer{
+		"POST /api/v2/silences":   {body: `{"silenceID":"abc"}`},
+		"GET /api/v2/silence/abc": {body: `{"endsAt":"2126-11-20T09:00:00Z"}`},
+		"GET /api/v2/alerts":      {body: "[" + strings.Repeat(critical+",", 11) + "{}]"},
+	})
+	got := n.run("silence", "add", "job=~.+", "-c", "x")
+	for _, want := range []string{"Active until 2126-11-20 09:00:00", "critical alerts: 11", "nearly all alerts, 12 of 12"} {
+		if !strings.Contains(got.err, want) {
+			t.Errorf("got %q, want %q", got.err, want)
+		}
 	}
 }

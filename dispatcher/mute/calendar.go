@@ -1,0 +1,159 @@
+package mute
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/teambition/rrule-go"
+)
+
+// calendar says on which days and at what time of day windows begin.
+//
+// The library gets no time zone, only what a clock on the wall shows, written as UTC. It would
+// leave the changes of the clock to time.Date, which does not promise what it makes of them.
+type calendar struct {
+	rule *rrule.RRule
+	zone *time.Location
+	// until is the latest start; zero: none.
+	until time.Time
+}
+
+// yearsAhead is added to the dates that the library sees. It searches up to the year 9999 for
+// a day that never comes, such as February 30. Weekdays and leap years repeat every 400 years,
+// so this makes the search twenty times shorter and changes nothing else.
+const yearsAhead = 19 * 400
+
+// Bounds of a rule.
+const (
+	maxRuleBytes = 200
+	maxInterval  = 1000
+)
+
+// ruleParts are the parts of RFC 5545 that a rule may have. Only read.
+var ruleParts = []string{"FREQ", "INTERVAL", "COUNT", "UNTIL", "BYMONTH", "BYMONTHDAY", "BYDAY", "BYSETPOS", "BYHOUR", "BYMINUTE", "WKST"}
+
+// isRRule tells a rule of RFC 5545 from one such as "tue 22:00".
+func isRRule(text string) bool { return strings.Contains(text, "=") }
+
+// newCalendar reads a rule that counts from since, in the zone of since.
+func newCalendar(text string, since time.Time) (calendar, error) {
+	if len(text) > maxRuleBytes {
+		return calendar{}, fmt.Errorf("the rule is longer than %d bytes", maxRuleBytes)
+	}
+	o, err := parseWeekly(text)
+	if isRRule(text) {
+		o, err = parseRRule(text, since.Location())
+	}
+	if err != nil {
+		return calendar{}, fmt.Errorf("rule %q: %w", text, err)
+	}
+	c := calendar{zone: since.Location(), until: o.Until}
+	o.Dtstart, o.Until = wallOf(since).Truncate(time.Minute).AddDate(yearsAhead, 0, 0), time.Time{}
+	if c.rule, err = rrule.NewRRule(*o); err != nil {
+		return calendar{}, fmt.Errorf("rule %q: %w", text, err)
+	}
+	return c, nil
+}
+
+var errWeekly = errors.New(`write days and a time, such as "tue 22:00", "mon-fri 02:30", "sat,sun 06:00" or "day 03:00"`)
+
+func parseWeekly(text string) (*rrule.ROption, error) {
+	days, clock, _ := strings.Cut(strings.ToLower(strings.TrimSpace(text)), " ")
+	at, err := time.Parse("15:04", strings.TrimSpace(clock))
+	if err != nil {
+		return nil, errWeekly
+	}
+	if days == "day" {
+		days = "mon-sun"
+	}
+	week := [...]rrule.Weekday{rrule.SU, rrule.MO, rrule.TU, rrule.WE, rrule.TH, rrule.FR, rrule.SA}
+	o := &rrule.ROption{Freq: rrule.WEEKLY, Byhour: []int{at.Hour()}, Byminute: []int{at.Minute()}}
+	for span := range strings.SplitSeq(days, ",") {
+		ends := strings.SplitN(span, "-", 2)
+		first, last := weekday(ends[0]), weekday(ends[len(ends)-1])
+		if first < 0 || last < 0 {
+			return nil, errWeekly
+		}
+		for i := range (last-first+7)%7 + 1 {
+			o.Byweekday = append(o.Byweekday, week[(first+i)%7])
+		}
+	}
+	return o, nil
+}
+
+// weekday is the day whose name begins so; -1 if there is none.
+func weekday(name string) time.Weekday {
+	for day := range time.Saturday + 1 {
+		if len(name) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), name) {
+			return day
+		}
+	}
+	return -1
+}
+
+// parseRRule takes rules with one window a day at most. The library is slow or wrong for
+// some of the others, and panics at the 53rd Monday of a month.
+func parseRRule(text string, zone *time.Location) (*rrule.ROption, error) {
+	text = strings.TrimPrefix(strings.ToUpper(strings.Join(strings.Fields(text), "")), "RRULE:")
+	for part := range strings.SplitSeq(text, ";") {
+		if name, _, _ := strings.Cut(part, "="); !slices.Contains(ruleParts, name) {
+			return nil, fmt.Errorf("%q is not supported: use %s", name, strings.Join(ruleParts, ", "))
+		}
+	}
+	o, err := rrule.StrToROptionInLocation(text, zone)
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Freq > rrule.DAILY:
+		return nil, errors.New("FREQ must be DAILY, WEEKLY, MONTHLY or YEARLY")
+	case len(o.Byhour) > 1 || len(o.Byminute) > 1:
+		return nil, errors.New("give one time of day, and add a silence for each other one")
+	case o.Interval > maxInterval:
+		return nil, fmt.Errorf("INTERVAL must be %d at most", maxInterval)
+	case strings.Contains(text, "COUNT=") && o.Count < 1:
+		return nil, errors.New("COUNT must be 1 at least")
+	case slices.ContainsFunc(o.Byweekday, func(d rrule.Weekday) bool { return d.N() < -5 || d.N() > 5 }):
+		return nil, errors.New("the number in BYDAY must be from -5 to 5")
+	}
+	if len(o.Byhour) == 1 && len(o.Byminute) == 0 {
+		o.Byminute = []int{0} // not the minute at which somebody typed the rule
+	}
+	return o, nil
+}
+
+// starts are the beginnings of all windows, ascending.
+func (c calendar) starts() iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		next := c.rule.Iterator()
+		for wall, ok := next(); ok; wall, ok = next() {
+			at := momentOf(wall.AddDate(-yearsAhead, 0, 0), c.zone)
+			if !c.until.IsZero() && at.After(c.until) || !yield(at) {
+				return
+			}
+		}
+	}
+}
+
+// wallOf is what clocks in the zone of t show at t, written as UTC.
+func wallOf(t time.Time) time.Time {
+	_, offset := t.Zone()
+	return t.UTC().Add(time.Duration(offset) * time.Second)
+}
+
+// momentOf is when clocks in a zone show wall. If they show it twice or skip it, the offset
+// from before the change counts, as in RFC 5545.
+func momentOf(wall time.Time, zone *time.Location) time.Time {
+	byOffsetOn := func(day int) time.Time {
+		_, offset := wall.AddDate(0, 0, day).In(zone).Zone()
+		return wall.Add(-time.Duration(offset) * time.Second).In(zone)
+	}
+	before, after := byOffsetOn(-1), byOffsetOn(1)
+	if !wallOf(before).Equal(wall) && wallOf(after).Equal(wall) {
+		return after
+	}
+	return before
+}
