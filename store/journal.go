@@ -40,11 +40,15 @@ type changes map[string]map[string][]byte
 // batch is what one transaction writes.
 type batch struct {
 	changes changes
-	done    chan struct{} // closed after the write
-	err     error         // of the write, valid after done
+	// begun are the sends that began since the last write, so the file has no record of them.
+	begun map[model.Token]bool
+	done  chan struct{} // closed after the write
+	err   error         // of the write, valid after done
 }
 
-func newBatch() *batch { return &batch{changes: make(changes), done: make(chan struct{})} }
+func newBatch() *batch {
+	return &batch{changes: make(changes), begun: make(map[model.Token]bool), done: make(chan struct{})}
+}
 
 const (
 	// maxChanges limits the changes of each bucket that wait. More are lost, and counted.
@@ -87,16 +91,41 @@ func (j *Journal) stop() {
 }
 
 // PutSend writes the record of a send under a claim, in place of an earlier one of its token.
+// SendBegun has to be the first of them.
 func (j *Journal) PutSend(s model.Send) {
-	delay := begunDelay
-	if s.Phase == model.SendDone {
-		delay = putDelay
+	delay := putDelay
+	if s.Phase == model.SendBegun {
+		delay = begunDelay
+		j.mu.Lock()
+		if len(j.next.begun) < maxChanges {
+			j.next.begun[s.Token] = true
+		}
+		j.mu.Unlock()
 	}
 	j.change(bucketSends, s.Token[:], wire.Encode(&s), delay)
 }
 
-// DropSend deletes the record of a send.
-func (j *Journal) DropSend(t model.Token) { j.change(bucketSends, t[:], nil, dropDelay) }
+// DropSend deletes the record of a send. Most sends are settled before their record is written,
+// and then cost no write at all.
+func (j *Journal) DropSend(t model.Token) {
+	if !j.cancelSend(t) {
+		j.change(bucketSends, t[:], nil, dropDelay)
+	}
+}
+
+func (j *Journal) cancelSend(t model.Token) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.next.begun[t] {
+		return false
+	}
+	delete(j.next.begun, t)
+	sends := j.next.changes[string(bucketSends)]
+	if delete(sends, string(t[:])); len(sends) == 0 {
+		delete(j.next.changes, string(bucketSends))
+	}
+	return true
+}
 
 // PutOverlay writes o in place of an earlier overlay of its key and origin.
 func (j *Journal) PutOverlay(o model.Overlay) {

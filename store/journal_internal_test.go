@@ -200,3 +200,16 @@ func TestJournalOnAHangingDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestSendThatIsSettledAtOnceIsNotWritten(t *testing.T) {
+	withJournal(t, func(t *testing.T, j *Journal, d *disk) {
+		j.PutSend(send(1, model.SendBegun))
+		j.PutSend(send(1, model.SendDone))
+		j.DropSend(model.Token{1})
+		time.Sleep(2 * dropDelay)
+		synctest.Wait()
+		if d.writes != 0 {
+			t.Errorf("%d writes, want none", d.writes)
+		}
+	})
+}
