@@ -10,7 +10,9 @@ import (
 
 // situation returns the view as NeedsUpdate wants it for this delivery.
 func (d *delivery) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
-	return d.gated(v, d.forwarded(v, v.situation(d.to.SendResolved(), ignoreTimeouts, base), base), base)
+	s := v.situation(d.to.SendResolved(), ignoreTimeouts, base)
+	s = d.withoutOutdated(v, s, base)
+	return d.gated(v, d.forwarded(v, s, base), base)
 }
 
 // gated applies the gate of a further receiver or of a ping. A closed gate holds back new

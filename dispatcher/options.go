@@ -30,6 +30,8 @@ type Options struct {
 	// Acks says what is not repeated; nil: all is.
 	Acks  Acks
 	Store *alert.Store
+	// Partner is required for a Setup that names a partner cluster.
+	Partner Partner
 	// Node is this node's ID.
 	Node model.NodeID
 	// Epoch grows with each start of this node. It is that of its overlays.

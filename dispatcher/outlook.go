@@ -22,6 +22,8 @@ type Outlook struct {
 	Notified bool
 	// Told are the alerts that it was certainly notified of as firing.
 	Told model.AlertSet
+	// Partner is the part of the partner cluster.
+	Partner PartnerOutlook
 	// Valid is how long forwarded alerts fire at the target; 0 unless it forwards.
 	Valid time.Duration
 	// Failures counts the failed tries since then. Sending: Node is sending now.
@@ -122,7 +124,7 @@ func (f *forecast) of(d *delivery) Outlook {
 	base := d.known()
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
-		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(),
+		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(), Partner: d.partnerOutlook(&base),
 	}
 	if o.Sending {
 		o.Node = base.Claim.Node
@@ -134,7 +136,7 @@ func (f *forecast) of(d *delivery) Outlook {
 		o.Limit = d.budget.limit
 		return o
 	}
-	if d.pending.Load() {
+	if d.pending.Load() || o.Partner.Due {
 		if o.Reason = f.reason(d, &base, f.now); o.Reason != model.ReasonNone {
 			o.Next = later(f.now, time.UnixMilli(int64(base.NotBefore)))
 			return o

@@ -47,6 +47,8 @@ type retryState struct {
 	waitingSince time.Time
 	// queued: the message waits in the queue of a budget.
 	queued bool
+	// leftSince is since when what is due was left to the partner cluster.
+	leftSince time.Time
 	// turn says when this node may send without a quorum.
 	turn degradedTurn
 	// pausedUntil is until when nothing is proposed, to give the ledger time to change.
@@ -89,7 +91,7 @@ func (r *retryState) observe(v *view, e model.Entry, now time.Time) {
 // reset is called when nothing is due any more.
 func (r *retryState) reset() {
 	r.dueSince, r.turnsFrom, r.unmergedSince = time.Time{}, time.Time{}, time.Time{}
-	r.degradedFailures, r.nextTry, r.queued = 0, time.Time{}, false
+	r.degradedFailures, r.nextTry, r.queued, r.leftSince = 0, time.Time{}, false, time.Time{}
 	r.claimRefused, r.ineligibleSince, r.waitingSince, r.turn = false, time.Time{}, time.Time{}, degradedTurn{}
 }
 

@@ -102,7 +102,7 @@ func (s *stage) recordsChanged() {
 func (s *stage) setSilence(c command.PutSilence) command.Result {
 	old, exists := s.v.Silence(c.Silence.ID)
 	switch {
-	case exists && sameSilence(old, &c.Silence):
+	case exists && SameSilence(old, &c.Silence):
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	case exists && c.BaseRev != old.Rev:
 		return command.Result{Code: command.CodeConflict, Rev: old.Rev, Detail: "the silence has changed"}
@@ -131,7 +131,7 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 		ended.StartsAt = c.At
 	}
 	ended.EndsAt = c.At
-	if sameSilence(old, &ended) && !old.Repeats() {
+	if SameSilence(old, &ended) && !old.Repeats() {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended.UpdatedAt = c.At
@@ -139,8 +139,8 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: s.index}
 }
 
-// sameSilence compares all but the revision and the time of the change.
-func sameSilence(a, b *model.Silence) bool {
+// SameSilence compares all but the revision and the time of the change.
+func SameSilence(a, b *model.Silence) bool {
 	x, y := *a, *b
 	x.Rev, y.Rev = 0, 0
 	x.UpdatedAt, y.UpdatedAt = 0, 0

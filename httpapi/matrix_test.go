@@ -87,7 +87,8 @@ func TestRoleMatrix(t *testing.T) {
 	reads := []access.Role{none, viewer}
 	ingests := []access.Role{none, ingest}
 	operates := []access.Role{none, ingest, viewer, operator}
-	every := append(slices.Clone(operates), all)
+	every := append(slices.Clone(operates), all, access.Partner)
+	partners := []access.Role{none, access.Partner}
 	callers := []matrixCaller{
 		{"anonymous, before there are tokens", operates, []access.Role{none, viewer}, nobody},
 		{"loopback, before there are tokens", every, every, loopback},
@@ -98,6 +99,7 @@ func TestRoleMatrix(t *testing.T) {
 		{"an ingest token", ingests, ingests, bearer(n.token(t, "i", ingest, 0))},
 		{"a viewer token", reads, reads, bearer(n.token(t, "v", viewer, 0))},
 		{"an operator token", operates, operates, bearer(n.token(t, "o", operator, 0))},
+		{"a partner token", partners, partners, bearer(n.token(t, "p", access.Partner, 0))},
 		{"an admin token", every, every, bearer(n.token(t, "a", all, time.Hour))},
 		{"a wrong token", ingests, always, bearer("tocsin_000000000000_" + strings.Repeat("x", 43))},
 		{"anonymous", operates, []access.Role{none, viewer}, nobody},

@@ -91,6 +91,8 @@ type Options struct {
 
 	// Revision is for ui.Options. Needed.
 	Revision func() uint64
+	// Partner is that of admin.Options.
+	Partner func(sums []byte) (any, error)
 	// Doctor gathers the facts that admin's GET /doctor tells; nil: none.
 	Doctor func(context.Context) any
 	// Reload is POST /-/reload; its error is shown to the caller. Needed.
@@ -225,9 +227,10 @@ func (o *Options) v1(door *intake.Door) v1.Options {
 
 func (o *Options) admin() admin.Options {
 	return admin.Options{
-		Notes:  o.Notes,
-		Why:    o.why(),
-		Status: o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Heartbeats: o.Heartbeats, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
+		Partner: o.Partner,
+		Notes:   o.Notes,
+		Why:     o.why(),
+		Status:  o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Heartbeats: o.Heartbeats, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
 		Now: o.Now, Logger: o.Logger,
 	}
 }

@@ -63,6 +63,9 @@
 //	     forwarded is there within the time of I1, and without a gap unless no node
 //	     reaches the target for half of valid. It ends there within the same time, and
 //	     at the latest valid after the last post, also in a ring of clusters.
+//	I24  Partner clusters miss nothing: I1 holds for what reaches either of them, later
+//	     by partner.after and a group_interval at most. While they hear each other, or
+//	     one is dead, they repeat only what the other has sent since the last exchange.
 package main
 
 import (

@@ -38,6 +38,9 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.addForwards(); err != nil {
 		return nil, err
 	}
+	if err := l.addPartner(); err != nil {
+		return nil, err
+	}
 	return l.config, nil
 }
 

@@ -1,8 +1,12 @@
 package config
 
 import (
+	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	commoncfg "github.com/prometheus/common/config"
 	"gopkg.in/yaml.v3"
@@ -85,4 +89,35 @@ func (f *Forward) build(receiver string, o notify.Options) (*notify.Integration,
 		forward.To = append(forward.To, u)
 	}
 	return notify.BuildForward(receiver, forward, o)
+}
+
+func (l *loader) addPartner() error {
+	p := l.config.Extensions.Partner
+	if p == nil || l.options.Elsewhere {
+		return nil
+	}
+	client, err := commoncfg.NewClientFromConfig(*p.HTTPConfig, "partner", l.options.HTTP...)
+	if err != nil {
+		return l.masked(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
+	}
+	// Only the addresses in the configuration may say what was sent.
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	l.config.PartnerClient = client
+	return nil
+}
+
+// RoutesSum is a hash of the routes and integrations that notify people. Clusters with the same
+// sum know each other's notifications by the same keys.
+func (c *Config) RoutesSum() string {
+	var lines []string
+	for r := range c.Routes.All() {
+		if c.Extensions.Receivers[r.Receiver].Forward != nil || c.Receivers[r.Receiver] == nil {
+			continue
+		}
+		for _, i := range c.Receivers[r.Receiver].Integrations {
+			lines = append(lines, fmt.Sprintln(r.LedgerKey(nil), r.GroupBy, r.GroupByAll, r.GroupWait, r.GroupInterval, r.RepeatInterval, r.Receiver, i.Identity()))
+		}
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(strings.Join(lines, ""))))
 }

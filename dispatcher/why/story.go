@@ -47,6 +47,7 @@ func (t *Teller) Story(g *Group) Story {
 			q.names[out[i].Integration] = name
 		}
 		s.Steps = append(s.Steps, t.sent(q)...)
+		s.Steps = append(s.Steps, sentByPartner(out)...)
 	}
 	ack := t.Ack(g)
 	if ack != nil {
@@ -175,7 +176,7 @@ func (t *Teller) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []St
 			if ack != nil && o.Reason == model.ReasonRepeat {
 				s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
 			}
-			steps = append(steps, s)
+			steps = append(steps, leftToPartner(s, &o.Partner))
 		}
 	}
 	return steps

@@ -68,6 +68,8 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 		return Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
 	case all[0].Limit != nil:
 		return Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
+	case all[0].Partner.Due:
+		return Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
 	case sending:
 		return Verdict{First: to, Then: "is being notified"}
 	case next.IsZero():

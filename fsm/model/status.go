@@ -12,6 +12,8 @@ import (
 type Status struct {
 	Node    NodeStatus    `json:"node"`
 	Cluster ClusterStatus `json:"cluster"`
+	// Partner is nil unless the configuration names a partner cluster.
+	Partner *PartnerStatus `json:"partner,omitempty"`
 	// Peers are all members and all nodes that gossip sees, this one included, by name.
 	Peers []Peer `json:"peers"`
 	// OtherClusterNodes are nodes of other clusters that gossip meets.

@@ -65,6 +65,7 @@ func (e *Entry) Wire(w *wire.Codec) {
 	wire.Set(w, 20, &e.Doubt.Alerts)
 	wire.Int(w, 21, &e.Opened)
 	wire.Int(w, 22, &e.Failing)
+	wire.Uint(w, 23, &e.OwnRev)
 }
 
 // Wire is the form of Claim.

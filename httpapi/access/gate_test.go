@@ -443,7 +443,7 @@ func TestNewTokens(t *testing.T) {
 		{Name: strings.Repeat("x", 65), Role: access.Viewer},
 		{Name: "a/b", Role: access.Viewer},
 		{Name: "a", Role: access.None},
-		{Name: "a", Role: access.Admin + 1},
+		{Name: "a", Role: access.Partner + 1},
 		{Name: "a", Role: access.Viewer, TTL: -1},
 		{Name: "a", Role: access.Viewer, TTL: access.MaxTTL + 1},
 	} {
@@ -486,7 +486,7 @@ func TestRoles(t *testing.T) {
 	}
 	for have, may := range map[access.Role]string{
 		access.None: "none", access.Ingest: "none ingest", access.Viewer: "none viewer",
-		access.Operator: "none ingest viewer operator", access.Admin: "none ingest viewer operator admin", access.Admin + 1: "none",
+		access.Operator: "none ingest viewer operator", access.Admin: "none ingest viewer operator admin", access.Partner + 1: "none",
 	} {
 		var got []string
 		for need := access.None; need <= access.Admin; need++ {

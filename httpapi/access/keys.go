@@ -166,8 +166,8 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	switch {
 	case !tokenName.MatchString(n.Name):
 		return Token{}, "", fmt.Errorf("%w: %w", ErrNewToken, ErrTokenName)
-	case n.Role == None || n.Role > Admin:
-		return Token{}, "", fmt.Errorf("%w: its role must be ingest, viewer, operator or admin", ErrNewToken)
+	case n.Role == None || n.Role > Partner:
+		return Token{}, "", fmt.Errorf("%w: its role must be ingest, viewer, operator, admin or partner", ErrNewToken)
 	case n.TTL < 0 || n.TTL > MaxTTL:
 		return Token{}, "", fmt.Errorf("%w: its time to live must be from 0, which is for ever, to 100 years", ErrNewToken)
 	}

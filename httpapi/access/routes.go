@@ -147,6 +147,7 @@ var table = [...]row{
 	{"GET", ownPath + "/deliveries", Viewer},
 	{"GET", ownPath + "/doctor", Operator},
 	{"GET", ownPath + "/ledger", Viewer},
+	{"GET", ownPath + "/partner/report", Partner},
 	{"GET", ownPath + "/raft/peers", Viewer},
 	{"POST", ownPath + "/raft/peers", Admin},
 	{"DELETE", ownPath + "/raft/peers/:id", Admin},
@@ -227,12 +228,14 @@ const (
 	Operator
 	// Admin changes the configuration, the cluster and the access to it.
 	Admin
+	// Partner is a partner cluster. It reads this one's report, and nothing else.
+	Partner
 )
 
 // ErrRole says that a word is no role.
 var ErrRole = errors.New("not a role")
 
-var roleNames = [...]string{"none", "ingest", "viewer", "operator", "admin"} // only read
+var roleNames = [...]string{"none", "ingest", "viewer", "operator", "admin", "partner"} // only read
 
 // ParseRole reads what String writes.
 func ParseRole(s string) (Role, error) {
@@ -241,7 +244,7 @@ func ParseRole(s string) (Role, error) {
 			return Role(i), nil
 		}
 	}
-	return None, fmt.Errorf("%q is %w: there are none, ingest, viewer, operator and admin", s, ErrRole)
+	return None, fmt.Errorf("%q is %w: there are none, ingest, viewer, operator, admin and partner", s, ErrRole)
 }
 
 // String is the role's word.
@@ -257,6 +260,8 @@ func (r Role) Allows(need Role) bool {
 	switch need {
 	case None:
 		return true
+	case Partner:
+		return r == Partner || r == Admin
 	case Ingest, Viewer:
 		return r == need || r >= Operator && r <= Admin
 	default:

@@ -35,7 +35,7 @@ func TestSession(t *testing.T) {
 	d.expect(http.StatusUnauthorized, "", "GET /api/tocsin/v1/audit", "Authorization", "Bearer "+c.Value)
 
 	for name, other := range map[string]string{
-		"changed": c.Value[:len(c.Value)-2] + "AA", "later": strings.Replace(c.Value, ".17", ".18", 1), "empty": "", "dots": "..", "half": c.Value[:20],
+		"changed": c.Value[:len(c.Value)-8] + "AAAAAAAA", "later": strings.Replace(c.Value, ".17", ".18", 1), "empty": "", "dots": "..", "half": c.Value[:20],
 	} {
 		if d.ask("GET /api/tocsin/v1/audit", "Cookie", c.Name+"="+other).Code == http.StatusOK {
 			t.Errorf("%s: a cookie that nobody got is taken", name)

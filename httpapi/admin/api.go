@@ -46,7 +46,7 @@ const (
 	MaxLimit     = 1000
 )
 
-// Options are what an API is made of; all but Doctor and Posts are needed.
+// Options are what an API is made of; all but Partner, Doctor and Posts are needed.
 type Options struct {
 	Status   func() model.Status
 	Versions Versions
@@ -60,6 +60,9 @@ type Options struct {
 	Acks   *intake.Acks
 	Notes  *intake.Notes
 	Why    Why
+	// Partner makes the report for a partner cluster that has the parts with these sums; nil:
+	// there is none. Its error says why this node cannot.
+	Partner func(sums []byte) (any, error)
 	// Doctor gathers the facts of all nodes, a list that becomes JSON; nil:
 	// none are told.
 	Doctor     func(context.Context) any
@@ -93,6 +96,7 @@ func (a *API) Register(g *echo.Group) {
 	g.GET("/doctor", a.getDoctor, noStore)
 	g.GET("/openapi.yaml", a.getDescription)
 	g.GET("/deliveries", a.getDeliveries, noStore)
+	g.GET(PartnerPath, a.getPartnerReport, noStore)
 	g.GET("/ledger", a.getLedger, noStore)
 	g.GET("/acks", a.getAcks, noStore)
 	g.POST("/acks", a.addAck, noStore)

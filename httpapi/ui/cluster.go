@@ -121,6 +121,9 @@ func (p *Pages) getCluster(c echo.Context) error {
 		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is lost for good: tocsin help recover"}
 	}
 	b.Facts = [][2]string{{"Cluster", string(st.Cluster.ID)}, {"Leader", cmp.Or(st.Cluster.LeaderName(), "none")}}
+	if st.Partner != nil {
+		b.Facts = append(b.Facts, [2]string{"Partner", st.Partner.String()})
+	}
 	if n := st.Node.PendingOverlays; n > 0 {
 		b.Facts = append(b.Facts, [2]string{"Sent without a majority", count(n, "notification") + ", not in the history yet"})
 	}

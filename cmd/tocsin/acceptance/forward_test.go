@@ -3,7 +3,6 @@ package acceptance_test
 import (
 	"fmt"
 	"maps"
-	"strings"
 	"testing"
 
 	"tocsin/cmd/tocsin/testkit"
@@ -106,10 +105,10 @@ func TestForwardInARing(t *testing.T) {
 	if a := d.has("a1", 1)[0]; len(a.Annotations) > 0 {
 		t.Errorf("the alert was replaced by its copy: %+v", a)
 	}
+	d.write("a", "tocsin.yml", "receivers: {next: {forward: {to: ['http://b1:9093'], labels: {site: a}}}}")
+	d.says("a1", "tocsin config plan /etc/tocsin/alertmanager.yml", "1 alert would be forwarded to next")
 	d.forwardAll("a", "a1")
-	if r := d.nodes["a1"].HTTPReload(); !strings.Contains(r.Body, "is a node of this cluster") {
-		t.Errorf("reload with its own address: %v", r)
-	}
+	d.says("a1", "tocsin config apply /etc/tocsin/alertmanager.yml", "is a node of this cluster")
 
 	d.clusters["a"].Post(t, resolvedAlert("Down"))
 	for _, machine := range []string{"c1", "b1", "a1"} {

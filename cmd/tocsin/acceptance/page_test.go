@@ -54,7 +54,7 @@ func followPage(t *testing.T, topic string, changes ...string) *deployment {
 		file, where, text := m[1], m[2], strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
 		for place := range strings.SplitSeq(where, " and ") {
 			if file != "" {
-				d.write(place, file, text)
+				d.write(strings.TrimPrefix(place, "every "), file, text)
 				continue
 			}
 			for line := range strings.Lines(text) {

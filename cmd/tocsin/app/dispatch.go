@@ -86,6 +86,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Overlay:           overlays{n.cluster, n},
 		Silences:          silencer.LogTo(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
+		Partner:           n.partner,
 		Store:             n.alerts,
 		Node:              n.cluster.ID(),
 		Epoch:             n.cluster.Epoch(),

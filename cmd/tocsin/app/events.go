@@ -77,6 +77,7 @@ func (n *Node) openTracing() error {
 // applyConfig has the dispatcher run a configuration. That spans cannot be
 // exported is no reason not to page.
 func (n *Node) applyConfig(c *config.Config) error {
+	n.partner.Use(partnerOf(c)) // first, because groups ask it
 	if err := n.dispatch.Apply(c, n.load.Metrics); err != nil {
 		return err
 	}

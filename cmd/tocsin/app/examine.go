@@ -160,6 +160,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	wg.Go(func() { f.Receivers = e.targets(ctx) })
 	wg.Go(func() { f.Forwards = e.forwards(ctx) })
 	wg.Go(func() { f.Twins = doctor.FindTwins(e.firing()) })
+	f.Partner = partnership(e).facts()
 	f.Sources = e.sources.List()
 	f.Refused = e.refusedPosts()
 	f.Own = doctor.OwnAddresses()

@@ -30,7 +30,7 @@ func inherit(cmds []command.Command) *inherited {
 	return in
 }
 
-// overlays are those of the cluster, and what an Alertmanager has sent.
+// overlays are those of the cluster, and what its partner or an Alertmanager has sent.
 type overlays struct {
 	*cluster.Node
 	n *Node
@@ -39,6 +39,9 @@ type overlays struct {
 // Overlays implements dispatcher.Overlay.
 func (o overlays) Overlays(key model.DeliveryKey) []model.Overlay {
 	all := o.Node.Overlays(key)
+	if sent, ok := o.n.partner.Overlay(key); ok {
+		all = withOverlay(all, sent)
+	}
 	in := o.n.inherited.Load()
 	if in == nil {
 		return all
@@ -50,8 +53,13 @@ func (o overlays) Overlays(key model.DeliveryKey) []model.Overlay {
 	if e, ok := o.n.machine.View().Entry(key); ok && e.Stamp >= old.Stamp {
 		return all
 	}
-	i, _ := slices.BinarySearchFunc(all, old.Origin, func(a model.Overlay, n model.NodeID) int { return cmp.Compare(a.Origin, n) })
-	return slices.Insert(slices.Clone(all), i, old)
+	return withOverlay(all, old)
+}
+
+// withOverlay adds one to a copy of all, in the order of the origins.
+func withOverlay(all []model.Overlay, o model.Overlay) []model.Overlay {
+	i, _ := slices.BinarySearchFunc(all, o.Origin, func(a model.Overlay, n model.NodeID) int { return cmp.Compare(a.Origin, n) })
+	return slices.Insert(slices.Clone(all), i, o)
 }
 
 // newer reports whether one of the overlays is of a later message than old: then it was

@@ -22,6 +22,7 @@ func (r reporter) status() model.Status {
 	s.Node.Started = model.At(r.opts.Started)
 	s.Node.PendingDeliveries, s.Node.DegradedSince = r.dispatch.Pending(), model.At(r.dispatch.DegradedSince())
 	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.paused()
+	s.Partner = partnership(r).status()
 	s.Node.Warnings = r.warnings(&s)
 	if s.Node.State == model.StateWaiting {
 		s.Node.NoCluster = withNext(r.withoutCluster(s.Node.Waiting), s.Node.Next)
@@ -41,6 +42,9 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	}
 	if !r.cluster.OwnCertificates() {
 		all = append(all, openDoors(r.cluster.JoinPolicy(), r.cluster.Now())...)
+	}
+	if p := s.Partner; p != nil && p.TakenOver {
+		all = append(all, "partner "+p.Name+" is not heard, so this cluster notifies its alerts, too; if it still runs, they come twice; `tocsin doctor` says why")
 	}
 	if problem := r.tlsFile.wrong(); problem != "" {
 		all = append(all, problem)

@@ -96,6 +96,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Refused:         refused,
 		Ledger:          ledger{n.machine, n.cluster},
 		Revision:        func() uint64 { return n.dispatch.Changes() + n.machine.View().Index() },
+		Partner:         partnership{n}.report,
 		Doctor:          n.Examine,
 		Audit:           audit{n.machine},
 		Receivers:       receivers{n.dispatch, members{n.cluster, n.opts.Logger, n.stopSoon}},

@@ -75,6 +75,9 @@ func statusText(st *model.Status, verbose bool) string {
 		finding, fix := doctor.OtherCluster(&st.OtherClusterNodes[i])
 		line("Stranger", "%s: %s", finding, fix)
 	}
+	if st.Partner != nil {
+		line("Partner", "%s", st.Partner)
+	}
 	line("Config", "%s", configText(st))
 	line("Pending", "%s", pendingText(&st.Node))
 	if verbose {

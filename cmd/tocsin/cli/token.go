@@ -18,8 +18,8 @@ import (
 func newToken(s Streams) *cobra.Command {
 	cmd, r := attach(group("token", "Make, list and revoke API tokens"), s)
 	cmd.Long = `Make, list and revoke API tokens. A token has a role: ingest posts alerts, viewer
-reads, operator also changes silences and reads the audit, admin does all. See
-"tocsin help access".`
+reads, operator also changes silences and reads the audit, admin does all, partner is for
+a partner cluster. See "tocsin help access".`
 	cmd.AddCommand(newTokenCreate(r), newTokenList(r), newTokenRevoke(r))
 	return cmd
 }
@@ -46,7 +46,7 @@ func newTokenCreate(r *remote) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&f.name, "name", "", "Name of the token, for people: who or what has it.")
-	fs.StringVar(&f.role, "role", "", "What it may do: ingest, viewer, operator or admin.")
+	fs.StringVar(&f.role, "role", "", "What it may do: ingest, viewer, operator, admin or partner.")
 	fs.StringVar(&f.ttl, "ttl", "0", "How long it is valid, such as 90d; 0 is for ever.")
 	fs.StringVar(&f.to, "to", "", "File to write the secret to, rather than to show it. It must not be there yet, and gets mode 0600.")
 	return cmd
@@ -57,7 +57,7 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 		return usagef("%s needs a name: who or what is to have the token", cmd.CommandPath())
 	}
 	if f.role == "" {
-		return usagef("%s needs --role: ingest, viewer, operator or admin", cmd.CommandPath())
+		return usagef("%s needs --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
 	}
 	ttl, err := model.ParseDuration(f.ttl)
 	if err != nil {

@@ -29,6 +29,7 @@ const (
 	CheckLocalFiles   = "files that receivers need"
 	CheckReceivers    = "receivers"
 	CheckForwards     = "forwarding"
+	CheckPartner      = "partner"
 	CheckDeliveries   = "deliveries"
 	CheckPaused       = "notifications"
 	CheckDoors        = "who may join"
@@ -88,6 +89,7 @@ func Diagnose(answers []Answer) []Check {
 		applying(&f, n)
 		refusals(&f, n)
 		forwards(&f, n)
+		partner(&f, n)
 	}
 	newcomers(&f, nodes)
 	checkSplitCluster(&f, nodes)

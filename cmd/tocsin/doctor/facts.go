@@ -62,6 +62,8 @@ type Facts struct {
 	// that it has dropped.
 	Forwards []Forward `json:"forwards,omitempty"`
 	Looped   int       `json:"forwards_looped,omitempty"`
+	// Partner is nil without a partner cluster.
+	Partner *Partner `json:"partner,omitempty"`
 	// Files are marked so that they can be compared within one Round of questions.
 	Round   string      `json:"round,omitempty"`
 	Files   []LocalFile `json:"files,omitempty"`

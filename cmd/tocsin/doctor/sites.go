@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"tocsin/fsm/model"
 )
 
 // Forward is what an address that alerts are forwarded to answers to a post without alerts.
@@ -51,5 +53,40 @@ func forwards(f *found, n *Facts) {
 	}
 	if len(n.Forwards) > 0 {
 		f.unlessSaid(CheckForwards, n.label(), "all addresses that it forwards to take alerts")
+	}
+}
+
+// Partner is the partner cluster, and how its configuration fits this one's.
+type Partner struct {
+	model.PartnerStatus
+	// Mutual: it has a partner, too.
+	Mutual     bool `json:"mutual"`
+	SameRoutes bool `json:"same_routes"`
+	// HomeInBoth and HomeInNeither are the labels of one such group; empty if there is none.
+	HomeInBoth    string `json:"home_in_both,omitempty"`
+	HomeInNeither string `json:"home_in_neither,omitempty"`
+}
+
+// partner judges a node's link to the partner cluster.
+func partner(f *found, n *Facts) {
+	const opposite = `make partner.home of one cluster the opposite of the other's, such as region="us" and region!="us"`
+	switch p, node := n.Partner, n.label(); {
+	case p == nil:
+	case p.Error != "":
+		f.fail(CheckPartner, node, p.Name+" is not heard: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
+	case p.Heard.IsZero():
+		f.unknown(CheckPartner, node, p.Name+" has not answered yet", "ask again in a few seconds")
+	case !p.Mutual:
+		f.fail(CheckPartner, node, p.Name+" has no partner, so it notifies this cluster's alerts, too", "add partner to its tocsin.yml")
+	case !p.SameRoutes:
+		f.warn(CheckPartner, node, p.Name+" has other routes or receivers: where they differ, both clusters notify", "apply the same alertmanager.yml in both")
+	case p.HomeInBoth != "":
+		f.warn(CheckPartner, node, "the group "+p.HomeInBoth+" is at home in both clusters, so it may be notified twice", opposite)
+	case p.HomeInNeither != "":
+		f.warn(CheckPartner, node, "the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and may be twice", opposite)
+	case offBy(p.ClockAhead) >= siteSkew:
+		f.warn(CheckPartner, node, fmt.Sprintf("the clock of %s is %s off: an older change of a silence may win", p.Name, offBy(p.ClockAhead)), setClocks)
+	default:
+		f.ok(CheckPartner, node, p.Name+" is connected, and has the same routes and receivers")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tocsin/cmd/tocsin/doctor"
+	"tocsin/fsm/model"
 )
 
 // findsOnly wants one check of a name, whose result and finding have the text.
@@ -29,5 +30,21 @@ func TestForwardTargets(t *testing.T) {
 	} {
 		target.Valid = 900
 		findsOnly(t, &doctor.Facts{Forwards: []doctor.Forward{target}}, doctor.CheckForwards, want)
+	}
+}
+
+func TestPartner(t *testing.T) {
+	for want, change := range map[string]func(*doctor.Partner){
+		"ok: is connected":     func(*doctor.Partner) {},
+		"fail: is not heard":   func(p *doctor.Partner) { p.Error = "timeout" },
+		"fail: has no partner": func(p *doctor.Partner) { p.Mutual = false },
+		"warn: other routes":   func(p *doctor.Partner) { p.SameRoutes = false },
+		"warn: in both":        func(p *doctor.Partner) { p.HomeInBoth = "{}" },
+		"warn: in neither":     func(p *doctor.Partner) { p.HomeInNeither = "{}" },
+		"warn: 1m0s off":       func(p *doctor.Partner) { p.ClockAhead = -60 },
+	} {
+		p := &doctor.Partner{PartnerStatus: model.PartnerStatus{Heard: model.AtMillis(1)}, Mutual: true, SameRoutes: true}
+		change(p)
+		findsOnly(t, &doctor.Facts{Partner: p}, doctor.CheckPartner, want)
 	}
 }

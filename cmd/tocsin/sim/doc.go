@@ -51,7 +51,8 @@
 // # Several clusters
 //
 // sites_test.go puts several clusters on one network, with faults of their own: kills of whole
-// sites, and cuts between them in each direction. forward_test.go checks I23 there. These runs
+// sites, and cuts between them in each direction. forward_test.go checks I23 there,
+// partner_test.go I24, and distance_test.go one cluster over three sites. These runs
 // take -sim.seed, -sim.runs and -sim.log, too; a seed is a schedule.
 //
 // # What can be repeated

@@ -78,7 +78,10 @@ const sinkIP = "10.9.0.1"
 
 // hookConfig notifies the receiver of the globe.
 var hookConfig = fmt.Sprintf(`route: {receiver: team, group_by: [region], group_wait: %s, group_interval: %s, repeat_interval: 12h}
-receivers: [{name: team, webhook_configs: [{url: "http://%s:80/"}]}]
+receivers:
+  - {name: team, webhook_configs: &hook [{url: "http://%s:80/"}]}
+  - {name: leads, webhook_configs: *hook}
+  - {name: snitch, webhook_configs: *hook}
 `, groupWait, groupInterval, sinkIP)
 
 // eachSeed plays a tenth of -sim.runs seeds, because these runs are long.

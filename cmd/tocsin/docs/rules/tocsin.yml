@@ -89,6 +89,14 @@ groups:
     annotations:
       summary: "Alerts are being rejected: a Prometheus sends no valid token."
       description: "{{ $labels.instance }} rejects alerts because the token is missing or has the wrong role: no one is notified of them. `tocsin doctor` says where they come from; `tocsin token create prometheus --role ingest` makes a token for a Prometheus."
+  - alert: TocsinPartnerLost
+    expr: tocsin_partner_taken_over{job=~"alertmanager|tocsin"} == 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The partner cluster is not heard.
+      description: "{{ $labels.instance }} notifies the partner's alerts, too. If the partner still runs, they come twice. `tocsin doctor` says why."
   - alert: TocsinClockSkew
     expr: abs(tocsin_clock_own_skew_seconds{job=~"alertmanager|tocsin"}) > 1
     for: 5m

@@ -212,6 +212,17 @@ tests:
     - { labels: '{alertname="TocsinAlertPostsRefused",instance="a"}', value: 1 }
   - { eval_time: 45m, expr: 'ALERTS{alertstate="firing"}', exp_samples: [] }
 
+- name: partner
+  interval: 1m
+  input_series:
+  - { series: 'tocsin_partner_taken_over{job="tocsin",instance="a"}', values: '1x10' }
+  - { series: 'tocsin_partner_taken_over{job="tocsin",instance="b"}', values: '0x10' }
+  promql_expr_test:
+  - eval_time: 10m
+    expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    exp_samples:
+    - { labels: '{alertname="TocsinPartnerLost",instance="a"}', value: 1 }
+
 - name: clocks
   interval: 1m
   input_series:

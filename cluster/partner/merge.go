@@ -1,0 +1,139 @@
+package partner
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"tocsin/fsm"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// replica is what a node knows of the partner. Immutable once it is published.
+type replica struct {
+	state
+	cluster model.ClusterID
+	terms   Terms
+	// heard is when the last report came, by the monotonic clock.
+	heard time.Time
+	// ahead is how far the partner's clock is ahead; 0 if that is less than a request may take.
+	ahead time.Duration
+	// whole: all buckets were fetched at least once.
+	whole bool
+}
+
+// overlay returns the partner's entry as v can merge it; false if v has it already.
+func (r *replica) overlay(v *fsm.View, s *sent) (model.Overlay, bool) {
+	e, ok := v.Entry(s.Key)
+	if !ok {
+		e = &model.Entry{}
+	}
+	o := model.Overlay{
+		Key: s.Key, Origin: model.PartnerOrigin(r.cluster), Epoch: s.Epoch, Seq: s.Seq,
+		Must: s.Must, Maybe: s.Maybe, Resolved: s.Resolved, Doubt: s.Doubt, Data: s.Data,
+	}
+	if o.Seq == 0 || covered(o, e.Merged) {
+		return o, false
+	}
+	if s.Stamp > 0 {
+		o.Stamp = s.Stamp - model.Millis(r.ahead.Milliseconds())
+	}
+	if self := selfOf(v); e.OwnRev == 0 || covered(model.Overlay{Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev}, s.Seen) {
+		o.BaseRev, o.BaseGen = e.Rev, e.Gen
+		// Our failed tries may have arrived, and the partner does not know of them.
+		o.Maybe = o.Maybe.Union(e.Maybe.Intersect(e.Doubt.Alerts).Minus(o.Must).Minus(o.Resolved))
+	}
+	return o, true
+}
+
+func covered(o model.Overlay, marks []model.OverlayMark) bool {
+	return slices.ContainsFunc(marks, func(m model.OverlayMark) bool { return m.Covers(o) })
+}
+
+// change is commands that must be in one entry of the log.
+type change []command.Command
+
+// changes are what v lacks of the partner's state.
+func (r *replica) changes(v *fsm.View, now model.Millis) iter.Seq[change] {
+	return func(yield func(change) bool) {
+		for i := range r.state {
+			b := &r.state[i]
+			for _, c := range slices.Concat(newSilences(v, b, now), newAcks(v, b, now), r.newEntries(v, b)) {
+				if !yield(c) {
+					return
+				}
+			}
+		}
+		for receipt := range v.Records(model.RecordReceipt) {
+			id := receipt.Name
+			if !r.whole || slices.ContainsFunc(r.bucketOf(id).Acks, func(a model.Ack) bool { return a.ID == id }) {
+				continue
+			}
+			if !yield(append(endAck(v, id), command.DropRecord{Record: model.RecordReceipt, Name: id, BaseRev: model.AnyRev})) {
+				return
+			}
+		}
+	}
+}
+
+func (r *replica) newEntries(v *fsm.View, b *bucket) (all []change) {
+	for i := range b.Sent {
+		// Merged beside a live claim, the overlay would be in doubt even if that send fails.
+		if e, ok := v.Entry(b.Sent[i].Key); ok && e.Claim != nil {
+			continue
+		}
+		if o, ok := r.overlay(v, &b.Sent[i]); ok {
+			all = append(all, change{command.MergeOverlay{Overlay: o}})
+		}
+	}
+	return all
+}
+
+func newSilences(v *fsm.View, b *bucket, now model.Millis) (all []change) {
+	for _, s := range b.Silences {
+		s.Rev = 0
+		put, action := command.PutSilence{Silence: s}, "silence.create"
+		have, ok := v.Silence(s.ID)
+		switch {
+		case !ok && s.State(now) == model.SilenceExpired: // it may have been deleted here
+			continue
+		case ok && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, &s)):
+			continue
+		case ok:
+			put.BaseRev, action = have.Rev, "silence.change"
+		}
+		detail := s.MatcherText() + " until " + model.AtMillis(s.EndsAt).UTC().Format(time.RFC3339) + ", created by " + s.CreatedBy
+		all = append(all, change{command.As(put, action, s.ID, detail)})
+	}
+	return all
+}
+
+func newAcks(v *fsm.View, b *bucket, now model.Millis) (all []change) {
+	for _, a := range b.Acks {
+		if a.Until <= now || has(v, model.RecordReceipt, a.ID) || has(v, model.RecordAck, a.ID) {
+			continue
+		}
+		if max(v.RecordCount(model.RecordAck), v.RecordCount(model.RecordReceipt)) >= model.MaxRecords {
+			break
+		}
+		all = append(all, change{
+			command.As(command.PutRecord{Record: model.RecordAck, Name: a.ID, Body: a.Record().Body}, "ack.create", a.ID, "by "+a.By),
+			command.PutRecord{Record: model.RecordReceipt, Name: a.ID},
+		})
+	}
+	for _, id := range b.EndedAcks {
+		if c := endAck(v, id); c != nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// endAck ends an acknowledgement; nil if v does not have it.
+func endAck(v *fsm.View, id string) change {
+	if !has(v, model.RecordAck, id) {
+		return nil
+	}
+	return change{command.As(command.DropRecord{Record: model.RecordAck, Name: id, BaseRev: model.AnyRev}, "ack.end", id, "")}
+}

@@ -1,0 +1,181 @@
+package partner
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"tocsin/cluster/generation"
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+	"tocsin/fsm/wire"
+)
+
+const (
+	// bucketCount is how many buckets a state has.
+	bucketCount = 128
+	// pageBytes is the size in the wire form after which a report takes no further bucket.
+	pageBytes = 256 << 10
+)
+
+// Report is a cluster's answer to its partner.
+type Report struct {
+	Cluster model.ClusterID `json:"cluster"`
+	Now     model.Millis    `json:"now"`
+	Terms
+	// Buckets are those that differ from the request's, by number. More: not all of them fit.
+	Buckets map[int]*bucket `json:"buckets,omitempty"`
+	More    bool            `json:"more,omitempty"`
+}
+
+// Terms are the parts of a configuration that have to fit the partner's. They are only passed on.
+type Terms struct {
+	// Routes is a hash of the routes and receivers.
+	Routes string `json:"routes"`
+	// Home are the matchers of what the cluster notifies at once; none if it has no partner.
+	Home []string `json:"home"`
+}
+
+// bucket is a part of a cluster's state. Immutable once it is filled.
+type bucket struct {
+	// Sum changes with the content; 0 if there is none.
+	Sum      uint64          `json:"sum"`
+	Sent     []sent          `json:"sent,omitempty"`
+	Silences []model.Silence `json:"silences,omitempty"`
+	// Acks are the cluster's own. EndedAcks are the IDs of the partner's that were ended here.
+	Acks      []model.Ack `json:"acks,omitempty"`
+	EndedAcks []string    `json:"ended_acks,omitempty"`
+}
+
+// sent is an entry of the ledger. Its Seq is 0 if the cluster has only failed so far.
+type sent struct {
+	model.Overlay
+	// Seen says what it includes of the partner's entry.
+	Seen []model.OverlayMark
+	// Failing: the last try has failed.
+	Failing bool
+}
+
+// state is all that a cluster reports. Entries in a bucket are ascending by key.
+type state [bucketCount]bucket
+
+func (s *state) bucketOf(name string) *bucket { return &s[xxhash.Sum64String(name)%bucketCount] }
+
+// sum adds the name and the version of an item to the bucket's sum.
+func (b *bucket) sum(name string, version ...uint64) {
+	text := append(make([]byte, 0, 256), name...)
+	for _, v := range version {
+		text = binary.BigEndian.AppendUint64(text, v)
+	}
+	b.Sum += xxhash.Sum64(text)
+}
+
+// stateOf collects what is reported of v. shared says which keys the clusters have in common.
+func stateOf(v *fsm.View, shared func(model.DeliveryKey) bool) *state {
+	s, self := new(state), selfOf(v)
+	for e := range v.Entries() {
+		if (e.OwnRev > 0 || e.Attempt > 0) && shared(e.Key) {
+			s.bucketOf(e.Key.Group).addEntry(self, e)
+		}
+	}
+	for silence := range v.Silences() {
+		b := s.bucketOf(silence.ID)
+		b.Silences = append(b.Silences, *silence)
+		b.sum(silence.ID, uint64(silence.UpdatedAt))
+	}
+	for r := range v.Records(model.RecordAck) {
+		if a, err := model.AckOf(r); err == nil && !has(v, model.RecordReceipt, r.Name) {
+			b := s.bucketOf(a.ID)
+			b.Acks = append(b.Acks, *a)
+			b.sum(a.ID)
+		}
+	}
+	for r := range v.Records(model.RecordReceipt) {
+		if !has(v, model.RecordAck, r.Name) {
+			b := s.bucketOf(r.Name)
+			b.EndedAcks = append(b.EndedAcks, r.Name)
+			b.sum(r.Name)
+		}
+	}
+	return s
+}
+
+func has(v *fsm.View, kind model.RecordKind, name string) bool {
+	_, ok := v.Record(kind, name)
+	return ok
+}
+
+// selfOf returns the origin and the epoch of the cluster's overlays. A recovery may use revisions
+// again, so it begins a new epoch.
+func selfOf(v *fsm.View) model.OverlayMark {
+	self := model.OverlayMark{Origin: model.PartnerOrigin(v.Cluster())}
+	if r, ok := generation.Of(v); ok && !r.Generation.IsFirst() {
+		self.Epoch = uint64(r.Generation.Begun().Unix())
+	}
+	return self
+}
+
+func (b *bucket) addEntry(self model.OverlayMark, e *model.Entry) {
+	s := sent{Failing: e.Attempt > 0, Overlay: model.Overlay{
+		Key: e.Key, Origin: self.Origin, Epoch: self.Epoch, Seq: e.OwnRev,
+		Stamp: e.Stamp, Must: e.Must, Maybe: e.Maybe, Resolved: e.Resolved, Doubt: e.Doubt, Data: e.Data,
+	}}
+	for _, m := range e.Merged {
+		if m.Origin.IsPartner() {
+			s.Seen = append(s.Seen, m)
+		}
+	}
+	b.Sent = append(b.Sent, s)
+	b.sum(e.Key.String(), self.Epoch, e.OwnRev, e.Gen, uint64(min(e.Attempt, 1)))
+}
+
+// find returns the entry of a key; nil if there is none.
+func (s *state) find(key model.DeliveryKey) *sent {
+	all := s.bucketOf(key.Group).Sent
+	i, ok := slices.BinarySearchFunc(all, key, func(s sent, k model.DeliveryKey) int { return s.Key.Compare(k) })
+	if !ok {
+		return nil
+	}
+	return &all[i]
+}
+
+// sums returns those of all buckets, eight bytes each.
+func (s *state) sums() (all []byte) {
+	for i := range s {
+		all = binary.BigEndian.AppendUint64(all, s[i].Sum)
+	}
+	return all
+}
+
+// differing returns a page of the buckets that have other sums. It begins at bucket from, so that
+// buckets which change all the time do not keep out the others.
+func (s *state) differing(sums []byte, from int) (page map[int]*bucket, more bool) {
+	page = make(map[int]*bucket)
+	size := 0
+	for n := range bucketCount {
+		i := (from + n) % bucketCount
+		if i < len(sums)/8 && binary.BigEndian.Uint64(sums[8*i:]) == s[i].Sum {
+			continue
+		}
+		if size >= pageBytes {
+			return page, true
+		}
+		page[i] = &s[i]
+		size += s[i].size()
+	}
+	return page, false
+}
+
+func (b *bucket) size() (n int) {
+	for i := range b.Sent {
+		n += len(wire.Encode(&b.Sent[i].Overlay))
+	}
+	for i := range b.Silences {
+		n += len(wire.Encode(&b.Silences[i]))
+	}
+	for i := range b.Acks {
+		n += len(wire.Encode(&b.Acks[i]))
+	}
+	return n
+}

@@ -1,0 +1,173 @@
+package dispatcher
+
+import (
+	"cmp"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/ledger"
+	"tocsin/fsm/model"
+)
+
+// Two partner clusters get the same alerts. Each notifies the groups that are at home with it,
+// and waits with the others. What the partner sends comes into the ledger, and then nothing is
+// due any more. The wait always ends: a partner that is heard may still lack the alert (I24).
+
+// Partner is how this node sees the partner cluster. Its methods must not block.
+type Partner interface {
+	// Heard returns when the partner was last heard, by the monotonic clock. If it never was,
+	// it returns since when this node has tried, and false.
+	Heard() (at time.Time, ever bool)
+	// Failing reports whether the partner's last try for the key has failed.
+	Failing(key model.DeliveryKey) bool
+}
+
+// partnerTimeout is how long an exchange with the partner may take. After a start all
+// notifications wait so long for the first one, because the partner may have sent them.
+const partnerTimeout = 5 * time.Second
+
+// Shared reports whether partner clusters send for the key in each other's place. Each pings
+// for itself, and forwards by itself: the target takes the same alerts twice without harm.
+func Shared(key model.DeliveryKey) bool {
+	return key.Group != model.PingGroup && !notify.Forwards(key.Integration)
+}
+
+// shared reports whether a partner may send in this delivery's place.
+func (d *delivery) shared() bool {
+	return d.group.epoch.setup.Extensions.Partner != nil && Shared(d.key)
+}
+
+// away reports whether the partner sends first.
+func (d *delivery) away() bool {
+	return d.shared() && !d.group.epoch.setup.Extensions.Partner.Home.Match(d.group.labels)
+}
+
+// partnerDeadline returns until when what is due waits for the partner; zero if it does not.
+func (d *delivery) partnerDeadline(base *model.Entry) time.Time {
+	if !d.shared() {
+		return time.Time{}
+	}
+	partner := d.group.epoch.core.opts.Partner
+	heard, ever := partner.Heard()
+	var until time.Time
+	if d.away() {
+		d.retry.leftSince = cmp.Or(d.retry.leftSince, time.Now())
+		due := d.retry.leftSince
+		if base.Open() && !partner.Failing(d.key) {
+			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
+		}
+		until = earlier(due, heard).Add(d.group.epoch.setup.Extensions.Partner.After)
+	}
+	if !ever {
+		until = later(until, heard.Add(partnerTimeout))
+	}
+	return until
+}
+
+// waitsForPartner reports whether it is still the partner's turn. Such a delivery does not count
+// as pending. Without a quorum the turns of the nodes begin after the partner's.
+func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bool {
+	until := d.partnerDeadline(base)
+	if until.IsZero() {
+		return false
+	}
+	m.sendFrom = later(m.sendFrom, until)
+	d.count(!until.After(now))
+	return until.After(now)
+}
+
+// withUnreported adds what a partner that is not heard may have sent after its last report. An
+// alert that began after the last known message and is in Must has resolved in between, and the
+// partner may have said so. One that is resolved by now may have been notified as firing.
+func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
+	if !d.away() {
+		return base
+	}
+	core := d.group.epoch.core
+	heard, _ := core.opts.Partner.Heard()
+	if time.Since(heard) < partnerTimeout {
+		return base
+	}
+	lost := core.opts.Now().Add(partnerTimeout - time.Since(heard))
+	var firing, resolved model.AlertSet
+	for i := range v.alerts {
+		h, began := v.alerts[i].alert.Hash, alert.Time(v.alerts[i].alert.StartsAt)
+		switch {
+		case millis(began) <= base.Stamp || began.After(v.now):
+		case v.firing.Has(h) && base.Must.Has(h):
+			resolved = append(resolved, h)
+		case v.resolved.Has(h) && d.to.SendResolved() && d.stage == nil && began.Before(lost):
+			firing = append(firing, h)
+		}
+	}
+	return ledger.MaybeDelivered(base, model.CauseApart, firing, resolved)
+}
+
+// withoutOutdated holds back alerts that this node has only from before its start, and that were
+// notified as resolved since: the partner did so while this cluster was down (I17). If they do
+// fire, the next post of Prometheus ends that.
+func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
+	if !d.shared() || !s.Firing.Meets(base.Resolved) {
+		return s
+	}
+	again, known := s.Firing.Intersect(base.Resolved), min(base.Stamp, millis(d.group.epoch.core.opts.Started))
+	var outdated model.AlertSet
+	for i := range v.alerts {
+		if a := v.alerts[i].alert; again.Has(a.Hash) && millis(alert.Time(a.UpdatedAt)) < known {
+			outdated = append(outdated, a.Hash)
+		}
+	}
+	s.Firing, s.Muted = s.Firing.Minus(outdated), s.Muted.Union(outdated)
+	return s
+}
+
+// PartnerOutlook is the partner's part in the notifications of an integration.
+type PartnerOutlook struct {
+	// Name is empty if there is no partner.
+	Name string
+	// SentLast: the last message was the partner's. SendsNext: the next one is left to it, for
+	// After and perhaps a group interval. Due: that one is due now.
+	SentLast, SendsNext, Due bool
+	After                    time.Duration
+}
+
+func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
+	if !d.shared() {
+		return PartnerOutlook{}
+	}
+	p := d.group.epoch.setup.Extensions.Partner
+	o := PartnerOutlook{Name: p.Name, After: p.After, SendsNext: d.away() && !d.pending.Load() && !d.group.epoch.core.TakenOver()}
+	o.Due = o.SendsNext && d.latest() != nil
+	o.SentLast = len(base.Branches) == 1 && base.Branches[0].Origin.IsPartner()
+	return o
+}
+
+// TakenOver reports whether the partner was not heard for so long that nothing waits for it.
+func (d *Dispatcher) TakenOver() bool {
+	e := d.current.Load()
+	if e == nil || e.setup.Extensions.Partner == nil {
+		return false
+	}
+	heard, _ := d.opts.Partner.Heard()
+	return time.Since(heard) >= e.setup.Extensions.Partner.After
+}
+
+// SharedGroups returns the labels of the groups that either of two partners may notify: those
+// at home here, and the others.
+func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
+	e := d.current.Load()
+	if e == nil {
+		return nil, nil
+	}
+	for _, g := range e.list() {
+		switch {
+		case len(g.deliveries) == 0 || !g.deliveries[0].shared():
+		case g.deliveries[0].away():
+			away = append(away, g.labels)
+		default:
+			home = append(home, g.labels)
+		}
+	}
+	return home, away
+}
