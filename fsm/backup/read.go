@@ -91,8 +91,10 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 	}
 	sum := sha256.New()
 	state := io.TeeReader(parts, sum)
-	if err := use(*m, state); err != nil {
-		return err
+	// A damaged state may look like a newer one: the sum tells them apart.
+	used := use(*m, state)
+	if used != nil && !errors.Is(used, store.ErrNewerSchema) {
+		return used
 	}
 	if _, err := io.Copy(io.Discard, state); err != nil {
 		return err
@@ -100,7 +102,7 @@ func (m *Manifest) readState(parts *tar.Reader, use func(Manifest, io.Reader) er
 	if fmt.Sprintf("%x", sum.Sum(nil)) != m.Parts[0].SHA256 {
 		return fmt.Errorf("%w: its state has not the sum that the manifest gives", ErrDamaged)
 	}
-	return nil
+	return used
 }
 
 // next goes to the part of a name, which must be the next.
