@@ -84,16 +84,19 @@ func (d *delivery) overLimit(v *view, s *step) bool {
 	if b == nil {
 		return false
 	}
-	if s.base.Stamp != d.counted.stamp && d.counted.must.SubsetOf(s.base.Must) && b.applies(v, s.base.Must, d.counted.must) {
+	arrived, ended := s.base.Stamp != d.counted.stamp, d.to.SendResolved() && d.counted.must.Meets(s.base.Resolved)
+	if arrived && !ended && b.applies(v, s.base.Must, d.counted.must) {
 		b.count(d, s.base.Stamp)
 	}
-	d.counted.stamp, d.counted.must = s.base.Stamp, s.base.Must
+	if arrived || s.reason == model.ReasonNone { // a message in flight changes Must, too
+		d.counted.stamp, d.counted.must = s.base.Stamp, s.base.Must
+	}
 	ends := d.to.SendResolved() && s.resolved.Meets(s.base.Must.Union(s.base.Maybe))
-	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt || ends || !b.applies(v, s.firing, s.base.Must) {
+	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt || ends || !b.applies(v, s.firing, s.base.Must) || b.repeatsExempt(v, s) {
 		b.leave(d)
 		return false
 	}
-	return !b.ask(d, ticket{since: dueSince(v, s), last: s.base.Stamp, alerts: len(s.firing)})
+	return !b.ask(d, ticket{since: dueSince(v, s), last: s.last, alerts: len(s.firing)})
 }
 
 // applies reports whether the limit applies to a message about the firing alerts, to a
@@ -106,6 +109,15 @@ func (b *budget) applies(v *view, firing, known model.AlertSet) bool {
 		s := v.find(h)
 		return s != nil && b.limit.Always.Match(s.alert.Labels)
 	})
+}
+
+// repeatsExempt reports whether the repeat of an exempt alert is due. It must not wait because
+// other alerts have joined its group.
+func (b *budget) repeatsExempt(v *view, s *step) bool {
+	known, now := s.firing.Intersect(s.base.Must), millis(v.now)
+	return !b.applies(v, known, nil) && NeedsUpdate(&s.base, Situation{
+		Firing: known, Acked: !v.ackedUntil(known).IsZero(), Repeat: v.group.route.RepeatInterval, Tick: now, Now: now,
+	}) == model.ReasonRepeat
 }
 
 // dueSince returns a time for the order of the queue that is the same on all nodes: the start
@@ -156,7 +168,14 @@ func (b *budget) leave(d *delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.queue, d)
-	d.limited.Store(false)
+	d.setLimited(false)
+}
+
+func (d *delivery) setLimited(limited bool) {
+	if !limited && d.limited.Load() {
+		d.limitEnded.Store(new(time.Now()))
+	}
+	d.limited.Store(limited)
 }
 
 // admit lets the oldest deliveries send, as many as there is room for.
@@ -182,7 +201,7 @@ func (b *budget) admit() {
 		default:
 			held = append(held, d)
 		}
-		d.limited.Store(i >= room)
+		d.setLimited(i >= room)
 	}
 	b.announce(held, now)
 	if len(b.queue) > 0 {
@@ -209,7 +228,7 @@ func (b *budget) waiting(now time.Time) []*delivery {
 			all = append(all, d)
 			continue
 		}
-		d.limited.Store(false)
+		d.setLimited(false)
 		b.epoch.core.schedule.push(&d.slot, now)
 	}
 	slices.SortFunc(all, func(x, y *delivery) int {

@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 var limits = extended("receivers: {hook: {limit: {messages: 10, per: 10m}}}")
@@ -103,5 +106,87 @@ func TestWhatWaitsIsNotEscalated(t *testing.T) {
 		if got := fmt.Sprint(r.to("leads")); got != "[15m10s leads firing w0000 15m20.1s leads firing AlertStorm]" {
 			t.Errorf("leads got %s", got)
 		}
+	})
+}
+
+// I22: the message waits for less than a group interval, or for several.
+func TestEscalationCountsFromTheEndOfTheWait(t *testing.T) {
+	t.Parallel()
+	for _, per := range []string{"90s", "5m"} {
+		inBubble(t, 1, extended("receivers: {hook: {limit: {messages: 1, per: "+per+"}, escalate: [{after: 15m, to: leads}]}}"), func(r *rig) {
+			r.storm(2)
+			r.until(25 * minute)
+			sent, escalated := r.warnings()[1], r.last()
+			if (escalated.at - sent.at - 15*minute).Abs() > sec {
+				t.Errorf("per %s: %v, then %v; want 15m between", per, sent, escalated)
+			}
+		})
+	}
+}
+
+var oneADay = extended("receivers: {hook: {limit: {messages: 1, per: 24h}}}")
+
+func TestCriticalRepeatDoesNotWaitBehindAWarning(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, replaceOnce(oneADay, "repeat_interval: 4h", "repeat_interval: 9m"), func(r *rig) {
+		r.fire("w job=web", "down job=db severity=critical")
+		r.until(minute)
+		r.fire("slow job=db")
+		r.until(11 * minute)
+		if got := r.to("hook"); !slices.Contains(got, "10m10s hook firing down,slow") {
+			t.Errorf("no repeat among %v", got)
+		}
+	})
+}
+
+// slowRank delays one call of Rank, and so the decision of a delivery.
+type slowRank struct {
+	dispatcher.Peers
+	delay atomic.Int64
+}
+
+func (p *slowRank) Rank(key model.DeliveryKey) (rank, of int) {
+	time.Sleep(time.Duration(p.delay.Swap(0)))
+	return p.Peers.Rank(key)
+}
+
+func TestCriticalAlertComesWhileItsGroupIsQueued(t *testing.T) {
+	t.Parallel()
+	peers := &slowRank{}
+	inBubble(t, 1, oneADay, func(r *rig) {
+		r.storm(2)
+		r.until(minute)
+		r.forget()
+		peers.delay.Store(int64(2*minute + sec)) // from the tick at 2m10s until after the next
+		r.until(3 * minute)
+		r.fire("down job=0001 severity=critical")
+		r.until(5 * minute)
+		r.wants("4m11s hook firing down,w0001")
+	}, func(o *dispatcher.Options) { peers.Peers, o.Peers = o.Peers, peers })
+}
+
+// Each message has a new alert and lacks the one before.
+func TestLimitCountsWithoutSendResolved(t *testing.T) {
+	t.Parallel()
+	yaml := extended("receivers: {hook: {limit: {messages: 3, per: 1h}}}")
+	inBubble(t, 3, replaceOnce(yaml, "- url: http://localhost/", "- {url: 'http://localhost/', send_resolved: false}"), func(r *rig) {
+		for i := range 6 {
+			r.fire(fmt.Sprint("w", i))
+			r.until(time.Duration(i+1) * 2 * minute)
+			r.resolve(fmt.Sprint("w", i))
+		}
+		if got := r.warnings(); len(got) != 3 {
+			t.Errorf("got %v, want three", got)
+		}
+	})
+}
+
+func TestLimitAfterTwoSendersWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 2, limits, func(r *rig) {
+		r.twoSendersWithoutAQuorum()
+		r.fire("c")
+		r.until(15 * minute)
+		r.wants("6m10.1s hook firing a,b,c")
 	})
 }

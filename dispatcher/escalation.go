@@ -66,8 +66,18 @@ func Stages(policies map[string]config.Policy, first string) []Stage {
 }
 
 // unacked says since when each alert of a group has waited for an acknowledgement, by the
-// monotonic clock. It is immutable.
+// monotonic clock; zero while its first message waits for a limit. It is immutable.
 type unacked map[model.AlertHash]time.Time
+
+// counting reports whether an alert counts towards an escalation.
+func (u unacked) counting() bool {
+	for _, since := range u {
+		if !since.IsZero() {
+			return true
+		}
+	}
+	return false
+}
 
 // unackedAt returns the counts as of the tick of v. An alert counts from the first tick at
 // which it is neither muted nor acknowledged nor held by a limit, so its count begins again
@@ -85,14 +95,33 @@ func (g *group) unackedAt(v *view) unacked {
 	for _, h := range v.firing {
 		notified := FirstNotified(entries, v.find(h).alert)
 		switch {
-		case v.acked(h), notified.IsZero() && (limited || v.kept.Has(h)):
+		case v.acked(h), notified.IsZero() && v.kept.Has(h):
+		case notified.IsZero() && limited:
+			counts[h] = time.Time{}
 		case before != nil:
-			counts[h] = cmp.Or((*before)[h], v.tick)
+			counts[h] = cmp.Or(g.carriedOver(*before, h), v.tick)
 		default:
 			counts[h] = v.tick.Add(min(0, cmp.Or(notified, v.now).Sub(v.now)))
 		}
 	}
 	return counts
+}
+
+// carriedOver returns the count of an alert by those of the last tick; zero if it has none. A
+// message that waited for a limit goes out between two ticks, and its alerts count from then.
+func (g *group) carriedOver(before unacked, h model.AlertHash) time.Time {
+	since, had := before[h]
+	last := g.lastView.Load()
+	if !had || last == nil || !since.IsZero() && since.Before(last.tick) {
+		return since
+	}
+	since = last.tick
+	for _, d := range g.direct {
+		if at := d.limitEnded.Load(); at != nil {
+			since = later(since, *at)
+		}
+	}
+	return since
 }
 
 // FirstNotified returns when a receiver was first notified of an alert, or a try failed, by
@@ -161,17 +190,21 @@ type undelivered struct {
 	last model.Millis
 }
 
-// noteTry records that this node or another tries to send what is due. The count begins with
-// the first try and not with the first failure: a receiver that hangs takes minutes to fail.
-func (d *delivery) noteTry(v *view, base *model.Entry) {
-	if u := d.undelivered.Load(); u != nil && u.last == base.Stamp {
+// noteTry records that this node or another tries to send what is due. The count begins before
+// the wait for a permit, and not with the first failure: a receiver that hangs takes minutes to
+// fail, and uses up its permits. A message that only some recipients have missed has arrived.
+func (d *delivery) noteTry(v *view, s *step) {
+	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt {
+		return
+	}
+	if u := d.undelivered.Load(); u != nil && u.last == s.last {
 		return
 	}
 	since := time.Now()
-	if d.group.rebuilt && v.seq == 1 && base.Failing > 0 {
-		since = v.tick.Add(min(0, model.AtMillis(base.Failing).Sub(v.now)))
+	if d.group.rebuilt && v.seq == 1 && s.base.Failing > 0 {
+		since = v.tick.Add(min(0, model.AtMillis(s.base.Failing).Sub(v.now)))
 	}
-	d.undelivered.Store(&undelivered{since, base.Stamp})
+	d.undelivered.Store(&undelivered{since, s.last})
 	d.group.awaitStages()
 }
 

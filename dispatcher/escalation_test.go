@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 // extended is a configuration with a tocsin.yml. Routes lead to hook only.
@@ -211,4 +212,73 @@ func TestStages(t *testing.T) {
 	if fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
+}
+
+// twoSendersWithoutAQuorum leaves one node, at 5m, with its own overlay of a group and an older
+// one of a dead node.
+func (r *rig) twoSendersWithoutAQuorum() {
+	island(5, r.nodes...)
+	r.fire("a")
+	r.until(minute)
+	r.nodes[0].stop()
+	island(5, r.nodes[1])
+	r.fire("b")
+	r.until(5 * minute)
+	r.forget()
+}
+
+func TestFallbackAfterTwoSendersWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 2, fallsBack, func(r *rig) {
+		r.twoSendersWithoutAQuorum()
+		r.breaks("hook", 0, time.Hour, fails("503"))
+		r.fire("c")
+		r.until(15 * minute)
+		r.wants("11m10s sms firing a,b,c")
+	})
+}
+
+// A receiver that hangs takes all of its permits, so most groups cannot even try.
+func TestFallbackOfGroupsThatWaitForAPermit(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, fallsBack, func(r *rig) {
+		r.breaks("hook", 0, 6*minute, sleeps(time.Hour))
+		r.storm(10)
+		r.until(5*minute + 11*sec)
+		if got := r.to("sms"); len(got) != 10 {
+			t.Errorf("sms got %v, want all ten", got)
+		}
+		r.until(10 * minute)
+	}, func(o *dispatcher.Options) { o.MaxSends = 4 })
+}
+
+func TestNoFallbackForOneMissedRecipient(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, fallsBack, func(r *rig) {
+		r.breaks("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) notify.Result {
+			if m.Rest {
+				return notify.Result{Err: errRefused, Retryable: true, Unsent: true, Data: m.Data}
+			}
+			return notify.Result{Data: model.Data{{Key: "tocsin.later", Kind: model.DatumStr, Str: "busy@example.org"}}}
+		})
+		r.fire("a")
+		r.until(11 * minute)
+		r.nodes[0].use(1, fallsBack)
+		r.until(20 * minute)
+		r.wants("10s hook firing a")
+	})
+}
+
+// After a reload the group ticks at once, and the ledger has it wait for the group interval.
+func TestNoFallbackWhileItIsTooEarly(t *testing.T) {
+	t.Parallel()
+	yaml := extended("receivers: {hook: {fallback: {after: 30s, to: sms}}}")
+	inBubble(t, 1, yaml, func(r *rig) {
+		r.fire("a")
+		r.until(20 * sec)
+		r.fire("b")
+		r.nodes[0].use(1, yaml)
+		r.until(5 * minute)
+		r.wants("10s hook firing a", "2m0s hook firing a,b")
+	})
 }

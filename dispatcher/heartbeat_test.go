@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/heartbeat"
 )
@@ -163,5 +164,62 @@ func TestPings(t *testing.T) {
 		r.fire("a")
 		r.beats(40*minute, "Watchdog job=eu")
 		phase(5, "a notification does not get through to hook")
+	})
+}
+
+// I21: a new node gets the alert of a loss some seconds before the marker of its source.
+func TestNewNodeDoesNotResolveALoss(t *testing.T) {
+	t.Parallel()
+	for _, beat := range []string{prometheusBeat, replaceOnce(prometheusBeat, ", by: [job]", "")} {
+		inBubble(t, 1, extended(beat), func(r *rig) {
+			r.beats(minute, "Watchdog job=eu")
+			r.until(6 * minute)
+			lost := *r.last().alerts[0].Alert
+			n := r.add(1, 2, func(o *dispatcher.Options) { o.InStep = func() bool { return false } })
+			n.use(1, extended(beat))
+			n.Merge([]alert.Alert{lost})
+			r.until(6*minute + 3*sec)
+			if got, _ := n.store.Get(lost.Hash); got.Load().Resolved(n.now()) {
+				t.Errorf("%v is resolved without a beat", lost.Labels)
+			}
+		})
+	}
+}
+
+func TestHeartbeatIsLostAgainAfterTheClockWentBack(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+		n := r.nodes[0]
+		n.shift.Store(int64(time.Hour))
+		r.beats(minute, "Watchdog job=eu")
+		r.until(6 * minute)
+		r.beats(8*minute, "Watchdog job=eu")
+		r.forget()
+		n.shift.Store(0)
+		r.until(15 * minute)
+		r.wants("12m11s hook firing HeartbeatLost")
+	})
+}
+
+func TestPostedAlertsDoNotCrowdOutALoss(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+		r.fire("HeartbeatLost job=forged")
+		r.until(minute)
+		r.forget()
+		r.until(6 * minute)
+		r.wants("5m11s hook firing HeartbeatLost")
+	}, func(o *dispatcher.Options) { o.Store = alert.NewStore(alert.Options{PerAlertnameLimit: 1}) })
+}
+
+func TestReloadAddsNoSource(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, extended(prometheusBeat), func(r *rig) {
+		r.until(minute)
+		r.beats(2*minute, "Watchdog job=eu")
+		r.nodes[0].use(1, extended(prometheusBeat))
+		if got := r.nodes[0].Heartbeats().List(); len(got) != 1 {
+			t.Errorf("watched: %v", got)
+		}
 	})
 }

@@ -23,7 +23,8 @@ func (s *Store) Merge(now time.Time, batch []Alert) PutResult {
 	return s.apply(now, batch, Merged)
 }
 
-// Raise is Put for an alert that this node has made itself.
+// Raise is Put for an alert that this node has made itself. It is always the newest, also if
+// the clock went back, and PerAlertnameLimit does not drop it.
 func (s *Store) Raise(now time.Time, a Alert) PutResult { return s.apply(now, []Alert{a}, Raised) }
 
 // intake is one batch on its way into the store.
@@ -74,7 +75,7 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 		b.res.Refreshed++
 		return
 	}
-	if !s.quotas.move(r, old, upd, b.now) {
+	if !s.quotas.move(r, old, upd, b.now, b.from) {
 		b.res.Limited++
 		s.metrics.limit(in)
 		return
@@ -105,7 +106,7 @@ func (s *Store) insert(in *Alert, b *intake) {
 		r.arrived = a.UpdatedAt
 	}
 	r.alert.Store(&a)
-	if !s.quotas.move(r, nil, &a, b.now) {
+	if !s.quotas.move(r, nil, &a, b.now, b.from) {
 		b.res.Limited++
 		s.metrics.limit(in)
 		return
@@ -120,6 +121,9 @@ func (s *Store) insert(in *Alert, b *intake) {
 func (r *Record) next(old, in *Alert, b *intake) *Alert {
 	if in.IsMarker() && !old.IsMarker() {
 		return new(*in)
+	}
+	if b.from == Raised {
+		r.arrived = min(r.arrived, in.UpdatedAt)
 	}
 	if b.from != Merged && b.now-in.UpdatedAt < int64(Late) {
 		return r.post(old, in)

@@ -32,8 +32,9 @@ func newQuotas(limit int) *quotas {
 }
 
 // move tells of r's change from old (nil if it is new) to upd, and reports
-// whether there is room for it. An alert that fires already always has room.
-func (q *quotas) move(r *Record, old, upd *Alert, now int64) bool {
+// whether there is room for it. An alert that fires already always has room, and so
+// has one that this node raises.
+func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) bool {
 	if q == nil {
 		return true
 	}
@@ -50,7 +51,7 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64) bool {
 		delete(n.firing, r)
 		return true
 	}
-	if _, in := n.firing[r]; !in && !n.room(q.limit, now) {
+	if _, in := n.firing[r]; !in && from != Raised && !n.room(q.limit, now) {
 		return false
 	}
 	if !upd.resolvedAt(now) {

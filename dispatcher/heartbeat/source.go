@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
@@ -69,7 +68,10 @@ func (w *Watcher) Check() {
 	for _, s := range w.sources {
 		if s.watched() && w.judge(s, now) {
 			lost[s.lost.Hash()] = true
-		} else if s.beat.event == forgotten && now.Sub(s.since) > keepForgotten {
+		} else if s.beat.event != added || !s.watched() {
+			lost[s.lost.Hash()] = false
+		}
+		if s.beat.event == forgotten && now.Sub(s.since) > keepForgotten {
 			w.drop(s.marker)
 		}
 	}
@@ -206,15 +208,17 @@ func (w *Watcher) judge(s *source, now time.Time) (lost bool) {
 }
 
 // resolveAllBut resolves the alerts of sources that were heard or forgotten, or that the
-// configuration does not have any more. A node that is cut off leaves alone those of heartbeats
-// that it does not know: its configuration may be old.
+// configuration does not have any more. lost has no key for a source that this node has never
+// heard of. While it is cut off it leaves those alone: its configuration may be old, or the
+// marker still on its way.
 func (w *Watcher) resolveAllBut(lost map[model.AlertHash]bool) {
 	now := w.opts.Now()
 	for r := range w.raised {
-		switch a := *r.Load(); {
+		a := *r.Load()
+		switch isLost, known := lost[a.Hash]; {
 		case a.Resolved(now) || !raisedHere(&a):
 			delete(w.raised, r)
-		case lost[a.Hash], time.Since(w.cutOffAt) < catchUp && w.named(a.Labels.Get(config.HeartbeatLabel)) == nil:
+		case isLost, !known && time.Since(w.cutOffAt) < catchUp:
 		default:
 			a.EndsAt, a.UpdatedAt = alert.Nanos(now), max(alert.Nanos(now), a.UpdatedAt+1)
 			a.StartsAt = min(a.StartsAt, a.EndsAt)

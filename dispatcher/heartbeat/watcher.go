@@ -132,6 +132,7 @@ func (w *Watcher) Use(heartbeats []config.Heartbeat) {
 			}
 		}
 	}
+	w.countSources()
 }
 
 func (w *Watcher) named(name string) *watched {
