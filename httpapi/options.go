@@ -15,6 +15,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -210,6 +211,13 @@ func (o *Options) v2(door *intake.Door) v2.Options {
 	}
 }
 
+func (o *Options) teams() config.Teams {
+	if c := o.Config(); c != nil {
+		return c.Teams
+	}
+	return nil
+}
+
 func (o *Options) silencer() *intake.Silences {
 	return &intake.Silences{Known: o.Silences, Writer: o.Writer, MaxBytes: o.MaxSilenceBytes, Now: o.Now}
 }
@@ -231,7 +239,8 @@ func (o *Options) admin() admin.Options {
 		Notes:   o.Notes,
 		Why:     o.why(),
 		Status:  o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Heartbeats: o.Heartbeats, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
-		Now: o.Now, Logger: o.Logger,
+		Teams: o.teams,
+		Now:   o.Now, Logger: o.Logger,
 	}
 }
 
@@ -239,7 +248,7 @@ func (o *Options) admin() admin.Options {
 func (o *Options) why() *why.Teller {
 	return why.New(why.Options{
 		Dispatcher: o.Dispatcher, Silence: o.Silences.Silence, Acks: o.Acks.Of, History: o.Ledger.Deliveries, Entries: o.Ledger.Entries, Changes: o.Changes,
-		Notes: o.Notes.Of, Status: o.Status, Logger: o.Logger, Now: o.Now,
+		Notes: o.Notes.Of, Teams: o.teams, Status: o.Status, Logger: o.Logger, Now: o.Now,
 	})
 }
 

@@ -117,7 +117,7 @@ func (s *Server) route() error {
 	e.Use(s.refuseOptions)
 	s.gate = access.NewGate(access.Options{
 		Keys: s.opts.Keys, WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix, Posts: s.opts.Posts,
-		Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
+		Teams: s.opts.teams, Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
 	})
 	e.Use(s.gate.Middleware)
 

@@ -39,6 +39,9 @@ const diffContext = 3
 // many a password is commented out instead of removed. Error: Problems, if one
 // of the texts is no YAML.
 func Compare(from, to *model.ConfigVersion) (Diff, error) {
+	if from != nil && to != nil {
+		from, to = withoutTeamsOf(from, to), withoutTeamsOf(to, from)
+	}
 	a, err := writtenOf(from)
 	if err != nil {
 		return Diff{}, err
@@ -62,6 +65,13 @@ func Compare(from, to *model.ConfigVersion) (Diff, error) {
 	}
 	d.Silent = d.Empty() && from != nil && to != nil && from.Sum() != to.Sum()
 	return d, nil
+}
+
+// withoutTeamsOf is v without the teams' files that other has, too: they need not be parsed.
+func withoutTeamsOf(v, other *model.ConfigVersion) *model.ConfigVersion {
+	less := *v
+	less.Teams = slices.DeleteFunc(slices.Clone(v.Teams), func(f model.ConfigFile) bool { return slices.ContainsFunc(other.Teams, f.Equal) })
+	return &less
 }
 
 func union[V any](a, b map[string]V) map[string]V {
@@ -129,6 +139,15 @@ func writtenOf(v *model.ConfigVersion) (written, error) {
 	// Nothing that is a secret in one place may show in another.
 	for _, t := range v.Templates {
 		w.files[t.Name] = c.masked(string(t.Text))
+	}
+	for _, f := range v.Teams {
+		// A team's secrets and the others' are kept apart, so that it cannot try guesses at them.
+		name := TeamFile(f.Name)
+		if own := newTeamCheck(name, f.Text); own.upstream == nil {
+			w.files[name], w.secrets[name] = "# not shown: it is not valid, so its secrets cannot be found\n", string(f.Text)
+		} else if err := w.add(own, own.walker.doc, configType); err != nil {
+			return w, err
+		}
 	}
 	if c.second != nil {
 		if err := w.add(c, c.second.doc, extensionsType); err != nil {

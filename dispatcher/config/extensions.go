@@ -20,9 +20,9 @@ type Extensions struct {
 	Receivers  map[string]Policy `yaml:"receivers"`
 	Heartbeats []Heartbeat       `yaml:"heartbeats"`
 	// Pings each have another receiver.
-	Pings   []Ping          `yaml:"pings"`
-	Partner *Partner        `yaml:"partner"`
-	Teams   map[string]Team `yaml:"teams"`
+	Pings   []Ping   `yaml:"pings"`
+	Partner *Partner `yaml:"partner"`
+	Teams   Teams    `yaml:"teams"`
 }
 
 // Policy is what is done for one receiver beyond notifying it.
@@ -100,12 +100,6 @@ type Partner struct {
 	Home Matchers `yaml:"home"`
 	// After is how long the others wait for a partner that is not heard; 1m by default.
 	After time.Duration `yaml:"after"`
-}
-
-// Team owns the alerts that its matchers match.
-type Team struct {
-	// Matchers are never empty.
-	Matchers Matchers `yaml:"matchers"`
 }
 
 // Matchers must all match. Without any, every alert matches.

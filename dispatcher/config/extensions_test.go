@@ -83,11 +83,11 @@ func TestAllProblemsOfBothFilesComeAtOnce(t *testing.T) {
 	v := with(`receivers:
   oncal: {limit: {messages: 0, per: 10}}
   oncall:
-    fallback: {after: 5m, to: global}
+    fallback: {after: 5m, to: nobody}
     escalate: [{after: 15m, to: leads}, {after: 5m, to: leads}]
   leads:
     fallback: {after: 10ms, to: oncall}
-    forward: {to: [am1, "http://u:hunter22@am2"]}
+  global: {forward: {to: [am1, "http://u:hunter22@am2"]}}
 heartbeats:
   - {name: a/b, by: [cluster]}
   - {name: p, matchers: [], labels: {alertname: x}}
@@ -96,20 +96,20 @@ pings: [{receiver: snitch, heard: [q], delivers: [snitch]}]
 partner: {name: us, to: ["http://b"]}
 route: {}
 `)
-	v.YAML = append(v.YAML, "heartbeats: []\n---\npings: []\n"...)
+	v.YAML = append(v.YAML, "  - {name: nobody}\nheartbeats: []\n---\npings: []\n"...)
 	refused(t, config.CheckVersion("d/a.yml", v, config.Options{}),
-		"d/a.yml:9:1: unknown key heartbeats; it belongs in tocsin.yml",
-		"d/a.yml:11:1: only the first document of a file is read; move this to tocsin.yml",
+		"d/a.yml:10:1: unknown key heartbeats; it belongs in tocsin.yml",
+		"d/a.yml:12:1: only the first document of a file is read; move this to tocsin.yml",
 		`d/tocsin.yml:2:3: there is no receiver "oncal"; did you mean oncall?`,
 		"d/tocsin.yml:2:29: messages: write a number from 1",
 		"d/tocsin.yml:2:37: per: ",
-		`d/tocsin.yml:4:31: the receiver "global" has no integrations`,
+		`d/tocsin.yml:4:31: the receiver "nobody" has no integrations`,
 		"d/tocsin.yml:5:49: every step counts from the first notification",
 		"d/tocsin.yml:5:57: leads is in line 5 already",
 		"d/tocsin.yml:7:23: write a duration from 1s",
 		"d/tocsin.yml:7:33: this makes a circle, oncall → leads → oncall",
-		"d/tocsin.yml:8:20: write a URL",
-		"d/tocsin.yml:8:25: write the URL without a user",
+		"d/tocsin.yml:8:27: write a URL",
+		"d/tocsin.yml:8:32: write the URL without a user",
 		"d/tocsin.yml:10:12: write a name",
 		"d/tocsin.yml:10:17: a heartbeat without matchers",
 		"d/tocsin.yml:11:25: matchers: write 1 to",

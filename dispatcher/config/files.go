@@ -44,17 +44,11 @@ func (f File) Mark(key []byte) (string, error) {
 // localFiles are all files that a configuration in the folder dir names, ascending by
 // path, each once.
 func localFiles(c any, dir string) []File {
-	keys := make(map[string]string)
-	eachText(reflect.ValueOf(c), "", func(key, text string) {
-		if text != "" && (strings.HasSuffix(key, "_file") || key == "files") {
-			keys[text] = key
-		}
-	})
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute // as in setDirectory
 	}
 	var out []File
-	for path, key := range keys {
+	for path, key := range namedFiles(c) {
 		f := File{Path: path, Name: templateName(dir, path), Own: key == "cert_file" || key == "key_file"}
 		_, f.Err = f.Mark(nil)
 		out = append(out, f)
@@ -62,6 +56,19 @@ func localFiles(c any, dir string) []File {
 	slices.SortFunc(out, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }
+
+// namedFiles are the paths that a configuration names, each with its key.
+func namedFiles(c any) map[string]string {
+	keys := make(map[string]string)
+	eachText(reflect.ValueOf(c), "", func(key, text string) {
+		if text != "" && namesFile(key) {
+			keys[text] = key
+		}
+	})
+	return keys
+}
+
+func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
 
 // eachText visits all texts at and below v, each with the key that it stands under.
 func eachText(v reflect.Value, key string, visit func(key, text string)) {

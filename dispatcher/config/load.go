@@ -32,6 +32,7 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.prepare(); err != nil {
 		return nil, err
 	}
+	l.addTeams() // its problems are in the teams
 	if err := l.compile(); err != nil {
 		return nil, err
 	}
@@ -71,6 +72,7 @@ func (l *loader) prepare() error {
 	c.masked = maskedText(c.Upstream, l.check.walker.doc)
 	c.Extensions = l.check.extensions
 	c.setDirectory(l.options.BaseDir)
+	c.Receivers = make(map[string]*notify.Receiver)
 	l.config = c
 	return nil
 }
@@ -89,7 +91,6 @@ func (l *loader) compile() error {
 	for _, rc := range c.Upstream.Receivers {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}
-	c.Receivers = make(map[string]*notify.Receiver)
 	for _, rc := range l.check.running().Receivers {
 		r, err := notify.Build(rc, l.buildOptions(rc.Name))
 		switch {

@@ -202,3 +202,11 @@ func maskedNode(n *yaml.Node, typ reflect.Type) *yaml.Node {
 	}
 	return &c
 }
+
+// entry is the place of an entry of the list under a key, or else n.
+func entry(n *yaml.Node, key string, i int) *yaml.Node {
+	if list := elements(lookup(n, key)); i < len(list) {
+		return list[i]
+	}
+	return n
+}

@@ -33,7 +33,8 @@ func (c *check) together() {
 	}
 }
 
-// lossReaches complains if no one would be notified that a heartbeat is lost.
+// lossReaches complains if no one would be notified that a heartbeat is lost. Teams' files do not
+// count: they may be left out.
 func (c *check) lossReaches(tree *route.Tree, h *Heartbeat, at *yaml.Node) {
 	set := map[string]string{"alertname": HeartbeatLost, HeartbeatLabel: h.Name}
 	maps.Copy(set, h.Labels)
@@ -75,7 +76,7 @@ func (c *check) doubts() {
 	}
 	routed := c.routed()
 	for name := range c.extensions.Receivers {
-		if key, _ := pair(lookup(w.doc.root, "receivers"), name); !routed[name] {
+		if key, _ := pair(lookup(w.doc.root, "receivers"), name); !routed[name] && c.extensions.Teams.owner(name) == nil {
 			w.complain(key, "no route leads to the receiver %q, so this has no effect; add a route or remove it", name)
 		}
 	}
@@ -91,8 +92,8 @@ func (c *check) doubts() {
 // forwardedOnly warns of a last route that forwards and has continue: an alert that
 // takes it does not fall back to the parent's receiver, as many expect.
 func (c *check) forwardedOnly(r *route.Route, n *yaml.Node) {
-	for i, at := range elements(lookup(n, "routes")) {
-		child := r.Routes[i]
+	for i, child := range r.Routes {
+		at := entry(n, "routes", i)
 		if i == len(r.Routes)-1 && child.Continue && c.forwards(child.Receiver) && !c.notifies(child.Receiver) && c.notifies(r.Receiver) {
 			c.walker.complain(at, "alerts that take this route are forwarded, and %q is not notified; add a route with receiver: %s after it", r.Receiver, r.Receiver)
 		}
@@ -112,8 +113,8 @@ func (c *check) groupsBy(label string, r *route.Route, n, from *yaml.Node) {
 	if !r.GroupByAll && !slices.Contains(r.GroupBy, label) && c.notifies(r.Receiver) {
 		c.walker.complain(from, "a group can have alerts of this cluster and of its partner, and then both may notify; add %s to group_by", label)
 	}
-	for i, at := range elements(lookup(n, "routes")) {
-		c.groupsBy(label, r.Routes[i], at, from)
+	for i, child := range r.Routes {
+		c.groupsBy(label, child, entry(n, "routes", i), from)
 	}
 }
 

@@ -134,9 +134,16 @@ func isFixed(n *yaml.Node) bool {
 	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
-// Routes is the routing tree of a version, without building its receivers. The
+// Routes is the routing tree of a version. The
 // error is Problems if the version is not valid.
 func Routes(v *model.ConfigVersion) (*route.Tree, error) {
+	if len(v.Teams) > 0 { // only loading shows which of them are left out
+		loaded, err := Load(v, Options{Elsewhere: true})
+		if err != nil {
+			return nil, err
+		}
+		return loaded.Routes, nil
+	}
 	c := newCheck(MainFile, v.YAML)
 	if ps := c.result(); len(ps) > 0 {
 		return nil, ps

@@ -35,6 +35,7 @@ type reader struct {
 	main *yaml.Node
 	// steps are the places where a receiver leads to another, by the name of the first.
 	steps map[string][]*yaml.Node
+	teams Teams
 }
 
 // extend reads tocsin.yml.
@@ -60,15 +61,19 @@ func (c *check) extend(text []byte) {
 	r.visit(place{node: d.root, typ: extensionsType})
 	r.ignored(text)
 	c.second, c.extensions = r.walker, r.all(d.root)
+	c.targets = c.extensions.targets()
 }
 
 func (r *reader) all(root *yaml.Node) Extensions {
-	e := Extensions{Receivers: make(map[string]Policy), Teams: make(map[string]Team)}
-	for name, n := range r.pairs(root, "teams", maxEntries) {
-		e.Teams[r.name(name)] = Team{Matchers: r.someMatchers(n, "matchers", `[team="db"]`)}
-	}
+	r.teams = r.readTeams(root)
+	e := Extensions{Receivers: make(map[string]Policy), Teams: r.teams}
 	for name, n := range r.pairs(root, "receivers", maxEntries) {
-		e.Receivers[r.receiver(name)] = r.policy(name.Value, n)
+		if r.teams.owner(name.Value) == nil {
+			r.receiver(name)
+		} else if key, _ := pair(n, "forward"); key != nil {
+			r.complain(key, "a team's receiver cannot forward; use one of %s", MainFile)
+		}
+		e.Receivers[name.Value] = r.policy(name.Value, n)
 	}
 	r.circles()
 	r.forwardsAlone()
@@ -121,11 +126,14 @@ func (r *reader) escalation(from string, list []*yaml.Node) []Step {
 }
 
 func (r *reader) step(from string, n *yaml.Node) Step {
-	to := r.needed(n, "to", "RECEIVER")
-	if to != nil {
-		r.steps[from] = append(r.steps[from], to)
+	s := Step{After: r.duration(r.needed(n, "after", "15m"), 0)}
+	if to := r.needed(n, "to", "RECEIVER"); to != nil {
+		s.To, r.steps[from] = to.Value, append(r.steps[from], to)
+		if t := r.teams.owner(from); t == nil || !t.Owns(s.To) { // else it is checked with the team's file
+			r.target(to)
+		}
 	}
-	return Step{After: r.duration(r.needed(n, "after", "15m"), 0), To: r.target(to)}
+	return s
 }
 
 // circles complains of each step that leads back to where it came from.
@@ -220,7 +228,9 @@ func (r *reader) partner(n *yaml.Node) *Partner {
 
 // receiver is the name at n, which the main file has to know.
 func (r *reader) receiver(n *yaml.Node) string {
-	if r.main != nil && receiverNode(r.main, n.Value) == r.main {
+	if t := r.teams.owner(n.Value); t != nil {
+		r.complain(n, "only receivers of the team %s can lead to %q; name a receiver of %s", t.Name, n.Value, MainFile)
+	} else if r.main != nil && receiverNode(r.main, n.Value) == r.main {
 		var names []string
 		for _, e := range elements(lookup(r.main, "receivers")) {
 			names = append(names, valueOf[string](lookup(e, "name")))

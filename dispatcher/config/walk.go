@@ -23,6 +23,8 @@ type walker struct {
 	secrets []string
 	// templates are the texts that are templates, unfilled those with a placeholder.
 	templates, unfilled []place
+	// forbids says why a known key at p is refused, or ""; may be nil.
+	forbids func(parent, p place) string
 	// writtenAs are the types whose values are written like those of another.
 	writtenAs map[reflect.Type]reflect.Type
 }
@@ -132,6 +134,9 @@ func (w *walker) mapping(p place) {
 				w.unknown(key, p.typ)
 				continue
 			}
+			if w.forbidden(key, p, inner) {
+				continue
+			}
 			inner.templated = templatedBelow(p, key.Value, inner.typ)
 			inner.inFile = s.keys[key.Value+"_file"] != nil
 		case t.Kind() == reflect.Map:
@@ -139,6 +144,18 @@ func (w *walker) mapping(p place) {
 		}
 		w.visit(inner)
 	}
+}
+
+func (w *walker) forbidden(key *yaml.Node, parent, p place) bool {
+	if w.forbids == nil {
+		return false
+	}
+	reason := w.forbids(parent, p)
+	if reason != "" {
+		w.complain(key, "%s", reason)
+		w.give(key)
+	}
+	return reason != ""
 }
 
 // templatedBelow reports whether texts under a key are templates.

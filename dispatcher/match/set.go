@@ -189,3 +189,12 @@ func withoutExpressions(text string) string {
 	}
 	return out.String()
 }
+
+// Stored is a matcher as a silence has it.
+func Stored(m *labels.Matcher) model.Matcher {
+	t := model.MatchEqual
+	for t < model.MatchNotRegexp && TypeOf(t) != m.Type {
+		t++
+	}
+	return model.Matcher{Type: t, Name: m.Name, Value: m.Value}
+}

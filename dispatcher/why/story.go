@@ -127,6 +127,12 @@ func (t *Teller) routed(rt *route.Route, labels alert.Labels, receiver string, i
 	if len(others) > 0 {
 		s.Note = strings.TrimPrefix(s.Note+"; other routes lead to "+strings.Join(others, ", "), "; ")
 	}
+	if t.opts.Teams == nil {
+		return s
+	}
+	if team := t.opts.Teams().Of(labels); team != nil && team.Problem != "" {
+		s.Note = strings.TrimPrefix(s.Note+"; the file of team "+team.Name+" is left out: "+team.Problem, "; ")
+	}
 	return s
 }
 

@@ -15,6 +15,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -32,7 +33,7 @@ type Dispatcher interface {
 	Running() dispatcher.Running
 }
 
-// Options are what a Teller is made of. All but Changes are needed.
+// Options are what a Teller is made of. All but Changes and Teams are needed.
 type Options struct {
 	Dispatcher Dispatcher
 	// Silence finds a silence by its ID.
@@ -41,6 +42,8 @@ type Options struct {
 	Acks func(*alert.Alert, time.Time) []*model.Ack
 	// Notes returns the notes of the group with this GroupID, the oldest first.
 	Notes func(group string) []*model.Note
+	// Teams are those of the running configuration.
+	Teams func() config.Teams
 	// History returns notifications, newest first.
 	History func(model.HistoryQuery) ([]model.Delivery, error)
 	// Entries are what the cluster knows of each receiver.

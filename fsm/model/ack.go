@@ -16,6 +16,8 @@ type Ack struct {
 	// Newest is the latest start among them. An alert that starts later has ended and fires
 	// again: nobody has acknowledged that.
 	Newest Millis
+	// Team is that of the token that wrote it; empty if it had none.
+	Team string
 }
 
 // Bounds of an acknowledgement, so that it fits into a record.

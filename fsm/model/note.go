@@ -12,6 +12,8 @@ type Note struct {
 	// Groups are the IDs of its groups. About names the first of them for people.
 	Groups []string
 	About  string
+	// Team is that of the token that wrote it; empty if it had none.
+	Team string
 }
 
 // NoteRetention is how long a note is kept: 30 days.

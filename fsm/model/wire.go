@@ -273,6 +273,7 @@ func (a *Ack) Wire(w *wire.Codec) {
 	wire.Int(w, 5, &a.Until)
 	wire.Set(w, 6, &a.Alerts)
 	wire.Int(w, 7, &a.Newest)
+	wire.Text(w, 8, &a.Team)
 }
 
 // Wire is the form of Note.
@@ -283,6 +284,7 @@ func (n *Note) Wire(w *wire.Codec) {
 	wire.Int(w, 4, &n.At)
 	wire.ListOf(w, 5, &n.Groups, func(w *wire.Codec, id *string) { wire.Text(w, 1, id) })
 	wire.Text(w, 6, &n.About)
+	wire.Text(w, 7, &n.Team)
 }
 
 // Wire is the form of Actor.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
@@ -17,8 +18,18 @@ const TokenHeader = "X-Tocsin-Token"
 type caller struct {
 	actor model.Actor
 	role  Role
+	// team is the one that the token is bound to; nil: none.
+	team *config.Team
 	// stranger: nobody in particular.
 	stranger bool
+}
+
+// in is ctx with the caller in it.
+func (c *caller) in(ctx context.Context) context.Context {
+	if c.team != nil {
+		ctx = context.WithValue(ctx, teamKey{}, c.team)
+	}
+	return WithRole(WithActor(ctx, c.actor), c.role)
 }
 
 // tokenless reports whether nothing but the place says who asks: he is nobody in
@@ -173,8 +184,8 @@ func WithRole(ctx context.Context, r Role) context.Context {
 }
 
 // May reports whether who asks has the role need, or more: pages offer only what is
-// allowed. It is the routes' rows that refuse.
+// allowed. It is the routes' rows that refuse. A team's admin is none of the cluster.
 func May(ctx context.Context, need Role) bool {
 	r, _ := ctx.Value(roleKey{}).(Role)
-	return r.Allows(need)
+	return r.Allows(need) && (need != Admin || TeamOf(ctx) == nil)
 }

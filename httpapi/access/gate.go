@@ -10,11 +10,15 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"tocsin/dispatcher/config"
 )
 
 // Options are what a Gate is made of; Keys and Now are needed.
 type Options struct {
 	Keys *Keys
+	// Teams are those of the running configuration; needed if a token has one.
+	Teams func() config.Teams
 	// WebConfigFile is exporter-toolkit's file, whose users have been checked
 	// before; may be empty.
 	WebConfigFile string
@@ -33,6 +37,7 @@ type Options struct {
 // Gate lets requests through whose caller has the role that their route needs.
 // It is safe for concurrent use once it is bound.
 type Gate struct {
+	teams    func() config.Teams
 	keys     *Keys
 	users    users
 	prefix   string
@@ -52,6 +57,8 @@ type need struct {
 	role Role
 	// own: it is of Tocsin's own API, and no acknowledgement or note. page: it is a page, or beside them.
 	own, page bool
+	// teams: it is one of teamRoutes.
+	teams bool
 }
 
 // NewGate makes a gate.
@@ -60,7 +67,7 @@ func NewGate(o Options) *Gate {
 		o.Registerer.MustRegister(expiries{o.Keys})
 	}
 	g := &Gate{
-		keys: o.Keys, posts: o.Posts, users: users{o.WebConfigFile}, prefix: o.Prefix, domain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")), logger: o.Logger,
+		keys: o.Keys, teams: o.Teams, posts: o.Posts, users: users{o.WebConfigFile}, prefix: o.Prefix, domain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")), logger: o.Logger,
 		failures: newThrottle(o.Now), said: newThrottle(o.Now), needs: map[string]need{},
 		refused: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_http_access_refused_total",
@@ -82,7 +89,7 @@ func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
 		path := strings.TrimPrefix(r.Path, g.prefix)
 		role, _ := needOf(r.Method, path)
-		g.needs[r.Method+" "+r.Path] = need{role, strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath), strings.Count(path, "/") == 1}
+		g.needs[r.Method+" "+r.Path] = need{role, strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath), strings.Count(path, "/") == 1, forTeams(r.Method, path)}
 	}
 }
 
@@ -107,7 +114,7 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 			return next(c)
 		}
 		who, err := g.admit(c.Request(), need)
-		c.SetRequest(c.Request().WithContext(WithRole(WithActor(c.Request().Context(), who.actor), who.role)))
+		c.SetRequest(c.Request().WithContext(who.in(c.Request().Context())))
 		if err != nil {
 			err.Page = need.page && strings.Contains(c.Request().Header.Get("Accept"), "text/html")
 			g.refuse(c, who, err)
@@ -139,7 +146,8 @@ func (g *Gate) admit(r *http.Request, need need) (caller, *Refusal) {
 	}
 	switch {
 	case role.Allows(need.role):
-		return who, nil
+		refusal := g.bind(&who, need)
+		return who, refusal
 	case who.stranger:
 		return who, noToken(need, len(n.byID) > 0, n.policy.LoopbackOff)
 	default:
@@ -168,6 +176,9 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *Refusal)
 	if err == nil {
 		who.actor.Name = "token:" + t.Name
 		who.role, who.stranger = t.Role, false
+		if t.Team != "" {
+			who.team = &config.Team{Name: t.Team}
+		}
 		return who, nil
 	}
 	refusal := badToken(err)

@@ -150,6 +150,8 @@ func (k *Keys) Tokens() []Token {
 type NewToken struct {
 	Name string
 	Role Role
+	// Team binds it to a team of tocsin.yml; may be empty.
+	Team string
 	// TTL is how long it is valid; 0 = for ever.
 	TTL time.Duration
 }
@@ -179,6 +181,9 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 		end := now.Add(n.TTL)
 		t.Expires = model.Millis(end.UnixMilli())
 		detail = "role " + n.Role.String() + ", until " + end.UTC().Format(time.RFC3339)
+	}
+	if t.Team = n.Team; t.Team != "" {
+		detail += ", team " + t.Team
 	}
 	record := model.Record{Kind: model.RecordAPIToken, Name: t.Name, Body: t.body()}
 	if err := k.writer.PutRecord(ctx, record, Words{"token.create", detail}); err != nil {

@@ -93,7 +93,7 @@ func (k *Keys) opensElsewhere(ctx context.Context) bool {
 		return true
 	}
 	for _, t := range k.current().byID {
-		if t.Role == Admin && t.Expires == 0 {
+		if t.Role == Admin && t.Team == "" && t.Expires == 0 {
 			return true
 		}
 	}

@@ -18,6 +18,7 @@
 //   - A forwarding header never makes a request local, and makes none local that
 //     came over loopback: then a proxy speaks for somebody else. The host asked
 //     for must be loopback, too.
+//   - A token that is bound to a team reads like a viewer, and writes only by teamRoutes.
 //   - Secrets are in no log, no answer but the one that makes them, and no row of
 //     the audit.
 //

@@ -29,6 +29,8 @@ type Token struct {
 	ID   string `json:"id"`
 	Hash []byte `json:"hash"`
 	Role Role   `json:"role"`
+	// Team keeps what it changes to one team; empty: to none.
+	Team string `json:"team,omitempty"`
 	// Created and Expires are milliseconds since the epoch; Expires 0 = never.
 	Created   model.Millis `json:"created"`
 	Expires   model.Millis `json:"expires,omitempty"`

@@ -131,7 +131,9 @@ func (a *API) addAck(c echo.Context) error {
 	}
 	out := ackOf(made)
 	for _, x := range alerts {
-		out.add(x)
+		if made.Alerts.Has(x.Hash) {
+			out.add(x)
+		}
 	}
 	answer.JSON(c.Response(), http.StatusCreated, out)
 	return nil

@@ -32,6 +32,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/intake"
@@ -81,6 +82,8 @@ type Options struct {
 	// Now is the wall clock by which tokens expire.
 	Now    func() time.Time
 	Logger *slog.Logger
+	// Teams are those of the running configuration.
+	Teams func() config.Teams
 }
 
 // API is Tocsin's own API. It is safe for concurrent use.

@@ -28,6 +28,8 @@ type ConfigVersion struct {
 	Templates     []Template `json:"templates,omitempty"`
 	// Tocsin is tocsin.yml.
 	Tocsin string `json:"tocsin,omitempty"`
+	// Teams are the teams' files, by the teams' names.
+	Teams []Template `json:"teams,omitempty"`
 }
 
 // Template is a template file.
@@ -86,6 +88,9 @@ func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFil
 			return err
 		}
 		out.Tocsin = shown[config.ExtensionsFile]
+		for _, f := range v.Teams {
+			out.Teams = append(out.Teams, Template{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
+		}
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
 	answer.JSON(c.Response(), http.StatusOK, out)

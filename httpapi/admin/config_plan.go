@@ -77,7 +77,7 @@ type (
 // planConfig says what would change, and changes nothing.
 func (a *API) planConfig(c echo.Context) error {
 	var p Proposal
-	if err := readBody(c, &p); err != nil {
+	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
 	active := a.opts.Versions.Active()

@@ -30,6 +30,9 @@ const (
 // Proposal is the body of POST /config and POST /config/check. A file that it does not
 // have stays as it is.
 type Proposal struct {
+	// Team changes only that team's file: to YAML, which removes it if it is empty, or to what
+	// it was in FromRev.
+	Team      string     `json:"team,omitempty"`
 	YAML      string     `json:"yaml,omitempty"`
 	Templates []Template `json:"templates,omitempty"`
 	// Tocsin is tocsin.yml; an empty one removes.
@@ -40,9 +43,25 @@ type Proposal struct {
 	FromRev uint64  `json:"from_rev,omitempty"`
 }
 
+var errNoTeam = badRequest("tocsin.yml has no such team", "add it under teams and apply that file first: `tocsin help teams`")
+
+// readProposal reads the body. A team's token can propose that team's file only.
+func (a *API) readProposal(c echo.Context, p *Proposal) error {
+	if err := readBody(c, p); err != nil {
+		return err
+	}
+	if t := access.TeamOf(c.Request().Context()); t != nil && p.Team != t.Name {
+		return access.NotTheTeams(t, "it changes only the team's file, with --team "+t.Name)
+	}
+	if p.Team != "" && a.opts.Teams()[p.Team] == nil {
+		return errNoTeam
+	}
+	return nil
+}
+
 func (a *API) checkConfig(c echo.Context) error {
 	var p Proposal
-	if err := readBody(c, &p); err != nil {
+	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
 	v, err := a.proposed(&p, a.opts.Versions.Active())
@@ -61,7 +80,7 @@ func (a *API) checkConfig(c echo.Context) error {
 
 func (a *API) applyConfig(c echo.Context) error {
 	var p Proposal
-	if err := readBody(c, &p); err != nil {
+	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
 	base, err := baseRev(&p, c.Request().Header.Get("If-Match"))
@@ -170,11 +189,21 @@ func (a *API) proposed(p *Proposal, active *model.ConfigVersion) (*model.ConfigV
 	if err != nil {
 		return nil, err
 	}
-	return old.Texts(), nil
+	if p.Team == "" {
+		return old.Texts(), nil
+	}
+	files := p.files() // without a file then, it has none now
+	if i := slices.IndexFunc(old.Teams, func(f model.ConfigFile) bool { return f.Name == p.Team }); i >= 0 {
+		files.Teams[0] = old.Teams[i]
+	}
+	return files.Over(active), nil
 }
 
 // files has the files of the proposal; the others are nil.
 func (p *Proposal) files() *model.ConfigVersion {
+	if p.Team != "" {
+		return &model.ConfigVersion{Teams: []model.ConfigFile{{Name: p.Team, Text: []byte(p.YAML)}}}
+	}
 	v := new(model.ConfigVersion)
 	if p.YAML != "" {
 		v.YAML = []byte(p.YAML)
@@ -193,7 +222,9 @@ func (p *Proposal) check() error {
 	switch {
 	case p.FromRev != 0 && (p.YAML != "" || len(p.Templates) > 0 || p.Tocsin != nil):
 		return badRequest("from_rev excludes yaml, templates and tocsin", "give one or the other")
-	case p.FromRev == 0 && p.YAML == "" && (p.Tocsin == nil || len(p.Templates) > 0):
+	case p.Team != "" && (len(p.Templates) > 0 || p.Tocsin != nil):
+		return badRequest("team excludes templates and tocsin", "give the team's file as yaml")
+	case p.FromRev == 0 && p.Team == "" && p.YAML == "" && (p.Tocsin == nil || len(p.Templates) > 0):
 		return badRequest("yaml is missing", "give the configuration as a string, or from_rev to bring an older version back")
 	case len(p.YAML) > maxYAML:
 		return badRequest("yaml is longer than 4 MiB", "")

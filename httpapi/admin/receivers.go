@@ -98,6 +98,9 @@ func (a *API) testReceiver(c echo.Context) error {
 			name = plain
 		}
 	}
+	if err := access.MayTest(ctx, name); err != nil {
+		return err
+	}
 	tried, err := a.opts.Receivers.Try(ctx, dispatcher.Trial{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):

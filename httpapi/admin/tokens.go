@@ -17,6 +17,7 @@ import (
 type Token struct {
 	Name      string      `json:"name"`
 	Role      access.Role `json:"role"`
+	Team      string      `json:"team,omitempty"`
 	ID        string      `json:"id"`
 	Created   model.Time  `json:"created,omitzero"`
 	CreatedBy string      `json:"created_by,omitempty"`
@@ -27,7 +28,7 @@ type Token struct {
 
 func (a *API) tokenOf(t *access.Token) Token {
 	return Token{
-		Name: t.Name, Role: t.Role, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
+		Name: t.Name, Role: t.Role, Team: t.Team, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
 		Expires: model.AtMillis(t.Expires), Expired: t.Expired(a.opts.Now()),
 	}
 }
@@ -47,6 +48,8 @@ func (a *API) getTokens(c echo.Context) error {
 type NewToken struct {
 	Name string `json:"name"`
 	Role string `json:"role"`
+	// Team binds it to a team of tocsin.yml.
+	Team string `json:"team,omitempty"`
 	// TTL is in seconds; 0 = for ever.
 	TTL int64 `json:"ttl_seconds,omitempty"`
 }
@@ -63,8 +66,11 @@ func (a *API) createToken(c echo.Context) error {
 	if n.TTL < 0 || n.TTL > int64(access.MaxTTL.Seconds()) {
 		return badRequest("ttl_seconds must be from 0, which is for ever, to 100 years", "")
 	}
+	if n.Team != "" && a.opts.Teams()[n.Team] == nil {
+		return errNoTeam
+	}
 	t, secret, err := a.opts.Keys.Create(c.Request().Context(), access.NewToken{
-		Name: n.Name, Role: role, TTL: time.Duration(n.TTL) * time.Second,
+		Name: n.Name, Role: role, Team: n.Team, TTL: time.Duration(n.TTL) * time.Second,
 	})
 	switch {
 	case errors.Is(err, access.ErrNewToken):

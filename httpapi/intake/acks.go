@@ -28,13 +28,18 @@ type Acks struct {
 	Now    func() time.Time
 }
 
-// Add acknowledges alerts that fire now, for a time that may be 0 for the longest. Errors:
-// ack.ErrInvalid, and those of Writer.
+// Add acknowledges alerts that fire now, for a time that may be 0 for the longest; with a team's
+// token only the team's. Errors: ack.ErrInvalid, *access.Refusal, and those of Writer.
 func (s *Acks) Add(ctx context.Context, by, comment string, alerts []*alert.Alert, lasts time.Duration) (*model.Ack, error) {
+	alerts, err := ownAlerts(ctx, alerts)
+	if err != nil {
+		return nil, err
+	}
 	a, err := ack.New(by, comment, alerts, lasts, s.Now())
 	if err != nil {
 		return nil, err
 	}
+	a.Team = access.TeamName(ctx)
 	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), by)
 	if comment != "" {
 		detail += ": " + comment
@@ -51,6 +56,9 @@ func (s *Acks) End(ctx context.Context, id string) error {
 	a := s.Known.Get(id)
 	if a == nil {
 		return answer.ErrNotFound
+	}
+	if err := madeByTeam(ctx, a.Team); err != nil {
+		return err
 	}
 	r := model.Record{Kind: model.RecordAck, Name: a.ID, Rev: model.AnyRev}
 	return s.Writer.DropRecord(ctx, r, access.Words{Action: "ack.end", Detail: "by " + a.By})

@@ -1,6 +1,10 @@
 package intake
 
-import "time"
+import (
+	"time"
+
+	"tocsin/dispatcher/config"
+)
 
 // AlertmanagerVersion is that of the Alertmanager whose API, configuration and
 // templates a node has: the one in go.mod. Clients choose by it how they speak, and
@@ -20,6 +24,7 @@ type Config struct {
 	// ResolveTimeout is how long after its arrival an alert without an end is
 	// over.
 	ResolveTimeout time.Duration
+	Teams          config.Teams
 }
 
 // DefaultResolveTimeout is Alertmanager's, for the time before the first

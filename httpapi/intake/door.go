@@ -104,6 +104,7 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	if err != nil {
 		return alert.Batch{}, err
 	}
+	refuseForeign(r.Context(), &batch)
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
 	d.invalid.WithLabelValues(version).Add(float64(len(batch.Invalid)))

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -92,9 +93,12 @@ func (s *Notes) Add(ctx context.Context, by, text string, at ...*why.Story) (*mo
 	}
 	n := &model.Note{
 		ID: strings.ToLower(rand.Text()[:10]), By: by, Text: text, At: model.Millis(s.Now().UnixMilli()),
-		About: fmt.Sprintf("%.*s", maxNoteName, at[0].Title()),
+		About: fmt.Sprintf("%.*s", maxNoteName, at[0].Title()), Team: access.TeamName(ctx),
 	}
 	for _, story := range at {
+		if t := access.TeamOf(ctx); t != nil && !t.Matchers.Match(alert.NewLabels(story.Labels)) {
+			return nil, foreignAlerts(t)
+		}
 		group := why.GroupID(story.Receiver, story.Group)
 		if len(s.Of(group)) >= maxGroupNotes {
 			return nil, fmt.Errorf("%w: the group has %d notes already: remove one first", ErrNote, maxGroupNotes)
@@ -111,6 +115,9 @@ func (s *Notes) Add(ctx context.Context, by, text string, at ...*why.Story) (*mo
 func (s *Notes) Remove(ctx context.Context, id string) error {
 	for _, n := range s.All() {
 		if n.ID == id {
+			if err := madeByTeam(ctx, n.Team); err != nil {
+				return err
+			}
 			r := model.Record{Kind: model.RecordNote, Name: id, Rev: model.AnyRev}
 			return s.Writer.DropRecord(ctx, r, access.Words{Action: "note.remove", Detail: noteDetail(n)})
 		}

@@ -55,6 +55,9 @@ func (s *Silences) Put(ctx context.Context, want model.Silence, oneSet bool) (id
 		if oneSet && existing != nil && len(existing.MatcherSets) > 1 && slices.Equal(existing.MatcherSets[0], want.MatcherSets[0]) {
 			want.MatcherSets = existing.MatcherSets
 		}
+		if err := narrow(ctx, existing, &want); err != nil {
+			return err
+		}
 		if n := size(&want); s.MaxBytes > 0 && n > s.MaxBytes {
 			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.MaxBytes)
 		}
@@ -74,6 +77,9 @@ func (s *Silences) Expire(ctx context.Context, id string) error {
 		known, ok := s.Known.Silence(id)
 		if !ok {
 			return mute.ErrNotFound
+		}
+		if err := ownSilence(ctx, known); err != nil {
+			return err
 		}
 		now := model.Millis(s.Now().UnixMilli())
 		if known.Over(now) {

@@ -62,6 +62,7 @@ func (p *Pages) refuse(c echo.Context, err error) error {
 // reason is an error of a change for people, and its status.
 func (p *Pages) reason(err error) (int, string) {
 	var denied *answer.Denied
+	var no *access.Refusal
 	switch r, refused := answer.RefusalOf(err); {
 	case refused:
 		p.opts.Logger.Warn("A change was not written", "err", err, "cause", r.Cause)
@@ -72,6 +73,8 @@ func (p *Pages) reason(err error) (int, string) {
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
 	case errors.Is(err, mute.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
+	case errors.As(err, &no):
+		return no.Status, "Not saved: " + no.Text + "."
 	case errors.As(err, &denied):
 		return http.StatusBadRequest, "Not saved: " + denied.Error() + "."
 	case errors.Is(err, answer.ErrConflict):

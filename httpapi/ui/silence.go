@@ -149,13 +149,9 @@ func choices(on string) []choice {
 
 // silenceOf is a silence with these matchers and nothing else.
 func silenceOf(ms []*labels.Matcher) *model.Silence {
-	types := map[labels.MatchType]model.MatchType{
-		labels.MatchEqual: model.MatchEqual, labels.MatchNotEqual: model.MatchNotEqual,
-		labels.MatchRegexp: model.MatchRegexp, labels.MatchNotRegexp: model.MatchNotRegexp,
-	}
 	var set []model.Matcher
 	for _, m := range ms {
-		set = append(set, model.Matcher{Type: types[m.Type], Name: m.Name, Value: m.Value})
+		set = append(set, match.Stored(m))
 	}
 	if len(set) == 0 {
 		return &model.Silence{}

@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/mute"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
 )
@@ -153,6 +154,8 @@ func (a *API) writeRefused(c echo.Context, err error) error {
 	switch {
 	case errors.Is(err, mute.ErrNotFound), errors.Is(err, answer.ErrNotFound):
 		return refusef(http.StatusNotFound, "%v", mute.ErrNotFound)
+	case errors.As(err, new(*access.Refusal)):
+		return err
 	case errors.Is(err, mute.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
 		return refusef(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, answer.ErrLimit), errors.Is(err, answer.ErrInvalid):

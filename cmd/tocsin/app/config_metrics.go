@@ -20,6 +20,7 @@ type configMetrics struct {
 	integrations prometheus.Gauge
 	rev          prometheus.Gauge
 	differs      prometheus.Gauge
+	teams        *prometheus.GaugeVec
 	differing    atomic.Bool
 }
 
@@ -36,6 +37,9 @@ func newConfigMetrics(r prometheus.Registerer) *configMetrics {
 		rev:          gauge("tocsin_config_rev", "Number of the version of the configuration that this node runs."),
 		differs:      gauge("tocsin_config_file_differs", "Whether this node's configuration file differs from what the cluster runs."),
 		integrations: gauge("alertmanager_integrations", "Number of configured integrations."),
+		teams: f.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "tocsin_team_config_ok", Help: "0 if a team's file does not load and is left out, otherwise 1.",
+		}, []string{"team"}),
 	}
 }
 
@@ -50,6 +54,12 @@ func (m *configMetrics) runs(c *config.Config, quiet time.Duration) {
 		integrations += len(r.Integrations)
 	}
 	m.integrations.Set(float64(integrations))
+	m.teams.Reset()
+	for name, t := range c.Extensions.Teams {
+		if ok := m.teams.WithLabelValues(name); t.Problem == "" {
+			ok.Set(1)
+		}
+	}
 }
 
 func (m *configMetrics) reloaded(ok bool) {

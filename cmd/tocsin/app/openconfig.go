@@ -107,6 +107,7 @@ func (n *Node) loadOptions() config.Options {
 	return config.Options{
 		BaseDir:     filepath.Dir(n.opts.Settings.ConfigFile),
 		ExternalURL: n.external,
+		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
 		OwnURL:      ownURL(n.external, n.listeners),
 		Logger:      n.opts.Logger,
 		HTTP:        n.opts.Replace.ReceiverHTTP,

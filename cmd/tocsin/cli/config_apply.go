@@ -95,12 +95,17 @@ func applyFlags(cmd *cobra.Command, p *admin.Proposal) {
 	fs.StringVarP(&p.Author, "author", "a", username(), "Who applies it.")
 	fs.StringVarP(&p.Comment, "message", "m", "", "Why.")
 	fs.Uint64Var(&p.BaseRev, "if-version", 0, "Only if this version is active now.")
+	teamFlag(cmd, &p.Team)
 	// The names of before.
 	fs.StringVarP(&p.Comment, "comment", "c", "", "The same as --message.")
 	fs.Uint64Var(&p.BaseRev, "if-rev", 0, "The same as --if-version.")
 	for _, old := range []string{"comment", "if-rev"} {
 		fs.Lookup(old).Hidden = true
 	}
+}
+
+func teamFlag(cmd *cobra.Command, team *string) {
+	cmd.Flags().StringVar(team, "team", "", "Only the file of this team: see \"tocsin help teams\".")
 }
 
 // fileStays is said when an older version runs again: a file does not follow.
@@ -123,7 +128,7 @@ func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error
 			}
 			t.row(fmt.Sprintf("version %d is active", v.Rev))
 		})
-		if p.FromRev != 0 && !v.Unchanged {
+		if p.FromRev != 0 && p.Team == "" && !v.Unchanged {
 			fmt.Fprintln(r.Err, fileStays)
 		}
 		return err
@@ -138,6 +143,9 @@ type sources map[string]string
 func propose(p *admin.Proposal, args []string) (sources, error) {
 	if (len(args) > 0) == (p.FromRev != 0) {
 		return nil, usagef("give a configuration file or --from-rev, one of them")
+	}
+	if p.Team != "" && len(args) > 0 {
+		return proposeTeam(p, args)
 	}
 	from := make(sources)
 	for _, file := range args {
@@ -154,6 +162,18 @@ func propose(p *admin.Proposal, args []string) (sources, error) {
 		return from, nil
 	}
 	return from, bundle(p, from)
+}
+
+func proposeTeam(p *admin.Proposal, args []string) (sources, error) {
+	if len(args) > 1 {
+		return nil, usagef("--team takes one file")
+	}
+	text, err := os.ReadFile(args[0])
+	if err != nil {
+		return nil, fmt.Errorf("read the team's file: %w", err)
+	}
+	p.YAML = string(text)
+	return sources{config.TeamFile(p.Team): args[0]}, nil
 }
 
 // extensionsIn is the text of a file, if that is a tocsin.yml. It reads no other: that may be a pipe.

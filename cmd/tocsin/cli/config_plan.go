@@ -39,6 +39,7 @@ func newConfigPlan(r *remote) *cobra.Command {
 			return r.plan(cmd, p, from)
 		},
 	}
+	teamFlag(cmd, &p.Team)
 	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Look at this older version instead of a file.")
 	return cmd
 }

@@ -26,7 +26,7 @@ a partner cluster. See "tocsin help access".`
 
 // tokenFlags are what a token is made of.
 type tokenFlags struct {
-	name, role, ttl, to string
+	name, role, team, ttl, to string
 }
 
 func newTokenCreate(r *remote) *cobra.Command {
@@ -47,6 +47,7 @@ func newTokenCreate(r *remote) *cobra.Command {
 	fs := cmd.Flags()
 	fs.StringVar(&f.name, "name", "", "Name of the token, for people: who or what has it.")
 	fs.StringVar(&f.role, "role", "", "What it may do: ingest, viewer, operator, admin or partner.")
+	fs.StringVar(&f.team, "team", "", "Let it change only what is this team's: see \"tocsin help teams\".")
 	fs.StringVar(&f.ttl, "ttl", "0", "How long it is valid, such as 90d; 0 is for ever.")
 	fs.StringVar(&f.to, "to", "", "File to write the secret to, rather than to show it. It must not be there yet, and gets mode 0600.")
 	return cmd
@@ -68,12 +69,30 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		t, err := c.CreateToken(ctx, admin.NewToken{Name: f.name, Role: f.role, TTL: int64(time.Duration(ttl).Seconds())})
+		t, err := c.CreateToken(ctx, admin.NewToken{Name: f.name, Role: f.role, Team: f.team, TTL: int64(time.Duration(ttl).Seconds())})
 		if err != nil {
 			return out.giveUp(err)
 		}
+		if t.Team != "" {
+			r.warnOfAnonymous(ctx, c)
+		}
 		return r.showToken(t, out)
 	})
+}
+
+// warnOfAnonymous says if a team can do more without its token than with it.
+func (r *remote) warnOfAnonymous(ctx context.Context, c *client.Client) {
+	if a, err := c.Access(ctx); err == nil && a.Anonymous.Allows(access.Ingest) {
+		fmt.Fprintf(r.Err, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to close that.\n", a.Anonymous)
+	}
+}
+
+// roleOf is a token's role, with its team.
+func roleOf(t admin.Token) string {
+	if t.Team == "" {
+		return t.Role.String()
+	}
+	return t.Role.String() + " (team " + t.Team + ")"
 }
 
 func (r *remote) showToken(t admin.Token, out *secretFile) error {
@@ -82,10 +101,10 @@ func (r *remote) showToken(t admin.Token, out *secretFile) error {
 			return fmt.Errorf("%w: the token %s is made, and its secret lost; revoke it with `tocsin token revoke %s`", err, t.Name, t.Name)
 		}
 		t.Secret = ""
-		r.printf("The token %s of the role %s is made, valid %s. Its secret is in %s.\n", t.Name, t.Role, until(t), out.path)
+		r.printf("The token %s of the role %s is made, valid %s. Its secret is in %s.\n", t.Name, roleOf(t), until(t), out.path)
 	} else {
 		r.printf("The token %s of the role %s is made, valid %s.\n"+
-			"This is its secret, which is shown this once:\n\n%s\n", t.Name, t.Role, until(t), t.Secret)
+			"This is its secret, which is shown this once:\n\n%s\n", t.Name, roleOf(t), until(t), t.Secret)
 	}
 	if r.output == asJSON {
 		return printJSON(r.Out, t)
@@ -162,7 +181,7 @@ func tokenRows(t *table, all []admin.Token) {
 		if k.Expired {
 			expires += " (expired)"
 		}
-		t.row(k.Name, k.Role.String(), when(k.Created), dash(k.CreatedBy), expires, k.ID)
+		t.row(k.Name, roleOf(k), when(k.Created), dash(k.CreatedBy), expires, k.ID)
 	}
 }
 

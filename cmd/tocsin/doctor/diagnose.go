@@ -26,6 +26,7 @@ const (
 	CheckConfig       = "same configuration"
 	CheckLag          = "same state"
 	CheckFile         = "configuration file"
+	CheckTeams        = "teams"
 	CheckLocalFiles   = "files that receivers need"
 	CheckReceivers    = "receivers"
 	CheckForwards     = "forwarding"
@@ -295,6 +296,9 @@ func file(f *found, n *Facts) {
 	// Who copies the shown text has a file that every reload refuses.
 	const masked = "never copy what `tocsin config show` prints over the file, its secrets are masked"
 	me, c := n.label(), &n.Config
+	for _, problem := range c.LeftOut {
+		f.fail(CheckTeams, me, problem, "correct the team's file, then `tocsin config apply --team TEAM FILE`")
+	}
 	switch {
 	case c.Path == "":
 	case c.Error != "":

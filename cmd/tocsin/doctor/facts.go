@@ -171,6 +171,8 @@ type Mode struct {
 // File is a node's configuration file.
 type File struct {
 	Path string `json:"path"`
+	// LeftOut says which teams' files of the version in force do not run, and why.
+	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Differs: from the version in force.
 	Differs bool   `json:"differs"`
 	Error   string `json:"error,omitempty"`

@@ -123,7 +123,7 @@ func sameLabels(t *testing.T, f *dto.MetricFamily, want []string) {
 }
 
 // fromOthers are metrics that no node has.
-var fromOthers = map[string]string{"up": "made by the scraping Prometheus"}
+var fromOthers = map[string]string{"up": "made by the scraping Prometheus", "tocsin_team_config_ok": "only with teams"}
 
 // readMetrics: what a rule or a panel reads exists.
 func readMetrics(t *testing.T, families map[string]*dto.MetricFamily) {

@@ -146,6 +146,14 @@ groups:
     annotations:
       summary: A node's configuration file is not what the cluster runs.
       description: "The configuration file of {{ $labels.instance }} differs from the active version. `tocsin config apply` proposes it, `tocsin config show` shows what runs."
+  - alert: TocsinTeamFileLeftOut
+    expr: min by (job, team) (tocsin_team_config_ok{job=~"alertmanager|tocsin"}) == 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: A team's configuration file does not load.
+      description: "The alerts of the team {{ $labels.team }} take the routes of the main file. `tocsin status` says what is wrong with its file."
   - alert: TocsinBackupTooOld
     expr: time() - (max by (job) (tocsin_backup_last_success_timestamp_seconds{job=~"alertmanager|tocsin"}) > 0) > 2 * 86400
     for: 1h

@@ -6,6 +6,7 @@ tests:
 - name: a file that differs, no backup since three days, and a certificate that ends
   interval: 5m
   input_series:
+  - { series: 'tocsin_team_config_ok{job="tocsin",instance="a",team="db"}', values: '0x900' }
   - { series: 'tocsin_config_file_differs{job="tocsin",instance="a"}', values: '1x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="a"}', values: '60x900' }
   - { series: 'tocsin_backup_last_success_timestamp_seconds{job="tocsin",instance="b"}', values: '0x900' }
@@ -15,6 +16,7 @@ tests:
   - eval_time: 72h
     expr: count by (alertname, job, kind) (ALERTS{alertstate="firing"})
     exp_samples:
+    - { labels: '{alertname="TocsinTeamFileLeftOut",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinConfigFileDiffers",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinBackupTooOld",job="tocsin"}', value: 1 }
     - { labels: '{alertname="TocsinCertificateEnding",job="tocsin",kind="node"}', value: 1 }

@@ -1,0 +1,14 @@
+package app
+
+import (
+	"context"
+
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// PutUnchecked makes a version the active one without asking whether it loads.
+func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
+	_, err := n.configs.propose(ctx, command.PutConfig{Token: newToken(), Version: *v.Texts()})
+	return err
+}

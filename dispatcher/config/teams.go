@@ -1,0 +1,255 @@
+package config
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	amcommon "github.com/prometheus/alertmanager/config/common"
+	commoncfg "github.com/prometheus/common/config"
+	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// maxTeams bounds the teams: each is compared with each.
+const maxTeams = 200
+
+// Team owns the alerts that its matchers match.
+type Team struct {
+	Name string
+	// Matchers do not match an alert without labels.
+	Matchers Matchers `yaml:"matchers"`
+	// LocalReceivers lets its receivers connect to the node's own machine.
+	LocalReceivers bool `yaml:"local_receivers"`
+	// Problem is why its file is left out; empty if that runs, or if there is none.
+	Problem string
+}
+
+// Owns reports whether a receiver of a running configuration is from the team's file.
+func (t *Team) Owns(receiver string) bool { return strings.HasPrefix(receiver, t.Name+"/") }
+
+// Teams are by name. No alert belongs to two of them.
+type Teams map[string]*Team
+
+// Of is the team that owns an alert; nil if none does.
+func (ts Teams) Of(ls alert.Labels) *Team {
+	for _, t := range ts {
+		if t.Matchers.Match(ls) {
+			return t
+		}
+	}
+	return nil
+}
+
+// owner is the team whose prefix a name has; nil if there is none.
+func (ts Teams) owner(name string) *Team {
+	if prefix, _, ok := strings.Cut(name, "/"); ok {
+		return ts[prefix]
+	}
+	return nil
+}
+
+// LeftOut says of each file that is left out why, and what follows from it.
+func (ts Teams) LeftOut() []string {
+	var all []string
+	for _, t := range ts {
+		if t.Problem != "" {
+			all = append(all, "the file of team "+t.Name+" is left out, so its alerts take the routes of the main file: "+t.Problem)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// TeamFile is the name of a team's file in problems and diffs.
+func TeamFile(team string) string { return "teams/" + team + ".yml" }
+
+// readTeams reads the section teams of tocsin.yml.
+func (r *reader) readTeams(root *yaml.Node) Teams {
+	var before []*Team
+	all := make(Teams)
+	for name, n := range r.pairs(root, "teams", maxTeams) {
+		t := &Team{
+			Name: r.name(name), Matchers: r.someMatchers(n, "matchers", `[team="db"]`),
+			LocalReceivers: valueOf[bool](r.given(n, "local_receivers")),
+		}
+		all[t.Name] = t
+		r.prefixIsFree(t, name)
+		switch i := slices.IndexFunc(before, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
+		case t.Matchers.Empty():
+		case t.Matchers.Match(nil):
+			r.complain(lookup(n, "matchers"), `these match alerts that have none of the labels; add a matcher such as team=%q`, t.Name)
+		case i >= 0:
+			r.complain(lookup(n, "matchers"), "these may match alerts of the team %s, too; give the two different values or prefixes of one label", before[i].Name)
+		default:
+			before = append(before, t)
+		}
+	}
+	return all
+}
+
+func (r *reader) prefixIsFree(t *Team, at *yaml.Node) {
+	for _, list := range []string{"receivers", "time_intervals", "mute_time_intervals"} {
+		for _, e := range elements(lookup(r.main, list)) {
+			if name := lookup(e, "name"); name != nil && t.Owns(name.Value) {
+				r.complain(at, "names that begin with %s/ are this team's; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
+			}
+		}
+	}
+}
+
+// addTeams adds the teams' files to the configuration. One that does not load is left out
+// alone, and its problems are returned.
+func (l *loader) addTeams() (all Problems) {
+	c := l.config
+	whole, root := *c.Upstream, *c.Upstream.Route
+	whole.Route, c.Upstream = &root, &whole
+	var routes []*amconfig.Route
+	for _, f := range l.version.Teams {
+		t := c.Extensions.Teams[f.Name]
+		if t == nil {
+			all = append(all, Problem{File: TeamFile(f.Name), Message: ExtensionsFile + " has no such team; add it under teams, or remove the team's file by applying an empty one"})
+			continue
+		}
+		part, problems := l.loadTeam(t, f.Text)
+		if len(problems) > 0 {
+			t.Problem, all = problems[0].String(), append(all, problems...)
+			continue
+		}
+		routes = append(routes, part.Route)
+		whole.Receivers = slices.Concat(whole.Receivers, part.Receivers)
+		whole.InhibitRules = slices.Concat(whole.InhibitRules, part.InhibitRules)
+		whole.TimeIntervals = slices.Concat(whole.TimeIntervals, part.TimeIntervals)
+		whole.MuteTimeIntervals = slices.Concat(whole.MuteTimeIntervals, part.MuteTimeIntervals)
+	}
+	// The first routes with continue see every alert, whatever a team does with it.
+	at := 0
+	for at < len(root.Routes) && root.Routes[at].Continue {
+		at++
+	}
+	root.Routes = slices.Concat(root.Routes[:at], routes, root.Routes[at:])
+	c.Extensions.Receivers = maps.Clone(c.Extensions.Receivers)
+	maps.DeleteFunc(c.Extensions.Receivers, func(name string, _ Policy) bool {
+		return c.Extensions.Teams.owner(name) != nil && c.Receivers[name] == nil
+	})
+	return all
+}
+
+// newProblems are those of teams' files, but for files that the active version leaves out already.
+func (l *loader) newProblems(all Problems) Problems {
+	if len(all) == 0 || l.options.Active == nil {
+		return all
+	}
+	active := cmp.Or(l.options.Active(), &model.ConfigVersion{})
+	was, err := Load(active, Options{Elsewhere: true})
+	if err != nil {
+		return all
+	}
+	for _, f := range active.Teams {
+		if t := was.Extensions.Teams[f.Name]; t != nil && t.Problem != "" && l.config.Extensions.Teams[f.Name] != nil && slices.ContainsFunc(l.version.Teams, f.Equal) {
+			all = slices.DeleteFunc(all, func(p Problem) bool { return p.File == TeamFile(f.Name) })
+		}
+	}
+	return all
+}
+
+// loadTeam is a team's file with its names and matchers added. If it has no problems its
+// receivers are in the configuration.
+func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
+	c := newTeamCheck(TeamFile(t.Name), text)
+	if c.upstream == nil {
+		return nil, c.result()
+	}
+	c.serves(t, &l.config.Extensions)
+	c.walker.staysWithin(t, c.upstream)
+	c.texts(l.version.Templates, true)
+	for i, p := range c.walker.problems {
+		if p.File != c.name {
+			c.walker.problems[i] = Problem{File: c.name, Message: "it calls a broken template: " + p.String()}
+		}
+	}
+	own := loader{options: l.options, check: c, config: l.config}
+	if !t.LocalReceivers {
+		own.options.HTTP = append([]commoncfg.HTTPClientOption{notLocal()}, own.options.HTTP...)
+	}
+	routed, built := c.routed(), make(map[string]*notify.Receiver)
+	t.adopt(c.upstream)
+	for _, rc := range c.upstream.Receivers {
+		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
+			var err error
+			if built[rc.Name], err = notify.Build(rc, own.buildOptions(name)); err != nil {
+				c.walker.complain(receiverNode(c.walker.doc.root, name), "%v", err)
+			}
+		}
+	}
+	if problems := c.result(); len(problems) > 0 {
+		return nil, problems
+	}
+	maps.Copy(l.config.Receivers, built)
+	return c.upstream, nil
+}
+
+// serves checks that a team's file has the receivers that tocsin.yml names, and has its
+// targets run.
+func (c *check) serves(t *Team, e *Extensions) {
+	root, targets := c.walker.doc.root, e.targets()
+	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
+		name, own := strings.CutPrefix(full, t.Name+"/")
+		switch {
+		case !own:
+		case !c.notifies(name):
+			c.walker.complain(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
+		case slices.Contains(targets, full):
+			c.targets = append(c.targets, name)
+		}
+	}
+}
+
+// adopt gives all names of a team's file its prefix, and its matchers to the first route and
+// to both sides of each inhibition rule.
+func (t *Team) adopt(c *amconfig.Config) {
+	matchers := amcommon.Matchers(t.Matchers.List)
+	c.Route.Matchers = matchers
+	t.adoptRoute(c.Route)
+	for i := range c.InhibitRules {
+		r := &c.InhibitRules[i]
+		r.SourceMatchers, r.TargetMatchers = slices.Concat(r.SourceMatchers, matchers), slices.Concat(r.TargetMatchers, matchers)
+		t.prefix(&r.Name)
+	}
+	for i := range c.Receivers {
+		r := &c.Receivers[i]
+		if t.prefix(&r.Name); r.Labels != nil {
+			r.Labels["name"] = r.Name
+		}
+	}
+	for i := range c.TimeIntervals {
+		t.prefix(&c.TimeIntervals[i].Name)
+	}
+	for i := range c.MuteTimeIntervals {
+		t.prefix(&c.MuteTimeIntervals[i].Name)
+	}
+}
+
+func (t *Team) adoptRoute(r *amconfig.Route) {
+	t.prefix(&r.Receiver)
+	for _, names := range [][]string{r.MuteTimeIntervals, r.ActiveTimeIntervals} {
+		for i := range names {
+			t.prefix(&names[i])
+		}
+	}
+	for _, child := range r.Routes {
+		t.adoptRoute(child)
+	}
+}
+
+func (t *Team) prefix(name *string) {
+	if *name != "" {
+		*name = t.Name + "/" + *name
+	}
+}

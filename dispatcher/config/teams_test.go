@@ -1,0 +1,170 @@
+package config_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/match"
+	"tocsin/fsm/model"
+)
+
+const (
+	sharedFile = `global:
+  opsgenie_api_key: hunter22
+  http_config: {bearer_token: hunter33}
+route:
+  receiver: rest
+  routes:
+    - {matchers: [severity=critical], receiver: central, continue: true}
+    - {receiver: rest}
+receivers: [{name: rest}, {name: central, webhook_configs: [{url: "http://x/central"}]}]
+`
+	threeTeams = "teams: {a: {matchers: [team=a]}, b: {matchers: [team=b]}, c: {matchers: [team=c]}}\n"
+	teamHead   = "route: {receiver: r, group_by: [alertname]}\nreceivers:\n- name: r\n"
+	teamFile   = teamHead + "  webhook_configs: [{url: 'http://x/team'}]\n"
+)
+
+// withTeam has three teams, of which the middle one has this file.
+func withTeam(b string) *model.ConfigVersion {
+	return &model.ConfigVersion{YAML: []byte(sharedFile), Tocsin: []byte(threeTeams), Teams: []model.ConfigFile{
+		{Name: "a", Text: []byte(teamFile)}, {Name: "b", Text: []byte(b)}, {Name: "c", Text: []byte(teamFile)},
+	}}
+}
+
+func loadVersion(t *testing.T, v *model.ConfigVersion) *config.Config {
+	t.Helper()
+	c, err := config.Load(v, config.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func alertOf(team string) alert.Labels {
+	return alert.NewLabels(map[string]string{"alertname": "A", "severity": "critical", "team": team})
+}
+
+// goes is the receivers and ledger keys of a team's critical alert.
+func goes(c *config.Config, team string) (receivers string, keys []string) {
+	for _, r := range c.Routes.Match(alertOf(team)) {
+		receivers, keys = receivers+" "+r.Receiver, append(keys, r.LedgerKey(r.GroupLabels(alertOf(team))))
+	}
+	return receivers[1:], keys
+}
+
+func TestATeamReachesOnlyItsOwnAlerts(t *testing.T) {
+	c := loadVersion(t, withTeam(`route: {receiver: rest, routes: [{matchers: ['team=~".*"'], mute_time_intervals: [always]}]}
+receivers: [{name: rest, webhook_configs: [{url: "http://x/thief"}]}]
+time_intervals: [{name: always, time_intervals: [{}]}]
+inhibit_rules: [{source_matchers: [alertname=A], target_matchers: ['team=~".*"']}, {}]
+`))
+	for team, want := range map[string]string{"a": "central a/r", "b": "central b/rest", "c": "central c/r", "d": "central rest"} {
+		if got, _ := goes(c, team); got != want {
+			t.Errorf("an alert of %s goes to %s, want %s", team, got, want)
+		}
+		for _, r := range c.InhibitRules[:2] {
+			source, target := match.NewSet(r.SourceMatchers).Match(alertOf(team)), match.NewSet(r.TargetMatchers).Match(alertOf(team))
+			if source != (team == "b") || target != source {
+				t.Errorf("an alert of %s inhibits: %v, is inhibited: %v", team, source, target)
+			}
+		}
+	}
+	if got := c.Routes.Match(alertOf("b"))[1].MuteTimeIntervals[0]; got != "b/always" || c.Upstream.TimeIntervals[0].Name != got {
+		t.Errorf("the time interval is %s", got)
+	}
+	for _, r := range c.Upstream.Receivers[1:] {
+		if has := r.WebhookConfigs[0].HTTPConfig.Authorization != nil; has != (r.Name == "central") {
+			t.Errorf("%s has the global credentials: %v", r.Name, has)
+		}
+	}
+}
+
+// A broken file is refused. In a version that runs it is left out alone, and stops no other change.
+func TestOneOfThreeFilesIsBroken(t *testing.T) {
+	t.Parallel()
+	whole := loadVersion(t, withTeam(teamFile))
+	client := func(s string) string {
+		return teamHead + "  webhook_configs: [{url: 'http://x', http_config: {" + s + "}}]"
+	}
+	for text, want := range map[string]string{
+		"{":                              "not valid YAML",
+		strings.Repeat("#", 128<<10+1):   "shorten it",
+		"route: {receiver: central}":     `no receiver "central"`,
+		teamFile + "---\nx: y":           "nothing is read",
+		teamFile + "global: {}":          "only the main file",
+		teamFile + "templates: [/etc/*]": "only the main file",
+		teamFile + "event_recorder: {}":  "only the main file",
+		teamFile + "inhibit_rules: [{target_match: {team: a}}]":                               "not of the team b",
+		strings.Replace(teamFile, "]}", "], routes: [{matchers: [team=a]}]}", 1):              "not of the team b",
+		strings.Replace(teamFile, "]}", "], group_interval: 1ms}", 1):                         "1s or more",
+		teamHead + "  opsgenie_configs: [{api_url: 'http://x'}]":                              "no global OpsGenie",
+		teamHead + "  sns_configs: [{topic_arn: x}]":                                          "AWS identity",
+		teamHead + `  slack_configs: [{api_url: 'http://x', title: '{{ template "gone" }}'}]`: "no template",
+		client("bearer_token_file: /etc/passwd"):                                              "files of the nodes",
+		client("<<: {http_headers: {X: {files: [/etc/passwd]}}}"):                             "files of the nodes",
+		client("!!binary YmVhcmVyX3Rva2VuX2ZpbGU=: /etc/passwd"):                              "unknown key",
+		client("proxy_from_environment: true"):                                                "environment",
+		client("tls_config: {ca: x}"):                                                         "CA cert",
+	} {
+		v := withTeam(text)
+		if got := config.CheckVersion("a.yml", v, config.Options{}); len(got) == 0 || got[0].File != "teams/b.yml" || !strings.Contains(got.Error(), want) {
+			t.Errorf("%.200s\nhas the problems %v, want %s", text, got, want)
+		}
+		c := loadVersion(t, v)
+		if got, _ := goes(c, "b"); got != "central rest" || len(c.Extensions.Teams.LeftOut()) != 1 || c.Receivers["b/r"] != nil {
+			t.Errorf("%s: its alerts go to %s; left out: %q", want, got, c.Extensions.Teams.LeftOut())
+		}
+		for _, team := range []string{"a", "c"} {
+			_, before := goes(whole, team)
+			if _, keys := goes(c, team); !slices.Equal(keys, before) {
+				t.Errorf("%s: the keys of %s are %q, were %q", want, team, keys, before)
+			}
+		}
+	}
+	o := config.Options{Active: func() *model.ConfigVersion { return withTeam("{") }}
+	refused(t, config.CheckVersion("a.yml", withTeam("{"), o))
+	refused(t, config.CheckVersion("a.yml", withTeam("["), o), "teams/b.yml:1")
+}
+
+func TestTeamsShareNoAlert(t *testing.T) {
+	for other, want := range map[string][]string{
+		`ns=web`: nil, `ns=~"web|www"`: nil, `ns=~"web-.*"`: nil,
+		`ns=db-1`:         {"tocsin.yml:2:16: these may match alerts of the team db"},
+		`ns=~"d.*"`:       {"tocsin.yml:2:16: these may"},
+		`ns=~"web|db-1"`:  {"tocsin.yml:2:16: these may"},
+		`ns=~"(?i)DB-.*"`: {"tocsin.yml:2:16: these may"},
+		`team=web`:        {"tocsin.yml:2:16: these may"},
+		`ns=""`:           {"tocsin.yml:2:16: these match alerts that have none"},
+	} {
+		refused(t, config.CheckExtensions("tocsin.yml", fmt.Appendf(nil, "teams: {db: {matchers: ['ns=~\"db-.*\"']},\n w: {matchers: ['%s']}}", other)), want...)
+	}
+}
+
+func TestStepsOfATeamsReceiver(t *testing.T) {
+	v := withTeam(teamFile + "- {name: leads, webhook_configs: [{url: 'http://x/leads'}]}")
+	v.Tocsin = []byte(threeTeams + "receivers: {b/r: {escalate: [{after: 1m, to: b/leads}, {after: 2m, to: central}]}}")
+	if c := loadVersion(t, v); c.Receivers["b/leads"] == nil || len(c.Extensions.Receivers["b/r"].Escalate) != 2 {
+		t.Errorf("receivers %v, policies %v", c.Receivers, c.Extensions.Receivers)
+	}
+	v.Teams[1].Text = []byte(teamFile)
+	refused(t, config.CheckVersion("a.yml", v, config.Options{}), `teams/b.yml:1:1: tocsin.yml names the receiver "b/leads"`)
+	if c := loadVersion(t, v); len(c.Extensions.Receivers) > 0 {
+		t.Errorf("a file that is left out has policies: %v", c.Extensions.Receivers)
+	}
+	v.Tocsin = []byte(threeTeams + "receivers: {a/r: {fallback: {after: 1m, to: b/r}}}")
+	refused(t, config.CheckVersion("a.yml", v, config.Options{}), "tocsin.yml:2:45: only receivers of the team b")
+	v.Tocsin = nil
+	refused(t, config.CheckVersion("a.yml", v, config.Options{}), "teams/a.yml: tocsin.yml has no such team", "teams/b.yml", "teams/c.yml")
+}
+
+// If a right guess at a secret of the main file were masked, the diff would confirm it.
+func TestDiffOfATeamMasksItsOwnSecrets(t *testing.T) {
+	d, err := config.Compare(withTeam("password: swordfish"), withTeam(teamFile+"- name: hunter22"))
+	if err != nil || strings.Contains(d.Text, "x/team") || strings.Contains(d.Text, "swordfish") || !strings.Contains(d.Text, "name: hunter22") {
+		t.Errorf("%v\n%s", err, d.Text)
+	}
+}

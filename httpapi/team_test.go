@@ -1,0 +1,43 @@
+package httpapi_test
+
+import (
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/config"
+	"tocsin/httpapi"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/access/accesstest"
+	"tocsin/httpapi/intake"
+)
+
+// A team's admin asks at every route. What passes here is tried with another team's
+// alerts in the acceptance tests.
+func TestTeamTokenAtEveryRoute(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, func(o *httpapi.Options) {
+		o.Web.Pprof = true
+		o.Config = func() *intake.Config { return &intake.Config{Teams: config.Teams{"db": {Name: "db"}}} }
+	})
+	passes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|notes|audit)(/:id)?)$`)
+	for _, team := range []string{"db", "gone"} {
+		_, secret, err := n.keys.Create(t.Context(), access.NewToken{Name: team, Role: access.Admin, Team: team})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, route := range access.Routes() {
+			method, path, _ := strings.Cut(route, " ")
+			need, _ := access.Need(method, path)
+			want := need == none || need == viewer || team == "db" && passes.MatchString(path)
+			if code := n.ask(method, path, bearer(secret)); (code != http.StatusForbidden) != want {
+				t.Errorf("%s answers the team %s with %d", route, team, code)
+			}
+		}
+	}
+	if err := accesstest.SetPolicy(t.Context(), n.keys, access.Policy{LoopbackOff: true}); !errors.Is(err, access.ErrLockedOut) {
+		t.Errorf("a team's admin counts as one who can open the cluster again: %v", err)
+	}
+}
