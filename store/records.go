@@ -41,15 +41,23 @@ func keyConfigFile(name string) []byte { return []byte("config file " + name) }
 //
 // Errors: ErrDiskFull, ErrClosed, those of the disk.
 func (l *Local) ConfigFileAt(name string, rev uint64, now [32]byte) (then [32]byte, err error) {
-	then = now
-	err = l.db.Update(func(tx *bbolt.Tx) error {
-		node := tx.Bucket(bucketNode)
-		if b := node.Get(keyConfigFile(name)); len(b) == 8+len(then) && numberOf(b[:8]) == rev {
+	then, kept := now, false
+	read := func(tx *bbolt.Tx) error {
+		b := tx.Bucket(bucketNode).Get(keyConfigFile(name))
+		if kept = len(b) == 8+len(then) && numberOf(b[:8]) == rev; kept {
 			copy(then[:], b[8:])
-			return nil
 		}
-		return node.Put(keyConfigFile(name), append(number(rev), now[:]...))
-	})
+		return nil
+	}
+	// An update waits for the disk even if it writes nothing.
+	if err = l.db.View(read); err == nil && !kept {
+		err = l.db.Update(func(tx *bbolt.Tx) error {
+			if err := read(tx); err != nil || kept {
+				return err
+			}
+			return tx.Bucket(bucketNode).Put(keyConfigFile(name), append(number(rev), now[:]...))
+		})
+	}
 	if err != nil {
 		return then, fmt.Errorf("look up what the configuration file said: %w", classify(err))
 	}
