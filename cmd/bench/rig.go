@@ -19,7 +19,9 @@ const (
 	// filterPath selects one of the 50 namespaces.
 	filterPath = alertsPath + "?filter=namespace%3D%22team-07%22"
 
-	connections = 4
+	// connections post at a time, as a pair of Prometheus servers does. More would only wait,
+	// and have refreshes shed.
+	connections = 2
 )
 
 // setup is what the servers of a measurement run with.

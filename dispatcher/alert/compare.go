@@ -22,7 +22,7 @@ func Sort(records []*Record) {
 		record *Record
 	}
 	keys, order := make([]keyed, len(records)), make([]*keyed, len(records))
-	for i, r := range records {
+	for i, r := range Prefetched(records, (*Record).Load) {
 		keys[i], order[i] = keyed{sortKeyOf(r.Load().Labels), r}, &keys[i]
 	}
 	slices.SortFunc(order, func(a, b *keyed) int { return a.compare(&b.sortKey) })
@@ -91,6 +91,9 @@ func NewFilter(matchers []*labels.Matcher) Filter {
 	}
 	return Filter{terms, signatureOf(needs)}
 }
+
+// Empty reports whether everything passes.
+func (f Filter) Empty() bool { return len(f.terms) == 0 }
 
 // Match reports whether all matchers match the labels.
 func (f Filter) Match(ls Labels) bool {

@@ -16,6 +16,7 @@ import (
 // one.
 type Known interface {
 	Get(hash model.AlertHash) (*Record, bool)
+	Guess(dst []*Alert, json []byte)
 }
 
 // DecoderOptions says how a Decoder behaves.
@@ -25,6 +26,8 @@ type DecoderOptions struct {
 	// ValidName says which label and annotation names are allowed; nil allows
 	// every non-empty valid UTF-8.
 	ValidName func(string) bool
+	// Vital says of which alerts no refresh may be shed; nil for none.
+	Vital func(*Alert) bool
 	// MaxBytes bounds a body; 64 MiB if it is not positive.
 	MaxBytes int
 }
@@ -41,6 +44,8 @@ type Arrival struct {
 	Now time.Time
 	// ResolveTimeout is how long after Now an alert without an end is over.
 	ResolveTimeout time.Duration
+	// Overloaded has refreshes left out that can wait for the next one.
+	Overloaded bool
 	// Room is overwritten with the batch's alerts, as far as they fit. It may be nil.
 	Room []Alert
 }
@@ -53,6 +58,8 @@ type Batch struct {
 	Invalid []error
 	// Firing and Resolved count all alerts of the body, invalid ones too.
 	Firing, Resolved int
+	// Shed counts the refreshes that were left out.
+	Shed int
 }
 
 // Err is all that is wrong with the invalid alerts, one a line, or nil.
@@ -65,6 +72,9 @@ func NewDecoder(opts DecoderOptions) *Decoder {
 	}
 	if opts.ValidName == nil {
 		opts.ValidName = func(s string) bool { return s != "" && utf8.ValidString(s) }
+	}
+	if opts.Known == nil {
+		opts.Known = NewStore(Options{})
 	}
 	d := &Decoder{opts: opts}
 	d.scratch.New = func() any { return newReader() }
@@ -99,10 +109,16 @@ func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 	return b, nil
 }
 
+// maxGuessed bounds the bytes that are searched for the next alerts.
+const maxGuessed = ahead * 4 << 10
+
 // scanArray is decodeArray for the usual body. It returns false for any other.
 func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
-	for more := s.first('[', ']'); more; more = s.next(']') {
-		if s.alert(r); s.gaveUp {
+	for i, more := 0, s.first('[', ']'); more; i, more = i+1, s.next(']') {
+		if i%ahead == 0 {
+			d.opts.Known.Guess(r.guesses[:], s.body[s.at:min(s.at+maxGuessed, len(s.body))])
+		}
+		if s.alert(r, r.guesses[i%ahead]); s.gaveUp {
 			return false
 		}
 		known := d.identify(r)
@@ -172,7 +188,22 @@ func (d *Decoder) take(r *reader, known *Alert, at Arrival, b *Batch) {
 		b.Invalid = append(b.Invalid, err)
 		return
 	}
+	// The first alert always stays: it shows that its source is alive.
+	if at.Overloaded && len(b.Alerts) > 0 && known != nil && d.canWait(known, &a) {
+		b.Shed++
+		return
+	}
 	b.Alerts = append(b.Alerts, a)
+}
+
+// canWait reports whether upd only moves the end of old, and old lasts until the next refresh
+// and the one after: it has two minutes left, and two thirds of the time that upd gives it.
+// Of the refreshes that Prometheus sends every minute, that is every second one.
+func (d *Decoder) canWait(old, upd *Alert) bool {
+	left, given := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
+	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && left >= max(int64(2*time.Minute), given/3*2) &&
+		old.Timeout == upd.Timeout && old.keptUntil == 0 && sameContent(old, upd) &&
+		(d.opts.Vital == nil || !d.opts.Vital(old))
 }
 
 // complete fills in the texts, in the order in which Alertmanager validates.
@@ -180,7 +211,7 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 	if a.EndsAt < a.StartsAt {
 		return errors.New("start time must be before end time")
 	}
-	if r.labels.len() == 0 {
+	if r.labels.len() == 0 && r.labelsOf == nil {
 		return errors.New("at least one label pair required")
 	}
 	if known == nil {
@@ -192,7 +223,9 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 		a.Labels, a.Fingerprint, a.Hash = known.Labels, known.Fingerprint, known.Hash
 	}
 	r.notes.normalize(keepEmpty)
-	if known != nil && r.notes.equal(known.Annotations.list) {
+	if r.notesOf != nil {
+		a.Annotations = r.notesOf.Annotations
+	} else if known != nil && r.notes.equal(known.Annotations.list) {
 		a.Annotations = known.Annotations
 	} else {
 		a.Annotations = Annotations{r.notes.labels()}
@@ -207,10 +240,10 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 // identify is the alert in the store whose labels r has read, or nil. The labels
 // are compared, so that an equal hash alone does not count.
 func (d *Decoder) identify(r *reader) *Alert {
-	r.labels.normalize(dropEmpty)
-	if d.opts.Known == nil {
-		return nil
+	if r.labelsOf != nil {
+		return r.labelsOf
 	}
+	r.labels.normalize(dropEmpty)
 	rec, ok := d.opts.Known.Get(r.labels.hash())
 	if !ok {
 		return nil
@@ -219,56 +252,4 @@ func (d *Decoder) identify(r *reader) *Alert {
 		return a
 	}
 	return nil
-}
-
-// Code is the number in the body of an error answer of Alertmanager's API. Its
-// HTTP status is Status.
-type Code int32
-
-// The codes that a body of alerts can get.
-const (
-	// CodeParse: the body is not JSON, or not of the right types.
-	CodeParse Code = 400
-	// CodeTooLarge: the body is larger than the limit.
-	CodeTooLarge Code = 413
-	// CodeFormat: a text is not of its format, such as a generatorURL that is
-	// no URI.
-	CodeFormat Code = 601
-	// CodeRequired: the body, or the labels of an alert, are missing.
-	CodeRequired Code = 602
-)
-
-// Status is the HTTP status of the answer.
-func (c Code) Status() int {
-	if c >= 600 {
-		return 422
-	}
-	return int(c)
-}
-
-// BodyError says that a body was refused as a whole: nothing of it was taken
-// in. Error is the message for the client, in Alertmanager's words.
-type BodyError struct {
-	Code Code
-	// Offset is the position in the body, in bytes, or -1 if it is not known.
-	Offset  int64
-	message string
-	cause   error
-}
-
-// Error is the message of the answer.
-func (e *BodyError) Error() string { return e.message }
-
-// Unwrap is the cause, or nil.
-func (e *BodyError) Unwrap() error { return e.cause }
-
-func parseError(offset int64, cause error) *BodyError {
-	return &BodyError{
-		Code: CodeParse, Offset: offset, cause: cause,
-		message: fmt.Sprintf(`parsing alerts body from "" failed, because %s`, cause),
-	}
-}
-
-func requiredError(name string) *BodyError {
-	return &BodyError{Code: CodeRequired, Offset: -1, message: name + " in body is required"}
 }

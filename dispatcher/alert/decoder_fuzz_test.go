@@ -45,6 +45,11 @@ func decodesAsAlertmanager(t *testing.T, body []byte) {
 	s.Put(base, slices.Clone(got.Alerts))
 	again, _ := d.Decode(body, arrival)
 	want.compare(t, again)
+	// So does reading it when every hash leads to an alert that it may nearly be.
+	near := alert.Of(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
+	near.Annotations = alert.NewAnnotations(map[string]string{"s": "t"})
+	misled, _ := alert.NewDecoder(alert.DecoderOptions{Known: colliding{alert.NewRecord(near)}}).Decode(body, arrival)
+	want.compare(t, misled)
 }
 
 func codeOf(t *testing.T, err error) alert.Code {

@@ -327,3 +327,10 @@ func TestDecodeIsSafeForConcurrentUse(t *testing.T) {
 		})
 	}
 }
+
+func (c colliding) Guess(dst []*alert.Alert, _ []byte) {
+	r, _ := c.Get(0)
+	for i := range dst {
+		dst[i] = r.Load()
+	}
+}

@@ -45,6 +45,9 @@ func (l Label) Value() string {
 	return value
 }
 
+// short reports whether the label has the first layout.
+func (l Label) short() bool { return l.text[0] > 0 }
+
 func (l Label) pair() (name, value string) {
 	if n := int(l.text[0]); n > 0 {
 		return l.text[2 : 2+n], l.text[2+n+len(`":"`) : len(l.text)-1]
@@ -54,7 +57,7 @@ func (l Label) pair() (name, value string) {
 }
 
 func (l Label) json() string {
-	if l.text[0] > 0 {
+	if l.short() {
 		return l.text[1:]
 	}
 	_, _, json := l.unpack()
@@ -68,7 +71,7 @@ func (l Label) unpack() (name, value, json string) {
 }
 
 // mayBe is false for most names that are not the label's, at the cost of reading one byte.
-func (l Label) mayBe(name string) bool { return int(l.text[0]) == len(name) || l.text[0] == 0 }
+func (l Label) mayBe(name string) bool { return int(l.text[0]) == len(name) || !l.short() }
 
 func (l Label) is(name, value []byte) bool {
 	n, v := l.pair()

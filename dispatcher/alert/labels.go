@@ -75,7 +75,9 @@ func (ls Labels) Map() map[string]string {
 }
 
 // Equal reports whether both have the same labels.
-func (ls Labels) Equal(o Labels) bool { return slices.Equal(ls, o) }
+func (ls Labels) Equal(o Labels) bool {
+	return len(ls) == len(o) && (len(ls) == 0 || &ls[0] == &o[0] || slices.Equal(ls, o))
+}
 
 // Fingerprint is the fingerprint that Alertmanager shows for these labels: the
 // 64-bit FNV-1a of the names and values.

@@ -2,6 +2,7 @@ package alert_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"reflect"
 	"strings"
@@ -115,12 +116,36 @@ func FuzzStore(f *testing.F) { f.Fuzz(rapid.MakeFuzz(storeAgainstMaps)) }
 // scanner or by the general decoder.
 func TestBodiesNearAUsualOne(t *testing.T) {
 	t.Parallel()
-	const usual = `[{"annotations":{},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"labels":{"c":""}}]`
+	const usual = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
 	for i := range len(usual) {
 		decodesAsAlertmanager(t, []byte(usual[:i]))
 		for _, c := range append(strings.Split("\"\\,:{}[] \n\x1f\x7f\xffx", ""), "") {
 			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i:]))
 			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i+1:]))
+		}
+	}
+}
+
+// With enough alerts for the indexes to grow and shrink, each is found by hash and by its JSON
+// until it is collected.
+func TestIndexesGrowAndShrink(t *testing.T) {
+	t.Parallel()
+	s := alert.NewStore(alert.Options{})
+	var all []alert.Alert
+	for i := range 5000 {
+		all = append(all, build(fmt.Sprint(i), "", times{end: time.Duration(1 + i%3)}))
+	}
+	s.Put(base, all)
+	for d := range time.Duration(4) {
+		s.GC(base.Add(d))
+		for _, a := range all {
+			_, found := s.Get(a.Hash)
+			var guesses [1]*alert.Alert
+			s.Guess(guesses[:], a.Labels.AppendJSON([]byte(`{"annotations":{},"labels":`)))
+			guess := guesses[0]
+			if want := a.EndsAt > at(d); found != want || (guess != nil) != want || want && guess.Hash != a.Hash {
+				t.Fatalf("after %v, %s: found %v, guessed %s", d, a.Labels, found, show(guess))
+			}
 		}
 	}
 }

@@ -40,6 +40,11 @@ func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
 	subs := s.subs.list()
 	b := intake{now: now.UnixNano(), from: from, told: s.subs.room(subs)}
 	for i := range batch {
+		if i%ahead == 0 {
+			prefetchSlots(min(ahead, len(batch)-i), func(j int) (*index, uint64) {
+				return &s.shard(batch[i+j].Hash).index, uint64(batch[i+j].Hash)
+			})
+		}
 		in := &batch[i]
 		if in.Hash == 0 && in.Fingerprint == 0 {
 			in.Hash, in.Fingerprint = in.Labels.Hash(), in.Labels.Fingerprint()
@@ -55,8 +60,8 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 	sh := s.shard(in.Hash)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	r, ok := sh.records[in.Hash]
-	if !ok {
+	r := sh.get(uint64(in.Hash))
+	if r == nil {
 		s.insert(in, b)
 		return
 	}
@@ -112,6 +117,7 @@ func (s *Store) insert(in *Alert, b *intake) {
 		return
 	}
 	s.shard(a.Hash).add(r)
+	s.byJSON.add(r)
 	s.size.Add(1)
 	b.note(Change{Record: r, New: &a, Kind: New}, s.opts.TellRefreshed)
 }

@@ -15,13 +15,16 @@ import (
 // reader takes a body apart, one alert at a time. It belongs to one call of
 // Decode and is used again by later ones.
 type reader struct {
-	src  bytes.Buffer
-	json *jsontext.Decoder
+	src     bytes.Buffer
+	json    *jsontext.Decoder
+	guesses [ahead]*Alert
 	// The rest is the alert that was read last.
 	labels, notes    pairs
 	hasLabels        bool
 	startsAt, endsAt int64
 	generator        []byte
+	// labelsOf and notesOf, if set, have the same labels or annotations, and stand in for them.
+	labelsOf, notesOf *Alert
 	// url is generator once it is checked.
 	url Symbol
 	// text is room for one string.
@@ -58,6 +61,7 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.labels.reset()
 	r.notes.reset()
+	r.labelsOf, r.notesOf = nil, nil
 	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
 }
 

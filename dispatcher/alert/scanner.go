@@ -1,19 +1,27 @@
 package alert
 
 import (
+	"bytes"
 	"math/bits"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
 
 // scanner reads the part of JSON that senders use: an array of objects with the five known
-// fields, whose values are strings or objects of strings. It is several times faster than
+// fields, whose values are strings or objects of strings. It is faster than
 // the general decoder. It judges nothing: at anything else, valid or not, it gives up, and the
 // general decoder reads the body from its start.
 type scanner struct {
 	body   []byte
 	at     int
 	gaveUp bool
+	// start and end are those of the alert before. Alerts of one evaluation share their end.
+	start, end timeRead
+}
+
+type timeRead struct {
+	json []byte
+	ns   int64
 }
 
 // skip takes white space, and then c if that is next.
@@ -88,28 +96,53 @@ func (s *scanner) escaped(dst []byte) []byte {
 	return dst
 }
 
-// alert is reader.readAlert.
-func (s *scanner) alert(r *reader) {
+// alert is reader.readAlert. Labels and annotations that are those of guess, which may be nil,
+// are not taken apart.
+func (s *scanner) alert(r *reader, guess *Alert) {
 	r.reset()
+	var seen [fieldGenerator + 1]bool
 	for more := s.first('{', '}'); more; more = s.next('}') {
 		r.text = s.text(r.text[:0])
 		s.need(':')
-		switch exactField(string(r.text)) {
-		case fieldLabels:
-			r.hasLabels = true
-			s.pairs(&r.labels)
-		case fieldAnnotations:
-			s.pairs(&r.notes)
-		case fieldStartsAt:
-			r.startsAt = s.time(r)
-		case fieldEndsAt:
-			r.endsAt = s.time(r)
-		case fieldGenerator:
-			r.generator = s.text(r.generator[:0])
-		default:
+		f := exactField(string(r.text))
+		switch {
+		case f == fieldUnknown || seen[f]:
 			s.giveUp()
+		case f == fieldLabels && guess != nil && s.same(guess.Labels):
+			r.labelsOf = guess
+		case f == fieldLabels:
+			s.pairs(&r.labels)
+		case f == fieldAnnotations && guess != nil && s.same(guess.Annotations.list):
+			r.notesOf = guess
+		case f == fieldAnnotations:
+			s.pairs(&r.notes)
+		case f == fieldStartsAt:
+			r.startsAt = s.time(r, &s.start)
+		case f == fieldEndsAt:
+			r.endsAt = s.time(r, &s.end)
+		default:
+			r.generator = s.text(r.generator[:0])
 		}
+		seen[f] = true
 	}
+	r.hasLabels = seen[fieldLabels]
+}
+
+// same takes the next object if it is the JSON of ls, byte for byte, and not empty.
+func (s *scanner) same(ls Labels) bool {
+	rest, before := s.body[s.at:], byte('{')
+	for _, l := range ls {
+		json := l.json()
+		if len(rest) < len(json)+2 || rest[0] != before || string(rest[1:1+len(json)]) != json {
+			return false
+		}
+		rest, before = rest[1+len(json):], ','
+	}
+	if len(ls) == 0 || rest[0] != '}' {
+		return false
+	}
+	s.at = len(s.body) - len(rest) + 1
+	return true
 }
 
 func (s *scanner) pairs(p *pairs) {
@@ -122,12 +155,18 @@ func (s *scanner) pairs(p *pairs) {
 	}
 }
 
-func (s *scanner) time(r *reader) int64 {
+func (s *scanner) time(r *reader, last *timeRead) int64 {
+	if last.json != nil && bytes.HasPrefix(s.body[s.at:], last.json) {
+		s.at += len(last.json)
+		return last.ns
+	}
+	from := s.at
 	r.text = s.text(r.text[:0])
 	ns, err := parseTime(r.text)
 	if err != nil {
 		s.giveUp()
 	}
+	*last = timeRead{s.body[from:s.at], ns}
 	return ns
 }
 

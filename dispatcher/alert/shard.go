@@ -1,13 +1,9 @@
 package alert
 
 import (
-	"maps"
 	"slices"
-	"sync"
 
 	"github.com/cespare/xxhash/v2"
-
-	"tocsin/fsm/model"
 )
 
 // shardCount is a power of two. A request holds a shard for one alert at a time, so two of
@@ -16,8 +12,8 @@ const shardCount = 64
 
 // shard is the records whose hashes end alike.
 type shard struct {
-	mu      sync.RWMutex
-	records map[model.AlertHash]*Record
+	// index has them by hash. Its lock guards the whole shard.
+	index
 	// rows are the same records, for searches by label.
 	rows []row
 }
@@ -29,7 +25,7 @@ type row struct {
 
 // signature is a Bloom filter of labels, four bits for each. Of the alerts with ten labels that
 // lack a label, one in 200 has its bits. A search reads only the alerts that have them. Lists of
-// alerts by label would take ten times the memory, as most labels belong to a single alert.
+// alerts by label would take several times the memory, as most labels belong to a single alert.
 type signature [2]uint64
 
 func signatureOf(ls []Label) (s signature) {
@@ -46,7 +42,7 @@ func (s *signature) has(o signature) bool { return o[0]&^s[0]|o[1]&^s[1] == 0 }
 // add takes a new record in. The caller has the lock.
 func (sh *shard) add(r *Record) {
 	a := r.Load()
-	sh.records[a.Hash] = r
+	sh.put(uint64(a.Hash), r)
 	sh.rows = append(sh.rows, row{signatureOf(a.Labels), r})
 }
 
@@ -67,16 +63,15 @@ func (sh *shard) collect(dst []*Record, now int64) []*Record {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.rows = slices.DeleteFunc(sh.rows, func(r row) bool {
-		a := r.record.Load()
-		if !a.resolvedAt(now) || !r.record.retire() {
+		if !r.record.Load().resolvedAt(now) || !r.record.retire() {
 			return false
 		}
-		delete(sh.records, a.Hash)
 		dst = append(dst, r.record)
 		return true
 	})
-	if len(sh.rows) < cap(sh.rows)/4 { // neither shrinks by itself after a storm
-		sh.rows, sh.records = append([]row(nil), sh.rows...), maps.Collect(maps.All(sh.records))
+	sh.sweep()
+	if len(sh.rows) < cap(sh.rows)/4 { // after a storm
+		sh.rows = append([]row(nil), sh.rows...)
 	}
 	return dst
 }

@@ -16,6 +16,7 @@ import (
 type Store struct {
 	opts    Options
 	shards  [shardCount]shard
+	byJSON  byJSON
 	size    atomic.Int64
 	quotas  *quotas
 	subs    subscribers
@@ -104,11 +105,7 @@ func NewStore(opts Options) *Store {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	s := &Store{opts: opts, metrics: newMetrics(opts), quotas: newQuotas(opts.PerAlertnameLimit)}
-	for i := range s.shards {
-		s.shards[i].records = make(map[model.AlertHash]*Record)
-	}
-	return s
+	return &Store{opts: opts, metrics: newMetrics(opts), quotas: newQuotas(opts.PerAlertnameLimit)}
 }
 
 // Run collects resolved alerts every GCInterval until ctx is over, and tells
@@ -136,8 +133,8 @@ func (s *Store) Get(hash model.AlertHash) (*Record, bool) {
 	sh := s.shard(hash)
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
-	r, ok := sh.records[hash]
-	return r, ok
+	r := sh.get(uint64(hash))
+	return r, r != nil
 }
 
 // All goes through the records, in no order. It sees every record that is in
@@ -169,6 +166,7 @@ func (s *Store) GC(now time.Time) []*Record {
 	for i := range s.shards {
 		out = s.shards[i].collect(out, ns)
 	}
+	s.byJSON.sweep()
 	s.size.Add(-int64(len(out)))
 	for _, r := range out {
 		s.quotas.leave(r, r.Load())

@@ -94,19 +94,23 @@ func New(opts Options) *Watcher {
 // changed notes the updates that concern heartbeats. Only a post to this node is a beat: what
 // another node passes on may be old, and that node passes on its marker as well.
 func (w *Watcher) changed(changes []alert.Change, from alert.Origin) {
-	all := *w.watched.Load()
 	for _, c := range changes {
 		switch a := c.New; {
 		case c.Kind != alert.Refreshed && (a.IsMarker() || raisedHere(a)):
 			w.inboxMu.Lock()
 			w.inbox.own[c.Record] = struct{}{}
 			w.inboxMu.Unlock()
-		case from == alert.Posted && slices.ContainsFunc(all, func(h *watched) bool { return h.matches(a) }) && !a.Resolved(w.opts.Now()):
+		case from == alert.Posted && w.Hears(a) && !a.Resolved(w.opts.Now()):
 			w.inboxMu.Lock()
 			w.inbox.beats[c.Record] = struct{}{}
 			w.inboxMu.Unlock()
 		}
 	}
+}
+
+// Hears reports whether a post of the alert is a beat.
+func (w *Watcher) Hears(a *alert.Alert) bool {
+	return slices.ContainsFunc(*w.watched.Load(), func(h *watched) bool { return h.matches(a) })
 }
 
 // Use watches these heartbeats from now on. Those that were watched before keep their counts.

@@ -5,6 +5,8 @@
 // It must not wait for the cluster, for a peer or for a disk. It knows neither
 // the answers' shapes (those are the APIs') nor what becomes of the alerts.
 //
+// Under overload it sheds refreshes that can wait, and answers large posts later; see throttle.
+//
 // Silences is where changes of silences come in, which do wait for the cluster. Config is
 // what the APIs need of the active configuration.
 package intake
@@ -58,6 +60,7 @@ type Options struct {
 // Door takes posted alerts in. It is safe for concurrent use.
 type Door struct {
 	opts     Options
+	throttle throttle
 	received *prometheus.CounterVec
 	invalid  *prometheus.CounterVec
 }
@@ -66,7 +69,7 @@ type Door struct {
 func New(opts Options) *Door {
 	f := promauto.With(opts.Registerer)
 	d := &Door{
-		opts: opts,
+		opts: opts, throttle: newThrottle(f),
 		received: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "alertmanager_alerts_received_total",
 			Help: "The total number of received alerts.",
@@ -97,10 +100,8 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	if err != nil {
 		return alert.Batch{}, fmt.Errorf("read the posted alerts: %w", err)
 	}
-	batch, err := d.opts.Decoder.Decode(body, alert.Arrival{
-		Now: arrived(r, d.opts.Now()), ResolveTimeout: d.resolveTimeout(), Room: room.alerts,
-	})
-	room.body, room.alerts = body, batch.Alerts
+	room.body = body
+	batch, err := d.post(r, room)
 	if err != nil {
 		return alert.Batch{}, err
 	}
@@ -114,12 +115,25 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", len(batch.Invalid),
 			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
 	}
+	batch.Alerts = nil
+	return batch, nil
+}
+
+// post decodes the body and hands its alerts on, when it is its turn.
+func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
+	now := arrived(r, d.opts.Now())
+	leave, overloaded := d.throttle.enter(len(room.body))
+	defer leave()
+	batch, err := d.opts.Decoder.Decode(room.body, alert.Arrival{
+		Now: now, ResolveTimeout: d.resolveTimeout(), Overloaded: overloaded, Room: room.alerts,
+	})
+	room.alerts = batch.Alerts
+	d.throttle.shed.Add(float64(batch.Shed))
 	if len(batch.Alerts) > 0 {
 		res := d.opts.Dispatcher.Post(batch.Alerts)
 		d.opts.Changes.Posted(host(r.RemoteAddr), &res)
 	}
-	batch.Alerts = nil
-	return batch, nil
+	return batch, err
 }
 
 // host is an address without its port.

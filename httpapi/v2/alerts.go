@@ -44,7 +44,7 @@ func (a *API) getAlerts(c echo.Context) error {
 	b.b = append(b.b, '[')
 	first := true
 	ctx, now := c.Request().Context(), a.opts.Now()
-	for _, found := range a.matching(ctx, filter) {
+	for _, found := range alert.Prefetched(a.matching(ctx, filter), func(f found) *alert.Alert { return f.alert }) {
 		if ctx.Err() != nil {
 			break
 		}
@@ -81,12 +81,22 @@ type found struct {
 // ends early if the reader leaves.
 func (a *API) matching(ctx context.Context, filter alert.Filter) []found {
 	now := a.opts.Now().Add(-1) // at its very end an alert is shown
-	var out []found
-	for r := range a.opts.Alerts.Candidates(filter) {
-		if ctx.Err() != nil {
-			return nil
+	records := slices.Collect(a.opts.Alerts.Candidates(filter))
+	if !filter.Empty() {
+		passed := records[:0]
+		for _, r := range alert.Prefetched(records, (*alert.Record).Load) {
+			if ctx.Err() != nil {
+				return nil
+			}
+			if filter.Match(r.Load().Labels) {
+				passed = append(passed, r)
+			}
 		}
-		if al := r.Load(); !al.Resolved(now) && filter.Match(al.Labels) {
+		records = passed
+	}
+	out := make([]found, 0, len(records))
+	for _, r := range records {
+		if al := r.Load(); !al.Resolved(now) {
 			out = append(out, found{al.Fingerprint, al})
 		}
 	}

@@ -54,7 +54,7 @@ func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {
 // group appends one group, and reports whether it makes sense to go on.
 func (b *buffer) group(g *dispatcher.GroupView) bool {
 	b.raw(`{"alerts":[`)
-	for i := range g.Alerts {
+	for i := range alert.Prefetched(g.Alerts, func(a dispatcher.GroupedAlert) *alert.Alert { return a.Alert }) {
 		if i > 0 {
 			b.b = append(b.b, ',')
 		}

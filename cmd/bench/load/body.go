@@ -35,7 +35,8 @@ func (a Alerts) Ending(d time.Duration) iter.Seq[[]byte] {
 }
 
 // Pods returns n alerts, numbered from first on, with 10 labels and 3 annotations. Instance, pod
-// and description are each alert's own. There are 50 namespaces and 40 alertnames.
+// and description are each alert's own. There are 50 namespaces and 40 alertnames. They
+// started in the ten minutes before start.
 func Pods(first, n int, start time.Time) Alerts {
 	const format = `{"annotations":{"description":"Pod team-%02[1]d/%[2]s (app) is in waiting state (reason: CrashLoopBackOff).",` +
 		`"runbook_url":"https://runbooks.example.com/runbooks/kubernetes/kubepodcrashlooping","summary":"Pod is crash looping."},` +
@@ -46,7 +47,7 @@ func Pods(first, n int, start time.Time) Alerts {
 	return split(n, func(b []byte, i int) []byte {
 		i += first
 		instance := fmt.Sprintf("10.%d.%d.%d:8080", i>>16&255, i>>8&255, i&255)
-		return fmt.Appendf(b, format, i%50, Pod(i), stamp(start), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
+		return fmt.Appendf(b, format, i%50, Pod(i), stamp(start.Add(-time.Duration(i%600)*time.Second)), i%40, i%5, instance, i%200, [...]string{"critical", "warning", "info"}[i%3])
 	})
 }
 

@@ -181,7 +181,8 @@ func (p *alertPort) listen(x *exchange.Exchange) (cancel func()) {
 
 // tell passes changes on.
 func (p *alertPort) tell(x *exchange.Exchange, changes []alert.Change) {
-	var transitions, refreshes []uint64
+	var transitions []uint64
+	refreshes := make([]uint64, 0, 256) // as many as Prometheus posts, on the stack
 	urgent, near := false, p.now().Add(soon).UnixNano()
 	for _, c := range changes {
 		if c.Kind != alert.Refreshed {

@@ -44,6 +44,8 @@ type alertSaver struct {
 	bound int
 	// dirty are the alerts whose record is not what it should be.
 	dirty map[model.AlertHash]struct{}
+	// order has them as they came. Their memory is in that order too, and is read faster so.
+	order []model.AlertHash
 	// all: dirty was full; the file has to be rewritten.
 	all bool
 	// writing counts the alerts of the write that is under way.
@@ -115,11 +117,14 @@ func (s *alertSaver) mark(changes []alert.Change) {
 
 // put remembers an alert; s.mu is held.
 func (s *alertSaver) put(h model.AlertHash) {
-	if _, known := s.dirty[h]; !known && len(s.dirty) >= s.bound {
+	if _, known := s.dirty[h]; known {
+		return
+	}
+	if len(s.dirty) >= s.bound {
 		s.all = true
 		return
 	}
-	s.dirty[h] = struct{}{}
+	s.dirty[h], s.order = struct{}{}, append(s.order, h)
 }
 
 // collected is told which records have left the store. It is for alert.Store.Run.
@@ -207,7 +212,7 @@ func (s *alertSaver) write() bool {
 		s.saved(n)
 		return true
 	}
-	for h := range batch {
+	for _, h := range batch {
 		s.put(h)
 	}
 	s.all = s.all || all || errors.Is(err, fs.ErrNotExist)
@@ -233,23 +238,23 @@ func (s *alertSaver) saved(n int) {
 }
 
 // take returns what is to be written.
-func (s *alertSaver) take() (batch map[model.AlertHash]struct{}, all bool) {
+func (s *alertSaver) take() (batch []model.AlertHash, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch, all, s.writing = s.dirty, s.all, len(s.dirty)
+	batch, all, s.writing = s.order, s.all, len(s.dirty)
 	if all {
 		s.writing = s.alerts.Len()
 	}
-	s.dirty, s.all = make(map[model.AlertHash]struct{}), false
+	s.dirty, s.order, s.all = make(map[model.AlertHash]struct{}), nil, false
 	return batch, all
 }
 
 // records are the alerts as they are now; those that are gone have no body.
-func (s *alertSaver) records(batch map[model.AlertHash]struct{}) iter.Seq[store.AlertRecord] {
+func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.AlertRecord] {
 	return func(yield func(store.AlertRecord) bool) {
 		now := s.now()
 		var body []byte
-		for h := range batch {
+		for _, h := range batch {
 			body = body[:0]
 			if r, ok := s.alerts.Get(h); ok {
 				body = appendSaved(body, r.Load(), now)
