@@ -19,8 +19,7 @@ const (
 	// filterPath selects one of the 50 namespaces.
 	filterPath = alertsPath + "?filter=namespace%3D%22team-07%22"
 
-	// connections post at a time, as a pair of Prometheus servers does. More would only wait,
-	// and have refreshes shed.
+	// connections post at a time, as a pair of Prometheus servers does.
 	connections = 2
 )
 

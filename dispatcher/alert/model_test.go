@@ -116,7 +116,7 @@ func FuzzStore(f *testing.F) { f.Fuzz(rapid.MakeFuzz(storeAgainstMaps)) }
 // scanner or by the general decoder.
 func TestBodiesNearAUsualOne(t *testing.T) {
 	t.Parallel()
-	const usual = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
+	const usual = `[{"annotations":{"s":"t"},"endsAt":"2026-03-01T12:04:00Z","generatorURL":"/g\u0026","labels":{"a":"0123456789","b":"\"ü"}}, {"annotations":{},"generatorURL":"/g\u0026","endsAt":"2026-03-01T12:04:00Z","labels":{"c":""}}]`
 	for i := range len(usual) {
 		decodesAsAlertmanager(t, []byte(usual[:i]))
 		for _, c := range append(strings.Split("\"\\,:{}[] \n\x1f\x7f\xffx", ""), "") {

@@ -29,7 +29,7 @@ type reader struct {
 	url Symbol
 	// text is room for one string.
 	text []byte
-	// urls are the generator URLs of this body that were checked.
+	// urls are valid generator URLs by their JSON, without the quotes.
 	urls map[string]Symbol
 }
 
@@ -50,7 +50,7 @@ func (r *reader) open(body []byte) {
 
 // close lets go of the body and of room that was unusually large.
 func (r *reader) close() {
-	r.src, r.urls = bytes.Buffer{}, nil
+	r.src = bytes.Buffer{}
 	r.json.Reset(&r.src)
 	if cap(r.labels.text)+cap(r.notes.text)+cap(r.generator)+cap(r.text) > maxKept {
 		*r = reader{json: r.json}
@@ -61,7 +61,7 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.labels.reset()
 	r.notes.reset()
-	r.labelsOf, r.notesOf = nil, nil
+	r.labelsOf, r.notesOf, r.url = nil, nil, Symbol{}
 	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
 }
 
@@ -254,22 +254,16 @@ func isURI(b []byte) bool {
 }
 
 // checkURL sets r.url, and reports whether it is valid. What the store knows was checked before.
-func (r *reader) checkURL(known *Alert) (ok bool) {
-	if known != nil && known.Generator() == string(r.generator) {
+func (r *reader) checkURL(known *Alert) bool {
+	switch {
+	case r.url != Symbol{}:
+	case known != nil && known.Generator() == string(r.generator):
 		r.url = known.GeneratorURL
-		return true
-	}
-	if r.url, ok = r.urls[string(r.generator)]; ok {
-		return true
-	}
-	if len(r.generator) > 0 && !isURI(r.generator) {
+	case len(r.generator) == 0 || isURI(r.generator):
+		r.url = unique.Make(string(r.generator))
+	default:
 		return false
 	}
-	if r.urls == nil {
-		r.urls = make(map[string]Symbol)
-	}
-	r.url = unique.Make(string(r.generator))
-	r.urls[r.url.Value()] = r.url
 	return true
 }
 

@@ -63,6 +63,20 @@ func (s *scanner) next(end byte) bool {
 	return false
 }
 
+// raw takes the next string up to the first quote, unchecked. It is for looking up what is known
+// to be a whole string.
+func (s *scanner) raw() []byte {
+	s.need('"')
+	rest := s.body[s.at:]
+	n := bytes.IndexByte(rest, '"')
+	if n < 0 {
+		s.giveUp()
+		return nil
+	}
+	s.at += n + 1
+	return rest[:n]
+}
+
 // text appends the next string to dst.
 func (s *scanner) text(dst []byte) []byte {
 	s.need('"')
@@ -102,9 +116,8 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 	r.reset()
 	var seen [fieldGenerator + 1]bool
 	for more := s.first('{', '}'); more; more = s.next('}') {
-		r.text = s.text(r.text[:0])
+		f := exactField(string(s.raw()))
 		s.need(':')
-		f := exactField(string(r.text))
 		switch {
 		case f == fieldUnknown || seen[f]:
 			s.giveUp()
@@ -121,7 +134,7 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 		case f == fieldEndsAt:
 			r.endsAt = s.time(r, &s.end)
 		default:
-			r.generator = s.text(r.generator[:0])
+			s.url(r, guess)
 		}
 		seen[f] = true
 	}
@@ -153,6 +166,26 @@ func (s *scanner) pairs(p *pairs) {
 		p.text = append(s.text(name), separator)
 		p.add(start, len(name))
 	}
+}
+
+// url reads the generator URL. All alerts of a rule have the same, so the reader remembers some.
+func (s *scanner) url(r *reader, guess *Alert) {
+	const maxURLs, maxBytes = 256, 4 << 10
+	from := s.at
+	raw := s.raw()
+	if r.url = r.urls[string(raw)]; r.url != (Symbol{}) || s.gaveUp {
+		return
+	}
+	end := s.at
+	s.at = from
+	r.generator = s.text(r.generator[:0])
+	if s.gaveUp || s.at != end || len(raw) == 0 || len(raw) > maxBytes || !r.checkURL(guess) {
+		return
+	}
+	if r.urls == nil || len(r.urls) == maxURLs {
+		r.urls = make(map[string]Symbol)
+	}
+	r.urls[string(raw)] = r.url
 }
 
 func (s *scanner) time(r *reader, last *timeRead) int64 {

@@ -13,7 +13,7 @@ const (
 	// source passes a flood from another.
 	smallBody = 16 << 10
 	// shedAfter is the wait from which on the node counts as overloaded.
-	shedAfter = 20 * time.Millisecond
+	shedAfter = 100 * time.Millisecond
 	// maxWait ends the wait, so that one costly post cannot hold up all others. It is less than
 	// alert.Late.
 	maxWait = 500 * time.Millisecond

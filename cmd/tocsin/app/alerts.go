@@ -137,21 +137,21 @@ type saverMetrics struct {
 func newSaverMetrics(s *alertSaver, reg prometheus.Registerer) saverMetrics {
 	m := saverMetrics{
 		loaded: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "tocsin_saved_alerts_loaded", Help: "Alerts that were loaded from the local file at the start.",
+			Name: "tocsin_saved_alerts_loaded", Help: "Alerts that were loaded from their file at the start.",
 		}),
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "tocsin_alerts_last_saved_timestamp_seconds", Help: "When alerts were last written to the local file.",
+			Name: "tocsin_alerts_last_saved_timestamp_seconds", Help: "When alerts were last written to their file.",
 		}),
 		saved: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alerts_saved_total", Help: "Records of alerts that were written to the local file or dropped from it.",
+			Name: "tocsin_alerts_saved_total", Help: "Records of alerts that were written to their file or dropped from it.",
 		}),
 		failed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_saves_failed_total", Help: "Writes of alerts to the local file that failed; they are tried again.",
+			Name: "tocsin_alert_saves_failed_total", Help: "Writes of alerts to their file that failed; they are tried again.",
 		}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.loaded, m.last, m.saved, m.failed, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tocsin_alerts_unsaved", Help: "Alerts that wait to be written to the local file.",
+			Name: "tocsin_alerts_unsaved", Help: "Alerts that wait to be written to their file.",
 		}, func() float64 { return float64(s.pending()) }))
 	}
 	return m

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -54,6 +55,8 @@ type alertSaver struct {
 	compactAt int64
 	// swept is up to when alerts were looked for whose time has run out.
 	swept time.Time
+	// nextEnd is no later than the first end of a firing alert, as in alert.Alert.
+	nextEnd int64
 	// failing: the last write has failed, and that was said.
 	failing bool
 }
@@ -91,10 +94,16 @@ func newAlertSaver(file alertFile, alerts *alert.Store, now func() time.Time, lo
 
 // changed is told what a batch did. It is for alert.Store.Subscribe.
 func (s *alertSaver) changed(changes []alert.Change, _ alert.Origin) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for i := range changes {
+		a := changes[i].New
+		if a.EndsAt > a.UpdatedAt {
+			s.nextEnd = min(s.nextEnd, a.EndsAt)
+		}
 		if s.matters(&changes[i]) {
-			s.mark(changes[i:])
-			return
+			s.put(a.Hash)
+			s.wake()
 		}
 	}
 }
@@ -102,17 +111,6 @@ func (s *alertSaver) changed(changes []alert.Change, _ alert.Origin) {
 // matters reports whether the record of an alert has to be written for a change.
 func (s *alertSaver) matters(c *alert.Change) bool {
 	return c.Kind != alert.Refreshed || alert.Drifted(c.Old, c.New)
-}
-
-func (s *alertSaver) mark(changes []alert.Change) {
-	s.mu.Lock()
-	for i := range changes {
-		if s.matters(&changes[i]) {
-			s.put(changes[i].New.Hash)
-		}
-	}
-	s.mu.Unlock()
-	s.wake()
 }
 
 // put remembers an alert; s.mu is held.
@@ -278,37 +276,42 @@ func (s *alertSaver) everything(yield func(store.AlertRecord) bool) {
 	}
 }
 
-// sweep finds the alerts whose time has run out since the last look.
+// sweep finds the alerts whose time has run out since the last look, if there can be any.
 func (s *alertSaver) sweep() {
 	s.mu.Lock()
 	from, now := s.swept, s.now()
-	s.swept = now
+	if now.UnixNano() < s.nextEnd {
+		s.mu.Unlock()
+		return
+	}
+	next := int64(math.MaxInt64)
+	s.swept, s.nextEnd = now, next
 	s.mu.Unlock()
 	var over []model.AlertHash
 	for r := range s.alerts.All() {
-		if a := r.Load(); a.TimedOut(now) && !a.TimedOut(from) {
+		if a := r.Load(); !a.Resolved(now) {
+			next = min(next, a.EndsAt)
+		} else if a.TimedOut(now) && !a.TimedOut(from) {
 			over = append(over, a.Hash)
 		}
 	}
-	if len(over) == 0 {
-		return
-	}
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nextEnd = min(s.nextEnd, next)
 	for _, h := range over {
 		s.put(h)
+		s.wake()
 	}
-	s.mu.Unlock()
-	s.wake()
 }
 
 // compact rewrites the file if more than half of it is outdated. Finding that out reads all
-// alerts, so it is done only when the file has grown by a quarter, or alerts were collected.
+// alerts, so it is done only when the file has grown by half, or alerts were collected.
 func (s *alertSaver) compact() {
 	size := s.file.Size()
 	s.mu.Lock()
 	due := size > max(s.compactAt, minCompact)
 	if due {
-		s.compactAt = size + size/4
+		s.compactAt = size + size/2
 	}
 	s.mu.Unlock()
 	if !due {
