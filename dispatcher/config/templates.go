@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	texttemplate "text/template"
 	"text/template/parse"
 
@@ -28,12 +29,25 @@ type templates struct {
 	html *htmltemplate.Template
 }
 
+// defaultTemplates are Alertmanager's own, parsed once: that costs more than the rest of a small
+// configuration. All sets share the trees. Nothing changes them, since HTML is escaped in clones.
+var defaultTemplates = sync.OnceValues(func() ([]*texttemplate.Template, error) {
+	var parsed *texttemplate.Template
+	if _, err := template.FromGlobs(nil, func(text *texttemplate.Template, _ *htmltemplate.Template) { parsed = text }); err != nil {
+		return nil, err
+	}
+	return parsed.Templates(), nil
+})
+
 // newTemplates has Alertmanager's templates only.
 func newTemplates() (*templates, error) {
 	t := &templates{}
-	set, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) {
+	set, err := template.New(func(text *texttemplate.Template, html *htmltemplate.Template) {
 		t.text, t.html = text, html
 	})
+	if err == nil {
+		err = t.addDefaults()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read Alertmanager's templates: %w", err)
 	}
@@ -46,6 +60,22 @@ func newTemplates() (*templates, error) {
 		return nil, fmt.Errorf("add the worst alerts: %w", err)
 	}
 	return t, nil
+}
+
+func (t *templates) addDefaults() error {
+	defaults, err := defaultTemplates()
+	if err != nil {
+		return err
+	}
+	for _, d := range defaults {
+		if _, err := t.text.AddParseTree(d.Name(), d.Tree); err != nil {
+			return err
+		}
+		if _, err := t.html.AddParseTree(d.Name(), d.Tree); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // add parses one template file. As when Alertmanager reads files, the file's own

@@ -22,6 +22,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -92,7 +93,7 @@ var web fs.FS = embedded
 type Pages struct {
 	opts Options
 	// templates are by the name of their file.
-	templates map[string]*template.Template
+	templates map[string]func() *template.Template
 	// assets changes with the style and the script, so that browsers may keep them.
 	assets string
 	shared shared
@@ -112,17 +113,16 @@ var tabs = []tab{ // only read
 
 // New makes the pages.
 func New(opts Options) (*Pages, error) {
-	p := &Pages{opts: opts, templates: make(map[string]*template.Template)}
+	p := &Pages{opts: opts, templates: make(map[string]func() *template.Template)}
 	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
 			files = slices.Insert(files, 1, "web/alerts.html") // it has the same rows
 		}
-		t, err := template.New(name).Funcs(p.funcs()).ParseFS(web, files...)
-		if err != nil {
-			return nil, fmt.Errorf("parse the page %s: %w", name, err)
-		}
-		p.templates[name] = t
+		// Parsed at first use, to keep the start short. The files are embedded, and tests show every page.
+		p.templates[name] = sync.OnceValue(func() *template.Template {
+			return template.Must(template.New(name).Funcs(p.funcs()).ParseFS(web, files...))
+		})
 	}
 	sum := fnv.New64a()
 	for _, name := range []string{"app.css", "app.js"} {
@@ -236,7 +236,7 @@ func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error
 		}
 	}
 	var out bytes.Buffer
-	if err := p.templates[name].ExecuteTemplate(&out, "frame", f); err != nil {
+	if err := p.templates[name]().ExecuteTemplate(&out, "frame", f); err != nil {
 		return nil, fmt.Errorf("make the page %s: %w", name, err)
 	}
 	return out.Bytes(), nil
