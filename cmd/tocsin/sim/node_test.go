@@ -3,6 +3,7 @@ package sim_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	commoncfg "github.com/prometheus/common/config"
 
@@ -199,14 +202,15 @@ func copyFolder(from, to string) {
 		if info.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o700)
 		}
-		return copyFile(path, filepath.Join(to, rel))
+		return copyFile(path, filepath.Join(to, rel), info.Size())
 	})
 	if err != nil {
 		panic(err)
 	}
 }
 
-func copyFile(from, to string) error {
+// copyFile leaves out the hole at the end of a file: bbolt grows its files by 16 MiB.
+func copyFile(from, to string, size int64) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -216,10 +220,24 @@ func copyFile(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.Copy(out, in); err != nil {
-		return err
+	_, err = io.Copy(out, io.NewSectionReader(in, 0, dataEnd(in, size)))
+	return errors.Join(err, out.Truncate(size), out.Close())
+}
+
+// dataEnd is where the last data of a file ends; size if the system does not say.
+func dataEnd(f *os.File, size int64) int64 {
+	for end := int64(0); ; {
+		data, err := f.Seek(end, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			return end
+		}
+		if err == nil {
+			end, err = f.Seek(data, unix.SEEK_HOLE)
+		}
+		if err != nil {
+			return size
+		}
 	}
-	return out.Close()
 }
 
 // transcript is what happened in a run, in lines. It is safe for use by several

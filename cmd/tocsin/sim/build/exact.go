@@ -26,13 +26,10 @@ var exact = []change{
 	{"go/context/context.go", "	for child := range c.children {\n", "	for _, child := range simOrdered(c.children) {\n"},
 	{"go/context/context.go", "// A cancelCtx can be canceled.", orderedSource + "// A cancelCtx can be canceled."},
 	// What follows changes nothing but how long a run takes. Nothing is freed, so
-	// the heap grows all the time: it is given its pages (23 is
-	// MADV_POPULATE_WRITE) before it faults for each. Alertmanager's own templates
-	// are parsed once, not for each look at a configuration.
-	{"go/runtime/mheap.go", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n	madvise(unsafe.Pointer(v), nBase-v, 23)\n"},
+	// the heap grows all the time: it is given huge pages (23 is
+	// MADV_POPULATE_WRITE) before it faults for each.
+	{"go/runtime/mheap.go", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n", "	sysMap(unsafe.Pointer(v), nBase-v, &gcController.heapReleased, \"heap\")\n	madvise(unsafe.Pointer(v), nBase-v, _MADV_HUGEPAGE)\n	madvise(unsafe.Pointer(v), nBase-v, 23)\n"},
 	{"go/runtime/stack.go", "var startingStackSize uint32 = fixedStack\n", "var startingStackSize uint32 = 2 * fixedStack\n"},
-	{"go/text/template/parse/parse.go", "	treeSet := make(map[string]*Tree)\n	t := New(name)\n	t.text = text\n	_, err := t.Parse(text, leftDelim, rightDelim, treeSet, funcs...)\n	return treeSet, err\n", parseOnce},
-	{"go/text/template/parse/parse.go", "// Parse returns a map from template name to [Tree],", parsedSource + "// Parse returns a map from template name to [Tree],"},
 }
 
 // orderedSource are the children of a context by age.
@@ -52,36 +49,6 @@ func simOrdered(children map[canceler]uint64) []canceler {
 }
 
 `
-
-// parsedSource and parseOnce keep what has been parsed of long texts, by name.
-const (
-	parsedSource = `
-var simParsed = make(map[string]map[string]*Tree)
-
-`
-	parseOnce = `	treeSet := make(map[string]*Tree)
-	before := simParsed[name+"\x00"+text]
-	for name, tree := range before {
-		treeSet[name] = tree.Copy()
-		treeSet[name].Mode = tree.Mode
-	}
-	if before != nil {
-		return treeSet, nil
-	}
-	t := New(name)
-	t.text = text
-	_, err := t.Parse(text, leftDelim, rightDelim, treeSet, funcs...)
-	if err == nil && len(text) > 2000 {
-		kept := make(map[string]*Tree)
-		for name, tree := range treeSet {
-			kept[name] = tree.Copy()
-			kept[name].Mode = tree.Mode
-		}
-		simParsed[name+"\x00"+text] = kept
-	}
-	return treeSet, err
-`
-)
 
 // simSource is a sequence of numbers from a seed; 0 ends it.
 const simSource = `

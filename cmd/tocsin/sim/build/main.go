@@ -58,7 +58,8 @@ func build(out, name string, race, trace bool) error {
 	if err != nil {
 		return err
 	}
-	args := []string{"test", "-c", "-tags", tags, "-overlay", overlay, "-o", out}
+	// The first two flags are the Makefile's: with or without make, it is the same in the build cache.
+	args := []string{"test", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-w", "-vet=off", "-c", "-tags", tags, "-overlay", overlay, "-o", out}
 	if race {
 		args = append(args, "-race")
 	}
