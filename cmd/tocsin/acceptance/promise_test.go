@@ -342,7 +342,7 @@ func TestTakesOverAlertmanagersData(t *testing.T) {
 	if !hook.Await(1, 5*time.Second) {
 		t.Fatal("the Alertmanager did not tell")
 	}
-	time.Sleep(200 * time.Millisecond) // until it has noted that
+	awaitLogged(t, am, "told")
 	am.Terminate(t, 10*time.Second)
 
 	o.Name, o.Program = "node", ""

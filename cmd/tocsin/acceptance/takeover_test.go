@@ -3,6 +3,7 @@ package acceptance_test
 import (
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 		t.Fatal("the Alertmanager did not tell")
 	}
 	told := hook.Accepted()[1].At
-	time.Sleep(200 * time.Millisecond) // until it has noted that
+	awaitLogged(t, am, "still", "over")
 	am.Terminate(t, 10*time.Second)
 
 	o.Name, o.Program = "node", ""
@@ -61,6 +62,18 @@ func TestTakesOverWhereAlertmanagerLeftOff(t *testing.T) {
 	time.Sleep(3 * time.Second)
 	if got := len(hook.Accepted()); got != 4 {
 		t.Errorf("after a restart the receiver has %d messages, want 4", got)
+	}
+}
+
+// awaitLogged waits until an Alertmanager has the first notification of these alerts in its
+// notification log. A group is flushed for the second time only after that.
+func awaitLogged(t *testing.T, am *testkit.Node, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		flush := regexp.MustCompile(`flushing.*\[` + name + `\[`)
+		if !testkit.Eventually(10*time.Second, 20*time.Millisecond, func() bool { return len(flush.FindAllString(am.Log.Text(), 2)) == 2 }) {
+			t.Fatalf("the Alertmanager has not flushed %q twice", name)
+		}
 	}
 }
 

@@ -142,6 +142,9 @@ func (j *job) run(t *testing.T, i int, logs string) {
 		t.Errorf("%s on %s: %v (logs in %s)", j.scenario.Name, j.system.Name, j.row.Err, at.Logs)
 	case j.system.Name == chaos.Tocsin && len(j.row.Wrong) > 0:
 		t.Errorf("%s: %s (logs in %s)", j.scenario.Name, strings.Join(j.row.Wrong, "; "), at.Logs)
+		// On a build server the logs are gone before anybody reads them.
+		v := j.row.Verdict
+		t.Logf("missed %+v\nduplicates %+v\nfalse resolves %+v\nunresolved %+v", v.Missed, v.Duplicates, v.FalseResolves, v.Unresolved)
 	}
 }
 
