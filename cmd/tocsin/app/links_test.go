@@ -1,8 +1,3 @@
-//go:build !race
-
-// The race detector dies now and then in long tests with virtual time
-// (golang.org/issue/78156), so make test runs these without it.
-
 package app_test
 
 import (
