@@ -3,9 +3,9 @@ package match_test
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"tocsin/dispatcher/match"
 )
@@ -65,12 +65,14 @@ func TestWorkOfText(t *testing.T) {
 		`instance=~"(node1|node2):.*"`: false,
 		`{job="x",instance!~"(node1|node2):\\d+",}`: false,
 	} {
-		began := time.Now()
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
 		if err := new(match.Work).AddText(text); errors.Is(err, match.ErrCostly) != want || err != nil && !want {
 			t.Errorf("%.40s: %v", text, err)
 		}
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("%.40s: it took %v, so something was compiled", text, took)
+		runtime.ReadMemStats(&after)
+		if took := after.TotalAlloc - before.TotalAlloc; took > 16<<20 {
+			t.Errorf("%.40s: it took %d bytes, so something was compiled", text, took)
 		}
 	}
 }

@@ -3,9 +3,9 @@ package v2_test
 import (
 	"net/http"
 	"net/url"
+	"runtime"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestCostlyExpressionsAreRefused: each of these would keep the node busy for
@@ -23,13 +23,15 @@ func TestCostlyExpressionsAreRefused(t *testing.T) {
 		"silences?filter=" + matcher,
 		"receivers?receiver_matchers=" + matcher,
 	} {
-		began := time.Now()
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
 		w := n.do("GET", "/api/v2/"+path, "")
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "too costly to match") {
 			t.Errorf("%.40s: got %d %.200s", path, w.Code, w.Body)
 		}
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("%.40s: the answer took %v", path, took)
+		runtime.ReadMemStats(&after)
+		if took := after.TotalAlloc - before.TotalAlloc; took > 16<<20 {
+			t.Errorf("%.40s: it took %d bytes, so something was compiled", path, took)
 		}
 	}
 	body := `{"matchers":[{"name":"a","value":"` + strings.Repeat(".{0,1000}", 50) + `z","isRegex":true}],"startsAt":"2026-11-21T02:03:04Z","endsAt":"2027-11-21T02:03:04Z","createdBy":"x","comment":"y"}`
