@@ -105,7 +105,6 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	if err != nil {
 		return alert.Batch{}, err
 	}
-	refuseForeign(r.Context(), &batch)
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
 	d.invalid.WithLabelValues(version).Add(float64(len(batch.Invalid)))
@@ -128,6 +127,7 @@ func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 		Now: now, ResolveTimeout: d.resolveTimeout(), Overloaded: overloaded, Room: room.alerts,
 	})
 	room.alerts = batch.Alerts
+	refuseForeign(r.Context(), &batch)
 	d.throttle.shed.Add(float64(batch.Shed))
 	if len(batch.Alerts) > 0 {
 		res := d.opts.Dispatcher.Post(batch.Alerts)
