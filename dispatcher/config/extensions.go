@@ -78,6 +78,8 @@ type Heartbeat struct {
 const (
 	HeartbeatLost  = "HeartbeatLost"
 	HeartbeatLabel = "heartbeat"
+	// LastBeatAnnotation names the last beat before the loss. Only an alert that has it is a loss.
+	LastBeatAnnotation = "tocsin_last_beat"
 )
 
 // Ping notifies a receiver regularly, so that an outside service pages when that stops.

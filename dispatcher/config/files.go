@@ -89,6 +89,7 @@ func eachText(v reflect.Value, key string, visit func(key, text string)) {
 		}
 	case reflect.Map:
 		for it := v.MapRange(); it.Next(); {
+			eachText(it.Key(), "", visit) // those of a payload are templates, too
 			eachText(it.Value(), "", visit)
 		}
 	case reflect.String:

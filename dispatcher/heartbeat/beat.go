@@ -62,16 +62,13 @@ func beatOf(marker *alert.Alert) beat {
 	return beat{event(marker.Annotations.Get("event")), at, marker.Annotations.Get("from")}
 }
 
-// String is the value of lastBeatAnnotation.
+// String is the value of config.LastBeatAnnotation.
 func (b beat) String() string {
 	if b.event != heard {
 		return "never"
 	}
 	return b.at.Format(time.RFC3339Nano)
 }
-
-// lastBeatAnnotation names the last beat before the loss.
-const lastBeatAnnotation = "tocsin_last_beat"
 
 // lostLasts is the timeout of the alert. It is resolved by a beat and not by time, so this
 // only has to be longer than any outage of the whole cluster.
@@ -101,7 +98,7 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 	}
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.of.After)),
-		"description": description, lastBeatAnnotation: b.String(),
+		"description": description, config.LastBeatAnnotation: b.String(),
 	})
 	return a
 }
@@ -109,5 +106,5 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 // raisedHere reports whether a is the alert of a heartbeat of this cluster, and not one that
 // another has forwarded.
 func raisedHere(a *alert.Alert) bool {
-	return a.Name() == config.HeartbeatLost && a.Annotations.Get(lastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
+	return a.Name() == config.HeartbeatLost && a.Annotations.Get(config.LastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
 
@@ -177,7 +178,7 @@ func (w *Watcher) loss(s *source) *alert.Alert {
 		return nil
 	}
 	a := r.Load()
-	last := a.Annotations.Get(lastBeatAnnotation)
+	last := a.Annotations.Get(config.LastBeatAnnotation)
 	at, err := time.Parse(time.RFC3339Nano, last)
 	ahead := err == nil && at.After(s.beat.at) && a.UpdatedAt > s.marker.Load().UpdatedAt
 	if a.Resolved(w.opts.Now()) || last != s.beat.String() && !ahead {

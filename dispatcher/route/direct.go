@@ -24,6 +24,11 @@ func StormLabels(receiver string) alert.Labels {
 	return alert.NewLabels(map[string]string{"alertname": StormName, "receiver": receiver, alert.SeverityLabel: "warning"})
 }
 
+// IsStorm reports whether these are the StormLabels of some receiver.
+func IsStorm(ls alert.Labels) bool {
+	return len(ls) > 0 && ls[0].Value() == StormName && ls.Equal(StormLabels(ls.Get("receiver")))
+}
+
 // WithStorms returns the tree with a direct route for the storm alert of each receiver. They
 // have the intervals of the root.
 func (t *Tree) WithStorms(receivers []string) *Tree {
@@ -40,7 +45,7 @@ func (t *Tree) WithStorms(receivers []string) *Tree {
 
 // storm returns the route of a storm alert; nil for all other alerts.
 func (t *Tree) storm(ls alert.Labels) *Route {
-	if len(ls) == 0 || ls[0].Value() != StormName || !ls.Equal(StormLabels(ls.Get("receiver"))) {
+	if !IsStorm(ls) {
 		return nil
 	}
 	return t.storms[ls.Get("receiver")]

@@ -170,6 +170,8 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 		return Token{}, "", fmt.Errorf("%w: %w", ErrNewToken, ErrTokenName)
 	case n.Role == None || n.Role > Partner:
 		return Token{}, "", fmt.Errorf("%w: its role must be ingest, viewer, operator, admin or partner", ErrNewToken)
+	case n.Role == Partner && n.Team != "":
+		return Token{}, "", fmt.Errorf("%w: a partner reads what all teams have, so leave out the team", ErrNewToken)
 	case n.TTL < 0 || n.TTL > MaxTTL:
 		return Token{}, "", fmt.Errorf("%w: its time to live must be from 0, which is for ever, to 100 years", ErrNewToken)
 	}

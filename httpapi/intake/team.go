@@ -25,12 +25,25 @@ func refuseForeign(ctx context.Context, b *alert.Batch) {
 		return
 	}
 	b.Alerts = slices.DeleteFunc(b.Alerts, func(a alert.Alert) bool {
-		foreign := !t.Matchers.Match(a.Labels)
-		if foreign {
+		switch {
+		case !t.Matchers.Match(a.Labels):
 			b.Invalid = append(b.Invalid, access.NotTheTeams(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
+		case route.IsStorm(a.Labels): // it would go to any receiver, past the routes
+			b.Invalid = append(b.Invalid, access.NotTheTeams(t, "only Tocsin raises "+route.StormName))
+		default:
+			return false
 		}
-		return foreign
+		return true
 	})
+	// A team's own cluster may forward HeartbeatLost. That notifies, but must not count as the
+	// loss of a heartbeat here, which would stop everybody's pings.
+	for i := range b.Alerts {
+		if a := &b.Alerts[i]; a.Annotations.Get(config.LastBeatAnnotation) != "" {
+			kept := a.Annotations.Map()
+			delete(kept, config.LastBeatAnnotation)
+			a.Annotations = alert.NewAnnotations(kept)
+		}
+	}
 }
 
 // ownAlerts are those of the team. It is an error if there are only others.
