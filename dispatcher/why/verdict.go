@@ -58,6 +58,8 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 	}
 	to := receiver + ": " + strings.Join(names, ", ")
 	switch {
+	case len(failed) > 0 && len(all) == 1 && all[0].Valid > 0: // people are reached by other routes
+		return Verdict{First: "Forwarding to " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
 	case len(failed) > 0 && len(known) == 0:
 		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
 	case len(failed) > 0:
