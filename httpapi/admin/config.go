@@ -22,6 +22,8 @@ type ConfigVersion struct {
 	At      model.Time `json:"at,omitzero"`
 	// Unchanged: what was to be applied runs already, so there is no new version.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// FileWarnings are those of config.Warnings; only in the answer to an apply.
+	FileWarnings config.Problems `json:"file_warnings,omitempty"`
 	// DifferingFile is only in GET /config.
 	DifferingFile string     `json:"differing_file,omitempty"`
 	YAML          string     `json:"yaml,omitempty"`

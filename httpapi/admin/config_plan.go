@@ -36,6 +36,8 @@ type ConfigPlan struct {
 	Notifications []PlannedNotification `json:"notifications"`
 	LeftOpen      []LeftOpen            `json:"left_open"`
 	Warnings      []string              `json:"warnings,omitempty"`
+	// FileWarnings are those of config.Warnings.
+	FileWarnings config.Problems `json:"file_warnings,omitempty"`
 	// More: the lists are cut.
 	More bool `json:"more,omitempty"`
 }
@@ -93,6 +95,7 @@ func (a *API) planConfig(c echo.Context) error {
 	if out.Diff, err = config.Compare(active, v); err != nil {
 		return err
 	}
+	out.FileWarnings = p.warnings(v)
 	out.Changes = out.Diff.Text != "" || len(out.Diff.Secrets) > 0
 	for _, o := range a.opts.Planner.Objections(c.Request().Context(), v) {
 		out.Objections = append(out.Objections, Objection{o.Node, o.Problems})

@@ -116,7 +116,7 @@ func (a *API) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, er
 		return ConfigVersion{}, answer.ErrConflict
 	case active != nil && active.Sum() == v.Sum():
 		same := a.meta(active)
-		same.Unchanged = true
+		same.Unchanged, same.FileWarnings = true, p.warnings(v)
 		return same, nil
 	}
 	v.Author, v.Comment = authorOf(access.Actor(ctx), p.Author), p.Comment
@@ -125,7 +125,15 @@ func (a *API) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, er
 		return ConfigVersion{}, err
 	}
 	a.opts.Logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
-	return ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment}, nil
+	return ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment, FileWarnings: p.warnings(v)}, nil
+}
+
+// warnings are those of the main files of v. A team gets none: it cannot change these.
+func (p *Proposal) warnings(v *model.ConfigVersion) config.Problems {
+	if p.Team != "" {
+		return nil
+	}
+	return config.Warnings(config.MainFile, v)
 }
 
 // authorOf is who a version is by: the name by which the node knows who asks, beside

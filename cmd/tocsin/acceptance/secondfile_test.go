@@ -1,6 +1,7 @@
 package acceptance_test
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,6 +40,19 @@ func awaitRev(t *testing.T, c *testkit.Cluster, rev float64) {
 			t.Fatalf("%s runs version %v, want %v", n.Name, runs, rev)
 		}
 	}
+}
+
+// killLeader returns the next leader, once that runs the last version.
+func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
+	t.Helper()
+	old := leaderOf(t, c)
+	var active struct{ Rev float64 }
+	if err := old.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/config", nil, &active); err != nil {
+		t.Fatal(err)
+	}
+	old.Kill()
+	awaitRev(t, c, active.Rev)
+	return leaderOf(t, c)
 }
 
 // TestSecondFile takes tocsin.yml through the life of a configuration, on nodes of which
@@ -92,5 +106,15 @@ func TestSecondFile(t *testing.T) {
 		}
 		answers(t, a, true, back)
 		answers(t, a, true, "config show", "other.invalid")
+	}
+
+	// The next leader has the file, and warns as `config check` does.
+	next := killLeader(t, c)
+	putFile(t, desk, "tocsin.yaml", "pings: []")
+	putFile(t, desk, "tocsin.yml", second("bearer_token: hunter55"))
+	both := putFile(t, desk, "a.yml", main("4h"))
+	answers(t, next, true, "config show", "other.invalid")
+	for _, verb := range []string{"check", "plan", "apply"} {
+		answers(t, next, verb != "plan", "config "+verb+" "+both, file+":2:3: warning: no route leads", "tocsin.yaml: warning: this file is not read")
 	}
 }

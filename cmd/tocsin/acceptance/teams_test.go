@@ -48,6 +48,22 @@ func TestTeams(t *testing.T) {
 	d.acksAndNotes()
 	d.silences()
 	d.files()
+	d.n = killLeader(t, c)
+	answers(t, d.n, true, "config routes test team=web", "web/r")
+	d.forgeries()
+}
+
+// forgeries posts Tocsin's own alerts as a team whose matchers match them.
+func (d teamDesk) forgeries() {
+	const post = "POST /api/v2/alerts"
+	d.as("", 400, "POST /api/tocsin/v1/tokens", `{"name":"us","role":"partner","team":"db"}`)
+	d.as("", 200, "POST /api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [severity=warning]}, web: {matchers: [severity=info]}}"}`)
+	awaitRev(d.T, d.c, 8)
+	d.as("prometheus", 200, post, `[{"labels":{"alertname":"HeartbeatLost","severity":"warning"},"annotations":{"tocsin_last_beat":"never","tocsin_path":"x"}}]`)
+	d.as("prometheus", 400, post, `[{"labels":{"alertname":"AlertStorm","receiver":"web/r","severity":"warning"}}]`)
+	if all := d.n.Get("/api/v2/alerts").Body; !strings.Contains(all, "HeartbeatLost") || strings.Contains(all, "tocsin_last_beat") || strings.Contains(all, "AlertStorm") {
+		d.Errorf("want HeartbeatLost without its last beat, and no storm: %s", all)
+	}
 }
 
 // followHelp writes the files of the page and runs its commands.

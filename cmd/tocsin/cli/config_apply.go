@@ -121,6 +121,7 @@ func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error
 		if err != nil {
 			return r.withProblems(err, from)
 		}
+		r.warnOfFiles(v.FileWarnings, from)
 		err = r.print(v, func(t *table) {
 			if v.Unchanged {
 				t.row(fmt.Sprintf("nothing to change: version %d says this already", v.Rev))
@@ -234,6 +235,16 @@ func (r *remote) withProblems(err error, from sources) error {
 		}
 	}
 	return err
+}
+
+// warnOfFiles writes a node's warnings as `config check` would.
+func (r *remote) warnOfFiles(warnings config.Problems, from sources) {
+	all := misnamed(from[config.MainFile])
+	for _, p := range warnings {
+		p.File = from.path(p.File)
+		all = append(all, p)
+	}
+	r.warn("warning: ", all)
 }
 
 // path is where the user has the file that a node knows by name.

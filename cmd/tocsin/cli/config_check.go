@@ -84,7 +84,7 @@ func (r *remote) check(file string) error {
 	if err != nil {
 		return err
 	}
-	missing, warnings := missingFiles(file, v, o), config.Warnings(file, v)
+	missing, warnings := missingFiles(file, v, o), append(config.Warnings(file, v), misnamed(file)...)
 	r.warn("warning: on this machine: ", missing)
 	r.warn("warning: ", warnings)
 	return r.print(summary(file, v, loaded, missing, warnings), func(t *table) {
@@ -95,6 +95,15 @@ func (r *remote) check(file string) error {
 				config.ExtensionsPath(file), len(e.Receivers), len(e.Heartbeats), len(e.Pings), len(e.Teams)))
 		}
 	})
+}
+
+// misnamed warns of a tocsin.yaml beside a main file; main may be empty.
+func misnamed(main string) config.Problems {
+	file := filepath.Join(filepath.Dir(main), "tocsin.yaml")
+	if text, err := os.ReadFile(file); main == "" || err != nil || config.HasRoute(text) {
+		return nil
+	}
+	return config.Problems{{File: file, Message: "this file is not read; name it " + config.ExtensionsFile}}
 }
 
 // checkExtensions checks a tocsin.yml with the main file beside it, or else alone.

@@ -63,6 +63,7 @@ func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error 
 	} else {
 		r.printPlan(&found)
 	}
+	r.warnOfFiles(found.FileWarnings, from)
 	return r.verdict(&found, from)
 }
 
