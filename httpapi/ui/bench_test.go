@@ -17,7 +17,7 @@ func many(alerts, groups int) *node {
 		of := i % groups
 		g := &n.groups[of]
 		a := alert.Of(alert.NewLabels(map[string]string{
-			"alertname": fmt.Sprintf("Alert%d", of%1000), "instance": fmt.Sprintf("host-%d.example.com:9100", i), "job": "node",
+			"alertname": fmt.Sprintf("Alert%d", of%40), "instance": fmt.Sprintf("host-%d.example.com:9100", i), "job": "node",
 			"severity": "warning", "cluster": fmt.Sprintf("eu-%d", of), "namespace": fmt.Sprintf("ns-%d", i%200), "pod": fmt.Sprintf("pod-%d", i),
 		}))
 		a.Annotations = alert.NewAnnotations(map[string]string{
@@ -26,7 +26,7 @@ func many(alerts, groups int) *node {
 			"runbook_url": fmt.Sprintf("https://runbooks.example.com/Alert%d", of),
 		})
 		a.StartsAt = now.Add(-time.Duration(i) * time.Second).UnixNano()
-		g.Labels = alert.NewLabels(map[string]string{"alertname": fmt.Sprintf("Alert%d", of%1000), "cluster": fmt.Sprintf("eu-%d", of)})
+		g.Labels = alert.NewLabels(map[string]string{"alertname": fmt.Sprintf("Alert%d", of%40), "cluster": fmt.Sprintf("eu-%d", of)})
 		g.Key, g.Receiver = "{}:"+g.Labels.String(), "team"
 		g.LedgerKey = g.Key
 		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: &a, Status: dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: []string{"team"}})
@@ -37,7 +37,7 @@ func many(alerts, groups int) *node {
 func BenchmarkAlerts(b *testing.B) {
 	for _, groups := range []int{1, 800, 10_000} {
 		h := many(10_000, groups).handler(b)
-		for _, target := range []string{"/", "/?q=host-77"} {
+		for _, target := range []string{"/", "/?q=host-77", "/?q=host"} {
 			b.Run(fmt.Sprintf("10000 alerts in %d groups %s", groups, target), func(b *testing.B) {
 				b.ReportAllocs()
 				var size int

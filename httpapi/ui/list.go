@@ -23,6 +23,8 @@ type list struct {
 	all  []dispatcher.GroupView
 	// may: who asks may silence.
 	may bool
+	// foldLines is how many groups each fold shows.
+	foldLines int
 	// recent is read when the first row needs it.
 	recent func() *why.Recent
 }
@@ -89,6 +91,7 @@ func (l *list) alerts(ctx context.Context, a *asked) alertsBody {
 		groups = append(groups, why.NewGroup(&v))
 	}
 	entries := entriesOf(groups, a.By)
+	l.foldLines = linesPerFold(entries)
 	at := len(entries)
 	for i, e := range entries {
 		if e[0].Held && a.State == "" {
@@ -213,11 +216,13 @@ func (p *Pages) getAlerts(c echo.Context) error {
 // showShared answers with a page that is made once for all who ask for it at a time.
 func (p *Pages) showShared(c echo.Context, name string, a *asked) error {
 	ctx := c.Request().Context()
-	key := fmt.Sprint(name, a.At(a.Page), access.May(ctx, access.Operator), userOf(access.Actor(ctx)))
-	now, status := p.look(), p.opts.Status()
-	page, err := p.shared.page(key, fmt.Sprint(healthOf(&status), otherNodes(&status)), now, func() ([]byte, error) {
+	who := access.Actor(ctx)
+	key := fmt.Sprint(name, a.At(a.Page), access.May(ctx, access.Operator), hasToken(who), access.SignedIn(who) == "")
+	status := p.opts.Status()
+	page, err := p.shared.page(key, fmt.Sprint(healthOf(&status), otherNodes(&status)), p.look, func(now *snapshot) ([]byte, error) {
 		ctx := context.WithoutCancel(ctx) // others may wait for the same page
 		f := p.listOf(ctx, now).frame(ctx, a)
+		f.User = anyUser
 		if f.Wall = name == "wall"; f.Wall {
 			f.Pane, f.Body = false, wallBody(f.Body.(alertsBody))
 		}
@@ -226,7 +231,7 @@ func (p *Pages) showShared(c echo.Context, name string, a *asked) error {
 	if err != nil {
 		return err
 	}
-	return p.answer(c, 0, page)
+	return p.answer(c, 0, page.seenBy(userOf(who)))
 }
 
 // frame is the page of alerts.

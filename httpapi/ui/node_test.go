@@ -46,6 +46,8 @@ type node struct {
 
 	// asked counts the questions for all groups.
 	asked atomic.Int64
+	// slow holds these questions up until it is closed; may be nil.
+	slow chan struct{}
 	// changed is the revision of the state.
 	changed   atomic.Uint64
 	mutedBy   []string
@@ -70,6 +72,9 @@ type node struct {
 
 func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
 	n.asked.Add(1)
+	if n.slow != nil {
+		<-n.slow
+	}
 	return n.groups
 }
 

@@ -11,6 +11,7 @@ package ui
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"fmt"
@@ -227,7 +228,7 @@ func (p *Pages) show(c echo.Context, name string, f frame) error {
 
 func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error) {
 	status, who := p.opts.Status(), access.Actor(ctx)
-	f.Now, f.Assets, f.User, f.Signed = p.opts.Now().UTC(), p.assets, userOf(who), strings.HasPrefix(who.Name, "token:")
+	f.Now, f.Assets, f.User, f.Signed = p.opts.Now().UTC(), p.assets, cmp.Or(f.User, userOf(who)), hasToken(who)
 	f.Nameless = access.SignedIn(who) == ""
 	if f.May = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // others see nothing of the cluster
 		f.Tabs, f.Health, f.Version = tabs, healthOf(&status), status.Build.Version
@@ -288,6 +289,8 @@ func tagOf(page []byte) string {
 	h.Write(page)
 	return fmt.Sprintf(`W/"%x"`, h.Sum64())
 }
+
+func hasToken(a model.Actor) bool { return strings.HasPrefix(a.Name, "token:") }
 
 // userOf says who is signed in.
 func userOf(a model.Actor) string {

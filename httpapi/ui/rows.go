@@ -180,8 +180,21 @@ func safeAddress(address string) string {
 	return address
 }
 
-// maxLines bounds the groups that a fold shows.
-const maxLines = 40
+// A fold shows from minLines to maxLines of its groups. The folds of a page share pageLines,
+// because lines that nobody opens are most of what a page costs.
+const (
+	minLines  = 5
+	maxLines  = 40
+	pageLines = 200
+)
+
+func linesPerFold(entries []entry) int {
+	folds := 0
+	for _, e := range entries {
+		folds += btoi(len(e) > 1)
+	}
+	return min(maxLines, max(minLines, pageLines/max(1, folds)))
+}
 
 // foldOf is the row of an entry of several groups.
 func (l *list) foldOf(e entry) row {
@@ -195,7 +208,7 @@ func (l *list) foldOf(e entry) row {
 	for _, g := range e {
 		r.More += g.Shown
 	}
-	for _, g := range e[:min(len(e), maxLines)] {
+	for _, g := range e[:min(len(e), l.foldLines)] {
 		r.Lines = append(r.Lines, l.lineOf(g))
 	}
 	r.MoreLines = len(e) - len(r.Lines)
@@ -205,6 +218,11 @@ func (l *list) foldOf(e entry) row {
 	for i := range r.Lines {
 		if r.Lines[i].Who.Failed {
 			r.Who = r.Lines[i].Who
+		}
+	}
+	for _, g := range e[len(r.Lines):min(len(e), maxLines)] {
+		if who := l.page.opts.Why.Verdict(g); who.Failed {
+			r.Who = who
 		}
 	}
 	l.offerAck(&r, e, "q", r.Filter, "severity", first.Severity.String())

@@ -1,7 +1,11 @@
 package ui
 
 import (
+	"bytes"
+	"html"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tocsin/dispatcher"
@@ -11,9 +15,11 @@ import (
 // again and again. So the groups are looked at when something has changed, and never so
 // often that it takes more than a fifth of one processor from the notifications.
 type shared struct {
-	mu sync.Mutex // guards what follows, and is held while groups are looked at
+	looking sync.Mutex // guards last, and is held while groups are looked at
 	// last is nil at first, and after a change that somebody made on a page here.
 	last *snapshot
+
+	mu sync.Mutex // guards pages
 	// pages are by what was asked and what who asks may do; at most maxShared.
 	pages map[string]*madePage
 }
@@ -27,13 +33,17 @@ type snapshot struct {
 	took time.Duration
 }
 
-// madePage is a page, or one that is being made. Its lock is held meanwhile.
+// madePage is the newest page of a key.
 type madePage struct {
-	mu sync.Mutex
-	// at is when the groups were looked at that are on it.
+	making sync.Mutex // held by who checks it, and makes the next
+	last   atomic.Pointer[edition]
+}
+
+// edition is a page of the groups as they were at a time. It is only read.
+type edition struct {
+	made
 	at   time.Time
 	rest string
-	page *made
 }
 
 const (
@@ -47,8 +57,8 @@ const (
 // look returns the groups, not older than they may be.
 func (p *Pages) look() *snapshot {
 	s := &p.shared
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.looking.Lock()
+	defer s.looking.Unlock()
 	rev := p.opts.Revision()
 	if l := s.last; l != nil {
 		if age := time.Since(l.at); age < max(minAge, 5*l.took) || rev == l.rev && age < maxAge {
@@ -62,8 +72,9 @@ func (p *Pages) look() *snapshot {
 }
 
 // page returns the page of a key as of now, and makes it if the last one is of other
-// groups, or differs in rest.
-func (s *shared) page(key, rest string, now *snapshot, make func() ([]byte, error)) (*made, error) {
+// groups, or differs in rest. Meanwhile others get the last one if it is recent: waiting,
+// they would fill --web.get-concurrency.
+func (s *shared) page(key, rest string, look func() *snapshot, make func(*snapshot) ([]byte, error)) (*made, error) {
 	s.mu.Lock()
 	p := s.pages[key]
 	if p == nil {
@@ -74,21 +85,43 @@ func (s *shared) page(key, rest string, now *snapshot, make func() ([]byte, erro
 		s.pages[key] = p
 	}
 	s.mu.Unlock()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.page != nil && p.at.Equal(now.at) && p.rest == rest {
-		return p.page, nil
+	if !p.making.TryLock() {
+		if e := p.last.Load(); e != nil && time.Since(e.at) < 2*maxAge {
+			return &e.made, nil
+		}
+		p.making.Lock()
 	}
-	body, err := make()
+	defer p.making.Unlock()
+	now := look()
+	if e := p.last.Load(); e != nil && e.at.Equal(now.at) && e.rest == rest {
+		return &e.made, nil
+	}
+	body, err := make(now)
 	if err != nil {
 		return nil, err
 	}
-	p.at, p.rest, p.page = now.at, rest, &made{body, tagOf(body)}
-	return p.page, nil
+	e := &edition{made{body, tagOf(body)}, now.at, rest}
+	p.last.Store(e)
+	return &e.made, nil
+}
+
+// anyUser stands in the footer of a shared page, so that people who are signed in share it, too.
+const anyUser = "(user)"
+
+// seenBy is a shared page with its reader in the footer.
+func (m *made) seenBy(user string) *made {
+	footer := bytes.LastIndex(m.body, []byte("<footer>"))
+	if footer < 0 {
+		return m
+	}
+	named := bytes.Replace(m.body[footer:], []byte(anyUser), []byte(html.EscapeString(user)), 1)
+	return &made{slices.Concat(m.body[:footer], named), m.tag}
 }
 
 // forget is called after a change, so that who made it sees it at once.
 func (s *shared) forget() {
+	s.looking.Lock()
+	defer s.looking.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last, s.pages = nil, nil

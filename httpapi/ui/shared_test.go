@@ -42,9 +42,26 @@ func TestOpenBrowsersShareAPage(t *testing.T) {
 		if body := get(h, "/").Body.String(); !strings.Contains(body, "1 silence active") {
 			t.Error("the page is the one from before the silence")
 		}
+		read(t, get(h, "/")).says("<footer>", "a, signed in as ann")
 		n.role = access.Viewer
 		if strings.Contains(get(h, "/").Body.String(), "silence-new") {
 			t.Error("who may only read got the page of somebody else")
 		}
+	})
+}
+
+// While one browser waits for the next page, the others get the last one.
+func TestBrowsersDoNotQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode()
+		n.add("Down severity=critical", "Nobody can pay", time.Minute)
+		h := n.handler(t)
+		get(h, "/")
+		time.Sleep(6 * time.Second)
+		n.slow = make(chan struct{})
+		defer close(n.slow)
+		go get(h, "/")
+		synctest.Wait()
+		read(t, get(h, "/")).says("row", "Nobody can pay")
 	})
 }
