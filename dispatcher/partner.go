@@ -104,21 +104,26 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 	return ledger.MaybeDelivered(base, model.CauseApart, firing, resolved)
 }
 
-// withoutOutdated holds back alerts that this node has only from before its start, and that were
-// notified as resolved since: the partner did so while this cluster was down (I17). If they do
-// fire, the next post of Prometheus ends that.
+// withoutOutdated holds back alerts that this node has only from before its start, if a later
+// message says the opposite: the partner sent it while this cluster was down (I17). The next post
+// of Prometheus ends that.
 func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
-	if !d.shared() || !s.Firing.Meets(base.Resolved) {
+	if !d.shared() {
 		return s
 	}
-	again, known := s.Firing.Intersect(base.Resolved), min(base.Stamp, millis(d.group.epoch.core.opts.Started))
+	started := d.group.epoch.core.opts.Started
 	var outdated model.AlertSet
-	for i := range v.alerts {
-		if a := v.alerts[i].alert; again.Has(a.Hash) && millis(alert.Time(a.UpdatedAt)) < known {
-			outdated = append(outdated, a.Hash)
+	for _, h := range s.Firing.Intersect(base.Resolved).Union(s.Resolved.Intersect(base.Must)) {
+		a := v.find(h)
+		asOf := a.alert.UpdatedAt
+		if a.resolved {
+			asOf = max(asOf, a.alert.EndsAt)
+		}
+		if millis(alert.Time(asOf)) < min(base.Stamp, millis(started)) {
+			outdated = append(outdated, h)
 		}
 	}
-	s.Firing, s.Muted = s.Firing.Minus(outdated), s.Muted.Union(outdated)
+	s.Firing, s.Resolved, s.Muted = s.Firing.Minus(outdated), s.Resolved.Minus(outdated), s.Muted.Union(outdated)
 	return s
 }
 

@@ -162,19 +162,25 @@ func TestPartnerDiesWithUnreportedMessage(t *testing.T) {
 	})
 }
 
-// A cluster that comes back still has an alert that resolved while it was down.
-func TestPartnerComesBackWithOldAlert(t *testing.T) {
+// While a cluster is down, one of its alerts resolves and another fires again.
+func TestPartnerComesBackWithOldAlerts(t *testing.T) {
 	onGlobe(t, 1, func(g *globe) {
 		eu, _ := newPartners(g, 1, 0)
-		g.flip(g.rules[0])
-		g.pass(takeOverTime)
+		flip := func(rules ...*rule) {
+			for _, r := range rules {
+				g.flip(r)
+			}
+			g.pass(takeOverTime)
+		}
+		flip(g.rules[:2]...)
+		flip(g.rules[1])
 		eu.killAll()
-		g.flip(g.rules[0])
-		g.pass(takeOverTime)
+		flip(g.rules[:2]...)
+		before := len(g.sink.Accepted())
 		eu.unfed = true
 		eu.startAll()
-		if g.pass(takeOverTime); !eu.fires(g.rules[0]) || len(g.sink.Accepted()) != 2 {
-			g.violate("I17: want the old alert in eu, and no third message")
+		if g.pass(takeOverTime); !eu.fires(g.rules[0]) || len(g.sink.Accepted()) != before {
+			g.violate("I17: want the old alerts in eu, and no message about them")
 		}
 	})
 }
