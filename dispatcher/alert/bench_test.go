@@ -16,7 +16,7 @@ const (
 	benchSize  = 20_000
 	// maxHeapPerAlert is the promise of the package: live heap in bytes for an
 	// alert with 8 labels and 300 bytes of annotations.
-	maxHeapPerAlert = 1228
+	maxHeapPerAlert = 850
 )
 
 // bodies are requests of perRequest alerts each, n in all, as Prometheus sends
