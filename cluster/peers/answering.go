@@ -75,6 +75,13 @@ func (ps *Peers) Answers(ctx context.Context, id model.NodeID, address string) b
 	return err == nil && a.facts.ID == id || ps.gossip != nil && ps.gossip.Pings(id, lostPingsBeforeGone)
 }
 
+// TookAddress reports whether a node answers at the address of an old one, which does not answer
+// any more. That shows at once that the old one is gone. After a cut gossip may need 20 seconds.
+func (ps *Peers) TookAddress(ctx context.Context, id, old model.NodeID, address string) bool {
+	a, err := ps.askProbe(ctx, address)
+	return err == nil && a.facts.ID == id && !ps.Answers(ctx, old, address)
+}
+
 // BetterPlaced is a voter that reaches all voters that this node reaches and
 // more; "" if there is none.
 func (ps *Peers) BetterPlaced() model.NodeID {
