@@ -14,8 +14,10 @@ import (
 // TestMailArrives through a real server that is strict: from groups of one alert to
 // a thousand, from a name that is not ASCII, with one dead mailbox and a busy one among
 // the receivers.
+//
+// It runs by itself. Making the mail about a thousand alerts counts towards the ten seconds that
+// a send has here, and takes longer than that while the other tests start all their nodes.
 func TestMailArrives(t *testing.T) {
-	t.Parallel()
 	testkit.SkipOracle(t, 0, "mail that arrives in spite of a dead mailbox")
 	const port = 2525
 	server := startExim(t, eximOptions{Addr: "127.0.0.1", Host: "localhost", Port: port})
