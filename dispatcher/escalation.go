@@ -48,11 +48,11 @@ func Stages(policies map[string]config.Policy, first string) []Stage {
 		}
 		return &all[i]
 	}
-	for todo := []string{first}; len(todo) > 0; todo = todo[1:] {
-		reached := stageOf(todo[0]).Triggers[0].After
-		for _, step := range policies[todo[0]].Escalate {
+	for queue := []string{first}; len(queue) > 0; queue = queue[1:] {
+		reached := stageOf(queue[0]).Triggers[0].After
+		for _, step := range policies[queue[0]].Escalate {
 			if s := stageOf(step.To); s.Triggers == nil || reached+step.After < s.Triggers[0].After {
-				s.Triggers, todo = []Trigger{{From: first, After: reached + step.After}}, append(todo, step.To)
+				s.Triggers, queue = []Trigger{{From: first, After: reached + step.After}}, append(queue, step.To)
 			}
 		}
 	}

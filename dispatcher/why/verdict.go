@@ -59,9 +59,9 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 	to := receiver + ": " + strings.Join(names, ", ")
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].Valid > 0: // people are reached by other routes
-		return Verdict{First: "Forwarding to " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
+		return Verdict{First: "Forwarding to " + receiver + " failed", Then: nextTry(next), At: model.At(next), Failed: true}
 	case len(failed) > 0 && len(known) == 0:
-		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: "next try in", At: model.At(next), Failed: true}
+		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: nextTry(next), At: model.At(next), Failed: true}
 	case len(failed) > 0:
 		return Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
 	case len(known) > 0 && all[0].Valid > 0 && all[0].Notified:
@@ -79,6 +79,14 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 	default:
 		return Verdict{First: to, Then: "will be notified in", At: model.At(next)}
 	}
+}
+
+// nextTry stands before the time of the next try, if one is to come.
+func nextTry(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return "next try in"
 }
 
 // heldBy says what holds a group back.
