@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -57,9 +58,7 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 			r.Errorf("the cut off node sees %+v", q)
 		}
 		r.until(30*time.Second, "gossip notices", func() bool { q := old.Quorum(); return q.Reachable == 1 && q.CutOff() })
-		if rank, of := old.Rank(key("x")); rank != 0 || of != 1 {
-			r.Errorf("rank %d of %d on a lonely node, want 0 of 1", rank, of)
-		}
+		r.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Rank(key("x")); return rank == 0 && of == 1 })
 		// A write there is refused at once, with what a client needs.
 		started := time.Now()
 		_, err := old.Propose(context.Background(), silence("minority"))

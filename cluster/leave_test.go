@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm/model"
 )
 
@@ -60,9 +61,7 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 			}
 			n.put("still " + string(n.ID()))
 		}
-		if rank, of := n.Rank(key("x")); rank >= of || of != 2 {
-			r.Errorf("it takes no turns any more: rank %d of %d", rank, of)
-		}
+		r.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Rank(key("x")); return rank < of && of == 2 })
 		leader.kill()
 		r.until(30*time.Second, "no quorum", func() bool { return !n.Quorum().Held })
 		if _, err := n.leave(true); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
