@@ -98,23 +98,23 @@ func accessChange(anonymous, loopback string) (admin.AccessChange, error) {
 	return c, nil
 }
 
-func (r *remote) showAccess(a admin.Access) error {
-	if r.output == asJSON {
-		return printJSON(r.Out, a)
+func (con *console) showAccess(a admin.Access) error {
+	if con.output == asJSON {
+		return printJSON(con.Out, a)
 	}
-	fmt.Fprintf(r.Out, "Without a token: %s. Tokens: %d.\n", a.Anonymous, a.Tokens)
+	fmt.Fprintf(con.Out, "Without a token: %s. Tokens: %d.\n", a.Anonymous, a.Tokens)
 	if !a.Loopback {
-		fmt.Fprintln(r.Out, "Loopback: as without a token. The admin socket (sudo tocsin ... on a node) may do all.")
+		fmt.Fprintln(con.Out, "Loopback: as without a token. The admin socket (sudo tocsin ... on a node) may do all.")
 	}
-	r.showPosters(&a)
+	con.showPosters(&a)
 	if a.Anonymous != access.Operator && a.Tokens == 0 {
-		fmt.Fprintln(r.Out, "Nobody has a token, so from other machines nobody may do more: `tocsin token create` makes one.")
+		fmt.Fprintln(con.Out, "Nobody has a token, so from other machines nobody may do more: `tocsin token create` makes one.")
 	}
 	return nil
 }
 
 // sayNo says what those without a token are refused, where that was just said.
-func (r *remote) sayNo(a *admin.Access) {
+func (con *console) sayNo(a *admin.Access) {
 	var no []string
 	if losesAlerts(a) {
 		no = append(no, "posting alerts (any Prometheus that sends no token)")
@@ -124,10 +124,10 @@ func (r *remote) sayNo(a *admin.Access) {
 	}
 	if a.Anonymous != access.Operator {
 		no = append(no, "changing silences")
-		r.printf("Refused without a token from now on: %s.\n", strings.Join(no, "; "))
+		con.printf("Refused without a token from now on: %s.\n", strings.Join(no, "; "))
 	}
 	if losesAlerts(a) && len(a.CutOff)+len(a.Refused) == 0 {
-		r.printf("Next, unless every Prometheus has a token: %s. `tocsin doctor` shows whom the nodes refuse.\n", doctor.IngestFix())
+		con.printf("Next, unless every Prometheus has a token: %s. `tocsin doctor` shows whom the nodes refuse.\n", doctor.IngestFix())
 	}
 }
 
@@ -137,19 +137,19 @@ func losesAlerts(a *admin.Access) bool {
 }
 
 // showPosters names those whose alerts are lost.
-func (r *remote) showPosters(a *admin.Access) {
+func (con *console) showPosters(a *admin.Access) {
 	var reasons []string
 	for _, p := range a.CutOff {
 		reasons = append(reasons, p.Reason)
-		r.printf("CUT OFF: %s posted alerts to this node without a token, %d times in the last 5 minutes, the last at %s. It is refused now, and nobody is told of its alerts.\n",
+		con.printf("CUT OFF: %s posted alerts to this node without a token, %d times in the last 5 minutes, the last at %s. It is refused now, and nobody is told of its alerts.\n",
 			p.Address, p.Posts, when(p.Last))
 	}
 	for _, p := range a.Refused {
 		reasons = append(reasons, p.Reason)
-		r.printf("REFUSED: %s, %d posts of alerts to this node in the last 5 minutes, the last at %s.\n", p.Address, p.Posts, when(p.Last))
+		con.printf("REFUSED: %s, %d posts of alerts to this node in the last 5 minutes, the last at %s.\n", p.Address, p.Posts, when(p.Last))
 	}
 	if len(reasons) > 0 {
-		r.printf("Next: %s. `tocsin doctor` shows whom the nodes refuse.\n", doctor.IngestFix(reasons...))
+		con.printf("Next: %s. `tocsin doctor` shows whom the nodes refuse.\n", doctor.IngestFix(reasons...))
 	}
 }
 
@@ -200,7 +200,7 @@ func newAuditList(r *remote) *cobra.Command {
 }
 
 // moment is a time, or how long ago it was; zero for nothing.
-func (r *remote) moment(flag, text string) (time.Time, error) {
+func (con *console) moment(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
@@ -211,14 +211,14 @@ func (r *remote) moment(flag, text string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, usagef("%s must be a time such as 2026-01-02T15:04:05Z, or how long ago, such as 24h; not %q", flag, text)
 	}
-	return r.now().Add(-time.Duration(d)), nil
+	return con.now().Add(-time.Duration(d)), nil
 }
 
-func (r *remote) auditRows(t *table, rows []admin.AuditRow) {
+func (con *console) auditRows(t *table, rows []admin.AuditRow) {
 	t.row("#", "TIME", "WHO", "FROM", "NODE", "ACTION", "TARGET", "OUTCOME", "DETAIL")
 	for i := range rows {
 		a := &rows[i]
-		t.row(strconv.FormatUint(a.Seq, 10), r.when(a.At), dash(a.Who), dash(a.From), dash(cmp.Or(a.NodeName, a.Node)),
+		t.row(strconv.FormatUint(a.Seq, 10), con.when(a.At), dash(a.Who), dash(a.From), dash(cmp.Or(a.NodeName, a.Node)),
 			a.Action, dash(a.Target), a.Outcome, dash(a.Detail))
 	}
 }

@@ -128,7 +128,7 @@ func alertState(s *client.AlertStatus) string {
 }
 
 // heldBy is why no notification, or no repeated one, is sent for an alert.
-func (r *remote) heldBy(a *client.Alert, k *known) string {
+func (con *console) heldBy(a *client.Alert, k *known) string {
 	s := &a.Status
 	var inhibiting []string
 	for _, id := range s.InhibitedBy {
@@ -136,7 +136,7 @@ func (r *remote) heldBy(a *client.Alert, k *known) string {
 	}
 	var silences []string
 	for _, id := range s.SilencedBy {
-		silences = append(silences, r.shortID(id))
+		silences = append(silences, con.shortID(id))
 	}
 	var by []string
 	for _, of := range []struct {

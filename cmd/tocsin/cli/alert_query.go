@@ -108,11 +108,11 @@ func titleOf(a *client.Alert) string {
 	return alert.Title(alert.NewLabels(a.Labels), alert.NewAnnotations(a.Annotations))
 }
 
-func (r *remote) alertRows(t *table, alerts []client.Alert, k *known) {
+func (con *console) alertRows(t *table, alerts []client.Alert, k *known) {
 	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
 	for i := range alerts {
 		a := &alerts[i]
-		t.row(severityOf(a).String(), r.when(a.StartsAt), a.Labels[alertname], alertState(&a.Status), titleOf(a), dash(r.heldBy(a, k)), dash(otherLabels(a)))
+		t.row(severityOf(a).String(), con.when(a.StartsAt), a.Labels[alertname], alertState(&a.Status), titleOf(a), dash(con.heldBy(a, k)), dash(otherLabels(a)))
 	}
 }
 

@@ -71,9 +71,9 @@ func furtherFiles(v *admin.ConfigVersion) []admin.Template {
 }
 
 // sayFileDiffers says how to have the cluster run the node's file instead of v.
-func (r *remote) sayFileDiffers(v *admin.ConfigVersion) {
+func (con *console) sayFileDiffers(v *admin.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
-		fmt.Fprintf(r.Err, "%s on the node that answered says something else: `tocsin config apply %s` there has the cluster run it, `tocsin config plan %s` shows the difference\n", f, f, f)
+		fmt.Fprintf(con.Err, "%s on the node that answered says something else: `tocsin config apply %s` there has the cluster run it, `tocsin config plan %s` shows the difference\n", f, f, f)
 	}
 }
 

@@ -218,7 +218,7 @@ type refusal struct {
 
 // withProblems writes the problems of a refused configuration, one a line, with
 // the names of the files as the user gave them; all of it where the output is JSON.
-func (r *remote) withProblems(err error, from sources) error {
+func (con *console) withProblems(err error, from sources) error {
 	var refused *client.Error
 	if !errors.As(err, &refused) {
 		return err
@@ -227,10 +227,10 @@ func (r *remote) withProblems(err error, from sources) error {
 	for _, p := range refused.Problems {
 		p.File = from.path(p.File)
 		out.Problems = append(out.Problems, config.Problem(p))
-		fmt.Fprintln(r.Err, config.Problem(p))
+		fmt.Fprintln(con.Err, config.Problem(p))
 	}
-	if r.output == asJSON {
-		if err := printJSON(r.Out, out); err != nil {
+	if con.output == asJSON {
+		if err := printJSON(con.Out, out); err != nil {
 			return err
 		}
 	}
@@ -238,13 +238,13 @@ func (r *remote) withProblems(err error, from sources) error {
 }
 
 // warnOfFiles writes a node's warnings as `config check` would.
-func (r *remote) warnOfFiles(warnings config.Problems, from sources) {
+func (con *console) warnOfFiles(warnings config.Problems, from sources) {
 	all := misnamed(from[config.MainFile])
 	for _, p := range warnings {
 		p.File = from.path(p.File)
 		all = append(all, p)
 	}
-	r.warn("warning: ", all)
+	con.warn("warning: ", all)
 }
 
 // path is where the user has the file that a node knows by name.

@@ -119,18 +119,18 @@ func (r *remote) checkExtensions(file, text string) error {
 }
 
 // goodAlone says that a file is good, but for what only the cluster can check.
-func (r *remote) goodAlone(file, unchecked string) error {
-	return r.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
+func (con *console) goodAlone(file, unchecked string) error {
+	return con.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
 		t.row(fmt.Sprintf("%s: good by itself; `tocsin config plan` also checks %s", file, unchecked))
 	})
 }
 
 // warn writes problems that do not keep a configuration from being used.
-func (r *remote) warn(kind string, ps config.Problems) {
+func (con *console) warn(kind string, ps config.Problems) {
 	for _, p := range ps {
-		if r.output != asJSON {
+		if con.output != asJSON {
 			p.Message = kind + p.Message
-			fmt.Fprintln(r.Err, p)
+			fmt.Fprintln(con.Err, p)
 		}
 	}
 }
@@ -142,15 +142,15 @@ type badFile struct {
 }
 
 // printProblems writes what is wrong with a file where the output is JSON.
-func (r *remote) printProblems(file string, err error) error {
-	if r.output != asJSON {
+func (con *console) printProblems(file string, err error) error {
+	if con.output != asJSON {
 		return nil
 	}
 	out := badFile{File: file}
 	if !errors.As(err, &out.Problems) {
 		out.Problems = config.Problems{{File: file, Message: err.Error()}}
 	}
-	return printJSON(r.Out, out)
+	return printJSON(con.Out, out)
 }
 
 // missingFiles are the files that a good configuration names and that cannot be read

@@ -68,11 +68,11 @@ func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error 
 }
 
 // verdict is the exit code of a plan, with what is in the way of an apply.
-func (r *remote) verdict(found *admin.ConfigPlan, from sources) error {
+func (con *console) verdict(found *admin.ConfigPlan, from sources) error {
 	say := func(problems config.Problems, node string) {
 		for _, p := range problems {
 			p.File = from.path(p.File)
-			fmt.Fprintf(r.Err, "%s%v\n", node, config.Problem(p))
+			fmt.Fprintf(con.Err, "%s%v\n", node, config.Problem(p))
 		}
 	}
 	say(found.Problems, "")
@@ -88,15 +88,15 @@ func (r *remote) verdict(found *admin.ConfigPlan, from sources) error {
 	return nil
 }
 
-func (r *remote) printPlan(p *admin.ConfigPlan) {
-	r.printDiff(&p.Diff)
+func (con *console) printPlan(p *admin.ConfigPlan) {
+	con.printDiff(&p.Diff)
 	if !p.Changes {
 		if !p.Silent && len(p.Problems) == 0 {
-			r.printf("nothing to change: version %d says this already\n", p.Base)
+			con.printf("nothing to change: version %d says this already\n", p.Base)
 		}
 		return
 	}
-	r.printf("\n")
+	con.printf("\n")
 	for _, list := range []struct {
 		what  string
 		names []string
@@ -106,51 +106,51 @@ func (r *remote) printPlan(p *admin.ConfigPlan) {
 		{"receivers that are notified in another way", p.Receivers.Changed},
 	} {
 		if len(list.names) > 0 {
-			r.printf("%s: %s\n", list.what, strings.Join(list.names, ", "))
+			con.printf("%s: %s\n", list.what, strings.Join(list.names, ", "))
 		}
 	}
-	r.printMoves(p)
-	r.printTold(p)
+	con.printMoves(p)
+	con.printTold(p)
 	for _, w := range p.Warnings {
-		r.printf("%s.\n", w)
+		con.printf("%s.\n", w)
 	}
 	if p.More {
-		r.printf("there is more than is shown\n")
+		con.printf("there is more than is shown\n")
 	}
 }
 
-func (r *remote) printMoves(p *admin.ConfigPlan) {
+func (con *console) printMoves(p *admin.ConfigPlan) {
 	if len(p.Moves) == 0 {
-		r.printf("No change for the %s firing now.\n", count(p.Alerts, "alert"))
+		con.printf("No change for the %s firing now.\n", count(p.Alerts, "alert"))
 		return
 	}
-	r.printf("of %d alerts that fire now\n", p.Alerts)
+	con.printf("of %d alerts that fire now\n", p.Alerts)
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		r.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, labelText(m.Example), placeText(m.From), placeText(m.To))
+		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, labelText(m.Example), placeText(m.From), placeText(m.To))
 	}
 }
 
-func (r *remote) printTold(p *admin.ConfigPlan) {
+func (con *console) printTold(p *admin.ConfigPlan) {
 	if len(p.Notifications)+len(p.Warnings) == 0 {
-		r.printf("No notification would be sent because of this change.\n")
+		con.printf("No notification would be sent because of this change.\n")
 	} else if len(p.Notifications) > 0 {
-		r.printf("Notifications sent because of this change: %d\n", len(p.Notifications))
+		con.printf("Notifications sent because of this change: %d\n", len(p.Notifications))
 	}
 	for i := range p.Notifications {
 		n := &p.Notifications[i]
 		if notify.Forwards(n.Integration) {
-			r.printf("  %s would be forwarded to %s, such as %s\n", count(n.Firing, "alert"), n.Receiver, labelText(n.Example))
+			con.printf("  %s would be forwarded to %s, such as %s\n", count(n.Firing, "alert"), n.Receiver, labelText(n.Example))
 			continue
 		}
-		r.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, labelText(n.Example))
+		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, labelText(n.Example))
 	}
 	if len(p.LeftOpen) > 0 {
-		r.printf("Receivers that would never get the resolved notification: %d\n", len(p.LeftOpen))
+		con.printf("Receivers that would never get the resolved notification: %d\n", len(p.LeftOpen))
 	}
 	for i := range p.LeftOpen {
 		o := &p.LeftOpen[i]
-		r.printf("  %s (%s): %d alerts such as %s\n", o.Receiver, o.Integration, o.Alerts, labelText(o.Example))
+		con.printf("  %s (%s): %d alerts such as %s\n", o.Receiver, o.Integration, o.Alerts, labelText(o.Example))
 	}
 }
 
@@ -210,12 +210,12 @@ func newConfigDiff(r *remote) *cobra.Command {
 	}
 }
 
-func (r *remote) printDiff(d *config.Diff) {
-	r.printf("%s", d.Text)
+func (con *console) printDiff(d *config.Diff) {
+	con.printf("%s", d.Text)
 	if len(d.Secrets) > 0 {
-		r.printf("secrets that differ: %s\n", strings.Join(d.Secrets, ", "))
+		con.printf("secrets that differ: %s\n", strings.Join(d.Secrets, ", "))
 	}
 	if d.Silent {
-		fmt.Fprintln(r.Out, "only remarks or the layout differ")
+		fmt.Fprintln(con.Out, "only remarks or the layout differ")
 	}
 }

@@ -79,11 +79,11 @@ func newRoutesTest(r *remote, source *routeSource) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) showTaken(taken *admin.Taken, tree bool, source *routeSource) error {
+func (con *console) showTaken(taken *admin.Taken, tree bool, source *routeSource) error {
 	if !tree {
-		return r.print(taken, func(t *table) { t.row(strings.Join(taken.Receivers, ",")) })
+		return con.print(taken, func(t *table) { t.row(strings.Join(taken.Receivers, ",")) })
 	}
-	return r.list(taken, func(t *table) {
+	return con.list(taken, func(t *table) {
 		t.row("RECEIVER", "NOTIFIES", "WAITS", "REPEATS", "MUTED IN", "ROUTE", "GROUP")
 		for i := range taken.Routes {
 			by := &taken.Routes[i]

@@ -103,7 +103,7 @@ func knownReceiver(ctx context.Context, c *client.Client, name string) error {
 	return fmt.Errorf("no receiver is called %q, in the configuration or in the history: there are %s", name, strings.Join(names, ", "))
 }
 
-func (r *remote) deliveryRows(t *table, rows []admin.Delivery) {
+func (con *console) deliveryRows(t *table, rows []admin.Delivery) {
 	t.row("#", "TIME", "OUTCOME", "RECEIVER", "INTEGRATION", "GROUP", "FIRING", "RESOLVED", "REASON", "NODE", "LATENCY", "NOTES")
 	for i := range rows {
 		d := &rows[i]
@@ -112,7 +112,7 @@ func (r *remote) deliveryRows(t *table, rows []admin.Delivery) {
 			no = strconv.FormatUint(d.Seq, 10)
 		}
 		took := (time.Duration(d.TookMillis) * time.Millisecond).String()
-		t.row(no, r.when(d.At), d.Outcome, d.Receiver, d.Integration, d.Group,
+		t.row(no, con.when(d.At), d.Outcome, d.Receiver, d.Integration, d.Group,
 			strconv.FormatUint(uint64(d.Firing), 10), strconv.FormatUint(uint64(d.Resolved), 10), d.Reason,
 			cmp.Or(d.NodeName, string(d.Node)), took, deliveryNotes(d))
 	}

@@ -179,12 +179,12 @@ func (f *doctorFlags) lookAtConfig() doctor.Check {
 }
 
 // printChecks shows a table with the next steps below it, or JSON.
-func (r *remote) printChecks(checks []doctor.Check, all bool) error {
-	if r.output == asJSON {
-		return r.print(checks, nil)
+func (con *console) printChecks(checks []doctor.Check, all bool) error {
+	if con.output == asJSON {
+		return con.print(checks, nil)
 	}
 	well := 0
-	err := r.print(nil, func(t *table) {
+	err := con.print(nil, func(t *table) {
 		t.row("RESULT", "CHECK", "NODE", "FINDING")
 		for i := range checks {
 			c := &checks[i]
@@ -198,15 +198,15 @@ func (r *remote) printChecks(checks []doctor.Check, all bool) error {
 	if err != nil {
 		return err
 	}
-	r.printf("\n")
+	con.printf("\n")
 	if well > 0 {
-		r.printf("%d checks passed (show them with --all).\n", well)
+		con.printf("%d checks passed (show them with --all).\n", well)
 	}
 	said := map[string]bool{}
 	for i := range checks {
 		if c := &checks[i]; c.Fix != "" && !said[c.Name+c.Fix] {
 			said[c.Name+c.Fix] = true
-			r.printf("%s: %s\n", c.Name, c.Fix)
+			con.printf("%s: %s\n", c.Name, c.Fix)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ func newMigrate(s Streams) *cobra.Command {
 }
 
 func newMigrateCheck(s Streams) *cobra.Command {
-	r := &remote{Streams: s, now: time.Now}
+	r := &remote{console: console{Streams: s, now: time.Now}}
 	source := migrate.Source{Transport: http.DefaultTransport, Proc: "/proc"}
 	var address string
 	cmd := &cobra.Command{

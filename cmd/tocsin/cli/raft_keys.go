@@ -35,9 +35,9 @@ func newKeysShow(r *remote) *cobra.Command {
 	}
 }
 
-func (r *remote) printSecurity(s model.Security) error {
+func (con *console) printSecurity(s model.Security) error {
 	own := cmp.Or(s.Certificate, &model.Certificate{})
-	return r.print(s, func(t *table) {
+	return con.print(s, func(t *table) {
 		switch {
 		case !s.TLS:
 			t.row("Between nodes", "not encrypted")

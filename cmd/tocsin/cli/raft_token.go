@@ -83,19 +83,19 @@ func (r *remote) createOffline(cmd *cobra.Command, o joinTokenOrder) error {
 	return r.showJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, out)
 }
 
-func (r *remote) showJoinToken(t model.JoinToken, out *secretFile) error {
+func (con *console) showJoinToken(t model.JoinToken, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Text); err != nil {
 			return fmt.Errorf("%w: the join token %s is made, and its text lost; revoke it with `tocsin raft token revoke %s`", err, t.ID, t.ID)
 		}
-		fmt.Fprintf(r.Err, "Join token %s is in %s.\n", t.ID, out.path)
+		fmt.Fprintf(con.Err, "Join token %s is in %s.\n", t.ID, out.path)
 		return nil
 	}
-	if r.output == asJSON {
-		return printJSON(r.Out, t)
+	if con.output == asJSON {
+		return printJSON(con.Out, t)
 	}
-	fmt.Fprintln(r.Out, t.Text)
-	fmt.Fprintf(r.Err, "Join token %s, for %s, until %s. Keep it secret; give it to a node with --cluster.join-token-file.\n",
+	fmt.Fprintln(con.Out, t.Text)
+	fmt.Fprintf(con.Err, "Join token %s, for %s, until %s. Keep it secret; give it to a node with --cluster.join-token-file.\n",
 		t.ID, usesText(t.Uses), untilText(t.Expires))
 	return nil
 }
@@ -135,12 +135,12 @@ func newJoinTokenList(r *remote) *cobra.Command {
 	}
 }
 
-func (r *remote) printJoinTokens(all client.JoinTokens) error {
-	r.printf("%s\n", joinText(all.JoinPolicy))
-	if len(all.Tokens) == 0 && r.output != asJSON {
+func (con *console) printJoinTokens(all client.JoinTokens) error {
+	con.printf("%s\n", joinText(all.JoinPolicy))
+	if len(all.Tokens) == 0 && con.output != asJSON {
 		return nil
 	}
-	return r.print(all, func(t *table) {
+	return con.print(all, func(t *table) {
 		t.row("ID", "CREATED", "BY", "EXPIRES", "USED", "LAST NODE")
 		for _, k := range all.Tokens {
 			expires := when(k.Expires)

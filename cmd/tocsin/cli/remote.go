@@ -27,12 +27,17 @@ import (
 // remote is what all commands that speak to a node have in common: where it
 // is, how long to wait, and how to print.
 type remote struct {
-	Streams
+	console
 	address string
-	output  string
 	timeout time.Duration
 	// tokenFile has the secret of an API token; empty: none.
 	tokenFile string
+}
+
+// console prints for a person or a program, and asks. It cannot reach a node.
+type console struct {
+	Streams
+	output string
 	// utc: times are shown as they are, not as how long ago they were.
 	utc bool
 	now func() time.Time
@@ -50,7 +55,7 @@ const defaultAddress = "http://127.0.0.1:9093"
 
 // attach gives cmd and all below it the common flags.
 func attach(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
-	r := &remote{Streams: s, now: time.Now}
+	r := &remote{console: console{Streams: s, now: time.Now}}
 	address := os.Getenv("TOCSIN_ADDRESS")
 	if address == "" {
 		address = defaultAddress
@@ -93,11 +98,11 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 
 // typeYes asks whether to go on with what was just said on the error stream; an
 // error is no.
-func (r *remote) typeYes() error {
-	fmt.Fprint(r.Err, "Type yes to go on: ")
-	line, err := bufio.NewReader(r.In).ReadString('\n')
+func (con *console) typeYes() error {
+	fmt.Fprint(con.Err, "Type yes to go on: ")
+	line, err := bufio.NewReader(con.In).ReadString('\n')
 	if err != nil && line == "" {
-		fmt.Fprintln(r.Err)
+		fmt.Fprintln(con.Err)
 		return errors.New("nothing was changed: nobody typed yes; give --yes where nobody can type")
 	}
 	if strings.TrimSpace(line) != "yes" {
@@ -107,19 +112,19 @@ func (r *remote) typeYes() error {
 }
 
 // print writes v as JSON, or the table that rows fill.
-func (r *remote) print(v any, rows func(*table)) error {
-	if r.output == asJSON {
-		return printJSON(r.Out, v)
+func (con *console) print(v any, rows func(*table)) error {
+	if con.output == asJSON {
+		return printJSON(con.Out, v)
 	}
-	t := newTable(r.Out)
+	t := newTable(con.Out)
 	rows(t)
 	return t.flush()
 }
 
 // printf writes a line for people; nothing where the output is JSON.
-func (r *remote) printf(format string, args ...any) {
-	if r.output != asJSON {
-		fmt.Fprintf(r.Out, format, args...)
+func (con *console) printf(format string, args ...any) {
+	if con.output != asJSON {
+		fmt.Fprintf(con.Out, format, args...)
 	}
 }
 

@@ -145,9 +145,9 @@ func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Sil
 }
 
 // activeText says when a silence is active.
-func (r *remote) activeText(s *client.Silence) string {
-	text := "Active until " + when(s.EndsAt) + " (" + r.relative(s.EndsAt) + ")"
-	if s.StartsAt.After(r.now()) {
+func (con *console) activeText(s *client.Silence) string {
+	text := "Active until " + when(s.EndsAt) + " (" + con.relative(s.EndsAt) + ")"
+	if s.StartsAt.After(con.now()) {
 		text = "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
 	}
 	switch rule := ruled(s); {
@@ -290,20 +290,20 @@ func silenceIDs(silences []client.Silence) []string {
 	return ids
 }
 
-func (r *remote) silenceRows(t *table, silences []client.Silence) {
+func (con *console) silenceRows(t *table, silences []client.Silence) {
 	t.row("ID", "STATE", "EXPIRES", "MATCHERS", "CREATED BY", "COMMENT")
 	for _, s := range silences {
 		state := ""
 		if s.Status != nil {
 			state = s.Status.State
 		}
-		t.row(r.shortID(s.ID), state, r.when(s.EndsAt), matcherText(s.Matchers), s.CreatedBy, commentWithRule(&s))
+		t.row(con.shortID(s.ID), state, con.when(s.EndsAt), matcherText(s.Matchers), s.CreatedBy, commentWithRule(&s))
 	}
 }
 
 // shortID is what a person types of an ID.
-func (r *remote) shortID(id string) string {
-	if r.Width == 0 || r.output != asTable {
+func (con *console) shortID(id string) string {
+	if con.Width == 0 || con.output != asTable {
 		return id
 	}
 	short, _, _ := strings.Cut(id, "-")

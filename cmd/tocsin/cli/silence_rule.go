@@ -111,12 +111,12 @@ func newSilenceNext(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) windowsOf(all []client.Silence, each int) []window {
-	rows, now := []window{}, r.now()
+func (con *console) windowsOf(all []client.Silence, each int) []window {
+	rows, now := []window{}, con.now()
 	for _, s := range all {
 		next, err := mute.NextWindows(ruled(&s), now, each)
 		if err != nil {
-			fmt.Fprintf(r.Err, "Warning: silence %s: %v\n", s.ID, err)
+			fmt.Fprintf(con.Err, "Warning: silence %s: %v\n", s.ID, err)
 		}
 		if s.StartsAt.After(now) || ruled(&s).Repeats() && s.EndsAt.After(now) {
 			next = slices.Insert(next, 0, mute.Window{Start: s.StartsAt, End: s.EndsAt})
@@ -129,14 +129,14 @@ func (r *remote) windowsOf(all []client.Silence, each int) []window {
 	return rows
 }
 
-func (r *remote) windowRows(t *table, rows []window) {
+func (con *console) windowRows(t *table, rows []window) {
 	zone := time.Local
-	if r.utc {
+	if con.utc {
 		zone = time.UTC
 	}
 	t.row("ID", "STARTS", "ENDS", "MATCHERS", "COMMENT")
 	for _, w := range rows {
-		t.row(r.shortID(w.ID), w.StartsAt.In(zone).Format("Mon 2006-01-02 15:04 MST"), w.EndsAt.In(zone).Format("Jan 2 15:04"), w.Matchers, w.Comment)
+		t.row(con.shortID(w.ID), w.StartsAt.In(zone).Format("Mon 2006-01-02 15:04 MST"), w.EndsAt.In(zone).Format("Jan 2 15:04"), w.Matchers, w.Comment)
 	}
 }
 

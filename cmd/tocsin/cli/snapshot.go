@@ -118,13 +118,13 @@ func newSnapshotSave(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) printSaved(s backup.Saved, k backup.Key) error {
+func (con *console) printSaved(s backup.Saved, k backup.Key) error {
 	sealed := ""
 	if k.Seals() {
 		sealed = ", encrypted"
 	}
-	r.printf("saved %s: %d bytes%s, read back and whole\n\n", s.Path, s.Bytes, sealed)
-	return r.print(struct {
+	con.printf("saved %s: %d bytes%s, read back and whole\n\n", s.Path, s.Bytes, sealed)
+	return con.print(struct {
 		File     string          `json:"file"`
 		Bytes    int64           `json:"bytes"`
 		Sealed   bool            `json:"encrypted"`

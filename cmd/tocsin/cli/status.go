@@ -223,7 +223,7 @@ const waitingSince = time.Second
 // waiting says every second what is waited for, on the error stream, so that
 // outputs for programs stay clean. It says nothing of what is done within the
 // first second. The function that it returns ends it.
-func (r *remote) waiting(what string) (done func()) {
+func (con *console) waiting(what string) (done func()) {
 	stop := make(chan struct{})
 	var said sync.WaitGroup
 	said.Go(func() {
@@ -234,7 +234,7 @@ func (r *remote) waiting(what string) (done func()) {
 			case <-stop:
 				return
 			case <-tick.C:
-				fmt.Fprintf(r.Err, "%s (%d s)\n", what, seconds)
+				fmt.Fprintf(con.Err, "%s (%d s)\n", what, seconds)
 			}
 		}
 	})

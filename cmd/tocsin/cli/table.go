@@ -38,9 +38,9 @@ func oneLine(r rune) rune {
 
 // list is print for tables that may be wider than the terminal: the ends of their lines
 // matter least, and are cut there.
-func (r *remote) list(v any, rows func(*table)) error {
-	if r.Width == 0 || r.output != asTable {
-		return r.print(v, rows)
+func (con *console) list(v any, rows func(*table)) error {
+	if con.Width == 0 || con.output != asTable {
+		return con.print(v, rows)
 	}
 	var b strings.Builder
 	t := newTable(&b)
@@ -49,7 +49,7 @@ func (r *remote) list(v any, rows func(*table)) error {
 		return err
 	}
 	for line := range strings.Lines(b.String()) {
-		if _, err := fmt.Fprintln(r.Out, ansi.Truncate(strings.TrimRight(line, " \n"), r.Width, "…")); err != nil {
+		if _, err := fmt.Fprintln(con.Out, ansi.Truncate(strings.TrimRight(line, " \n"), con.Width, "…")); err != nil {
 			return err
 		}
 	}
@@ -84,16 +84,16 @@ func when(t instant) string {
 }
 
 // when is a time in a list: how long ago it was, unless --utc is given.
-func (r *remote) when(t instant) string {
-	if r.utc || t.IsZero() {
+func (con *console) when(t instant) string {
+	if con.utc || t.IsZero() {
 		return when(t)
 	}
-	return r.relative(t)
+	return con.relative(t)
 }
 
 // relative is how long ago a time was, or in what time it will be.
-func (r *remote) relative(t instant) string {
-	left := t.UTC().Sub(r.now())
+func (con *console) relative(t instant) string {
+	left := t.UTC().Sub(con.now())
 	if left > 0 {
 		return "in " + span(left)
 	}

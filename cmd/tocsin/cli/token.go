@@ -95,19 +95,19 @@ func roleOf(t admin.Token) string {
 	return t.Role.String() + " (team " + t.Team + ")"
 }
 
-func (r *remote) showToken(t admin.Token, out *secretFile) error {
+func (con *console) showToken(t admin.Token, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Secret); err != nil {
 			return fmt.Errorf("%w: the token %s is made, and its secret lost; revoke it with `tocsin token revoke %s`", err, t.Name, t.Name)
 		}
 		t.Secret = ""
-		r.printf("The token %s of the role %s is made, valid %s. Its secret is in %s.\n", t.Name, roleOf(t), until(t), out.path)
+		con.printf("The token %s of the role %s is made, valid %s. Its secret is in %s.\n", t.Name, roleOf(t), until(t), out.path)
 	} else {
-		r.printf("The token %s of the role %s is made, valid %s.\n"+
+		con.printf("The token %s of the role %s is made, valid %s.\n"+
 			"This is its secret, which is shown this once:\n\n%s\n", t.Name, roleOf(t), until(t), t.Secret)
 	}
-	if r.output == asJSON {
-		return printJSON(r.Out, t)
+	if con.output == asJSON {
+		return printJSON(con.Out, t)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ type screen struct {
 
 func newScreen(t *testing.T, node topNode) *screen {
 	t.Helper()
-	r := &remote{now: func() time.Time { return topNow }}
+	r := &remote{console: console{now: func() time.Time { return topNow }}}
 	r.Width = 100
 	s := &screen{t, newTopList(t.Context(), node, r)}
 	s.list.height = 8
@@ -227,7 +227,7 @@ func TestTopKeepsTheLastList(t *testing.T) {
 
 // TestTopRuns as a program, without a terminal.
 func TestTopRuns(t *testing.T) {
-	r := &remote{now: time.Now}
+	r := &remote{console: console{now: time.Now}}
 	r.Width = 80
 	var out bytes.Buffer
 	program := tea.NewProgram(newTopList(t.Context(), &fakeTop{groups: someGroups()}, r),
