@@ -24,7 +24,9 @@ func newLAN(t testing.TB, name, prefix string) *lan {
 	testkit.NeedRoot(t)
 	testkit.NeedTool(t, "ip")
 	l := &lan{t: t, name: name, prefix: prefix, ports: map[string]string{}}
-	l.ip("link", "add", l.bridge(), "type", "bridge")
+	// Without an address of its own a bridge takes the lowest of its ports. Then a new host may
+	// change it, and the others answer to the old one until their ARP entry expires.
+	l.ip("link", "add", l.bridge(), "address", "02:00:00:00:00:01", "type", "bridge")
 	l.ip("link", "set", l.bridge(), "up")
 	l.ip("addr", "add", l.addr(1)+"/24", "dev", l.bridge())
 	t.Cleanup(func() { l.ip("link", "del", l.bridge()) })

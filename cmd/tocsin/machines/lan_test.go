@@ -13,7 +13,7 @@ func address(last int) string { return fmt.Sprint("10.77.0.", last) }
 // lay lays the network, with the test itself at .1.
 func lay(t *testing.T) {
 	t.Helper()
-	ip(t, "link", "add", "lan", "type", "bridge")
+	ip(t, "link", "add", "lan", "address", "02:00:00:00:00:01", "type", "bridge") // or it changes with the ports
 	t.Cleanup(func() { ip(t, "link", "del", "lan") })
 	ip(t, "link", "set", "lan", "up")
 	ip(t, "addr", "add", address(1)+"/24", "dev", "lan")
