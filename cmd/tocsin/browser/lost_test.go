@@ -30,6 +30,7 @@ func TestNodeDies(t *testing.T) {
 		shown, other = other, shown
 	}
 	other.Kill()
+	p.awaitText("#banner", "Only 1 of 3") // the next text is also shown during the election before
 	p.awaitText("#banner", "an hour at most")
 	p.click("#pane [data-key=s]")
 	p.write("dialog [name=name]", "ann")
