@@ -47,6 +47,10 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 			return
 		}
 	}
+	if rec.apart {
+		c.seconds = append(c.seconds, rec) // the history must show that
+		return
+	}
 	c.w.violate("I3", "%s told %s nothing new and no cause of it is recorded: %s", rec.from.name, r.name, rec)
 }
 

@@ -71,6 +71,9 @@ type receipt struct {
 	late bool
 	// unanswered: its sender was killed before it had the answer.
 	unanswered bool
+	// apart: its sender had an overlay of the key that was not merged yet, or a merge had put in
+	// doubt whether the receiver knows that an alert of the message is resolved.
+	apart bool
 	// claim is the claim that the sender held, as it saw its ledger then; nil if
 	// it held none.
 	claim *model.Claim
@@ -220,9 +223,10 @@ func (r *receiver) read(q *http.Request) (receipt, bool) {
 		rec.waits = node.Machine().View().Cluster() == ""
 		for e := range node.Machine().View().Entries() {
 			if e.Key.Group == msg.GroupKey && e.Key.Receiver == msg.Receiver {
-				rec.key = e.Key
+				rec.key, rec.apart = e.Key, len(node.Cluster().Overlays(e.Key)) > 0
 				if e.Claim != nil && e.Claim.Node == node.Cluster().ID() {
 					rec.claim = e.Claim
+					rec.apart = rec.apart || e.Doubt.About(e.Claim.Resolved) == model.CauseApart
 				}
 			}
 		}
