@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/notify"
@@ -70,7 +69,7 @@ type Options struct {
 	// Events writes down what happens; nil nothing.
 	Events *event.Recorder
 	// Changes remembers what changed about alerts; nil nothing.
-	Changes *changes.Memory
+	Changes *event.History
 	// GroupKeyInMetrics puts the group key on alertmanager_alerts.
 	GroupKeyInMetrics bool
 	// Now is the wall clock; time.Now if nil. Timers do not use it.

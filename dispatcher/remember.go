@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/mute"
 	"tocsin/fsm/model"
 )
@@ -48,18 +48,18 @@ func (g *group) rememberMuting(v *view, m *muter) {
 }
 
 // changeOf describes what mutes an alert now, or that nothing does.
-func (g *group) changeOf(s *viewedAlert, m *muter) changes.Change {
-	c := changes.Change{
-		Kind: changes.Unmuted, At: m.now, Began: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
+func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
+	c := event.Change{
+		Kind: event.Unmuted, At: m.now, Began: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
 		Receiver: g.route.Receiver, Group: g.ledgerKey,
 	}
 	switch s.muted {
 	case mutedSilenced:
-		c.Kind, c.By = changes.Silenced, s.by.silence
+		c.Kind, c.By = event.Silenced, s.by.silence
 	case mutedInactive, mutedInterval:
-		c.Kind, c.By = changes.Muted, strings.Join(m.by, ", ")
+		c.Kind, c.By = event.Muted, strings.Join(m.by, ", ")
 	case mutedInhibited:
-		c.Kind = changes.Inhibited
+		c.Kind = event.Inhibited
 		if by, rule, ok := g.epoch.inhibitor.Find(s.alert, m.asOf); ok {
 			c.Source, c.By = by.Labels, mute.Explain(rule, g.epoch.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
 		}
@@ -71,7 +71,7 @@ func (g *group) changeOf(s *viewedAlert, m *muter) changes.Change {
 func (d *Dispatcher) rememberResolved(all []alert.Change) {
 	for _, c := range all {
 		if c.Kind == alert.Resolved {
-			d.opts.Changes.Over(changes.Resolved, d.opts.Now(), c.New)
+			d.opts.Changes.Over(event.Resolved, d.opts.Now(), c.New)
 		}
 	}
 }
@@ -79,6 +79,6 @@ func (d *Dispatcher) rememberResolved(all []alert.Change) {
 // rememberTimeout notes that an alert which the group drops timed out, if it did.
 func (g *group) rememberTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.Ends(); ok && a.TimedOut(now) {
-		g.epoch.core.opts.Changes.Over(changes.TimedOut, at, a)
+		g.epoch.core.opts.Changes.Over(event.TimedOut, at, a)
 	}
 }

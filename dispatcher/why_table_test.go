@@ -3,7 +3,7 @@ package dispatcher_test
 import (
 	"time"
 
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/fsm/model"
 )
 
@@ -248,7 +248,7 @@ var whyCases = []whyCase{ // only read
 			r.until(10 * minute)
 			r.resolve("DiskFull instance=db1")
 			r.until(20 * minute)
-			r.nodes[0].changes = changes.New(r.nodes[0].now, nil)
+			r.nodes[0].changes = event.NewHistory(r.nodes[0].now, nil)
 		},
 	},
 	{

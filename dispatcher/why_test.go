@@ -16,16 +16,16 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/ack"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/mute"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 )
 
 // remembers gives a node a memory of changes.
-func remembers(o *dispatcher.Options) { o.Changes = changes.New(o.Now, nil) }
+func remembers(o *dispatcher.Options) { o.Changes = event.NewHistory(o.Now, nil) }
 
 // why is what the node answers to `tocsin why` with these matchers.
 func (n *node) why(known *acks, matchers ...string) string {
@@ -43,7 +43,7 @@ func (n *node) why(known *acks, matchers ...string) string {
 }
 
 func (n *node) teller(known *acks) *why.Teller {
-	book := ack.NewBook(func() ack.View { return known }, slog.New(slog.DiscardHandler))
+	book := mute.NewAcks(func() mute.RecordView { return known }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
 		Acks:  book.Of,
 		Notes: func(string) []*model.Note { return nil },

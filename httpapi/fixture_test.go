@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/mute"
@@ -61,7 +60,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	n.opts = httpapi.Options{
 		Alerts: store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
 		Notes: &intake.Notes{Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now},
-		Acks:  ack.NewBook(func() ack.View { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
+		Acks:  mute.NewAcks(func() mute.RecordView { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
 		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
 		Config:     func() *intake.Config { return nil },
 		Status:     func() model.Status { return n.status },

@@ -14,15 +14,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/ui"
-	v1 "tocsin/httpapi/v1"
 	v2 "tocsin/httpapi/v2"
 )
 
@@ -88,7 +87,7 @@ type Options struct {
 	// Posts remembers who posts alerts without a token; nil: nobody does.
 	Posts *access.Posts
 	// Changes remembers what changed about alerts; nil: nobody does.
-	Changes *changes.Memory
+	Changes *event.History
 
 	// Revision is for ui.Options. Needed.
 	Revision func() uint64
@@ -224,13 +223,6 @@ func (o *Options) silencer() *intake.Silences {
 
 func (o *Options) acks() *intake.Acks {
 	return &intake.Acks{Known: o.Acks, Writer: o.Records, Now: o.Now}
-}
-
-func (o *Options) v1(door *intake.Door) v1.Options {
-	return v1.Options{
-		Intake: door, Status: o.Status, Config: o.Config,
-		Logger: o.Logger,
-	}
 }
 
 func (o *Options) admin() admin.Options {

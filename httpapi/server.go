@@ -1,5 +1,5 @@
 // Package httpapi is the HTTP side of a node: Alertmanager's API v2 (package
-// v2), the calls of its API v1 that are still in use (package v1), Tocsin's own
+// v2), the calls of its API v1 that are still in use (v1.go), Tocsin's own
 // API (package admin), the web pages (package ui), health, metrics and reload. Who
 // may ask what is decided by package access, for all of them.
 //
@@ -40,7 +40,6 @@ import (
 	"tocsin/httpapi/admin"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/ui"
-	v1 "tocsin/httpapi/v1"
 	v2 "tocsin/httpapi/v2"
 )
 
@@ -141,14 +140,14 @@ func (s *Server) routeAPIs(root *echo.Group) error {
 		Registerer: s.opts.Registerer, Logger: s.opts.Logger, Now: s.opts.Now,
 	})
 	two := v2.New(s.opts.v2(door))
-	one := v1.New(s.opts.v1(door))
+	one := &apiV1{door: door, status: s.opts.Status, config: s.opts.Config, logger: s.opts.Logger}
 	own := admin.New(s.opts.admin())
 	page, err := ui.New(s.opts.ui(s.gate))
 	if err != nil {
 		return err
 	}
 	two.Register(root.Group("/api/v2"))
-	one.Register(root.Group("/api/v1"))
+	one.register(root.Group("/api/v1"))
 	own.Register(root.Group(admin.Path))
 	page.Register(root)
 	s.pages = page

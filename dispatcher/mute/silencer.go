@@ -25,6 +25,11 @@
 // changes it in the log. So all nodes and all clients agree on when it is active, and what fails
 // about a window mutes too little, never too much.
 //
+// # Acknowledgements
+//
+// An acknowledgement ("I'm on it") mutes only the repeats of its alerts. It cannot be too broad
+// or be forgotten: it expires when its alerts resolve, or after MaxAckTime.
+//
 // # Inhibition
 //
 // An Inhibitor is told of alerts by Observe and reads their records, so it always judges by the

@@ -28,8 +28,8 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/trace"
 )
 
 // hushYAML has every integration that speaks HTTP, with its secrets in the text, in files,
@@ -216,7 +216,7 @@ func TestNothingSentIsShown(t *testing.T) {
 		t.Fatal("the folder's name is like a secret")
 	}
 	spans := tracetest.NewInMemoryExporter()
-	otel.SetTracerProvider(trace.Discreet(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
+	otel.SetTracerProvider(event.Discreet(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
 	defer otel.SetTracerProvider(noop.NewTracerProvider())
 	all := build(t, text, o)
 	for _, p.how = range []string{"404", "200", "redirect", "status line", "no HTTP", "no answer"} {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/mute"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -14,8 +14,8 @@ import (
 
 // remembered are the changes of an alert since it began to fire the last time, or until it was
 // over if it does not fire, as a group of it sees them.
-func (t *Teller) remembered(of model.AlertHash, receiver, group string) []*changes.Change {
-	var own []*changes.Change
+func (t *Teller) remembered(of model.AlertHash, receiver, group string) []*event.Change {
+	var own []*event.Change
 	for c := range t.opts.Changes.All() {
 		if c.Hash != of || c.Group != "" && (c.Group != group || c.Receiver != receiver) {
 			continue
@@ -28,30 +28,30 @@ func (t *Teller) remembered(of model.AlertHash, receiver, group string) []*chang
 		}
 		own = append(own, c)
 	}
-	slices.SortStableFunc(own, func(a, b *changes.Change) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(own, func(a, b *event.Change) int { return a.At.Compare(b.At) })
 	return own
 }
 
-func isOver(c *changes.Change) bool { return c.Kind == changes.Resolved || c.Kind == changes.TimedOut }
+func isOver(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
 
 // held tells what muted an alert, and when nothing did any more.
-func (t *Teller) held(all []*changes.Change, rt *route.Route) []Step {
+func (t *Teller) held(all []*event.Change, rt *route.Route) []Step {
 	var out []Step
 	for _, c := range all {
 		var s Step
 		switch c.Kind {
-		case changes.Silenced:
+		case event.Silenced:
 			// The group noticed it at a tick, or when nothing else muted the alert any more.
 			s = t.silenced(c.By)
 			if s.At.IsZero() || s.At.After(c.At) || len(out) > 0 && s.At.Before(out[len(out)-1].At.Time) {
 				s.At = model.At(c.At)
 			}
-		case changes.Inhibited:
+		case event.Inhibited:
 			s = inhibited(c.Source, c.By)
 			s.At = model.At(c.At)
-		case changes.Muted:
+		case event.Muted:
 			s = Step{At: model.At(c.At), Kind: Held, Text: mutedText(rt, c.By)}
-		case changes.Unmuted:
+		case event.Unmuted:
 			if len(out) == 0 || out[len(out)-1].Kind == Freed {
 				continue
 			}

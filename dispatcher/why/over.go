@@ -8,7 +8,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -19,7 +19,7 @@ type Ended struct {
 	// More counts its other alerts.
 	More int
 
-	last  *changes.Change
+	last  *event.Change
 	route *route.Route
 	// view is the group while the dispatcher still has it.
 	view *dispatcher.GroupView
@@ -56,8 +56,8 @@ func (t *Teller) Ended(takes func(alert.Labels) bool) []Ended {
 
 // lastChanges are those by which alerts were over, in the order of time. Alerts that fire
 // again are left out.
-func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*changes.Change {
-	last := make(map[model.AlertHash]*changes.Change)
+func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*event.Change {
+	last := make(map[model.AlertHash]*event.Change)
 	for c := range t.opts.Changes.All() {
 		was, known := last[c.Hash]
 		switch {
@@ -69,13 +69,13 @@ func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*changes.Change {
 			last[c.Hash] = c
 		}
 	}
-	var out []*changes.Change
+	var out []*event.Change
 	for _, c := range last {
 		if c != nil && isOver(c) {
 			out = append(out, c)
 		}
 	}
-	slices.SortFunc(out, func(a, b *changes.Change) int { return a.At.Compare(b.At) })
+	slices.SortFunc(out, func(a, b *event.Change) int { return a.At.Compare(b.At) })
 	return out
 }
 
@@ -119,9 +119,9 @@ func (t *Teller) OverStory(e *Ended) Story {
 const StateOver = "over"
 
 // ending is the end of an alert, with why no one was notified of it until then.
-func ending(c *changes.Change, notified bool, unnotified string) Step {
+func ending(c *event.Change, notified bool, unnotified string) Step {
 	s := Step{At: model.At(c.At), Kind: Over, Text: "Resolved"}
-	if c.Kind == changes.TimedOut {
+	if c.Kind == event.TimedOut {
 		s.Text, s.Note = "Over, because its source stopped sending it", "It did not say that the alert is resolved."
 	}
 	if !notified {
@@ -153,9 +153,9 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 	for i := range v.Alerts {
 		a := v.Alerts[i].Alert
 		at, _ := a.Ends()
-		c := changes.Change{Kind: changes.Resolved, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+		c := event.Change{Kind: event.Resolved, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
 		if a.TimedOut(now) {
-			c.Kind = changes.TimedOut
+			c.Kind = event.TimedOut
 		}
 		if e.last == nil || at.After(e.last.At) {
 			e.last = &c

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/fsm/model"
 )
 
@@ -22,17 +22,17 @@ func (t *Teller) Recent() *Recent {
 	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
 	for c := range t.opts.Changes.All() {
 		switch c.Kind {
-		case changes.Resolved, changes.TimedOut:
+		case event.Resolved, event.TimedOut:
 			// Several groups may notice the same end.
 			if known := r.began[c.Hash]; len(known) == 0 || c.Began.After(known[len(known)-1]) {
 				r.began[c.Hash] = append(known, c.Began)
 			}
 			delete(r.expired, c.Hash)
-		case changes.Inhibited, changes.Muted:
+		case event.Inhibited, event.Muted:
 			delete(r.expired, c.Hash)
-		case changes.Silenced:
+		case event.Silenced:
 			r.expired[c.Hash] = time.Time{}
-		case changes.Unmuted:
+		case event.Unmuted:
 			if at, silenced := r.expired[c.Hash]; silenced && at.IsZero() {
 				r.expired[c.Hash] = c.At
 			}

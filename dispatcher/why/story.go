@@ -8,8 +8,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -90,8 +90,8 @@ func (t *Teller) outlook(g *Group) []dispatcher.Outlook {
 const soon = time.Minute
 
 // received tells when an alert came and from where, as far as this node knows.
-func received(began time.Time, known []*changes.Change) []Step {
-	i := slices.IndexFunc(known, func(c *changes.Change) bool { return c.Kind == changes.Received })
+func received(began time.Time, known []*event.Change) []Step {
+	i := slices.IndexFunc(known, func(c *event.Change) bool { return c.Kind == event.Received })
 	if i < 0 {
 		return []Step{{At: model.At(began), Kind: Received, Text: "Started firing"}}
 	}

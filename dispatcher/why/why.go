@@ -4,7 +4,7 @@
 //
 // It decides nothing. What holds an alert back now and what comes next is asked of the
 // dispatcher, which decides both; what was sent is in the delivery history, and what else
-// changed in package changes. Here are the words, and which of them make up a story.
+// changed in event.History. Here are the words, and which of them make up a story.
 package why
 
 import (
@@ -14,8 +14,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -48,7 +48,7 @@ type Options struct {
 	History func(model.HistoryQuery) ([]model.Delivery, error)
 	// Entries are what the cluster knows of each receiver.
 	Entries func() iter.Seq[*model.Entry]
-	Changes *changes.Memory
+	Changes *event.History
 	Status  func() model.Status
 	Logger  *slog.Logger
 	Now     func() time.Time

@@ -11,9 +11,9 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/mute"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
@@ -122,9 +122,9 @@ func (a *API) addAck(c echo.Context) error {
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
 	made, err := a.opts.Acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
-	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
+	case errors.Is(err, mute.ErrInvalidAck) && len(alerts) == 0:
 		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
-	case errors.Is(err, ack.ErrInvalid):
+	case errors.Is(err, mute.ErrInvalidAck):
 		return badRequest(err.Error(), "")
 	case err != nil:
 		return err

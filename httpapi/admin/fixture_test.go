@@ -15,8 +15,8 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/mute"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -65,7 +65,7 @@ func newNode(t *testing.T) *node {
 		Silences: func() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} },
 		Groups:   func(dispatcher.GroupFilter) []dispatcher.GroupView { return n.groups },
 		Acks: &intake.Acks{
-			Known:  ack.NewBook(func() ack.View { return &n.records }, slog.New(slog.DiscardHandler)),
+			Known:  mute.NewAcks(func() mute.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
 			Writer: &n.records, Now: func() time.Time { return now },
 		},
 		Logger: slog.New(slog.DiscardHandler),

@@ -28,9 +28,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tcptime"
-	"tocsin/dispatcher/trace"
 )
 
 // Decoder reads a body of posted alerts. *alert.Decoder is one.
@@ -49,7 +48,7 @@ type Options struct {
 	Decoder    Decoder
 	Dispatcher Dispatcher
 	// Changes remembers where alerts came from; nil: nobody does.
-	Changes *changes.Memory
+	Changes *event.History
 	// Config is the active configuration; nil before the first.
 	Config     func() *Config
 	Registerer prometheus.Registerer
@@ -92,7 +91,7 @@ func New(opts Options) *Door {
 // reading, or the decoder's *alert.BodyError; then nothing was taken. version
 // is the API's, "v1" or "v2".
 func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
-	span := trace.StartOf(r, trace.PostAlerts)
+	span := event.StartSpanOf(r, event.SpanPostAlerts)
 	defer span.End()
 	room := rooms.Get().(*room)
 	defer room.release()
@@ -108,8 +107,8 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
 	d.invalid.WithLabelValues(version).Add(float64(len(batch.Invalid)))
-	span.Number(trace.Alerts, len(batch.Alerts))
-	span.Number(trace.Invalid, len(batch.Invalid))
+	span.Number(event.AttrAlerts, len(batch.Alerts))
+	span.Number(event.AttrInvalid, len(batch.Invalid))
 	if len(batch.Invalid) > 0 {
 		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", len(batch.Invalid),
 			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])

@@ -18,10 +18,9 @@ import (
 	"golang.org/x/net/html"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/mute"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
@@ -53,7 +52,7 @@ type node struct {
 	mutedBy   []string
 	inhibitor *alert.Alert
 	running   dispatcher.Running
-	changes   *changes.Memory
+	changes   *event.History
 	versions  []*model.ConfigVersion
 	history   []model.Delivery // newest first
 	entries   []*model.Entry
@@ -249,7 +248,7 @@ func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
 func (n *node) handler(tb testing.TB) http.Handler {
 	tb.Helper()
 	clock := func() time.Time { return now }
-	acks := ack.NewBook(func() ack.View { return &n.records }, slog.New(slog.DiscardHandler))
+	acks := mute.NewAcks(func() mute.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := &intake.Notes{Records: func() access.Records { return &n.records }, Writer: &n.records, Now: clock}
 	teller := why.New(why.Options{
 		Notes: notes.Of,

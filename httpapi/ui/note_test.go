@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/why"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
@@ -49,13 +49,13 @@ func TestListSaysWhatHappenedBefore(t *testing.T) {
 	for earlier, want := range map[int]string{1: "2nd", 8: "9th", 11: "12th", 20: "21st"} {
 		n := newNode()
 		a := n.add("Down severity=critical", "Nobody can pay", 10*time.Minute)
-		n.changes = changes.New(func() time.Time { return now }, nil)
+		n.changes = event.NewHistory(func() time.Time { return now }, nil)
 		for i := range 2 * earlier { // two groups notice each end
 			at := now.Add(time.Duration(i/2-earlier) * time.Hour)
-			n.changes.Note(changes.Change{Kind: changes.TimedOut, Hash: a.Hash, Began: at, At: at})
+			n.changes.Note(event.Change{Kind: event.TimedOut, Hash: a.Hash, Began: at, At: at})
 		}
-		n.changes.Note(changes.Change{Kind: changes.Silenced, Hash: a.Hash, At: now.Add(-9 * time.Minute)})
-		n.changes.Note(changes.Change{Kind: changes.Unmuted, Hash: a.Hash, At: now.Add(-4 * time.Minute)})
+		n.changes.Note(event.Change{Kind: event.Silenced, Hash: a.Hash, At: now.Add(-9 * time.Minute)})
+		n.changes.Note(event.Change{Kind: event.Unmuted, Hash: a.Hash, At: now.Add(-4 * time.Minute)})
 		n.page(t, "/").says("row", " "+want+" time in 24 h", "silence expired 4 min ago")
 	}
 }

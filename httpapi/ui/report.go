@@ -8,12 +8,12 @@ import (
 
 	"tocsin/dispatcher/why"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/report"
+	"tocsin/httpapi/admin"
 )
 
 // reportBody is what happened on a shift.
 type reportBody struct {
-	report.Report
+	admin.Report
 	// Hours is how long the shift was, Choices the others.
 	Hours   int
 	Choices []int
@@ -44,13 +44,13 @@ func (p *Pages) getReport(c echo.Context) error {
 	if n, err := strconv.Atoi(c.QueryParam("hours")); err == nil && n > 0 && n <= maxShift {
 		b.Hours = n
 	}
-	from := report.Sources{Deliveries: p.opts.History, Silences: p.opts.Silences.Silences()}
+	from := admin.ReportSources{Deliveries: p.opts.History, Silences: p.opts.Silences.Silences()}
 	if access.May(c.Request().Context(), access.Operator) {
 		from.Audit = p.opts.Audit
 	}
 	now := p.opts.Now()
 	var err error
-	if b.Report, err = report.Make(from, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
+	if b.Report, err = admin.NewReport(from, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
 		return err
 	}
 	for _, g := range b.Noisiest {

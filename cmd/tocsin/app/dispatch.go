@@ -10,9 +10,8 @@ import (
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/transport"
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/mute"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -41,8 +40,8 @@ func (n *Node) openDispatcher() error {
 		NamesInMetrics:    n.opts.Features.EnableAlertNamesInMetrics(),
 		Now:               n.cluster.Now,
 	})
-	n.acks = ack.NewBook(n.ackView, n.opts.Logger)
-	n.changes = changes.New(n.cluster.Now, n.opts.Registerer)
+	n.acks = mute.NewAcks(n.ackView, n.opts.Logger)
+	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
 	n.dispatch = dispatcher.New(n.dispatcherOptions())
 	n.hearSources()
 	n.recordAlerts()

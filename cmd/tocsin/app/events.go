@@ -10,7 +10,6 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/trace"
 	"tocsin/fsm/model"
 )
 
@@ -60,7 +59,7 @@ const stopTracing = 6 * time.Second
 
 // openTracing is ready to export spans, once a configuration says where to.
 func (n *Node) openTracing() error {
-	n.tracing = trace.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
+	n.tracing = event.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

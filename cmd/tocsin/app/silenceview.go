@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"tocsin/cluster/offline"
-	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/mute"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
@@ -100,12 +100,14 @@ type ackView struct {
 	writes *offline.Changes
 }
 
-func (n *Node) ackView() ack.View { return ackView{n.machine.View(), n.cluster.Writes().Changes()} }
+func (n *Node) ackView() mute.RecordView {
+	return ackView{n.machine.View(), n.cluster.Writes().Changes()}
+}
 
-// RecordRev implements ack.View.
+// RecordRev implements mute.RecordView.
 func (v ackView) RecordRev() uint64 { return withWrites(v.View.RecordRev(), v.writes) }
 
-// Records implements ack.View.
+// Records implements mute.RecordView.
 func (v ackView) Records(kind model.RecordKind) iter.Seq[model.Record] {
 	return func(yield func(model.Record) bool) {
 		for r := range v.View.Records(kind) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/cmd/tocsin/migrate"
+	"tocsin/cmd/tocsin/install"
 	"tocsin/dispatcher/config"
 )
 
@@ -20,7 +20,7 @@ func newMigrate(s Streams) *cobra.Command {
 
 func newMigrateCheck(s Streams) *cobra.Command {
 	r := &remote{console: console{Streams: s, now: time.Now}}
-	source := migrate.Source{Transport: http.DefaultTransport, Proc: "/proc"}
+	source := install.AlertmanagerSource{Transport: http.DefaultTransport, Proc: "/proc"}
 	var address string
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -71,15 +71,15 @@ func baseURL(address string) (*url.URL, error) {
 	return u, err
 }
 
-func (r *remote) migrateCheck(ctx context.Context, source migrate.Source) error {
+func (r *remote) migrateCheck(ctx context.Context, source install.AlertmanagerSource) error {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		return err
 	}
-	facts, err := migrate.Look(ctx, source)
+	facts, err := install.InspectAlertmanager(ctx, source)
 	if err != nil {
 		return err
 	}
-	found := migrate.Judge(&facts)
+	found := install.CheckMigration(&facts)
 	err = r.print(found, func(t *table) {
 		for _, f := range found {
 			t.row(strings.ToUpper(f.Level.String()), f.About, f.Text)
@@ -91,10 +91,10 @@ func (r *remote) migrateCheck(ctx context.Context, source migrate.Source) error 
 	if err != nil {
 		return err
 	}
-	switch migrate.Worst(found) {
-	case migrate.Stop:
+	switch install.Worst(found) {
+	case install.Stop:
 		return exitCode(exitFailed)
-	case migrate.Todo:
+	case install.Todo:
 		return exitCode(2)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/report"
+	"tocsin/httpapi/admin"
 )
 
 func newReport(s Streams) *cobra.Command {
@@ -58,7 +58,7 @@ func newReport(s Streams) *cobra.Command {
 const noisiest = 5
 
 // markdown is a report for a chat.
-func markdown(r *report.Report) string {
+func markdown(r *admin.Report) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("**On call, %s to %s UTC**\n", r.Since.UTC().Format("Jan 2 15:04"), r.Until.UTC().Format("Jan 2 15:04"))
@@ -70,23 +70,23 @@ func markdown(r *report.Report) string {
 	if r.Truncated {
 		line("There were more: the oldest are not counted.")
 	}
-	section(&b, "Noisiest", r.Noisiest[:min(len(r.Noisiest), noisiest)], func(g report.Group) string {
+	section(&b, "Noisiest", r.Noisiest[:min(len(r.Noisiest), noisiest)], func(g admin.ReportGroup) string {
 		return fmt.Sprintf("%s: %s to %s, last at %s", code(groupWords(g.Group)), count(g.Times, "time"), oneLined(g.Receiver), hour(g.Last))
 	})
-	section(&b, "Failed notifications", r.Failed, func(f report.Failure) string {
+	section(&b, "Failed notifications", r.Failed, func(f admin.ReportFailure) string {
 		now := "**nothing got through since**"
 		if f.Works {
 			now = "works again"
 		}
 		return fmt.Sprintf("%s of %s: %s, last at %s, %s. %s", why.IntegrationName(f.Integration), oneLined(f.Receiver), count(f.Times, "time"), hour(f.Last), now, oneLined(f.Error))
 	})
-	section(&b, "Active silences", r.Silences, func(s report.Silence) string {
+	section(&b, "Active silences", r.Silences, func(s admin.ReportSilence) string {
 		return fmt.Sprintf("%s until %s, by %s: %s", code(s.Matchers), s.EndsAt.UTC().Format("Jan 2 15:04"), oneLined(s.CreatedBy), oneLined(s.Comment))
 	})
 	if r.MoreSilences > 0 {
 		line("- and %d more", r.MoreSilences)
 	}
-	section(&b, "Changes", r.Changes, func(c report.Change) string {
+	section(&b, "Changes", r.Changes, func(c admin.ReportChange) string {
 		text := fmt.Sprintf("%s %s: %s", hour(c.At), oneLined(c.Who), c.Action)
 		if c.Outcome != "ok" {
 			text += " (" + c.Outcome + ")"

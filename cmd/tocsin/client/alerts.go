@@ -9,7 +9,6 @@ import (
 
 	"tocsin/dispatcher/why"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/report"
 )
 
 // Alert is an alert as a node shows it.
@@ -99,12 +98,12 @@ func (c *Client) TestReceiver(ctx context.Context, name string, test admin.Recei
 }
 
 // Report counts what happened since a time.
-func (c *Client) Report(ctx context.Context, since, until time.Time) (report.Report, error) {
+func (c *Client) Report(ctx context.Context, since, until time.Time) (admin.Report, error) {
 	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}}
 	if !until.IsZero() {
 		query.Set("until", until.UTC().Format(time.RFC3339))
 	}
-	var out report.Report
+	var out admin.Report
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query}, &out)
 	return out, err
 }

@@ -15,6 +15,9 @@
 //     marked as ours, and Purge.
 //
 // It must not know what a node does with its flags.
+//
+// Where Tocsin replaces an Alertmanager, InspectAlertmanager reads the running one and
+// CheckMigration lists what will differ and what has to be done first. Neither changes anything.
 package install
 
 import (

@@ -1,4 +1,4 @@
-package ack_test
+package mute_test
 
 import (
 	"errors"
@@ -9,28 +9,28 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/mute"
 	"tocsin/fsm/model"
 )
 
-var now = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
+var ackedAt = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
 
 func alertOf(name string, ago time.Duration) *alert.Alert {
 	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name}))
-	a.StartsAt = now.Add(-ago).UnixNano()
+	a.StartsAt = ackedAt.Add(-ago).UnixNano()
 	return &a
 }
 
-// view is records at a revision.
-type view struct {
+// recordView is records at a revision.
+type recordView struct {
 	rev uint64
 	all []model.Record
 }
 
-func (v view) RecordRev() uint64 { return v.rev }
+func (v recordView) RecordRev() uint64 { return v.rev }
 
-func (v view) Records(k model.RecordKind) iter.Seq[model.Record] {
+func (v recordView) Records(k model.RecordKind) iter.Seq[model.Record] {
 	return func(yield func(model.Record) bool) {
 		for _, r := range v.all {
 			if r.Kind == k && !yield(r) {
@@ -41,16 +41,16 @@ func (v view) Records(k model.RecordKind) iter.Seq[model.Record] {
 }
 
 func TestWhoWorksOnAnAlert(t *testing.T) {
-	v := view{}
-	b := ack.NewBook(func() ack.View { return v }, slog.New(slog.DiscardHandler))
+	v := recordView{}
+	b := mute.NewAcks(func() mute.RecordView { return v }, slog.New(slog.DiscardHandler))
 	disk, load := alertOf("Disk", time.Hour), alertOf("Load", time.Minute)
 	add := func(by string, lasts time.Duration, at time.Time, alerts ...*alert.Alert) *model.Ack {
 		t.Helper()
-		a, err := ack.New(by, "", alerts, lasts, at)
+		a, err := mute.NewAck(by, "", alerts, lasts, at)
 		if err != nil {
 			t.Fatal(err)
 		}
-		v = view{v.rev + 1, append(v.all, a.Record())}
+		v = recordView{v.rev + 1, append(v.all, a.Record())}
 		return a
 	}
 	is := func(a *alert.Alert, at time.Time, until time.Duration, who ...string) {
@@ -62,25 +62,25 @@ func TestWhoWorksOnAnAlert(t *testing.T) {
 		if strings.Join(got, " ") != strings.Join(who, " ") {
 			t.Errorf("%v work on it, want %v", got, who)
 		}
-		if end := b.Until(a, at); end.IsZero() != (until == 0) || until != 0 && !end.Equal(now.Add(until)) {
+		if end := b.Until(a, at); end.IsZero() != (until == 0) || until != 0 && !end.Equal(ackedAt.Add(until)) {
 			t.Errorf("until %v, want in %v", end, until)
 		}
 	}
-	is(disk, now, 0)
-	first := add("ann", 4*time.Hour, now, disk, load)
-	is(disk, now, 4*time.Hour, "ann")
-	add("ben", time.Hour, now.Add(time.Minute), disk)
-	is(disk, now.Add(time.Minute), 4*time.Hour, "ben", "ann")
-	is(load, now, 4*time.Hour, "ann")
-	is(disk, now.Add(2*time.Hour), 4*time.Hour, "ann")
-	is(disk, now.Add(4*time.Hour), 0)
-	is(alertOf("Disk", -time.Second), now.Add(time.Minute), 0) // it ended, and fires again
-	is(alertOf("Net", time.Hour), now, 0)
+	is(disk, ackedAt, 0)
+	first := add("ann", 4*time.Hour, ackedAt, disk, load)
+	is(disk, ackedAt, 4*time.Hour, "ann")
+	add("ben", time.Hour, ackedAt.Add(time.Minute), disk)
+	is(disk, ackedAt.Add(time.Minute), 4*time.Hour, "ben", "ann")
+	is(load, ackedAt, 4*time.Hour, "ann")
+	is(disk, ackedAt.Add(2*time.Hour), 4*time.Hour, "ann")
+	is(disk, ackedAt.Add(4*time.Hour), 0)
+	is(alertOf("Disk", -time.Second), ackedAt.Add(time.Minute), 0) // it ended, and fires again
+	is(alertOf("Net", time.Hour), ackedAt, 0)
 	if b.Get(first.ID) == nil || b.Get("x") != nil {
 		t.Error("not found by its ID")
 	}
-	v = view{v.rev + 1, append([]model.Record{{Kind: model.RecordAck, Name: "bad", Body: []byte("?")}}, v.all...)}
-	is(load, now, 4*time.Hour, "ann")
+	v = recordView{v.rev + 1, append([]model.Record{{Kind: model.RecordAck, Name: "bad", Body: []byte("?")}}, v.all...)}
+	is(load, ackedAt, 4*time.Hour, "ann")
 }
 
 func TestWhatCannotBeAcknowledged(t *testing.T) {
@@ -102,11 +102,11 @@ func TestWhatCannotBeAcknowledged(t *testing.T) {
 		"nobody":   {"", "", many[:1], 0, "say who you are"},
 		"a novel":  {"ann", long, many[:1], 0, "longer than"},
 	} {
-		if _, err := ack.New(c.by, c.comment, c.alerts, c.lasts, now); !errors.Is(err, ack.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
+		if _, err := mute.NewAck(c.by, c.comment, c.alerts, c.lasts, ackedAt); !errors.Is(err, mute.ErrInvalidAck) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	a, err := ack.New("a", long[1:], many[1:], 0, now)
+	a, err := mute.NewAck("a", long[1:], many[1:], 0, ackedAt)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,13 +1,16 @@
-// Package event writes down what happens, as the configuration's key
-// event_recorder asks: to files, webhooks, Kafka or standard output, each event a
-// line of JSON, in Alertmanager's form.
+// Package event records what happens to alerts and notifications. It decides nothing, and no
+// caller waits for an output. There are three records; a nil one does nothing and costs a comparison.
 //
-// It owns the making of events; Alertmanager's package eventrecorder queues them
-// (8192 at most, more are dropped and counted) and writes them in the background,
-// so nobody ever waits for an output. It must not decide anything: it is told.
+// A History keeps the changes of alerts for package why: when one arrived and from which address,
+// what muted it, and when it resolved. It is in the memory of one node and bounded in time and
+// size: the oldest changes are dropped first, and counted. An unchanged alert costs nothing.
 //
-// A nil *Recorder records nothing and costs a comparison. As in Alertmanager the
-// key needs the feature event-recorder.
+// A Recorder writes events in Alertmanager's form to the outputs of the configuration's key
+// event_recorder, which needs the feature event-recorder. Alertmanager's package eventrecorder
+// queues up to 8192 of them; it drops and counts the rest.
+//
+// A Span measures one step of a notification for OpenTelemetry, as the key tracing asks. Spans are
+// exported in the background, and dropped if that is too slow. No span holds a secret (Discreet).
 package event
 
 import (

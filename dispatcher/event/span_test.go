@@ -1,4 +1,4 @@
-package trace_test
+package event_test
 
 import (
 	"context"
@@ -6,20 +6,20 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"tocsin/dispatcher/trace"
+	"tocsin/dispatcher/event"
 )
 
 // work is what a delivery does with spans.
 func work(r *http.Request) context.Context {
-	post := trace.StartOf(r, trace.PostAlerts)
-	post.Number(trace.Alerts, 3)
+	post := event.StartSpanOf(r, event.SpanPostAlerts)
+	post.Number(event.AttrAlerts, 3)
 	post.End()
-	act := trace.Start(nil, trace.Deliver)
-	send := trace.Start(act, trace.Send)
+	act := event.StartSpan(nil, event.SpanDeliver)
+	send := event.StartSpan(act, event.SpanSend)
 	if send.On() {
-		send.Text(trace.DeliveryID, r.URL.String())
+		send.Text(event.AttrDeliveryID, r.URL.String())
 	}
-	send.Flag(trace.Degraded, true)
+	send.Flag(event.AttrDegraded, true)
 	send.Failed("no")
 	send.End()
 	act.End()
@@ -40,8 +40,8 @@ func TestOff(t *testing.T) {
 func BenchmarkOff(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		s := trace.Start(nil, trace.Deliver)
-		s.Text(trace.Reason, "x")
+		s := event.StartSpan(nil, event.SpanDeliver)
+		s.Text(event.AttrReason, "x")
 		s.End()
 	}
 }

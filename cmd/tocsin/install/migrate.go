@@ -1,11 +1,4 @@
-// Package migrate says what changes when an Alertmanager is replaced by Tocsin:
-// what stays the same, what will be different, what is to be done first, and what
-// is in the way.
-//
-// It owns reading a running Alertmanager (Look) and judging what was read
-// (Judge). It changes nothing, on either side, and starts nothing. It must not
-// know tables or exit codes, which are the command line's.
-package migrate
+package install
 
 import (
 	"crypto/md5"
@@ -52,16 +45,16 @@ type Finding struct {
 	Do string `json:"do,omitempty"`
 }
 
-// report collects findings.
-type report []Finding
+// findings collects findings.
+type findings []Finding
 
-func (r *report) say(l Level, about, do, format string, args ...any) {
+func (r *findings) say(l Level, about, do, format string, args ...any) {
 	*r = append(*r, Finding{Level: l, About: about, Text: fmt.Sprintf(format, args...), Do: do})
 }
 
-// Judge says what there is to know, the most pressing first.
-func Judge(f *Facts) []Finding {
-	var r report
+// CheckMigration says what there is to know, the most pressing first.
+func CheckMigration(f *Alertmanager) []Finding {
+	var r findings
 	for _, m := range f.Missing {
 		r.say(Todo, "reading", "", "%s", m)
 	}
@@ -76,7 +69,7 @@ func Judge(f *Facts) []Finding {
 }
 
 // state is about what the Alertmanager keeps.
-func (r *report) state(f *Facts) {
+func (r *findings) state(f *Alertmanager) {
 	if f.Version == "" {
 		return
 	}
@@ -104,7 +97,7 @@ func Worst(all []Finding) Level {
 }
 
 // config judges the configuration by loading it as a node does.
-func (r *report) config(f *Facts) {
+func (r *findings) config(f *Alertmanager) {
 	if len(f.Config) == 0 {
 		return
 	}
@@ -143,7 +136,7 @@ func (r *report) config(f *Facts) {
 }
 
 // hash compares the file with what runs.
-func (r *report) hash(f *Facts) {
+func (r *findings) hash(f *Alertmanager) {
 	if f.ConfigFile == "" || f.Hash == 0 {
 		return
 	}
@@ -155,7 +148,7 @@ func (r *report) hash(f *Facts) {
 	}
 }
 
-func (r *report) templates(f *Facts, v *model.ConfigVersion) {
+func (r *findings) templates(f *Alertmanager, v *model.ConfigVersion) {
 	if f.ConfigFile == "" {
 		return
 	}
@@ -170,7 +163,7 @@ func (r *report) templates(f *Facts, v *model.ConfigVersion) {
 }
 
 // sameRoutes is about routes which Alertmanager takes for one.
-func (r *report) sameRoutes(v *model.ConfigVersion, masked bool) {
+func (r *findings) sameRoutes(v *model.ConfigVersion, masked bool) {
 	tree, err := config.Routes(v)
 	if err != nil {
 		if !masked {
@@ -186,7 +179,7 @@ func (r *report) sameRoutes(v *model.ConfigVersion, masked bool) {
 }
 
 // files is about what each node reads for itself.
-func (r *report) files(f *Facts, v *model.ConfigVersion) {
+func (r *findings) files(f *Alertmanager, v *model.ConfigVersion) {
 	loaded, err := config.Load(v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
 	if err != nil {
 		r.say(Stop, "config", "", "%v", err)
@@ -207,7 +200,7 @@ func (r *report) files(f *Facts, v *model.ConfigVersion) {
 }
 
 // receivers is about what those who are told will notice.
-func (r *report) receivers(c *config.Config) {
+func (r *findings) receivers(c *config.Config) {
 	types := make(map[string]int)
 	for _, receiver := range c.Receivers {
 		for _, i := range receiver.Integrations {

@@ -1,4 +1,4 @@
-package migrate_test
+package install_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"tocsin/cmd/tocsin/migrate"
+	"tocsin/cmd/tocsin/install"
 	"tocsin/dispatcher/config"
 )
 
@@ -67,21 +67,21 @@ func alertmanager(t *testing.T, answers map[string]string) *url.URL {
 const status = `{"cluster":{"status":"ready","peers":[{"name":"a"},{"name":"b"}]},"versionInfo":{"version":"0.25.0"},
  "config":{"original":"route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: <secret>}]}]\n"}}`
 
-func find(t *testing.T, s migrate.Source) []migrate.Finding {
+func find(t *testing.T, s install.AlertmanagerSource) []install.Finding {
 	t.Helper()
-	facts, err := migrate.Look(context.Background(), s)
+	facts, err := install.InspectAlertmanager(context.Background(), s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return migrate.Judge(&facts)
+	return install.CheckMigration(&facts)
 }
 
 // expect wants findings of a level with these words, and no others that want
 // something to be done.
-func expect(t *testing.T, got []migrate.Finding, want map[string]migrate.Level) {
+func expect(t *testing.T, got []install.Finding, want map[string]install.Level) {
 	t.Helper()
 	for words, level := range want {
-		if !slices.ContainsFunc(got, func(f migrate.Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
+		if !slices.ContainsFunc(got, func(f install.Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
 			t.Errorf("there is no %q of level %v in\n%+v", words, level, got)
 		}
 	}
@@ -90,11 +90,11 @@ func expect(t *testing.T, got []migrate.Finding, want map[string]migrate.Level) 
 		for words := range want {
 			known = known || strings.Contains(f.Text, words)
 		}
-		if f.Level >= migrate.Todo && !known {
+		if f.Level >= install.Todo && !known {
 			t.Errorf("not expected: %+v", f)
 		}
 	}
-	if !slices.IsSortedFunc(got, func(a, b migrate.Finding) int { return int(b.Level) - int(a.Level) }) {
+	if !slices.IsSortedFunc(got, func(a, b install.Finding) int { return int(b.Level) - int(a.Level) }) {
 		t.Error("the most pressing do not come first")
 	}
 }
@@ -107,29 +107,29 @@ func TestRunningAlertmanager(t *testing.T) {
 		"/metrics":             "# HELP x\nalertmanager_config_hash 12\n",
 		"/debug/pprof/cmdline": "alertmanager\x00--config.file=x\x00--storage.path=" + dir + "\x00--cluster.peer=b:9094\x00-cluster.settle-timeout\x0010s\x00",
 	})
-	expect(t, find(t, migrate.Source{URL: u, Proc: t.TempDir()}), map[string]migrate.Level{
-		"it is Alertmanager 0.25.0":              migrate.Same,
-		"2 silences are active or pending":       migrate.Same,
-		"one of two instances":                   migrate.Todo,
-		"only what the API shows":                migrate.Todo,
-		"the configuration is valid here":        migrate.Same,
-		"its 4 flags":                            migrate.Same,
-		"web pages of other origins cannot":      migrate.Changes,
-		"--cluster.settle-timeout has no effect": migrate.Changes,
-		"the nodes use the same port":            migrate.Same,
-		"this one has 1":                         migrate.Same,
-		filepath.Join(dir, "silences"):           migrate.Same,
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir()}), map[string]install.Level{
+		"it is Alertmanager 0.25.0":              install.Same,
+		"2 silences are active or pending":       install.Same,
+		"one of two instances":                   install.Todo,
+		"only what the API shows":                install.Todo,
+		"the configuration is valid here":        install.Same,
+		"its 4 flags":                            install.Same,
+		"web pages of other origins cannot":      install.Changes,
+		"--cluster.settle-timeout has no effect": install.Changes,
+		"the nodes use the same port":            install.Same,
+		"this one has 1":                         install.Same,
+		filepath.Join(dir, "silences"):           install.Same,
 	})
 	file := filepath.Join(dir, "am.yml")
-	expect(t, find(t, migrate.Source{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]migrate.Level{
-		"is not what the Alertmanager runs now":    migrate.Todo,
-		`the pattern "none/*.tmpl" finds no file`:  migrate.Todo,
-		"clustering is off":                        migrate.Same,
-		"one of two instances":                     migrate.Todo,
-		"1 template files":                         migrate.Changes,
-		"is there more than once":                  migrate.Changes,
-		filepath.Join(dir, "url") + " is not part": migrate.Changes,
-		"2 webhooks get the header":                migrate.Changes,
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]install.Level{
+		"is not what the Alertmanager runs now":    install.Todo,
+		`the pattern "none/*.tmpl" finds no file`:  install.Todo,
+		"clustering is off":                        install.Same,
+		"one of two instances":                     install.Todo,
+		"1 template files":                         install.Changes,
+		"is there more than once":                  install.Changes,
+		filepath.Join(dir, "url") + " is not part": install.Changes,
+		"2 webhooks get the header":                install.Changes,
 	})
 }
 
@@ -140,15 +140,15 @@ func TestInTheWay(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("route: {receiver: a}\nreceivers: [{name: a, webhok_configs: []}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := find(t, migrate.Source{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
-	expect(t, got, map[string]migrate.Level{"unknown flag: --no-such-flag": migrate.Stop, "bad.yml:2:": migrate.Stop})
-	if migrate.Worst(got) != migrate.Stop {
-		t.Error(migrate.Worst(got))
+	got := find(t, install.AlertmanagerSource{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
+	expect(t, got, map[string]install.Level{"unknown flag: --no-such-flag": install.Stop, "bad.yml:2:": install.Stop})
+	if install.Worst(got) != install.Stop {
+		t.Error(install.Worst(got))
 	}
-	got = find(t, migrate.Source{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
-	expect(t, got, map[string]migrate.Level{
-		"is not on this machine": migrate.Todo, `--cluster.peer "nowhere" is not host:port`: migrate.Stop,
-		"--data.retention must be greater than 0": migrate.Stop, "this one has 1": migrate.Same,
+	got = find(t, install.AlertmanagerSource{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
+	expect(t, got, map[string]install.Level{
+		"is not on this machine": install.Todo, `--cluster.peer "nowhere" is not host:port`: install.Stop,
+		"--data.retention must be greater than 0": install.Stop, "this one has 1": install.Same,
 	})
 }
 
@@ -158,10 +158,10 @@ func TestNothingToDo(t *testing.T) {
 	if err := os.WriteFile(good, []byte("route: {receiver: a}\nreceivers: [{name: a}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := find(t, migrate.Source{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
+	got := find(t, install.AlertmanagerSource{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
 	expect(t, got, nil)
-	if migrate.Worst(got) != migrate.Changes {
-		t.Errorf("%v: %+v", migrate.Worst(got), got)
+	if install.Worst(got) != install.Changes {
+		t.Errorf("%v: %+v", install.Worst(got), got)
 	}
 }
 
@@ -181,12 +181,12 @@ func TestFlagsOfTheProcess(t *testing.T) {
 	process("1", "/sbin/init")
 	process("7", "/usr/bin/prometheus-alertmanager", "--cluster.listen-address=")
 	u := alertmanager(t, map[string]string{"/api/v2/status": status, "/api/v2/silences": "[]", "/metrics": ""})
-	want := map[string]migrate.Level{"(from the list of processes)": migrate.Same, "only what the API shows": migrate.Todo, "one of two": migrate.Todo}
-	expect(t, find(t, migrate.Source{URL: u, Proc: proc}), want)
+	want := map[string]install.Level{"(from the list of processes)": install.Same, "only what the API shows": install.Todo, "one of two": install.Todo}
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
 	process("8", "/usr/bin/alertmanager")
 	delete(want, "(from the list of processes)")
-	want["its flags could not be found out"] = migrate.Todo
-	expect(t, find(t, migrate.Source{URL: u, Proc: proc}), want)
+	want["its flags could not be found out"] = install.Todo
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
 }
 
 // TestDebian: Debian's Alertmanager runs without flags, and finds its files all the same.
@@ -202,8 +202,8 @@ func TestDebian(t *testing.T) {
 			"/api/v2/silences": "[]", "/metrics": "", "/debug/pprof/cmdline": "/usr/bin/prometheus-alertmanager\x00" + flags,
 		})
 		do := ""
-		for _, f := range find(t, migrate.Source{URL: u}) {
-			if f.Level == migrate.Todo && f.About == "flags" {
+		for _, f := range find(t, install.AlertmanagerSource{URL: u}) {
+			if f.Level == install.Todo && f.About == "flags" {
 				do = f.Do
 			}
 			if strings.Contains(f.Text, "is relative") {
@@ -220,12 +220,12 @@ func TestNoAlertmanager(t *testing.T) {
 	for _, answers := range []map[string]string{{}, {"/api/v2/status": "<html>"}, {"/api/v2/status": "{}"}} {
 		u := alertmanager(t, answers)
 		u.User = url.UserPassword("ada", "hunter22")
-		_, err := migrate.Look(context.Background(), migrate.Source{URL: u})
+		_, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{URL: u})
 		if err == nil || strings.Contains(err.Error(), "hunter22") {
 			t.Errorf("%v: %v", answers, err)
 		}
 	}
-	if _, err := migrate.Look(context.Background(), migrate.Source{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
+	if _, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 }
@@ -238,11 +238,11 @@ func TestSplit(t *testing.T) {
 		"a \\\n  b":           {"a", "b"},
 		`a\ b '\' "\""`:       {"a b", `\`, `"`},
 	} {
-		if got, err := migrate.Split(line); err != nil || !slices.Equal(got, want) {
+		if got, err := install.SplitFlags(line); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %q, %v, want %q", line, got, err, want)
 		}
 	}
-	if _, err := migrate.Split(`--a="b`); !errors.Is(err, migrate.ErrQuote) {
+	if _, err := install.SplitFlags(`--a="b`); !errors.Is(err, install.ErrQuote) {
 		t.Error(err)
 	}
 }

@@ -1,17 +1,4 @@
-// Package trace tells OpenTelemetry how long a notification took where: from a
-// post of alerts over the tick of a group and its claim to the send.
-//
-// It owns the names of spans and attributes and the connection to Alertmanager's
-// package tracing, which reads the configuration's key of that name and keeps the
-// exporter. It must not know what a group or a claim is.
-//
-// No span tells a secret: see Discreet, which all spans of the process go through.
-//
-// While nothing is traced a Span is nil: all its methods take that, none of them
-// allocates then, and what would be an attribute need not be worked out
-// (Span.On). Spans never hold up what they measure: they are exported in the
-// background, and dropped where that is too slow.
-package trace
+package event
 
 import (
 	"context"
@@ -33,25 +20,25 @@ import (
 
 // The names of the spans.
 const (
-	PostAlerts = "post alerts"
-	FlushGroup = "flush group"
-	Deliver    = "deliver"
-	Claim      = "claim"
-	Send       = "send"
+	SpanPostAlerts = "post alerts"
+	SpanFlushGroup = "flush group"
+	SpanDeliver    = "deliver"
+	SpanClaim      = "claim"
+	SpanSend       = "send"
 )
 
 // The names of the attributes.
 const (
-	Alerts      = "tocsin.alerts"
-	Invalid     = "tocsin.alerts.invalid"
-	GroupKey    = "tocsin.group_key"
-	Receiver    = "tocsin.receiver"
-	Integration = "tocsin.integration"
-	DeliveryID  = "tocsin.delivery_id"
-	Reason      = "tocsin.reason"
-	Degraded    = "tocsin.degraded"
-	Granted     = "tocsin.granted"
-	Tries       = "tocsin.tries"
+	AttrAlerts      = "tocsin.alerts"
+	AttrInvalid     = "tocsin.alerts.invalid"
+	AttrGroupKey    = "tocsin.group_key"
+	AttrReceiver    = "tocsin.receiver"
+	AttrIntegration = "tocsin.integration"
+	AttrDeliveryID  = "tocsin.delivery_id"
+	AttrReason      = "tocsin.reason"
+	AttrDegraded    = "tocsin.degraded"
+	AttrGranted     = "tocsin.granted"
+	AttrTries       = "tocsin.tries"
 )
 
 // tracer makes spans once an Exporter has been given somewhere to send them.
@@ -64,31 +51,31 @@ type Span struct {
 	ctx  context.Context
 }
 
-// Start begins a span below parent, which may have ended, or a trace of its own if
+// StartSpan begins a span below parent, which may have ended, or a trace of its own if
 // parent is nil.
-func Start(parent *Span, name string) *Span {
+func StartSpan(parent *Span, name string) *Span {
 	ctx := context.Background()
 	if parent != nil {
 		ctx = parent.ctx
 	}
-	return start(ctx, name)
+	return startSpan(ctx, name)
 }
 
-// StartAt begins a trace with a span that began earlier.
-func StartAt(began time.Time, name string) *Span {
+// StartSpanAt begins a trace with a span that began earlier.
+func StartSpanAt(began time.Time, name string) *Span {
 	if !exporting() {
 		return nil
 	}
-	return start(context.Background(), name, oteltrace.WithTimestamp(began))
+	return startSpan(context.Background(), name, oteltrace.WithTimestamp(began))
 }
 
-// StartOf begins a span below the one that a request's headers name, if they do.
-func StartOf(r *http.Request, name string) *Span {
+// StartSpanOf begins a span below the one that a request's headers name, if they do.
+func StartSpanOf(r *http.Request, name string) *Span {
 	ctx := r.Context()
 	if exporting() && r.Header.Get("Traceparent") != "" {
 		ctx = otel.GetTextMapPropagator().Extract(ctx, propagation.HeaderCarrier(r.Header))
 	}
-	return start(ctx, name)
+	return startSpan(ctx, name)
 }
 
 // exporting reports whether there is somewhere to send spans: then the provider is
@@ -98,7 +85,7 @@ func exporting() bool {
 	return ok
 }
 
-func start(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) *Span {
+func startSpan(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) *Span {
 	if !exporting() {
 		return nil
 	}

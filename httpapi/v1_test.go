@@ -1,4 +1,4 @@
-package v1_test
+package httpapi
 
 import (
 	"encoding/json"
@@ -16,7 +16,6 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/intake"
-	"tocsin/httpapi/v1"
 )
 
 var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
@@ -50,15 +49,15 @@ func newNode(t *testing.T) *node {
 		},
 	}
 	cfg := func() *intake.Config { return n.config }
-	api := v1.New(v1.Options{
-		Intake: intake.New(intake.Options{
+	api := &apiV1{
+		door: intake.New(intake.Options{
 			Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: n, Config: cfg,
 			Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now },
 		}),
-		Status: func() model.Status { return n.status }, Config: cfg, Logger: slog.New(slog.DiscardHandler),
-	})
+		status: func() model.Status { return n.status }, config: cfg, logger: slog.New(slog.DiscardHandler),
+	}
 	e := echo.New()
-	api.Register(e.Group("/api/v1"))
+	api.register(e.Group("/api/v1"))
 	n.handler = e
 	return n
 }

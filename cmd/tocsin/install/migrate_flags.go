@@ -1,7 +1,8 @@
-package migrate
+package install
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,12 +14,12 @@ import (
 )
 
 // flags judges the command line by parsing it as a node does.
-func (r *report) flags(f *Facts) {
+func (r *findings) flags(f *Alertmanager) {
 	if f.ArgsFrom == "" {
 		return
 	}
 	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
-	set.SetOutput(discard{})
+	set.SetOutput(io.Discard)
 	server := app.RegisterFlags(set)
 	if err := set.Parse(long(f.Args)); err != nil {
 		r.say(Stop, "flags", "remove or correct it", "tocsin server does not take this command line (from %s): %v", f.ArgsFrom, err)
@@ -45,7 +46,7 @@ func (r *report) flags(f *Facts) {
 }
 
 // debian is about the paths that Debian's Alertmanager has where no flag gives one.
-func (r *report) debian(s *app.Settings, set *pflag.FlagSet) {
+func (r *findings) debian(s *app.Settings, set *pflag.FlagSet) {
 	var add []string
 	if !set.Changed("config.file") {
 		s.ConfigFile = "/etc/prometheus/alertmanager.yml"
@@ -60,10 +61,6 @@ func (r *report) debian(s *app.Settings, set *pflag.FlagSet) {
 	}
 }
 
-type discard struct{}
-
-func (discard) Write(p []byte) (int, error) { return len(p), nil }
-
 // long are flags with two dashes: Alertmanager takes one as well.
 func long(args []string) []string {
 	out := make([]string, len(args))
@@ -75,7 +72,7 @@ func long(args []string) []string {
 	return out
 }
 
-func (r *report) web(s *app.Settings) {
+func (r *findings) web(s *app.Settings) {
 	r.say(Changes, "web", "give --web.enable-pprof if somebody uses it", "/debug/pprof/ is off, and a request's body is bounded to %d MiB", s.Web.MaxBodyBytes>>20)
 	if s.Web.CORSOrigin == "" {
 		r.say(Changes, "web", `give --web.cors.origin='https://karma\.example\.com' (a regular expression) if a dashboard in the browser does so, such as Karma without "proxy: true"`,
@@ -96,7 +93,7 @@ func (r *report) web(s *app.Settings) {
 	}
 }
 
-func (r *report) ports(s *app.Settings) {
+func (r *findings) ports(s *app.Settings) {
 	if !s.Clustered() {
 		r.say(Same, "ports", "", "clustering is off (--cluster.listen-address is empty), so there is no port beside those of the API")
 		return
@@ -104,7 +101,7 @@ func (r *report) ports(s *app.Settings) {
 	r.say(Same, "ports", "", "the nodes use the same port as Alertmanager's (%s, TCP and UDP), and no other", s.Cluster.ListenAddress)
 }
 
-func (r *report) cluster(s *app.Settings, set *pflag.FlagSet) {
+func (r *findings) cluster(s *app.Settings, set *pflag.FlagSet) {
 	if !s.Clustered() {
 		return
 	}
@@ -122,7 +119,7 @@ func (r *report) cluster(s *app.Settings, set *pflag.FlagSet) {
 	}
 }
 
-func (r *report) folder(s *app.Settings) {
+func (r *findings) folder(s *app.Settings) {
 	for _, name := range []string{"silences", "nflog"} {
 		info, err := os.Stat(filepath.Join(s.DataDir, name))
 		if err == nil && info.Mode().IsRegular() {
@@ -137,10 +134,10 @@ func (r *report) folder(s *app.Settings) {
 // ErrQuote says that a command line ends inside of quotes.
 var ErrQuote = errors.New("the flags end inside of quotes")
 
-// Split divides a command line as a shell does: at blanks, but for those in
+// SplitFlags divides a command line as a shell does: at blanks, but for those in
 // quotes or behind a backslash. A backslash at the end of a line joins it with
 // the next, as in unit files.
-func Split(line string) ([]string, error) {
+func SplitFlags(line string) ([]string, error) {
 	var out []string
 	var word strings.Builder
 	begun, quote := false, rune(0)

@@ -1,12 +1,4 @@
-// Package changes remembers what changed about alerts: when one came and from which
-// address, what muted it and until when, and when it was over. Package why tells of it.
-//
-// It is the memory of one node since its start, bounded in time and size: the oldest changes
-// go first, and are counted. Nothing is written to a disk and no other node is told.
-//
-// It does not look for changes. Who notices one anyway notes it: the door through which alerts
-// come, and the groups of the dispatcher. So an alert that stays as it is costs nothing.
-package changes
+package event
 
 import (
 	"iter"
@@ -65,15 +57,15 @@ func (c *Change) size() int {
 	return size
 }
 
-// The bounds of a Memory.
+// The bounds of a History.
 const (
-	// Kept is how long a change is remembered.
-	Kept     = 24 * time.Hour
-	maxBytes = 16 << 20
+	// HistoryRetention is how long a change is remembered.
+	HistoryRetention = 24 * time.Hour
+	maxBytes         = 16 << 20
 )
 
-// Memory is the changes of a node. A nil one remembers nothing. It is safe for concurrent use.
-type Memory struct {
+// History is the changes of a node. A nil one remembers nothing. It is safe for concurrent use.
+type History struct {
 	now     func() time.Time
 	dropped prometheus.Counter
 
@@ -95,16 +87,16 @@ type page struct {
 
 const pageLength = 128
 
-// New makes an empty memory.
-func New(now func() time.Time, r prometheus.Registerer) *Memory {
-	return &Memory{now: now, since: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
+// NewHistory makes an empty History.
+func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
+	return &History{now: now, since: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
 		Name: "tocsin_alert_changes_dropped_total",
 		Help: "Changes of alerts that this node forgot before their time, because there were too many.",
 	})}
 }
 
 // Note remembers a change. It waits for nothing but memory.
-func (m *Memory) Note(c Change) {
+func (m *History) Note(c Change) {
 	if m == nil {
 		return
 	}
@@ -121,8 +113,8 @@ func (m *Memory) Note(c Change) {
 }
 
 // forget drops pages that are too old, or too many. The caller holds the lock.
-func (m *Memory) forget() {
-	old := m.now().Add(-Kept)
+func (m *History) forget() {
+	old := m.now().Add(-HistoryRetention)
 	for len(m.pages) > 0 {
 		p := m.pages[0]
 		newest := p.changes[len(p.changes)-1].At
@@ -142,7 +134,7 @@ func (m *Memory) forget() {
 }
 
 // All are the changes of the last 24 hours, in the order in which they were noted.
-func (m *Memory) All() iter.Seq[*Change] {
+func (m *History) All() iter.Seq[*Change] {
 	return func(yield func(*Change) bool) {
 		if m == nil {
 			return
@@ -150,7 +142,7 @@ func (m *Memory) All() iter.Seq[*Change] {
 		m.mu.Lock()
 		pages := append([]page(nil), m.pages...)
 		m.mu.Unlock()
-		old := m.now().Add(-Kept)
+		old := m.now().Add(-HistoryRetention)
 		for _, p := range pages {
 			for i := range p.changes {
 				if p.changes[i].At.After(old) && !yield(&p.changes[i]) {
@@ -162,13 +154,13 @@ func (m *Memory) All() iter.Seq[*Change] {
 }
 
 // Since is from when on no change is missing.
-func (m *Memory) Since() time.Time {
+func (m *History) Since() time.Time {
 	if m == nil {
 		return time.Time{}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if old := m.now().Add(-Kept); m.since.Before(old) {
+	if old := m.now().Add(-HistoryRetention); m.since.Before(old) {
 		return old
 	}
 	return m.since
@@ -176,7 +168,7 @@ func (m *Memory) Since() time.Time {
 
 // Posted notes which alerts a post from this address brought: new ones, those that fire
 // again, and those that only other nodes had got before.
-func (m *Memory) Posted(from string, res *alert.PutResult) {
+func (m *History) Posted(from string, res *alert.PutResult) {
 	if m == nil {
 		return
 	}
@@ -201,7 +193,7 @@ func (m *Memory) Posted(from string, res *alert.PutResult) {
 
 // LastPost is when alerts were posted to this node last, and from which address; the zero
 // time if none were since its start.
-func (m *Memory) LastPost() (at time.Time, from string) {
+func (m *History) LastPost() (at time.Time, from string) {
 	if m == nil {
 		return time.Time{}, ""
 	}
@@ -211,6 +203,6 @@ func (m *Memory) LastPost() (at time.Time, from string) {
 }
 
 // Over notes that an alert resolved, or timed out.
-func (m *Memory) Over(kind Kind, at time.Time, a *alert.Alert) {
+func (m *History) Over(kind Kind, at time.Time, a *alert.Alert) {
 	m.Note(Change{Kind: kind, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
 }

@@ -1,4 +1,4 @@
-package migrate
+package install
 
 import (
 	"bufio"
@@ -18,9 +18,9 @@ import (
 	"time"
 )
 
-// Facts are what is known of an Alertmanager. What is missing is left out of the
+// Alertmanager are what is known of an Alertmanager. What is missing is left out of the
 // judgement, and said.
-type Facts struct {
+type Alertmanager struct {
 	// Version is the Alertmanager's; empty if none was asked.
 	Version string
 	// Debian: it was built by Debian, with paths of its own.
@@ -45,8 +45,8 @@ type Facts struct {
 	Missing []string
 }
 
-// Source says where to look.
-type Source struct {
+// AlertmanagerSource says where to look.
+type AlertmanagerSource struct {
 	// URL is the Alertmanager's, with its route prefix; nil: none is asked.
 	URL *url.URL
 	// Transport is for its API.
@@ -65,10 +65,10 @@ const maxAnswer = 64 << 20
 // ErrNotAlertmanager says that something else answers.
 var ErrNotAlertmanager = errors.New("that is no Alertmanager")
 
-// Look reads what can be read. Error: the Alertmanager does not answer, or the
+// InspectAlertmanager reads what can be read. Error: the Alertmanager does not answer, or the
 // file cannot be read.
-func Look(ctx context.Context, s Source) (Facts, error) {
-	var f Facts
+func InspectAlertmanager(ctx context.Context, s AlertmanagerSource) (Alertmanager, error) {
+	var f Alertmanager
 	if s.URL != nil {
 		if err := f.ask(ctx, s); err != nil {
 			return f, err
@@ -81,7 +81,7 @@ func Look(ctx context.Context, s Source) (Facts, error) {
 }
 
 // ask reads the API and the metrics.
-func (f *Facts) ask(ctx context.Context, s Source) error {
+func (f *Alertmanager) ask(ctx context.Context, s AlertmanagerSource) error {
 	var status struct {
 		Cluster struct {
 			Status string
@@ -116,15 +116,15 @@ func (f *Facts) ask(ctx context.Context, s Source) error {
 	return nil
 }
 
-func (f *Facts) miss(what string, err error) {
+func (f *Alertmanager) miss(what string, err error) {
 	f.Missing = append(f.Missing, fmt.Sprintf("%s could not be read: %v", what, err))
 }
 
 // flags finds the command line: as it was given, as the Alertmanager tells it, or
 // as the kernel does.
-func (f *Facts) flags(ctx context.Context, s Source) error {
+func (f *Alertmanager) flags(ctx context.Context, s AlertmanagerSource) error {
 	if s.Flags != "" {
-		args, err := Split(s.Flags)
+		args, err := SplitFlags(s.Flags)
 		f.Args, f.ArgsFrom = dropProgram(args), "--flags"
 		return err
 	}
@@ -172,7 +172,7 @@ func running(proc string) ([]string, bool) {
 
 // config reads the file, which says more than the API: its secrets, its
 // templates, and the names of its keys.
-func (f *Facts) config(s Source) error {
+func (f *Alertmanager) config(s AlertmanagerSource) error {
 	if s.ConfigFile == "" {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (f *Facts) config(s Source) error {
 	return nil
 }
 
-func (s *Source) getJSON(ctx context.Context, into any, path ...string) error {
+func (s *AlertmanagerSource) getJSON(ctx context.Context, into any, path ...string) error {
 	text, err := s.get(ctx, path...)
 	if err != nil {
 		return err
@@ -195,7 +195,7 @@ func (s *Source) getJSON(ctx context.Context, into any, path ...string) error {
 	return nil
 }
 
-func (s *Source) get(ctx context.Context, path ...string) ([]byte, error) {
+func (s *AlertmanagerSource) get(ctx context.Context, path ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	at := s.URL.JoinPath(path...)

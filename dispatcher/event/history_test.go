@@ -1,4 +1,4 @@
-package changes_test
+package event_test
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/changes"
+	"tocsin/dispatcher/event"
 )
 
 var start = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
@@ -21,7 +21,7 @@ func about(value string) alert.Alert {
 	return a
 }
 
-func count(m *changes.Memory) int {
+func count(m *event.History) int {
 	n := 0
 	for range m.All() {
 		n++
@@ -31,28 +31,28 @@ func count(m *changes.Memory) int {
 
 func TestForgetsWhatIsOld(t *testing.T) {
 	now := start
-	m := changes.New(func() time.Time { return now }, nil)
+	m := event.NewHistory(func() time.Time { return now }, nil)
 	for i := range 1000 {
 		a := about(fmt.Sprint("a", i))
-		m.Over(changes.Resolved, now, &a)
+		m.Over(event.Resolved, now, &a)
 		now = now.Add(2 * time.Minute)
 	}
 	if n := count(m); n != 719 && n != 720 {
 		t.Errorf("%d changes of the last 24 hours, want one every two minutes", n)
 	}
-	if got := m.Since(); !got.Equal(now.Add(-changes.Kept)) {
+	if got := m.Since(); !got.Equal(now.Add(-event.HistoryRetention)) {
 		t.Errorf("since %v, now is %v", got, now)
 	}
 }
 
 func TestIsBounded(t *testing.T) {
 	now, reg := start, prometheus.NewRegistry()
-	m := changes.New(func() time.Time { return now }, reg)
+	m := event.NewHistory(func() time.Time { return now }, reg)
 	const noted = 30_000
 	for i := range noted {
 		now = now.Add(time.Millisecond)
 		a := about(fmt.Sprint(strings.Repeat("x", 1000), i))
-		m.Over(changes.Resolved, now, &a)
+		m.Over(event.Resolved, now, &a)
 	}
 	left := count(m)
 	if left < 10_000 || left > 16_000 {
@@ -73,11 +73,11 @@ tocsin_alert_changes_dropped_total %d
 // A change keeps the labels of the alert that inhibits, and the name of its group, when both
 // are gone.
 func TestCountsAllThatItKeeps(t *testing.T) {
-	m := changes.New(func() time.Time { return start }, nil)
+	m := event.NewHistory(func() time.Time { return start }, nil)
 	for i := range 600 {
 		source := about(fmt.Sprint(strings.Repeat("x", 30_000), i))
 		a := about("a")
-		m.Note(changes.Change{Kind: changes.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
+		m.Note(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
 	}
 	if left := count(m); left > 500 {
 		t.Errorf("%d changes of 60 kB are kept", left)
@@ -87,7 +87,7 @@ func TestCountsAllThatItKeeps(t *testing.T) {
 // What is posted again changes nothing, so nothing is remembered of it.
 func TestPosted(t *testing.T) {
 	now := start
-	m := changes.New(func() time.Time { return now }, nil)
+	m := event.NewHistory(func() time.Time { return now }, nil)
 	store := alert.NewStore(alert.Options{})
 	post := func(from string, ends time.Duration) {
 		a := about("a")
@@ -121,9 +121,9 @@ func TestPosted(t *testing.T) {
 }
 
 func BenchmarkNote(b *testing.B) {
-	m := changes.New(time.Now, nil)
+	m := event.NewHistory(time.Now, nil)
 	a := about("DiskFull")
 	for b.Loop() {
-		m.Over(changes.Resolved, start, &a)
+		m.Over(event.Resolved, start, &a)
 	}
 }

@@ -1,0 +1,144 @@
+package httpapi
+
+import (
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/labstack/echo/v4"
+	"gopkg.in/yaml.v3"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/answer"
+	"tocsin/httpapi/intake"
+)
+
+// apiV1 serves what is still in use of Alertmanager's API v1, which
+// Alertmanager itself removed in 0.27: POST /alerts, by which old scripts send
+// alerts, and GET /status, by which old runbooks look at the cluster. Its
+// other paths answer 410 with Alertmanager's text.
+//
+// Bodies and answers have the form of Alertmanager 0.16 to 0.26: an object of
+// status and data, or of status, errorType and error. The cluster's status is
+// given twice: as "clusterStatus", as those versions had it, and as "cluster",
+// as many guides write it. As there, the body's Content-Type is not looked at.
+type apiV1 struct {
+	door   *intake.Door
+	status func() model.Status
+	// config returns the active configuration; nil before the first.
+	config func() *intake.Config
+	logger *slog.Logger
+}
+
+// register adds the API's routes to g, which is the group of its base path.
+func (a *apiV1) register(g *echo.Group) {
+	g.POST("/alerts", a.postAlerts)
+	g.GET("/status", a.getStatus)
+
+	g.GET("/receivers", a.removed)
+	g.GET("/alerts", a.removed)
+	g.GET("/silences", a.removed)
+	g.POST("/silences", a.removed)
+	g.GET("/silence/:sid", a.removed)
+	g.DELETE("/silence/:sid", a.removed)
+}
+
+// The shapes of all answers.
+type (
+	v1Success struct {
+		Status string `json:"status"`
+		Data   any    `json:"data,omitempty"`
+	}
+	v1Failure struct {
+		Status    string `json:"status"`
+		ErrorType string `json:"errorType,omitempty"`
+		Error     string `json:"error"`
+	}
+)
+
+func v1Fail(w http.ResponseWriter, status int, errorType, text string) error {
+	answer.JSON(w, status, v1Failure{"error", errorType, text})
+	return nil
+}
+
+func (a *apiV1) postAlerts(c echo.Context) error {
+	noStore(c)
+	batch, err := a.door.Take(c.Request(), "v1")
+	if err != nil {
+		if status, text, ok := answer.BodyFault(err); ok {
+			return v1Fail(c.Response(), status, "bad_data", text)
+		}
+		return v1Fail(c.Response(), http.StatusBadRequest, "bad_data", err.Error())
+	}
+	if complaint := intake.Complaint(&batch); complaint != "" {
+		return v1Fail(c.Response(), http.StatusBadRequest, "bad_data", complaint)
+	}
+	answer.JSON(c.Response(), http.StatusOK, v1Success{Status: "success"})
+	return nil
+}
+
+// removed answers as Alertmanager does since 0.27.
+func (a *apiV1) removed(c echo.Context) error {
+	a.logger.Warn("A removed call of API v1 was made", "path", c.Path(), "method", c.Request().Method, "from", c.RealIP())
+	answer.JSON(c.Response(), http.StatusGone, v1Failure{
+		Status: "deprecated",
+		Error: "The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 - " +
+			"please use the equivalent route in the v2 API",
+	})
+	return nil
+}
+
+func noStore(c echo.Context) {
+	c.Response().Header().Set("Cache-Control", "no-cache, no-store, must-revalidate")
+}
+
+// The answer of GET /status, as Alertmanager 0.16 to 0.26 had it, and Cluster.
+type (
+	v1Status struct {
+		ConfigYAML    string         `json:"configYAML"`
+		ConfigJSON    map[string]any `json:"configJSON"`
+		VersionInfo   model.Build    `json:"versionInfo"`
+		Uptime        time.Time      `json:"uptime"`
+		ClusterStatus *v1Cluster     `json:"clusterStatus"`
+		Cluster       *v1Cluster     `json:"cluster"`
+	}
+	v1Cluster struct {
+		Name   string   `json:"name"`
+		Status string   `json:"status"`
+		Peers  []v1Peer `json:"peers"`
+	}
+	v1Peer struct {
+		Name    string `json:"name"`
+		Address string `json:"address"`
+	}
+)
+
+func (a *apiV1) getStatus(c echo.Context) error {
+	noStore(c)
+	own := a.status()
+	st := v1Status{VersionInfo: own.Build, Uptime: own.Node.Started.UTC(), ClusterStatus: v1ClusterOf(&own)}
+	st.VersionInfo.Version = intake.AlertmanagerVersion
+	st.Cluster = st.ClusterStatus
+	if cfg := a.config(); cfg != nil {
+		st.ConfigYAML = cfg.Original
+		if err := yaml.Unmarshal([]byte(cfg.Original), &st.ConfigJSON); err != nil {
+			a.logger.Error("The active configuration does not parse", "err", err)
+		}
+	}
+	answer.JSON(c.Response(), http.StatusOK, v1Success{Status: "success", Data: st})
+	return nil
+}
+
+// v1ClusterOf is null for a node that runs alone, as it was there.
+func v1ClusterOf(st *model.Status) *v1Cluster {
+	if !st.Cluster.Enabled {
+		return nil
+	}
+	out := &v1Cluster{Name: st.Node.Name, Status: st.Cluster.Status, Peers: []v1Peer{}}
+	for _, p := range st.Peers {
+		if p.Alive {
+			out.Peers = append(out.Peers, v1Peer{Name: p.Name, Address: p.Gossip})
+		}
+	}
+	return out
+}
