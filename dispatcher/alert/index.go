@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"bytes"
 	"hash/maphash"
 	"math/bits"
 	"sync"
@@ -85,4 +86,79 @@ func (x *index) rebuild() {
 			x.put(s.key.Load(), s.record)
 		}
 	}
+}
+
+// byJSON finds records by the JSON of their labels as Prometheus writes it: sorted, and without
+// spaces. So a refresh is compared with the stored alert without being taken apart. Its locks are
+// taken inside a shard's.
+type byJSON [shardCount]index
+
+// jsonKey hashes an object up to the first closing brace, which mostly is its end.
+func jsonKey(json []byte) (key uint64, size int) {
+	json, _, _ = bytes.Cut(json, []byte("}"))
+	return maphash.Bytes(seed, json), len(json)
+}
+
+// add leaves out labels that may not read back from their JSON as they are.
+func (x *byJSON) add(r *Record) {
+	ls := r.Load().Labels
+	for _, l := range ls {
+		if !l.short() || l.Value() == "" {
+			return
+		}
+	}
+	var room [512]byte
+	key, _ := jsonKey(ls.AppendJSON(room[:0]))
+	part := &x[key%shardCount]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.put(key, r)
+}
+
+func (x *byJSON) sweep() {
+	for i := range x {
+		x[i].mu.Lock()
+		x[i].sweep()
+		x[i].mu.Unlock()
+	}
+}
+
+// Guess sets dst, of 64 at most, to the stored alerts that the first alerts in a piece of JSON
+// probably are, or to nil. They may be any others: the caller has to compare.
+func (s *Store) Guess(dst []*Alert, json []byte) {
+	keys := appendKeys(make([]uint64, 0, ahead), json)
+	prefetchSlots(len(keys), func(i int) (*index, uint64) { return &s.byJSON[keys[i]%shardCount], keys[i] })
+	var records [ahead]*Record
+	for i, key := range keys {
+		part := &s.byJSON[key%shardCount]
+		part.mu.RLock()
+		records[i] = part.get(key)
+		part.mu.RUnlock()
+	}
+	var alerts [ahead]*Alert
+	for i, r := range records {
+		if r != nil {
+			alerts[i] = r.Load()
+		}
+	}
+	prefetch(alerts[:])
+	copy(dst, alerts[:])
+}
+
+// appendKeys appends the key of each object of labels in json, until keys is full.
+func appendKeys(keys []uint64, json []byte) []uint64 {
+	for len(keys) < cap(keys) {
+		at := bytes.IndexByte(json, '{')
+		if at < 0 {
+			break
+		}
+		size := 1
+		if bytes.HasSuffix(json[:at], []byte(`"labels":`)) {
+			var key uint64
+			key, size = jsonKey(json[at:])
+			keys = append(keys, key)
+		}
+		json = json[at+size:]
+	}
+	return keys
 }

@@ -193,3 +193,10 @@ func seconds(t model.Millis) int64 {
 	}
 	return s
 }
+
+// FewAlerts is how many alerts a silence may match without a warning, even if there are no
+// others.
+const FewAlerts = 10
+
+// NearlyAll reports whether a silence matches so many of all alerts that it may be a mistake.
+func NearlyAll(matched, all int) bool { return matched > FewAlerts && matched*10 >= all*9 }

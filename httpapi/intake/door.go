@@ -19,6 +19,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tcptime"
 )
@@ -240,4 +242,82 @@ func arrived(r *http.Request, now time.Time) time.Time {
 		return now.Add(-age)
 	}
 	return now
+}
+
+const (
+	// smallBody is the size up to which a post does not wait, in bytes. So a page from a quiet
+	// source passes a flood from another.
+	smallBody = 16 << 10
+	// shedAfter is the wait from which on the node counts as overloaded.
+	shedAfter = 100 * time.Millisecond
+	// maxWait ends the wait, so that one costly post cannot hold up all others. It is less than
+	// alert.Late.
+	maxWait = 500 * time.Millisecond
+)
+
+// throttle lets large posts take turns on all processors but one, which is left for
+// notifications. Those that wait are bounded by the server's limit on bodies.
+type throttle struct {
+	turns        chan struct{}
+	waited, shed prometheus.Counter
+}
+
+func newThrottle(f promauto.Factory) throttle {
+	return throttle{
+		turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
+		waited: f.NewCounter(prometheus.CounterOpts{
+			Name: "tocsin_alert_posts_wait_seconds_total", Help: "How long POSTs of alerts waited for others.",
+		}),
+		shed: f.NewCounter(prometheus.CounterOpts{
+			Name: "tocsin_alert_refreshes_shed_total", Help: "Refreshes that were skipped under overload, because the alert's end was still far.",
+		}),
+	}
+}
+
+// enter waits for the turn of a body of so many bytes. The caller must call leave.
+func (t *throttle) enter(size int) (leave func(), overloaded bool) {
+	leave = func() {}
+	if size <= smallBody {
+		return leave, false
+	}
+	began := time.Now()
+	select {
+	case t.turns <- struct{}{}:
+		leave = func() { <-t.turns }
+	case <-time.After(maxWait):
+	}
+	waited := time.Since(began)
+	t.waited.Add(waited.Seconds())
+	return leave, waited >= shedAfter
+}
+
+// AlertmanagerVersion is that of the Alertmanager whose API, configuration and
+// templates a node has: the one in go.mod. Clients choose by it how they speak, and
+// some speak to no older one.
+const AlertmanagerVersion = "0.34.2"
+
+// Config is what the HTTP side needs of the active configuration. It is made
+// once per version, shared and immutable.
+type Config struct {
+	Rev uint64
+	// Original is the configuration as YAML with all defaults filled in and
+	// all secrets masked. It parses again.
+	Original string
+	// Receivers are in the configuration's order, those that no route uses
+	// included.
+	Receivers []Receiver
+	// ResolveTimeout is how long after its arrival an alert without an end is
+	// over.
+	ResolveTimeout time.Duration
+	Teams          config.Teams
+}
+
+// DefaultResolveTimeout is Alertmanager's, for the time before the first
+// configuration.
+const DefaultResolveTimeout = 5 * time.Minute
+
+// Receiver is a receiver of the configuration. Labels always hold its name.
+type Receiver struct {
+	Name   string            `json:"name"`
+	Labels map[string]string `json:"labels"`
 }
