@@ -1,10 +1,14 @@
 package dispatcher
 
 import (
+	"fmt"
 	"slices"
+	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
@@ -68,4 +72,70 @@ func (s *Stage) explain(v *view, firing model.AlertSet, alerts []notify.MessageA
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a
 	}
+}
+
+// A ping is the repeat of an alert that always fires, so it takes the way of every page:
+// tick, claim, send, settlement. Its group ticks pingTicks times in each interval.
+const pingTicks = 4
+
+// pingFailures is for how many intervals a receiver may be unreachable before pings stop.
+const pingFailures = 5
+
+// startPings makes a group for each ping. Their alert is not in the node's store, so lists do
+// not show it and nobody can resolve it.
+func (e *epoch) startPings() {
+	now := e.core.opts.Now()
+	a := alert.Of(alert.NewLabels(map[string]string{"alertname": model.PingName}))
+	a.Annotations = alert.NewAnnotations(map[string]string{"summary": "Tocsin works. Page somebody when these messages stop."})
+	a.StartsAt, a.UpdatedAt = alert.Nanos(now), alert.Nanos(now)
+	for _, p := range e.setup.Extensions.Pings {
+		rt := route.Direct(model.PingName, p.Receiver)
+		rt.GroupInterval = p.Every / pingTicks
+		rt.RepeatInterval = p.Every - rt.GroupInterval
+		g := newGroup(e, rt, a.Labels)
+		g.ping = &p
+		g.insert(alert.NewRecord(a))
+		e.pings = append(e.pings, g)
+		e.core.schedule.push(&g.slot, time.Now())
+	}
+}
+
+// pingHeld says why a ping is not sent; empty if it is.
+func (e *epoch) pingHeld(p *config.Ping) string {
+	for _, name := range p.Heard {
+		if e.core.heartbeats.Lost(name) {
+			return "heartbeat " + name + " is lost"
+		}
+	}
+	if len(p.Delivers) == 0 {
+		return ""
+	}
+	groups := e.list()
+	for _, receiver := range p.Delivers {
+		if slices.ContainsFunc(groups, func(g *group) bool {
+			since := g.unreachedSince(receiver)
+			return !since.IsZero() && time.Since(since) >= pingFailures*p.Every
+		}) {
+			return fmt.Sprintf("a notification does not get through to %s", receiver)
+		}
+	}
+	return ""
+}
+
+// Pings returns how the pings stand, in the order of the configuration.
+func (d *Dispatcher) Pings() []model.Ping {
+	e := d.reading()
+	if e == nil {
+		return nil
+	}
+	var all []model.Ping
+	for _, g := range e.pings {
+		p := model.Ping{Receiver: g.ping.Receiver, Every: model.Seconds(g.ping.Every.Seconds()), Held: e.pingHeld(g.ping)}
+		for _, to := range g.direct {
+			known := to.known()
+			p.Last, p.Failing = model.At(later(p.Last.Time, model.AtMillis(known.Stamp).Time)), p.Failing || known.Attempt > 0
+		}
+		all = append(all, p)
+	}
+	return all
 }

@@ -241,6 +241,13 @@ func (x *exchange) sent(now time.Time) {
 // errNoConnection is why a try ended before anything was written.
 var errNoConnection = errors.New("no connection to the receiver in time")
 
+// unackedTime is how long the receiver's kernel may leave what was sent without
+// acknowledgement before the connection counts as broken. A connection that was
+// kept open between messages shows only so that the way to the receiver is cut;
+// another node may have one. A receiver that is slow to answer has acknowledged
+// the request and is not concerned.
+const unackedTime = 5 * time.Second
+
 // linger has the connection of a request, nil for none, dropped with all that is
 // in it if it is closed before the answer. Otherwise the kernel would go on
 // trying for minutes to deliver what has been given up, and the receiver get it
@@ -251,7 +258,7 @@ func (x *exchange) linger(c *net.TCPConn) {
 		_ = x.conn.SetLinger(deliver) // one that is closed needs none
 	}
 	if x.conn = c; c != nil {
-		hasten(c)
+		tcptime.LimitUnacked(c, unackedTime)
 		_ = c.SetLinger(drop)
 	}
 }

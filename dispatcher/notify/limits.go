@@ -38,6 +38,12 @@ package notify
 import (
 	"html"
 	"math"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"tocsin/dispatcher/alert"
 )
 
 // field is a text of a message that its service bounds.
@@ -147,4 +153,107 @@ var limits = map[string]map[string]field{
 	"webex":               {"Message": text(7439, size)},
 	"webhook":             {"Payload": data(math.MaxInt, size)},
 	"wechat":              {"Message": text(2048, size)},
+}
+
+// How services count.
+
+func runes(s string) int { return utf8.RuneCountInString(s) }
+
+func size(s string) int { return len(s) }
+
+func utf16Units(s string) int {
+	n := 0
+	for _, r := range s {
+		n += max(utf16.RuneLen(r), 1)
+	}
+	return n
+}
+
+// jsonSize is how many bytes s takes as encoding/json writes it, without its quotes.
+func jsonSize(s string) int {
+	n := 0
+	for _, r := range s {
+		switch {
+		case r == '"', r == '\\', r == '\n', r == '\r', r == '\t':
+			n += 2
+		case r < ' ', r == '<', r == '>', r == '&', r == '\u2028', r == '\u2029', r == utf8.RuneError:
+			n += len(`\u0000`)
+		default:
+			n += utf8.RuneLen(r)
+		}
+	}
+	return n
+}
+
+// What services take no other way.
+
+func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
+
+func oneWord(s string) string { return notEmpty(strings.Join(strings.Fields(s), "_")) }
+
+func notEmpty(s string) string {
+	if s == "" {
+		return "none"
+	}
+	return s
+}
+
+// asciiLine has a question mark for each character that is not ASCII.
+func asciiLine(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII || r < ' ' {
+			return '?'
+		}
+		return r
+	}, oneLine(s))
+}
+
+func pagerdutySeverity(s string) string {
+	switch s = strings.ToLower(s); s {
+	case "critical", "error", "warning", "info":
+		return s
+	case "":
+		return "error"
+	default:
+		return alert.SeverityOf(s).String()
+	}
+}
+
+// opsgeniePriority is empty for a priority that Opsgenie does not know; that is P3.
+func opsgeniePriority(s string) string {
+	if s = strings.ToUpper(strings.TrimSpace(s)); len(s) == 2 && s[0] == 'P' && '1' <= s[1] && s[1] <= '5' {
+		return s
+	}
+	return ""
+}
+
+// pushoverPriority is high for a priority that Pushover does not know.
+func pushoverPriority(s string) string {
+	switch s = strings.TrimSpace(s); s {
+	case "-2", "-1", "0", "1", "2":
+		return s
+	default:
+		return "1"
+	}
+}
+
+// How services read plain text as it is.
+
+var slackText = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
+
+func htmlLines(s string) string { return strings.ReplaceAll(html.EscapeString(s), "\n", "<br>\n") }
+
+func markdown(s string) string { return backslashed(s, "_*`[") }
+
+func markdownV2(s string) string { return backslashed(s, "\\_*[]()~`>#+-=|{}.!") }
+
+func backslashed(s, special string) string {
+	var b strings.Builder
+	for _, r := range s {
+		if strings.ContainsRune(special, r) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
 }

@@ -1,5 +1,6 @@
 // Package tcptime asks the kernel when data last went over a TCP connection. A
-// process that stood still for a while cannot know that by itself.
+// process that stood still for a while cannot know that by itself. It also limits how
+// long sent data may wait for its acknowledgement.
 //
 // It is a leaf: what the answer means is for whoever asks. Where the system does not
 // tell, as all but Linux, nothing is known.
@@ -40,4 +41,15 @@ func since(c *net.TCPConn, of func(*unix.TCPInfo) uint32) (age time.Duration, ok
 		}
 	})
 	return age, ok && err == nil
+}
+
+// LimitUnacked has the kernel break c when sent data is not acknowledged within limit.
+func LimitUnacked(c *net.TCPConn, limit time.Duration) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
+	})
 }

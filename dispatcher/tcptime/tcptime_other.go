@@ -12,3 +12,6 @@ func SinceSent(*net.TCPConn) (time.Duration, bool) { return 0, false }
 
 // SinceReceived is not known here.
 func SinceReceived(*net.TCPConn) (time.Duration, bool) { return 0, false }
+
+// LimitUnacked does nothing here.
+func LimitUnacked(*net.TCPConn, time.Duration) {}
