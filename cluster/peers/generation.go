@@ -2,12 +2,16 @@ package peers
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
+	"tocsin/cluster/clock"
 	"tocsin/cluster/generation"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/transport"
@@ -141,3 +145,208 @@ func (r *splitCluster) stepBack(newer splitClusterNode) {
 
 // IsLeftBehind reports whether the cluster was recovered without this node.
 func (ps *Peers) IsLeftBehind() bool { return ps.newer.Load() != nil }
+
+// splitClusterNode is a node that has this one's cluster ID, but belongs to a second cluster
+// of the same ID. Either the cluster was recovered without one of the two, so that they are
+// on different generations, or data folders were copied: then both have a quorum, and neither is a
+// member of the other's cluster.
+type splitClusterNode struct {
+	ID   model.NodeID
+	Name string
+	// Address is that of its port between nodes, or the one that it connected from.
+	Address    string
+	Generation generation.Generation
+	// Relation is how its generation relates to this node's generation; Same for copied data folders.
+	Relation model.Relation
+	// Quorum: it reports that it has a quorum.
+	Quorum bool
+
+	byHello bool // known from its hello, which has fewer facts than gossip
+}
+
+func (v *splitClusterNode) shown() model.SplitClusterNode {
+	return model.SplitClusterNode{
+		ID: v.ID, Name: v.Name, Address: v.Address, Relation: v.Relation, Quorum: v.Quorum,
+		Generation: model.Generation{Number: v.Generation.Number(), Begun: model.At(v.Generation.Begun())},
+	}
+}
+
+// splitCluster has the nodes of a split cluster that were met recently.
+type splitCluster struct {
+	ps *Peers
+
+	mu   sync.Mutex // guards byID
+	byID map[model.NodeID]*splitNode
+}
+
+// splitNode is a splitClusterNode with the times at which it was first and last met, and at
+// which that was logged. helloAt is the time of its last hello, zero if only gossip shows it.
+type splitNode struct {
+	splitClusterNode
+	first, last, loggedAt, helloAt time.Time
+}
+
+const (
+	// splitConfirmTime is how long a node of the same generation must look like that before it
+	// counts: a node that is being added or removed does for a moment. A newer generation has as
+	// long to send its hello.
+	splitConfirmTime = 10 * time.Second
+	// splitForgetTime is how long a node counts after it was last met.
+	splitForgetTime = 15 * time.Second
+	// splitLogInterval is how often a node is logged, maxSplitNodes how many are remembered.
+	splitLogInterval = 10 * time.Minute
+	maxSplitNodes    = 64
+)
+
+// record stores that a node was met. If it is in a newer generation and has sent a hello, this node
+// steps back. Gossip alone is not enough for that: it reports nodes for a while after they are
+// gone, and its members need not be reachable for alerts.
+func (r *splitCluster) record(v splitClusterNode) {
+	if v.Relation == model.GenerationNewer && v.byHello {
+		r.stepBack(v)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m, now := r.byID[v.ID], time.Now()
+	switch {
+	case m == nil && len(r.byID) >= maxSplitNodes:
+		return
+	case m == nil:
+		m = &splitNode{first: now}
+		if r.byID == nil {
+			r.byID = make(map[model.NodeID]*splitNode)
+		}
+		r.byID[v.ID] = m
+	case m.Relation != v.Relation:
+		m.first, m.loggedAt = now, time.Time{}
+	}
+	if !v.byHello || m.byHello || m.ID == "" || m.Relation != v.Relation {
+		m.splitClusterNode = v
+	}
+	m.last = now
+	if v.byHello {
+		m.helloAt = now
+	}
+}
+
+// refresh adds the nodes that gossip shows, forgets old ones, and logs the others.
+func (r *splitCluster) refresh() {
+	for _, v := range r.inGossip() {
+		r.record(v)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	for id, m := range r.byID {
+		switch {
+		case now.Sub(m.last) > splitForgetTime || m.Relation == model.GenerationSame && now.Sub(m.last) > 2*splitInterval:
+			delete(r.byID, id)
+		case m.shouldLog(now, r.ps.IsLeftBehind()) && (m.loggedAt.IsZero() || now.Sub(m.loggedAt) >= splitLogInterval):
+			m.loggedAt = now
+			m.log(r.ps.log)
+		}
+	}
+}
+
+// counts reports whether the node was seen for long enough.
+func (m *splitNode) counts(now time.Time) bool {
+	return m.Relation != model.GenerationSame || now.Sub(m.first) >= splitConfirmTime
+}
+
+// shouldLog reports whether the node is worth a log line. steppedBack: this node has stepped
+// back, and has logged the reason.
+func (m *splitNode) shouldLog(now time.Time, steppedBack bool) bool {
+	if m.Relation == model.GenerationNewer {
+		return !steppedBack && now.Sub(m.first) >= splitConfirmTime
+	}
+	return m.counts(now)
+}
+
+func (m *splitNode) log(to *slog.Logger) {
+	args := []any{"node", m.ID, "address", m.Address, "its_generation", m.Generation.String()}
+	switch m.Relation {
+	case model.GenerationNewer:
+		to.Error("gossip shows a node of a newer generation of this cluster, which was recovered without this node, but the two do not reach each other on the port between nodes: "+
+			"both generations go on, and what happens may be told twice. Open that port between them, and this node steps back; see `tocsin help recover`", args...)
+	case model.GenerationOlder:
+		to.Error("refused a node that is still in an older generation of this cluster, which was recovered without it. "+
+			"Stop it, run `tocsin raft recover --rejoin` there, and start it with --cluster.peer naming this one", args...)
+	default:
+		to.Error("there are two clusters of this ID: this node and another both go on from the same past, and neither is a member of the other's cluster; "+
+			"what happens is told twice. Stop all nodes of the one that has less, run `tocsin raft recover --rejoin` there, and start them with --cluster.peer naming the other", args...)
+	}
+}
+
+// list returns the nodes that count, by name.
+func (r *splitCluster) list() []model.SplitClusterNode {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var out []model.SplitClusterNode
+	for _, m := range r.byID {
+		if m.counts(time.Now()) {
+			out = append(out, m.shown())
+		}
+	}
+	slices.SortFunc(out, func(a, b model.SplitClusterNode) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	return out
+}
+
+// isOtherGeneration reports whether a node was met that is in another generation.
+func (r *splitCluster) isOtherGeneration(id model.NodeID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.byID[id]
+	return m != nil && m.Relation != model.GenerationSame
+}
+
+// saidHello reports whether a node has sent a hello recently. Alerts take the same way.
+func (r *splitCluster) saidHello(id model.NodeID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.byID[id]
+	return m != nil && time.Since(m.helloAt) < ProbeValidFor
+}
+
+// inGossip returns the nodes of a split cluster that gossip shows.
+func (r *splitCluster) inGossip() (out []splitClusterNode) {
+	own, known := r.ps.Generation()
+	if !known {
+		return nil
+	}
+	for _, m := range r.ps.Members() {
+		if m.Self || !m.Alive {
+			continue
+		}
+		v := splitClusterNode{ID: m.ID, Name: m.Name, Address: m.Raft, Quorum: m.Is(gossip.FlagQuorum)}
+		if v.Generation, v.Relation = r.generationOf(own, &m); v.Relation != model.GenerationSame {
+			out = append(out, v)
+		} else if r.ps.opts.Raft.HasQuorum() && v.Quorum && m.Cluster != "" && m.Cluster == r.ps.opts.Identity.Get().Cluster && !r.ps.isMember(m.ID) {
+			v.Generation = own.Generation
+			out = append(out, v)
+		}
+	}
+	return out
+}
+
+// isMember reports whether a node is a member, as far as is known.
+func (ps *Peers) isMember(id model.NodeID) bool {
+	cfg, _ := ps.opts.Raft.Configuration()
+	return cfg.Has(id)
+}
+
+// splitInterval is how often gossip is searched for nodes of a split cluster.
+const splitInterval = time.Second
+
+func (r *splitCluster) run(ctx context.Context) {
+	for clock.Sleep(ctx, splitInterval) {
+		r.refresh()
+	}
+}
+
+// SplitClusterNodes are the nodes of a second cluster of the same ID that were met lately.
+func (ps *Peers) SplitClusterNodes() []model.SplitClusterNode { return ps.split.list() }
+
+// IsOtherGeneration reports whether a node was met that is in another generation.
+func (ps *Peers) IsOtherGeneration(id model.NodeID) bool { return ps.split.isOtherGeneration(id) }

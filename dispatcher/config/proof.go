@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -221,4 +223,142 @@ func internal(address string) bool {
 func domainOf(host string) string {
 	parts := strings.Split(strings.ToLower(host), ".")
 	return strings.Join(parts[max(0, len(parts)-2):], ".")
+}
+
+var (
+	uuid         = regexp.MustCompile(`^(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	pagerDutyKey = regexp.MustCompile(`^[0-9A-Za-z]{32}$`)
+)
+
+// issued are the places whose values a service makes up, with what these look like.
+// What stands elsewhere may be typed by hand, and then somebody can guess it.
+// Addresses are not listed: see issuedInAddress.
+var issued = map[string]*regexp.Regexp{
+	"incidentio.alert_source_token":               regexp.MustCompile(`^[0-9a-f]{64}$`),
+	"jira.http_config.basic_auth.password":        regexp.MustCompile(`^ATATT3[0-9A-Za-z_=-]{100,}$`),
+	"opsgenie.api_key":                            uuid,
+	"pagerduty.routing_key":                       pagerDutyKey,
+	"pagerduty.service_key":                       pagerDutyKey,
+	"pushover.token":                              regexp.MustCompile(`^[0-9A-Za-z]{30}$`),
+	"rocketchat.token":                            regexp.MustCompile(`^[0-9A-Za-z_-]{43}$`),
+	"slack.http_config.authorization.credentials": regexp.MustCompile(`^(xoxe\.)?xox[a-z]-[0-9]+-[0-9A-Za-z-]{24,}$`), // and app_token
+	"sns.sigv4.secret_key":                        regexp.MustCompile(`^[0-9A-Za-z/+]{40}$`),
+	"telegram.bot_token":                          regexp.MustCompile(`^[0-9]+:[0-9A-Za-z_-]{35}$`),
+	"victorops.api_key":                           uuid,
+	"webex.http_config.authorization.credentials": regexp.MustCompile(`^[0-9A-Za-z]{64}_[0-9A-Za-z]+_[0-9a-z-]+$`),
+	"wechat.api_secret":                           regexp.MustCompile(`^[0-9A-Za-z_-]{43}$`),
+	// Mail: the domain of the smarthost says who issues the password.
+	"amazonaws.com.auth_password": regexp.MustCompile(`^B[0-9A-Za-z/+]{43}$`),
+	"gmail.com.auth_password":     regexp.MustCompile(`^([a-z]{4} ?){4}$`),
+	"sendgrid.net.auth_password":  regexp.MustCompile(`^SG\.[0-9A-Za-z_-]{22}\.[0-9A-Za-z_-]{43}$`),
+}
+
+// issuedAt is the text at a place if a service made it up, "" if not.
+func issuedAt(place, text string) string {
+	if like := issued[place]; like == nil || !like.MatchString(text) || !varied(text) {
+		return ""
+	}
+	return strings.ReplaceAll(text, " ", "") // Gmail shows its letters in groups of four
+}
+
+var (
+	// longRuns are what tokens in an address are looked for in.
+	longRuns = regexp.MustCompile(`[0-9A-Za-z_-]{20,}`)
+	// knownTokens are addresses by which a service is known, for tokens that could
+	// be a word or the hash of one elsewhere.
+	knownTokens = regexp.MustCompile(strings.Join([]string{
+		`/services/T\w+/B\w+/[0-9A-Za-z]{24}$`, // Slack
+		`/triggers/\w+/\d+/[0-9a-f]{32}$`,      // Slack's workflows
+		`/hooks/[13-9a-km-uw-z]{26}$`,          // Mattermost
+		`/webhooks/\d+/[0-9A-Za-z_-]{60,}`,     // Discord
+		`/IncomingWebhook/[0-9a-f]{32}/`,       // Teams
+		`[?&]sig=[0-9A-Za-z_-]{43}`,            // Teams' workflows
+		`/v2/incidents/\w+/[0-9a-f]{40}$`,      // Squadcast
+	}, "|"))
+	// typedInAddress is what people fill in themselves: user, host and passwords.
+	typedInAddress = regexp.MustCompile(`^[^:]*://[^/?]*|(?i:pass|pwd)\w*=[^&]*`)
+)
+
+// issuedInAddress are the tokens in the path and the query of an address, "" if there
+// are none. All of them together are one secret, because who has the one has the others.
+func issuedInAddress(text string) string {
+	text = typedInAddress.ReplaceAllString(text, "")
+	runs := slices.DeleteFunc(longRuns.FindAllString(text, -1), func(run string) bool { return !varied(run) })
+	if !knownTokens.MatchString(text) && !slices.ContainsFunc(runs, byChance) {
+		return ""
+	}
+	return strings.Join(runs, " ")
+}
+
+// leastVariety is how many different characters a token has at least: of five million of
+// Gmail's, which are the shortest, one has fewer.
+const leastVariety = 6
+
+// examples are parts of tokens that stand in manuals, and of what people type to fill a
+// field, in small letters.
+var examples = []string{
+	"example", "123456", "abcdef",
+	"123e4567-e89b", "550e8400-e29b", "f81d4fae-7dec", // UUIDs
+	"3d89bb7572e0fb30d8128367", // Discord
+	"eb243592-faa2-4ba2",       // Opsgenie
+	"e93facc04764012d7bfb0025", // PagerDuty
+	"azgdorepk8gmac0qoyamyeeu", // Pushover's token
+	"uqirzpo4dxghdmr9qzzfqu27", // and user
+	"9hqllyzougostsxcufd_0ydw", // Rocket.Chat
+	"ngevfqfyqlku0ufo8x5d1a",   // SendGrid
+	"aahdqtcvch1vgwjxfseofsas", // Telegram
+	"abc-def1234ghikl",         // Telegram
+}
+
+// varied reports whether a text is neither a few characters again and again, nor an
+// example, nor base64 of something readable.
+func varied(text string) bool {
+	var seen [256]bool
+	different := 0
+	for _, b := range []byte(text) {
+		if !seen[b] {
+			seen[b] = true
+			different++
+		}
+	}
+	low := strings.ToLower(text)
+	return different >= leastVariety && !readable(text) &&
+		!slices.ContainsFunc(examples, func(e string) bool { return strings.Contains(low, e) })
+}
+
+func readable(text string) bool {
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	return err == nil && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' || c > '~' })
+}
+
+// hexadecimal digits may be the hash of a word.
+var hexadecimal = regexp.MustCompile(`^[0-9a-fA-F]+$`)
+
+// byChance reports whether a run looks as if no person had made it up: it is a UUID, or
+// neither a hash nor words with numbers.
+func byChance(run string) bool {
+	return uuid.MatchString(run) || !hexadecimal.MatchString(run) && changes(run)*6 > len(run)
+}
+
+// changes counts where a run goes over from digits, capitals or small letters to
+// another of these. Words do that seldom; a capital at their beginning does not count.
+func changes(run string) int {
+	const digit, small, capital = 1, 2, 3
+	n, last := 0, 0
+	for _, c := range run {
+		kind := 0
+		switch {
+		case c >= '0' && c <= '9':
+			kind = digit
+		case c >= 'a' && c <= 'z':
+			kind = small
+		case c >= 'A' && c <= 'Z':
+			kind = capital
+		}
+		if kind != last && kind != 0 && last != 0 && !(last == capital && kind == small) {
+			n++
+		}
+		last = kind
+	}
+	return n
 }

@@ -218,3 +218,94 @@ func next(name string, o *dispatcher.Outlook, g *Group) Step {
 	}
 	return s
 }
+
+// Ack returns who works on a group: on all of its alerts that fire. Of several it is the
+// newest one of the alert that stands for the group. Nil: nobody does.
+func (t *Teller) Ack(g *Group) *model.Ack {
+	now := t.opts.Now()
+	idle := func(a dispatcher.GroupedAlert) bool {
+		return StateOf(&a) == Firing && len(t.opts.Acks(a.Alert, now)) == 0
+	}
+	if g.Held || slices.ContainsFunc(g.Alerts, idle) {
+		return nil
+	}
+	if all := t.opts.Acks(g.Lead.Alert, now); len(all) > 0 { // it may have ended since
+		return all[0]
+	}
+	return nil
+}
+
+// Acked says who works on alerts, and since when.
+func Acked(a *model.Ack) Verdict {
+	return Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
+}
+
+// acked is the step of a story about who works on it.
+func acked(a *model.Ack) Step {
+	return Step{At: model.AtMillis(a.At), Kind: Attended, Text: a.By + " is on it", Note: a.Comment}
+}
+
+// addNotes puts the notes of the group among the steps. Those of an earlier time that it
+// fired come first.
+func (t *Teller) addNotes(s *Story) {
+	for _, n := range t.opts.Notes(GroupID(s.Receiver, s.Group)) {
+		s.Steps = append(s.Steps, Step{At: model.AtMillis(n.At), Kind: Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
+	}
+	slices.SortStableFunc(s.Steps, func(a, b Step) int { return a.At.Compare(b.At.Time) })
+}
+
+// Recent is what a list says about the last 24 hours of an alert, as far as this node
+// remembers them. It is only read.
+type Recent struct {
+	// began has the start of each time that an alert fired and was over, ascending.
+	began map[model.AlertHash][]time.Time
+	// expired is when a silence stopped muting an alert; the zero time while it still does.
+	expired map[model.AlertHash]time.Time
+}
+
+// Recent reads all changes once. Make one for a whole list.
+func (t *Teller) Recent() *Recent {
+	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
+	for c := range t.opts.Changes.All() {
+		switch c.Kind {
+		case event.Resolved, event.TimedOut:
+			// Several groups may notice the same end.
+			if known := r.began[c.Hash]; len(known) == 0 || c.Began.After(known[len(known)-1]) {
+				r.began[c.Hash] = append(known, c.Began)
+			}
+			delete(r.expired, c.Hash)
+		case event.Inhibited, event.Muted:
+			delete(r.expired, c.Hash)
+		case event.Silenced:
+			r.expired[c.Hash] = time.Time{}
+		case event.Unmuted:
+			if at, silenced := r.expired[c.Hash]; silenced && at.IsZero() {
+				r.expired[c.Hash] = c.At
+			}
+		}
+	}
+	return r
+}
+
+// Again says how often an alert has fired, up to the time that began then: "9th time in
+// 24 h". It is empty for the first time.
+func (r *Recent) Again(of model.AlertHash, began time.Time) string {
+	n := 1
+	for _, earlier := range r.began[of] {
+		if earlier.Before(began) {
+			n++
+		}
+	}
+	if n == 1 {
+		return ""
+	}
+	suffix := "th"
+	if last := n % 10; last <= 3 && n%100/10 != 1 {
+		suffix = [...]string{"th", "st", "nd", "rd"}[last]
+	}
+	return fmt.Sprintf("%d%s time in 24 h", n, suffix)
+}
+
+// SilenceExpired is when the silence expired that muted an alert last; the zero time if none
+// has since the alert began.
+func (r *Recent) SilenceExpired(of model.AlertHash) time.Time { return r.expired[of] }

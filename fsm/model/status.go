@@ -2,6 +2,10 @@ package model
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -254,3 +258,112 @@ type Seconds float64
 
 // Duration is the same as a time.Duration.
 func (s Seconds) Duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
+
+// Heartbeats is what a cluster waits for, and what it sends so that others can wait for it.
+type Heartbeats struct {
+	Heartbeats []Heartbeat `json:"heartbeats"`
+	Pings      []Ping      `json:"pings"`
+}
+
+// Heartbeat is one source of a heartbeat.
+type Heartbeat struct {
+	Name string `json:"name"`
+	// Labels tell the sources of one heartbeat apart.
+	Labels map[string]string `json:"labels,omitempty"`
+	// After is for how long it may be silent.
+	After Seconds `json:"after_seconds"`
+	// Last is when it was last heard, and From from where; zero if never.
+	Last Time   `json:"last,omitzero"`
+	From string `json:"from,omitempty"`
+	Lost bool   `json:"lost"`
+}
+
+// Source is the name with the labels, as `tocsin heartbeat forget` takes them.
+func (h Heartbeat) Source() string {
+	text := h.Name
+	for _, name := range slices.Sorted(maps.Keys(h.Labels)) {
+		text += " " + name + "=" + h.Labels[name]
+	}
+	return text
+}
+
+// State says in a word or two how it stands.
+func (h Heartbeat) State() string {
+	switch {
+	case h.Lost:
+		return "lost"
+	case h.Last.IsZero():
+		return "not heard yet"
+	default:
+		return "ok"
+	}
+}
+
+// Ping is a receiver that is notified regularly, so that it can page when that stops.
+type Ping struct {
+	Receiver string  `json:"receiver"`
+	Every    Seconds `json:"every_seconds"`
+	// Last is when the last ping arrived; zero if none did. Failing: a try has failed since.
+	Last    Time `json:"last,omitzero"`
+	Failing bool `json:"failing,omitempty"`
+	// Held says why no ping is sent; empty if they are.
+	Held string `json:"held,omitempty"`
+}
+
+// State says in a few words how it stands.
+func (p Ping) State() string {
+	switch {
+	case p.Held != "":
+		return "held: " + p.Held
+	case p.Failing:
+		return "failing"
+	case p.Last.IsZero():
+		return "not sent yet"
+	default:
+		return "ok"
+	}
+}
+
+// PingName is the alertname of pings, PingGroup their group in the ledger.
+const (
+	PingName  = "TocsinPing"
+	PingGroup = `{alertname="` + PingName + `"}:{alertname="` + PingName + `"}`
+)
+
+const partnerPrefix = "partner/"
+
+// PartnerOrigin is the origin of the overlays that say what a partner cluster has sent.
+func PartnerOrigin(c ClusterID) NodeID { return partnerPrefix + NodeID(c) }
+
+// IsPartner reports whether it is the origin of a partner cluster, and no node.
+func (id NodeID) IsPartner() bool { return strings.HasPrefix(string(id), partnerPrefix) }
+
+// PartnerStatus is the partner cluster, as one node sees it.
+type PartnerStatus struct {
+	Name string `json:"name"`
+	// Heard is when it last answered; zero if it has not since this node started. Error is why
+	// the last exchange failed.
+	Heard Time   `json:"heard,omitzero"`
+	Error string `json:"error,omitempty"`
+	// Groups counts the groups that are not at home here. TakenOver: the partner was not heard
+	// for so long that they do not wait for it.
+	Groups    int  `json:"groups"`
+	TakenOver bool `json:"taken_over"`
+	// ClockAhead is how far its clock is ahead, in seconds; 0 if that is three or less.
+	ClockAhead float64 `json:"clock_ahead_seconds,omitempty"`
+}
+
+// String is one line for people.
+func (p *PartnerStatus) String() string {
+	text := p.Name + " is connected"
+	switch {
+	case p.Heard.IsZero():
+		text = p.Name + " was not heard since this node started"
+	case p.Error != "" || p.TakenOver:
+		text = p.Name + " was last heard " + p.Heard.UTC().Format("2006-01-02 15:04:05 UTC")
+	}
+	if p.TakenOver {
+		return fmt.Sprintf("%s; groups taken over from it: %d", text, p.Groups)
+	}
+	return fmt.Sprintf("%s; groups left to it: %d", text, p.Groups)
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
 )
 
@@ -222,4 +223,66 @@ func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
 // ExpireSilence ends a silence now.
 func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootV2, "silence", url.PathEscape(id)}}, nil)
+}
+
+type acks struct {
+	Acks []admin.Ack `json:"acks"`
+}
+
+// Acks lists who works on which alerts, the newest first.
+func (c *Client) Acks(ctx context.Context) ([]admin.Ack, error) {
+	var out acks
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}}, &out)
+	return out.Acks, err
+}
+
+// AddAck acknowledges alerts.
+func (c *Client) AddAck(ctx context.Context, n admin.NewAck) (admin.Ack, error) {
+	var out admin.Ack
+	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: n}, &out)
+	return out, err
+}
+
+// EndAck ends an acknowledgement.
+func (c *Client) EndAck(ctx context.Context, id string) error {
+	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "acks", url.PathEscape(id)}}, nil)
+}
+
+// Notes lists the newest notes, at most admin.MaxLimit.
+func (c *Client) Notes(ctx context.Context) ([]admin.Note, error) {
+	var out admin.Notes
+	query := url.Values{"limit": {strconv.Itoa(admin.MaxLimit)}}
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "notes"}, query: query}, &out)
+	return out.Notes, err
+}
+
+// AddNote writes a note.
+func (c *Client) AddNote(ctx context.Context, n admin.NewNote) (admin.Note, error) {
+	var out admin.Note
+	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: n}, &out)
+	return out, err
+}
+
+// RemoveNote removes a note.
+func (c *Client) RemoveNote(ctx context.Context, id string) error {
+	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "notes", url.PathEscape(id)}}, nil)
+}
+
+// Heartbeats lists the heartbeats and the pings.
+func (c *Client) Heartbeats(ctx context.Context) (model.Heartbeats, error) {
+	var out model.Heartbeats
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "heartbeats"}}, &out)
+	return out, err
+}
+
+// Beat calls a heartbeat.
+func (c *Client) Beat(ctx context.Context, name string) error {
+	return c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name)}}, nil)
+}
+
+// ForgetHeartbeat forgets sources of a heartbeat, and returns them.
+func (c *Client) ForgetHeartbeat(ctx context.Context, name string, f admin.Forget) ([]model.Heartbeat, error) {
+	var out []model.Heartbeat
+	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name), "forget"}, body: f}, &out)
+	return out, err
 }

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package dev
-
-import "os"
-
-// singleKeys does nothing here: keys count once Enter is pressed.
-func singleKeys(*os.File) func() { return func() {} }

@@ -1,0 +1,220 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// Ended is a group whose alerts are over, by the one that was over last.
+type Ended struct {
+	Receiver, Group string
+	// More counts its other alerts.
+	More int
+
+	last  *event.Change
+	route *route.Route
+	// view is the group while the dispatcher still has it.
+	view *dispatcher.GroupView
+}
+
+// Ended are the groups with alerts that were over in the last 24 hours, the last first, as
+// far as this node remembers. Their routes are those that such alerts take now.
+func (t *Teller) Ended(takes func(alert.Labels) bool) []Ended {
+	routes := t.opts.Dispatcher.Running().Routes
+	if routes == nil {
+		return nil
+	}
+	type place struct{ receiver, group string }
+	at := make(map[place]int)
+	var out []Ended
+	for _, c := range t.lastChanges(takes) {
+		for _, rt := range routes.Match(c.Labels) {
+			key := place{rt.Receiver, rt.LedgerKey(rt.GroupLabels(c.Labels))}
+			i, known := at[key]
+			if !known {
+				at[key] = len(out)
+				out = append(out, Ended{Receiver: key.receiver, Group: key.group, last: c, route: rt})
+				continue
+			}
+			out[i].More++
+			if c.At.After(out[i].last.At) {
+				out[i].last = c
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Ended) int { return b.last.At.Compare(a.last.At) })
+	return out
+}
+
+// lastChanges are those by which alerts were over, in the order of time. Alerts that fire
+// again are left out.
+func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*event.Change {
+	last := make(map[model.AlertHash]*event.Change)
+	for c := range t.opts.Changes.All() {
+		was, known := last[c.Hash]
+		switch {
+		case !known && !takes(c.Labels):
+			last[c.Hash] = nil
+		case known && was == nil:
+		case known && isOver(was) && isOver(c):
+		default:
+			last[c.Hash] = c
+		}
+	}
+	var out []*event.Change
+	for _, c := range last {
+		if c != nil && isOver(c) {
+			out = append(out, c)
+		}
+	}
+	slices.SortFunc(out, func(a, b *event.Change) int { return a.At.Compare(b.At) })
+	return out
+}
+
+// OverStory tells of a group whose alerts are over.
+func (t *Teller) OverStory(e *Ended) Story {
+	c := e.last
+	running := t.opts.Dispatcher.Running()
+	ids := running.Integrations[e.Receiver]
+	names := namesOf(ids)
+	s := Story{Labels: c.Labels.Map(), More: e.More, State: StateOver, Receiver: e.Receiver, Group: e.Group}
+	known := t.remembered(c.Hash, e.Receiver, e.Group)
+	holds := t.held(known, e.route)
+	s.Steps = append(received(c.Began, known), t.routed(e.route, c.Labels, e.Receiver, names))
+	s.Steps[0].Note = t.Recent().Again(c.Hash, c.Began)
+	s.Steps = append(s.Steps, holds...)
+	q := &sendings{receiver: e.Receiver, group: e.Group, since: c.Began, holds: holds, names: make(map[string]string)}
+	for i, id := range ids {
+		q.names[id] = names[i]
+	}
+	sent := t.sent(q)
+	s.Steps = append(s.Steps, sent...)
+	s.Notified = slices.ContainsFunc(sent, func(s Step) bool { return s.Kind == Sent })
+	if len(ids) == 0 {
+		s.Steps = append(s.Steps, nobody(e.Receiver))
+	}
+	s.Steps = append(s.Steps, ending(c, s.Notified, e.unnotified(holds, ids)))
+	for i, id := range ids {
+		if s.Notified && running.NoResolved[e.Receiver+"/"+id] {
+			s.Steps = append(s.Steps, Step{At: model.At(c.At), Kind: Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
+		}
+	}
+	inOrder(s.Steps)
+	t.addNotes(&s)
+	if e.view != nil {
+		s.Steps = append(s.Steps, t.coming(&Group{GroupView: e.view}, nil, t.opts.Dispatcher.Outlook(e.view))...)
+	}
+	return s
+}
+
+// StateOver is the state of an alert that does not fire any more.
+const StateOver = "over"
+
+// ending is the end of an alert, with why no one was notified of it until then.
+func ending(c *event.Change, notified bool, unnotified string) Step {
+	s := Step{At: model.At(c.At), Kind: Over, Text: "Resolved"}
+	if c.Kind == event.TimedOut {
+		s.Text, s.Note = "Over, because its source stopped sending it", "It did not say that the alert is resolved."
+	}
+	if !notified {
+		s.Note = strings.TrimSpace(s.Note + " " + unnotified)
+	}
+	return s
+}
+
+// unnotified says why no one was notified while the alert fired; empty if other steps do.
+func (e *Ended) unnotified(holds []Step, integrations []string) string {
+	lasted := e.last.At.Sub(e.last.Began)
+	switch {
+	case len(integrations) == 0:
+		return ""
+	case len(holds) > 0 && holds[len(holds)-1].Kind == Held:
+		by := holds[len(holds)-1].Text
+		return "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
+	case lasted < e.route.GroupWait:
+		return fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", Span(lasted), Span(e.route.GroupWait))
+	default:
+		return "No one was notified."
+	}
+}
+
+// endedNow is a group of which everything is over, and that the dispatcher still has: some
+// integration is still to be notified of that.
+func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
+	e := Ended{Receiver: v.Receiver, Group: v.LedgerKey, More: len(v.Alerts) - 1, route: v.Route, view: v}
+	for i := range v.Alerts {
+		a := v.Alerts[i].Alert
+		at, _ := a.Ends()
+		c := event.Change{Kind: event.Resolved, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+		if a.TimedOut(now) {
+			c.Kind = event.TimedOut
+		}
+		if e.last == nil || at.After(e.last.At) {
+			e.last = &c
+		}
+	}
+	return e
+}
+
+// Recorded tells of a group that this node does not remember, because its alerts were over
+// before it started: what the delivery history has of it.
+func (t *Teller) Recorded(receiver, group string) Told {
+	s := Story{Labels: route.KeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
+	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
+	s.Notified = slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Kind == Sent })
+	t.addNotes(&s)
+	return Told{Story: s, Verdict: Verdict{First: "Over", Then: "only the notifications of its group are known"}}
+}
+
+// recorded are the groups in the delivery history that such an alert may have been in, the
+// last that was notified first. Those that still fire hold other alerts.
+func (t *Teller) recorded(ms []*labels.Matcher) []Told {
+	last := make(map[model.DeliveryKey]time.Time)
+	for e := range t.opts.Entries() {
+		var key model.DeliveryKey
+		key.Receiver, key.Group = e.Key.Routed()
+		if at := model.AtMillis(e.Stamp).Time; !e.Open() && at.After(last[key]) && mayHold(route.KeyLabels(key.Group), ms) {
+			last[key] = at
+		}
+	}
+	var keys []model.DeliveryKey
+	for key := range last {
+		keys = append(keys, key)
+	}
+	slices.SortFunc(keys, func(a, b model.DeliveryKey) int {
+		return cmp.Or(last[b].Compare(last[a]), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Receiver, b.Receiver))
+	})
+	out := make([]Told, len(keys))
+	for i, key := range keys {
+		if i < MaxStories {
+			out[i] = t.Recorded(key.Receiver, key.Group)
+		}
+	}
+	return out
+}
+
+// mayHold reports whether a group with these labels may have held an alert that all matchers
+// match. One of them has to be about a label of the group.
+func mayHold(of map[string]string, ms []*labels.Matcher) bool {
+	some := false
+	for _, m := range ms {
+		if value, has := of[m.Name]; has {
+			if !m.Matches(value) {
+				return false
+			}
+			some = true
+		}
+	}
+	return some
+}

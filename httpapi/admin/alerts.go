@@ -1,0 +1,304 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/labstack/echo/v4"
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/answer"
+	"tocsin/httpapi/intake"
+)
+
+// Ack is an acknowledgement: somebody works on alerts.
+type Ack struct {
+	ID      string     `json:"id"`
+	By      string     `json:"by"`
+	Comment string     `json:"comment,omitempty"`
+	At      model.Time `json:"at"`
+	Until   model.Time `json:"until"`
+	// Firing counts its alerts that still fire, Alerts are the first maxAcked of them.
+	Firing int          `json:"firing"`
+	Alerts []AckedAlert `json:"alerts"`
+}
+
+// AckedAlert is an alert that somebody works on.
+type AckedAlert struct {
+	Fingerprint string            `json:"fingerprint"`
+	Labels      map[string]string `json:"labels"`
+}
+
+// maxAcked bounds the alerts that are listed of an acknowledgement.
+const maxAcked = 20
+
+// NewAck is the body of POST /acks. It chooses alerts that have all that is given, and at
+// least one thing must be.
+type NewAck struct {
+	Matchers []string `json:"matchers,omitempty"`
+	// Group is a group key, as the history of notifications has it.
+	Group        string   `json:"group,omitempty"`
+	Fingerprints []string `json:"fingerprints,omitempty"`
+	// By is who works on them; empty: who is signed in.
+	By      string `json:"by,omitempty"`
+	Comment string `json:"comment,omitempty"`
+	// TTL is in seconds; 0 = as long as can be.
+	TTL int64 `json:"ttl_seconds,omitempty"`
+}
+
+func (a *API) getAcks(c echo.Context) error {
+	limit, err := limitOf(c)
+	if err != nil {
+		return err
+	}
+	acks := a.acks()
+	answer.JSON(c.Response(), http.StatusOK, struct {
+		Acks []Ack `json:"acks"`
+	}{acks[:min(len(acks), limit)]})
+	return nil
+}
+
+// acks are those whose alerts still fire, the newest first: the others have ended.
+func (a *API) acks() []Ack {
+	out := []Ack{}
+	at := make(map[string]int)
+	seen := make(map[model.AlertHash]struct{})
+	now := a.opts.Now()
+	for _, g := range a.opts.Groups(dispatcher.GroupFilter{}) {
+		for _, x := range g.Alerts {
+			if _, twice := seen[x.Hash]; twice {
+				continue
+			}
+			seen[x.Hash] = struct{}{}
+			for _, k := range a.opts.Acks.Known.Of(x.Alert, now) {
+				i, known := at[k.ID]
+				if !known {
+					i = len(out)
+					at[k.ID] = i
+					out = append(out, ackOf(k))
+				}
+				out[i].add(x.Alert)
+			}
+		}
+	}
+	slices.SortFunc(out, func(x, y Ack) int { return cmp.Or(y.At.Compare(x.At.Time), cmp.Compare(x.ID, y.ID)) })
+	return out
+}
+
+func ackOf(k *model.Ack) Ack {
+	return Ack{ID: k.ID, By: k.By, Comment: k.Comment, At: model.AtMillis(k.At), Until: model.AtMillis(k.Until), Alerts: []AckedAlert{}}
+}
+
+func (k *Ack) add(x *alert.Alert) {
+	if k.Firing++; len(k.Alerts) == maxAcked {
+		return
+	}
+	shown := AckedAlert{fmt.Sprintf("%016x", x.Fingerprint), make(map[string]string, len(x.Labels))}
+	for n, v := range x.Labels.All() {
+		shown.Labels[n] = v
+	}
+	k.Alerts = append(k.Alerts, shown)
+}
+
+func (a *API) addAck(c echo.Context) error {
+	var n NewAck
+	if err := readBody(c, &n); err != nil {
+		return err
+	}
+	chosen, err := n.chooses()
+	if err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	alerts := notifying(a.opts.Groups(dispatcher.GroupFilter{}), chosen)
+	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
+	made, err := a.opts.Acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
+	switch {
+	case errors.Is(err, mute.ErrInvalidAck) && len(alerts) == 0:
+		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
+	case errors.Is(err, mute.ErrInvalidAck):
+		return badRequest(err.Error(), "")
+	case err != nil:
+		return err
+	}
+	out := ackOf(made)
+	for _, x := range alerts {
+		if made.Alerts.Has(x.Hash) {
+			out.add(x)
+		}
+	}
+	answer.JSON(c.Response(), http.StatusCreated, out)
+	return nil
+}
+
+// chooses is the predicate of the alerts that are to be acknowledged.
+func (n *NewAck) chooses() (func(*dispatcher.GroupView, *alert.Alert) bool, error) {
+	ms, err := match.Parse(n.Matchers)
+	if err != nil {
+		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
+	}
+	if len(ms) == 0 && n.Group == "" && len(n.Fingerprints) == 0 {
+		return nil, badRequest("no alert is chosen", "give matchers, group or fingerprints")
+	}
+	filter := alert.NewFilter(ms)
+	return func(g *dispatcher.GroupView, x *alert.Alert) bool {
+		return filter.Match(x.Labels) && (n.Group == "" || n.Group == g.LedgerKey || n.Group == g.Key) &&
+			(len(n.Fingerprints) == 0 || slices.Contains(n.Fingerprints, fmt.Sprintf("%016x", x.Fingerprint)))
+	}, nil
+}
+
+func (a *API) endAck(c echo.Context) error {
+	err := a.opts.Acks.End(c.Request().Context(), c.Param("id"))
+	if errors.Is(err, answer.ErrNotFound) {
+		return &fault{http.StatusNotFound, faultBody{Error: "there is no acknowledgement " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
+	}
+	if err != nil {
+		return err
+	}
+	return a.getAcks(c)
+}
+
+// notifying returns the chosen alerts that somebody is notified of now, each once. These
+// can be acknowledged.
+func notifying(groups []dispatcher.GroupView, chosen func(*dispatcher.GroupView, *alert.Alert) bool) []*alert.Alert {
+	var out []*alert.Alert
+	seen := make(map[model.AlertHash]struct{})
+	for i := range groups {
+		for j := range groups[i].Alerts {
+			a := &groups[i].Alerts[j]
+			if _, twice := seen[a.Hash]; twice || a.Status.State == dispatcher.StateSuppressed || !chosen(&groups[i], a.Alert) {
+				continue
+			}
+			seen[a.Hash] = struct{}{}
+			out = append(out, a.Alert)
+		}
+	}
+	return out
+}
+
+// Note is what somebody wrote down about groups of alerts.
+type Note struct {
+	ID   string     `json:"id"`
+	By   string     `json:"by"`
+	Text string     `json:"text"`
+	At   model.Time `json:"at"`
+	// Groups are the IDs of its groups, as in the addresses of their pages. About names an
+	// alert of the first.
+	Groups []string `json:"groups"`
+	About  string   `json:"about"`
+}
+
+// Notes is the answer of GET /notes, the newest first.
+type Notes struct {
+	Notes []Note `json:"notes"`
+}
+
+// NewNote is the body of POST /notes.
+type NewNote struct {
+	// Matchers choose groups as they do for GET /why.
+	Matchers []string `json:"matchers"`
+	Text     string   `json:"text"`
+	// By is the author; empty: who is signed in.
+	By string `json:"by,omitempty"`
+}
+
+func noteOf(n *model.Note) Note {
+	return Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
+}
+
+func (a *API) getNotes(c echo.Context) error {
+	limit, err := limitOf(c)
+	if err != nil {
+		return err
+	}
+	all, out := a.opts.Notes.All(), []Note{}
+	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
+		out = append(out, noteOf(n))
+	}
+	answer.JSON(c.Response(), http.StatusOK, Notes{out})
+	return nil
+}
+
+func (a *API) addNote(c echo.Context) error {
+	var n NewNote
+	if err := readBody(c, &n); err != nil {
+		return err
+	}
+	stories, err := a.storiesOf(n.Matchers)
+	if err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	made, err := a.opts.Notes.Add(ctx, cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
+	if errors.Is(err, intake.ErrNote) {
+		return badRequest(err.Error(), "")
+	}
+	if err != nil {
+		return err
+	}
+	answer.JSON(c.Response(), http.StatusCreated, noteOf(made))
+	return nil
+}
+
+// storiesOf finds the groups that a note is for.
+func (a *API) storiesOf(matchers []string) ([]*why.Story, error) {
+	ms, err := match.Parse(matchers)
+	if err != nil {
+		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
+	}
+	if len(ms) == 0 {
+		return nil, badRequest("no alert is chosen", "give matchers")
+	}
+	found := a.opts.Why.Ask(ms)
+	switch n := len(found.Stories) + found.More; {
+	case n == 0:
+		return nil, &fault{http.StatusNotFound, faultBody{Error: "no such alert fires, or has fired lately", Hint: "`tocsin alert query --all` lists the labels"}}
+	case found.More > 0:
+		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, and a note is for %d at most", n, why.MaxStories), "add a matcher")
+	}
+	stories := make([]*why.Story, len(found.Stories))
+	for i := range stories {
+		stories[i] = &found.Stories[i].Story
+	}
+	return stories, nil
+}
+
+func (a *API) removeNote(c echo.Context) error {
+	err := a.opts.Notes.Remove(c.Request().Context(), c.Param("id"))
+	if errors.Is(err, answer.ErrNotFound) {
+		return &fault{http.StatusNotFound, faultBody{Error: "there is no note " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
+	}
+	if err != nil {
+		return err
+	}
+	return c.NoContent(http.StatusNoContent)
+}
+
+// Why tells why somebody was notified of the alerts that all matchers match, or why no one
+// was. *why.Teller is one.
+type Why interface {
+	Ask([]*labels.Matcher) why.Answer
+}
+
+func (a *API) getWhy(c echo.Context) error {
+	ms, err := match.Parse(c.QueryParams()["filter"])
+	if err != nil {
+		return badRequest(err.Error(), "give filter=NAME=\"VALUE\" as often as there are matchers")
+	}
+	if len(ms) == 0 {
+		return badRequest("no alert is named", "give filter=alertname=\"NAME\"")
+	}
+	answer.JSON(c.Response(), http.StatusOK, a.opts.Why.Ask(ms))
+	return nil
+}
