@@ -4,8 +4,8 @@
 //
 // A node without a certificate asks a member for one (ask.go), which answers (door.go). The newcomer
 // needs a join token, or shows that it has the cluster's configuration (admission.go, Proof). A node that
-// founds a cluster makes its authority and gives the other founders their certificates (found.go,
-// founder.go). Certificates, authorities and gossip keys follow the state (follow.go, keys.go).
+// founds a cluster makes its authority and gives the other founders their certificates (found.go).
+// Certificates, authorities and gossip keys follow the state (records.go, keys.go).
 //
 // Any member signs certificates, because all have the authority's key in their state; only the use of a
 // token goes through the log. If only the leader signed, a cluster without a quorum could never renew

@@ -14,7 +14,7 @@
 // alerts fire from the first second, machines and their names come late, and founders
 // are killed between any two messages, some with their disks (drawFounding). There is no
 // TLS between nodes, so that nothing but the order of founding (cluster/founding,
-// cluster/form.go, cluster/hello.go) keeps them from founding two clusters.
+// cluster/form.go, cluster/transport/hello.go) keeps them from founding two clusters.
 //
 // # What goes wrong
 //
