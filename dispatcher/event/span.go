@@ -63,7 +63,7 @@ func StartSpan(parent *Span, name string) *Span {
 
 // StartSpanAt begins a trace with a span that began earlier.
 func StartSpanAt(began time.Time, name string) *Span {
-	if !exporting() {
+	if !Tracing() {
 		return nil
 	}
 	return startSpan(context.Background(), name, oteltrace.WithTimestamp(began))
@@ -72,21 +72,21 @@ func StartSpanAt(began time.Time, name string) *Span {
 // StartSpanOf begins a span below the one that a request's headers name, if they do.
 func StartSpanOf(r *http.Request, name string) *Span {
 	ctx := r.Context()
-	if exporting() && r.Header.Get("Traceparent") != "" {
+	if Tracing() && r.Header.Get("Traceparent") != "" {
 		ctx = otel.GetTextMapPropagator().Extract(ctx, propagation.HeaderCarrier(r.Header))
 	}
 	return startSpan(ctx, name)
 }
 
-// exporting reports whether there is somewhere to send spans: then the provider is
+// Tracing reports whether there is somewhere to send spans: then the provider is
 // ours. The tracer alone would allocate to say no.
-func exporting() bool {
+func Tracing() bool {
 	_, ok := otel.GetTracerProvider().(provider)
 	return ok
 }
 
 func startSpan(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) *Span {
-	if !exporting() {
+	if !Tracing() {
 		return nil
 	}
 	ctx, span := tracer.Start(ctx, name, opts...)

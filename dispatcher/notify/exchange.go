@@ -19,9 +19,8 @@ import (
 // exchange is one try's HTTP traffic: what its requests carry, and what was
 // answered. Safe for concurrent use.
 type exchange struct {
-	ctx      context.Context
-	id       string
-	degraded bool
+	ctx context.Context
+	id  string
 	// check allows a request to be written; nil allows all. watched: it is
 	// asked for all that the integration sends.
 	check   func() error

@@ -66,7 +66,7 @@ func BuildForward(receiver string, f Forward, o Options) (*Integration, error) {
 		forward: &forwarder{f, client},
 	}
 	i.upstream = upstream.NewIntegration(nil, i.forward, forwardType, 0, receiver)
-	client.Transport = &recorder{next: client.Transport, current: &i.current}
+	record(client, &i.current)
 	return i, nil
 }
 

@@ -2,26 +2,29 @@ package notify
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"tocsin/dispatcher/event"
 )
 
 // idempotencyKey is the header that carries the delivery ID.
 const idempotencyKey = "Idempotency-Key"
 
 // recorder is the round tripper before all of an integration's requests. It adds
-// the marks of the delivery and notes the answers.
+// the delivery ID and notes the answers.
 type recorder struct {
-	next http.RoundTripper
-	// header adds Idempotency-Key, body adds our fields to a JSON object.
-	header, body bool
+	// traced is next below Alertmanager's layer for tracing. That layer doubles the cost of a
+	// request even if nothing is traced, so it is used only while something is.
+	next, traced http.RoundTripper
+	// header adds Idempotency-Key.
+	header bool
 	// inBody: an answer may have its true status in its body.
 	inBody bool
 	// form sends what is in the query of an address as a form.
@@ -31,24 +34,49 @@ type recorder struct {
 	current *atomic.Pointer[exchange]
 }
 
+// record puts a recorder before the requests of a client.
+func record(client *http.Client, current *atomic.Pointer[exchange]) *recorder {
+	r := &recorder{next: untraced(client.Transport), traced: client.Transport, current: current}
+	client.Transport = r
+	return r
+}
+
+// untraced returns what is below the layer for tracing; rt if it finds none. As with clientOf,
+// there is no option for that, and a test fails if the field changes.
+func untraced(rt http.RoundTripper) http.RoundTripper {
+	if v := reflect.ValueOf(rt); v.Type().String() == "*otelhttp.Transport" {
+		if f := v.Elem().FieldByName("rt"); f.IsValid() {
+			if below, ok := readable(f).Interface().(http.RoundTripper); ok {
+				return below
+			}
+		}
+	}
+	return rt
+}
+
 // RoundTrip implements http.RoundTripper.
 func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
+	next := r.next
+	if event.Tracing() {
+		next = r.traced
+	}
 	x := exchangeOf(req.Context())
 	if x == nil {
 		if x = r.current.Load(); x == nil {
-			return r.next.RoundTrip(req)
+			return next.RoundTrip(req)
 		}
 		// With the context of the send the request ends when the send must.
 		req = req.WithContext(x.ctx)
 	}
-	req, err := r.mark(req, x)
-	if err != nil {
-		return nil, err
+	req = x.guard(req) // a copy: a round tripper must not change the request that it is given
+	if r.header && x.id != "" {
+		req.Header = req.Header.Clone()
+		req.Header.Set(idempotencyKey, x.id)
 	}
 	if r.form {
 		req = asForm(req)
 	}
-	resp, err := r.next.RoundTrip(x.guard(req))
+	resp, err := next.RoundTrip(req)
 	if err == nil {
 		if r.inBody {
 			statusInBody(resp)
@@ -90,68 +118,4 @@ func statusInBody(resp *http.Response) {
 	if found := failedInTeams.FindSubmatch(start); found != nil {
 		resp.StatusCode, _ = strconv.Atoi(string(found[1])) // three digits
 	}
-}
-
-// mark is req with the marks of the delivery. A round tripper must leave the
-// request that it is given alone, so it is a copy where anything is added.
-func (r *recorder) mark(req *http.Request, x *exchange) (*http.Request, error) {
-	if x.id == "" || !r.header && !r.body {
-		return req, nil
-	}
-	marked := req.Clone(req.Context())
-	if r.header {
-		marked.Header.Set(idempotencyKey, x.id)
-	}
-	if !r.body || req.Body == nil {
-		return marked, nil
-	}
-	text, err := io.ReadAll(req.Body)
-	if closeErr := req.Body.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read request body: %w", err)
-	}
-	text = withFields(text, x.id, x.degraded)
-	marked.ContentLength = int64(len(text))
-	marked.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(text)), nil }
-	marked.Body = io.NopCloser(bytes.NewReader(text))
-	return marked, nil
-}
-
-// withFields is a JSON object with our fields at its end. A text that is not an
-// object stays as it is.
-func withFields(text []byte, id string, degraded bool) []byte {
-	if degraded {
-		text = withoutQuorum(text)
-	}
-	end := bytes.LastIndexByte(text, '}')
-	if end < 0 {
-		return text
-	}
-	out := make([]byte, 0, len(text)+64)
-	out = append(out, text[:end]...)
-	out = append(out, `,"deliveryId":`...)
-	out = strconv.AppendQuote(out, id)
-	if degraded {
-		out = append(out, `,"degraded":true`...)
-	}
-	return append(out, text[end:]...)
-}
-
-// withoutQuorum is Alertmanager's default body with a reason that says that there
-// was no quorum. The reason follows the list of alerts; no label of that name
-// follows a list.
-func withoutQuorum(text []byte) []byte {
-	const field, more = `],"notification_reason":"`, " (sent without a quorum)"
-	at := bytes.Index(text, []byte(field))
-	if at < 0 {
-		return text
-	}
-	at += len(field)
-	end := bytes.IndexByte(text[at:], '"')
-	if end < 0 {
-		return text
-	}
-	return slices.Concat(text[:at+end], []byte(more), text[at+end:])
 }

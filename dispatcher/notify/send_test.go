@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	upstream "github.com/prometheus/alertmanager/alert"
 	amnotify "github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/alertmanager/tracing"
 
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -91,5 +93,13 @@ func TestCanceled(t *testing.T) {
 	}, slog.New(slog.DiscardHandler))
 	if r := i.Send(ctx, message()); !errors.Is(r.Err, context.Canceled) || r.Reason != "contextCanceled" {
 		t.Errorf("the result is %+v", r)
+	}
+}
+
+func TestLayerForTracingIsFound(t *testing.T) {
+	t.Parallel()
+	below := new(http.Transport)
+	if got := notify.Untraced(tracing.Transport(below)); got != below {
+		t.Errorf("got a %T: every request pays for tracing", got)
 	}
 }
