@@ -26,6 +26,7 @@ package fsm
 
 import (
 	"iter"
+	"sync"
 
 	"github.com/tidwall/btree"
 
@@ -113,8 +114,15 @@ func (v *View) Config() *model.ConfigVersion { return v.config }
 
 // Entry is the ledger's entry of a key.
 func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
-	return v.entries.Get(&model.Entry{Key: key})
+	probe := probes.Get().(*model.Entry)
+	defer probes.Put(probe)
+	probe.Key = key
+	return v.entries.Get(probe)
 }
+
+// probes are entries with only a key. The tree needs one on the heap to search, and a
+// notification searches ten times.
+var probes = sync.Pool{New: func() any { return new(model.Entry) }}
 
 // Entries are all entries of the ledger, by key.
 func (v *View) Entries() iter.Seq[*model.Entry] { return v.entries.Scan }

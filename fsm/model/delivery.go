@@ -51,11 +51,10 @@ func (k DeliveryKey) Routed() (receiver, group string) {
 
 // Compare orders keys by group, receiver, integration.
 func (k DeliveryKey) Compare(o DeliveryKey) int {
-	return cmp.Or(
-		cmp.Compare(k.Group, o.Group),
-		cmp.Compare(k.Receiver, o.Receiver),
-		cmp.Compare(k.Integration, o.Integration),
-	)
+	if c := strings.Compare(k.Group, o.Group); c != 0 {
+		return c
+	}
+	return cmp.Or(strings.Compare(k.Receiver, o.Receiver), strings.Compare(k.Integration, o.Integration))
 }
 
 // Reason says why a notification is due, in Alertmanager's words.

@@ -28,6 +28,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -63,10 +64,15 @@ const none = math.MaxInt // is above all fields
 
 // Encode is the wire form of a value.
 func Encode(v Value) []byte {
-	c := Codec{buf: make([]byte, 0, 256)}
-	v.Wire(&c)
-	return c.buf
+	c := writers.Get().(*Codec)
+	defer writers.Put(c)
+	*c = Codec{buf: c.buf[:0]}
+	v.Wire(c)
+	return append([]byte{}, c.buf...)
 }
+
+// writers keep their buffers, so that Encode allocates once, and no more than it returns.
+var writers = sync.Pool{New: func() any { return new(Codec) }}
 
 // Decode reads the wire form of a value into v, which must be zero before. It shares no
 // memory with b. Errors: ErrMalformed, ErrUnknown, and those that v fails with.
