@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -57,8 +58,13 @@ func TestClaimLifeCycle(t *testing.T) {
 		nodes := r.trio()
 		n := others(nodes, leaderOf(nodes...))[0]
 		k, ctx := key("x"), context.Background()
-		changed, cancel := n.Watch(k)
-		defer cancel()
+		changed := make(chan struct{})
+		signal := sync.OnceFunc(func() { close(changed) })
+		defer n.Watch(func(keys []model.DeliveryKey) {
+			if slices.Contains(keys, k) {
+				signal()
+			}
+		})()
 		if g, err := n.claim(k, token(1)); err != nil || g.Denied != model.Granted {
 			r.Fatalf("claim: %+v, %v", g, err)
 		}

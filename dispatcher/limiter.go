@@ -1,9 +1,9 @@
 package dispatcher
 
 import (
-	"context"
 	"slices"
 	"sync"
+	"time"
 )
 
 // sendLimiter limits how many deliveries claim and send at once, in all and for one
@@ -23,8 +23,7 @@ type permit struct {
 	integration string
 	// granted is called when the permit is granted. It must not block.
 	granted func()
-	// epoch is the one whose end drops the permit from the queue; nil for a permit that is
-	// cancelled by whoever waits for it.
+	// epoch is the one whose end drops the permit from the queue.
 	epoch *epoch
 	// dropped is called when that happens.
 	dropped func()
@@ -32,20 +31,6 @@ type permit struct {
 
 func newSendLimiter(total int) *sendLimiter {
 	return &sendLimiter{total: total, perIntegration: max(1, total/4), usedBy: make(map[string]int)}
-}
-
-// acquire waits for a permit. It returns nil if ctx ends before.
-func (l *sendLimiter) acquire(ctx context.Context, name string) *permit {
-	ready := make(chan struct{})
-	p := &permit{integration: name, granted: func() { close(ready) }}
-	l.request(p)
-	select {
-	case <-ready:
-		return p
-	case <-ctx.Done():
-		l.cancel(p)
-		return nil
-	}
 }
 
 // request grants p at once if the limits allow it, and queues it otherwise.
@@ -93,20 +78,6 @@ func (l *sendLimiter) drop(e *epoch) {
 	}
 }
 
-// cancel removes p from the queue, or releases it if it was granted meanwhile.
-func (l *sendLimiter) cancel(p *permit) {
-	l.mu.Lock()
-	for i, m := range l.queue {
-		if m == p {
-			l.queue = slices.Delete(l.queue, i, i+1)
-			l.mu.Unlock()
-			return
-		}
-	}
-	l.mu.Unlock()
-	l.release(p)
-}
-
 func (l *sendLimiter) fits(name string) bool {
 	return l.used < l.total && l.usedBy[name] < l.perIntegration
 }
@@ -140,4 +111,59 @@ func (l *sendLimiter) inUse() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.used
+}
+
+// senders are the goroutines of the deliveries that have got a permit. One that is done takes
+// the next delivery, because a new one would have to grow its stack several times.
+type senders struct {
+	idle    chan func() // closed by stop
+	running sync.WaitGroup
+
+	mu      sync.Mutex // guards stopped, and is held to start something
+	stopped bool
+}
+
+// senderIdle is how long a sender waits for another delivery before it ends.
+const senderIdle = time.Second
+
+func newSenders() *senders { return &senders{idle: make(chan func())} }
+
+// start runs f on an idle sender or a new one. It returns false after stop.
+func (s *senders) start(f func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped {
+		return false
+	}
+	select {
+	case s.idle <- f:
+	default:
+		s.running.Go(func() { s.run(f) })
+	}
+	return true
+}
+
+func (s *senders) run(f func()) {
+	timer := time.NewTimer(senderIdle)
+	defer timer.Stop()
+	for f != nil {
+		f()
+		timer.Reset(senderIdle)
+		select {
+		case f = <-s.idle:
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// stop waits for all senders. It may be called more than once.
+func (s *senders) stop() {
+	s.mu.Lock()
+	if !s.stopped {
+		s.stopped = true
+		close(s.idle)
+	}
+	s.mu.Unlock()
+	s.running.Wait()
 }

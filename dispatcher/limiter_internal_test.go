@@ -34,3 +34,29 @@ func TestLineOfAnEpochThatIsOver(t *testing.T) {
 		t.Errorf("%d are under way, %d in line", n, len(l.queue))
 	}
 }
+
+func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
+	t.Parallel()
+	l := newSendLimiter(8)
+	var granted []*permit
+	request := func(integration string) *permit {
+		p := &permit{integration: integration}
+		p.granted = func() { granted = append(granted, p) }
+		l.request(p)
+		return p
+	}
+	first, second, third, quick := request("slow"), request("slow"), request("slow"), request("quick")
+	l.release(quick)
+	if !slices.Equal(granted, []*permit{first, second, quick}) {
+		t.Fatal("the third of the slow integration must wait, and the quick one must not")
+	}
+	l.release(first)
+	if !slices.Contains(granted, third) {
+		t.Fatal("the third did not get the permit of the first")
+	}
+	l.release(second)
+	l.release(third)
+	if l.inUse() != 0 || len(l.queue) != 0 || len(l.usedBy) != 0 {
+		t.Errorf("left behind: %d in use, %d queued, %v", l.inUse(), len(l.queue), l.usedBy)
+	}
+}

@@ -189,9 +189,9 @@ type Ledger interface {
 	Settle(ctx context.Context, s model.Settlement) error
 	// Release ends a claim without a settlement. It may be repeated.
 	Release(ctx context.Context, r model.Release) error
-	// Watch returns a channel that is closed, or gets a value, at the key's next change. The
-	// function ends the watch and must be called.
-	Watch(key model.DeliveryKey) (<-chan struct{}, func())
+	// Watch calls changed with the keys whose entries have changed, once that is visible through
+	// Entry, until cancel is called. changed does not block.
+	Watch(changed func([]model.DeliveryKey)) (cancel func())
 }
 
 // Peers is how this node sees the others.

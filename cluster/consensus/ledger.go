@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"tocsin/cluster/transport"
+	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
@@ -24,9 +25,10 @@ func (l *Ledger) Entry(key model.DeliveryKey) (*model.Entry, bool) {
 	return l.raft.opts.Machine.View().Entry(key)
 }
 
-// Watch signals at the next change of key's entry. cancel must be called.
-func (l *Ledger) Watch(key model.DeliveryKey) (<-chan struct{}, func()) {
-	return l.raft.opts.Machine.Watch(key)
+// Watch calls changed with the keys whose entries have changed, until cancel is called. changed
+// runs on the goroutine that applies the log, and must not block.
+func (l *Ledger) Watch(changed func([]model.DeliveryKey)) (cancel func()) {
+	return l.raft.opts.Machine.Observe(func(c fsm.Change) { changed(c.Keys) })
 }
 
 // Claim asks for the right to send. The grant is told after this node's own
