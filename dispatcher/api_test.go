@@ -54,7 +54,7 @@ func TestStatusBeforeAnyConfiguration(t *testing.T) {
 	if res := d.Post([]alert.Alert{a}); len(res.Changes) != 1 {
 		t.Errorf("post: %+v", res)
 	}
-	if st := d.Status(&a, time.Now()); st.State != dispatcher.StateUnprocessed || d.Groups(dispatcher.GroupFilter{}) != nil || d.Receivers(&a) != nil {
+	if st := d.Status(&a, time.Now()); st.State != dispatcher.StateUnprocessed || d.Groups(dispatcher.GroupFilter{}) != nil || d.Describer(time.Now())(alert.NewRecord(a)).Receivers != nil {
 		t.Errorf("status %+v", st)
 	}
 	if err := d.Stop(t.Context()); err != nil {
@@ -111,7 +111,7 @@ func TestGroups(t *testing.T) {
 		if want := []string{`first{job="y"} a(active)first`}; !slices.Equal(got, want) {
 			t.Errorf("filtered %v", got)
 		}
-		if got := n.Receivers(recordOf(n, "a job=y instance=1")); !slices.Equal(got, []string{"second", "first"}) {
+		if got := n.Describer(time.Now())(alert.NewRecord(*recordOf(n, "a job=y instance=1"))).Receivers; !slices.Equal(got, []string{"second", "first"}) {
 			t.Errorf("receivers %v", got)
 		}
 		// Resolved ones are hidden at once, before anybody is told.
@@ -237,5 +237,33 @@ func TestRefreshTouchesNoGroup(t *testing.T) {
 		}); allocs > 2 {
 			t.Errorf("%v allocations a refresh", allocs)
 		}
+	})
+}
+
+// What one listing keeps for the next does not outlast a change of the group, or a reload.
+func TestListingsFollowChanges(t *testing.T) {
+	inBubble(t, 1, twoReceivers, func(r *rig) {
+		n := r.nodes[0]
+		lists := func(want string) {
+			t.Helper()
+			var got []string
+			for _, a := range n.Groups(dispatcher.GroupFilter{Resolved: true})[0].Alerts {
+				got = append(got, fmt.Sprint(a.Name(), " ", a.Status.State, a.Receivers))
+			}
+			if strings.Join(got, ", ") != want {
+				t.Errorf("got %q, want %s", got, want)
+			}
+		}
+		n.fire("y sev=warning")
+		lists("y active[first]")
+		n.fire("x sev=critical")
+		lists("x active[first], y active[first]")
+		r.ledger.setConfig(2)
+		n.use(2, strings.ReplaceAll(twoReceivers, "first", "other")+inhibiting)
+		lists("x active[other], y suppressed[other]")
+		r.until(5 * sec)
+		n.resolve("x sev=critical")
+		r.until(30 * sec)
+		lists("y active[other]")
 	})
 }

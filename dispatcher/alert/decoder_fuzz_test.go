@@ -21,6 +21,7 @@ import (
 // into its models, their validation, its defaults, and its own Validate.
 func FuzzDecode(f *testing.F) {
 	for _, body := range []string{
+		`[{"labels":{"a":"1"},"endsAt":"2026-03-01T12:04:00.000Z"},{"labels":{"a":"2"},"endsAt":"2026-03-01T23:59:59.999Z"}]`,
 		`[{"labels":{"alertname":"x","a":"","b":"\ud83d\ude00"},"annotations":{"s":"t"},"startsAt":"2026-03-01T11:00:00Z"}]`,
 		`[{"labels":{"a":"b"},"LABELS":{"c":"d","a":"e"},"labels":{"ſ":"\ud800"}},{"labels":null,"endsAt":"2026-03-01"}]`,
 		`[{"endsAt":"2026-03-01T11:00:00.5+02:00","startsAt":"","generatorURL":"http://x#y","labels":{"":""}}] x`,

@@ -8,6 +8,10 @@ import (
 	"sync/atomic"
 )
 
+// shardCount is a power of two. A request holds a shard for one alert at a time, so two of
+// them rarely meet.
+const shardCount = 64
+
 // index finds records by a 64-bit key. It is a hash table with linear probing, so a lookup reads
 // one cache line where Go's map reads three, and a refresh is mostly waiting for memory. The zero
 // index is empty.
@@ -23,11 +27,15 @@ type slot struct {
 	record *Record       // nil: the slot is free
 }
 
-// seed keeps senders from choosing labels that crowd one place.
-var seed = maphash.MakeSeed()
+// seed and salt are random, so that senders cannot choose labels that crowd one place.
+var (
+	seed = maphash.MakeSeed()
+	salt = maphash.String(seed, "salt") | 1
+)
 
 func (x *index) home(key uint64) int {
-	i, _ := bits.Mul64(maphash.Comparable(seed, key), uint64(len(x.slots)))
+	hi, lo := bits.Mul64(key^salt, 0x9e3779b97f4a7c15)
+	i, _ := bits.Mul64((hi^lo)*salt, uint64(len(x.slots)))
 	return int(i)
 }
 
@@ -67,7 +75,7 @@ func (x *index) put(key uint64, r *Record) {
 func (x *index) sweep() {
 	before := x.used
 	for i := range x.slots {
-		if s := &x.slots[i]; s.record != nil && s.record.holds.Load() == gone {
+		if s := &x.slots[i]; s.record != nil && s.record.left() {
 			s.record = nil
 			x.used--
 		}
@@ -75,6 +83,17 @@ func (x *index) sweep() {
 	if x.used < before {
 		x.rebuild()
 	}
+}
+
+// collect moves the records that are resolved and not held to dst.
+func (x *index) collect(dst []*Record, now int64) []*Record {
+	for i := range x.slots {
+		if r := x.slots[i].record; r != nil && r.Held() == 0 && r.Load().resolvedAt(now) && r.retire() {
+			dst = append(dst, r)
+		}
+	}
+	x.sweep()
+	return dst
 }
 
 // rebuild leaves the table half full.
@@ -161,4 +180,21 @@ func appendKeys(keys []uint64, json []byte) []uint64 {
 		json = json[at+size:]
 	}
 	return keys
+}
+
+// prefetchSlots reads where so many keys, ahead at most, are in their indexes.
+func prefetchSlots(n int, of func(i int) (*index, uint64)) {
+	homes := make([]*slot, 0, 2*ahead)
+	for i := range n {
+		x, key := of(i)
+		x.mu.RLock()
+		if x.used > 0 {
+			home := x.home(key) // probing often goes on into the next cache line
+			homes = append(homes, &x.slots[home], &x.slots[min(home+4, len(x.slots)-1)])
+		}
+		x.mu.RUnlock()
+	}
+	for _, s := range homes {
+		s.key.Load()
+	}
 }

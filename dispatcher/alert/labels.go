@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 	"iter"
 	"math"
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"sync"
 	"unique"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tocsin/fsm/model"
@@ -24,9 +24,12 @@ type Label struct {
 	// read from that too, unless they need escapes or the name's length is not 1 to 255:
 	//
 	//	length of the name │ "name":"value"
-	//	0 │ length │ name │ length │ value │ "name":"value"
+	//	0 │ where the JSON starts (4) │ length │ name │ length │ value │ "name":"value"
 	text string
 }
+
+// longHead is how many bytes the second layout has before the length of the name.
+const longHead = 5
 
 // NewLabel makes a label.
 func NewLabel(name, value string) Label { return makeLabel(name, value) }
@@ -37,7 +40,9 @@ func makeLabel[S string | []byte](name, value S) Label {
 	b = AppendJSON(append(b, ':'), value)
 	escaped := len(b) > 1+len(name)+len(value)+len(`"":""`)
 	if escaped || len(name) == 0 || len(name) > math.MaxUint8 {
-		return Label{string(appendPacked([]byte{0}, name, value)) + string(b[1:])}
+		head := appendPacked(make([]byte, longHead), name, value)
+		binary.LittleEndian.PutUint32(head[1:], uint32(len(head)))
+		return Label{string(head) + string(b[1:])}
 	}
 	return Label{string(b)}
 }
@@ -61,22 +66,18 @@ func (l Label) pair() (name, value string) {
 	if n := int(l.text[0]); n > 0 {
 		return l.text[2 : 2+n], l.text[2+n+len(`":"`) : len(l.text)-1]
 	}
-	name, value, _ = l.unpack()
+	name, rest := unpack(l.text[longHead:])
+	value, _ = unpack(rest)
 	return name, value
 }
 
+// json is small enough to be inlined: refreshes and listings call it for every label.
 func (l Label) json() string {
+	t := l.text
 	if l.short() {
-		return l.text[1:]
+		return t[1:]
 	}
-	_, _, json := l.unpack()
-	return json
-}
-
-func (l Label) unpack() (name, value, json string) {
-	name, json = unpack(l.text[1:])
-	value, json = unpack(json)
-	return name, value, json
+	return t[int(t[1])|int(t[2])<<8|int(t[3])<<16|int(t[4])<<24:]
 }
 
 // mayBe is false for most names that are not the label's, at the cost of reading one byte.
@@ -88,28 +89,40 @@ func (l Label) is(name, value []byte) bool {
 }
 
 // recent are the labels that were read last, so that alerts share the text of common ones.
-// A label that loses its place only costs another copy. So nothing is counted or swept, and
-// a label that a single alert has needs no entry in a table.
-var recent [4096]struct {
+// A label that loses its place only costs another copy. So nothing is counted or swept.
+// A label starts as new and becomes common when it comes again. So the many labels that a
+// single alert has replace only each other.
+var recent [2048]struct {
 	sync.Mutex
-	label Label
+	common, new recentLabel
+}
+
+type recentLabel struct {
+	// hash is odd, or 0 for none. It saves reading the text of another label.
+	hash uint64
+	Label
 }
 
 // maxShared bounds a label in recent, in bytes.
 const maxShared = 4 << 10
 
 // sharedLabel is NewLabel for what is read from a request, a peer or a file.
-func sharedLabel(name, value []byte) Label {
-	place := &recent[(xxhash.Sum64(name)*31+xxhash.Sum64(value))%uint64(len(recent))]
+func sharedLabel(name, value []byte) (l Label) {
+	hash := maphash.Bytes(seed, name)*31 + maphash.Bytes(seed, value) | 1
+	place := &recent[hash>>1%uint64(len(recent))]
 	place.Lock()
-	defer place.Unlock()
-	if place.label.text != "" && place.label.is(name, value) {
-		return place.label
+	switch {
+	case place.common.hash == hash && place.common.is(name, value):
+		l = place.common.Label
+	case place.new.hash == hash && place.new.is(name, value):
+		l = place.new.Label
+		place.common, place.new = place.new, place.common
+	default:
+		if l = makeLabel(name, value); len(l.text) <= maxShared {
+			place.new = recentLabel{hash, l}
+		}
 	}
-	l := makeLabel(name, value)
-	if len(l.text) <= maxShared {
-		place.label = l
-	}
+	place.Unlock()
 	return l
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,7 +88,11 @@ func (m *storeModel) Check(t *rapid.T) { m.compare(t, alert.Filter{}, m.want) }
 
 func (m *storeModel) compare(t *rapid.T, f alert.Filter, want map[string]plainAlert) {
 	got, n := map[string]plainAlert{}, 0
-	for r := range m.store.Candidates(f) {
+	records := slices.Collect(m.store.Candidates(f))
+	if !slices.IsSortedFunc(records, func(a, b *alert.Record) int { return alert.CompareFingerprint(a.Load(), b.Load()) }) {
+		t.Fatal("the records are not in the order of their fingerprints")
+	}
+	for _, r := range records {
 		if a := r.Load(); f.Match(a.Labels) {
 			p := plainAlert{Annotations: a.Annotations.Map(), EndsAt: alert.Time(a.EndsAt)}
 			if err := json.Unmarshal(a.Labels.AppendJSON(nil), &p.Labels); err != nil || record(t, m.store, *a) != r {
@@ -122,6 +127,22 @@ func TestBodiesNearAUsualOne(t *testing.T) {
 		for _, c := range append(strings.Split("\"\\,:{}[] \n\x1f\x7f\xffx", ""), "") {
 			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i:]))
 			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i+1:]))
+		}
+	}
+}
+
+// The scanner checks the date only for the first of several times of a day.
+func TestTimesOfOneDay(t *testing.T) {
+	t.Parallel()
+	const body = `[{"labels":{"a":"1"},"endsAt":%s},{"labels":{"a":"2"},"endsAt":%s}]`
+	for _, day := range []string{"2026-02-28", "1970-01-01", "1677-09-21", "2262-04-11"} {
+		first, second := `"`+day+`T00:02:03.004Z"`, `"`+day+`T23:50:50.987Z"`
+		for i := range len(second) {
+			for _, c := range `0469/:"` {
+				near := second[:i] + string(c) + second[i+1:]
+				decodesAsAlertmanager(t, fmt.Appendf(nil, body, first, near))
+				decodesAsAlertmanager(t, fmt.Appendf(nil, body, near, first))
+			}
 		}
 	}
 }

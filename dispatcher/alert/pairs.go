@@ -134,19 +134,19 @@ const (
 
 // fieldOf finds the field by its name, in any case.
 func fieldOf(name []byte) field {
-	if f := exactField(string(name)); f != fieldUnknown {
+	if f := exactField(name); f != fieldUnknown {
 		return f
 	}
 	for _, n := range [...]string{"labels", "annotations", "startsAt", "endsAt", "generatorURL"} {
 		if strings.EqualFold(string(name), n) {
-			return exactField(n)
+			return exactField([]byte(n))
 		}
 	}
 	return fieldUnknown
 }
 
-func exactField(name string) field {
-	switch name {
+func exactField(name []byte) field {
+	switch string(name) {
 	case "labels":
 		return fieldLabels
 	case "annotations":

@@ -42,7 +42,7 @@ func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
 	for i := range batch {
 		if i%ahead == 0 {
 			prefetchSlots(min(ahead, len(batch)-i), func(j int) (*index, uint64) {
-				return &s.shard(batch[i+j].Hash).index, uint64(batch[i+j].Hash)
+				return s.shard(batch[i+j].Hash), uint64(batch[i+j].Hash)
 			})
 		}
 		in := &batch[i]
@@ -116,7 +116,8 @@ func (s *Store) insert(in *Alert, b *intake) {
 		s.metrics.limit(in)
 		return
 	}
-	s.shard(a.Hash).add(r)
+	s.shard(a.Hash).put(uint64(a.Hash), r)
+	s.table.add(r)
 	s.byJSON.add(r)
 	s.size.Add(1)
 	b.note(Change{Record: r, New: &a, Kind: New}, s.opts.TellRefreshed)

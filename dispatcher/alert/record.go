@@ -15,6 +15,9 @@ type Record struct {
 	// node, before Put moved it behind one heard from elsewhere. It is guarded
 	// by the shard's lock.
 	arrived int64
+	// Memo is for the dispatcher, to keep what it has derived from the labels. The store does
+	// not read it.
+	Memo atomic.Pointer[any]
 }
 
 // gone is the value of Record.holds after the record left the store.
@@ -56,6 +59,9 @@ func (r *Record) Drop() {
 
 // Held counts the holds; it is 0 for a record that left the store.
 func (r *Record) Held() int { return max(0, int(r.holds.Load())) }
+
+// left reports whether the record has left the store.
+func (r *Record) left() bool { return r.holds.Load() == gone }
 
 // retire marks the record as gone if nobody holds it.
 func (r *Record) retire() bool { return r.holds.CompareAndSwap(0, gone) }

@@ -3,6 +3,7 @@ package alert
 import (
 	"bytes"
 	"math/bits"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -15,13 +16,14 @@ type scanner struct {
 	body   []byte
 	at     int
 	gaveUp bool
-	// start and end are those of the alert before. Alerts of one evaluation share their end.
-	start, end timeRead
+	// start and end are the days of the alert before.
+	start, end day
 }
 
-type timeRead struct {
-	json []byte
-	ns   int64
+// day is a date that parseTime has checked. Other times of that day need no calendar.
+type day struct {
+	json     [len(`"2006-01-02T`)]byte
+	midnight int64 // as in Alert; 0 for no day
 }
 
 // skip takes white space, and then c if that is next.
@@ -116,7 +118,7 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 	r.reset()
 	var seen [fieldGenerator + 1]bool
 	for more := s.first('{', '}'); more; more = s.next('}') {
-		f := exactField(string(s.raw()))
+		f := exactField(s.raw())
 		s.need(':')
 		switch {
 		case f == fieldUnknown || seen[f]:
@@ -188,19 +190,43 @@ func (s *scanner) url(r *reader, guess *Alert) {
 	r.urls[string(raw)] = r.url
 }
 
-func (s *scanner) time(r *reader, last *timeRead) int64 {
-	if last.json != nil && bytes.HasPrefix(s.body[s.at:], last.json) {
-		s.at += len(last.json)
-		return last.ns
+func (s *scanner) time(r *reader, last *day) int64 {
+	rest := s.body[s.at:]
+	clock, usual := timeOfDay(rest)
+	if usual && last.midnight != 0 && string(rest[:len(last.json)]) == string(last.json[:]) {
+		s.at += len(usualTime)
+		return last.midnight + clock
 	}
-	from := s.at
 	r.text = s.text(r.text[:0])
 	ns, err := parseTime(r.text)
 	if err != nil {
 		s.giveUp()
 	}
-	*last = timeRead{s.body[from:s.at], ns}
+	// On the first and the last day that an Alert can have, some times are moved.
+	if usual && len(r.text) == len(usualTime)-2 && ns > 0 && ns < latest.UnixNano()-int64(24*time.Hour) {
+		copy(last.json[:], rest)
+		last.midnight = ns - clock
+	}
 	return ns
+}
+
+// usualTime is how Prometheus writes a time.
+const usualTime = `"2006-01-02T15:04:05.000Z"`
+
+// timeOfDay returns the nanoseconds since midnight, if b begins with a time like usualTime.
+// It does not check the date.
+func timeOfDay(b []byte) (ns int64, ok bool) {
+	if len(b) < len(usualTime) {
+		return 0, false
+	}
+	ok = b[0] == '"' && b[11] == 'T' && b[14] == ':' && b[17] == ':' && b[20] == '.' && b[24] == 'Z' && b[25] == '"'
+	digit := func(i int) int64 {
+		ok = ok && b[i]-'0' <= 9
+		return int64(b[i] - '0')
+	}
+	h, m, s := digit(12)*10+digit(13), digit(15)*10+digit(16), digit(18)*10+digit(19)
+	ms := ((h*60+m)*60+s)*1000 + digit(21)*100 + digit(22)*10 + digit(23)
+	return ms * int64(time.Millisecond), ok && h < 24 && m < 60 && s < 60
 }
 
 // literal counts the bytes at the start of s that are ASCII and stand for themselves in a JSON

@@ -16,8 +16,10 @@ import (
 // Store keeps the alerts of a node: one Record per label set. All methods are
 // safe for concurrent use.
 type Store struct {
-	opts    Options
-	shards  [shardCount]shard
+	opts Options
+	// shards have the records by hash. The lock of one orders the updates of its records.
+	shards  [shardCount]index
+	table   table
 	byJSON  byJSON
 	size    atomic.Int64
 	quotas  *quotas
@@ -139,18 +141,12 @@ func (s *Store) Get(hash model.AlertHash) (*Record, bool) {
 	return r, r != nil
 }
 
-// All goes through the records, in no order. It sees every record that is in
+// All goes through the records by fingerprint. It sees every record that is in
 // the store throughout; one that comes or goes meanwhile may or may not be
 // seen. No lock is held while the caller looks at a record.
-func (s *Store) All() iter.Seq[*Record] { return s.Candidates(Filter{}) }
-
-// Candidates is All without most of the records that lack a label which the filter needs.
-// The caller still has to ask the filter.
-func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
+func (s *Store) All() iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
-		var batch []*Record
-		for i := range s.shards {
-			batch = s.shards[i].list(batch[:0], f.needs)
+		for batch := range s.table.batches(signature{}) {
 			for _, r := range batch {
 				if !yield(r) {
 					return
@@ -160,15 +156,35 @@ func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 	}
 }
 
+// Candidates is All without most of the records that lack a label which the filter needs.
+// The caller still has to ask the filter. The records are Prefetched.
+func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
+	return func(yield func(*Record) bool) {
+		for batch := range s.table.batches(f.needs) {
+			for _, r := range Prefetched(batch, (*Record).Load) {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // GC takes out the records that are resolved at now and that nobody holds, and
-// returns them.
+// returns them by fingerprint.
 func (s *Store) GC(now time.Time) []*Record {
 	var out []*Record
 	ns := now.UnixNano()
 	for i := range s.shards {
+		s.shards[i].mu.Lock()
 		out = s.shards[i].collect(out, ns)
+		s.shards[i].mu.Unlock()
+	}
+	for i := range s.table {
+		s.table[i].sweep()
 	}
 	s.byJSON.sweep()
+	slices.SortFunc(out, func(a, b *Record) int { return CompareFingerprint(a.Load(), b.Load()) })
 	s.size.Add(-int64(len(out)))
 	for _, r := range out {
 		s.quotas.leave(r, r.Load())
@@ -176,7 +192,7 @@ func (s *Store) GC(now time.Time) []*Record {
 	return out
 }
 
-func (s *Store) shard(hash model.AlertHash) *shard { return &s.shards[hash%shardCount] }
+func (s *Store) shard(hash model.AlertHash) *index { return &s.shards[hash%shardCount] }
 
 // subscribers are those who want to know of every change of a Store.
 type subscribers struct {

@@ -81,8 +81,41 @@ type History struct {
 
 // page is some changes that are forgotten together.
 type page struct {
-	changes []Change
+	changes []entry
 	bytes   int
+}
+
+// entry is a Change in a third of its size: there is one for nearly every alert.
+type entry struct {
+	at, began int64
+	hash      model.AlertHash
+	labels    alert.Labels
+	*cause
+}
+
+// cause is what the changes of one post or one group share.
+type cause struct {
+	kind                Kind
+	by, receiver, group string
+	source              alert.Labels
+}
+
+func (p *page) add(c *Change) {
+	var o *cause
+	if n := len(p.changes); n > 0 {
+		o = p.changes[n-1].cause
+	}
+	if o == nil || o.kind != c.Kind || o.by != c.By || o.receiver != c.Receiver || o.group != c.Group || !o.source.Equal(c.Source) {
+		o = &cause{c.Kind, c.By, c.Receiver, c.Group, c.Source}
+	}
+	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.Began), c.Hash, c.Labels, o})
+}
+
+func (e *entry) change() Change {
+	return Change{
+		Kind: e.kind, At: alert.Time(e.at), Began: alert.Time(e.began), Hash: e.hash, Labels: e.labels,
+		By: e.by, Source: e.source, Receiver: e.receiver, Group: e.group,
+	}
 }
 
 const pageLength = 128
@@ -104,10 +137,10 @@ func (m *History) Note(c Change) {
 	defer m.mu.Unlock()
 	if n := len(m.pages); n == 0 || len(m.pages[n-1].changes) == pageLength {
 		m.forget()
-		m.pages = append(m.pages, page{changes: make([]Change, 0, pageLength)})
+		m.pages = append(m.pages, page{changes: make([]entry, 0, pageLength)})
 	}
 	p, size := &m.pages[len(m.pages)-1], c.size()
-	p.changes = append(p.changes, c)
+	p.add(&c)
 	p.bytes += size
 	m.bytes += size
 }
@@ -117,7 +150,7 @@ func (m *History) forget() {
 	old := m.now().Add(-HistoryRetention)
 	for len(m.pages) > 0 {
 		p := m.pages[0]
-		newest := p.changes[len(p.changes)-1].At
+		newest := alert.Time(p.changes[len(p.changes)-1].at)
 		if m.bytes <= maxBytes && newest.After(old) {
 			return
 		}
@@ -134,8 +167,8 @@ func (m *History) forget() {
 }
 
 // All are the changes of the last 24 hours, in the order in which they were noted.
-func (m *History) All() iter.Seq[*Change] {
-	return func(yield func(*Change) bool) {
+func (m *History) All() iter.Seq[Change] {
+	return func(yield func(Change) bool) {
 		if m == nil {
 			return
 		}
@@ -145,7 +178,7 @@ func (m *History) All() iter.Seq[*Change] {
 		old := m.now().Add(-HistoryRetention)
 		for _, p := range pages {
 			for i := range p.changes {
-				if p.changes[i].At.After(old) && !yield(&p.changes[i]) {
+				if c := p.changes[i].change(); c.At.After(old) && !yield(c) {
 					return
 				}
 			}

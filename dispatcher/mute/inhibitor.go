@@ -60,6 +60,12 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 	}
 }
 
+// Targets reports whether a rule could ever inhibit an alert with these labels.
+func (ih *Inhibitor) Targets(ls alert.Labels) bool {
+	var room [16]int
+	return slices.ContainsFunc(ih.targets.Append(room[:0], ls), func(i int) bool { return ih.rules[i].target.Match(ls) })
+}
+
 // Inhibits is an alert that inhibits a at now, by the first rule that has one.
 func (ih *Inhibitor) Inhibits(a *alert.Alert, now time.Time) (by *alert.Alert, ok bool) {
 	by, _, ok = ih.Find(a, now)

@@ -23,12 +23,12 @@ func (t *Teller) remembered(of model.AlertHash, receiver, group string) []*event
 			continue
 		}
 		if n := len(own); n > 0 && isOver(own[n-1]) {
-			if isOver(c) {
+			if isOver(&c) {
 				continue // several groups noticed it
 			}
 			own = nil
 		}
-		own = append(own, c)
+		own = append(own, new(c))
 	}
 	slices.SortStableFunc(own, func(a, b *event.Change) int { return a.At.Compare(b.At) })
 	return own
@@ -267,7 +267,7 @@ func nextTry(at time.Time) string {
 
 // heldBy says what holds a group back.
 func (t *Teller) heldBy(g *Group) Verdict {
-	switch s := &g.Lead.Status; StateOf(g.Lead) {
+	switch s := g.Lead.Status; StateOf(g.Lead) {
 	case Inhibited:
 		if by, _, ok := t.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
 			return Verdict{First: "Inhibited by " + by.Name()}

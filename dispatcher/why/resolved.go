@@ -67,9 +67,9 @@ func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 		case !known && !takes(c.Labels):
 			last[c.Hash] = nil
 		case known && was == nil:
-		case known && isOver(was) && isOver(c):
+		case known && isOver(was) && isOver(&c):
 		default:
-			last[c.Hash] = c
+			last[c.Hash] = new(c)
 		}
 	}
 	var out []*event.Change

@@ -164,7 +164,7 @@ const (
 // StateOf names the first reason why no one is notified, in the order in which the
 // dispatcher looks for them.
 func StateOf(a *dispatcher.GroupedAlert) string {
-	switch s := &a.Status; {
+	switch s := a.Status; {
 	case s.State != dispatcher.StateSuppressed:
 		return Firing
 	case len(s.InhibitedBy) > 0:

@@ -20,7 +20,7 @@ func (n *node) fires(name, instance string, state dispatcher.State) *alert.Alert
 	a.StartsAt = now.Add(-time.Hour).UnixNano()
 	n.groups = append(n.groups, dispatcher.GroupView{
 		Key: "{}:{" + name + "}", LedgerKey: "{}:{" + name + "}", Receiver: "team",
-		Alerts: []dispatcher.GroupedAlert{{Alert: &a, Status: dispatcher.AlertStatus{State: state}}},
+		Alerts: []dispatcher.GroupedAlert{{Alert: &a, Status: &dispatcher.AlertStatus{State: state}}},
 	})
 	return &a
 }

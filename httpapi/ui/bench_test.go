@@ -29,7 +29,7 @@ func many(alerts, groups int) *node {
 		g.Labels = alert.NewLabels(map[string]string{"alertname": fmt.Sprintf("Alert%d", of%40), "cluster": fmt.Sprintf("eu-%d", of)})
 		g.Key, g.Receiver = "{}:"+g.Labels.String(), "team"
 		g.LedgerKey = g.Key
-		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: &a, Status: dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: []string{"team"}})
+		g.Alerts = append(g.Alerts, dispatcher.GroupedAlert{Alert: &a, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: []string{"team"}})
 	}
 	return n
 }

@@ -230,7 +230,7 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 	delete(key, alert.SeverityLabel)
 	g := dispatcher.GroupView{
 		Key: "{}:" + labels, LedgerKey: "{}:" + labels, Labels: alert.NewLabels(key), Receiver: "team",
-		Alerts: []dispatcher.GroupedAlert{{Alert: &a, Status: dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: []string{"team"}}},
+		Alerts: []dispatcher.GroupedAlert{{Alert: &a, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: []string{"team"}}},
 	}
 	n.groups = append(n.groups, g)
 	return &g.Alerts[0]
@@ -241,7 +241,7 @@ func (n *node) audit(model.AuditQuery) ([]model.AuditRow, error) { return n.rows
 // suppress holds an alert back.
 func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
 	s.State = dispatcher.StateSuppressed
-	a.Status = s
+	a.Status = &s
 }
 
 // handler serves the pages.

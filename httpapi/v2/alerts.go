@@ -1,8 +1,6 @@
 package v2
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -41,26 +39,27 @@ func (a *API) getAlerts(c echo.Context) error {
 	}
 	show := statesOf(q)
 	b := newBuffer(c.Response())
+	defer b.release()
 	b.b = append(b.b, '[')
 	first := true
 	ctx, now := c.Request().Context(), a.opts.Now()
-	for _, found := range alert.Prefetched(a.matching(ctx, filter), func(f found) *alert.Alert { return f.alert }) {
+	describe, justBefore := a.opts.Dispatcher.Describer(now), now.Add(-1) // at its very end an alert is shown
+	for r := range a.opts.Alerts.Candidates(filter) {
 		if ctx.Err() != nil {
 			break
 		}
-		names := a.opts.Dispatcher.Receivers(found.alert)
-		if !receivers.any(names) {
+		if al := r.Load(); al.Resolved(justBefore) || !filter.Match(al.Labels) {
 			continue
 		}
-		st := a.opts.Dispatcher.Status(found.alert, now)
-		if !show.show(&st) {
+		al := describe(r)
+		if !receivers.any(al.Receivers) || !show.show(al.Status) {
 			continue
 		}
 		if !first {
 			b.b = append(b.b, ',')
 		}
 		first = false
-		b.alert(found.alert, &st, names)
+		b.alert(&al)
 		if !b.spill() {
 			break
 		}
@@ -68,45 +67,6 @@ func (a *API) getAlerts(c echo.Context) error {
 	b.b = append(b.b, ']')
 	a.gone(c, b.finish())
 	return nil
-}
-
-// found is an alert that the cheap questions let through, beside what it is
-// sorted by.
-type found struct {
-	fingerprint uint64
-	alert       *alert.Alert
-}
-
-// matching is the alerts that are not over and have the labels, by fingerprint. It
-// ends early if the reader leaves.
-func (a *API) matching(ctx context.Context, filter alert.Filter) []found {
-	now := a.opts.Now().Add(-1) // at its very end an alert is shown
-	records := slices.Collect(a.opts.Alerts.Candidates(filter))
-	if !filter.Empty() {
-		passed := records[:0]
-		for _, r := range alert.Prefetched(records, (*alert.Record).Load) {
-			if ctx.Err() != nil {
-				return nil
-			}
-			if filter.Match(r.Load().Labels) {
-				passed = append(passed, r)
-			}
-		}
-		records = passed
-	}
-	out := make([]found, 0, len(records))
-	for _, r := range records {
-		if al := r.Load(); !al.Resolved(now) {
-			out = append(out, found{al.Fingerprint, al})
-		}
-	}
-	slices.SortFunc(out, func(x, y found) int {
-		if c := cmp.Compare(x.fingerprint, y.fingerprint); c != 0 {
-			return c
-		}
-		return alert.Compare(x.alert, y.alert)
-	})
-	return out
 }
 
 // gone says in the log that a reader left before the end of an answer.
@@ -168,6 +128,7 @@ func (a *API) getGroups(c echo.Context) error {
 
 func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {
 	b := newBuffer(c.Response())
+	defer b.release()
 	b.b = append(b.b, '[')
 	for i := range groups {
 		if i > 0 {
@@ -188,8 +149,7 @@ func (b *buffer) group(g *dispatcher.GroupView) bool {
 		if i > 0 {
 			b.b = append(b.b, ',')
 		}
-		al := &g.Alerts[i]
-		b.alert(al.Alert, &al.Status, al.Receivers)
+		b.alert(&g.Alerts[i])
 		if !b.spill() {
 			return false
 		}
@@ -197,7 +157,7 @@ func (b *buffer) group(g *dispatcher.GroupView) bool {
 	b.raw(`],"labels":`)
 	b.b = g.Labels.AppendJSON(b.b)
 	b.raw(`,"receiver":`)
-	b.receiver(g.Receiver)
+	b.b = appendReceiver(b.b, g.Receiver)
 	b.raw(`,"routeLabels":`)
 	b.b = alert.NewLabels(g.RouteLabels).AppendJSON(b.b)
 	b.b = append(b.b, '}')

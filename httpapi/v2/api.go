@@ -112,15 +112,13 @@ func (a *API) config() *intake.Config {
 
 // Alerts are the alerts in this node's memory. *alert.Store is one.
 type Alerts interface {
-	// Candidates goes through the alerts that may pass the filter, in any order.
+	// Candidates goes through the alerts that may pass the filter, by fingerprint.
 	Candidates(alert.Filter) iter.Seq[*alert.Record]
 }
 
 // Dispatcher knows where alerts stand. *dispatcher.Dispatcher is one.
 type Dispatcher interface {
-	// Status and Receivers are asked of each alert of a listing.
-	Status(*alert.Alert, time.Time) dispatcher.AlertStatus
-	Receivers(*alert.Alert) []string
+	Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 }
 

@@ -74,7 +74,7 @@ func BenchmarkGetGroups(b *testing.B) {
 	for r := range n.store.All() {
 		a := r.Load()
 		byName[a.Name()] = append(byName[a.Name()], dispatcher.GroupedAlert{
-			Alert: a, Status: dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: oneReceiver,
+			Alert: a, Status: &dispatcher.AlertStatus{State: dispatcher.StateActive}, Receivers: oneReceiver,
 		})
 	}
 	for name, alerts := range byName {

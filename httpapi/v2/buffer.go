@@ -1,7 +1,10 @@
 package v2
 
 import (
+	"encoding/binary"
+	"encoding/hex"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -13,18 +16,24 @@ import (
 
 // buffer is JSON in the making. Text is appended to it and sent in pieces, so
 // that a listing of any length needs little memory and its first bytes leave
-// early.
+// early. One piece is sent while the next is made: the socket takes a third of the time.
 type buffer struct {
-	b    []byte
-	w    http.ResponseWriter
-	rc   *http.ResponseController
-	sent bool
-	err  error
-	// seconds are times that were formatted. Ends and updates lie within a few minutes.
-	seconds [512]struct {
-		unix int64
-		text []byte
+	b []byte
+	// sender sends piece, and owns the fields up to err meanwhile.
+	sender sync.WaitGroup
+	piece  []byte
+	w      http.ResponseWriter
+	rc     *http.ResponseController
+	sent   bool
+	err    error
+
+	// days are dates that were formatted.
+	days [64]struct {
+		midnight int64
+		text     []byte
 	}
+	// urls are generator URLs as JSON. All alerts of a rule have the same.
+	urls map[alert.Symbol][]byte
 }
 
 // A piece is sent when it is longer than sendAt. The reader of a piece has
@@ -39,9 +48,11 @@ const (
 	maxKept = 1 << 20
 )
 
-var buffers = sync.Pool{New: func() any { return &buffer{b: make([]byte, 0, sendAt+room)} }}
+var buffers = sync.Pool{New: func() any {
+	return &buffer{b: make([]byte, 0, sendAt+room), urls: make(map[alert.Symbol][]byte)}
+}}
 
-// newBuffer is an empty buffer that will answer w. Give it back with finish.
+// newBuffer is an empty buffer that will answer w. The caller must defer release.
 func newBuffer(w http.ResponseWriter) *buffer {
 	b, _ := buffers.Get().(*buffer)
 	b.b, b.w, b.rc, b.sent, b.err = b.b[:0], w, http.NewResponseController(w), false, nil
@@ -51,128 +62,121 @@ func newBuffer(w http.ResponseWriter) *buffer {
 // spill sends what is there if it is enough for a piece. It reports whether it
 // makes sense to go on: the reader is still there.
 func (b *buffer) spill() bool {
-	if len(b.b) >= sendAt {
-		b.send()
+	if len(b.b) < sendAt {
+		return true
 	}
-	return b.err == nil
+	if b.sender.Wait(); b.err != nil {
+		return false
+	}
+	b.piece, b.b = b.b, slices.Grow(b.piece[:0], sendAt+room)
+	b.sender.Go(func() { b.send(b.piece) })
+	return true
 }
 
 // send writes one piece. A status of 200 goes before the first.
-func (b *buffer) send() {
-	if b.err == nil {
-		// Where the writer has no deadlines (behind a timeout of the whole
-		// request) that is as good.
-		_ = b.rc.SetWriteDeadline(time.Now().Add(pieceTimeout))
-		if !b.sent {
-			b.w.Header().Set("Content-Type", answer.ContentType)
-			b.w.WriteHeader(http.StatusOK)
-			b.sent = true
-		}
-		_, b.err = b.w.Write(b.b)
+func (b *buffer) send(piece []byte) {
+	// Where the writer has no deadlines (behind a timeout of the whole
+	// request) that is as good.
+	_ = b.rc.SetWriteDeadline(time.Now().Add(pieceTimeout))
+	if !b.sent {
+		b.w.Header().Set("Content-Type", answer.ContentType)
+		b.w.WriteHeader(http.StatusOK)
+		b.sent = true
 	}
-	b.b = b.b[:0]
+	_, b.err = b.w.Write(piece)
 }
 
-// finish ends the answer with a newline and gives the buffer back. The error is
-// that of a reader who is gone.
+// finish ends the answer with a newline. The error is that of a reader who is gone.
 func (b *buffer) finish() error {
+	if b.sender.Wait(); b.err != nil {
+		return b.err
+	}
 	b.b = append(b.b, '\n')
 	if !b.sent {
 		b.w.Header().Set("Content-Length", strconv.Itoa(len(b.b)))
 	}
-	b.send()
-	err := b.err
+	b.send(b.b)
+	return b.err
+}
+
+// release gives the buffer back. Nothing is written after it, also if the handler panics.
+func (b *buffer) release() {
+	b.sender.Wait()
 	b.w, b.rc = nil, nil
-	if cap(b.b) <= maxKept {
+	clear(b.urls)
+	if max(cap(b.b), cap(b.piece)) <= maxKept {
 		buffers.Put(b)
 	}
-	return err
 }
 
 func (b *buffer) raw(s string) { b.b = append(b.b, s...) }
 
-// text appends s as a JSON string. Bytes that are not UTF-8 become U+FFFD.
-func (b *buffer) text(s string) {
-	b.b = alert.AppendJSON(b.b, s)
-}
-
-// texts appends an array of strings.
-func (b *buffer) texts(ss []string) {
-	b.b = append(b.b, '[')
+// appendTexts appends the elements of an array of strings.
+func appendTexts(dst []byte, ss []string) []byte {
 	for i, s := range ss {
 		if i > 0 {
-			b.b = append(b.b, ',')
+			dst = append(dst, ',')
 		}
-		b.text(s)
+		dst = alert.AppendJSON(dst, s)
 	}
-	b.b = append(b.b, ']')
+	return dst
 }
 
-// moment appends a time in nanoseconds since the Unix epoch as a JSON string,
+// appendTime appends a time in nanoseconds since the Unix epoch as a JSON string,
 // in UTC with milliseconds; 0 is the zero time.
-func (b *buffer) moment(ns int64) {
-	if ns == 0 {
-		b.raw(`"0001-01-01T00:00:00.000Z"`)
-		return
+func (b *buffer) appendTime(dst []byte, ns int64) []byte {
+	if ns <= 0 {
+		return alert.Time(ns).AppendFormat(dst, `"2006-01-02T15:04:05.000Z"`)
 	}
-	t := time.Unix(0, ns).UTC()
-	s := &b.seconds[uint64(t.Unix())%uint64(len(b.seconds))]
-	if s.text == nil || s.unix != t.Unix() {
-		s.unix, s.text = t.Unix(), t.AppendFormat(s.text[:0], `"2006-01-02T15:04:05.`)
+	const day = int64(24 * time.Hour)
+	d, midnight := &b.days[ns/day%int64(len(b.days))], ns-ns%day
+	if d.text == nil || d.midnight != midnight {
+		d.midnight, d.text = midnight, alert.Time(ns).AppendFormat(d.text[:0], `"2006-01-02T`)
 	}
-	ms := t.Nanosecond() / 1e6
-	b.b = append(append(b.b, s.text...), '0'+byte(ms/100), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
+	ms := uint32((ns - midnight) / 1e6)
+	h, m, s := ms/3600_000, ms/60_000%60, ms/1000%60
+	return append(append(dst, d.text...), '0'+byte(h/10), '0'+byte(h%10), ':', '0'+byte(m/10), '0'+byte(m%10), ':',
+		'0'+byte(s/10), '0'+byte(s%10), '.', '0'+byte(ms/100%10), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
 }
 
-const hexDigits = "0123456789abcdef"
-
-// fingerprint appends 16 hexadecimal digits as a JSON string.
-func (b *buffer) fingerprint(fp uint64) {
-	b.b = append(b.b, '"')
-	for shift := 60; shift >= 0; shift -= 4 {
-		b.b = append(b.b, hexDigits[fp>>shift&0xf])
+func (b *buffer) appendURL(dst []byte, url alert.Symbol) []byte {
+	const maxURLs, maxBytes = 256, 4 << 10
+	if json, ok := b.urls[url]; ok {
+		return append(dst, json...)
 	}
-	b.b = append(b.b, '"')
+	out := alert.AppendJSON(dst, url.Value())
+	if json := out[len(dst):]; len(b.urls) < maxURLs && len(json) <= maxBytes {
+		b.urls[url] = slices.Clone(json)
+	}
+	return out
 }
 
 // alert appends one alert in Alertmanager's order of fields.
-func (b *buffer) alert(a *alert.Alert, st *dispatcher.AlertStatus, receivers []string) {
-	b.raw(`{"annotations":`)
-	b.b = a.Annotations.AppendJSON(b.b)
-	b.raw(`,"endsAt":`)
-	b.moment(a.EndsAt)
-	b.raw(`,"fingerprint":`)
-	b.fingerprint(a.Fingerprint)
-	b.raw(`,"receivers":[`)
-	for i, r := range receivers {
+func (b *buffer) alert(a *dispatcher.GroupedAlert) {
+	var fingerprint [8]byte
+	binary.BigEndian.PutUint64(fingerprint[:], a.Fingerprint)
+	dst := a.Annotations.AppendJSON(append(b.b, `{"annotations":`...))
+	dst = b.appendTime(append(dst, `,"endsAt":`...), a.EndsAt)
+	dst = hex.AppendEncode(append(dst, `,"fingerprint":"`...), fingerprint[:])
+	dst = append(dst, `","receivers":[`...)
+	for i, r := range a.Receivers {
 		if i > 0 {
-			b.b = append(b.b, ',')
+			dst = append(dst, ',')
 		}
-		b.receiver(r)
+		dst = appendReceiver(dst, r)
 	}
-	b.raw(`],"startsAt":`)
-	b.moment(a.StartsAt)
-	b.raw(`,"status":{"inhibitedBy":`)
-	b.texts(st.InhibitedBy)
-	b.raw(`,"mutedBy":`)
-	b.texts(st.MutedBy)
-	b.raw(`,"silencedBy":`)
-	b.texts(st.SilencedBy)
-	b.raw(`,"state":"`)
-	b.raw(string(st.State))
-	b.raw(`"},"updatedAt":`)
-	b.moment(a.UpdatedAt)
-	if g := a.Generator(); g != "" {
-		b.raw(`,"generatorURL":`)
-		b.text(g)
+	dst = b.appendTime(append(dst, `],"startsAt":`...), a.StartsAt)
+	dst = appendTexts(append(dst, `,"status":{"inhibitedBy":[`...), a.Status.InhibitedBy)
+	dst = appendTexts(append(dst, `],"mutedBy":[`...), a.Status.MutedBy)
+	dst = appendTexts(append(dst, `],"silencedBy":[`...), a.Status.SilencedBy)
+	dst = append(append(dst, `],"state":"`...), a.Status.State...)
+	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.UpdatedAt)
+	if a.Generator() != "" {
+		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.GeneratorURL)
 	}
-	b.raw(`,"labels":`)
-	b.b = a.Labels.AppendJSON(b.b)
-	b.b = append(b.b, '}')
+	b.b = append(a.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
 }
 
-func (b *buffer) receiver(name string) {
-	b.raw(`{"name":`)
-	b.text(name)
-	b.b = append(b.b, '}')
+func appendReceiver(dst []byte, name string) []byte {
+	return append(alert.AppendJSON(append(dst, `{"name":`...), name), '}')
 }

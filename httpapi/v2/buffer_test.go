@@ -1,12 +1,17 @@
 package v2_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
+
+	"tocsin/dispatcher/alert"
 )
 
 // reader takes so many pieces of an answer and then is gone.
@@ -45,5 +50,30 @@ func TestLongAnswersAreSentInPieces(t *testing.T) {
 	n.handler.ServeHTTP(gone, httptest.NewRequest("GET", "/api/v2/alerts", nil))
 	if gone.pieces > 2 || n.disp.asked > 4000 {
 		t.Errorf("%d pieces were sent to a reader who was gone, and %d of 8000 alerts looked at", gone.pieces, n.disp.asked)
+	}
+}
+
+// A listing of several pieces has every alert once, by fingerprint, with its own times and URL.
+func TestLongAnswersAreWhole(t *testing.T) {
+	t.Parallel()
+	n, random := newNode(t), rand.New(rand.NewPCG(1, 2))
+	want := make([]alert.Alert, 3000)
+	for i := range want {
+		want[i] = alert.Of(labelsOf(fmt.Sprint("instance=", i)))
+		want[i].StartsAt, want[i].GeneratorURL = int64(random.Uint64()), alertSymbol(fmt.Sprint(`/"`, i%500))
+	}
+	for some := range slices.Chunk(want, 1000) { // new alerts join those that a listing has sorted
+		n.do("GET", "/api/v2/alerts?filter=a=b", "")
+		n.store.Put(now, some)
+	}
+	slices.SortFunc(want, func(a, b alert.Alert) int { return alert.CompareFingerprint(&a, &b) })
+	var got []struct{ StartsAt, GeneratorURL string }
+	if err := json.Unmarshal(n.do("GET", "/api/v2/alerts", "").Body.Bytes(), &got); err != nil || len(got) != len(want) {
+		t.Fatalf("%d alerts: %v", len(got), err)
+	}
+	for i, a := range want {
+		if start := alert.Time(a.StartsAt).Format("2006-01-02T15:04:05.000Z"); got[i].StartsAt != start || got[i].GeneratorURL != a.Generator() {
+			t.Fatalf("alert %d is %v, want %s %s", i, got[i], start, a.Generator())
+		}
 	}
 }

@@ -158,11 +158,14 @@ func (d *fakeDispatcher) Status(a *alert.Alert, _ time.Time) dispatcher.AlertSta
 
 var oneReceiver, twoReceivers = []string{"team-x"}, []string{"team-y", "team-x"}
 
-func (d *fakeDispatcher) Receivers(a *alert.Alert) []string {
-	if a.Labels.Get("severity") == "both" {
-		return twoReceivers
+func (d *fakeDispatcher) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert {
+	return func(r *alert.Record) dispatcher.GroupedAlert {
+		a := dispatcher.GroupedAlert{Alert: r.Load(), Status: new(d.Status(r.Load(), now)), Receivers: oneReceiver}
+		if a.Labels.Get("severity") == "both" {
+			a.Receivers = twoReceivers
+		}
+		return a
 	}
-	return oneReceiver
 }
 
 // Groups keeps what the filter wants of the groups that the test made.

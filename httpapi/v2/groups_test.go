@@ -24,7 +24,7 @@ func grouped(t *testing.T) *node {
 		}
 		return r.Load()
 	}
-	active := dispatcher.AlertStatus{State: dispatcher.StateActive}
+	active := &dispatcher.AlertStatus{State: dispatcher.StateActive}
 	n.disp.groups = []dispatcher.GroupView{
 		{
 			Receiver: "team-x", Labels: labelsOf("alertname=A"), RouteLabels: map[string]string{"z": "2", "a": "1"},
@@ -37,7 +37,7 @@ func grouped(t *testing.T) *node {
 			Receiver: "team-y", Labels: nil, MutedBy: []string{"night"},
 			Alerts: []dispatcher.GroupedAlert{{
 				Alert:     find("alertname=B"),
-				Status:    dispatcher.AlertStatus{State: dispatcher.StateSuppressed, MutedBy: []string{"night"}},
+				Status:    &dispatcher.AlertStatus{State: dispatcher.StateSuppressed, MutedBy: []string{"night"}},
 				Receivers: twoReceivers,
 			}},
 		},

@@ -268,7 +268,7 @@ func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.AlertRecord
 func (s *alertSaver) everything(yield func(store.AlertRecord) bool) {
 	now := s.now()
 	var body []byte
-	for r := range s.alerts.All() {
+	for r := range s.alerts.Candidates(alert.Filter{}) {
 		a := r.Load()
 		if body = appendSaved(body[:0], a, now); !yield(store.AlertRecord{Hash: uint64(a.Hash), Body: body}) {
 			return

@@ -82,7 +82,7 @@ func (n *Node) openDispatcher() error {
 // dispatcherOptions are what the dispatcher gets of the rest of the node.
 func (n *Node) dispatcherOptions() dispatcher.Options {
 	s := &n.opts.Settings
-	silencer := mute.NewSilencer(func() mute.View { return n.silenceView() })
+	silencer := mute.NewSilencer(n.sharedSilenceView())
 	return dispatcher.Options{
 		Ledger:            n.cluster,
 		Peers:             n.cluster,

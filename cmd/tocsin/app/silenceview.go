@@ -2,6 +2,7 @@ package app
 
 import (
 	"iter"
+	"sync/atomic"
 
 	"tocsin/cluster/offline"
 	"tocsin/dispatcher/mute"
@@ -20,6 +21,20 @@ type silenceView struct {
 
 func (n *Node) silenceView() silenceView {
 	return silenceView{n.machine.View(), n.cluster.Writes().Changes(), n.inherited.Load()}
+}
+
+// sharedSilenceView is silenceView for the Silencer, which asks for every alert. It allocates
+// only when the view has changed.
+func (n *Node) sharedSilenceView() func() mute.View {
+	var last atomic.Pointer[silenceView]
+	return func() mute.View {
+		shared := last.Load()
+		if v := n.silenceView(); shared == nil || *shared != v {
+			shared = new(v)
+			last.Store(shared)
+		}
+		return shared
+	}
 }
 
 // Silence is the silence of that ID.
