@@ -12,7 +12,7 @@ import (
 // firstApply calls itself before the first entry is applied.
 type firstApply func()
 
-func (f firstApply) BeforeLogWrite() error { return nil }
+func (f firstApply) BeforeWrite() error { return nil }
 
 func (f firstApply) BeforeApply() error { f(); return nil }
 

@@ -11,7 +11,7 @@ import (
 // slowApply is a state file that takes its time.
 type slowApply struct{ wait func() }
 
-func (slowApply) BeforeLogWrite() error { return nil }
+func (slowApply) BeforeWrite() error { return nil }
 
 func (s slowApply) BeforeApply() error { s.wait(); return nil }
 

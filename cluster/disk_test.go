@@ -21,7 +21,7 @@ type disk struct {
 
 var _ cluster.DiskFaults = (*disk)(nil)
 
-func (d *disk) BeforeLogWrite() error { return d.wait(&d.hang, &d.log) }
+func (d *disk) BeforeWrite() error { return d.wait(&d.hang, &d.log) }
 
 func (d *disk) BeforeApply() error { return d.wait(&d.hangApply, &d.apply) }
 

@@ -3,7 +3,6 @@
 package fsm_test
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -16,9 +15,9 @@ import (
 	"tocsin/store"
 )
 
-// A batch whose commit fails leaves the view as it was, and comes in whole when
-// the disk is well again.
-func TestFailedCommit(t *testing.T) {
+// A claim is applied without the disk. A change of members needs it. Neither is lost when the
+// disk fails.
+func TestFailedSync(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.db")
 	var file *os.File
 	state, err := store.OpenState(path, store.Options{OpenFile: func(name string, flag int, perm os.FileMode) (*os.File, error) {
@@ -37,11 +36,7 @@ func TestFailedCommit(t *testing.T) {
 	t.Cleanup(r.close)
 	r.do(1, command.PutNode{Node: model.Node{ID: "n1"}})
 	r.do(1, command.PutNode{Node: model.Node{ID: "n1", Name: "x"}})
-	before, index := r.dump(), r.View().Index()
-	told := 0
-	defer r.Observe(func(fsm.Change) { told++ })()
-	changed, cancel := r.Watch(theKey)
-	defer cancel()
+	index := r.View().Index()
 
 	good, err := syscall.Dup(int(file.Fd()))
 	if err != nil {
@@ -57,25 +52,20 @@ func TestFailedCommit(t *testing.T) {
 	batch := []fsm.LogEntry{logged(t, index+1, 1, command.Claim{ClaimRequest: model.ClaimRequest{
 		Key: theKey, Token: token("t"), Node: "n1", Firing: alerts("a"),
 	}})}
-	if _, err := r.ApplyBatch(batch); !errors.Is(err, store.ErrDiskFull) {
-		t.Errorf("applying on a full disk: %v", err)
+	r.apply(batch...)
+	if err := r.Sync(); !errors.Is(err, store.ErrDiskFull) {
+		t.Errorf("a sync on a full disk: %v", err)
 	}
-	if r.View().Index() != index || r.View().ClaimCount() != 0 || !bytes.Equal(r.dump(), before) {
-		t.Error("the view or the file moved although the commit failed")
-	}
-	if told != 0 {
-		t.Error("an observer was told of it")
-	}
-	select {
-	case <-changed:
-		t.Error("a watcher was told of it")
-	default:
+	join := logged(t, index+2, 1, command.PutNode{Node: model.Node{ID: "n2"}})
+	if _, err := r.ApplyBatch([]fsm.LogEntry{join}); !errors.Is(err, store.ErrDiskFull) {
+		t.Errorf("a new member on a full disk: %v", err)
 	}
 	if err := errors.Join(syscall.Dup3(good, int(file.Fd()), syscall.O_CLOEXEC), syscall.Close(good), syscall.Close(full)); err != nil {
 		t.Fatal(err)
 	}
-	if res := r.apply(batch...); res[0][0].Code != command.CodeOK || r.View().ClaimCount() != 1 || told != 1 {
-		t.Errorf("applying it again: %+v, %d changes", res, told)
+	before := r.View()
+	r.close()
+	if v := openReplica(t, path).View(); v.Index() != index+2 || v.ClaimCount() != 1 || v.StateHash() != before.StateHash() {
+		t.Errorf("the file has index %d and %d claims, the view had index %d", v.Index(), v.ClaimCount(), before.Index())
 	}
-	<-changed
 }

@@ -173,8 +173,9 @@ func (s *stage) addAudit(a model.AuditRow) {
 	s.mix('a', wire.Encode(&a))
 	s.fail(s.tx.PutAudit(&a))
 	recent := s.v.recent[max(0, len(s.v.recent)+1-auditMemory):]
-	s.v.recent = append(slices.Clip(recent), refTo(&a))
-	for first := s.tx.FirstAudit(); first != 0 && first+MaxAuditRows <= a.Seq; first++ {
+	s.v.recent = append(recent, refTo(&a)) // older views do not look beyond their length
+	if a.Seq > MaxAuditRows {
+		first := a.Seq - MaxAuditRows
 		s.mix('A', binary.BigEndian.AppendUint64(nil, first))
 		s.fail(s.tx.DeleteAudit(first))
 	}

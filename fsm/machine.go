@@ -49,9 +49,6 @@ type Machine struct {
 	// apply is held by who changes the state. It comes before the locks of the
 	// store and of watch.
 	apply sync.Mutex
-	// doubtful: a commit failed, so the file may be ahead of the view. Guarded
-	// by apply.
-	doubtful bool
 
 	closed atomic.Bool
 }
@@ -92,15 +89,19 @@ func (m *Machine) Knows() uint32 { return m.knows }
 // View is the state as of the last applied batch. It needs no lock.
 func (m *Machine) View() *View { return m.view.Load() }
 
-// ApplyBatch applies entries of the log in one transaction: all of them, or none
-// with an error. An entry that is not newer than the state is skipped, and its
+// ApplyBatch applies entries of the log in one transaction: all of them, or
+// none. An entry that is not newer than the state is skipped, and its
 // commands answer CodeSkipped. There is one slice of results for each entry, in
 // it one result for each command; one CodeInvalid for an entry that no program
 // could read.
 //
+// The ledger and the silences reach the disk with the next Sync; until then the log has them.
+// Other changes are rare, and are synced at once: a node that starts needs its cluster and members
+// before it trusts its log, and no power cut may bring back a token that was revoked.
+//
 // Any error means that this node must stop applying: its disk failed, or the
-// entry needs a newer program (command.ErrTooNew). The view stays as it was. A
-// failed commit may be in the file all the same; the next ApplyBatch finds out.
+// entry needs a newer program (command.ErrTooNew). If only the sync has failed, the
+// batch is applied all the same.
 func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	entries, err := m.decode(batch)
 	if err != nil {
@@ -108,8 +109,8 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	}
 	m.apply.Lock()
 	defer m.apply.Unlock()
-	if err := m.settleDoubt(); err != nil {
-		return nil, err
+	if m.closed.Load() {
+		return nil, ErrClosed
 	}
 	before := m.view.Load()
 	if !slices.ContainsFunc(entries, func(e decoded) bool { return e.Index > before.index }) {
@@ -126,12 +127,14 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 		return err
 	})
 	if err != nil {
-		m.doubtful = true
 		return nil, fmt.Errorf("apply up to log entry %d: %w", batch[len(batch)-1].Index, err)
+	}
+	if change.Config || change.Nodes || change.Records || v.cluster != before.cluster {
+		err = m.Sync()
 	}
 	m.publish(v, change)
 	done(entries, results)
-	return results, nil
+	return results, err
 }
 
 func applyAll(s *stage, entries []decoded) [][]command.Result {
@@ -146,25 +149,11 @@ func applyAll(s *stage, entries []decoded) [][]command.Result {
 	return results
 }
 
-// settleDoubt makes sure that the view is that of the file.
-func (m *Machine) settleDoubt() error {
-	if m.closed.Load() {
-		return ErrClosed
-	}
-	if !m.doubtful {
-		return nil
-	}
-	v, err := m.read()
-	if err != nil {
-		return fmt.Errorf("read the state after a failed commit: %w", err)
-	}
-	m.doubtful = false
-	if before := m.view.Load(); v.index != before.index {
-		m.logger.Warn("a commit that had failed is in the file", "index", v.index, "was", before.index)
-		m.publish(v, everything(before, v))
-	}
-	return nil
-}
+// Sync writes what was applied to the state file. Errors: those of store.State.Sync.
+func (m *Machine) Sync() error { return m.state.Sync() }
+
+// Shrink makes the state file smaller if it is mostly free space.
+func (m *Machine) Shrink() { m.state.Shrink() }
 
 func (m *Machine) read() (v *View, err error) {
 	err = m.state.View(func(tx *store.Tx) error {
@@ -268,7 +257,6 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	m.doubtful = false
 	m.publish(v, everything(m.view.Load(), v))
 	m.metrics.restored()
 	m.logger.Info("state restored from a snapshot", "index", v.index, "cluster", string(v.cluster))

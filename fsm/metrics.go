@@ -28,7 +28,7 @@ func newMetrics(m *Machine, reg prometheus.Registerer) (*metrics, error) {
 		}, []string{"command", "result"}),
 		took: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "tocsin_fsm_apply_duration_seconds",
-			Help:    "How long applying a batch of log entries took, with its sync to disk.",
+			Help:    "How long applying a batch of log entries took.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 15),
 		}),
 		size: prometheus.NewHistogram(prometheus.HistogramOpts{

@@ -4,8 +4,8 @@
 // Commands go in by the log, and the same log makes the same state on every
 // node.
 //
-// A batch of log entries is one transaction on the state file: records, applied
-// index and rolling hash are in it together or not at all. What the file says is
+// A batch of log entries is one transaction on the store: records, applied
+// index and rolling hash are in it together or not at all. What the store says is
 // the truth; a View in memory is made of it at Open, changed beside the
 // transaction, and shown when the transaction is committed. Readers take the
 // View and never a lock.
@@ -103,6 +103,9 @@ func (v *View) Term() uint64 { return v.term }
 // StateHash is a rolling hash over every change up to Index: equal indexes have
 // equal hashes on all nodes, or one of them is wrong (I5).
 func (v *View) StateHash() uint64 { return v.hash }
+
+// HistorySeq is the number of the last row of the delivery history.
+func (v *View) HistorySeq() uint64 { return v.historySeq }
 
 // Cluster is the cluster's name, empty before it is founded.
 func (v *View) Cluster() model.ClusterID { return v.cluster }

@@ -29,14 +29,14 @@ func noError(t rapid.TB, err error) {
 	}
 }
 
-var someRecords = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) store.AlertRecord {
-	return store.AlertRecord{Hash: rapid.Uint64Max(5).Draw(t, "hash"), Body: rapid.SliceOfN(rapid.Byte(), 0, 4).Draw(t, "body")}
+var someRecords = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) store.Record {
+	return store.Record{Key: rapid.Uint64Max(5).Draw(t, "hash"), Body: rapid.SliceOfN(rapid.Byte(), 0, 4).Draw(t, "body")}
 }), 0, 5)
 
-func (m *logModel) apply(records ...store.AlertRecord) {
+func (m *logModel) apply(records ...store.Record) {
 	for _, r := range records {
-		if m.want[r.Hash] = string(r.Body); len(r.Body) == 0 {
-			delete(m.want, r.Hash)
+		if m.want[r.Key] = string(r.Body); len(r.Body) == 0 {
+			delete(m.want, r.Key)
 		}
 	}
 }
@@ -71,10 +71,10 @@ func (m *logModel) Rewrite(t *rapid.T) {
 
 // Fail has the disk refuse a write of which a part is in the file.
 func (m *logModel) Fail(t *rapid.T) {
-	records := func(yield func(store.AlertRecord) bool) {
-		yield(store.AlertRecord{Hash: 1, Body: make([]byte, 70<<10)})
+	records := func(yield func(store.Record) bool) {
+		yield(store.Record{Key: 1, Body: make([]byte, 70<<10)})
 		m.written.Close()
-		yield(store.AlertRecord{Hash: 2})
+		yield(store.Record{Key: 2})
 	}
 	if m.log.Append(records) == nil || m.log.Rewrite(records) == nil {
 		t.Fatal("a write that failed returns no error")
@@ -103,7 +103,7 @@ func (m *logModel) PowerCut(t *rapid.T) {
 
 func (m *logModel) Check(t *rapid.T) {
 	got, n := map[uint64]string{}, 0
-	noError(t, m.log.Read(func(r store.AlertRecord) { got[r.Hash], n = string(r.Body), n+1 }))
+	noError(t, m.log.Read(func(r store.Record) { got[r.Key], n = string(r.Body), n+1 }))
 	if !maps.Equal(got, m.want) || n != len(got) {
 		t.Fatalf("%d records were read: %v, want %v", n, got, m.want)
 	}
@@ -124,7 +124,7 @@ func TestAlertLogNoticesDamage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "alerts.wal")
 	l, err := store.OpenAlertLog(path, store.Options{})
 	noError(t, err)
-	noError(t, l.Append(slices.Values([]store.AlertRecord{{Hash: 1, Body: []byte("firing")}, {Hash: 1, Body: []byte("resolved")}})))
+	noError(t, l.Append(slices.Values([]store.Record{{Key: 1, Body: []byte("firing")}, {Key: 1, Body: []byte("resolved")}})))
 	whole, err := os.ReadFile(path)
 	noError(t, err)
 	for i := range whole {

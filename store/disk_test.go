@@ -76,19 +76,19 @@ func TestDiskFull(t *testing.T) {
 		return nil
 	})
 	update(t, s, func(tx *store.Tx) error { return tx.PutNode(model.Node{ID: "n2"}) })
-	before := dump(t, s)
-	write := func(tx *store.Tx) error { return tx.PutEntry(entry(7)) }
 	d.become("/dev/full", syscall.O_RDWR)
+	noError(t, s.Update(func(tx *store.Tx) error { return tx.PutEntry(entry(7)) }))
+	before := dump(t, s)
 	for range 3 {
-		if err := s.Update(write); !errors.Is(err, store.ErrDiskFull) {
-			t.Fatalf("an update on a full disk: %v", err)
+		if err := s.Sync(); !errors.Is(err, store.ErrDiskFull) {
+			t.Fatalf("a sync on a full disk: %v", err)
 		}
 	}
 	if string(dump(t, s)) != string(before) {
-		t.Error("the state is not what it was before the disk was full")
+		t.Error("a failed sync has changed the state")
 	}
 	d.recover()
-	update(t, s, write)
+	noError(t, s.Sync())
 	if got := len(entries(t, s)); got != 1001 {
 		t.Errorf("%d entries after there was space again", got)
 	}
@@ -108,9 +108,9 @@ func TestDiskReadOnly(t *testing.T) {
 	sample(t, s, "c1", 42, 10)
 	update(t, s, func(tx *store.Tx) error { return tx.DeleteEntry(entry(1).Key) })
 	d.become(path, syscall.O_RDONLY)
-	err := s.Update(func(tx *store.Tx) error { return tx.PutEntry(entry(7)) })
-	if err == nil || errors.Is(err, store.ErrDiskFull) {
-		t.Errorf("an update of a read-only file: %v", err)
+	noError(t, s.Update(func(tx *store.Tx) error { return tx.PutEntry(entry(7)) }))
+	if err := s.Sync(); err == nil || errors.Is(err, store.ErrDiskFull) {
+		t.Errorf("a sync of a read-only file: %v", err)
 	}
 	d.recover()
 	update(t, s, func(tx *store.Tx) error { return tx.PutEntry(entry(7)) })

@@ -63,8 +63,8 @@ func TestRestoreRecords(t *testing.T) {
 			}
 			seqs = append(seqs, a.Seq)
 		}
-		if len(seqs) != 2 || seqs[0] != 3 || tx.FirstAudit() != 2 {
-			t.Errorf("rows are %v, the first is %d", seqs, tx.FirstAudit())
+		if len(seqs) != 2 || seqs[0] != 3 || seqs[1] != 2 {
+			t.Errorf("rows are %v", seqs)
 		}
 		return nil
 	})

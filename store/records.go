@@ -1,86 +1,149 @@
 package store
 
 import (
-	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"iter"
-
-	"go.etcd.io/bbolt"
 
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
 )
 
-// Sends are all records of sends that are kept, by token.
-//
-// Errors: ErrDamaged, ErrClosed.
-func (l *Local) Sends() ([]model.Send, error) {
-	var all []model.Send
-	err := l.db.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketSends).ForEach(func(_, v []byte) error {
-			s, err := decode[model.Send](bucketSends, v)
-			if err == nil {
-				all = append(all, *s)
-			}
-			return err
-		})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read the records of sends: %w", classify(err))
-	}
-	return all, nil
+// Meta is what the state says of itself.
+type Meta struct {
+	// Cluster is empty before the cluster is founded.
+	Cluster model.ClusterID
+	// Index and Term are those of the last log entry that is in, Hash the
+	// rolling hash at it.
+	Index, Term uint64
+	Hash        uint64
+	// MinVersion is the lowest command version that all voters know.
+	MinVersion uint32
+	// SilenceRev is the log index of the last change of any silence.
+	SilenceRev uint64
+	// RevFloor is the highest revision of any ledger entry that was dropped:
+	// new entries start above it, so that no revision comes twice.
+	RevFloor uint64
+	// HistorySeq is the number of the last row of the delivery history.
+	HistorySeq uint64
+	// AuditSeq is the number of the last row of the audit.
+	AuditSeq uint64
 }
 
-// keyConfigFile has the number of a version of the configuration, and the
-// SHA-256 of what the node's own file said when that version came.
-func keyConfigFile(name string) []byte { return []byte("config file " + name) }
-
-// ConfigFileAt is the SHA-256 of what this node's configuration file of a name said when
-// version rev of the cluster's configuration came. If nothing is kept for rev, now
-// is kept and returned. Only the newest answer is kept.
-//
-// Errors: ErrDiskFull, ErrClosed, those of the disk.
-func (l *Local) ConfigFileAt(name string, rev uint64, now [32]byte) (then [32]byte, err error) {
-	then, kept := now, false
-	read := func(tx *bbolt.Tx) error {
-		b := tx.Bucket(bucketNode).Get(keyConfigFile(name))
-		if kept = len(b) == 8+len(then) && numberOf(b[:8]) == rev; kept {
-			copy(then[:], b[8:])
-		}
-		return nil
-	}
-	// An update waits for the disk even if it writes nothing.
-	if err = l.db.View(read); err == nil && !kept {
-		err = l.db.Update(func(tx *bbolt.Tx) error {
-			if err := read(tx); err != nil || kept {
-				return err
-			}
-			return tx.Bucket(bucketNode).Put(keyConfigFile(name), append(number(rev), now[:]...))
-		})
-	}
-	if err != nil {
-		return then, fmt.Errorf("look up what the configuration file said: %w", classify(err))
-	}
-	return then, nil
+// Wire is the form of Meta.
+func (m *Meta) Wire(w *wire.Codec) {
+	wire.Text(w, 1, &m.Cluster)
+	wire.Uint(w, 2, &m.Index)
+	wire.Uint(w, 3, &m.Term)
+	wire.Fixed(w, 4, &m.Hash)
+	wire.Uint(w, 5, &m.MinVersion)
+	wire.Uint(w, 6, &m.SilenceRev)
+	wire.Uint(w, 7, &m.RevFloor)
+	wire.Uint(w, 8, &m.HistorySeq)
+	wire.Uint(w, 9, &m.AuditSeq)
 }
 
-// SetConfigFileAt keeps sum as what the configuration file said when version rev
-// came, in place of what was kept. It writes only if that is something else.
-//
-// Errors: ErrDiskFull, ErrClosed, those of the disk.
-func (l *Local) SetConfigFileAt(name string, rev uint64, sum [32]byte) error {
-	want, known := append(number(rev), sum[:]...), false
-	err := l.db.View(func(tx *bbolt.Tx) error {
-		known = bytes.Equal(tx.Bucket(bucketNode).Get(keyConfigFile(name)), want)
-		return nil
-	})
-	if err == nil && !known {
-		err = l.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketNode).Put(keyConfigFile(name), want) })
+// Meta reads what the state says of itself; zero in a new file.
+func (t *Tx) Meta() (m Meta, err error) {
+	b := t.get(bucketState, keyState)
+	if err := wire.Decode(b, &m); err != nil {
+		return Meta{}, fmt.Errorf("read the state's own record: %w: %w", ErrDamaged, err)
 	}
-	if err != nil {
-		return fmt.Errorf("keep what the configuration file says: %w", classify(err))
+	return m, nil
+}
+
+// PutMeta writes what the state says of itself.
+func (t *Tx) PutMeta(m Meta) error { return t.put(bucketState, keyState, wire.Encode(&m)) }
+
+// PutConfig writes a version of the configuration.
+func (t *Tx) PutConfig(c *model.ConfigVersion) error {
+	return t.put(bucketConfigs, number(c.Rev), wire.Encode(c))
+}
+
+// DeleteConfig drops a version of the configuration.
+func (t *Tx) DeleteConfig(rev uint64) error {
+	return t.delete(bucketConfigs, number(rev))
+}
+
+// Config reads one version of the configuration, nil if it is not kept.
+func (t *Tx) Config(rev uint64) (*model.ConfigVersion, error) {
+	b := t.get(bucketConfigs, number(rev))
+	if b == nil {
+		return nil, nil
 	}
-	return nil
+	return decode[model.ConfigVersion](bucketConfigs.name(), b)
+}
+
+// Configs are the versions of the configuration that are kept, newest first.
+func (t *Tx) Configs() iter.Seq2[*model.ConfigVersion, error] {
+	return decodeAll[model.ConfigVersion](bucketConfigs, t.descend(bucketConfigs, 0))
+}
+
+// PutSilence writes a silence.
+func (t *Tx) PutSilence(s *model.Silence) error {
+	return t.put(bucketSilences, []byte(s.ID), wire.Encode(s))
+}
+
+// DeleteSilence drops a silence.
+func (t *Tx) DeleteSilence(id string) error {
+	return t.delete(bucketSilences, []byte(id))
+}
+
+// Silences are all silences, by ID.
+func (t *Tx) Silences() iter.Seq2[*model.Silence, error] {
+	return decodeAll[model.Silence](bucketSilences, t.ascend(bucketSilences))
+}
+
+// PutEntry writes a ledger entry.
+func (t *Tx) PutEntry(e *model.Entry) error {
+	return t.put(bucketEntries, entryKey(e.Key), wire.Encode(e))
+}
+
+// DeleteEntry drops a ledger entry.
+func (t *Tx) DeleteEntry(k model.DeliveryKey) error {
+	return t.delete(bucketEntries, entryKey(k))
+}
+
+// Entries are all ledger entries, in no order that means anything.
+func (t *Tx) Entries() iter.Seq2[*model.Entry, error] {
+	return decodeAll[model.Entry](bucketEntries, t.ascend(bucketEntries))
+}
+
+// PutNode writes the record of a node.
+func (t *Tx) PutNode(n model.Node) error {
+	return t.put(bucketNodes, []byte(n.ID), wire.Encode(&n))
+}
+
+// DeleteNode drops the record of a node.
+func (t *Tx) DeleteNode(id model.NodeID) error {
+	return t.delete(bucketNodes, []byte(id))
+}
+
+// Nodes are the records of all nodes, by ID.
+func (t *Tx) Nodes() iter.Seq2[*model.Node, error] {
+	return decodeAll[model.Node](bucketNodes, t.ascend(bucketNodes))
+}
+
+// PutDelivery writes a row of the delivery history under its Seq.
+func (t *Tx) PutDelivery(d *model.Delivery) error {
+	return t.put(bucketHistory, number(d.Seq), wire.Encode(d))
+}
+
+// Deliveries are the rows of the delivery history with a Seq below before,
+// newest first; 0 = all.
+func (t *Tx) Deliveries(before uint64) iter.Seq2[*model.Delivery, error] {
+	return decodeAll[model.Delivery](bucketHistory, t.descend(bucketHistory, before))
+}
+
+// OldestDeliveries are the rows of the delivery history, oldest first.
+func (t *Tx) OldestDeliveries() iter.Seq2[*model.Delivery, error] {
+	return decodeAll[model.Delivery](bucketHistory, t.ascend(bucketHistory))
+}
+
+// DeleteDelivery drops a row of the delivery history.
+func (t *Tx) DeleteDelivery(seq uint64) error {
+	return t.delete(bucketHistory, number(seq))
 }
 
 // PutRecord writes a record.
@@ -90,12 +153,12 @@ func (t *Tx) PutRecord(r *model.Record) error {
 
 // DeleteRecord drops a record.
 func (t *Tx) DeleteRecord(k model.RecordKind, name string) error {
-	return t.tx.Bucket(bucketRecords).Delete(recordKey(k, name))
+	return t.delete(bucketRecords, recordKey(k, name))
 }
 
 // Records are all records, by kind, then by name.
 func (t *Tx) Records() iter.Seq2[*model.Record, error] {
-	return ascend[model.Record](t, bucketRecords)
+	return decodeAll[model.Record](bucketRecords, t.ascend(bucketRecords))
 }
 
 // PutAudit writes a row of the audit under its Seq.
@@ -105,26 +168,52 @@ func (t *Tx) PutAudit(a *model.AuditRow) error {
 
 // Audit are the rows of the audit with a Seq below before, newest first; 0 = all.
 func (t *Tx) Audit(before uint64) iter.Seq2[*model.AuditRow, error] {
-	if before == 0 {
-		return descend[model.AuditRow](t, bucketAudit, nil)
-	}
-	return descend[model.AuditRow](t, bucketAudit, number(before))
-}
-
-// FirstAudit is the Seq of the oldest row of the audit, 0 if there is none.
-func (t *Tx) FirstAudit() uint64 {
-	k, _ := t.tx.Bucket(bucketAudit).Cursor().First()
-	if k == nil {
-		return 0
-	}
-	return numberOf(k)
+	return decodeAll[model.AuditRow](bucketAudit, t.descend(bucketAudit, before))
 }
 
 // DeleteAudit drops a row of the audit.
 func (t *Tx) DeleteAudit(seq uint64) error {
-	return t.tx.Bucket(bucketAudit).Delete(number(seq))
+	return t.delete(bucketAudit, number(seq))
 }
 
 func recordKey(k model.RecordKind, name string) []byte {
 	return append([]byte{byte(k)}, name...)
+}
+
+// entryKey is where an entry is kept: a hash, because a group's labels may be
+// longer than bbolt lets a key be.
+func entryKey(k model.DeliveryKey) []byte {
+	sum := sha256.Sum256(wire.Encode(&k))
+	return sum[:]
+}
+
+// number is a key that sorts as the number does.
+func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+func numberOf(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
+
+// record is a pointer to a T that can be read.
+type record[T any] interface {
+	*T
+	wire.Value
+}
+
+func decode[T any, P record[T]](bucket, b []byte) (*T, error) {
+	v := new(T)
+	if err := wire.Decode(b, P(v)); err != nil {
+		return nil, fmt.Errorf("read from %s: %w: %w", bucket, ErrDamaged, err)
+	}
+	return v, nil
+}
+
+// decodeAll decodes the values, up to the first that is damaged.
+func decodeAll[T any, P record[T]](b bucket, records iter.Seq2[[]byte, []byte]) iter.Seq2[*T, error] {
+	return func(yield func(*T, error) bool) {
+		name := b.name()
+		for _, value := range records {
+			if v, err := decode[T, P](name, value); !yield(v, err) || err != nil {
+				return
+			}
+		}
+	}
 }

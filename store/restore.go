@@ -9,21 +9,10 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
 	"iter"
-	"os"
 
 	"go.etcd.io/bbolt"
 )
-
-// What a restore keeps beside the live file while it is under way.
-const (
-	suffixRestoring = ".restoring"
-	suffixPrevious  = ".previous"
-)
-
-// restoreBatch is how many bytes of records one transaction of a restore holds.
-const restoreBatch = 8 << 20
 
 // Restore replaces the whole state by a snapshot. check looks at the new state
 // before it takes the old one's place; nil = no look. Whatever fails, the old
@@ -33,15 +22,22 @@ const restoreBatch = 8 << 20
 // has no cluster yet), ErrDamaged, ErrDiskFull, ErrClosed, that of check, those
 // of r and of the disk.
 func (s *State) Restore(r io.Reader, check func(*Tx) error) error {
-	s.write.Lock()
-	defer s.write.Unlock()
+	s.db.write.Lock()
+	defer s.db.write.Unlock()
+	s.updating.Lock()
+	defer s.updating.Unlock()
 	if err := s.restore(r, check); err != nil {
-		return fmt.Errorf("restore %s: %w", s.path, err)
+		return fmt.Errorf("restore %s: %w", s.db.path, err)
 	}
 	return nil
 }
 
 func (s *State) restore(r io.Reader, check func(*Tx) error) error {
+	// No reader may see changes of the old state on top of the new file.
+	if err := s.commit(s.unsynced.Load()); err != nil {
+		return err
+	}
+	s.unsynced.Store(newUnsynced())
 	var mine Meta
 	err := s.View(func(tx *Tx) (err error) {
 		mine, err = tx.Meta()
@@ -58,43 +54,22 @@ func (s *State) restore(r io.Reader, check func(*Tx) error) error {
 	if mine.Cluster != "" && h.Cluster != mine.Cluster {
 		return fmt.Errorf("%w: of %q, not of %q", ErrOtherCluster, h.Cluster, mine.Cluster)
 	}
-	temp := s.path + suffixRestoring
-	if err := s.build(temp, in, h, check); err != nil {
-		return errors.Join(err, removeIfThere(temp))
-	}
-	return s.swap(temp)
-}
-
-// build makes a checked and synced state file of a snapshot.
-func (s *State) build(temp string, in *sumReader, h Header, look func(*Tx) error) error {
-	if err := removeIfThere(temp); err != nil {
-		return err
-	}
-	// One sync at the end is enough for a file that nobody relies on before.
-	o := s.o
-	o.NoSync = true
-	db, err := openFile(temp, o, stateLayout)
-	if err != nil {
-		return err
-	}
-	err = fill(db, in, h)
-	if err == nil {
-		err = check(db)
-	}
-	if err == nil {
-		err = db.View(func(tx *bbolt.Tx) error { return examine(&Tx{tx}, h, look) })
-	}
-	if err == nil && !s.o.NoSync {
-		err = db.Sync()
-	}
-	return classify(errors.Join(err, db.Close()))
+	return s.db.replace(func(db *bbolt.DB) error {
+		if err := db.Update(stateLayout.create); err != nil {
+			return err
+		}
+		if err := fill(db, in, h); err != nil {
+			return err
+		}
+		return db.View(func(tx *bbolt.Tx) error { return examine(&Tx{file: tx, unsynced: newUnsynced()}, h, check) })
+	})
 }
 
 // fill copies the records of a snapshot into db and checks its checksum.
 func fill(db *bbolt.DB, in *sumReader, h Header) error {
 	for left := h.Length; left > 0; {
 		err := db.Update(func(tx *bbolt.Tx) error {
-			for n := uint64(0); left > 0 && n < restoreBatch; {
+			for n := uint64(0); left > 0 && n < copyBatch; {
 				got, err := copyRecord(tx, in, left)
 				if err != nil {
 					return err
@@ -197,44 +172,6 @@ func readable[T any](records iter.Seq2[T, error]) error {
 		if err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// swap puts the file temp in the place of the live one. The old one stays open
-// for those who still read it.
-func (s *State) swap(temp string) error {
-	previous := s.path + suffixPrevious
-	if err := os.Rename(s.path, previous); err != nil {
-		return errors.Join(err, removeIfThere(temp))
-	}
-	undo := func(err error) error {
-		return errors.Join(err, os.Rename(previous, s.path), syncFolder(s.path), removeIfThere(temp))
-	}
-	if err := os.Rename(temp, s.path); err != nil {
-		return undo(err)
-	}
-	if err := syncFolder(s.path); err != nil {
-		return undo(err)
-	}
-	db, err := openFile(s.path, s.o, stateLayout)
-	if err != nil {
-		return undo(err)
-	}
-	s.mu.Lock()
-	old := s.live
-	s.live = &handle{db: db, uses: 1}
-	s.mu.Unlock()
-	// The new state is in place: what is left of the old one is only litter.
-	if err := errors.Join(s.release(old), removeIfThere(previous)); err != nil {
-		s.o.logger().Warn("could not clear away what a restore replaced", "file", previous, "err", err)
-	}
-	return nil
-}
-
-func removeIfThere(path string) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -9,9 +10,8 @@ import (
 	"hash"
 	"io"
 
-	"go.etcd.io/bbolt"
-
 	"tocsin/fsm/model"
+	"tocsin/fsm/wire"
 )
 
 // SnapshotFormat is the version of the snapshot's own form, beside the Schema
@@ -38,24 +38,19 @@ type Header struct {
 // Snapshot is a read transaction, held until Release: the state at one index.
 // Its methods are for one goroutine.
 type Snapshot struct {
-	s    *State
-	h    *handle
-	tx   *bbolt.Tx
+	tx   *Tx
+	end  func() error
 	meta Meta
 }
 
 // Snapshot holds the state as it is now.
 func (s *State) Snapshot() (*Snapshot, error) {
-	h, err := s.acquire()
+	tx, end, err := s.begin()
 	if err != nil {
 		return nil, fmt.Errorf("take a snapshot: %w", err)
 	}
-	tx, err := h.db.Begin(false)
-	if err != nil {
-		return nil, fmt.Errorf("take a snapshot: %w", errors.Join(classify(err), s.release(h)))
-	}
-	snap := &Snapshot{s: s, h: h, tx: tx}
-	if snap.meta, err = (&Tx{tx}).Meta(); err != nil {
+	snap := &Snapshot{tx: tx, end: end}
+	if snap.meta, err = tx.Meta(); err != nil {
 		return nil, fmt.Errorf("take a snapshot: %w", errors.Join(err, snap.Release()))
 	}
 	return snap, nil
@@ -69,9 +64,8 @@ func (s *Snapshot) Release() error {
 	if s.tx == nil {
 		return nil
 	}
-	err := s.tx.Rollback()
 	s.tx = nil
-	return errors.Join(err, s.s.release(s.h))
+	return s.end()
 }
 
 // WriteTo streams header, records and checksum. It may be called again.
@@ -125,12 +119,11 @@ func (s *Snapshot) write(w *bufio.Writer) error {
 // records walks all records, bucket by bucket, key by key: equal states are
 // equal bytes, whatever happened in the file before.
 func (s *Snapshot) records(each func(bucket byte, k, v []byte) error) error {
-	for i, name := range stateLayout.buckets {
-		err := s.tx.Bucket([]byte(name)).ForEach(func(k, v []byte) error {
-			return each(byte(i), k, v)
-		})
-		if err != nil {
-			return err
+	for i := range stateLayout.buckets {
+		for k, v := range s.tx.ascend(bucket(i)) {
+			if err := each(byte(i), k, v); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -216,4 +209,101 @@ func (w *sumWriter) Write(b []byte) (int, error) {
 	w.n += int64(n)
 	w.sum.Write(b[:n])
 	return n, err
+}
+
+// Summary is what a snapshot holds.
+type Summary struct {
+	Header Header
+	Meta   Meta
+	// ConfigRev is the newest version of the configuration, 0 if there is none;
+	// Claims are the entries with a live claim.
+	ConfigRev uint64
+	Claims    uint64
+	// Counts are the records by bucket: configs, silences, entries, nodes,
+	// history, and those of newer schemas.
+	Counts map[string]uint64
+	// Bytes and Sum are the length and the SHA-256 of the whole snapshot.
+	Bytes int64
+	Sum   [sha256.Size]byte
+}
+
+// Summarise reads a snapshot to its end and believes nothing in it: every
+// record is read as it would be for a restore, and the checksum is compared. It
+// makes no file.
+//
+// Errors: ErrNotSnapshot, ErrNewerSchema, ErrDamaged, those of r.
+func Summarise(r io.Reader) (Summary, error) {
+	whole := &sumWriter{w: io.Discard, sum: sha256.New()}
+	in := &sumReader{r: bufio.NewReaderSize(io.TeeReader(r, whole), 1<<16), sum: sha256.New()}
+	s := Summary{Counts: make(map[string]uint64)}
+	if err := s.read(in); err != nil {
+		return Summary{}, fmt.Errorf("read a snapshot: %w", err)
+	}
+	s.Bytes = whole.n
+	whole.sum.Sum(s.Sum[:0])
+	return s, nil
+}
+
+func (s *Summary) read(in *sumReader) (err error) {
+	if s.Header, err = readHeader(in); err != nil {
+		return err
+	}
+	var bucket byte
+	var last []byte
+	for left := s.Header.Length; left > 0; {
+		at, b, k, n, err := readRecord(in, left)
+		if err != nil {
+			return err
+		}
+		if at < bucket || at == bucket && last != nil && bytes.Compare(last, b[:k]) >= 0 {
+			return fmt.Errorf("%w: its records are out of order", ErrDamaged)
+		}
+		bucket, last = at, b[:k]
+		if err := s.count(stateLayout.buckets[at], b[:k], b[k:]); err != nil {
+			return err
+		}
+		left -= n
+	}
+	if err := checkSum(in); err != nil {
+		return err
+	}
+	if _, err := in.r.ReadByte(); err != io.EOF {
+		return fmt.Errorf("%w: there is something behind its end", ErrDamaged)
+	}
+	if m, h := s.Meta, s.Header; m.Cluster != h.Cluster || m.Index != h.Index || m.Term != h.Term {
+		return fmt.Errorf("%w: its header is not that of its records", ErrDamaged)
+	}
+	return nil
+}
+
+// count reads one record and counts it.
+func (s *Summary) count(bucket string, key, value []byte) (err error) {
+	s.Counts[bucket]++
+	switch bucket {
+	case "state":
+		err = wire.Decode(value, &s.Meta)
+	case "configs":
+		var c model.ConfigVersion
+		err = wire.Decode(value, &c)
+		s.ConfigRev = max(s.ConfigRev, c.Rev)
+	case "silences":
+		err = wire.Decode(value, new(model.Silence))
+	case "entries":
+		var e model.Entry
+		if err = wire.Decode(value, &e); e.Claim != nil {
+			s.Claims++
+		}
+	case "nodes":
+		err = wire.Decode(value, new(model.Node))
+	case "history":
+		err = wire.Decode(value, new(model.Delivery))
+	case "records":
+		err = wire.Decode(value, new(model.Record))
+	case "audit":
+		err = wire.Decode(value, new(model.AuditRow))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: a record of %s: %w", ErrDamaged, bucket, err)
+	}
+	return nil
 }

@@ -241,9 +241,9 @@ func TestInterruptedRestore(t *testing.T) {
 		name string
 		left func()
 	}{
-		{"before the first rename", func() { write(path + ".restoring") }},
+		{"before the first rename", func() { write(path + ".new") }},
 		{"between the renames", func() {
-			write(path + ".restoring")
+			write(path + ".new")
 			if err := os.Rename(path, path+".previous"); err != nil {
 				t.Fatal(err)
 			}

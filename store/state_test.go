@@ -117,10 +117,6 @@ func TestOrderOfRecords(t *testing.T) {
 			}
 			break
 		}
-		d, err := tx.FirstDelivery()
-		if err != nil || d.Seq != 2 {
-			t.Errorf("the oldest row is %v, %v", d, err)
-		}
 		c, err := tx.Config(1000)
 		if c != nil || err != nil {
 			t.Errorf("a version that is not there is %v, %v", c, err)

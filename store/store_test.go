@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -32,7 +33,7 @@ func statePath(t *testing.T) string { return filepath.Join(t.TempDir(), "data", 
 
 func update(t *testing.T, s *store.State, fn func(*store.Tx) error) {
 	t.Helper()
-	if err := s.Update(fn); err != nil {
+	if err := errors.Join(s.Update(fn), s.Sync()); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -17,9 +17,9 @@ import (
 // Raft has applied it.
 type adapter struct {
 	machine *fsm.Machine
-	dog     *watchdog
-	faults  DiskFaults
-	fail    func(error) // returns after the node can no longer be heard
+	disk    *guard
+	// applied gets a value after each batch.
+	applied chan struct{}
 	// committed is called before each batch, so that followers apply it while the leader does.
 	committed func()
 
@@ -42,10 +42,7 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 	a.committed()
 	batch := make([]fsm.LogEntry, len(logs))
 	for i, l := range logs {
-		batch[i] = fsm.LogEntry{Index: l.Index, Term: l.Term}
-		if l.Type == raft.LogCommand {
-			batch[i].Data = l.Data
-		}
+		batch[i] = forMachine(l)
 	}
 	results, err := a.apply(batch)
 	out := make([]any, len(logs))
@@ -60,29 +57,44 @@ func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 	return out
 }
 
+// forMachine leaves out the data of Raft's own entries.
+func forMachine(l *raft.Log) fsm.LogEntry {
+	e := fsm.LogEntry{Index: l.Index, Term: l.Term}
+	if l.Type == raft.LogCommand {
+		e.Data = l.Data
+	}
+	return e
+}
+
 func (a *adapter) apply(batch []fsm.LogEntry) ([][]command.Result, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.failed != nil {
 		return nil, a.failed
 	}
-	done := a.dog.watch("apply to the state file")
+	done := a.disk.dog.watch("apply to the state file")
 	defer done()
-	a.stuck.Store(batch[len(batch)-1].Index)
-	var err error
+	last := batch[len(batch)-1].Index
+	a.stuck.Store(last)
+	// First, so that a restart without a quorum finds all that anybody has seen: see Contents.Committed.
+	err := a.disk.file.SetCommitted(last)
 	var results [][]command.Result
-	if a.faults != nil {
-		err = a.faults.BeforeApply()
+	if err == nil && a.disk.faults != nil {
+		err = a.disk.faults.BeforeApply()
 	}
 	if err == nil {
 		results, err = a.machine.ApplyBatch(batch)
 	}
 	if err != nil {
-		a.failed = fmt.Errorf("%w: apply entries %d to %d: %w", ErrStorage, batch[0].Index, batch[len(batch)-1].Index, err)
-		a.fail(a.failed)
+		a.failed = fmt.Errorf("%w: apply entries %d to %d: %w", ErrStorage, batch[0].Index, last, err)
+		a.disk.fail(a.failed)
 		return nil, a.failed
 	}
 	a.stuck.Store(0)
+	select {
+	case a.applied <- struct{}{}:
+	default:
+	}
 	return results, nil
 }
 

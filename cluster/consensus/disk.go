@@ -2,19 +2,23 @@ package consensus
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"tocsin/cluster/clock"
+	"tocsin/store"
 )
 
 // guard stands between Raft and its file: every write is timed, and the first
 // that fails takes the node out of Raft (I15). Raft by itself would go on as a
 // follower that acknowledges nothing, or panic where it keeps its term.
 type guard struct {
-	file   *raftboltdb.BoltStore
+	file   *store.RaftLog
 	dog    *watchdog
 	faults DiskFaults
 	fail   func(error) // returns after the node can no longer be heard
@@ -30,7 +34,7 @@ func (g *guard) write(what string, f func() error) error {
 	defer done()
 	var err error
 	if g.faults != nil {
-		err = g.faults.BeforeLogWrite()
+		err = g.faults.BeforeWrite()
 	}
 	if err == nil {
 		err = f()
@@ -43,49 +47,94 @@ func (g *guard) write(what string, f func() error) error {
 }
 
 // FirstIndex is the index of the oldest entry, 0 if there is none.
-func (g *guard) FirstIndex() (uint64, error) { return g.file.FirstIndex() }
+func (g *guard) FirstIndex() (uint64, error) {
+	first, _ := g.file.Bounds()
+	return first, nil
+}
 
 // LastIndex is the index of the newest entry, 0 if there is none.
-func (g *guard) LastIndex() (uint64, error) { return g.file.LastIndex() }
+func (g *guard) LastIndex() (uint64, error) {
+	_, last := g.file.Bounds()
+	return last, nil
+}
 
 // GetLog reads an entry.
-func (g *guard) GetLog(index uint64, log *raft.Log) error { return g.file.GetLog(index, log) }
+func (g *guard) GetLog(index uint64, log *raft.Log) (err error) {
+	if *log, err = readEntry(g.file, index); errors.Is(err, store.ErrNoEntry) {
+		return raft.ErrLogNotFound
+	}
+	return err
+}
 
 // StoreLog appends an entry.
 func (g *guard) StoreLog(log *raft.Log) error { return g.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs appends entries.
 func (g *guard) StoreLogs(logs []*raft.Log) error {
-	return g.write("append to the raft log", func() error { return g.file.StoreLogs(logs) })
-}
-
-// DeleteRange drops entries.
-func (g *guard) DeleteRange(from, to uint64) error {
-	return g.write("truncate the raft log", func() error { return g.file.DeleteRange(from, to) })
-}
-
-// Set keeps a value: the node's ID, or its vote.
-func (g *guard) Set(key, val []byte) error {
-	return g.write("keep the raft vote", func() error { return g.file.Set(key, val) })
-}
-
-// Get reads a value.
-func (g *guard) Get(key []byte) ([]byte, error) { return g.file.Get(key) }
-
-// SetUint64 keeps a number. Raft panics if it cannot keep its term. But fail has
-// silenced this instance before it returns, so nothing that it does with a term
-// that is not on disk can be heard, and it is told that all is well until it is
-// shut down.
-func (g *guard) SetUint64(key []byte, val uint64) error {
-	err := g.write("keep the raft term", func() error { return g.file.SetUint64(key, val) })
-	if err != nil && string(key) == "CurrentTerm" {
-		return nil
+	records := make([]store.Record, len(logs))
+	for i, l := range logs {
+		records[i] = recordOf(l)
 	}
-	return err
+	return g.write("append to the raft log", func() error { return g.file.Append(records...) })
 }
 
-// GetUint64 reads a number.
-func (g *guard) GetUint64(key []byte) (uint64, error) { return g.file.GetUint64(key) }
+// DeleteRange drops the newest entries after a conflict, or the oldest after a snapshot. The
+// latter only frees space, so it may take long or fail: Raft tries again at the next snapshot.
+func (g *guard) DeleteRange(from, to uint64) error {
+	if _, last := g.file.Bounds(); to < last {
+		return g.file.DropBefore(to + 1)
+	}
+	return g.write("truncate the raft log", func() error { return g.file.DropFrom(from) })
+}
+
+// Set keeps a value: the node's ID, its term or its vote.
+func (g *guard) Set(key, val []byte) error {
+	return g.write("keep the raft term and vote", func() error { return g.file.SetValue(string(key), val) })
+}
+
+// Get reads a value, nil if there is none.
+func (g *guard) Get(key []byte) ([]byte, error) {
+	values, err := g.file.Values()
+	return values[string(key)], err
+}
+
+// SetUint64 keeps a number. Raft panics if it cannot keep its term, so that error is hidden from
+// it. This is safe: fail has cut the instance off, so no node hears what it does with the term.
+func (g *guard) SetUint64(key []byte, val uint64) error {
+	if err := g.Set(key, binary.AppendUvarint(nil, val)); string(key) != keyTerm {
+		return err
+	}
+	return nil
+}
+
+// GetUint64 reads a number, 0 if there is none.
+func (g *guard) GetUint64(key []byte) (uint64, error) {
+	b, err := g.Get(key)
+	n, _ := binary.Uvarint(b)
+	return n, err
+}
+
+// stateSyncDelay is how long applied entries wait for others, to share a sync of the state file.
+// The log has them meanwhile.
+const stateSyncDelay = time.Second
+
+// syncState syncs the state file after entries were applied, until ctx ends.
+func (e *engine) syncState(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-e.state.applied:
+		}
+		if clock.Sleep(ctx, stateSyncDelay) && e.syncStateOnce() == nil {
+			e.state.machine.Shrink()
+		}
+	}
+}
+
+func (e *engine) syncStateOnce() error {
+	return e.disk.write("sync the state file", e.state.machine.Sync)
+}
 
 // watchdog reports writes that take too long. A leader with a hung disk would otherwise stay
 // leader: its heartbeats come from other goroutines, so no follower starts an election (I15).

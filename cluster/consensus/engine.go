@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"tocsin/fsm"
 	"tocsin/fsm/model"
-
-	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"tocsin/store"
 )
 
 // Raft's numbers, with the reasons where they are not the library's own.
@@ -21,8 +21,8 @@ const (
 	// trailingLogs must never be small: below 10240 a node that rejoins can
 	// restore the same snapshot for ever, which is a known defect of hashicorp/raft.
 	trailingLogs = 20480
-	// Snapshots only compact the log and help others catch up; the state file
-	// itself is durable.
+	// Snapshots only compact the log and help others catch up. A restart begins
+	// with the state file.
 	snapshotThreshold = 32768
 	snapshotInterval  = 5 * time.Minute
 	logCacheSize      = 512
@@ -47,7 +47,7 @@ type engine struct {
 	id      model.NodeID
 	raft    *raft.Raft
 	trans   *holdingTransport
-	file    *raftboltdb.BoltStore
+	file    *store.RaftLog
 	disk    *guard
 	state   *adapter
 	stream  *streamLayer
@@ -55,6 +55,7 @@ type engine struct {
 	failed  chan struct{}
 	// unreadable gets a value when a snapshot cannot be read.
 	unreadable chan struct{}
+	syncing    sync.WaitGroup
 
 	mu      sync.Mutex // guards the rest
 	cause   error
@@ -65,7 +66,7 @@ type engine struct {
 
 // openEngine opens the raft folder and starts Raft on it.
 func (r *Raft) openEngine() (*engine, error) {
-	file, err := raftboltdb.New(raftboltdb.Options{Path: r.opts.Files.Log(), MsgpackUseNewTimeFormat: true})
+	file, err := store.OpenRaftLog(r.opts.Files.Log(), store.Options{})
 	if err != nil {
 		return nil, fmt.Errorf("%w: open the raft log: %w", ErrStorage, err)
 	}
@@ -80,7 +81,7 @@ func (r *Raft) openEngine() (*engine, error) {
 	}
 	dog := &watchdog{limit: r.opts.Timing.Stall, onStall: e.fail}
 	e.disk = &guard{file: file, dog: dog, faults: r.opts.Disk, fail: e.fail}
-	e.state = &adapter{machine: r.opts.Machine, dog: dog, faults: r.opts.Disk, fail: e.fail, mu: NewChanMutex()}
+	e.state = &adapter{machine: r.opts.Machine, disk: e.disk, applied: make(chan struct{}, 1), mu: NewChanMutex()}
 	e.stream = newStreamLayer(r.opts.Port, r.opts.Others.Address(r.opts.Self))
 	if err := e.start(r); err != nil {
 		return nil, errors.Join(err, e.stream.Close(), file.Close())
@@ -89,8 +90,11 @@ func (r *Raft) openEngine() (*engine, error) {
 }
 
 func (e *engine) start(r *Raft) error {
-	// This also shows whether the disk takes writes.
-	if err := Sign(e.disk, r.opts.Self); err != nil {
+	// These also show whether the disk takes writes.
+	if err := e.disk.Set([]byte(keyNode), []byte(r.opts.Self)); err != nil {
+		return err
+	}
+	if err := e.syncStateOnce(); err != nil {
 		return err
 	}
 	files, err := r.opts.Files.Snapshots()
@@ -120,6 +124,7 @@ func (e *engine) start(r *Raft) error {
 		return errors.Join(fmt.Errorf("%w: start raft: %w", ErrStorage, err), e.trans.Close())
 	}
 	e.trans.raft.Store(e.raft)
+	e.syncing.Go(func() { e.syncState(e.stream.ctx) })
 	return nil
 }
 
@@ -233,7 +238,8 @@ func (e *engine) close() error {
 		e.answered()
 	}
 	err := e.raft.Shutdown().Error()
-	return errors.Join(err, e.stream.Close(), e.file.Close())
+	e.syncing.Wait()
+	return errors.Join(err, e.state.machine.Sync(), e.stream.Close(), e.file.Close())
 }
 
 // answered waits for the futures of an instance that closes, for idleTime at most.

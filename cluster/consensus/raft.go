@@ -14,8 +14,8 @@
 //   - I4: a claim ends only by a command in the log. The leader times claims on its monotonic clock and
 //     proposes their expiry; a new leader gives every live claim its full time again.
 //   - I12: failover within the election timeouts given in Timing.
-//   - I14: Propose returns after this node's own state machine has applied the commands; by then the Raft
-//     and state files are synced.
+//   - I14: Propose returns after this node's own state machine has applied the commands; by then a
+//     majority has synced its log. The state file follows within a second, and a restart replays the rest.
 //   - I15: a node whose disk fails or hangs stops answering within the stall timeout, so that the others
 //     elect a leader, and recovers by itself.
 //
@@ -334,9 +334,9 @@ func (t *Timing) Fill() error {
 	return nil
 }
 
-// DiskFaults stands before every write to the Raft log and to the state file,
+// DiskFaults stands before every synced write and before every batch that is applied,
 // so that tests can make a disk slow, hung or full. An error fails the write.
 type DiskFaults interface {
-	BeforeLogWrite() error
+	BeforeWrite() error
 	BeforeApply() error
 }

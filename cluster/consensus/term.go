@@ -167,10 +167,18 @@ const (
 
 // runGC deletes old data.
 func (t *Term) runGC() {
+	seen := t.r.opts.Machine.View().HistorySeq()
 	for clock.Sleep(t.ctx, gcInterval) {
+		// One command drops a limited number of rows, and more may have come.
+		added := t.r.opts.Machine.View().HistorySeq() - seen
+		seen += added
 		before := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
 		gc := command.GC{SilencesBefore: before, EntriesBefore: before, HistoryBefore: before, HistoryMax: historyMax}
-		if _, err := t.Propose(t.ctx, gc); err != nil && t.ctx.Err() == nil {
+		var err error
+		for n := uint64(0); n <= added && err == nil; n += command.MaxGCRows {
+			_, err = t.Propose(t.ctx, gc)
+		}
+		if err != nil && t.ctx.Err() == nil {
 			t.r.log.Warn("dropping old state failed; the next try is in a minute", "err", err)
 		}
 	}

@@ -212,7 +212,7 @@ func (f Folder) apply(m *fsm.Machine, cmds []command.Command) error {
 			return err
 		}
 	}
-	return nil
+	return m.Sync() // no log has them
 }
 
 // auditedCommand is a command with its audit entry.

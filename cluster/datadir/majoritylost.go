@@ -167,7 +167,7 @@ func (f Folder) makeOnlyVoter() (out Result, err error) {
 	if out.Backup, err = f.keep(IdentityFile, StateFile, Raft); err != nil {
 		return out, err
 	}
-	if out.Replayed, err = n.raft.Replay(n.machine, raft); err != nil {
+	if out.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
 		return out, err
 	}
 	cmds, doubted := backup.ForNewCluster(n.machine.View())

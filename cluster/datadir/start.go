@@ -46,7 +46,7 @@ func (s *Start) Identify() (Identity, error) {
 	if err := s.Raft.Make(); err != nil {
 		return Identity{}, err
 	}
-	if s.raft, s.damage = s.Raft.Read(); s.damage != nil && !errors.Is(s.damage, consensus.ErrDamaged) {
+	if s.raft, s.damage = s.Raft.Read(); s.damage != nil && !errors.Is(s.damage, store.ErrDamaged) {
 		return Identity{}, s.damage
 	}
 	p, err := readIdentitySources(s.Dir, s.raft)
@@ -82,6 +82,10 @@ func (s *Start) Repair(id Identity) (_ Identity, fresh bool, err error) {
 		lost = s.missing(s.raft)
 	}
 	if lost == nil {
+		// The state file lags behind the log. Raft would replay only when it has a leader.
+		if _, err := s.Raft.Replay(s.Machine, s.raft, s.raft.Committed); err != nil {
+			s.Logger.Warn("the raft log could not be replayed; the state may be old until there is a quorum", "err", err)
+		}
 		return s.identity, false, nil
 	}
 	aside, err := store.SetAside(s.Raft.Dir, s.Now())

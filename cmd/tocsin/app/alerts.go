@@ -74,7 +74,7 @@ func appendSaved(dst []byte, a *alert.Alert, now time.Time) []byte {
 }
 
 // readSaved is the saved alert as it is for a process that starts at now.
-func readSaved(r store.AlertRecord, now time.Time) (alert.Alert, error) {
+func readSaved(r store.Record, now time.Time) (alert.Alert, error) {
 	if len(r.Body) == 0 || r.Body[0] > savedOver {
 		return alert.Alert{}, fmt.Errorf("%w: its first byte", errSavedAlert)
 	}
@@ -82,7 +82,7 @@ func readSaved(r store.AlertRecord, now time.Time) (alert.Alert, error) {
 	if err != nil {
 		return alert.Alert{}, err
 	}
-	if uint64(a.Hash) != r.Hash {
+	if uint64(a.Hash) != r.Key {
 		return alert.Alert{}, fmt.Errorf("%w: it is under the hash of another", errSavedAlert)
 	}
 	return alert.Restored(a, now, r.Body[0] == savedOver), nil
@@ -98,12 +98,12 @@ func (s *alertSaver) load(merge func([]alert.Alert) alert.PutResult) {
 	var loaded, kept, bad int
 	var first error
 	batch := make([]alert.Alert, 0, loadBatch)
-	err := s.file.Read(func(r store.AlertRecord) {
+	err := s.file.Read(func(r store.Record) {
 		a, err := readSaved(r, now)
 		if err != nil {
 			bad++
 			first = cmp.Or(first, err)
-			s.put(model.AlertHash(r.Hash))
+			s.put(model.AlertHash(r.Key))
 			return
 		}
 		if a.Kept(now) {

@@ -63,9 +63,9 @@ type alertSaver struct {
 
 // alertFile is what an alertSaver asks of a store.AlertLog.
 type alertFile interface {
-	Read(func(store.AlertRecord)) error
-	Append(iter.Seq[store.AlertRecord]) error
-	Rewrite(iter.Seq[store.AlertRecord]) error
+	Read(func(store.Record)) error
+	Append(iter.Seq[store.Record]) error
+	Rewrite(iter.Seq[store.Record]) error
 	Size() int64
 }
 
@@ -248,8 +248,8 @@ func (s *alertSaver) take() (batch []model.AlertHash, all bool) {
 }
 
 // records are the alerts as they are now; those that are gone have no body.
-func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.AlertRecord] {
-	return func(yield func(store.AlertRecord) bool) {
+func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.Record] {
+	return func(yield func(store.Record) bool) {
 		now := s.now()
 		var body []byte
 		for _, h := range batch {
@@ -257,7 +257,7 @@ func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.AlertRecord
 			if r, ok := s.alerts.Get(h); ok {
 				body = appendSaved(body, r.Load(), now)
 			}
-			if !yield(store.AlertRecord{Hash: uint64(h), Body: body}) {
+			if !yield(store.Record{Key: uint64(h), Body: body}) {
 				return
 			}
 		}
@@ -265,12 +265,12 @@ func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.AlertRecord
 }
 
 // everything is records for all alerts.
-func (s *alertSaver) everything(yield func(store.AlertRecord) bool) {
+func (s *alertSaver) everything(yield func(store.Record) bool) {
 	now := s.now()
 	var body []byte
 	for r := range s.alerts.Candidates(alert.Filter{}) {
 		a := r.Load()
-		if body = appendSaved(body[:0], a, now); !yield(store.AlertRecord{Hash: uint64(a.Hash), Body: body}) {
+		if body = appendSaved(body[:0], a, now); !yield(store.Record{Key: uint64(a.Hash), Body: body}) {
 			return
 		}
 	}

@@ -29,9 +29,9 @@ type fakeFile struct {
 
 func newFakeFile() *fakeFile { return &fakeFile{records: make(map[uint64][]byte)} }
 
-func (f *fakeFile) Append(records iter.Seq[store.AlertRecord]) error { return f.write(records, false) }
+func (f *fakeFile) Append(records iter.Seq[store.Record]) error { return f.write(records, false) }
 
-func (f *fakeFile) Rewrite(records iter.Seq[store.AlertRecord]) error { return f.write(records, true) }
+func (f *fakeFile) Rewrite(records iter.Seq[store.Record]) error { return f.write(records, true) }
 
 func (f *fakeFile) Size() int64 {
 	f.mu.Lock()
@@ -39,7 +39,7 @@ func (f *fakeFile) Size() int64 {
 	return f.size
 }
 
-func (f *fakeFile) write(records iter.Seq[store.AlertRecord], replace bool) error {
+func (f *fakeFile) write(records iter.Seq[store.Record], replace bool) error {
 	f.mu.Lock()
 	hang := f.hang
 	f.mu.Unlock()
@@ -56,20 +56,20 @@ func (f *fakeFile) write(records iter.Seq[store.AlertRecord], replace bool) erro
 	}
 	for r := range records {
 		f.size += int64(len(r.Body))
-		if f.records[r.Hash] = append([]byte(nil), r.Body...); len(r.Body) == 0 {
-			delete(f.records, r.Hash)
+		if f.records[r.Key] = append([]byte(nil), r.Body...); len(r.Body) == 0 {
+			delete(f.records, r.Key)
 		}
 	}
 	f.writes = append(f.writes, time.Now())
 	return nil
 }
 
-func (f *fakeFile) Read(fn func(store.AlertRecord)) error {
+func (f *fakeFile) Read(fn func(store.Record)) error {
 	f.mu.Lock()
 	all := maps.Clone(f.records)
 	f.mu.Unlock()
 	for h, b := range all {
-		fn(store.AlertRecord{Hash: h, Body: b})
+		fn(store.Record{Key: h, Body: b})
 	}
 	return nil
 }

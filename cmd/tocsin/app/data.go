@@ -37,7 +37,7 @@ func (n *Node) openData() error {
 
 func (n *Node) openState(path string) error {
 	state, err := recovered(n, path, func() (*store.State, error) {
-		return store.OpenState(path, store.Options{Now: n.opts.Now})
+		return store.OpenState(path, store.Options{Logger: n.opts.Logger})
 	})
 	if err != nil {
 		return err

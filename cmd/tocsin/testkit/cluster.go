@@ -3,6 +3,8 @@ package testkit
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -33,7 +35,7 @@ func StartCluster(t testing.TB, n int, o NodeOptions) *Cluster {
 
 // StartFixed is StartCluster for nodes that will be ended and started again:
 // each has a loopback address of its own that it keeps, lists all others as its
-// peers, and shows its name as the host of its external URL.
+// peers, and shows its name as the host of its external URL. With o.Dir, each has a folder in that.
 func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 	t.Helper()
 	hosts := make([]string, n)
@@ -44,6 +46,12 @@ func StartFixed(t testing.TB, n int, o NodeOptions) *Cluster {
 	for i := range n {
 		own := o
 		own.Name = fmt.Sprintf("n%d", i+1)
+		if o.Dir != "" {
+			own.Dir = filepath.Join(o.Dir, own.Name)
+			if err := os.Mkdir(own.Dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
 		own.Flags = append(slices.Clone(o.Flags),
 			"--web.listen-address="+hosts[i]+":9093", "--cluster.listen-address="+hosts[i]+":9094",
 			"--web.external-url=http://"+own.Name+".test/", "--cluster.peer-name="+own.Name)

@@ -175,6 +175,37 @@ func (d *Disk) ioctl(request uint) error {
 	return unix.IoctlSetInt(int(f.Fd()), request, 0)
 }
 
+// PowerOff stops the file system at once, without writing its journal: what was not synced is lost,
+// and every call on it fails.
+func (d *Disk) PowerOff() error {
+	f, err := os.Open(d.Dir)
+	if err != nil {
+		return fmt.Errorf("power a disk off: %w", err)
+	}
+	defer f.Close()
+	// EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH of linux/ext4.h.
+	const shutdown, noLogFlush = 0x8004587d, 2
+	if err := unix.IoctlSetPointerInt(int(f.Fd()), shutdown, noLogFlush); err != nil {
+		return refused("power a disk off", err)
+	}
+	return nil
+}
+
+// PowerOn mounts the disk again. The processes that used it must have ended.
+func (d *Disk) PowerOn() error {
+	if err := d.unmount(); err != nil {
+		return err
+	}
+	// Another mount namespace may still hold the dead file system, so a copy is mounted.
+	if err := run("cp", "--sparse=always", d.image, d.image+".copy"); err != nil {
+		return err
+	}
+	if err := os.Rename(d.image+".copy", d.image); err != nil {
+		return fmt.Errorf("power a disk on: %w", err)
+	}
+	return d.mount()
+}
+
 // Close thaws and unmounts the disk and removes its image. Processes that use it
 // must have ended; if one still does after 10 s, the disk is taken out of sight
 // and that is an error. Close may be called more than once.

@@ -52,6 +52,22 @@ func TestFullDisk(t *testing.T) {
 	check(t, d.Free()) // nothing to give back
 }
 
+func TestPowerCutLosesWhatWasNotSynced(t *testing.T) {
+	t.Parallel()
+	d := newDisk(t)
+	f, err := os.Create(filepath.Join(d.Dir, "file"))
+	check(t, err)
+	_, err = f.WriteString("synced")
+	check(t, errors.Join(err, f.Sync()))
+	_, err = f.WriteAt([]byte("only written"), 0)
+	check(t, errors.Join(err, f.Close()))
+	possible(t, d.PowerOff())
+	check(t, d.PowerOn())
+	if b, err := os.ReadFile(f.Name()); string(b) != "synced" {
+		t.Errorf("the file has %q: %v", b, err)
+	}
+}
+
 func TestFrozenDisk(t *testing.T) {
 	t.Parallel()
 	d := newDisk(t)

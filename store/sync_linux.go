@@ -1,0 +1,11 @@
+package store
+
+import (
+	"os"
+	"syscall"
+)
+
+// syncData syncs a file without its times, which would cost a commit of the file system's journal.
+func syncData(f *os.File) error {
+	return os.NewSyscallError("fdatasync", syscall.Fdatasync(int(f.Fd())))
+}

@@ -1,0 +1,260 @@
+package store
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"iter"
+	"os"
+	"slices"
+	"sync"
+)
+
+// Record is one record of an append-only file. Only its writer understands the body.
+type Record struct {
+	Key  uint64
+	Body []byte
+}
+
+func (r Record) size() int64 { return recordHead + int64(len(r.Body)) }
+
+// wal is an open append-only file. AlertLog and RaftLog give its records their meaning.
+//
+//	file:    head │ record │ record │ … │ zeros
+//	head:    CRC-32C of the rest (4) │ magic (8) │ synced (8) │ mark (8)
+//	record:  CRC-32C of the rest (4) │ length of the body (4) │ key (8) │ body
+//
+// The head is written after each sync, and says how much of the file that covered. A bad record
+// after that point is a write that was cut, and is dropped with what follows. A bad record before
+// it is damage. The disk has to write a sector whole or not at all.
+//
+// One goroutine appends. Others may call read and setMark meanwhile.
+type wal struct {
+	walKind
+	file   *os.File
+	noSync bool
+	// end is where the last record ends, length where the file does.
+	end, length int64
+	out         *bufio.Writer
+
+	mu     sync.Mutex // guards the head
+	synced int64
+	mark   uint64
+}
+
+// walKind is what differs between the append-only files.
+type walKind struct {
+	magic string // 8 bytes
+	// spare is how many zeros are written ahead. A sync takes half the time if the file has not grown.
+	spare int64
+}
+
+const (
+	walHead    = 28
+	recordHead = 16
+	walBuffer  = 64 << 10
+	// suffixDraft names a file that is to replace another.
+	suffixDraft = ".new"
+)
+
+var (
+	crc32c       = crc32.MakeTable(crc32.Castagnoli)
+	errBadRecord = fmt.Errorf("%w: a record is cut off or has a wrong checksum", ErrDamaged)
+)
+
+// open opens a file without reading it.
+func (k walKind) open(path string, flag int, o Options) (*wal, error) {
+	f, err := o.bolt().OpenFile(path, flag, fileMode)
+	if err != nil {
+		return nil, err
+	}
+	return &wal{walKind: k, file: f, noSync: o.NoSync, end: walHead, out: bufio.NewWriterSize(nil, walBuffer)}, nil
+}
+
+// draft begins an empty file that is to replace the one at path.
+func (k walKind) draft(path string, o Options) (*wal, error) {
+	w, err := k.open(path+suffixDraft, os.O_RDWR|os.O_CREATE|os.O_TRUNC, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.writeHead(0, 0); err != nil {
+		w.discard()
+		return nil, err
+	}
+	return w, nil
+}
+
+// discard closes a draft, and removes it unless it was renamed.
+func (w *wal) discard() {
+	_ = w.file.Close()
+	_ = os.Remove(w.file.Name())
+}
+
+// replace puts a file with these records at path, and returns where they end; 0 if the old file
+// is still there. A crash leaves one of the two files.
+func (k walKind) replace(path string, o Options, records iter.Seq[Record]) (end int64, err error) {
+	w, err := k.draft(path, o)
+	if err != nil {
+		return 0, err
+	}
+	defer w.discard()
+	if err := w.append(records); err != nil {
+		return 0, err
+	}
+	if err := os.Rename(w.file.Name(), path); err != nil {
+		return 0, err
+	}
+	return w.end, syncFolder(path)
+}
+
+// append adds records and syncs once. A crash meanwhile leaves the first few of them.
+func (w *wal) append(records iter.Seq[Record]) error {
+	end := w.write(records)
+	err := w.out.Flush()
+	if err == nil {
+		err = w.sync()
+	}
+	if err != nil {
+		// After a failed sync the kernel may show data that it will never write.
+		_ = w.truncate()
+		return err
+	}
+	w.end = end
+	// The records are safe. If the head stays behind, only damage to them looks like a cut.
+	_ = w.writeHead(end, 0)
+	return nil
+}
+
+// write returns where the records end. Errors stay in w.out until it is flushed.
+func (w *wal) write(records iter.Seq[Record]) (end int64) {
+	end = w.end
+	w.out.Reset(io.NewOffsetWriter(w.file, end))
+	head := make([]byte, recordHead)
+	for r := range records {
+		binary.BigEndian.PutUint32(head[4:], uint32(len(r.Body)))
+		binary.BigEndian.PutUint64(head[8:], r.Key)
+		binary.BigEndian.PutUint32(head, crc32.Update(crc32.Checksum(head[4:], crc32c), crc32c, r.Body))
+		_, _ = w.out.Write(head)
+		if _, err := w.out.Write(r.Body); err != nil {
+			break
+		}
+		end += r.size()
+	}
+	if end > w.length {
+		_, _ = w.out.Write(make([]byte, w.spare))
+		w.length = end + w.spare
+	}
+	return end
+}
+
+// copyFrom appends the records that src has between two positions, and syncs.
+func (w *wal) copyFrom(src *wal, from, to int64) error {
+	n, err := io.CopyN(io.NewOffsetWriter(w.file, w.end), io.NewSectionReader(src.file, from, to-from), to-from)
+	w.end += n
+	if err != nil {
+		return err
+	}
+	return w.sync()
+}
+
+// truncate drops what follows the last record, so that no later write can make it count again.
+func (w *wal) truncate() error {
+	w.length = w.end
+	return w.file.Truncate(w.end)
+}
+
+func (w *wal) sync() error {
+	if w.noSync {
+		return nil
+	}
+	return syncData(w.file)
+}
+
+// setMark raises the number in the head. The next append syncs it.
+func (w *wal) setMark(mark uint64) error { return w.writeHead(0, mark) }
+
+// writeHead raises the numbers in the head; it never lowers one.
+func (w *wal) writeHead(synced int64, mark uint64) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.synced, w.mark = max(w.synced, synced), max(w.mark, mark)
+	b := append(make([]byte, 4, walHead), w.magic...)
+	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(w.synced)), w.mark)
+	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], crc32c))
+	_, err := w.file.WriteAt(b, 0)
+	return err
+}
+
+func (w *wal) readHead() error {
+	b := make([]byte, walHead)
+	if _, err := w.file.ReadAt(b, 0); err != nil {
+		return cutOff(err)
+	}
+	if !intact(b) || string(b[4:12]) != w.magic {
+		return damaged("its head is not valid")
+	}
+	w.synced, w.mark = int64(numberOf(b[12:])), numberOf(b[20:])
+	return nil
+}
+
+// scan reads the head and gives fn every record with its position. A body is valid until fn returns.
+func (w *wal) scan(fn func(at int64, r Record)) error {
+	info, err := w.file.Stat()
+	if err != nil {
+		return err
+	}
+	if err := w.readHead(); err != nil {
+		return err
+	}
+	w.end, w.length = walHead, info.Size()
+	in := bufio.NewReaderSize(io.NewSectionReader(w.file, w.end, w.length-w.end), walBuffer)
+	var buf []byte
+	for {
+		r, err := nextRecord(in, w.length-w.end, &buf)
+		switch {
+		case err == nil:
+			fn(w.end, r)
+			w.end += r.size()
+		case !errors.Is(err, errBadRecord):
+			return err
+		case w.end < w.synced:
+			return damaged("%d of %d bytes can be read", w.end, w.synced)
+		default:
+			return nil
+		}
+	}
+}
+
+// read reads the record that has a position and a size.
+func (w *wal) read(at, size int64) (Record, error) {
+	return nextRecord(io.NewSectionReader(w.file, at, size), size, new([]byte))
+}
+
+// nextRecord reads a record of at most limit bytes into buf.
+func nextRecord(in io.Reader, limit int64, buf *[]byte) (Record, error) {
+	if limit < recordHead {
+		return Record{}, errBadRecord
+	}
+	b := slices.Grow((*buf)[:0], recordHead)[:recordHead]
+	if err := readFull(in, b); err != nil {
+		return Record{}, err
+	}
+	body := int64(binary.BigEndian.Uint32(b[4:]))
+	if body > min(limit-recordHead, maxRecordBytes) {
+		return Record{}, errBadRecord
+	}
+	b = slices.Grow(b, int(body))[:recordHead+body]
+	if err := readFull(in, b[recordHead:]); err != nil {
+		return Record{}, err
+	}
+	if *buf = b; !intact(b) {
+		return Record{}, errBadRecord
+	}
+	return Record{Key: numberOf(b[8:]), Body: b[recordHead:]}, nil
+}
+
+// intact reports whether b begins with the checksum of its rest.
+func intact(b []byte) bool { return binary.BigEndian.Uint32(b) == crc32.Checksum(b[4:], crc32c) }
