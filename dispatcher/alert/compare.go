@@ -15,19 +15,22 @@ func CompareFingerprint(a, b *Alert) int { return cmp.Compare(a.Fingerprint, b.F
 // job, by instance, then by labels. An alert without the label comes last.
 func Compare(a, b *Alert) int { return new(sortKeyOf(a.Labels)).compare(new(sortKeyOf(b.Labels))) }
 
-// Sort orders records as Compare does. It looks up the labels once for each.
-func Sort(records []*Record) {
+// Sort orders items as Compare does their alerts. It looks up the labels once for each.
+func Sort[T any](items []T, alertOf func(T) *Alert) {
+	if len(items) < 2 {
+		return
+	}
 	type keyed struct {
 		sortKey
-		record *Record
+		item T
 	}
-	keys, order := make([]keyed, len(records)), make([]*keyed, len(records))
-	for i, r := range Prefetched(records, (*Record).Load) {
-		keys[i], order[i] = keyed{sortKeyOf(r.Load().Labels), r}, &keys[i]
+	keys, order := make([]keyed, len(items)), make([]*keyed, len(items))
+	for i, item := range Prefetched(items, alertOf) {
+		keys[i], order[i] = keyed{sortKeyOf(alertOf(item).Labels), item}, &keys[i]
 	}
 	slices.SortFunc(order, func(a, b *keyed) int { return a.compare(&b.sortKey) })
 	for i, k := range order {
-		records[i] = k.record
+		items[i] = k.item
 	}
 }
 

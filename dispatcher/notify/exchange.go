@@ -31,6 +31,8 @@ type exchange struct {
 	connect time.Duration
 	// only are those of the receiver who are to get it; none are all.
 	only []string
+	// rendered ends the message's turn among the Renderers; nil without a message.
+	rendered func()
 
 	mu sync.Mutex // guards what follows
 	// connecting ends the try when the time for a connection is over; nil while
@@ -174,6 +176,9 @@ func (x *exchange) guard(req *http.Request) *http.Request {
 // request: the transport sends again by itself what it wrote into a kept
 // connection that turned out to be dead.
 func (x *exchange) connects() {
+	if x != nil && x.rendered != nil {
+		x.rendered()
+	}
 	if x == nil || x.connect <= 0 || !x.watched {
 		return
 	}

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	htmltemplate "html/template"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	texttemplate "text/template"
+	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/notify/telegram"
@@ -191,4 +193,42 @@ func rewritten(v reflect.Value, by func(string) string) reflect.Value {
 		}
 	}
 	return c
+}
+
+// Renderers lets the messages with many alerts take turns on all processors but one. Without
+// it, the large groups of one tick are all rendered at once, and a page waits behind them
+// each time that it needs a processor. It is safe for concurrent use; nil limits nothing.
+type Renderers struct{ turns chan struct{} }
+
+const (
+	// manyAlerts take about half a millisecond to render.
+	manyAlerts = 32
+	// maxTurn ends the turn of a costly message, or of one that waits where that is not seen.
+	maxTurn = 50 * time.Millisecond
+	// maxTurnWait is how long a message is delayed at most. Then it goes without a turn.
+	maxTurnWait = 2 * time.Second
+)
+
+// NewRenderers makes the Renderers of a node with so many processors.
+func NewRenderers(processors int) *Renderers {
+	return &Renderers{make(chan struct{}, max(1, processors-1))}
+}
+
+// enter waits for the turn of a message. The caller must call leave, and may do so repeatedly.
+func (r *Renderers) enter(ctx context.Context, alerts int) (leave func()) {
+	if r == nil || alerts < manyAlerts {
+		return func() {}
+	}
+	select {
+	case r.turns <- struct{}{}:
+		limit := time.AfterFunc(maxTurn, func() { <-r.turns })
+		return func() {
+			if limit.Stop() {
+				<-r.turns
+			}
+		}
+	case <-time.After(maxTurnWait):
+	case <-ctx.Done():
+	}
+	return func() {}
 }

@@ -8,7 +8,9 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	upstream "github.com/prometheus/alertmanager/alert"
@@ -102,4 +104,38 @@ func TestLayerForTracingIsFound(t *testing.T) {
 	if got := notify.Untraced(tracing.Transport(below)); got != below {
 		t.Errorf("got a %T: every request pays for tracing", got)
 	}
+}
+
+// Large messages take turns and a small one passes them. Notifiers that hang delay none for long.
+func TestLargeMessagesTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var begun atomic.Int32
+		i := notify.NewFake(func(ctx context.Context, _ ...*upstream.Alert) (bool, error) {
+			begun.Add(1)
+			<-ctx.Done()
+			return false, nil
+		}, slog.New(slog.DiscardHandler))
+		renderers := notify.NewRenderers(2)
+		send := func(alerts int) {
+			m := kubernetes(alerts)
+			m.Renderers = renderers
+			go i.Send(t.Context(), m)
+		}
+		after := func(d time.Duration, want int32) {
+			t.Helper()
+			time.Sleep(d)
+			if synctest.Wait(); begun.Load() != want {
+				t.Errorf("%d messages have begun, want %d", begun.Load(), want)
+			}
+		}
+		for range 50 {
+			send(32)
+		}
+		after(0, 1)
+		send(1)
+		after(0, 2)
+		after(50*time.Millisecond, 3)
+		after(1950*time.Millisecond, 51)
+	})
 }
