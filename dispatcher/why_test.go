@@ -42,7 +42,7 @@ func (n *node) why(known *acks, matchers ...string) string {
 	return out.String()
 }
 
-func (n *node) teller(known *acks) *why.Teller {
+func (n *node) teller(known *acks) *why.Explainer {
 	book := mute.NewAcks(func() mute.RecordView { return known }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
 		Acks:  book.Of,

@@ -45,7 +45,7 @@ func newGetLimit(n int, prefix string, reg prometheus.Registerer) *getLimit {
 	}
 }
 
-// exempt are the paths that tell whether the node lives: they must answer when
+// exempt are the paths that report whether the node lives: they must answer when
 // everything else is busy.
 func exempt(path string) bool {
 	switch path {
@@ -171,36 +171,38 @@ func (b *boundedBody) Read(p []byte) (int, error) {
 	b.bounds.senders.end(b.answer)
 	b.read += int64(n)
 	if n > 0 && b.bounds.held.Add(int64(n)) > b.bounds.all && !b.bounds.senders.cut() {
-		return n, answer.ErrCrowded
+		return n, answer.ErrBusy
 	}
 	return n, err
 }
 
 func (b *boundedBody) release() { b.bounds.held.Add(-b.read) }
 
-// crowd bounds the connections that are open at the same time, so that there are
+// connLimit bounds the connections that are open at the same time, so that there are
 // files left for notifications, the other nodes and the disk. A new connection always
 // gets in: it takes the place of the one that has been idle for longest, or else busy
 // for longest, which is a slow reader.
-type crowd struct {
+type connLimit struct {
 	limit int
 
 	mu   sync.Mutex
-	open map[net.Conn]standing
-	// clock counts changes of state, to tell which was first.
+	open map[net.Conn]connState
+	// clock counts changes of state, to order them.
 	clock uint64
 }
 
-// standing is what a connection does, and since when.
-type standing struct {
+// connState is what a connection does, and since when.
+type connState struct {
 	busy  bool
 	since uint64
 }
 
-func newCrowd(limit int) *crowd { return &crowd{limit: limit, open: make(map[net.Conn]standing)} }
+func newConnLimit(limit int) *connLimit {
+	return &connLimit{limit: limit, open: make(map[net.Conn]connState)}
+}
 
 // note is an http.Server's ConnState.
-func (c *crowd) note(conn net.Conn, state http.ConnState) {
+func (c *connLimit) note(conn net.Conn, state http.ConnState) {
 	if leaves := c.change(conn, state); leaves != nil {
 		if t, ok := leaves.(*tls.Conn); ok {
 			leaves = t.NetConn() // closing TLS itself waits for a reader that does not read
@@ -210,7 +212,7 @@ func (c *crowd) note(conn net.Conn, state http.ConnState) {
 }
 
 // change returns the connection that has to leave, or nil.
-func (c *crowd) change(conn net.Conn, state http.ConnState) (leaves net.Conn) {
+func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clock++
@@ -221,17 +223,17 @@ func (c *crowd) change(conn net.Conn, state http.ConnState) (leaves net.Conn) {
 			leaves = c.longest()
 			delete(c.open, leaves)
 		}
-		c.open[conn] = standing{since: c.clock}
+		c.open[conn] = connState{since: c.clock}
 	case state == http.StateClosed || state == http.StateHijacked:
 		delete(c.open, conn)
 	case known: // else it is leaving
-		c.open[conn] = standing{busy: state == http.StateActive, since: c.clock}
+		c.open[conn] = connState{busy: state == http.StateActive, since: c.clock}
 	}
 	return leaves
 }
 
-func (c *crowd) longest() (found net.Conn) {
-	var best standing
+func (c *connLimit) longest() (found net.Conn) {
+	var best connState
 	for conn, s := range c.open {
 		if found == nil || best.busy && !s.busy || best.busy == s.busy && s.since < best.since {
 			found, best = conn, s

@@ -73,9 +73,9 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
-// crowd adds slow clients until another client is refused. A fixed number would not do: the
+// connLimit adds slow clients until another client is refused. A fixed number would not do: the
 // request of that other client may keep one of them out.
-func crowd(t *testing.T, addAndAsk func() (status int)) {
+func connLimit(t *testing.T, addAndAsk func() (status int)) {
 	t.Helper()
 	for range 200 {
 		if addAndAsk() == http.StatusServiceUnavailable {
@@ -106,7 +106,7 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 	go n.server.ServeSocket(l) // ends with the server
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	url := "http://" + address + "/api/v2/status"
-	crowd(t, func() int {
+	connLimit(t, func() int {
 		slow := dial(t, address, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
 		if _, err := slow.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
@@ -142,7 +142,7 @@ func TestSlowSendersMakeRoom(t *testing.T) {
 		resp.Body.Close()
 		return resp.StatusCode
 	}
-	crowd(t, func() int {
+	connLimit(t, func() int {
 		dial(t, address, head+"["+strings.Repeat(" ", 997))
 		return post()
 	})

@@ -93,7 +93,7 @@ type Options struct {
 	Revision func() uint64
 	// Partner is that of admin.Options.
 	Partner func(sums []byte) (any, error)
-	// Doctor gathers the facts that admin's GET /doctor tells; nil: none.
+	// Doctor gathers the facts that admin's GET /doctor returns; nil: none.
 	Doctor func(context.Context) any
 	// Reload is POST /-/reload; its error is shown to the caller. Needed.
 	Reload func(context.Context) error
@@ -236,8 +236,8 @@ func (o *Options) admin() admin.Options {
 	}
 }
 
-// why tells the same story to the pages and to the API.
-func (o *Options) why() *why.Teller {
+// why gives the same story to the pages and to the API.
+func (o *Options) why() *why.Explainer {
 	return why.New(why.Options{
 		Dispatcher: o.Dispatcher, Silence: o.Silences.Silence, Acks: o.Acks.Of, History: o.Ledger.Deliveries, Entries: o.Ledger.Entries, Changes: o.Changes,
 		Notes: o.Notes.Of, Teams: o.teams, Status: o.Status, Logger: o.Logger, Now: o.Now,

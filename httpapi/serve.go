@@ -53,7 +53,7 @@ func (s *Server) HTTPServer() *http.Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       intake.WithConn,
-		ConnState:         s.crowd.note,
+		ConnState:         s.connLimit.note,
 	}
 }
 
@@ -249,7 +249,7 @@ func clearSocket(path string) error {
 func (s *Server) ServeSocket(l net.Listener) error {
 	srv := s.HTTPServer()
 	srv.Handler = withPrefix(s.prefix, s.admin)
-	srv.ConnState = newCrowd(socketConnections).note
+	srv.ConnState = newConnLimit(socketConnections).note
 	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return access.WithPeer(ctx, access.PeerOf(c))
 	}

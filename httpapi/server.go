@@ -16,10 +16,10 @@
 //   - Reads never need a quorum. A write without one is refused at once with
 //     503, a sentence that says who leads, and Retry-After (package answer); but
 //     silences are taken, for an hour at most.
-//   - Connections from the network are bounded (crowd), and idle ones or slow
+//   - Connections from the network are bounded (connLimit), and idle ones or slow
 //     readers make room for new ones. The admin socket has limits of its own.
 //   - Health checks and metrics have no part in the limit on GETs, so that a
-//     crowd of slow dashboards cannot make a node look dead.
+//     lot of slow dashboards cannot make a node look dead.
 //   - Every metric's labels are bounded: handlers are named by their route.
 //   - No answer holds a secret of the configuration.
 //   - An acknowledged write is visible on this node at once (I14): writers
@@ -53,12 +53,12 @@ type Server struct {
 	// handler answers on the network, admin on the admin socket: nothing that is
 	// limited there is used up here.
 	handler, admin http.Handler
-	// crowd are the connections from the network.
-	crowd   *crowd
-	faults  []faultOf
-	gate    *access.Gate
-	pages   *ui.Pages
-	serving serving
+	// connLimit are the connections from the network.
+	connLimit *connLimit
+	faults    []faultOf
+	gate      *access.Gate
+	pages     *ui.Pages
+	serving   serving
 }
 
 // faultOf says who answers errors below a path.
@@ -85,7 +85,7 @@ func New(opts Options) (*Server, error) {
 	}
 	limit := newGetLimit(opts.Web.GetConcurrency, s.prefix, opts.Registerer)
 	s.handler, s.admin = s.chain(limit), s.chain(limit.apart())
-	s.crowd = newCrowd(opts.Web.MaxConnections)
+	s.connLimit = newConnLimit(opts.Web.MaxConnections)
 	return s, nil
 }
 
@@ -93,7 +93,7 @@ func New(opts Options) (*Server, error) {
 func (s *Server) Handler() http.Handler { return s.handler }
 
 // chain puts what every request meets around the router, outermost first: slashes,
-// metrics, recovery, time, crowd, bodies, queries.
+// metrics, recovery, time, connLimit, bodies, queries.
 func (s *Server) chain(limit *getLimit) http.Handler {
 	h := boundQuery(s.echo)
 	h = newBodies(s.opts.Web.MaxBodyBytes).wrap(h)

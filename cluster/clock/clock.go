@@ -2,11 +2,11 @@
 // the others' contradict it.
 //
 // It owns the judgement (Judge, a pure function) and the clock that follows it.
-// It must not know how the others' clocks are asked, nor who votes: it is told
+// It must not know how the others' clocks are asked, nor who votes: it is given
 // what was measured.
 //
 // What it holds up is I16: a wall clock that is wrong or is set, by whatever
-// amount, changes neither what is told nor when. Alerts' ends, silences and time
+// amount, changes neither what is notified nor when. Alerts' ends, silences and time
 // intervals are judged by Clock.Now, the leader stamps by it.
 //
 // All reckoning is in bases: what a wall clock shows less the time that has
@@ -23,7 +23,7 @@
 //   - Fewer: what the node has gone by so far is one more clock, if a majority
 //     agreed with it once; so is what the other goes by, if that is so there.
 //   - Nobody else is heard: a jump is not believed for as long as holdTime, if
-//     there was a majority that agreed before. A machine that slept is told from
+//     there was a majority that agreed before. A machine that slept is distinguished from
 //     one whose clock was set by a monotonic clock that counts sleep.
 //   - A node alone in its cluster, or one that never had a majority, goes by its
 //     own clock.
@@ -69,7 +69,7 @@ type course struct {
 	own  bool // the own wall clock, while it stays near base
 }
 
-// New makes a clock that goes by the machine's until it is told of others.
+// New makes a clock that follows the machine's until it has readings of other clocks.
 func New(o Options) *Clock {
 	if o.Wall == nil {
 		o.Wall = time.Now
@@ -116,8 +116,8 @@ func (c *Clock) Steps() <-chan struct{} { return c.steps }
 // Elapsed is the time on the clock that nobody sets.
 func (c *Clock) Elapsed() time.Duration { return c.opts.Elapsed() }
 
-// Told is what a node tells of its clock when it is asked.
-type Told struct {
+// Report is what a node reports of its clock when it is asked.
+type Report struct {
 	// Wall is its wall clock in nanoseconds since 1970, Believed what it goes
 	// by, Sure whether a majority agreed with that once, Corrected whether that
 	// is not its own.
@@ -130,8 +130,8 @@ type Told struct {
 	Skew int64 `json:"skew,omitempty"`
 }
 
-// Tell is what another node is told.
-func (c *Clock) Tell() Told {
+// Report returns this clock's reading for another node.
+func (c *Clock) Report() Report {
 	wall, own, elapsed := c.read()
 	by := c.now.Load()
 	believed := int64(by.base) + int64(elapsed)
@@ -140,15 +140,15 @@ func (c *Clock) Tell() Told {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Told{
+	return Report{
 		Wall: wall.UnixNano(), Believed: believed, Sure: c.verdict.Sure, Corrected: c.verdict.Corrected,
 		Skew: int64(own.Sub(c.verdict.Median)),
 	}
 }
 
-// Heard takes in what another node told of its clock; it was asked at sent and
+// Observe records another node's reading; it was asked at sent and
 // the answer came at received, both by Elapsed.
-func (c *Clock) Heard(from model.NodeID, t Told, sent, received time.Duration) {
+func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duration) {
 	s, ok := newSample(t, sent, received)
 	if !ok {
 		return
@@ -201,10 +201,10 @@ type PeerClock struct {
 	// Error bounds how far the two may be off, from the time that the
 	// measurement took.
 	Error time.Duration
-	// Corrected: it goes by another time than its own clock's. Told is its skew
+	// Corrected: it goes by another time than its own clock's. Reported is its skew
 	// as it judges itself.
 	Corrected bool
-	Told      time.Duration
+	Reported  time.Duration
 }
 
 // Standing is how the clocks stand now.
@@ -226,7 +226,7 @@ func (c *Clock) Standing() Standing {
 		}
 		s.Peers[id] = PeerClock{
 			Offset: h.vote.Wall.Sub(own), Skew: h.vote.Wall.Sub(v.Median), Error: h.trip / 2,
-			Corrected: h.corrected, Told: h.told,
+			Corrected: h.corrected, Reported: h.reported,
 		}
 	}
 	return s
@@ -251,11 +251,11 @@ type sample struct {
 	trip      time.Duration
 	at        time.Duration // by Elapsed
 	corrected bool
-	told      time.Duration
+	reported  time.Duration
 }
 
 // newSample places an answer in the middle of its round trip.
-func newSample(t Told, sent, received time.Duration) (sample, bool) {
+func newSample(t Report, sent, received time.Duration) (sample, bool) {
 	trip := received - sent
 	if trip < 0 || trip > maxTrip {
 		return sample{}, false
@@ -263,7 +263,7 @@ func newSample(t Told, sent, received time.Duration) (sample, bool) {
 	middle := int64(sent + trip/2)
 	return sample{
 		vote: Vote{Wall: Base(t.Wall - middle), Believed: Base(t.Believed - middle), Sure: t.Sure},
-		trip: trip, at: received, corrected: t.Corrected, told: time.Duration(t.Skew),
+		trip: trip, at: received, corrected: t.Corrected, reported: time.Duration(t.Skew),
 	}, true
 }
 

@@ -25,9 +25,9 @@ func newMachine(skew time.Duration) *machine {
 func (m *machine) ask(id model.NodeID, o *machine, trip time.Duration) {
 	sent := m.Elapsed()
 	time.Sleep(trip / 2)
-	told := o.Tell()
+	told := o.Report()
 	time.Sleep(trip - trip/2)
-	m.Heard(id, told, sent, m.Elapsed())
+	m.Observe(id, told, sent, m.Elapsed())
 }
 
 func (m *machine) off() time.Duration { return time.Until(m.Now()) }

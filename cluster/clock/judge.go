@@ -23,7 +23,7 @@ const (
 	// than these, so that nothing flaps and time does not tremble.
 	backWithin = Tolerance / 2
 	tremble    = 500 * time.Millisecond
-	// holdTime is how long a jump is disbelieved on a node that hears nobody.
+	// holdTime is how long a jump is disbelieved on a node that reaches no other.
 	holdTime = 6 * time.Hour
 )
 
@@ -93,7 +93,7 @@ func Judge(e Evidence) Verdict {
 }
 
 // past is what was right so far by a majority's word: this node's, or else that
-// of a node that it hears. A node without others has nobody's word.
+// of a node that it reaches. A node without others has nobody's word.
 func (e Evidence) past() (Base, bool) {
 	if e.Voters == 1 && len(e.Heard) == 0 {
 		return 0, false

@@ -2,17 +2,17 @@
 // of them, behind a load balancer or by a source that reaches no other, is on all
 // within milliseconds, and a node that was away gets what it missed.
 //
-// It owns the protocol between two nodes, what is told when, and the bounds on
+// It owns the protocol between two nodes, what is sent when, and the bounds on
 // all of it. It must not know what an alert is: it works on States (hash, end,
 // time of update, checksum) and bodies that the Store writes and reads, and the
 // Store merges. Nor does it know how nodes find or authenticate each other: it
 // gets peers, a dial function and a listener.
 //
-// # What is told when
+// # What is sent when
 //
 // Transitions (new, changed, resolved) are pushed with their bodies, at once and
 // all that are waiting together; what comes while a push is under way goes with
-// the next. Refreshes are told every second, as states of 32 bytes without
+// the next. Refreshes are sent every second, as states of 32 bytes without
 // bodies: where nothing but the end has moved the peer moves it too, and only if
 // it knows the alert otherwise it asks for the body. A refresh of an alert that
 // would be over at a peer within seconds does not wait for its second. Where all
@@ -28,7 +28,7 @@
 // during the last 30 s, because where thousands of alerts are refreshed some are
 // always on their way.
 //
-// What peers tell is not told on. A peer that somebody else does not reach is
+// Alerts from peers are not forwarded. A peer that somebody else does not reach is
 // named in that node's messages; who reaches it then compares with it about once
 // a second, and so the two get each other's alerts through a third. A peer that
 // answers but never asks is compared with in the same way: it does not reach us.
@@ -45,14 +45,14 @@
 // # Merging
 //
 // Which state is newer is the Store's rule: the later time of update, and where
-// two are equal something that is the same on all nodes. What peers tell is not
-// told on, except where the merge makes something that neither of the two had,
-// such as the newer state with an earlier start: then all are told. So nodes that
-// hear each other end with the same alerts to the last bit.
+// two are equal something that is the same on all nodes. What peers send is not
+// forwarded, except where the merge makes something that neither of the two had,
+// such as the newer state with an earlier start: then all peers get it. So nodes that
+// reach each other end with the same alerts to the last bit.
 //
-// Alerts that are over are told as transitions, and to nodes that have an older
+// Resolved alerts are sent as transitions, and to nodes that have an older
 // state. To a node that does not know them they are offered only while somebody
-// still has to be told of their end (Entry.Offer); else a node that has let one
+// still needs their resolved notification (Entry.Offer); else a node that has let one
 // go would get it back.
 //
 // # Clocks
@@ -75,10 +75,10 @@
 // An alert that this node keeps, and a peer does not because of its limit of
 // alerts of one name, is offered to it in every comparison. A resolved alert that
 // a node has collected is forgotten there: if a peer was cut off since before it
-// resolved, and was told of an end far in the future, it fires again until then.
+// resolved, and has received an end far in the future, it fires again until then.
 //
 // Invariants: I17 (a refresh that reaches one node reaches its peers before the
 // alert times out there; an older state never replaces a newer one), I18 (no
 // goroutine outlives Run, no connection a peer). For I1 and I2 a node can ask
-// whether it hears what the others hear (Synced, InStep).
+// whether it receives what the others receive (Synced, InStep).
 package exchange

@@ -23,7 +23,7 @@ type Exchange struct {
 	feed    *feed
 	client  *transport.Client
 	metrics *metrics
-	// boot tells this life of the node from others.
+	// boot identifies this run of the process.
 	boot uint64
 	born time.Time
 	// lastLook is when Run last looked around, in nanoseconds since born.
@@ -59,8 +59,8 @@ const (
 	frozen = 3 * time.Second
 )
 
-// Changed tells of alerts that this node was told of: those that are new or
-// changed, and those that are merely refreshed. What peers told this node does
+// Changed queues alerts that were posted to this node: those that are new or
+// changed, and those that are merely refreshed. What peers sent to this node does
 // not belong here. Urgent refreshes do not wait for their round: their alerts
 // would soon be over at a peer. It does not wait for anything, and keeps no
 // reference.
@@ -86,7 +86,7 @@ func (x *Exchange) Changed(transitions, refreshes []uint64, urgent bool) {
 // Options.Patience.
 func (x *Exchange) Synced() <-chan struct{} { return x.synced }
 
-// InStep reports whether this node hears what the others hear: that there are no
+// InStep reports whether this node receives what the others receive: that there are no
 // others, or that one at least has been compared with since it was last out of
 // reach, and this process was not stopped meanwhile. If not, an alert that has
 // ended here may have been refreshed elsewhere.
@@ -102,8 +102,8 @@ func (x *Exchange) sinceLastLook() time.Duration {
 	return time.Since(x.born) - time.Duration(x.lastLook.Load())
 }
 
-// Run exchanges alerts until ctx ends; then it tells the peers what they have not
-// been told yet, for a second at most. It closes Options.Listener.
+// Run exchanges alerts until ctx ends; then it sends the peers what they have not
+// received yet, for a second at most. It closes Options.Listener.
 func (x *Exchange) Run(ctx context.Context) error {
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var server, links sync.WaitGroup
@@ -176,7 +176,7 @@ func (x *Exchange) checkPatience() {
 	case alone:
 		x.setSynced("there are no other nodes to get alerts from")
 	case time.Since(x.born) >= x.opts.Patience:
-		x.setSynced("no other node has told its alerts yet; going on without them")
+		x.setSynced("no other node has sent its alerts yet; going on without them")
 	}
 }
 
@@ -210,10 +210,10 @@ func (x *Exchange) unreachable() []string {
 	return out
 }
 
-// feed is what this node has to tell: the hashes of alerts that changed, in two
+// feed is what this node has to send: the hashes of alerts that changed, in two
 // queues that all links read at their own pace. Only hashes are kept, so a
 // message always has the newest state, and a peer that is slow costs nothing:
-// what it has not read when the queue is full is lost for it, and it is told.
+// what it has not read when the queue is full is lost for it, and it learns of the loss.
 type feed struct {
 	mu          sync.Mutex // taken before a link's
 	transitions queue      // guarded by mu
@@ -277,7 +277,7 @@ type State struct {
 // Entry is an alert in a node's listing.
 type Entry struct {
 	State
-	// Offer: a node that does not know the alert should be told of it. Alerts
+	// Offer: a node that does not know the alert should get it. Alerts
 	// that are over and done with are kept for a while and not offered.
 	Offer bool
 }
@@ -318,14 +318,14 @@ type Options struct {
 	Expected bool
 	// Before is done first with a peer that is reached again, or for the first
 	// time: nothing goes over between the two before it has succeeded. It is
-	// bounded by Timeout; nil: nothing. The program above tells the peer there
+	// bounded by Timeout; nil: nothing. The program above informs the peer there
 	// what has to be known before the alerts that it is about.
 	Before func(ctx context.Context, p Peer) error
 	// Dial and Listener are the connections between nodes of one cluster.
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Listener net.Listener
 
-	// Round is how often refreshes are told and each peer is asked for a sign
+	// Round is how often refreshes are sent and each peer is asked for a sign
 	// of life. Default 1 s.
 	Round time.Duration
 	// CompareEvery is how often each peer's alerts are compared with ours for

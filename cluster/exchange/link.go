@@ -143,7 +143,7 @@ const finalSendTime = time.Second
 
 // runSender sends changes to the peer at once.
 func (l *link) runSender(ctx context.Context) {
-	telling, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(finalSendTime, cancel) })()
 	round := time.NewTicker(l.x.opts.Round)
@@ -160,7 +160,7 @@ func (l *link) runSender(ctx context.Context) {
 		if !l.isUp() {
 			continue
 		}
-		if err := l.send(telling, due); err != nil {
+		if err := l.send(sending, due); err != nil {
 			l.failed(err)
 		}
 	}
@@ -270,7 +270,7 @@ func (l *link) push(ctx context.Context, hashes []uint64) error {
 		if _, err := l.ask(ctx, kindPush, b); err != nil {
 			return err
 		}
-		l.x.metrics.told.Add(float64(sent))
+		l.x.metrics.alertsSent.Add(float64(sent))
 	}
 	return nil
 }

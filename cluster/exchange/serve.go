@@ -111,16 +111,16 @@ func (x *Exchange) servePull(out []byte, r *reader) []byte {
 }
 
 // receive merges a peer's alerts. Where that makes something that neither of the
-// two had, such as the newer state from an earlier start on, all are told.
+// two had, such as the newer state from an earlier start on, all peers get it.
 func (x *Exchange) receive(records []record) {
 	var bodies [][]byte
-	var moves, before, told []State
+	var moves, before, theirs []State
 	for i := range records {
 		own, known := x.opts.Store.State(records[i].Hash)
 		switch judge(own, known, records[i].State) {
 		case take:
 			bodies = append(bodies, records[i].body)
-			before, told = append(before, own), append(told, records[i].State)
+			before, theirs = append(before, own), append(theirs, records[i].State)
 		case move:
 			moves = append(moves, records[i].State)
 		}
@@ -134,7 +134,7 @@ func (x *Exchange) receive(records []record) {
 	}
 	x.metrics.taken.Add(float64(len(bodies)))
 	var made []uint64
-	for i, t := range told {
+	for i, t := range theirs {
 		own, known := x.opts.Store.State(t.Hash)
 		if known && own != before[i] && own != t {
 			made = append(made, t.Hash)

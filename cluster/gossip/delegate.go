@@ -28,7 +28,7 @@ var (
 	_ memberlist.PingDelegate     = (*delegate)(nil)
 )
 
-// NodeMeta is what this node tells of itself.
+// NodeMeta is what this node publishes about itself.
 func (d *delegate) NodeMeta(int) []byte {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
@@ -52,7 +52,7 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return out
 }
 
-// LocalState is what another node is told at length.
+// LocalState is the full state for another node.
 func (d *delegate) LocalState(bool) []byte {
 	if d.g.opts.State == nil {
 		return nil
@@ -66,7 +66,7 @@ func (d *delegate) LocalState(bool) []byte {
 	return b
 }
 
-// MergeRemoteState takes what another node told at length.
+// MergeRemoteState takes the full state of another node.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	d.g.metrics.received(typeFull, len(b))
 	if d.g.opts.Merge != nil && len(b) > 0 {
@@ -131,14 +131,14 @@ const maxQueued = 4096
 
 // A message is sent retransmit times for each node, up to manyNodes of them. That
 // is more often than memberlist sends its own, for which it reckons with nodes
-// that pass on what they hear: here only the origin speaks, and a ping that
+// that pass on what they receive: here only the origin speaks, and a ping that
 // happens to go to the same node twice counts as well.
 const (
 	retransmit = 4
 	manyNodes  = 16
 )
 
-// Spread queues b, which is not copied, to be told to all nodes with the next
+// Spread queues b, which is not copied, to be sent to all nodes with the next
 // packets. A message takes the place of a queued one of the same name. When too
 // many wait, the one that was sent most often is dropped and counted.
 func (g *Gossip) Spread(name string, b []byte) error {
@@ -152,7 +152,7 @@ func (g *Gossip) Spread(name string, b []byte) error {
 }
 
 // queue holds the messages to be spread. memberlist's own loses some: see
-// tellAgain.
+// republishFirst.
 type queue struct {
 	nodes func() int
 

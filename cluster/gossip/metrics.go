@@ -31,7 +31,7 @@ func newMetrics(g *Gossip) *metrics {
 	m := &metrics{messages: make(map[string]*prometheus.CounterVec)}
 	m.joined = m.counter("alertmanager_cluster_peers_joined_total", "Nodes that gossip has seen appear.")
 	m.left = m.counter("alertmanager_cluster_peers_left_total", "Nodes that gossip has seen die or leave.")
-	m.updated = m.counter("alertmanager_cluster_peers_update_total", "Changes that nodes told of themselves.")
+	m.updated = m.counter("alertmanager_cluster_peers_update_total", "Changes that nodes published about themselves.")
 	m.conflicts = m.counter("alertmanager_cluster_peer_name_conflicts_total", "Times that two nodes had the same ID.")
 	m.pruned = m.counter("alertmanager_cluster_messages_pruned_total", "Messages dropped because too many waited to be spread.")
 	m.eventsDropped = m.counter("tocsin_gossip_events_dropped_total", "Membership events that nobody took in time.")
@@ -154,7 +154,7 @@ func (p *peerInfo) desc() *prometheus.Desc {
 	return prometheus.NewDesc("alertmanager_cluster_peer_info", "A node that gossip sees.", []string{"peer"}, nil)
 }
 
-// Describe tells of the series.
+// Describe implements prometheus.Collector.
 func (p *peerInfo) Describe(ch chan<- *prometheus.Desc) { ch <- p.desc() }
 
 // Collect gives one series a living node, by name, or by ID where two nodes
@@ -181,7 +181,7 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 // before its series is dropped: so whoever made one meanwhile made it before the drop.
 
 // heard counts a sign of life of a member, by the name that it is known by. The
-// first one is counted by seen: a series for whom seen never sees, or under a name
+// first one is counted by seen: a series for a node that seen never sees, or under a name
 // that it does not take, would never be dropped.
 func (g *Gossip) heard(id model.NodeID) {
 	g.observe(id, func(name string) { g.metrics.alive.WithLabelValues(name).Inc() })

@@ -28,13 +28,13 @@ type Timing struct {
 
 // Options say how a Gossip is made.
 type Options struct {
-	// Meta is what this node tells of itself at first. Meta.ID must be set.
+	// Meta is what this node publishes about itself at first. Meta.ID must be set.
 	Meta Meta
 	// Label keeps separate clusters on one network apart.
 	Label string
 	// Sockets are needed. Gossip owns them from Open on, also if that fails.
 	Sockets Sockets
-	// Advertise is IP:port as told to others; "" = found out.
+	// Advertise is IP:port at which others reach this node; "" = found out.
 	Advertise string
 	// Peers are host:port of others, and perhaps of this node.
 	Peers  []string
@@ -47,7 +47,7 @@ type Options struct {
 	// Receive is called with each message spread by another node. It must
 	// not block and not keep b.
 	Receive func(b []byte)
-	// State is what a node that meets this one is told at length, and Merge
+	// State is the full state for a node that meets this one, and Merge
 	// takes that of another; both over tcp, at most MaxState bytes. They must
 	// not block. Either may be nil.
 	State func() []byte

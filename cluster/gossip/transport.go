@@ -168,7 +168,7 @@ func (c *heldConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Where UDP is blocked, memberlist probes over TCP, and that is all: other nodes hear of
+// Where UDP is blocked, memberlist probes over TCP, and that is all: other nodes learn of
 // changed facts with the next full exchange, up to minutes later, and a node that missed
 // one probe cannot object before it is declared dead. So this node makes a full exchange
 // with each such member every second.

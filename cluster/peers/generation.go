@@ -137,7 +137,7 @@ func (r *splitCluster) stepBack(newer splitClusterNode) {
 		return
 	}
 	own, _ := r.ps.Generation()
-	r.ps.log.Error("this node takes no part in its cluster any more, because the cluster was recovered without it; it pages only while it hears none of the others. "+
+	r.ps.log.Error("this node takes no part in its cluster any more, because the cluster was recovered without it; it pages only while it reaches none of the others. "+
 		"Stop it, run `tocsin raft recover --rejoin`, and start it with --cluster.peer naming a node of the newer generation",
 		"our_generation", own.Generation.String(), "newer_generation", newer.Generation.String(), "node", newer.ID, "address", cmp.Or(r.ps.Address(newer.ID), newer.Address))
 	r.ps.opts.Member.LeftBehind()
@@ -267,13 +267,13 @@ func (m *splitNode) log(to *slog.Logger) {
 	switch m.Relation {
 	case model.GenerationNewer:
 		to.Error("gossip shows a node of a newer generation of this cluster, which was recovered without this node, but the two do not reach each other on the port between nodes: "+
-			"both generations go on, and what happens may be told twice. Open that port between them, and this node steps back; see `tocsin help recover`", args...)
+			"both generations go on, and notifications may be duplicated. Open that port between them, and this node steps back; see `tocsin help recover`", args...)
 	case model.GenerationOlder:
 		to.Error("refused a node that is still in an older generation of this cluster, which was recovered without it. "+
 			"Stop it, run `tocsin raft recover --rejoin` there, and start it with --cluster.peer naming this one", args...)
 	default:
 		to.Error("there are two clusters of this ID: this node and another both go on from the same past, and neither is a member of the other's cluster; "+
-			"what happens is told twice. Stop all nodes of the one that has less, run `tocsin raft recover --rejoin` there, and start them with --cluster.peer naming the other", args...)
+			"notifications are duplicated. Stop all nodes of the one that has less, run `tocsin raft recover --rejoin` there, and start them with --cluster.peer naming the other", args...)
 	}
 }
 

@@ -32,7 +32,7 @@ func (ps *Peers) Metrics() []prometheus.Collector {
 	}
 }
 
-// clockMetrics tells how the clocks stand, at each scrape.
+// clockMetrics reports the clocks' skew, at each scrape.
 type clockMetrics struct {
 	clock                *clock.Clock
 	peer, own, corrected *prometheus.Desc
@@ -67,7 +67,7 @@ func (m *clockMetrics) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(m.corrected, prometheus.GaugeValue, corrected)
 }
 
-// lagMetrics tells how far behind this node's state those of the other members
+// lagMetrics reports how far behind this node's state those of the other members
 // are, at each scrape.
 type lagMetrics struct {
 	ps   *Peers

@@ -1,4 +1,4 @@
-// Package peers is what this node knows of the others, and what it tells them of itself: who is alive,
+// Package peers is what this node knows of the others, and what it publishes about itself: who is alive,
 // whose turn it is to send, whether there is a quorum here or elsewhere, and whose clock is right.
 //
 // A node finds out by gossip and by probes over TCP whether another is alive (probe.go). So UDP or TCP may
@@ -65,14 +65,14 @@ type Member interface {
 	LeftBehind()
 }
 
-// Peers is what this node knows of the others, and what it tells them. All methods may be called
+// Peers is what this node knows of the others, and what it publishes. All methods may be called
 // from several goroutines.
 type Peers struct {
 	ownFacts
 	opts    Options
 	self    model.NodeID
 	log     *slog.Logger
-	address string         // of this node's port, as told to others
+	address string         // of this node's port, as advertised
 	gossip  *gossip.Gossip // nil when clustering is off
 
 	probes       *probes
@@ -97,7 +97,7 @@ func New(opts Options) *Peers {
 	return ps
 }
 
-// Listen begins to gossip, unless g is nil, and tells the others the address that this node is at.
+// Listen begins to gossip, unless g is nil, and advertises this node's address.
 // It comes before Run and all other methods.
 func (ps *Peers) Listen(g *gossip.Gossip, address string) {
 	ps.gossip, ps.address = g, address
@@ -149,7 +149,7 @@ func (ps *Peers) runQuorum(ctx context.Context) {
 // Gossip is nil when clustering is off.
 func (ps *Peers) Gossip() *gossip.Gossip { return ps.gossip }
 
-// GossipAddress is what gossip tells of itself, "" when clustering is off.
+// GossipAddress is the address that gossip advertises, "" when clustering is off.
 func (ps *Peers) GossipAddress() string {
 	if ps.gossip == nil {
 		return ""

@@ -124,7 +124,7 @@ func (p probe) alive() bool { return p.goneSince.IsZero() && time.Since(p.answer
 
 // apply corrects what gossip says about a member by what the probe has shown.
 func (p probe) apply(m gossip.Member) gossip.Member {
-	if p.answeredAt.After(m.Told) {
+	if p.answeredAt.After(m.Updated) {
 		m.Meta = p.facts
 	}
 	switch {
@@ -249,7 +249,7 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 		var answered *transport.Refusal
 		switch {
 		case err == nil:
-			ps.opts.Clock.Heard(id, answer.Clock, sent, sent+took)
+			ps.opts.Clock.Observe(id, answer.Clock, sent, sent+took)
 			if answer.facts.ID == id && ps.probes.recordAnswer(id, answer) {
 				ps.Update()
 			}
@@ -291,7 +291,7 @@ func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 
 // probeAnswer is the answer to a probe (transport.KindState).
 type probeAnswer struct {
-	Clock clock.Told `json:"clock"`
+	Clock clock.Report `json:"clock"`
 	// Facts are gossip.Meta, encoded.
 	Facts []byte `json:"facts"`
 	// Reaches are the nodes that answer its own probes.
@@ -326,7 +326,7 @@ func (ps *Peers) AnswerProbe() ([]byte, error) {
 		return nil, err
 	}
 	return json.Marshal(probeAnswer{
-		Clock: ps.opts.Clock.Tell(), Facts: facts, Reaches: ps.probes.recentlyAnswered(),
+		Clock: ps.opts.Clock.Report(), Facts: facts, Reaches: ps.probes.recentlyAnswered(),
 		Applied: ps.opts.Machine.View().Index(), Followers: ps.answering(),
 	})
 }

@@ -73,7 +73,7 @@ func (ps *Peers) quorumOfMembers() (heard time.Time, ok bool) {
 // lastHeard is when a member last showed that it is alive: by answering a probe or a ping, or by new
 // facts.
 func (ps *Peers) lastHeard(m gossip.Member) time.Time {
-	at := m.Told
+	at := m.Updated
 	if m.Acked.After(at) {
 		at = m.Acked
 	}
@@ -94,7 +94,7 @@ func (ps *Peers) countVoters() (alive, voters int) {
 	return alive, len(all)
 }
 
-// Update looks whether there is a quorum now, tells the other nodes when that has changed, and
+// Update checks whether there is a quorum now, informs the other nodes when that has changed, and
 // computes the ranks again.
 func (ps *Peers) Update() {
 	ps.logQuorum(ps.refreshQuorum())

@@ -113,7 +113,7 @@ func ids(of []gossip.Meta) []model.NodeID {
 
 // ownFacts are what this node says of itself to the others.
 type ownFacts struct {
-	changed func() // tells the others, and computes who sends
+	changed func() // publishes the facts, and computes who sends
 
 	mu       sync.Mutex // guards the rest
 	loaded   *uint64    // config version; nil until ConfigLoaded
@@ -154,7 +154,7 @@ func currentRev(m *fsm.Machine) uint64 {
 	return 0
 }
 
-// Facts are what this node tells of itself now.
+// Facts are what this node publishes about itself now.
 func (ps *Peers) Facts() gossip.Meta {
 	m, id, held := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
 	m.Raft, m.Cluster, m.ConfigRev = ps.address, id.Cluster, currentRev(ps.opts.Machine)
@@ -181,13 +181,13 @@ func (ps *Peers) Facts() gossip.Meta {
 	return m
 }
 
-// Announce has gossip tell the others what has changed of this node.
+// Announce publishes this node's changed facts by gossip.
 func (ps *Peers) Announce() {
 	if ps.gossip == nil {
 		return
 	}
 	facts := ps.Facts()
 	if err := ps.gossip.UpdateMeta(func(m *gossip.Meta) { *m = facts }); err != nil {
-		ps.log.Error("the others cannot be told of this node's state", "err", err)
+		ps.log.Error("cannot publish this node's state", "err", err)
 	}
 }

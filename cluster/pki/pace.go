@@ -48,7 +48,7 @@ func newPace(password, channel string, session []byte, secret *ristretto255.Scal
 	return &Pace{session: session, secret: secret, share: ristretto255.NewElement().ScalarMult(secret, base).Encode(nil)}
 }
 
-// Share is what the other side is told.
+// Share is the value to send to the other side.
 func (p *Pace) Share() []byte { return p.share }
 
 // Agree is the key that both sides have if their passwords are the same. own is this node's

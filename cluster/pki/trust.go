@@ -10,7 +10,7 @@
 // signed by an authority of the cluster directly. Host names and addresses are not in it, because
 // a node is its ID and may move.
 //
-// A join token proves that both sides know the same secret, and neither tells it: see Proof. The
+// A join token proves that both sides know the same secret, and neither reveals it: see Proof. The
 // cluster keeps only a key that is derived from the token. Where there is no token, nodes prove to
 // each other that they have the same configuration, by the secrets in it: see SharedKeys.
 //
@@ -23,7 +23,7 @@
 // that was switched off for a year renews its certificate alone, and so does the last one left.
 //
 // Certificates are vetted after the handshake: TLS proves that the other side has the key, Vet says
-// whether it is welcome, and tells it in words why not. TLS has only numbers for that.
+// whether it is welcome, and explains why not. TLS has only numbers for that.
 //
 // With the operator's own certificates (--cluster.tls-config) the handshake decides everything and
 // nobody enrols.

@@ -99,13 +99,13 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// ErrNotTLS says that a connection began with neither TLS nor gossip. It was told so.
+// ErrNotTLS says that a connection began with neither TLS nor gossip. It got an answer that says so.
 var ErrNotTLS = errors.New("it speaks no TLS")
 
 // ErrOtherPort says that what listens at an address speaks no TLS.
 var ErrOtherPort = errors.New("what listens there speaks no TLS; is it the port between nodes, 9094 unless it was changed?")
 
-// notTLS is what such a connection is told: who sees it has a wrong address, in
+// notTLS is the answer to such a connection: its client has a wrong address, in
 // a browser, in a probe or in a flag.
 const notTLS = "This is the port between Tocsin's nodes. It speaks TLS, for nodes with a certificate of the cluster only. " +
 	"The API is on another port, 9093 unless it was changed.\n"
@@ -139,7 +139,7 @@ const (
 	lingerBytes = 16 << 10
 )
 
-// Linger waits a moment for the other side to read what it was told before the
+// Linger waits a moment for the other side to read the answer before the
 // connection is closed: a TCP connection that is closed while bytes wait to be
 // read is reset, and what was said last is lost with it.
 func Linger(c net.Conn) {

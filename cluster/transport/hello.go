@@ -40,7 +40,7 @@ type Hello struct {
 	// digits; "" on the first, and from whoever is on none.
 	Generation string `json:"line,omitempty"`
 	// OtherGeneration: it is refused because of its generation.
-	OtherGeneration bool `json:"other_line,omitempty"`
+	OtherGeneration bool `json:"other_generation,omitempty"`
 }
 
 // isOtherCluster reports whether both nodes know their cluster and it is not the same.
@@ -118,7 +118,7 @@ func (p *Port) sayHello(c net.Conn, alertsOnly bool) (Hello, error) {
 	}
 	answer, err := readHello(c)
 	if err != nil {
-		return Hello{}, fmt.Errorf("hear hello: %w", err)
+		return Hello{}, fmt.Errorf("read hello: %w", err)
 	}
 	if _, err := p.opts.Check(answer, c.RemoteAddr().String(), alertsOnly); err != nil {
 		return Hello{}, err
@@ -151,7 +151,7 @@ func (p *Port) answer(c net.Conn, protocol string) (net.Conn, error) {
 	}
 	asked, err := readHello(c)
 	if err != nil {
-		return nil, fmt.Errorf("hear hello: %w", err)
+		return nil, fmt.Errorf("read hello: %w", err)
 	}
 	if asked.Refused {
 		return nil, p.refusedBy(asked, c.RemoteAddr())

@@ -5,7 +5,7 @@
 // # The port
 //
 // A connection says first which protocol it wants: with TLS by ALPN, in the clear by a short
-// preamble. Streams of gossip say nothing: their first byte tells them from both. The Mux hands
+// preamble. Streams of gossip say nothing: their first byte distinguishes them from both. The Mux hands
 // each connection to its protocol's listener. It reads the TLS configuration for every handshake,
 // so certificates can be replaced without a restart. The port's packets are gossip's alone (see
 // Listen).
@@ -15,7 +15,7 @@
 // their own. All accepted connections are closed with the Mux, so nothing reads from a dead node
 // for ever.
 //
-// What speaks neither TLS nor gossip is told so in plain text, a browser in HTTP. The protocols'
+// A client that speaks neither TLS nor gossip gets an error in plain text, a browser in HTTP. The protocols'
 // owners judge certificates (see Handshaken).
 //
 // # Who may connect

@@ -98,7 +98,7 @@ func (p *Port) DialRaft(ctx context.Context, id model.NodeID, address string) (n
 // ListenRaft takes Raft's connections.
 func (p *Port) ListenRaft() net.Listener { return p.Listen(ProtocolRaft) }
 
-// closeDelay gives a removed node a moment to hear of it.
+// closeDelay gives a removed node a moment to learn of it.
 const closeDelay = time.Second
 
 // CloseRefused closes the connections with nodes that would not be let in any more: that were
@@ -123,7 +123,7 @@ func (p *Port) CloseRefused() (again time.Duration) {
 	return again
 }
 
-// HandshakeFailed is told of connections that got no further than the handshake. With the
+// HandshakeFailed is called for connections that got no further than the handshake. With the
 // operator's own certificates that is where one that has expired is refused.
 func (p *Port) HandshakeFailed(from net.Addr, err error) {
 	if errors.Is(err, ErrNotTLS) || p.opts.Trust.External() && !errors.Is(err, io.EOF) {

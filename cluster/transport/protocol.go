@@ -71,7 +71,7 @@ func deadlineIn(c net.Conn, d time.Duration) error {
 }
 
 // ProtocolGossip are the streams of memberlist. They have neither TLS nor a name;
-// their first byte tells them from others.
+// their first byte distinguishes them from others.
 const ProtocolGossip = "gossip"
 
 // The first bytes of memberlist's streams: its kinds of messages, of which the

@@ -11,7 +11,7 @@ import (
 )
 
 // Handler answers one question. It must return soon after ctx ends. An error
-// that is a *Refusal is told as it is; any other counts as VerdictUnknown.
+// that is a *Refusal is sent as it is; any other counts as VerdictUnknown.
 type Handler func(ctx context.Context, kind uint8, body []byte) ([]byte, error)
 
 // Server answers the questions of other nodes.

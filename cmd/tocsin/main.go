@@ -11,8 +11,8 @@
 //
 // Comments and tests cite these by their number. A delivery key is a group, its
 // receiver and one integration of that. The ledger keeps an entry for each: which
-// alerts the receiver has certainly last been told are firing (must), which it may
-// have been told (maybe), a generation that counts what was settled, and at most
+// alerts the receiver has certainly last been notified are firing (must), which it may
+// have been notified of (maybe), a generation that counts what was settled, and at most
 // one claim, by its token. Who has a claim sends, and settles it.
 //
 //	I1   No silent miss. Once views are stable, after group_interval, the wait of
@@ -29,13 +29,13 @@
 //	     any order.
 //	I7   A silence that was answered before a grant is honoured by the message, and so
 //	     is an acknowledgement.
-//	I8   must ⊆ told ⊆ must ∪ maybe, at every step.
+//	I8   must ⊆ notified ⊆ must ∪ maybe, at every step.
 //	I9   The times of two tokens of a key do not overlap in which they may send,
 //	     unless a process stood still for longer than its lease.
 //	I10  A degraded send comes after the wait for a claim, the hold, the rank times
 //	     --cluster.peer-timeout, and a second at most. The hold is paid once a cut.
-//	I11  A kill of all nodes makes nobody tell again what was settled, and what
-//	     ended meanwhile is told.
+//	I11  A kill of all nodes repeats no settled notification, and what
+//	     resolved meanwhile is notified.
 //	I12  If the first in rank is dead, the next sends within 1.5 s (3 s if it led
 //	     Raft, too); if it was killed with a claim, within 12 s.
 //	I13  No message is made by a configuration older than the one at its grant. A
@@ -46,7 +46,7 @@
 //	I15  A node whose disk fails or hangs leaves Raft within 10 s and still pages.
 //	I16  A clock that is an hour wrong on any node changes nothing of I1 and I2
 //	     beyond a delay of one group_interval.
-//	I17  Nothing is told as resolved while a source that reaches any connected node
+//	I17  Nothing is notified as resolved while a source that reaches any connected node
 //	     says that it fires, and no older state after a newer one.
 //	I18  After a heal nothing is left over: claims, overlays and goroutines are as
 //	     many as before.
@@ -64,7 +64,7 @@
 //	     reaches the target for half of valid. It ends there within the same time, and
 //	     at the latest valid after the last post, also in a ring of clusters.
 //	I24  Partner clusters miss nothing: I1 holds for what reaches either of them, later
-//	     by partner.after and a group_interval at most. While they hear each other, or
+//	     by partner.after and a group_interval at most. While they reach each other, or
 //	     one is dead, they repeat only what the other has sent since the last exchange.
 package main
 

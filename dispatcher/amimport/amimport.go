@@ -2,7 +2,7 @@
 // silences and its notification log.
 //
 // It owns the two file formats and what their records become: silences of ours,
-// and what receivers were last told as it stands in the ledger. It must not know
+// and what receivers were last sent as it stands in the ledger. It must not know
 // how either gets into the cluster, nor the folder: it is given readers. It never
 // writes.
 //
@@ -91,19 +91,19 @@ func millis(t *timestamppb.Timestamp) model.Millis {
 	return model.Millis(t.AsTime().UnixMilli())
 }
 
-// Origin stands for all Alertmanagers in the ledger, as the node that told.
+// Origin stands for all Alertmanagers in the ledger, as the sender.
 const Origin model.NodeID = "alertmanager"
 
 // epoch is that of all overlays of Origin: their times number them.
 const epoch = 1
 
-// Overlay is what was told as the ledger takes it in, beside entry, which is what
+// Overlay is what was sent as the ledger takes it in, beside entry, which is what
 // it has of the key, or nil. False if the ledger knows as much already: of the
 // same time or a later one.
 //
 // Between Alertmanagers the youngest message counts and says all, and so it is
-// here as long as nobody but Alertmanagers told something. What nodes of ours
-// have told before it and it does not speak of is in doubt after it, as after any
+// here as long as nobody but Alertmanagers sent something. What nodes of ours
+// have sent before it and it does not speak of is in doubt after it, as after any
 // message that came from elsewhere.
 func (t *Notification) Overlay(entry *model.Entry) (model.Overlay, bool) {
 	o := model.Overlay{

@@ -17,10 +17,10 @@ import (
 // An identity is the type and a hash of what the entry in the file says about
 // where its messages go. Left out are: the place in the list, secrets (a new
 // password is the same receiver), texts that are templates (a new wording is the
-// same receiver), how to connect, and whether resolved alerts are told.
+// same receiver), how to connect, and whether resolved alerts are notified.
 // Alertmanager's defaults and global settings do not count either, because they
 // may change with its version. A secret that is an address, such as that of a
-// webhook, does count, as a hash: a new address is somebody who has not been told.
+// webhook, does count, as a hash: a new address is a receiver that has not been notified.
 //
 // Where two integrations of a type are still the same, both get a hash of all
 // that their entries say, and where even that is equal a number.
@@ -141,7 +141,7 @@ func writeMapping(b *strings.Builder, n *yaml.Node, typ reflect.Type, address bo
 }
 
 // isAddress reports whether what is under a key says where messages go, as far
-// as can be told without knowing what the keys mean.
+// as can be seen without knowing what the keys mean.
 func isAddress(key string, value *yaml.Node, typ reflect.Type) bool {
 	switch {
 	case isNull(value), key == "send_resolved", key == "timeout", isTransport(typ):

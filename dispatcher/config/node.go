@@ -309,7 +309,7 @@ func isSecret(t reflect.Type) bool { return strings.HasPrefix(base(t).Name(), "S
 // of a webhook.
 func isSecretURL(t reflect.Type) bool { return isSecret(t) && base(t).Name() != "Secret" }
 
-// isTransport reports whether a type says how to connect, not what to tell:
+// isTransport reports whether a type says how to connect, not what to send:
 // those of the HTTP and TLS settings and of AWS's signatures.
 func isTransport(t reflect.Type) bool {
 	path := base(t).PkgPath()

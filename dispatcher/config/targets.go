@@ -17,7 +17,7 @@ import (
 // an address, which may be secret.
 type Target struct {
 	Receiver, Integration string
-	// Address is host:port, "" if that cannot be told; Problem says why.
+	// Address is host:port, "" if that is not known; Problem says why.
 	Address, Problem string
 	TLS              bool
 	// Proxy: the address is that of the proxy in between.

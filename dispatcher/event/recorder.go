@@ -87,7 +87,7 @@ func (r *Recorder) Grouped(g Group, a *alert.Alert) {
 	r.record(func() *eventrecorderpb.EventData { return upstream.NewAlertGroupedEvent(g.info(), a.Upstream()) })
 }
 
-// Resolved records that a group let an alert go whose end was told.
+// Resolved records that a group dropped an alert after its resolved notification.
 func (r *Recorder) Resolved(g Group, a *alert.Alert) {
 	if r == nil {
 		return

@@ -146,7 +146,7 @@ func (s *Span) With(ctx context.Context) context.Context {
 	return oteltrace.ContextWithSpan(ctx, s.span)
 }
 
-// Discreet is a provider of spans that tell no secret. Alertmanager's HTTP clients make
+// Discreet is a provider of spans that hold no secret. Alertmanager's HTTP clients make
 // spans, too, with the addresses that they ask, the headers that they send and what is
 // wrong with an answer.
 func Discreet(p oteltrace.TracerProvider) oteltrace.TracerProvider { return provider{p} }
@@ -175,7 +175,7 @@ type discreetSpan struct {
 	from provider
 }
 
-// open begin the names of attributes that may be told.
+// open begin the names of attributes that may be exported.
 var open = []string{
 	"tocsin.", "error.type", "http.conn.", "http.dns.", "http.local", "http.remote", "http.request.method",
 	"http.response.status_code", "network.", "server.",

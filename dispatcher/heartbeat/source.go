@@ -178,7 +178,7 @@ func (w *Watcher) drop(marker *alert.Record) {
 
 // loss returns the alert of a source if it fires, and is about the source's last beat. One that
 // is newer than the marker may have overtaken a later marker, or come from a node that was cut
-// off; the times of the beats tell which.
+// off; the times of the beats show which.
 func (w *Watcher) loss(s *source) *alert.Alert {
 	r, ok := w.opts.Store.Get(s.lost.Hash())
 	if !ok {
@@ -312,7 +312,7 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 		description = strings.TrimSuffix("Last heard at "+at+" from "+b.from, " from ") + "."
 	}
 	if cutOff {
-		description += " The node that says so is cut off from the others, which may still hear it."
+		description += " The node that says so is cut off from the others, which may still receive it."
 	}
 	if strings.Contains(b.from, "://") {
 		a.GeneratorURL = unique.Make(b.from)

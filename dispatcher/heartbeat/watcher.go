@@ -46,7 +46,7 @@ type Options struct {
 	Store *alert.Store
 	// Raise puts an alert of this node into the store and into its groups.
 	Raise func(alert.Alert)
-	// Connected reports whether this node hears what the majority hears.
+	// Connected reports whether this node receives the alerts that the majority receives.
 	Connected func() bool
 	// Now is the wall clock.
 	Now    func() time.Time

@@ -3,7 +3,7 @@
 // long sent data may wait for its acknowledgement.
 //
 // It is a leaf: what the answer means is for whoever asks. Where the system does not
-// tell, as all but Linux, nothing is known.
+// report it, as all but Linux, nothing is known.
 package tcptime
 
 import (

@@ -16,17 +16,17 @@ import (
 // Answer is what became of the alerts that somebody asks about.
 type Answer struct {
 	// Now is when it was asked, by the node's clock.
-	Now     model.Time `json:"now"`
-	Stories []Told     `json:"stories"`
-	// More counts the groups that are not told of.
+	Now     model.Time    `json:"now"`
+	Stories []Explanation `json:"stories"`
+	// More counts the groups that are left out.
 	More int `json:"more_groups,omitempty"`
 	// Nothing says, where this node remembers no such alert, what is known instead, a
 	// sentence each. Stories are of the delivery history then.
 	Nothing []string `json:"nothing,omitempty"`
 }
 
-// Told is a story with its verdict.
-type Told struct {
+// Explanation is a story with its verdict.
+type Explanation struct {
 	Verdict Verdict `json:"verdict"`
 	Story
 }
@@ -34,12 +34,12 @@ type Told struct {
 // MaxStories bounds the stories of an answer.
 const MaxStories = 3
 
-// Ask tells of the alerts that all matchers match, the worst group first. What fires comes
-// before what is over; that is told of only if nothing fires.
-func (t *Teller) Ask(ms []*labels.Matcher) Answer {
+// Ask explains the alerts that all matchers match, the worst group first. What fires comes
+// before what is over; that is included only if nothing fires.
+func (t *Explainer) Ask(ms []*labels.Matcher) Answer {
 	filter := alert.NewFilter(ms)
 	takes := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }
-	answer := Answer{Now: model.At(t.opts.Now()), Stories: []Told{}}
+	answer := Answer{Now: model.At(t.opts.Now()), Stories: []Explanation{}}
 	firing := t.opts.Dispatcher.Groups(dispatcher.GroupFilter{Alert: takes})
 	groups := make([]Group, len(firing))
 	for i := range firing {
@@ -47,7 +47,7 @@ func (t *Teller) Ask(ms []*labels.Matcher) Answer {
 	}
 	slices.SortFunc(groups, func(a, b Group) int { return ByUrgency(&a, &b) })
 	for i := range groups[:min(len(groups), MaxStories)] {
-		answer.Stories = append(answer.Stories, t.tell(&groups[i]))
+		answer.Stories = append(answer.Stories, t.explain(&groups[i]))
 	}
 	answer.More = len(groups) - len(answer.Stories)
 	if len(groups) > 0 {
@@ -55,7 +55,7 @@ func (t *Teller) Ask(ms []*labels.Matcher) Answer {
 	}
 	ended := t.ended(filter, takes)
 	for i := range ended[:min(len(ended), MaxStories)] {
-		answer.Stories = append(answer.Stories, t.tellEnded(&ended[i]))
+		answer.Stories = append(answer.Stories, t.explainEnded(&ended[i]))
 	}
 	answer.More = len(ended) - len(answer.Stories)
 	if len(ended) > 0 {
@@ -70,30 +70,30 @@ func (t *Teller) Ask(ms []*labels.Matcher) Answer {
 	return answer
 }
 
-func (t *Teller) tell(g *Group) Told {
-	told := Told{Story: t.Story(g)}
+func (t *Explainer) explain(g *Group) Explanation {
+	out := Explanation{Story: t.Story(g)}
 	switch ack := t.Ack(g); {
 	case ack != nil:
-		told.Verdict = Acked(ack)
+		out.Verdict = Acked(ack)
 	case g.Held:
-		told.Verdict = t.heldBy(g)
+		out.Verdict = t.heldBy(g)
 	default:
-		told.Verdict = t.withEscalation(g, verdictOf(g.Receiver, t.outlook(g)))
+		out.Verdict = t.withEscalation(g, verdictOf(g.Receiver, t.outlook(g)))
 	}
-	return told
+	return out
 }
 
-func (t *Teller) tellEnded(e *Ended) Told {
-	told := Told{Story: t.OverStory(e), Verdict: Verdict{First: "Over", Then: "no one was notified"}}
-	if told.Notified {
-		told.Verdict.Then = "receiver " + e.Receiver + " was notified"
+func (t *Explainer) explainEnded(e *Ended) Explanation {
+	out := Explanation{Story: t.OverStory(e), Verdict: Verdict{First: "Over", Then: "no one was notified"}}
+	if out.Notified {
+		out.Verdict.Then = "receiver " + e.Receiver + " was notified"
 	}
-	return told
+	return out
 }
 
 // ended are the groups whose alerts are over: those that the dispatcher still has, and then
 // those that this node remembers.
-func (t *Teller) ended(filter alert.Filter, takes func(*alert.Alert, dispatcher.AlertStatus) bool) []Ended {
+func (t *Explainer) ended(filter alert.Filter, takes func(*alert.Alert, dispatcher.AlertStatus) bool) []Ended {
 	var out []Ended
 	seen := make(map[string]bool)
 	views := t.opts.Dispatcher.Groups(dispatcher.GroupFilter{Alert: takes, Resolved: true})
@@ -111,7 +111,7 @@ func (t *Teller) ended(filter alert.Filter, takes func(*alert.Alert, dispatcher.
 
 // nothing says what is known where no alert was like what somebody asks for: since when, what
 // is near, and whether alerts come at all.
-func (t *Teller) nothing(ms []*labels.Matcher) []string {
+func (t *Explainer) nothing(ms []*labels.Matcher) []string {
 	now := t.opts.Now()
 	if t.opts.Dispatcher.Running().Routes == nil {
 		return []string{"There is no configuration yet, so no one is notified."}
@@ -134,7 +134,7 @@ const maxNear = 5
 
 // near finds alerts that all matchers but one match, and says what the label of that one is;
 // empty if there are none.
-func (t *Teller) near(ms []*labels.Matcher) string {
+func (t *Explainer) near(ms []*labels.Matcher) string {
 	values := make([]map[string]struct{}, len(ms))
 	t.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
 		if i, ok := onlyMiss(ms, a.Labels); ok {

@@ -16,7 +16,7 @@ import (
 
 // remembered are the changes of an alert since it began to fire the last time, or until it was
 // over if it does not fire, as a group of it sees them.
-func (t *Teller) remembered(of model.AlertHash, receiver, group string) []*event.Change {
+func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*event.Change {
 	var own []*event.Change
 	for c := range t.opts.Changes.All() {
 		if c.Hash != of || c.Group != "" && (c.Group != group || c.Receiver != receiver) {
@@ -36,8 +36,8 @@ func (t *Teller) remembered(of model.AlertHash, receiver, group string) []*event
 
 func isOver(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
 
-// held tells what muted an alert, and when nothing did any more.
-func (t *Teller) held(all []*event.Change, rt *route.Route) []Step {
+// held lists what muted an alert, and when nothing did any more.
+func (t *Explainer) held(all []*event.Change, rt *route.Route) []Step {
 	var out []Step
 	for _, c := range all {
 		var s Step
@@ -69,7 +69,7 @@ func (t *Teller) held(all []*event.Change, rt *route.Route) []Step {
 	return out
 }
 
-// freed says that what a step tells of has ended.
+// freed says that what a step describes has ended.
 func freed(was *Step, at time.Time) Step {
 	s := Step{At: model.At(at), Kind: Freed, Text: "Not muted any more"}
 	switch {
@@ -82,7 +82,7 @@ func freed(was *Step, at time.Time) Step {
 }
 
 // holdNow is what holds a group back now.
-func (t *Teller) holdNow(g *Group) Step {
+func (t *Explainer) holdNow(g *Group) Step {
 	a, now := g.Lead, t.opts.Now()
 	switch StateOf(a) {
 	case Inhibited:
@@ -133,7 +133,7 @@ func joinHold(all []Step, now *Step, at time.Time) []Step {
 	}
 }
 
-func (t *Teller) silenced(id string) Step {
+func (t *Explainer) silenced(id string) Step {
 	s := Step{Kind: Held, Text: "Silenced", Silence: id}
 	if known, ok := t.opts.Silence(id); ok {
 		s.At, s.Text, s.Note = model.AtMillis(known.StartsAt), silencedText(known), known.Comment
@@ -172,7 +172,7 @@ func mutedText(rt *route.Route, by string) string {
 // maxDescribed bounds the labels of a description.
 const maxDescribed = 3
 
-// Describe names an alert in a sentence: its name and some labels that tell it from others.
+// Describe names an alert in a sentence: its name and some labels that distinguish it from others.
 func Describe(ls alert.Labels) string {
 	words := []string{"another alert"}
 	if name := ls.Get("alertname"); name != "" {
@@ -200,7 +200,7 @@ type Verdict struct {
 }
 
 // Verdict says who was notified of a group, or why no one is.
-func (t *Teller) Verdict(g *Group) Verdict {
+func (t *Explainer) Verdict(g *Group) Verdict {
 	if g.Held {
 		return t.heldBy(g)
 	}
@@ -266,7 +266,7 @@ func nextTry(at time.Time) string {
 }
 
 // heldBy says what holds a group back.
-func (t *Teller) heldBy(g *Group) Verdict {
+func (t *Explainer) heldBy(g *Group) Verdict {
 	switch s := g.Lead.Status; StateOf(g.Lead) {
 	case Inhibited:
 		if by, _, ok := t.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
@@ -293,7 +293,7 @@ func (t *Teller) heldBy(g *Group) Verdict {
 }
 
 // lastSilence is the silence that expires last; nil if none is known.
-func (t *Teller) lastSilence(ids []string) (last *model.Silence) {
+func (t *Explainer) lastSilence(ids []string) (last *model.Silence) {
 	for _, id := range ids {
 		if s, ok := t.opts.Silence(id); ok && (last == nil || s.EndsAt > last.EndsAt) {
 			last = s

@@ -30,7 +30,7 @@ type Ended struct {
 
 // Ended are the groups with alerts that were over in the last 24 hours, the last first, as
 // far as this node remembers. Their routes are those that such alerts take now.
-func (t *Teller) Ended(takes func(alert.Labels) bool) []Ended {
+func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
 	routes := t.opts.Dispatcher.Running().Routes
 	if routes == nil {
 		return nil
@@ -59,7 +59,7 @@ func (t *Teller) Ended(takes func(alert.Labels) bool) []Ended {
 
 // lastChanges are those by which alerts were over, in the order of time. Alerts that fire
 // again are left out.
-func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*event.Change {
+func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 	last := make(map[model.AlertHash]*event.Change)
 	for c := range t.opts.Changes.All() {
 		was, known := last[c.Hash]
@@ -82,8 +82,8 @@ func (t *Teller) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 	return out
 }
 
-// OverStory tells of a group whose alerts are over.
-func (t *Teller) OverStory(e *Ended) Story {
+// OverStory is the story of a group whose alerts are over.
+func (t *Explainer) OverStory(e *Ended) Story {
 	c := e.last
 	running := t.opts.Dispatcher.Running()
 	ids := running.Integrations[e.Receiver]
@@ -167,19 +167,19 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 	return e
 }
 
-// Recorded tells of a group that this node does not remember, because its alerts were over
+// Recorded explains a group that this node does not remember, because its alerts were over
 // before it started: what the delivery history has of it.
-func (t *Teller) Recorded(receiver, group string) Told {
+func (t *Explainer) Recorded(receiver, group string) Explanation {
 	s := Story{Labels: route.KeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
 	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
 	s.Notified = slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Kind == Sent })
 	t.addNotes(&s)
-	return Told{Story: s, Verdict: Verdict{First: "Over", Then: "only the notifications of its group are known"}}
+	return Explanation{Story: s, Verdict: Verdict{First: "Over", Then: "only the notifications of its group are known"}}
 }
 
 // recorded are the groups in the delivery history that such an alert may have been in, the
 // last that was notified first. Those that still fire hold other alerts.
-func (t *Teller) recorded(ms []*labels.Matcher) []Told {
+func (t *Explainer) recorded(ms []*labels.Matcher) []Explanation {
 	last := make(map[model.DeliveryKey]time.Time)
 	for e := range t.opts.Entries() {
 		var key model.DeliveryKey
@@ -195,7 +195,7 @@ func (t *Teller) recorded(ms []*labels.Matcher) []Told {
 	slices.SortFunc(keys, func(a, b model.DeliveryKey) int {
 		return cmp.Or(last[b].Compare(last[a]), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Receiver, b.Receiver))
 	})
-	out := make([]Told, len(keys))
+	out := make([]Explanation, len(keys))
 	for i, key := range keys {
 		if i < MaxStories {
 			out[i] = t.Recorded(key.Receiver, key.Group)

@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The bounds of the notifications in a story: how many are read, and how many are told of at
+// The bounds of the notifications in a story: how many are read, and how many are shown at
 // its beginning and its end.
 const (
 	maxHistory = 50
@@ -32,7 +32,7 @@ type sendings struct {
 }
 
 // sent are notifications, with the failures of an integration until it was notified as one.
-func (t *Teller) sent(q *sendings) []Step {
+func (t *Explainer) sent(q *sendings) []Step {
 	rows, err := t.opts.History(model.HistoryQuery{Receiver: q.receiver, Group: q.group, Limit: maxHistory})
 	if err != nil {
 		t.opts.Logger.Error("The history of a group cannot be read", "err", err)
@@ -167,7 +167,7 @@ type further struct {
 }
 
 // further returns one for each further receiver.
-func (t *Teller) further(g *Group) (all []further) {
+func (t *Explainer) further(g *Group) (all []further) {
 	for _, e := range t.opts.Dispatcher.Escalations(g.GroupView) {
 		f := further{Escalation: &e}
 		for _, o := range e.Outlooks {
@@ -184,7 +184,7 @@ func (t *Teller) further(g *Group) (all []further) {
 }
 
 // escalating are the steps to come about further receivers.
-func (t *Teller) escalating(g *Group) (steps []Step) {
+func (t *Explainer) escalating(g *Group) (steps []Step) {
 	for _, f := range t.further(g) {
 		s := Step{At: model.At(f.next), Kind: Next}
 		switch {
@@ -204,7 +204,7 @@ func (t *Teller) escalating(g *Group) (steps []Step) {
 
 // withEscalation puts the next further receiver into a verdict, or else the last that was
 // notified. That the group's own receiver failed stays in front.
-func (t *Teller) withEscalation(g *Group, v Verdict) Verdict {
+func (t *Explainer) withEscalation(g *Group, v Verdict) Verdict {
 	if !v.Failed && v.After == "" {
 		return v // the first notification is still to come
 	}

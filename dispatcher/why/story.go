@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Story tells of a group with alerts that fire.
-func (t *Teller) Story(g *Group) Story {
+// Story is the story of a group with alerts that fire.
+func (t *Explainer) Story(g *Group) Story {
 	a, now := g.Lead.Alert, t.opts.Now()
 	out := t.outlook(g)
 	s := Story{
@@ -76,7 +76,7 @@ func byTime(a, b Step) int { return a.At.Compare(b.At.Time) }
 
 // outlook is the dispatcher's, but for the alert that stands for the group: one that came
 // after the last message is not notified.
-func (t *Teller) outlook(g *Group) []dispatcher.Outlook {
+func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
 	out := t.opts.Dispatcher.Outlook(g.GroupView)
 	for i := range out {
 		if o := &out[i]; o.Notified && o.Told != nil && !o.Told.Has(g.Lead.Hash) {
@@ -89,7 +89,7 @@ func (t *Teller) outlook(g *Group) []dispatcher.Outlook {
 // soon is how long after its start an alert is received as a rule.
 const soon = time.Minute
 
-// received tells when an alert came and from where, as far as this node knows.
+// received says when an alert came and from where, as far as this node knows.
 func received(began time.Time, known []*event.Change) []Step {
 	i := slices.IndexFunc(known, func(c *event.Change) bool { return c.Kind == event.Received })
 	if i < 0 {
@@ -107,7 +107,7 @@ func received(began time.Time, known []*event.Change) []Step {
 }
 
 // routed is the route that an alert took, and where else it went.
-func (t *Teller) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) Step {
+func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) Step {
 	s := Step{Kind: Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
 	running := t.opts.Dispatcher.Running()
 	if running.Routes == nil || rt == nil {
@@ -158,7 +158,7 @@ func nobody(receiver string) Step {
 }
 
 // coming is what comes next, if nothing changes until then.
-func (t *Teller) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []Step {
+func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []Step {
 	if len(out) == 0 {
 		return nil
 	}
@@ -221,7 +221,7 @@ func next(name string, o *dispatcher.Outlook, g *Group) Step {
 
 // Ack returns who works on a group: on all of its alerts that fire. Of several it is the
 // newest one of the alert that stands for the group. Nil: nobody does.
-func (t *Teller) Ack(g *Group) *model.Ack {
+func (t *Explainer) Ack(g *Group) *model.Ack {
 	now := t.opts.Now()
 	idle := func(a dispatcher.GroupedAlert) bool {
 		return StateOf(&a) == Firing && len(t.opts.Acks(a.Alert, now)) == 0
@@ -247,7 +247,7 @@ func acked(a *model.Ack) Step {
 
 // addNotes puts the notes of the group among the steps. Those of an earlier time that it
 // fired come first.
-func (t *Teller) addNotes(s *Story) {
+func (t *Explainer) addNotes(s *Story) {
 	for _, n := range t.opts.Notes(GroupID(s.Receiver, s.Group)) {
 		s.Steps = append(s.Steps, Step{At: model.AtMillis(n.At), Kind: Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
 	}
@@ -264,7 +264,7 @@ type Recent struct {
 }
 
 // Recent reads all changes once. Make one for a whole list.
-func (t *Teller) Recent() *Recent {
+func (t *Explainer) Recent() *Recent {
 	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
 	for c := range t.opts.Changes.All() {
 		switch c.Kind {

@@ -49,7 +49,7 @@ func (s *Story) Title() string {
 	return title
 }
 
-func (s *Told) write(b *strings.Builder, now time.Time) {
+func (s *Explanation) write(b *strings.Builder, now time.Time) {
 	title := s.Title()
 	if s.More > 0 {
 		title += fmt.Sprintf(" and %d more of its group", s.More)

@@ -1,5 +1,5 @@
-// Package why tells why somebody was notified of an alert, or why no one was: one story in
-// the order of time, with what comes next. The pages, the API and the command line tell the
+// Package why explains why somebody was notified of an alert, or why no one was: one story in
+// the order of time, with what comes next. The pages, the API and the command line show the
 // same one.
 //
 // It decides nothing. What holds an alert back now and what comes next is asked of the
@@ -36,7 +36,7 @@ type Dispatcher interface {
 	Running() dispatcher.Running
 }
 
-// Options are what a Teller is made of. All but Changes and Teams are needed.
+// Options are what a Explainer is made of. All but Changes and Teams are needed.
 type Options struct {
 	Dispatcher Dispatcher
 	// Silence finds a silence by its ID.
@@ -57,13 +57,13 @@ type Options struct {
 	Now     func() time.Time
 }
 
-// Teller tells stories. It is safe for concurrent use.
-type Teller struct{ opts Options }
+// Explainer builds the stories. It is safe for concurrent use.
+type Explainer struct{ opts Options }
 
-// New makes a Teller.
-func New(o Options) *Teller { return &Teller{o} }
+// New makes a Explainer.
+func New(o Options) *Explainer { return &Explainer{o} }
 
-// Story tells of a group of alerts, by the one that stands for it.
+// Story describes a group of alerts, by the one that stands for it.
 type Story struct {
 	// Labels are those of that alert. More counts the others of the group that were asked for.
 	Labels map[string]string `json:"labels"`

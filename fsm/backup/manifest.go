@@ -31,8 +31,8 @@
 //
 // The facts of the living cluster stay: its name, nodes, CA, join tokens, policy, history and
 // audit. So does the ledger, if the backup is an earlier state of this very cluster: it knows
-// what receivers were told after the backup. A backup of another cluster, or of another
-// generation of this one, knows what receivers may have been told. That comes in as doubt, so
+// what receivers were sent after the backup. A backup of another cluster, or of another
+// generation of this one, knows what receivers may have been sent. That comes in as doubt, so
 // what fires is sent again, and what ends is sent as resolved: a page may repeat, none is lost.
 //
 // A cluster that is founded from a backup cannot know what was sent after it. ForNewCluster

@@ -15,7 +15,7 @@ import (
 
 // RestoreOptions say how to restore.
 type RestoreOptions struct {
-	// Now is the wall clock, to tell which silences are over.
+	// Now is the wall clock, to find the silences that have expired.
 	Now time.Time
 	// SameLine: the backup is an earlier state of this very cluster (SameLine).
 	SameLine bool
@@ -171,7 +171,7 @@ func Batches(cmds []command.Command) [][]command.Command {
 
 // SameLine reports whether backup is an earlier state of the very cluster that is
 // living, rather than of a line of it that ended: of one that was founded again
-// from a backup, say. Both know the history of what was told; newest are the
+// from a backup, say. Both know the history of what was sent; newest are the
 // newest rows of the backup's, find looks a row up in the living one's.
 func SameLine(living, backup *fsm.View, newest []model.Delivery, find func(seq uint64) (model.Delivery, bool)) bool {
 	if living.Cluster() != backup.Cluster() || backup.Index() > living.Index() {
@@ -192,7 +192,7 @@ func origin(backup *fsm.View) model.NodeID {
 	return model.NodeID(fmt.Sprintf("restore:%016x", backup.StateHash()))
 }
 
-// doubt brings in what receivers may have been told by the cluster that the
+// doubt brings in what receivers may have been sent by the cluster that the
 // backup is of.
 func (p *Plan) doubt(backup *fsm.View) {
 	for e := range backup.Entries() {
@@ -203,8 +203,8 @@ func (p *Plan) doubt(backup *fsm.View) {
 	}
 }
 
-// doubtful is what an entry says after it is not known any more what was told
-// since: every alert that was, or may have been, told firing may be so still.
+// doubtful is what an entry says after it is not known any more what was sent
+// since: every alert that was, or may have been, notified as firing may be so still.
 func doubtful(e *model.Entry, from model.NodeID) model.Overlay {
 	maybe := e.Must.Union(e.Maybe)
 	if e.Claim != nil {

@@ -26,7 +26,7 @@
 //     settlement, whichever of the two comes first.
 //   - A settlement without an outcome is quiet: it moves the sets and nothing
 //     else. An overlay without one makes no row of the history.
-//   - Resolved keeps everything that the receiver was last told is resolved,
+//   - Resolved keeps everything that the receiver was last notified is resolved,
 //     within bounds, over the end of the group: a node that still holds an older
 //     resolved alert stays quiet about it.
 //   - Revisions start above those of dropped entries, so that none comes twice

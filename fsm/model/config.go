@@ -12,7 +12,7 @@
 // immutable by contract: to change one, copy it with Clone first.
 //
 // Invariants it carries the words for: I4 (one live claim a key), I8
-// (must ⊆ told ⊆ must ∪ maybe).
+// (must ⊆ notified ⊆ must ∪ maybe).
 package model
 
 import (
@@ -110,7 +110,7 @@ func (c *ConfigVersion) Hash() string { return hex.EncodeToString(c.SHA256[:6]) 
 type Node struct {
 	ID   NodeID
 	Name string
-	// API, Raft and Gossip are host:port, as told to the others.
+	// API, Raft and Gossip are host:port, as advertised.
 	API, Raft, Gossip string
 	// Version is the program's, Commands the newest command version that it
 	// understands.

@@ -17,7 +17,7 @@ type DeliveryKey struct {
 	Receiver string
 	// Integration is the integration's identity: its type and a hash of its
 	// fields that are not secret. Its place in the list does not count, so
-	// reordering a receiver's integrations tells nobody anything again.
+	// reordering a receiver's integrations repeats no notification.
 	Integration string
 }
 
@@ -69,7 +69,7 @@ const (
 	ReasonSomeResolved
 	ReasonRepeat
 	// ReasonDoubt is ours: it is not known whether an earlier message about
-	// these alerts arrived, so they are told again.
+	// these alerts arrived, so they are sent again.
 	ReasonDoubt
 )
 
@@ -97,7 +97,7 @@ func (r Reason) String() string {
 // the timestamp of the Slack message that it edits.
 type Datum struct {
 	Key string
-	// Exactly one of the three is meant, told by Kind.
+	// Exactly one of the three is set; Kind says which.
 	Kind  DatumKind
 	Str   string
 	Int   int64
@@ -140,8 +140,8 @@ func (d Doubt) With(c Cause, alerts AlertSet) Doubt {
 }
 
 // Without is the doubt after a message that arrived and spoke of the alerts.
-func (d Doubt) Without(told ...AlertSet) Doubt {
-	for _, s := range told {
+func (d Doubt) Without(notified ...AlertSet) Doubt {
+	for _, s := range notified {
 		if len(d.Alerts) > 0 {
 			d.Alerts = d.Alerts.Minus(s)
 		}
@@ -170,7 +170,7 @@ const (
 	CauseFailed
 	// CauseExpired: the sender was not heard of before its claim expired.
 	CauseExpired
-	// CauseApart: nodes told without a quorum, and knew nothing of each other.
+	// CauseApart: nodes sent without a quorum, and knew nothing of each other.
 	CauseApart
 	// CauseRestored: the ledger is that of a backup.
 	CauseRestored
@@ -186,9 +186,9 @@ func (c Cause) String() string {
 	case CauseExpired:
 		return "an earlier sender was not heard of again"
 	case CauseApart:
-		return "nodes told without a quorum, and knew nothing of each other"
+		return "nodes sent without a quorum, and knew nothing of each other"
 	case CauseRestored:
-		return "what was told after the backup that was restored is not known"
+		return "what was sent after the backup that was restored is not known"
 	default:
 		return "unknown"
 	}

@@ -21,7 +21,7 @@ type Status struct {
 	// Peers are all members and all nodes that gossip sees, this one included, by name.
 	Peers []Peer `json:"peers"`
 	// OtherClusterNodes are nodes of other clusters that gossip meets.
-	OtherClusterNodes []OtherClusterNode `json:"foreigners,omitempty"`
+	OtherClusterNodes []OtherClusterNode `json:"other_cluster_nodes,omitempty"`
 	Build             Build              `json:"build"`
 	// RefusedNodes want to join the cluster, and may not. AbsentPeers say of peers that
 	// this node was given that no node was found there.
@@ -41,7 +41,7 @@ type NodeStatus struct {
 	Waiting string `json:"waiting,omitempty"`
 	Next    string `json:"-"`
 	// Joining: a member that is still to get its vote, or the state that the leader had
-	// when this node started. HearsCluster: a waiting node hears of a cluster.
+	// when this node started. HearsCluster: a waiting node knows of a cluster.
 	Joining      bool `json:"-"`
 	HearsCluster bool `json:"-"`
 	// NoCluster says by what a node without a cluster notifies, and what it waits for.
@@ -88,7 +88,7 @@ const (
 // ClusterStatus is the cluster.
 type ClusterStatus struct {
 	ID ClusterID `json:"id"` // empty while the node waits
-	// Enabled is false for a node that was told to run alone.
+	// Enabled is false for a node that is configured to run alone.
 	Enabled bool `json:"enabled"`
 	// Status is Alertmanager's word: "ready", "settling" or "disabled".
 	Status string `json:"status"`
@@ -98,7 +98,7 @@ type ClusterStatus struct {
 	// Generation is nil for the first.
 	Generation *Generation `json:"line,omitempty"`
 	// SplitClusterNodes have this cluster's ID, and belong to a second cluster.
-	SplitClusterNodes []SplitClusterNode `json:"rivals,omitempty"`
+	SplitClusterNodes []SplitClusterNode `json:"split_cluster_nodes,omitempty"`
 }
 
 // LeaderName is the leader's name, "" if none is known.

@@ -76,7 +76,7 @@ func (g *Gate) byPlace(r *http.Request, n *known) caller {
 // local reports whether a request comes from this machine. What is looked at is
 // the peer of the connection; a forwarding header only ever says no, because then
 // the peer is a proxy that speaks for somebody else. So does HTTP/1.0, which is
-// what nginx speaks to what is behind it unless it is told otherwise: without a
+// what nginx speaks to what is behind it unless it is configured otherwise: without a
 // header of its own, and asking for the address that it was given. The host asked
 // for must be loopback, too: a web page whose name was made to point to 127.0.0.1
 // has its own name there, and a proxy that only moves bytes has the machine's.
@@ -117,7 +117,7 @@ func address(r *http.Request) string {
 type credential struct {
 	// secret is that of a token, or what was given for it; empty: none.
 	secret string
-	// user is one of the web configuration's, and exporter-toolkit has let him in.
+	// user is one of the web configuration's, and exporter-toolkit has checked the password.
 	user string
 }
 

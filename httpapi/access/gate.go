@@ -84,7 +84,7 @@ func NewGate(o Options) *Gate {
 	return g
 }
 
-// Bind tells the gate the routes. Call it before the first request.
+// Bind gives the gate the routes. Call it before the first request.
 func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
 		path := strings.TrimPrefix(r.Path, g.prefix)

@@ -25,7 +25,7 @@ type Records interface {
 }
 
 // Writer changes records, in the name of the actor in ctx; it returns when the
-// change is in the records of this node. Errors are those of package refusal.
+// change is in the records of this node. Errors are those of package answer.
 // words are for the audit.
 type Writer interface {
 	PutRecord(ctx context.Context, r model.Record, words Words) error
@@ -165,7 +165,7 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 var ErrNewToken = errors.New("no token can be made of this")
 
 // Create makes a token and returns its secret, which is kept nowhere. Errors:
-// ErrNewToken, refusal.ErrConflict if there is one of that name, those of Writer.
+// ErrNewToken, answer.ErrConflict if there is one of that name, those of Writer.
 func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	switch {
 	case !tokenName.MatchString(n.Name):
@@ -258,7 +258,7 @@ var (
 )
 
 // ChangePolicy changes what those may do who show no token. Errors: ErrAnonymous,
-// ErrLockedOut, those of Writer: refusal.ErrConflict if somebody else has changed it
+// ErrLockedOut, those of Writer: answer.ErrConflict if somebody else has changed it
 // since change was given it.
 func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	was := k.current()

@@ -4,7 +4,7 @@
 //
 // Without a token in the cluster a node answers as Alertmanager does: whoever
 // reaches it may read, post alerts and change silences. Tocsin's own API then
-// gives everybody only what changes nothing and tells of nobody; the rest is for
+// gives everybody only what changes nothing and names nobody; the rest is for
 // the node's own machine: loopback, or the admin socket.
 //
 //   - A secret has 256 random bits. What the cluster keeps is its SHA-256: a slow

@@ -84,7 +84,7 @@ func idOf(secret string) (string, bool) {
 	return id, ok && cut && len(secret) == secretLength && len(id) == hex.EncodedLen(idBytes)
 }
 
-// is reports whether secret is the token's, in a time that does not tell how
+// is reports whether secret is the token's, in a time that does not reveal how
 // much of it is.
 func (t *Token) is(secret string) bool {
 	return subtle.ConstantTimeCompare(t.Hash, hashOf(secret)) == 1
@@ -135,7 +135,7 @@ func (u users) has(name string) bool {
 	return ok
 }
 
-// expiries tells when tokens expire, as the records say at each scrape. Tokens for
+// expiries reports when tokens expire, as the records say at each scrape. Tokens for
 // ever have none. There are at most as many series as there are records of a kind.
 type expiries struct{ keys *Keys }
 

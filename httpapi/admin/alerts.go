@@ -285,8 +285,8 @@ func (a *API) removeNote(c echo.Context) error {
 	return c.NoContent(http.StatusNoContent)
 }
 
-// Why tells why somebody was notified of the alerts that all matchers match, or why no one
-// was. *why.Teller is one.
+// Why explains why somebody was notified of the alerts that all matchers match, or why no one
+// was. *why.Explainer is one.
 type Why interface {
 	Ask([]*labels.Matcher) why.Answer
 }

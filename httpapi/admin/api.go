@@ -65,14 +65,14 @@ type Options struct {
 	// there is none. Its error says why this node cannot.
 	Partner func(sums []byte) (any, error)
 	// Doctor gathers the facts of all nodes, a list that becomes JSON; nil:
-	// none are told.
+	// there are none.
 	Doctor     func(context.Context) any
 	Audit      Audit
 	Receivers  Receivers
 	Heartbeats Heartbeats
 	// Silences are all silences, as this node's state has them.
 	Silences func() iter.Seq[*model.Silence]
-	// Refused says in the words of package refusal why the cluster did not take a write,
+	// Refused says with the errors of package answer why the cluster did not take a write,
 	// and leaves other errors as they are; nil: all are in these words.
 	Refused func(error) error
 	// Keys are the API tokens.

@@ -129,11 +129,11 @@ func (a *API) getDescription(c echo.Context) error {
 	return c.Blob(http.StatusOK, "application/yaml", description)
 }
 
-// getDoctor tells what all nodes know of themselves and of what they reach. Each
+// getDoctor returns what all nodes know of themselves and of what they reach. Each
 // opens connections for it, so it is not for everybody.
 func (a *API) getDoctor(c echo.Context) error {
 	if a.opts.Doctor == nil {
-		return &fault{http.StatusNotFound, faultBody{Error: "this node tells no facts"}}
+		return &fault{http.StatusNotFound, faultBody{Error: "this node reports no facts"}}
 	}
 	answer.JSON(c.Response(), http.StatusOK, struct {
 		Nodes any `json:"nodes"`

@@ -40,15 +40,15 @@ type (
 	}
 	entryJSON struct {
 		DeliveryKey
-		Rev       uint64     `json:"rev"`
-		Gen       uint64     `json:"gen"`
-		LastTold  model.Time `json:"last_told,omitzero"`
-		Firing    int        `json:"firing"`
-		Doubtful  int        `json:"doubtful"`
-		Resolved  int        `json:"resolved"`
-		Failures  uint32     `json:"failures,omitempty"`
-		NotBefore model.Time `json:"not_before,omitzero"`
-		Claim     *claimJSON `json:"claim,omitempty"`
+		Rev          uint64     `json:"rev"`
+		Gen          uint64     `json:"gen"`
+		LastNotified model.Time `json:"last_notified,omitzero"`
+		Firing       int        `json:"firing"`
+		Doubtful     int        `json:"doubtful"`
+		Resolved     int        `json:"resolved"`
+		Failures     uint32     `json:"failures,omitempty"`
+		NotBefore    model.Time `json:"not_before,omitzero"`
+		Claim        *claimJSON `json:"claim,omitempty"`
 	}
 	claimJSON struct {
 		Node     model.NodeID `json:"node"`
@@ -160,7 +160,7 @@ func ledgerFilter(c echo.Context) func(*model.Entry) bool {
 
 func entryOf(e *model.Entry) entryJSON {
 	out := entryJSON{
-		DeliveryKey: keyOf(e.Key), Rev: e.Rev, Gen: e.Gen, LastTold: model.AtMillis(e.Stamp),
+		DeliveryKey: keyOf(e.Key), Rev: e.Rev, Gen: e.Gen, LastNotified: model.AtMillis(e.Stamp),
 		Firing: len(e.Must), Doubtful: len(e.Maybe), Resolved: len(e.Resolved),
 		Failures: e.Attempt, NotBefore: model.AtMillis(e.NotBefore),
 	}

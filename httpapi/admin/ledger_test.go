@@ -48,7 +48,7 @@ func TestLedger(t *testing.T) {
 			Node: "id-a", Firing: model.NewAlertSet(1), Reason: model.ReasonFirst, GrantedStamp: at,
 		}},
 	}
-	first := `{"receiver":"team-x","integration":"webhook/1","group":"{}:{alertname=\"A\"}","rev":5,"gen":2,"last_told":"2026-11-21T02:03:04.567Z","firing":2,"doubtful":1,"resolved":1}`
+	first := `{"receiver":"team-x","integration":"webhook/1","group":"{}:{alertname=\"A\"}","rev":5,"gen":2,"last_notified":"2026-11-21T02:03:04.567Z","firing":2,"doubtful":1,"resolved":1}`
 	second := `{"receiver":"team-y","integration":"email/1","group":"g","rev":1,"gen":0,"firing":0,"doubtful":0,"resolved":0,"failures":2,"not_before":"2026-11-21T02:03:04.567Z",` +
 		`"claim":{"node":"id-a","reason":"first notification","firing":1,"resolved":0,"granted":"2026-11-21T02:03:04.567Z"}}`
 	for query, want := range map[string]string{

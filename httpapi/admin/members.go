@@ -264,7 +264,7 @@ func (a *API) join(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	a.opts.Logger.Info("This node was told to join", "address", j.Address, "did", did, "from", c.RealIP())
+	a.opts.Logger.Info("This node was asked to join", "address", j.Address, "did", did, "from", c.RealIP())
 	answer.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
 	return nil
 }

@@ -29,7 +29,7 @@ type Versions interface {
 	Check(*model.ConfigVersion) config.Problems
 	// Apply makes v the active version, if the active one is baseRev (0: any),
 	// and returns its number once this node runs it. Errors: *Invalid, a
-	// *refusal.Refusal, or one that wraps a sentinel of refusal.
+	// *answer.Refusal, or one that wraps a sentinel of package answer.
 	Apply(ctx context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error)
 }
 
@@ -49,7 +49,7 @@ func (e *Invalid) Error() string {
 }
 
 // Members changes who is in the cluster. Errors are as with Versions.Apply;
-// refusal.ErrNotFound is for a node that is not there.
+// answer.ErrNotFound is for a node that is not there.
 type Members interface {
 	AddPeer(ctx context.Context, id model.NodeID, raftAddress string, voter bool) error
 	// ChangePeer changes a member, which is named by its ID or name, and says
@@ -76,7 +76,7 @@ type PeerChange struct {
 	Force bool
 }
 
-// Ledger is what was told to receivers, as this node's state has it.
+// Ledger is what was sent to receivers, as this node's state has it.
 type Ledger interface {
 	Entries() iter.Seq[*model.Entry]
 	// Deliveries are rows of the history, newest first. On the first page

@@ -19,7 +19,7 @@ import (
 type Backups interface {
 	// Write streams a backup to w. It is as new as the leader's state at the time
 	// of the call; stale: as new as this node's. An error before the first byte
-	// can still be told.
+	// can still be reported.
 	Write(ctx context.Context, w io.Writer, stale bool) error
 	// Restore reads a whole backup from r before it changes anything.
 	Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Restored, error)
@@ -45,10 +45,10 @@ type Restored struct {
 	Cluster model.ClusterID `json:"cluster_id"`
 	Index   uint64          `json:"index"`
 	Created time.Time       `json:"created"`
-	// Foreign: the backup is of another cluster. OtherLine: it is no earlier
-	// state of this very one, so what it says was told came in as doubt.
-	Foreign   bool `json:"foreign,omitempty"`
-	OtherLine bool `json:"other_line,omitempty"`
+	// Foreign: the backup is of another cluster. OtherGeneration: it is no earlier
+	// state of this very one, so what it says was sent came in as doubt.
+	Foreign         bool `json:"foreign,omitempty"`
+	OtherGeneration bool `json:"other_generation,omitempty"`
 	// ConfigFrom is the backup's version that became ConfigRev; 0 if the active
 	// version says the same already.
 	ConfigFrom uint64 `json:"config_from,omitempty"`

@@ -11,7 +11,7 @@ import (
 )
 
 func (f *fake) Ask(ms []*labels.Matcher) why.Answer {
-	return why.Answer{Now: model.At(now), Stories: []why.Told{{Story: why.Story{Receiver: ms[len(ms)-1].String()}}}}
+	return why.Answer{Now: model.At(now), Stories: []why.Explanation{{Story: why.Story{Receiver: ms[len(ms)-1].String()}}}}
 }
 
 func TestWhy(t *testing.T) {

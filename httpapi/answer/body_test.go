@@ -13,7 +13,7 @@ import (
 
 func TestBodyFault(t *testing.T) {
 	for status, err := range map[int]error{
-		413: &http.MaxBytesError{Limit: 7}, 503: answer.ErrCrowded, 408: os.ErrDeadlineExceeded,
+		413: &http.MaxBytesError{Limit: 7}, 503: answer.ErrBusy, 408: os.ErrDeadlineExceeded,
 	} {
 		got, sentence, ok := answer.BodyFault(fmt.Errorf("read: %w", err))
 		if got != status || sentence == "" || !ok {

@@ -40,11 +40,11 @@ func Bytes(w http.ResponseWriter, status int, body []byte) {
 	h.Set("Content-Type", ContentType)
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // the client is gone; there is nobody to tell
+	_, _ = w.Write(body) // the client is gone
 }
 
-// ErrCrowded says that the bodies being worked on are together too large.
-var ErrCrowded = errors.New("too many large requests are being read at once; try again in a second")
+// ErrBusy says that the bodies being worked on are together too large.
+var ErrBusy = errors.New("too many large requests are being read at once; try again in a second")
 
 // BodyFault says what status and sentence answer err, an error of reading a
 // request's body. ok is false if err is none of reading: then the body itself
@@ -55,8 +55,8 @@ func BodyFault(err error) (status int, sentence string, ok bool) {
 	case errors.As(err, &tooLarge):
 		return http.StatusRequestEntityTooLarge,
 			fmt.Sprintf("The request's body is larger than the limit of %d bytes.", tooLarge.Limit), true
-	case errors.Is(err, ErrCrowded):
-		return http.StatusServiceUnavailable, ErrCrowded.Error(), true
+	case errors.Is(err, ErrBusy):
+		return http.StatusServiceUnavailable, ErrBusy.Error(), true
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return http.StatusRequestTimeout, "The request's body did not arrive in time.", true
 	default:

@@ -91,8 +91,8 @@ func (l *list) pastBody(id string) (groupBody, bool) {
 	}
 	for e := range l.page.opts.Entries() {
 		if why.GroupID(e.Key.Receiver, e.Key.Group) == id {
-			told := l.page.opts.Why.Recorded(e.Key.Receiver, e.Key.Group)
-			b.Receiver, b.Title, b.story = clip(e.Key.Receiver), groupText(e.Key.Group), told.Story
+			recorded := l.page.opts.Why.Recorded(e.Key.Receiver, e.Key.Group)
+			b.Receiver, b.Title, b.story = clip(e.Key.Receiver), groupText(e.Key.Group), recorded.Story
 			return b, true
 		}
 	}

@@ -5,7 +5,7 @@
 //
 // It owns its templates, its style and its script, which are in the program (folder web).
 // It knows the rest of the node through the interfaces in page.go. What was sent, what will
-// be and why is told by package why, never worked out here. Each list is
+// be and why is explained by package why, never worked out here. Each list is
 // bounded, and says how to see the rest. No secret of the configuration is on a page.
 package ui
 
@@ -58,8 +58,8 @@ type Versions interface {
 // Options are what Pages are made of; all are needed.
 type Options struct {
 	Dispatcher why.Dispatcher
-	// Why tells why somebody was notified, or no one.
-	Why        *why.Teller
+	// Why explains why somebody was notified, or no one.
+	Why        *why.Explainer
 	Silences   Silences
 	Silencer   *intake.Silences
 	Acks       *intake.Acks

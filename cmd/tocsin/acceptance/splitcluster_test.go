@@ -14,11 +14,13 @@ import (
 func standing(n *testkit.Node) string {
 	var s struct {
 		Node    struct{ State string }
-		Cluster struct{ Rivals []struct{ Relation string } }
+		Cluster struct {
+			Split []struct{ Relation string } `json:"split_cluster_nodes"`
+		}
 	}
 	_ = json.Unmarshal([]byte(n.Do(http.MethodGet, adminAPI+"/status", "", nil).Body), &s)
 	out := s.Node.State
-	for _, r := range s.Cluster.Rivals {
+	for _, r := range s.Cluster.Split {
 		out += " " + r.Relation
 	}
 	return out

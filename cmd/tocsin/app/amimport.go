@@ -51,16 +51,16 @@ const maxOldFile = 1 << 30
 // maxLeftOut bounds how many records that were not taken over are logged.
 const maxLeftOut = 100
 
-// takeover brings what an Alertmanager left in the data folder into the cluster. Until
+// importer brings what an Alertmanager left in the data folder into the cluster. Until
 // that is done it counts on this node, from before any configuration runs: nobody is to
 // be notified of what is silenced, or again of what the Alertmanager has sent.
 //
 // It may be repeated, and done by several nodes with folders of their own: of a
-// silence the one changed last counts, of what a receiver was told the youngest,
+// silence the one changed last counts, of a receiver's notifications the newest,
 // as between Alertmanagers. What it has done is noted by the files' sums, so that
 // a folder is taken over once, and again only if an Alertmanager has run on it
 // since.
-type takeover struct {
+type importer struct {
 	dir       string
 	retention time.Duration
 	machine   *fsm.Machine
@@ -78,8 +78,8 @@ type takeover struct {
 	log     *slog.Logger
 }
 
-// takenOver is what the node's note says.
-type takenOver struct {
+// imported is what the node's note says.
+type imported struct {
 	// Files are the SHA-256 of the files by name.
 	Files         map[string]string `json:"files"`
 	At            time.Time         `json:"at"`
@@ -90,7 +90,7 @@ type takenOver struct {
 
 // begin has the data count on this node, if there is any to take over, and starts the
 // import. The returned channel is closed when that has ended.
-func (t *takeover) begin(ctx context.Context) (ended <-chan struct{}) {
+func (t *importer) begin(ctx context.Context) (ended <-chan struct{}) {
 	done := make(chan struct{})
 	files, err := t.files()
 	if err != nil {
@@ -117,7 +117,7 @@ func (t *takeover) begin(ctx context.Context) (ended <-chan struct{}) {
 }
 
 // files are the old files by name, whole.
-func (t *takeover) files() (map[string][]byte, error) {
+func (t *importer) files() (map[string][]byte, error) {
 	out := make(map[string][]byte)
 	for _, name := range []string{oldSilences, oldLog} {
 		text, err := readOld(filepath.Join(t.dir, name))
@@ -146,9 +146,9 @@ func readOld(path string) ([]byte, error) {
 }
 
 // noted reports whether just these files were taken over before.
-func (t *takeover) noted(files map[string][]byte) bool {
+func (t *importer) noted(files map[string][]byte) bool {
 	text, err := os.ReadFile(filepath.Join(t.dir, heritageDone))
-	var note takenOver
+	var note imported
 	if err != nil || json.Unmarshal(text, &note) != nil || len(note.Files) != len(files) {
 		return false
 	}
@@ -167,7 +167,7 @@ func sumOf(text []byte) string {
 
 // run takes the files over, and repeats it until the cluster has taken all. said is
 // what was said to be left out.
-func (t *takeover) run(ctx context.Context, files map[string][]byte, said []amimport.LeftOut) error {
+func (t *importer) run(ctx context.Context, files map[string][]byte, said []amimport.LeftOut) error {
 	select {
 	case <-t.ready:
 	case <-ctx.Done():
@@ -196,12 +196,12 @@ func (t *takeover) run(ctx context.Context, files map[string][]byte, said []amim
 	}
 }
 
-func (t *takeover) once(ctx context.Context, files map[string][]byte) (takenOver, []amimport.LeftOut, error) {
+func (t *importer) once(ctx context.Context, files map[string][]byte) (imported, []amimport.LeftOut, error) {
 	cmds, left, err := t.commands(files)
 	if err != nil {
-		return takenOver{}, nil, err
+		return imported{}, nil, err
 	}
-	note := takenOver{LeftOut: len(left)}
+	note := imported{LeftOut: len(left)}
 	for _, c := range cmds {
 		if _, is := c.(command.PutSilence); is {
 			note.Silences++
@@ -214,15 +214,15 @@ func (t *takeover) once(ctx context.Context, files map[string][]byte) (takenOver
 
 // commands bring the files in. Error: there is no configuration to read the log with;
 // the silences are there all the same.
-func (t *takeover) commands(files map[string][]byte) ([]command.Command, []amimport.LeftOut, error) {
+func (t *importer) commands(files map[string][]byte) ([]command.Command, []amimport.LeftOut, error) {
 	cmds, left := t.silences(files[oldSilences])
-	told, more, err := t.told(files[oldLog])
-	return append(cmds, told...), append(left, more...), err
+	notifications, more, err := t.notifications(files[oldLog])
+	return append(cmds, notifications...), append(left, more...), err
 }
 
 // silences are the commands that bring the old silences in, but for those that
 // the cluster knows as well or better.
-func (t *takeover) silences(text []byte) ([]command.Command, []amimport.LeftOut) {
+func (t *importer) silences(text []byte) ([]command.Command, []amimport.LeftOut) {
 	all, left, err := amimport.Silences(bytes.NewReader(text), t.millis(), model.Millis(t.retention.Milliseconds()))
 	if err != nil {
 		left = append(left, amimport.LeftOut{What: "the end of the file " + oldSilences, Why: err.Error()})
@@ -246,8 +246,8 @@ func (t *takeover) silences(text []byte) ([]command.Command, []amimport.LeftOut)
 	return cmds, left
 }
 
-// told are the commands that bring in what the Alertmanager told.
-func (t *takeover) told(text []byte) ([]command.Command, []amimport.LeftOut, error) {
+// notifications returns the commands that import Alertmanager's notification log.
+func (t *importer) notifications(text []byte) ([]command.Command, []amimport.LeftOut, error) {
 	if len(text) == 0 {
 		return nil, nil, nil
 	}
@@ -303,7 +303,7 @@ func fits(c command.Command) error {
 }
 
 // put has the cluster apply the commands, a bounded number at once.
-func (t *takeover) put(ctx context.Context, cmds []command.Command) error {
+func (t *importer) put(ctx context.Context, cmds []command.Command) error {
 	for len(cmds) > 0 {
 		n, size := 0, 0
 		for n < len(cmds) && n < heritageBatch && (n == 0 || size < heritageBatchBytes) {
@@ -325,7 +325,7 @@ func (t *takeover) put(ctx context.Context, cmds []command.Command) error {
 }
 
 // say logs what is not taken over.
-func (t *takeover) say(left []amimport.LeftOut) {
+func (t *importer) say(left []amimport.LeftOut) {
 	for i, l := range left {
 		if i == maxLeftOut {
 			t.log.Warn("more of the Alertmanager's data was not taken over", "count", len(left)-i)
@@ -336,7 +336,7 @@ func (t *takeover) say(left []amimport.LeftOut) {
 }
 
 // note writes down what was taken over.
-func (t *takeover) note(note takenOver, files map[string][]byte) error {
+func (t *importer) note(note imported, files map[string][]byte) error {
 	note.At = t.now().UTC()
 	note.Files = make(map[string]string)
 	for name, text := range files {
@@ -369,4 +369,4 @@ func writeWhole(path string, text []byte) error {
 	return nil
 }
 
-func (t *takeover) millis() model.Millis { return model.Millis(t.now().UnixMilli()) }
+func (t *importer) millis() model.Millis { return model.Millis(t.now().UnixMilli()) }

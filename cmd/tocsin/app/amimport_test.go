@@ -57,10 +57,10 @@ func writeRecords(t *testing.T, path string, records ...proto.Message) {
 }
 
 // takeoverOf takes a folder over into the bench's cluster.
-func (b *bench) takeoverOf(dir string, log *bytes.Buffer) *takeover {
+func (b *bench) takeoverOf(dir string, log *bytes.Buffer) *importer {
 	ready := make(chan struct{})
 	close(ready)
-	return &takeover{
+	return &importer{
 		dir: dir, retention: time.Hour, machine: b.machine, propose: b.propose, ready: ready,
 		book: func() (*model.ConfigVersion, error) { return config.Bundle(b.file) },
 		load: config.Options{BaseDir: dir}, now: time.Now,
@@ -135,7 +135,7 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
-func mustFiles(t *testing.T, o *takeover) map[string][]byte {
+func mustFiles(t *testing.T, o *importer) map[string][]byte {
 	t.Helper()
 	files, err := o.files()
 	if err != nil {

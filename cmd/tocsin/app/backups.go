@@ -34,7 +34,7 @@ func (b backups) Write(ctx context.Context, w io.Writer, stale bool) error {
 			return refused(err)
 		}
 	}
-	// Who takes all secrets away is told of, unless there is no quorum to tell.
+	// A backup holds all secrets, so the audit records it if there is a quorum.
 	if _, err := b.n.propose(ctx, command.Note("snapshot.save", "", "")); err != nil && !stale {
 		return refused(err)
 	}
@@ -151,7 +151,7 @@ func (b backups) restore(ctx context.Context, saved *fsm.Machine, out *admin.Res
 		Now: b.n.cluster.Now(), SameLine: same, Tokens: o.Tokens,
 		Name: out.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: who.Name,
 	})
-	out.OtherLine, out.ConfigFrom = !same && !out.Foreign, plan.ConfigFrom
+	out.OtherGeneration, out.ConfigFrom = !same && !out.Foreign, plan.ConfigFrom
 	out.SilencesCreated, out.SilencesChanged, out.SilencesExpired = plan.Created, plan.Changed, plan.Expired
 	out.Doubted, out.Settings, out.Tokens = plan.Doubted, plan.Settings, plan.Tokens
 	out.Changes = len(plan.Commands)

@@ -96,7 +96,7 @@ func nodeName(c *ClusterSettings) string {
 	}
 }
 
-// apiAddress is where the other nodes are told that this one's API is.
+// apiAddress is the address of the API that this node advertises.
 func (n *Node) apiAddress() string {
 	if given := n.opts.Settings.Web.AdvertiseAddress; given != "" {
 		return given

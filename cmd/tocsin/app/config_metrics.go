@@ -43,7 +43,7 @@ func newConfigMetrics(r prometheus.Registerer) *configMetrics {
 	}
 }
 
-// runs notes what this node runs; quiet is how long its hash is not told, see
+// runs notes what this node runs; quiet is how long its hash is not exported, see
 // hashMetric.
 func (m *configMetrics) runs(c *config.Config, quiet time.Duration) {
 	m.hash.set(c.Hash, quiet)
@@ -82,7 +82,7 @@ func (m *configMetrics) differ(differs bool) bool {
 	return !m.differing.Swap(true)
 }
 
-// hashQuiet is how long a node of a cluster does not tell the hash of a
+// hashQuiet is how long a node of a cluster does not export the hash of a
 // configuration that is new: longer than Prometheus is away between two scrapes,
 // in all but odd set-ups.
 const hashQuiet = 90 * time.Second

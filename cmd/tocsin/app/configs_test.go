@@ -93,7 +93,7 @@ func (b *bench) start(local *store.Local) {
 		Ballot:   func(context.Context, *model.ConfigVersion) error { return b.objection },
 		Apply:    func(c *config.Config) error { b.applied = append(b.applied, c.Rev); return nil },
 		Renumber: func(rev uint64) { b.renumbered = rev },
-		Tell:     func(rev uint64) { b.told = rev },
+		Announce: func(rev uint64) { b.told = rev },
 		Load:     config.Options{BaseDir: filepath.Dir(b.file)},
 		Author:   "test",
 		Logger:   slog.New(slog.NewTextHandler(t.Output(), nil)),

@@ -111,7 +111,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 	}
 }
 
-// stopExchange bounds telling the peers of the last alerts.
+// stopExchange bounds sending the last alerts to the peers.
 const stopExchange = 3 * time.Second
 
 // openExchange gives the other nodes the alerts of this one, and takes theirs.
@@ -147,8 +147,8 @@ func (n *Node) exchangePeers() []exchange.Peer {
 }
 
 // swapOverlays is what comes before the alerts where a cut is over: an alert
-// that a node told alone must not get to nodes that do not know that it did, or
-// they tell it again before its overlay is in the ledger. A node that is too old
+// that a node notified without a quorum must not get to nodes that do not know that it did, or
+// they notify it again before its overlay is in the ledger. A node that is too old
 // for it says so, and is not waited for.
 func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	err := n.cluster.SwapOverlays(ctx, p.Address)

@@ -23,15 +23,15 @@ const (
 	// examineTime bounds gathering this node's facts, askTime those of all.
 	examineTime = 8 * time.Second
 	askTime     = 12 * time.Second
-	// factsGood is how long facts are told again before they are gathered again,
-	// so that nobody can have this node knock at the others' doors all the time.
+	// factsGood is how long facts are cached before they are gathered again,
+	// so that no client can make this node dial the others all the time.
 	factsGood = 3 * time.Second
 	// examineRows is how many of the newest deliveries are looked at.
 	examineRows = 500
 )
 
-// exam is the facts that were gathered last.
-type exam struct {
+// factsCache is the facts that were gathered last.
+type factsCache struct {
 	// open is set when all is there that facts are gathered from.
 	open atomic.Bool
 	// slot is full while facts are gathered, and guards what follows. That takes
@@ -42,7 +42,7 @@ type exam struct {
 }
 
 // take waits for the slot, unless ctx ends.
-func (e *exam) take(ctx context.Context) error {
+func (e *factsCache) take(ctx context.Context) error {
 	select {
 	case e.slot <- struct{}{}:
 		return nil
@@ -109,7 +109,7 @@ func (e examiner) answerSelf(ctx context.Context, key []byte) doctor.Answer {
 // examineForOther is this node's facts for another one, which sent a key for the
 // marks of files.
 func (e examiner) examineForOther(ctx context.Context, key []byte) ([]byte, error) {
-	if !e.exam.open.Load() {
+	if !e.factsCache.open.Load() {
 		return nil, errors.New("this node is still starting")
 	}
 	facts, err := e.examineSelf(ctx, key)
@@ -131,16 +131,16 @@ func (e examiner) examineSelf(ctx context.Context, key []byte) (*doctor.Facts, e
 
 // knownFacts are the last ones, or new ones if those are old.
 func (e examiner) knownFacts(ctx context.Context) (*doctor.Facts, error) {
-	if err := e.exam.take(ctx); err != nil {
+	if err := e.factsCache.take(ctx); err != nil {
 		return nil, err
 	}
-	defer func() { <-e.exam.slot }()
-	if e.exam.facts != nil && time.Since(e.exam.at) <= factsGood {
-		return e.exam.facts, nil
+	defer func() { <-e.factsCache.slot }()
+	if e.factsCache.facts != nil && time.Since(e.factsCache.at) <= factsGood {
+		return e.factsCache.facts, nil
 	}
 	facts := e.gatherFacts(ctx)
 	if ctx.Err() == nil { // else what was not reached in time is no fact for others
-		e.exam.facts, e.exam.at = facts, time.Now()
+		e.factsCache.facts, e.factsCache.at = facts, time.Now()
 	}
 	return facts, nil
 }
@@ -208,7 +208,7 @@ func (e examiner) standing() *doctor.Facts {
 	}
 	f.Paused, f.PausedUntil = reporter(e).paused(), reporter(e).pausedUntil()
 	if !e.cluster.OwnCertificates() {
-		f.OpenDoors = openDoors(e.cluster.JoinPolicy(), e.cluster.Now())
+		f.JoinWarnings = joinWarnings(e.cluster.JoinPolicy(), e.cluster.Now())
 	}
 	if s.Node.State == model.StateWaiting {
 		f.NoCluster = reporter(e).withoutCluster(s.Node.Waiting)

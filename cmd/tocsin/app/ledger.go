@@ -20,7 +20,7 @@ import (
 	"tocsin/httpapi/answer"
 )
 
-// ledger is what was told to receivers, for the API.
+// ledger is what was sent to receivers, for the API.
 type ledger struct {
 	machine *fsm.Machine
 	node    *cluster.Node
@@ -197,7 +197,7 @@ func (m members) noted(ctx context.Context, note command.Signed, within time.Dur
 		return nil
 	}
 	if err != nil {
-		_ = m.note(ctx, note) // what failed is told to who asked
+		_ = m.note(ctx, note) // the caller gets the error of the change
 		return refused(err)
 	}
 	m.noteOrLog(ctx, note)

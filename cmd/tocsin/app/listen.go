@@ -78,7 +78,7 @@ func closeListeners(ls []net.Listener) {
 // resolvePeers bounds looking up the peers' names at the start.
 const resolvePeers = 3 * time.Second
 
-// findAddress has the others told an address of this machine that they reach, where the
+// findAddress advertises an address of this machine that the others reach, where the
 // flags do not say one. It is looked for at each start, so that machines may get other
 // addresses.
 func (n *Node) findAddress() {
@@ -94,7 +94,7 @@ func (n *Node) findAddress() {
 	}
 	if found.IsValid() {
 		c.AdvertiseAddress = net.JoinHostPort(found.String(), port)
-		n.opts.Logger.Info("The other nodes are told this address of the machine", "address", found)
+		n.opts.Logger.Info("Advertising this address to the other nodes", "address", found)
 	}
 }
 
@@ -156,9 +156,9 @@ func addresses(interfaces []net.Addr) (ips []netip.Addr) {
 	return ips
 }
 
-// advertisedHost is the host that the others are told: given's, or bind's, or
+// advertisedHost is the host to advertise: given's, or bind's, or
 // where bind means every interface a private address of this machine. The
-// empty string means that there is none to tell.
+// empty string means that there is none to advertise.
 func advertisedHost(given, bind string, interfaces []net.Addr) string {
 	if host, _, err := net.SplitHostPort(given); err == nil && host != "" {
 		return host

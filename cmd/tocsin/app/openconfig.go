@@ -66,12 +66,12 @@ func (n *Node) openConfigs() error {
 		Propose:  n.propose,
 		Ballot:   ballots{n}.ballot,
 		Ready:    n.cluster.Ready(),
-		First:    n.takeover().begin,
+		First:    n.importer().begin,
 		Compared: func() bool { return n.cluster.Quorum().Voters > 1 },
 		Now:      n.cluster.Now,
 		Apply:    n.applyConfig,
 		Renumber: n.dispatch.Renumber,
-		Tell:     n.cluster.ConfigLoaded,
+		Announce: n.cluster.ConfigLoaded,
 		Said:     n.local,
 		Load:     n.load,
 		Author:   "file of " + n.cluster.Name(),
@@ -86,11 +86,11 @@ func (n *Node) openConfigs() error {
 	return nil
 }
 
-// takeover is the import of an Alertmanager's data folder.
-func (n *Node) takeover() *takeover {
+// importer is the import of an Alertmanager's data folder.
+func (n *Node) importer() *importer {
 	load := n.load
 	load.Metrics = nil
-	return &takeover{
+	return &importer{
 		dir: n.opts.Settings.DataDir, retention: n.opts.Settings.Retention,
 		machine: n.machine, propose: n.cluster.Propose, ready: n.cluster.Ready(),
 		book: func() (*model.ConfigVersion, error) {

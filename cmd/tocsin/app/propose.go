@@ -161,7 +161,7 @@ func detailed(reason error, detail string) error {
 }
 
 // refused is a cluster's error of a write as the API says it: without a quorum
-// nothing was written, and the client is told when to come back.
+// nothing was written, and the client learns when to retry.
 func refused(err error) error {
 	if err == nil {
 		return nil

@@ -42,7 +42,7 @@ func (s *silences) Silence(id string) (*model.Silence, bool) { return s.view().S
 func (s *silences) Silences() iter.Seq[*model.Silence] { return s.view().Silences() }
 
 // WriteSilence has the cluster carry a plan out, in one step. Without a quorum this node and
-// those that it hears do, as far as writeWithoutQuorum allows it.
+// those that it reaches do, as far as writeWithoutQuorum allows it.
 func (s *silences) WriteSilence(ctx context.Context, p mute.SilenceChange) error {
 	var cmds []command.Command
 	if p.Expire != "" {
@@ -63,7 +63,7 @@ func (s *silences) WriteSilence(ctx context.Context, p mute.SilenceChange) error
 			return err
 		}
 	}
-	s.tell(p)
+	s.logChange(p)
 	if p.Expire != "" {
 		s.events.SilenceEnded(p.Expire)
 	}
@@ -73,8 +73,8 @@ func (s *silences) WriteSilence(ctx context.Context, p mute.SilenceChange) error
 	return nil
 }
 
-// tell logs what was changed, if it is to be logged.
-func (s *silences) tell(p mute.SilenceChange) {
+// logChange logs what was changed, if it is to be logged.
+func (s *silences) logChange(p mute.SilenceChange) {
 	if s.log == nil {
 		return
 	}
@@ -121,7 +121,7 @@ const maxEmergency = time.Hour
 // emergencyNote is added to the comment of such a silence, where all clients show it.
 const emergencyNote = "(emergency silence: made without a quorum, so it lasts an hour at most, and nodes that were not reached did not know of it)"
 
-// writeWithoutQuorum carries out a plan on this node and those that it hears, and returns what
+// writeWithoutQuorum carries out a plan on this node and those that it reaches, and returns what
 // it made of it. The cluster gets it when the quorum is back.
 func (s *silences) writeWithoutQuorum(ctx context.Context, p mute.SilenceChange) (mute.SilenceChange, error) {
 	if p.Put.ID != "" {
@@ -191,7 +191,7 @@ func (s *silences) keep(ctx context.Context, silence model.Silence, action strin
 	return s.alone(ctx, c)
 }
 
-// proposeLater has a change count on this node and on those it hears now, and in the cluster
+// proposeLater has a change count on this node and on those it reaches now, and in the cluster
 // once there is a quorum.
 func (n *Node) proposeLater(ctx context.Context, c command.Signed) error {
 	signed := command.SignedBy(access.Actor(ctx), n.cluster.ID(), newToken(), c)

@@ -41,7 +41,7 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", r.Address, withNext(r.Reason, doctor.IfYours(r.Next))))
 	}
 	if !r.cluster.OwnCertificates() {
-		all = append(all, openDoors(r.cluster.JoinPolicy(), r.cluster.Now())...)
+		all = append(all, joinWarnings(r.cluster.JoinPolicy(), r.cluster.Now())...)
 	}
 	if p := s.Partner; p != nil && p.TakenOver {
 		all = append(all, "partner "+p.Name+" is not heard, so this cluster notifies its alerts, too; if it still runs, they come twice; `tocsin doctor` says why")
@@ -52,7 +52,7 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	}
 	if refused := len(r.posts.Refused()); refused > 0 {
 		all = append(all, fmt.Sprintf("addresses whose posts of alerts were refused in the last 5 minutes: %d; "+
-			"nobody is told of what was in them; `tocsin doctor` names them, and what to do", refused))
+			"no one is notified of their alerts; `tocsin doctor` names them, and what to do", refused))
 	}
 	for _, p := range r.dispatch.Pings() {
 		if p.Held != "" {
@@ -105,9 +105,9 @@ type reporter struct{ *Node }
 // readiness is an error while alerts had better go to other nodes, and while a rolling
 // update must not go on. A node that pages by its own file is ready, because where
 // nodes are started one after the other the next would never come. It is not while it
-// hears of a cluster, which it joins or which refuses it, nor before it has its vote there:
+// learns of a cluster, which it joins or which refuses it, nor before it has its vote there:
 // the update would take down the majority. A node that was a member is ready only while it pages, which it does
-// when it hears no other that has a quorum: then it may be all that is left.
+// when it reaches no other that has a quorum: then it may be all that is left.
 func (r reporter) readiness() error {
 	s := r.cluster.Status()
 	pages := !r.dispatch.DegradedSince().IsZero() && !r.dispatch.LeavesToOthers() && r.configs.running.Load() != nil
@@ -151,7 +151,7 @@ func (r reporter) pagesBy() string {
 	if running.Rev > 0 {
 		by = fmt.Sprintf("version %d of the configuration, the last that it had", running.Rev)
 	}
-	when := "once it hears no other node that has a quorum"
+	when := "once it reaches no other node that has a quorum"
 	if until := r.pausedUntil(); !until.IsZero() {
 		when = "from " + clockTime(until) + " on"
 	} else if since := r.dispatch.DegradedSince(); !since.IsZero() {
@@ -198,7 +198,7 @@ func (r reporter) paused() string {
 	case !held.IsZero():
 		return fmt.Sprintf("This node sends no notifications until %s: it waits for a quorum. If there is none by then, it sends without one.", clockTime(held))
 	case r.dispatch.LeavesToOthers():
-		return "This node has no quorum and leaves notifications to the other nodes, which have one. It sends when it does not hear them any more."
+		return "This node has no quorum and leaves notifications to the other nodes, which have one. It sends when it cannot reach them any more."
 	default:
 		return ""
 	}

@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// statusEvery is how often systemd is told what the node does, if that has
+	// statusEvery is how often systemd gets the node's status, if that has
 	// changed.
 	statusEvery = time.Second
-	// pingsInTime is how often systemd hears of the node in the time after which
+	// pingsInTime is how often the node pings systemd in the time after which
 	// it takes it for hung: one look may fail.
 	pingsInTime = 3
 )
 
-// supervisor tells systemd how the node is, as sd_notify(3) has it. Where
+// supervisor reports the node's state to systemd by sd_notify(3). Where
 // systemd did not ask for it (no NOTIFY_SOCKET) it does nothing.
 //
 // READY comes when the API answers, also where the node waits for its cluster:
@@ -40,20 +40,20 @@ type supervisor struct {
 
 func newSupervisor(logger *slog.Logger) *supervisor { return &supervisor{logger: logger} }
 
-// tell sends one message of sd_notify.
-func (s *supervisor) tell(message string) {
+// notify sends one message of sd_notify.
+func (s *supervisor) notify(message string) {
 	if _, err := daemon.SdNotify(false, message); err != nil {
-		s.logger.Warn("could not tell systemd", "message", message, "err", err)
+		s.logger.Warn("could not notify systemd", "message", message, "err", err)
 	}
 }
 
-// ready says that the node serves, and goes on telling how it is until stopping.
+// ready says that the node serves, and keeps reporting its status until stopping.
 func (s *supervisor) ready(n *Node) {
-	told := s.doing(n)
-	s.tell(daemon.SdNotifyReady + "\nSTATUS=" + told)
+	reported := s.doing(n)
+	s.notify(daemon.SdNotifyReady + "\nSTATUS=" + reported)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.end = cancel
-	s.work.Go(func() { s.keepStatus(ctx, n, told) })
+	s.work.Go(func() { s.keepStatus(ctx, n, reported) })
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		s.logger.Warn("systemd's watchdog is not fed", "err", err)
@@ -66,28 +66,28 @@ func (s *supervisor) ready(n *Node) {
 // reload says that the configuration is read again, does it, and says what came
 // of it.
 func (s *supervisor) reload(do func() error) {
-	s.tell(daemon.SdNotifyReloading + "\nSTATUS=reads its configuration again")
+	s.notify(daemon.SdNotifyReloading + "\nSTATUS=reads its configuration again")
 	status := ""
 	if do() != nil {
 		status = "\nSTATUS=the configuration file was not applied, see the log"
 	}
-	s.tell(daemon.SdNotifyReady + status)
+	s.notify(daemon.SdNotifyReady + status)
 }
 
 // stopping says that the node ends, and ends what ready began.
 func (s *supervisor) stopping() {
-	s.tell(daemon.SdNotifyStopping + "\nSTATUS=hands its work over to the other nodes")
+	s.notify(daemon.SdNotifyStopping + "\nSTATUS=hands its work over to the other nodes")
 	if s.end != nil {
 		s.end()
 	}
 	s.work.Wait()
 }
 
-func (s *supervisor) keepStatus(ctx context.Context, n *Node, told string) {
+func (s *supervisor) keepStatus(ctx context.Context, n *Node, reported string) {
 	every(ctx, statusEvery, func() {
-		if now := s.doing(n); now != told {
-			told = now
-			s.tell("STATUS=" + now)
+		if now := s.doing(n); now != reported {
+			reported = now
+			s.notify("STATUS=" + now)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func (s *supervisor) doing(n *Node) string {
 	case !st.Cluster.Enabled:
 		return "serves alone"
 	case !q.Held:
-		return fmt.Sprintf("has no quorum: %d of %d voters in sight", q.Reachable, q.Voters)
+		return fmt.Sprintf("has no quorum: %d of %d voters reachable", q.Reachable, q.Voters)
 	}
 	role := "serves"
 	if st.Node.State == model.StateLeader {
@@ -120,7 +120,7 @@ func (s *supervisor) doing(n *Node) string {
 func (s *supervisor) feedWatchdog(ctx context.Context, n *Node, every time.Duration) {
 	for tick := time.NewTicker(every); ; {
 		if err := n.alive(ctx); err == nil {
-			s.tell(daemon.SdNotifyWatchdog)
+			s.notify(daemon.SdNotifyWatchdog)
 		} else if ctx.Err() == nil {
 			s.logger.Error("the node does not answer itself: systemd will restart it if that lasts", "err", err)
 		}

@@ -29,7 +29,7 @@ import (
 // drainWeb is how long requests under way get at a stop.
 const drainWeb = 5 * time.Second
 
-// openListeners binds the API's addresses first of all: the others are told the
+// openListeners binds the API's addresses first of all: the others need the
 // port, and a port in use is the most common mistake.
 func (n *Node) openListeners() error {
 	s := &n.opts.Settings
@@ -60,7 +60,7 @@ func (n *Node) openWeb(ctx context.Context) error {
 		return err
 	}
 	n.web = web
-	n.exam.open.Store(true)
+	n.factsCache.open.Store(true)
 	if len(n.listeners) == 0 {
 		return nil
 	}
@@ -236,10 +236,10 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 		}
 	}
 	systemd := newSupervisor(o.Logger)
-	systemd.tell("STATUS=opens its files")
+	systemd.notify("STATUS=opens its files")
 	n, err := Open(ctx, o)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
-		return nil // told to stop while it was starting
+		return nil // asked to stop while it was starting
 	}
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ With --loopback off, loopback is as good as any other address, and only the admi
 socket and tokens say who it is. That is for a machine on which a proxy, or
 somebody who may do less, reaches the node's port by 127.0.0.1.
 
-With none or viewer a Prometheus that sends no token is refused, and nobody is told
+With none or viewer a Prometheus that sends no token is refused, and no one is notified
 of its alerts: give it one of the role ingest first. The answer says what is
 refused from now on, and who posted to this node without a token lately.`,
 		Example: "  tocsin access set --anonymous viewer\n  sudo tocsin access set --loopback off",
@@ -127,7 +127,7 @@ func (con *console) sayNo(a *admin.Access) {
 		con.printf("Refused without a token from now on: %s.\n", strings.Join(no, "; "))
 	}
 	if losesAlerts(a) && len(a.CutOff)+len(a.Refused) == 0 {
-		con.printf("Next, unless every Prometheus has a token: %s. `tocsin doctor` shows whom the nodes refuse.\n", doctor.IngestFix())
+		con.printf("Next, unless every Prometheus has a token: %s. `tocsin doctor` shows which senders the nodes refuse.\n", doctor.IngestFix())
 	}
 }
 
@@ -141,7 +141,7 @@ func (con *console) showPosters(a *admin.Access) {
 	var reasons []string
 	for _, p := range a.CutOff {
 		reasons = append(reasons, p.Reason)
-		con.printf("CUT OFF: %s posted alerts to this node without a token, %d times in the last 5 minutes, the last at %s. It is refused now, and nobody is told of its alerts.\n",
+		con.printf("CUT OFF: %s posted alerts to this node without a token, %d times in the last 5 minutes, the last at %s. It is refused now, and no one is notified of its alerts.\n",
 			p.Address, p.Posts, when(p.Last))
 	}
 	for _, p := range a.Refused {
@@ -149,7 +149,7 @@ func (con *console) showPosters(a *admin.Access) {
 		con.printf("REFUSED: %s, %d posts of alerts to this node in the last 5 minutes, the last at %s.\n", p.Address, p.Posts, when(p.Last))
 	}
 	if len(reasons) > 0 {
-		con.printf("Next: %s. `tocsin doctor` shows whom the nodes refuse.\n", doctor.IngestFix(reasons...))
+		con.printf("Next: %s. `tocsin doctor` shows which senders the nodes refuse.\n", doctor.IngestFix(reasons...))
 	}
 }
 

@@ -80,7 +80,7 @@ func parseTime(flag, text string) (time.Time, error) {
 }
 
 // markMuted gives alerts the time intervals that mute them. Only groups know these:
-// an alert that is told to several receivers may be muted for some of them, and is
+// an alert that is routed to several receivers may be muted for some of them, and is
 // then held back from those alone.
 func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
 	if len(alerts) == 0 {
@@ -90,12 +90,12 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 	if err != nil {
 		return fmt.Errorf("ask which alerts are muted: %w", err)
 	}
-	by, told := make(map[string][]string), make(map[string]bool)
+	by, notified := make(map[string][]string), make(map[string]bool)
 	for _, g := range groups {
 		for i := range g.Alerts {
 			a := &g.Alerts[i]
 			by[a.Fingerprint] = append(by[a.Fingerprint], a.Status.MutedBy...)
-			told[a.Fingerprint] = told[a.Fingerprint] || len(a.Status.MutedBy) == 0
+			notified[a.Fingerprint] = notified[a.Fingerprint] || len(a.Status.MutedBy) == 0
 		}
 	}
 	for i := range alerts {
@@ -105,7 +105,7 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 		}
 		slices.Sort(by[a.Fingerprint])
 		a.Status.MutedBy = slices.Compact(by[a.Fingerprint])
-		if !told[a.Fingerprint] {
+		if !notified[a.Fingerprint] {
 			a.Status.State = suppressed
 		}
 	}

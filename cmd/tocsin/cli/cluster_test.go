@@ -53,12 +53,12 @@ func TestStatus(t *testing.T) {
 	}
 
 	cut := newNode(t, map[string]answer{"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":3,"voters":3}`, "")}})
-	if got := cut.run("status"); !strings.Contains(got.out, "they are there, and this node hears no leader: `tocsin doctor`") {
+	if got := cut.run("status"); !strings.Contains(got.out, "they are there, and this node reaches no leader: `tocsin doctor`") {
 		t.Errorf("Raft blocked, gossip open:\n%s", got.out)
 	}
 
 	apart := newNode(t, map[string]answer{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""),
-		`"peers":`, `"foreigners":[{"id":"n9","name":"am9","cluster":"c9","address":"10.0.0.9:9094","peer":true}],"peers":`, 1)}})
+		`"peers":`, `"other_cluster_nodes":[{"id":"n9","name":"am9","cluster":"c9","address":"10.0.0.9:9094","peer":true}],"peers":`, 1)}})
 	if got, want := apart.run("status"), "Stranger   peer 10.0.0.9:9094 (am9) is of another cluster (c9): to join it, start this node with an empty data folder"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q in\n%s", want, got.out)
 	}

@@ -110,7 +110,7 @@ func (con *console) printPlan(p *admin.ConfigPlan) {
 		}
 	}
 	con.printMoves(p)
-	con.printTold(p)
+	con.printNotifications(p)
 	for _, w := range p.Warnings {
 		con.printf("%s.\n", w)
 	}
@@ -131,7 +131,7 @@ func (con *console) printMoves(p *admin.ConfigPlan) {
 	}
 }
 
-func (con *console) printTold(p *admin.ConfigPlan) {
+func (con *console) printNotifications(p *admin.ConfigPlan) {
 	if len(p.Notifications)+len(p.Warnings) == 0 {
 		con.printf("No notification would be sent because of this change.\n")
 	} else if len(p.Notifications) > 0 {

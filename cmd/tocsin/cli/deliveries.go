@@ -23,8 +23,8 @@ func newDeliveries(s Streams) *cobra.Command {
 	var since string
 	cmd, r := attach(&cobra.Command{
 		Use:   "deliveries [MATCHER...]",
-		Short: "Show what was sent to whom, by which node, newest first",
-		Long: "Show what was sent to whom, by which node, newest first; with matchers, only of\n" +
+		Short: "Show what was sent to which receiver, by which node, newest first",
+		Long: "Show what was sent to which receiver, by which node, newest first; with matchers, only of\n" +
 			"groups whose labels all of them match, or that have a matching alert now.\n\n" +
 			"The history has groups, not alerts: a group's labels are those of its route's\n" +
 			"group_by. What was left out because its group lacks a label is counted below the\n" +
@@ -133,13 +133,13 @@ func deliveryNotes(d *admin.Delivery) string {
 }
 
 // sought chooses deliveries by matchers of alerts. The history has groups only, and
-// a group tells of its alerts what its labels say, and which ones are in it now.
+// a group shows of its alerts what its labels say, and which ones are in it now.
 type sought struct {
 	matchers []*labels.Matcher
 	// now are the groups that a matching alert is in.
 	now map[string]bool
 	// unsure counts the rows that were left out though a matching alert may have been
-	// in their group; lacking are the labels that would tell, instead the arguments
+	// in their group; lacking are the labels that would decide, instead the arguments
 	// that choose such groups, newest first.
 	unsure  int
 	lacking map[string]bool
@@ -233,7 +233,7 @@ func (s *sought) takes(d *admin.Delivery) bool {
 	return false
 }
 
-// leftOut says what was left out for want of a label, so that it is not taken for
+// leftOut says what was left out because a label is missing, so that it is not taken for
 // "nothing was sent"; empty if nothing was.
 func (s *sought) leftOut() string {
 	if s.unsure == 0 {
@@ -246,8 +246,8 @@ func (s *sought) leftOut() string {
 func newWhy(s Streams) *cobra.Command {
 	cmd, r := attach(&cobra.Command{
 		Use:   "why ALERT [MATCHER...]",
-		Short: "Tell why somebody was notified of an alert, or why no one was",
-		Long: "Tell why somebody was notified of an alert, or why no one was: when it came and from\n" +
+		Short: "Explain why somebody was notified of an alert, or why no one was",
+		Long: "Explain why somebody was notified of an alert, or why no one was: when it came and from\n" +
 			"where, which route it took, what muted it, who was notified, and what comes next.\n" +
 			"Times are in UTC.\n\n" +
 			"If nothing like it fires, the story is of what ended in the last 24 hours.\n\n" + matcherForms,

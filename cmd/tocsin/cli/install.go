@@ -21,14 +21,14 @@ import (
 // installer is what install and uninstall have in common.
 type installer struct {
 	Streams
-	root   string
-	dryRun bool
-	output string
-	told   []toldStep
+	root     string
+	dryRun   bool
+	output   string
+	reported []reportedStep
 }
 
-// toldStep is a step in the JSON output.
-type toldStep struct {
+// reportedStep is a step in the JSON output.
+type reportedStep struct {
 	Step    string `json:"step"`
 	Outcome string `json:"outcome"`
 	Error   string `json:"error,omitempty"`
@@ -228,20 +228,20 @@ func (i *installer) carryOut(ctx context.Context, m *install.Machine, p install.
 	}
 	if i.output == asJSON {
 		err = errors.Join(err, printJSON(i.Out, struct {
-			Steps []toldStep `json:"steps"`
-			Notes []string   `json:"notes"`
-		}{i.told, append([]string{}, p.Notes...)}))
+			Steps []reportedStep `json:"steps"`
+			Notes []string       `json:"notes"`
+		}{i.reported, append([]string{}, p.Notes...)}))
 	}
 	return err
 }
 
 func (i *installer) report(s install.Step, o install.Outcome, err error) {
 	i.sayf("%-14s  %s\n", o, s)
-	t := toldStep{Step: s.String(), Outcome: string(o)}
+	t := reportedStep{Step: s.String(), Outcome: string(o)}
 	if err != nil {
 		t.Error = err.Error()
 	}
-	i.told = append(i.told, t)
+	i.reported = append(i.reported, t)
 }
 
 // sayf writes for people; nothing where the output is JSON.

@@ -199,7 +199,7 @@ func newAdmit(r *remote) *cobra.Command {
 		Use:   "admit ADDRESS|ID|NAME",
 		Short: "Let the node at an address join, or say that a member is yours",
 		Long: "Let one node join that answers at ADDRESS, within the next hour: IP:port, as the node\n" +
-			"tells it to others. It is for nodes at new addresses, where the configuration has too\n" +
+			"advertises it to others. It is for nodes at new addresses, where the configuration has too\n" +
 			"few secrets to know them by. On a node that has no cluster yet, it founds one.\n\n" +
 			"Given a member's ID or name, it ends the warning that this node joined without a proof.",
 		Args: between(1, 1, "the address of a new node, as IP:port, or a member's ID or name"),
@@ -229,7 +229,7 @@ func newLeave(s Streams) *cobra.Command {
 	}, s)
 	force := cmd.Flags().Bool("force", false, forceLeave)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return r.tend(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.Leave(ctx, *force) })
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.Leave(ctx, *force) })
 	}
 	return cmd
 }

@@ -115,8 +115,8 @@ func memberNotes(p *model.Peer) string {
 	return strings.Join(out, ", ")
 }
 
-// tend changes a member and says what was done.
-func (r *remote) tend(cmd *cobra.Command, do func(context.Context, *client.Client) (client.Did, error)) error {
+// changeMember changes a member and says what was done.
+func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (client.Did, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.waiting("waiting for the cluster")
 		did, err := do(ctx, c)
@@ -144,7 +144,7 @@ func newChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
 		if verb == "address" {
 			change.Address = args[1]
 		}
-		return r.tend(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) {
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) {
 			return c.ChangePeer(ctx, args[0], change)
 		})
 	}
@@ -177,9 +177,9 @@ func newDemote(r *remote) *cobra.Command {
 
 func newSetAddress(r *remote) *cobra.Command {
 	return newChange(r, &cobra.Command{
-		Use: "set-address ID|NAME ADDRESS", Short: "Tell the cluster where a node's port between nodes is",
-		Long: "Tell the cluster where a node's port between nodes is (host:port). A node that is\n" +
-			"there tells its address by itself, from --raft.advertise-address; the command is for\n" +
+		Use: "set-address ID|NAME ADDRESS", Short: "Set the address of a node's cluster port",
+		Long: "Set the address of a node's cluster port (host:port). A node that is\n" +
+			"running advertises its address by itself, from --raft.advertise-address; the command is for\n" +
 			"one that cannot be reached at the address that the cluster has.",
 		Args: between(2, 2, "a node's ID or name, and host:port"),
 	}, "address", "Although the node says another address.")
@@ -192,7 +192,7 @@ func newTransfer(r *remote) *cobra.Command {
 		Args:  between(0, 1, "at most one node's ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to := strings.Join(args, "")
-			return r.tend(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.TransferLeadership(ctx, to) })
+			return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.TransferLeadership(ctx, to) })
 		},
 	}
 }

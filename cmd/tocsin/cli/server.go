@@ -65,7 +65,7 @@ func serve(ctx context.Context, s Streams, fs *app.Flags) error {
 	}, reload)
 	if err != nil {
 		complain(logger, err)
-		return errSaid
+		return errReported
 	}
 	if ctx.Err() != nil {
 		logger.Info("Received shutdown signal, exiting gracefully...")

@@ -198,7 +198,7 @@ func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []clie
 	}
 }
 
-// username is who works on this machine; for one who does so by sudo, his own name.
+// username is the local user's name; under sudo, that of the user who called sudo.
 func username() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
 		return name

@@ -90,7 +90,7 @@ func newSnapshotSave(r *remote) *cobra.Command {
 		Use:   "save FILE",
 		Short: "Save a backup of the cluster's state in a file",
 		Long: "Save a backup of the cluster's state in a file: configuration, silences, what was\n" +
-			"told, history, audit, settings, keys. Writes go on meanwhile. The file takes its\n" +
+			"sent, history, audit, settings, keys. Writes go on meanwhile. The file takes its\n" +
 			"name when it is whole: written, synced and read back. It holds every secret of\n" +
 			"the configuration; encrypt it where others can read it.",
 		Args: between(1, 1, "the name of a file"),

@@ -128,7 +128,7 @@ func quorumText(st *model.Status) string {
 		case there && time.Since(q.LostAt.Time) < electing:
 			next = "they choose a new leader; ask again in a few seconds"
 		case there:
-			next = "they are there, and this node hears no leader: `tocsin doctor` shows which ports are blocked"
+			next = "they are there, and this node reaches no leader: `tocsin doctor` shows which ports are blocked"
 		}
 		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so silences last an hour at most and the configuration cannot be changed: %s", when(q.LostAt), q.Reachable, q.Voters, next)
 	}

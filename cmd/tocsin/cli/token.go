@@ -233,7 +233,7 @@ func (r *remote) agreeToRevoke(cmd *cobra.Command, name string) error {
 	if err != nil || !ask {
 		return err
 	}
-	fmt.Fprintf(r.Err, "Alerts that are posted with the token %s are refused from then on, and nobody is told of them.\n"+
+	fmt.Fprintf(r.Err, "Alerts that are posted with the token %s are refused from then on, and no one is notified of them.\n"+
 		"First give each Prometheus that has it another: `tocsin token create NAME --role ingest --to FILE`.\n", name)
 	return r.typeYes()
 }

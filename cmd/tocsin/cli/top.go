@@ -48,7 +48,7 @@ func newTop(s Streams) *cobra.Command {
 }
 
 const topKeys = `Keys: j and k or the arrows move, / filters by words, s silences the group (it asks
-for how long and why), a says that you are on it, w tells why somebody was notified
+for how long and why), a says that you are on it, w shows why somebody was notified
 or why no one was, q quits.`
 
 // terminal is the output below visible: the list takes control characters out by itself.

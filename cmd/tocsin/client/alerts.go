@@ -30,7 +30,7 @@ type Receiver struct {
 	Name string `json:"name"`
 }
 
-// AlertStatus says whether an alert is told, and if not, what keeps it back.
+// AlertStatus says whether an alert is notified, and if not, what mutes it.
 type AlertStatus struct {
 	State       string   `json:"state"`
 	SilencedBy  []string `json:"silencedBy"`
@@ -134,7 +134,7 @@ func (c *Client) Groups(ctx context.Context, receiver string, filter []string) (
 	return out, err
 }
 
-// Why tells why somebody was notified of the alerts that all of filter match, or why no one was.
+// Why explains why somebody was notified of the alerts that all of filter match, or why no one was.
 func (c *Client) Why(ctx context.Context, filter []string) (why.Answer, error) {
 	var out why.Answer
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "why"}, query: url.Values{"filter": filter}}, &out)

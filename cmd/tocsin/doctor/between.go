@@ -157,7 +157,7 @@ func receivers(f *found, nodes []*Facts) {
 	}
 }
 
-// tried is how the nodes fared, by place. What has no address that can be told
+// tried is how the nodes fared, by place. What has no address that can be determined
 // beforehand is only said.
 func tried(f *found, nodes []*Facts) map[place]*outcome {
 	places := map[place]*outcome{}
@@ -166,7 +166,7 @@ func tried(f *found, nodes []*Facts) map[place]*outcome {
 		for _, t := range n.Receivers {
 			user := t.Receiver + "/" + t.Integration
 			if t.Address == "" {
-				f.unknown(CheckReceivers, n.label(), fmt.Sprintf("where %s sends cannot be told: %s", user, t.Error), "send a test alert: `tocsin alert add`")
+				f.unknown(CheckReceivers, n.label(), fmt.Sprintf("where %s sends is not known: %s", user, t.Error), "send a test alert: `tocsin alert add`")
 				continue
 			}
 			p := place{t.Address, t.Proxy}
@@ -198,18 +198,18 @@ const (
 	sourceSilent = 5 * time.Minute
 )
 
-// sources judges whether those who post reach all nodes. What they tell one node
-// is told on, so this costs nothing until that node fails.
+// sources judges whether those who post reach all nodes. What they send to one node
+// is passed on, so this costs nothing until that node fails.
 func sources(f *found, nodes []*Facts) {
 	if len(nodes) < 2 {
 		return
 	}
-	told := false
+	known := false
 	for name, by := range heardBy(nodes) {
 		if by.posts < enoughPosts {
 			continue
 		}
-		told = true
+		known = true
 		var missed []string
 		for _, n := range nodes {
 			at, known := by.at[n.ID]
@@ -222,11 +222,11 @@ func sources(f *found, nodes []*Facts) {
 		if len(missed) > 0 {
 			slices.Sort(missed)
 			f.warn(CheckSources, "", fmt.Sprintf("%s posts its alerts to some nodes, and not to %s", name, strings.Join(missed, ", ")),
-				"list every node under alerting.alertmanagers of that Prometheus, and let it through to port 9093; while only one node is told, that node must not fail")
+				"list every node under alerting.alertmanagers of that Prometheus, and let it through to port 9093; while only one node gets the alerts, that node must not fail")
 		}
 	}
 	switch {
-	case told:
+	case known:
 		f.unlessSaid(CheckSources, "", "all that post reach all nodes")
 	default:
 		f.unknown(CheckSources, "", "too little data yet: no Prometheus has sent enough batches", fmt.Sprintf("ask again when the sources have posted %d times, about as many minutes", enoughPosts))
@@ -274,7 +274,7 @@ func replicas(f *found, nodes []*Facts) {
 	}
 	for _, label := range slices.Sorted(maps.Keys(worst)) {
 		t := worst[label]
-		f.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are there more than once because the label %s differs (%s), such as %s: people are told twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
+		f.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are there more than once because the label %s differs (%s), such as %s: people are notified twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
 			fmt.Sprintf("drop it in every Prometheus: alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %s }] }", label))
 	}
 	if len(nodes) > 0 {

@@ -20,7 +20,7 @@ const (
 	CheckStorage      = "storage"
 	CheckPorts        = "port between nodes"
 	CheckPeers        = "peers given"
-	CheckAddress      = "address told to the others"
+	CheckAddress      = "advertised address"
 	CheckClock        = "clock"
 	CheckVersions     = "same program"
 	CheckConfig       = "same configuration"
@@ -33,7 +33,7 @@ const (
 	CheckPartner      = "partner"
 	CheckDeliveries   = "deliveries"
 	CheckPaused       = "notifications"
-	CheckDoors        = "who may join"
+	CheckJoinPolicy   = "who may join"
 	CheckSources      = "sources"
 	CheckRefused      = "posts of alerts"
 	CheckReplicas     = "replica labels"
@@ -79,7 +79,7 @@ func Diagnose(answers []Answer) []Check {
 	for _, n := range nodes {
 		standing(&f, n)
 		paused(&f, n, silent)
-		doors(&f, n)
+		joinPolicy(&f, n)
 		foreign(&f, n)
 		given(&f, n)
 		address(&f, n, nodes)
@@ -198,12 +198,12 @@ func address(f *found, n *Facts, all []*Facts) {
 			why = "which is a group's"
 		}
 		if why != "" {
-			f.fail(CheckAddress, me, fmt.Sprintf("it tells the others to call %s, %s", a.address, why),
+			f.fail(CheckAddress, me, fmt.Sprintf("it advertises %s, %s", a.address, why),
 				fmt.Sprintf("start it with %s=IP:PORT, an address of this machine that the others reach (it has %s)", a.flag, strings.Join(useful(n.Own), ", ")))
 			continue
 		}
 		if !slices.Contains(n.Own, ip.Addr().String()) && unreached(n, all) {
-			f.fail(CheckAddress, me, fmt.Sprintf("it tells the others to call %s, which is not an address of its machine, and they do not reach it there", a.address),
+			f.fail(CheckAddress, me, fmt.Sprintf("it advertises %s, which is not an address of its machine, and the others do not reach it there", a.address),
 				fmt.Sprintf("restart it: it finds the address of its machine by itself (%s). Only if its flags name another, or if the others reach it through NAT, correct %s",
 					strings.Join(useful(n.Own), ", "), a.flag))
 		}

@@ -79,10 +79,10 @@ func TestTrouble(t *testing.T) {
 		}, doctor.CheckMember, "a", doctor.Fail, "It pages by its own file", "--cluster.peer"},
 		"open to strangers": {
 			func(a, b, _ *doctor.Facts) {
-				a.OpenDoors = []string{"whoever reaches port 9094 may join"}
-				b.OpenDoors = a.OpenDoors
+				a.JoinWarnings = []string{"whoever reaches port 9094 may join"}
+				b.JoinWarnings = a.JoinWarnings
 			},
-			doctor.CheckDoors, "a", doctor.Warn, "whoever reaches port 9094 may join", "security-nodes",
+			doctor.CheckJoinPolicy, "a", doctor.Warn, "whoever reaches port 9094 may join", "security-nodes",
 		},
 		"a forgotten start delay": {
 			func(a, _, _ *doctor.Facts) {
@@ -128,7 +128,7 @@ func TestTrouble(t *testing.T) {
 				a.Newcomers = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
 				b.Newcomers = a.Newcomers
 			},
-			doctor.CheckDoors, "", doctor.Warn, "a node at 10.0.0.4:9094 wants to join the cluster and is refused: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
+			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 wants to join the cluster and is refused: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
 		},
 		"waits, and it is known why": {
 			func(a, _, _ *doctor.Facts) { a.Waiting, a.Next = "a certificate", "copy the file" },
@@ -151,7 +151,7 @@ func TestTrouble(t *testing.T) {
 			a.State, a.Quorum = "left-behind", false
 			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer generation of it (generation 2, begun 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
-		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.State, a.Quorum = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "none of the others is in sight", "restart this node"},
+		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.State, a.Quorum = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "none of the others is reachable", "restart this node"},
 		"newer generation, by gossip only": {func(a, _, _ *doctor.Facts) {
 			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "TCP does not get through to it", "TCP 9094"},

@@ -21,8 +21,8 @@ type Facts struct {
 	Next    string          `json:"next,omitempty"`
 	// NoCluster is what people read of a node that has no cluster; empty for others.
 	NoCluster string `json:"no_cluster,omitempty"`
-	// OpenDoors says who may join that should perhaps not, and who has.
-	OpenDoors []string `json:"open_doors,omitempty"`
+	// JoinWarnings says who may join that should perhaps not, and who has.
+	JoinWarnings []string `json:"join_warnings,omitempty"`
 	// Newcomers are nodes that want to join the cluster and that it refuses.
 	Newcomers []model.RefusedNode `json:"newcomers_refused,omitempty"`
 	// Paused is why it holds all notifications back on purpose, PausedUntil until when;
@@ -32,7 +32,7 @@ type Facts struct {
 	Storage     string    `json:"storage_error,omitempty"`
 	// TLSProblem is what is wrong with the certificates of --cluster.tls-config.
 	TLSProblem string `json:"tls_problem,omitempty"`
-	// Clustered is false for a node that was told to run alone.
+	// Clustered is false for a node that is configured to run alone.
 	Clustered bool `json:"clustered"`
 	Quorum    bool `json:"quorum"`
 	Voters    int  `json:"voters"`
@@ -40,7 +40,7 @@ type Facts struct {
 	// Applied is the log index of its state, ConfigRev the version it runs.
 	Applied   uint64 `json:"applied_index"`
 	ConfigRev uint64 `json:"config_rev"`
-	// Gossip and Raft are what the others are told to call; Own are the
+	// Gossip and Raft are the advertised addresses; Own are the
 	// addresses of this machine.
 	Gossip string   `json:"gossip_address"`
 	Raft   string   `json:"raft_address"`
@@ -50,13 +50,13 @@ type Facts struct {
 	ClockCorrected bool     `json:"clock_corrected,omitempty"`
 
 	// SplitClusterNodes are the nodes of a second cluster with the same ID.
-	SplitClusterNodes []model.SplitClusterNode `json:"rivals,omitempty"`
+	SplitClusterNodes []model.SplitClusterNode `json:"split_cluster_nodes,omitempty"`
 
 	Peers []Reach `json:"peers,omitempty"`
 	// AbsentPeers say what is wrong with each --cluster.peer that no node was found at.
 	AbsentPeers []string `json:"absent_peers,omitempty"`
 	// OtherClusterNodes are nodes of other clusters that it meets.
-	OtherClusterNodes []model.OtherClusterNode `json:"foreigners,omitempty"`
+	OtherClusterNodes []model.OtherClusterNode `json:"other_cluster_nodes,omitempty"`
 	Receivers         []Target                 `json:"receivers,omitempty"`
 	// Forwards are the addresses that it forwards alerts to. Looped counts the forwarded alerts
 	// that it has dropped.

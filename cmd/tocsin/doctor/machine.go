@@ -76,7 +76,7 @@ func measureSync(ctx context.Context, folder string) Sync {
 }
 
 // modes are the files and folders below folder that others may read or write. A
-// configuration that an operator keeps there is his.
+// configuration that an operator keeps there is the operator's.
 func modes(folder string) []Mode {
 	var out []Mode
 	_ = filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {

@@ -227,7 +227,7 @@ func refusedWords(all []Refused) (finding, fix string) {
 	if more := len(all) - namedRefused; more > 0 {
 		from = append(from, fmt.Sprintf("%d more", more))
 	}
-	finding = fmt.Sprintf("%d posts of alerts were refused in the last 5 minutes, the last at %s, from %s: nobody is told of what was in them",
+	finding = fmt.Sprintf("%d posts of alerts were refused in the last 5 minutes, the last at %s, from %s: no one is notified of their alerts",
 		posts, all[0].Last.UTC().Format("15:04:05 MST"), strings.Join(from, ", "))
 	return finding, "if that is a Prometheus, " + IngestFix(reasons...)
 }

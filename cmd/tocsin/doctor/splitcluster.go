@@ -23,16 +23,16 @@ func SplitCluster(r *model.SplitClusterNode, state model.NodeState) (finding, fi
 	}
 	switch {
 	case r.Relation == model.GenerationNewer && state != model.StateLeftBehind:
-		return fmt.Sprintf("%s is in a newer generation of this cluster (%s), and TCP does not get through to it, so this node does not step back: what happens may be told twice", where, generation),
+		return fmt.Sprintf("%s is in a newer generation of this cluster (%s), and TCP does not get through to it, so this node does not step back: notifications may be duplicated", where, generation),
 			fmt.Sprintf("let the port between nodes (TCP 9094 unless it was changed) through between this node and %s", who)
 	case r.Relation == model.GenerationNewer:
-		return fmt.Sprintf("the cluster was recovered without this node: %s is in a newer generation of it (%s). This node takes no part any more, and pages only while it hears none of the others", where, generation),
+		return fmt.Sprintf("the cluster was recovered without this node: %s is in a newer generation of it (%s). This node takes no part any more, and pages only while it reaches none of the others", where, generation),
 			fmt.Sprintf("stop it, run `tocsin raft recover --rejoin` on its data folder, and start it with --cluster.peer naming %s", who)
 	case r.Relation == model.GenerationOlder:
 		return fmt.Sprintf("%s is still in an older generation of this cluster (%s), which was recovered without it: it is refused", where, generation),
 			fmt.Sprintf("stop %s, run `tocsin raft recover --rejoin` on its data folder, and start it with --cluster.peer naming this one", who)
 	default:
-		return fmt.Sprintf("there are two clusters of this ID: %s goes on from the same past (%s), and neither is a member of the other's cluster; what happens is told twice", where, generation),
+		return fmt.Sprintf("there are two clusters of this ID: %s goes on from the same past (%s), and neither is a member of the other's cluster; notifications are duplicated", where, generation),
 			"compare what the two have with `tocsin status` and `tocsin silence query`; stop all nodes of the one that is to go, run `tocsin raft recover --rejoin` on each, and start them with --cluster.peer naming the other"
 	}
 }
@@ -51,7 +51,7 @@ func checkSplitCluster(f *found, nodes []*Facts) {
 			leaders = append(leaders, n.label())
 		}
 		if n.Clustered && n.State != model.StateLeftBehind {
-			f.unlessSaid(CheckSplitCluster, n.label(), "no other cluster of this ID is in sight")
+			f.unlessSaid(CheckSplitCluster, n.label(), "no other cluster of this ID is reachable")
 		}
 	}
 	if len(leaders) > 1 {
@@ -72,7 +72,7 @@ func leftBehind(f *found, n *Facts) {
 	}
 	r.Name = "a node of the newer generation"
 	_, fix := SplitCluster(r, n.State)
-	f.fail(CheckMember, n.label(), "the cluster was recovered without this node, which takes no part any more; none of the others is in sight now, so it pages by itself",
+	f.fail(CheckMember, n.label(), "the cluster was recovered without this node, which takes no part any more; none of the others is reachable now, so it pages by itself",
 		fix+"; if the newer generation is gone for good, restart this node to go on with what it has")
 }
 
@@ -88,7 +88,7 @@ func OtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 			"to join that cluster, start this node with an empty data folder and --cluster.join-token-file; `tocsin raft keys show` on both compares keys"
 	case o.Peer:
 		return fmt.Sprintf("peer %s is of another cluster (%s)", name, o.Cluster),
-			"to join it, start this node with an empty data folder; until then both clusters tell people"
+			"to join it, start this node with an empty data folder; until then both clusters notify people"
 	default:
 		return fmt.Sprintf("node %s is of another cluster (%s) and calls this one", name, o.Cluster),
 			"to have it join this cluster, start it with an empty data folder; to keep both, give each its own --cluster.peer"
@@ -121,21 +121,21 @@ func newcomers(f *found, nodes []*Facts) {
 	for _, n := range nodes {
 		for _, c := range n.Newcomers {
 			if !named[c.Address] {
-				f.warn(CheckDoors, "", fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", c.Address, c.Reason), IfYours(c.Next))
+				f.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", c.Address, c.Reason), IfYours(c.Next))
 			}
 			named[c.Address] = true
 		}
 	}
 }
 
-// doors says who may join that should perhaps not, and who has: what all nodes say, once.
-func doors(f *found, n *Facts) {
-	for _, text := range n.OpenDoors {
-		if !slices.ContainsFunc(*f, func(c Check) bool { return c.Name == CheckDoors && c.Finding == text }) {
-			f.warn(CheckDoors, n.label(), text, "`tocsin help security-nodes`")
+// joinPolicy says who may join that should perhaps not, and who has: what all nodes say, once.
+func joinPolicy(f *found, n *Facts) {
+	for _, text := range n.JoinWarnings {
+		if !slices.ContainsFunc(*f, func(c Check) bool { return c.Name == CheckJoinPolicy && c.Finding == text }) {
+			f.warn(CheckJoinPolicy, n.label(), text, "`tocsin help security-nodes`")
 		}
 	}
-	if len(n.OpenDoors) == 0 {
-		f.ok(CheckDoors, n.label(), "only nodes that belong here")
+	if len(n.JoinWarnings) == 0 {
+		f.ok(CheckJoinPolicy, n.label(), "only nodes that belong here")
 	}
 }

@@ -120,7 +120,7 @@ func (f *Alertmanager) miss(what string, err error) {
 	f.Missing = append(f.Missing, fmt.Sprintf("%s could not be read: %v", what, err))
 }
 
-// flags finds the command line: as it was given, as the Alertmanager tells it, or
+// flags finds the command line: as it was given, as the Alertmanager reports it, or
 // as the kernel does.
 func (f *Alertmanager) flags(ctx context.Context, s AlertmanagerSource) error {
 	if s.Flags != "" {

@@ -39,7 +39,7 @@ type Facts struct {
 	Layout Layout
 	// Env is the text of the file of flags; ours if there is none.
 	Env string
-	// Mute: the first configuration is ours, which tells nobody.
+	// Mute: the first configuration is ours, which notifies no one.
 	Mute bool
 	// Data: the data folder holds a node's data. What an Alertmanager left is for the first start.
 	Data bool

@@ -136,7 +136,7 @@ func TestTheirsStays(t *testing.T) {
 func TestTheDefaultConfigurationIsSaidToTellNobody(t *testing.T) {
 	r := newRoot(t)
 	said := func() bool {
-		return slices.ContainsFunc(plan(t, r, threeNodes, nil).Notes, func(n string) bool { return strings.Contains(n, "nobody is told") })
+		return slices.ContainsFunc(plan(t, r, threeNodes, nil).Notes, func(n string) bool { return strings.Contains(n, "no one is notified") })
 	}
 	r.write(install.DataDir+"/nflog", "an Alertmanager's")
 	if !said() {

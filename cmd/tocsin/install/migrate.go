@@ -81,12 +81,12 @@ func (r *findings) state(f *Alertmanager) {
 		return
 	}
 	if f.Silences > 0 {
-		r.say(Same, "silences", "", "%d silences are active or pending; with their IDs they are taken over from the data folder at the first start, and so is what was told, so that nobody is told twice", f.Silences)
+		r.say(Same, "silences", "", "%d silences are active or pending; with their IDs they are taken over from the data folder at the first start, and so is the notification log, so that no one is notified twice", f.Silences)
 	}
 	switch {
 	case f.Members == 2:
 		r.say(Todo, "cluster", "add a third node: two of two are a majority, one is not",
-			"it is one of two instances: with two nodes, the configuration cannot be changed while one is down, and silences last an hour at most; alerts are told all the same")
+			"it is one of two instances: with two nodes, the configuration cannot be changed while one is down, and silences last an hour at most; notifications still go out")
 	case f.Members > 2 && f.Members%2 == 0:
 		r.say(Changes, "cluster", "", "it is one of %d instances: an even number bears no more failures than one fewer", f.Members)
 	case f.Members > 1:
@@ -180,7 +180,7 @@ func (r *findings) sameRoutes(v *model.ConfigVersion, masked bool) {
 	}
 	for _, route := range tree.Routes() {
 		if route.LedgerKey(nil) != route.GroupKey(nil) {
-			r.say(Changes, "routes", "", "the route %s to %s is there more than once: Alertmanager takes what one of them told for told by all, here each tells", route.Key, route.Receiver)
+			r.say(Changes, "routes", "", "the route %s to %s is there more than once: Alertmanager counts a notification by one of them for all, here each notifies", route.Key, route.Receiver)
 		}
 	}
 }
@@ -206,7 +206,7 @@ func (r *findings) files(f *Alertmanager, v *model.ConfigVersion) {
 	r.receivers(loaded)
 }
 
-// receivers is about what those who are told will notice.
+// receivers lists the differences that receivers will notice.
 func (r *findings) receivers(c *config.Config) {
 	types := make(map[string]int)
 	for _, receiver := range c.Receivers {
@@ -271,7 +271,7 @@ func (r *findings) debian(s *app.Settings, set *pflag.FlagSet) {
 		add = append(add, "--storage.path="+s.DataDir)
 	}
 	if len(add) > 0 {
-		r.say(Todo, "flags", "give tocsin server "+strings.Join(add, " "), "Debian's Alertmanager knows by itself where its files are; Tocsin has to be told")
+		r.say(Todo, "flags", "give tocsin server "+strings.Join(add, " "), "Debian's Alertmanager knows by itself where its files are; Tocsin needs the flags")
 	}
 }
 

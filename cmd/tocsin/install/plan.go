@@ -62,7 +62,7 @@ func Make(o Options, f Facts, binary []byte, docs []Doc) Plan {
 		p.addFirewall(env, f)
 	}
 	if f.Mute && !f.Data {
-		p.Notes = append(p.Notes, "nobody is told anything yet: name a receiver in "+ConfigFile+
+		p.Notes = append(p.Notes, "no one is notified yet: name a receiver in "+ConfigFile+
 			", the same on all machines; where the node runs already, `systemctl reload tocsin` on one of them then")
 	}
 	switch {
@@ -103,7 +103,7 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	}
 }
 
-// flagsFor are the flags of the node. What the others are told as its address is only
+// flagsFor are the flags of the node. Its advertised address is only
 // among them if it was given: otherwise the node finds it at each start, so that machines
 // may get other addresses.
 func flagsFor(o Options, f Facts) (flags, notes []string) {
@@ -149,7 +149,7 @@ func (p *Plan) addFirewall(env string, f Facts) {
 	ips, unknown := others(peersOf(clusterFlags(env)), f)
 	p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
 	if len(unknown) > 0 {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s is not told of %s, whose address is not known: allow 9094/tcp and 9094/udp from there, or run this again",
+		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, whose address is not known: allow 9094/tcp and 9094/udp from there, or run this again",
 			f.Firewall, strings.Join(unknown, ", ")))
 	}
 }
@@ -264,7 +264,7 @@ const (
 // errKept is why something stays although it could be taken back.
 var errKept = errors.New("there may be data in it")
 
-// Report is told of every step as it goes.
+// Report is called for every step.
 type Report func(s Step, o Outcome, err error)
 
 // DryRun reports which steps are done already and which would be done. It

@@ -61,7 +61,7 @@ func (s runStep) Done(ctx context.Context, m *Machine) (bool, error) {
 	return true, nil
 }
 
-// Says is what the service tells systemd that it does; empty if it does not run.
+// Says is the status that the service reports to systemd; empty if it does not run.
 func Says(ctx context.Context, m *Machine) string {
 	out, err := m.run(ctx, "systemctl", "show", "-p", "StatusText", Unit)
 	if err != nil {

@@ -114,7 +114,7 @@ groups:
       summary: The clocks of two machines are apart.
       description: "{{ $labels.instance }} finds the clock of {{ $labels.peer }} {{ $value | humanizeDuration }} ahead of its own (less than 0: behind). See why NTP does not keep them right."
   - alert: TocsinDeliveriesPending
-    # Every node knows what is to be told, whoever tells it.
+    # Every node knows which notifications are due, whichever node sends them.
     expr: min by (job) (min_over_time(tocsin_deliveries_pending{job=~"alertmanager|tocsin"}[10m])) > 0
     for: 5m
     labels:

@@ -20,7 +20,7 @@ func TestOpenDoors(t *testing.T) {
 		"a stranger":  {model.JoinPolicy{Require: model.RequireConfiguration, Unproven: []model.Unproven{{Node: "x", Address: "10.0.0.9:1", At: now}}}, []string{"node x joined from 10.0.0.9:1"}},
 		"an old hand": {model.JoinPolicy{Require: model.RequireConfiguration, Unproven: []model.Unproven{{Node: "x", At: now.Add(-25 * time.Hour)}}}, nil},
 	} {
-		got := openDoors(c.policy, now)
+		got := joinWarnings(c.policy, now)
 		if len(got) != len(c.want) || len(got) > 0 && !strings.Contains(got[0], c.want[0]) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
