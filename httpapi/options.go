@@ -227,12 +227,11 @@ func (o *Options) acks() *intake.Acks {
 
 func (o *Options) admin() admin.Options {
 	return admin.Options{
-		Partner: o.Partner,
-		Notes:   o.Notes,
-		Why:     o.why(),
-		Status:  o.Status, Versions: o.Versions, Planner: o.Planner, Members: o.Members, Joining: o.Joining, Ledger: o.Ledger, Backups: o.Backups, Groups: o.Dispatcher.Groups, Acks: o.acks(), Audit: o.Audit, Receivers: o.Receivers, Heartbeats: o.Heartbeats, Silences: o.Silences.Silences, Refused: o.Refused, Keys: o.Keys, Posts: o.Posts, Doctor: o.Doctor,
-		Teams: o.teams,
-		Now:   o.Now, Logger: o.Logger,
+		Status: o.Status, Doctor: o.Doctor, Members: o.Members, Joining: o.Joining, Backups: o.Backups,
+		Versions: o.Versions, Planner: o.Planner, Teams: o.teams, Receivers: o.Receivers, Heartbeats: o.Heartbeats,
+		Groups: o.Dispatcher.Groups, Acks: o.acks(), Notes: o.Notes, Why: o.why(), Silences: o.Silences.Silences,
+		Ledger: o.Ledger, Partner: o.Partner, Audit: o.Audit, Keys: o.Keys, Posts: o.Posts,
+		Refused: o.Refused, Now: o.Now, Logger: o.Logger,
 	}
 }
 

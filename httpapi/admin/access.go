@@ -10,10 +10,31 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
 )
+
+// accessAPI serves API tokens, the access policy and the audit.
+type accessAPI struct {
+	status func() model.Status
+	audit  Audit
+	keys   *access.Keys
+	posts  *access.Posts
+	now    func() time.Time
+	teams  func() config.Teams
+}
+
+func registerAccess(g *echo.Group, o *Options) {
+	a := &accessAPI{status: o.Status, audit: o.Audit, keys: o.Keys, posts: o.Posts, now: o.Now, teams: o.Teams}
+	g.GET("/audit", a.getAudit, noStore)
+	g.GET("/access", a.getAccess, noStore)
+	g.PUT("/access", a.setAccess, noStore)
+	g.GET("/tokens", a.getTokens, noStore)
+	g.POST("/tokens", a.createToken, noStore)
+	g.DELETE("/tokens/:name", a.revokeToken, noStore)
+}
 
 // Token is a token. Secret is only in the answer that makes it.
 type Token struct {
@@ -28,18 +49,18 @@ type Token struct {
 	Secret    string      `json:"secret,omitempty"`
 }
 
-func (a *API) tokenOf(t *access.Token) Token {
+func (a *accessAPI) tokenOf(t *access.Token) Token {
 	return Token{
 		Name: t.Name, Role: t.Role, Team: t.Team, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
-		Expires: model.AtMillis(t.Expires), Expired: t.Expired(a.opts.Now()),
+		Expires: model.AtMillis(t.Expires), Expired: t.Expired(a.now()),
 	}
 }
 
-func (a *API) getTokens(c echo.Context) error {
+func (a *accessAPI) getTokens(c echo.Context) error {
 	out := struct {
 		Tokens []Token `json:"tokens"`
 	}{[]Token{}}
-	for _, t := range a.opts.Keys.Tokens() {
+	for _, t := range a.keys.Tokens() {
 		out.Tokens = append(out.Tokens, a.tokenOf(&t))
 	}
 	answer.JSON(c.Response(), http.StatusOK, out)
@@ -56,7 +77,7 @@ type NewToken struct {
 	TTL int64 `json:"ttl_seconds,omitempty"`
 }
 
-func (a *API) createToken(c echo.Context) error {
+func (a *accessAPI) createToken(c echo.Context) error {
 	var n NewToken
 	if err := readBody(c, &n); err != nil {
 		return err
@@ -68,10 +89,10 @@ func (a *API) createToken(c echo.Context) error {
 	if n.TTL < 0 || n.TTL > int64(access.MaxTTL.Seconds()) {
 		return badRequest("ttl_seconds must be from 0, which is for ever, to 100 years", "")
 	}
-	if n.Team != "" && a.opts.Teams()[n.Team] == nil {
+	if n.Team != "" && a.teams()[n.Team] == nil {
 		return errNoTeam
 	}
-	t, secret, err := a.opts.Keys.Create(c.Request().Context(), access.NewToken{
+	t, secret, err := a.keys.Create(c.Request().Context(), access.NewToken{
 		Name: n.Name, Role: role, Team: n.Team, TTL: time.Duration(n.TTL) * time.Second,
 	})
 	switch {
@@ -90,9 +111,9 @@ func (a *API) createToken(c echo.Context) error {
 	return nil
 }
 
-func (a *API) revokeToken(c echo.Context) error {
+func (a *accessAPI) revokeToken(c echo.Context) error {
 	name := c.Param("name")
-	found, err := a.opts.Keys.Revoke(c.Request().Context(), name)
+	found, err := a.keys.Revoke(c.Request().Context(), name)
 	if err != nil {
 		return err
 	}
@@ -115,10 +136,10 @@ type Access struct {
 	Refused []access.Poster `json:"posts_refused,omitempty"`
 }
 
-func (a *API) getAccess(c echo.Context) error {
-	p := a.opts.Keys.Policy()
+func (a *accessAPI) getAccess(c echo.Context) error {
+	p := a.keys.Policy()
 	answer.JSON(c.Response(), http.StatusOK, Access{
-		p.Anonymous, !p.LoopbackOff, len(a.opts.Keys.Tokens()), a.opts.Posts.CutOff(p), a.opts.Posts.Refused(),
+		p.Anonymous, !p.LoopbackOff, len(a.keys.Tokens()), a.posts.CutOff(p), a.posts.Refused(),
 	})
 	return nil
 }
@@ -130,7 +151,7 @@ type AccessChange struct {
 }
 
 // setAccess changes what is given, and leaves the rest as it is.
-func (a *API) setAccess(c echo.Context) error {
+func (a *accessAPI) setAccess(c echo.Context) error {
 	var set AccessChange
 	if err := readBody(c, &set); err != nil {
 		return err
@@ -145,7 +166,7 @@ func (a *API) setAccess(c echo.Context) error {
 			return badRequest(err.Error(), "")
 		}
 	}
-	err := a.opts.Keys.ChangePolicy(c.Request().Context(), func(p *access.Policy) {
+	err := a.keys.ChangePolicy(c.Request().Context(), func(p *access.Policy) {
 		if set.Anonymous != nil {
 			p.Anonymous = role
 		}
@@ -185,16 +206,16 @@ type AuditRow struct {
 	Index    uint64     `json:"index"`
 }
 
-func (a *API) getAudit(c echo.Context) error {
+func (a *accessAPI) getAudit(c echo.Context) error {
 	q, err := auditQueryOf(c)
 	if err != nil {
 		return err
 	}
-	rows, err := a.opts.Audit.Audit(q)
+	rows, err := a.audit.Audit(q)
 	if err != nil {
 		return err
 	}
-	names := a.nodeNames()
+	names := nodeNames(a.status().Peers)
 	out := struct {
 		Audit []AuditRow `json:"audit"`
 	}{make([]AuditRow, 0, len(rows))}

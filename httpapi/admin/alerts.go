@@ -22,6 +22,26 @@ import (
 	"tocsin/httpapi/intake"
 )
 
+// alertsAPI serves acknowledgements, notes and explanations of alerts.
+type alertsAPI struct {
+	groups func(dispatcher.GroupFilter) []dispatcher.GroupView
+	acks   *intake.Acks
+	notes  *intake.Notes
+	why    Why
+	now    func() time.Time
+}
+
+func registerAlerts(g *echo.Group, o *Options) {
+	a := &alertsAPI{groups: o.Groups, acks: o.Acks, notes: o.Notes, why: o.Why, now: o.Now}
+	g.GET("/acks", a.getAcks, noStore)
+	g.POST("/acks", a.addAck, noStore)
+	g.DELETE("/acks/:id", a.endAck, noStore)
+	g.GET("/notes", a.getNotes, noStore)
+	g.POST("/notes", a.addNote, noStore)
+	g.DELETE("/notes/:id", a.removeNote, noStore)
+	g.GET("/why", a.getWhy, noStore)
+}
+
 // Ack is an acknowledgement: somebody works on alerts.
 type Ack struct {
 	ID      string     `json:"id"`
@@ -57,31 +77,31 @@ type NewAck struct {
 	TTL int64 `json:"ttl_seconds,omitempty"`
 }
 
-func (a *API) getAcks(c echo.Context) error {
+func (a *alertsAPI) getAcks(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
 	}
-	acks := a.acks()
+	acks := a.currentAcks()
 	answer.JSON(c.Response(), http.StatusOK, struct {
 		Acks []Ack `json:"acks"`
 	}{acks[:min(len(acks), limit)]})
 	return nil
 }
 
-// acks are those whose alerts still fire, the newest first: the others have ended.
-func (a *API) acks() []Ack {
+// currentAcks are those whose alerts still fire, the newest first: the others have ended.
+func (a *alertsAPI) currentAcks() []Ack {
 	out := []Ack{}
 	at := make(map[string]int)
 	seen := make(map[model.AlertHash]struct{})
-	now := a.opts.Now()
-	for _, g := range a.opts.Groups(dispatcher.GroupFilter{}) {
+	now := a.now()
+	for _, g := range a.groups(dispatcher.GroupFilter{}) {
 		for _, x := range g.Alerts {
 			if _, twice := seen[x.Hash]; twice {
 				continue
 			}
 			seen[x.Hash] = struct{}{}
-			for _, k := range a.opts.Acks.Known.Of(x.Alert, now) {
+			for _, k := range a.acks.Known.Of(x.Alert, now) {
 				i, known := at[k.ID]
 				if !known {
 					i = len(out)
@@ -111,7 +131,7 @@ func (k *Ack) add(x *alert.Alert) {
 	k.Alerts = append(k.Alerts, shown)
 }
 
-func (a *API) addAck(c echo.Context) error {
+func (a *alertsAPI) addAck(c echo.Context) error {
 	var n NewAck
 	if err := readBody(c, &n); err != nil {
 		return err
@@ -121,9 +141,9 @@ func (a *API) addAck(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	alerts := notifying(a.opts.Groups(dispatcher.GroupFilter{}), chosen)
+	alerts := notifying(a.groups(dispatcher.GroupFilter{}), chosen)
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
-	made, err := a.opts.Acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
+	made, err := a.acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
 	case errors.Is(err, mute.ErrInvalidAck) && len(alerts) == 0:
 		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
@@ -158,8 +178,8 @@ func (n *NewAck) chooses() (func(*dispatcher.GroupView, *alert.Alert) bool, erro
 	}, nil
 }
 
-func (a *API) endAck(c echo.Context) error {
-	err := a.opts.Acks.End(c.Request().Context(), c.Param("id"))
+func (a *alertsAPI) endAck(c echo.Context) error {
+	err := a.acks.End(c.Request().Context(), c.Param("id"))
 	if errors.Is(err, answer.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "there is no acknowledgement " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
 	}
@@ -217,12 +237,12 @@ func noteOf(n *model.Note) Note {
 	return Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
 }
 
-func (a *API) getNotes(c echo.Context) error {
+func (a *alertsAPI) getNotes(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
 	}
-	all, out := a.opts.Notes.All(), []Note{}
+	all, out := a.notes.All(), []Note{}
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
 		out = append(out, noteOf(n))
 	}
@@ -230,7 +250,7 @@ func (a *API) getNotes(c echo.Context) error {
 	return nil
 }
 
-func (a *API) addNote(c echo.Context) error {
+func (a *alertsAPI) addNote(c echo.Context) error {
 	var n NewNote
 	if err := readBody(c, &n); err != nil {
 		return err
@@ -240,7 +260,7 @@ func (a *API) addNote(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	made, err := a.opts.Notes.Add(ctx, cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
+	made, err := a.notes.Add(ctx, cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
 	if errors.Is(err, intake.ErrNote) {
 		return badRequest(err.Error(), "")
 	}
@@ -252,7 +272,7 @@ func (a *API) addNote(c echo.Context) error {
 }
 
 // storiesOf finds the groups that a note is for.
-func (a *API) storiesOf(matchers []string) ([]*why.Story, error) {
+func (a *alertsAPI) storiesOf(matchers []string) ([]*why.Story, error) {
 	ms, err := match.Parse(matchers)
 	if err != nil {
 		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
@@ -260,7 +280,7 @@ func (a *API) storiesOf(matchers []string) ([]*why.Story, error) {
 	if len(ms) == 0 {
 		return nil, badRequest("no alert is chosen", "give matchers")
 	}
-	found := a.opts.Why.Ask(ms)
+	found := a.why.Ask(ms)
 	switch n := len(found.Stories) + found.More; {
 	case n == 0:
 		return nil, &fault{http.StatusNotFound, faultBody{Error: "no such alert fires, or has fired lately", Hint: "`tocsin alert query --all` lists the labels"}}
@@ -274,8 +294,8 @@ func (a *API) storiesOf(matchers []string) ([]*why.Story, error) {
 	return stories, nil
 }
 
-func (a *API) removeNote(c echo.Context) error {
-	err := a.opts.Notes.Remove(c.Request().Context(), c.Param("id"))
+func (a *alertsAPI) removeNote(c echo.Context) error {
+	err := a.notes.Remove(c.Request().Context(), c.Param("id"))
 	if errors.Is(err, answer.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "there is no note " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
 	}
@@ -291,7 +311,7 @@ type Why interface {
 	Ask([]*labels.Matcher) why.Answer
 }
 
-func (a *API) getWhy(c echo.Context) error {
+func (a *alertsAPI) getWhy(c echo.Context) error {
 	ms, err := match.Parse(c.QueryParams()["filter"])
 	if err != nil {
 		return badRequest(err.Error(), "give filter=NAME=\"VALUE\" as often as there are matchers")
@@ -299,6 +319,6 @@ func (a *API) getWhy(c echo.Context) error {
 	if len(ms) == 0 {
 		return badRequest("no alert is named", "give filter=alertname=\"NAME\"")
 	}
-	answer.JSON(c.Response(), http.StatusOK, a.opts.Why.Ask(ms))
+	answer.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
 	return nil
 }

@@ -1,8 +1,8 @@
 // Package admin is Tocsin's own API, below /api/tocsin/v1: what Alertmanager's
 // has no words for. It owns its JSON and its description, openapi.yaml, which
 // lists the routes, their bodies and who may ask what (that itself is in the table
-// of package access). It knows no Raft and no store, which are behind the
-// interfaces in ports.go.
+// of package access). It knows no Raft and no store. Each part of the API has a file
+// with its routes, its handlers and the interfaces that they need.
 //
 // All bodies and answers are JSON. Names are in snake_case; times are RFC 3339
 // in UTC with milliseconds, and left out where there is none. Lists hold 100 rows
@@ -95,73 +95,17 @@ func New(opts Options) *API { return &API{opts: opts} }
 // Register adds the API's routes to g, which is the group of its base path. Who
 // may ask what is in the table of package access.
 func (a *API) Register(g *echo.Group) {
-	g.GET("/status", a.getStatus, noStore)
-	g.GET("/doctor", a.getDoctor, noStore)
-	g.GET("/openapi.yaml", a.getDescription)
-	g.GET("/deliveries", a.getDeliveries, noStore)
-	g.GET(PartnerPath, a.getPartnerReport, noStore)
-	g.GET("/ledger", a.getLedger, noStore)
-	g.GET("/acks", a.getAcks, noStore)
-	g.POST("/acks", a.addAck, noStore)
-	g.DELETE("/acks/:id", a.endAck, noStore)
-	g.GET("/notes", a.getNotes, noStore)
-	g.POST("/notes", a.addNote, noStore)
-	g.DELETE("/notes/:id", a.removeNote, noStore)
-	g.GET("/why", a.getWhy, noStore)
-	a.registerConfig(g)
-	a.registerMembers(g)
-	a.registerAccess(g)
-	heartbeats{a.opts.Heartbeats}.register(g)
-	g.GET("/receivers", a.getReceivers, noStore)
-	g.POST("/receivers/:name/test", a.testReceiver, noStore)
-	g.GET("/report", a.getReport, noStore)
-	g.GET("/snapshot", a.getSnapshot, noStore)
-	g.POST(RestorePath, a.restoreSnapshot, noStore)
-	g.GET("/snapshot/schedule", a.getSchedule, noStore)
-	g.PUT("/snapshot/schedule", a.setSchedule, noStore)
-}
-
-func (a *API) registerConfig(g *echo.Group) {
-	g.GET("/config", a.getConfig, noStore)
-	g.GET("/config/history", a.getHistory, noStore)
-	g.GET("/config/diff", a.getDiff, noStore)
-	g.GET("/config/routes", a.getRoutes, noStore)
-	g.GET("/config/routes/test", a.testRoutes, noStore)
-	g.GET("/config/:rev", a.getVersion, noStore)
-	g.POST("/config/check", a.checkConfig, noStore)
-	g.POST("/config/plan", a.planConfig, noStore)
-	g.POST("/config", a.applyConfig, noStore)
-	g.PUT("/config", a.applyConfig, noStore)
-}
-
-func (a *API) registerMembers(g *echo.Group) {
-	g.GET("/raft/peers", a.listPeers, noStore)
-	g.POST("/raft/peers", a.addPeer, noStore)
-	g.DELETE("/raft/peers/:id", a.changePeer("remove"), noStore)
-	g.POST("/raft/peers/:id/promote", a.changePeer("promote"), noStore)
-	g.POST("/raft/peers/:id/demote", a.changePeer("demote"), noStore)
-	g.PUT("/raft/peers/:id/address", a.changePeer("address"), noStore)
-	g.POST("/raft/transfer-leadership", a.transferLeadership, noStore)
-	g.POST("/raft/leave", a.leave, noStore)
-	g.GET("/raft/autopilot", a.getAutopilot, noStore)
-	g.PUT("/raft/autopilot", a.setAutopilot, noStore)
-	g.POST("/raft/join", a.join, noStore)
-	g.GET("/raft/tokens", a.getJoinTokens, noStore)
-	g.POST("/raft/tokens", a.createJoinToken, noStore)
-	g.DELETE("/raft/tokens/:id", a.revokeJoinToken, noStore)
-	g.PUT("/raft/join-policy", a.setJoinPolicy, noStore)
-	g.POST("/raft/admit", a.admit, noStore)
-	g.GET("/raft/security", a.getSecurity, noStore)
-	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
-}
-
-func (a *API) registerAccess(g *echo.Group) {
-	g.GET("/audit", a.getAudit, noStore)
-	g.GET("/access", a.getAccess, noStore)
-	g.PUT("/access", a.setAccess, noStore)
-	g.GET("/tokens", a.getTokens, noStore)
-	g.POST("/tokens", a.createToken, noStore)
-	g.DELETE("/tokens/:name", a.revokeToken, noStore)
+	registerNode(g, &a.opts)
+	registerAlerts(g, &a.opts)
+	registerConfig(g, &a.opts)
+	registerMembers(g, &a.opts)
+	registerJoining(g, &a.opts)
+	registerAccess(g, &a.opts)
+	registerLedger(g, &a.opts)
+	registerReceivers(g, &a.opts)
+	registerReport(g, &a.opts)
+	registerSnapshot(g, &a.opts)
+	registerHeartbeats(g, &a.opts)
 }
 
 func noStore(next echo.HandlerFunc) echo.HandlerFunc {

@@ -1,19 +1,76 @@
 package admin
 
 import (
-	"fmt"
+	"context"
+	"log/slog"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/answer"
 )
+
+// Versions are the versions of the configuration.
+type Versions interface {
+	// Active is the version in force; nil before the first.
+	Active() *model.ConfigVersion
+	// Version finds any version that is kept.
+	Version(rev uint64) (*model.ConfigVersion, bool, error)
+	// History is at most limit versions, newest first.
+	History(limit int) ([]*model.ConfigVersion, error)
+	// Masked is the version's YAML with its secrets masked.
+	Masked(*model.ConfigVersion) (string, error)
+	// DifferingFile is the path of this node's configuration file if it says
+	// something else than the version in force; else empty.
+	DifferingFile() string
+	// Check finds what is wrong with a version of which only texts are set.
+	Check(*model.ConfigVersion) config.Problems
+	// Apply makes v the active version, if the active one is baseRev (0: any),
+	// and returns its number once this node runs it. Errors: *Invalid, a
+	// *answer.Refusal, or one that wraps a sentinel of package answer.
+	Apply(ctx context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error)
+}
+
+// Invalid is the error of a configuration with problems.
+type Invalid struct {
+	Problems config.Problems
+	// Node names the node that refused it; empty: this one.
+	Node string
+}
+
+// Error is a sentence; the problems are to be looked at one by one.
+func (e *Invalid) Error() string {
+	if e.Node != "" {
+		return "node " + e.Node + " cannot load the configuration"
+	}
+	return "the configuration has problems"
+}
+
+// configAPI serves the versions of the configuration.
+type configAPI struct {
+	versions  Versions
+	planner   Planner
+	receivers Receivers
+	logger    *slog.Logger
+	teams     func() config.Teams
+}
+
+func registerConfig(g *echo.Group, o *Options) {
+	a := &configAPI{versions: o.Versions, planner: o.Planner, receivers: o.Receivers, logger: o.Logger, teams: o.Teams}
+	g.GET("/config", a.getConfig, noStore)
+	g.GET("/config/history", a.getHistory, noStore)
+	g.GET("/config/diff", a.getDiff, noStore)
+	g.GET("/config/routes", a.getRoutes, noStore)
+	g.GET("/config/routes/test", a.testRoutes, noStore)
+	g.GET("/config/:rev", a.getVersion, noStore)
+	g.POST("/config/check", a.checkConfig, noStore)
+	g.POST("/config/plan", a.planConfig, noStore)
+	g.POST("/config", a.applyConfig, noStore)
+	g.PUT("/config", a.applyConfig, noStore)
+}
 
 // ConfigVersion is a version of the configuration. The files are left
 // out of lists.
@@ -47,15 +104,15 @@ type Template struct {
 // errNoConfig is for a cluster that was not given a configuration yet.
 var errNoConfig = &answer.Denied{Reason: answer.ErrNotFound, Text: "there is no configuration yet"}
 
-func (a *API) getConfig(c echo.Context) error {
-	v := a.opts.Versions.Active()
+func (a *configAPI) getConfig(c echo.Context) error {
+	v := a.versions.Active()
 	if v == nil {
 		return errNoConfig
 	}
-	return a.answerVersion(c, v, a.opts.Versions.DifferingFile())
+	return a.answerVersion(c, v, a.versions.DifferingFile())
 }
 
-func (a *API) getVersion(c echo.Context) error {
+func (a *configAPI) getVersion(c echo.Context) error {
 	rev, err := strconv.ParseUint(c.Param("rev"), 10, 64)
 	if err != nil {
 		return badRequest("rev must be the number of a version", "GET config/history lists them")
@@ -67,8 +124,8 @@ func (a *API) getVersion(c echo.Context) error {
 	return a.answerVersion(c, v, "")
 }
 
-func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
-	v, ok, err := a.opts.Versions.Version(rev)
+func (a *configAPI) version(rev uint64) (*model.ConfigVersion, error) {
+	v, ok, err := a.versions.Version(rev)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +135,8 @@ func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
-	masked, err := a.opts.Versions.Masked(v)
+func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
+	masked, err := a.versions.Masked(v)
 	if err != nil {
 		return err
 	}
@@ -103,20 +160,20 @@ func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFil
 	return nil
 }
 
-func (a *API) meta(v *model.ConfigVersion) ConfigVersion {
-	active := a.opts.Versions.Active()
+func (a *configAPI) meta(v *model.ConfigVersion) ConfigVersion {
+	active := a.versions.Active()
 	return ConfigVersion{
 		Rev: v.Rev, Hash: v.Hash(), Active: active != nil && active.Rev == v.Rev,
 		Author: v.Author, Comment: v.Comment, At: model.AtMillis(v.Stamp),
 	}
 }
 
-func (a *API) getHistory(c echo.Context) error {
+func (a *configAPI) getHistory(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
 	}
-	versions, err := a.opts.Versions.History(limit)
+	versions, err := a.versions.History(limit)
 	if err != nil {
 		return err
 	}
@@ -139,7 +196,7 @@ type ConfigDiff struct {
 
 // getDiff compares two versions; without from the one before to, without to the
 // active one.
-func (a *API) getDiff(c echo.Context) error {
+func (a *configAPI) getDiff(c echo.Context) error {
 	to, err := a.versionParam(c, "to")
 	if err != nil {
 		return err
@@ -162,10 +219,10 @@ func (a *API) getDiff(c echo.Context) error {
 }
 
 // versionParam is the version that a parameter names, or the active one.
-func (a *API) versionParam(c echo.Context, name string) (*model.ConfigVersion, error) {
+func (a *configAPI) versionParam(c echo.Context, name string) (*model.ConfigVersion, error) {
 	text := c.QueryParam(name)
 	if text == "" {
-		if v := a.opts.Versions.Active(); v != nil {
+		if v := a.versions.Active(); v != nil {
 			return v, nil
 		}
 		return nil, errNoConfig
@@ -178,8 +235,8 @@ func (a *API) versionParam(c echo.Context, name string) (*model.ConfigVersion, e
 }
 
 // before is the version before v; nil if v is the oldest that is kept.
-func (a *API) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
-	all, err := a.opts.Versions.History(MaxLimit)
+func (a *configAPI) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
+	all, err := a.versions.History(MaxLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -189,131 +246,4 @@ func (a *API) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
 		}
 	}
 	return nil, nil
-}
-
-// Route is one route with those below it.
-type Route struct {
-	ID             string   `json:"id"`
-	Receiver       string   `json:"receiver"`
-	Matchers       []string `json:"matchers,omitempty"`
-	Continue       bool     `json:"continue,omitempty"`
-	GroupBy        []string `json:"group_by,omitempty"`
-	GroupWait      string   `json:"group_wait"`
-	GroupInterval  string   `json:"group_interval"`
-	RepeatInterval string   `json:"repeat_interval"`
-	Routes         []Route  `json:"routes,omitempty"`
-}
-
-// RouteOf is a route with those below it.
-func RouteOf(r *route.Route) Route {
-	out := Route{
-		ID: r.ID, Receiver: r.Receiver, Continue: r.Continue, GroupBy: r.GroupBy,
-		GroupWait: r.GroupWait.String(), GroupInterval: r.GroupInterval.String(), RepeatInterval: r.RepeatInterval.String(),
-	}
-	if r.GroupByAll {
-		out.GroupBy = []string{"..."}
-	}
-	for _, m := range r.Matchers {
-		out.Matchers = append(out.Matchers, m.String())
-	}
-	for _, child := range r.Routes {
-		out.Routes = append(out.Routes, RouteOf(child))
-	}
-	return out
-}
-
-func (a *API) getRoutes(c echo.Context) error {
-	v, tree, err := a.routes(c)
-	if err != nil {
-		return err
-	}
-	answer.JSON(c.Response(), http.StatusOK, struct {
-		Rev   uint64 `json:"rev"`
-		Route Route  `json:"route"`
-	}{v, RouteOf(tree.Root())})
-	return nil
-}
-
-// TakenRoute is a route that labels take.
-type TakenRoute struct {
-	ID             string   `json:"id"`
-	Receiver       string   `json:"receiver"`
-	GroupKey       string   `json:"group_key"`
-	GroupWait      string   `json:"group_wait"`
-	RepeatInterval string   `json:"repeat_interval"`
-	MutedIn        []string `json:"muted_in,omitempty"`
-	// Integrations are those of the receiver, if the version is the one that runs.
-	Integrations []string `json:"integrations,omitempty"`
-}
-
-// Taken is where an alert goes, by a version of the configuration.
-type Taken struct {
-	Rev       uint64       `json:"rev"`
-	Receivers []string     `json:"receivers"`
-	Routes    []TakenRoute `json:"routes"`
-}
-
-// TakenBy is where an alert with these labels goes.
-func TakenBy(tree *route.Tree, labels alert.Labels) (out Taken) {
-	for _, r := range tree.Match(labels) {
-		out.Routes = append(out.Routes, TakenRoute{
-			ID: r.ID, Receiver: r.Receiver, GroupKey: r.GroupKey(r.GroupLabels(labels)),
-			GroupWait: r.GroupWait.String(), RepeatInterval: r.RepeatInterval.String(), MutedIn: r.MuteTimeIntervals,
-		})
-		out.Receivers = append(out.Receivers, r.Receiver)
-	}
-	return out
-}
-
-// maxLabels bounds how many labels are tested.
-const maxLabels = 128
-
-// testRoutes says which receivers an alert with these labels reaches, one for
-// each route that it takes.
-func (a *API) testRoutes(c echo.Context) error {
-	labels, err := labelParams(c.QueryParams()["label"])
-	if err != nil {
-		return err
-	}
-	v, tree, err := a.routes(c)
-	if err != nil {
-		return err
-	}
-	out := TakenBy(tree, labels)
-	out.Rev = v
-	if active := a.opts.Versions.Active(); active != nil && active.Rev == v {
-		integrations := a.opts.Receivers.Running().Integrations
-		for i := range out.Routes {
-			out.Routes[i].Integrations = integrations[out.Routes[i].Receiver]
-		}
-	}
-	answer.JSON(c.Response(), http.StatusOK, out)
-	return nil
-}
-
-func labelParams(texts []string) (alert.Labels, error) {
-	if len(texts) > maxLabels {
-		return nil, badRequest(fmt.Sprintf("there are more than %d labels", maxLabels), "")
-	}
-	set := make(map[string]string)
-	for _, text := range texts {
-		name, value, ok := strings.Cut(text, "=")
-		if !ok || name == "" {
-			return nil, badRequest(fmt.Sprintf("label %q is not name=value", text), "give label=NAME=VALUE as often as there are labels")
-		}
-		if value != "" {
-			set[name] = value
-		}
-	}
-	return alert.NewLabels(set), nil
-}
-
-// routes is the routing tree of the version that the parameter rev names.
-func (a *API) routes(c echo.Context) (uint64, *route.Tree, error) {
-	v, err := a.versionParam(c, "rev")
-	if err != nil {
-		return 0, nil, err
-	}
-	tree, err := config.Routes(v)
-	return v.Rev, tree, err
 }

@@ -77,18 +77,18 @@ type (
 )
 
 // planConfig says what would change, and changes nothing.
-func (a *API) planConfig(c echo.Context) error {
+func (a *configAPI) planConfig(c echo.Context) error {
 	var p Proposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
-	active := a.opts.Versions.Active()
+	active := a.versions.Active()
 	v, err := a.proposed(&p, active)
 	if err != nil {
 		return err
 	}
 	out := ConfigPlan{Base: revOf(active), Moves: []Move{}, Notifications: []PlannedNotification{}, LeftOpen: []LeftOpen{}}
-	if out.Problems = a.opts.Versions.Check(v); len(out.Problems) > 0 {
+	if out.Problems = a.versions.Check(v); len(out.Problems) > 0 {
 		answer.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
@@ -97,10 +97,10 @@ func (a *API) planConfig(c echo.Context) error {
 	}
 	out.FileWarnings = p.warnings(v)
 	out.Changes = out.Diff.Text != "" || len(out.Diff.Secrets) > 0
-	for _, o := range a.opts.Planner.Objections(c.Request().Context(), v) {
+	for _, o := range a.planner.Objections(c.Request().Context(), v) {
 		out.Objections = append(out.Objections, Objection{o.Node, o.Problems})
 	}
-	found, err := a.opts.Planner.Plan(c.Request().Context(), v)
+	found, err := a.planner.Plan(c.Request().Context(), v)
 	if err != nil {
 		return err
 	}

@@ -46,31 +46,31 @@ type Proposal struct {
 var errNoTeam = badRequest("tocsin.yml has no such team", "add it under teams and apply that file first: `tocsin help teams`")
 
 // readProposal reads the body. A team's token can propose that team's file only.
-func (a *API) readProposal(c echo.Context, p *Proposal) error {
+func (a *configAPI) readProposal(c echo.Context, p *Proposal) error {
 	if err := readBody(c, p); err != nil {
 		return err
 	}
 	if t := access.TeamOf(c.Request().Context()); t != nil && p.Team != t.Name {
 		return access.NotTheTeams(t, "it changes only the team's file, with --team "+t.Name)
 	}
-	if p.Team != "" && a.opts.Teams()[p.Team] == nil {
+	if p.Team != "" && a.teams()[p.Team] == nil {
 		return errNoTeam
 	}
 	return nil
 }
 
-func (a *API) checkConfig(c echo.Context) error {
+func (a *configAPI) checkConfig(c echo.Context) error {
 	var p Proposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
-	v, err := a.proposed(&p, a.opts.Versions.Active())
+	v, err := a.proposed(&p, a.versions.Active())
 	if err != nil {
 		return err
 	}
 	out := struct {
 		Problems config.Problems `json:"problems"`
-	}{a.opts.Versions.Check(v)}
+	}{a.versions.Check(v)}
 	if out.Problems == nil {
 		out.Problems = config.Problems{}
 	}
@@ -78,7 +78,7 @@ func (a *API) checkConfig(c echo.Context) error {
 	return nil
 }
 
-func (a *API) applyConfig(c echo.Context) error {
+func (a *configAPI) applyConfig(c echo.Context) error {
 	var p Proposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
@@ -106,8 +106,8 @@ const applyTries = 32
 
 // apply makes the version after the active one, and after no other: the files that p does not
 // have are taken from it. Error: answer.ErrConflict if another version was first.
-func (a *API) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, error) {
-	ctx, active := c.Request().Context(), a.opts.Versions.Active()
+func (a *configAPI) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, error) {
+	ctx, active := c.Request().Context(), a.versions.Active()
 	v, err := a.proposed(p, active)
 	switch {
 	case err != nil:
@@ -120,11 +120,11 @@ func (a *API) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, er
 		return same, nil
 	}
 	v.Author, v.Comment = authorOf(access.Actor(ctx), p.Author), p.Comment
-	rev, err := a.opts.Versions.Apply(ctx, v, revOf(active))
+	rev, err := a.versions.Apply(ctx, v, revOf(active))
 	if err != nil {
 		return ConfigVersion{}, err
 	}
-	a.opts.Logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
+	a.logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
 	return ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment, FileWarnings: p.warnings(v)}, nil
 }
 
@@ -154,12 +154,12 @@ func authorOf(who model.Actor, says string) string {
 const overtakers = 20
 
 // overtaken says who changed what since the version that a change was based on.
-func (a *API) overtaken(base uint64) error {
-	versions, err := a.opts.Versions.History(overtakers)
+func (a *configAPI) overtaken(base uint64) error {
+	versions, err := a.versions.History(overtakers)
 	if err != nil {
 		return err
 	}
-	active := revOf(a.opts.Versions.Active())
+	active := revOf(a.versions.Active())
 	f := &fault{http.StatusConflict, faultBody{
 		Error: fmt.Sprintf("version %d is active, not %d", active, base),
 		Hint:  fmt.Sprintf("look at what changed with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
@@ -186,7 +186,7 @@ func revOf(v *model.ConfigVersion) uint64 {
 }
 
 // proposed is the texts, with their sum, that the body makes of active, which may be nil.
-func (a *API) proposed(p *Proposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
+func (a *configAPI) proposed(p *Proposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
 	if err := p.check(); err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	_ "embed"
 	"errors"
 	"fmt"
 	"net/http"
@@ -118,25 +117,4 @@ func (a *API) denied(err error, c echo.Context) *fault {
 		err = d
 	}
 	return &fault{status, faultBody{Error: err.Error(), Hint: hint}}
-}
-
-// description describes the API in OpenAPI 3.0.
-//
-//go:embed openapi.yaml
-var description []byte
-
-func (a *API) getDescription(c echo.Context) error {
-	return c.Blob(http.StatusOK, "application/yaml", description)
-}
-
-// getDoctor returns what all nodes know of themselves and of what they reach. Each
-// opens connections for it, so it is not for everybody.
-func (a *API) getDoctor(c echo.Context) error {
-	if a.opts.Doctor == nil {
-		return &fault{http.StatusNotFound, faultBody{Error: "this node reports no facts"}}
-	}
-	answer.JSON(c.Response(), http.StatusOK, struct {
-		Nodes any `json:"nodes"`
-	}{a.opts.Doctor(c.Request().Context())})
-	return nil
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/base64"
+	"iter"
 	"net/http"
 	"strconv"
 
@@ -10,6 +11,29 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/answer"
 )
+
+// Ledger is what was sent to receivers, as this node's state has it.
+type Ledger interface {
+	Entries() iter.Seq[*model.Entry]
+	// Deliveries are rows of the history, newest first. On the first page
+	// stand before them, with Seq 0, those that were sent without a quorum and
+	// are in no history yet.
+	Deliveries(model.HistoryQuery) ([]model.Delivery, error)
+}
+
+// ledgerAPI serves the notification history, to people and to a partner cluster.
+type ledgerAPI struct {
+	status  func() model.Status
+	ledger  Ledger
+	partner func(sums []byte) (any, error)
+}
+
+func registerLedger(g *echo.Group, o *Options) {
+	a := &ledgerAPI{status: o.Status, ledger: o.Ledger, partner: o.Partner}
+	g.GET("/deliveries", a.getDeliveries, noStore)
+	g.GET(PartnerPath, a.getPartnerReport, noStore)
+	g.GET("/ledger", a.getLedger, noStore)
+}
 
 // The answers of GET /deliveries and GET /ledger.
 type (
@@ -63,19 +87,19 @@ func keyOf(k model.DeliveryKey) DeliveryKey {
 	return DeliveryKey{Receiver: k.Receiver, Integration: k.Integration, Group: k.Group}
 }
 
-func (a *API) getDeliveries(c echo.Context) error {
+func (a *ledgerAPI) getDeliveries(c echo.Context) error {
 	q, err := deliveryQuery(c)
 	if err != nil {
 		return err
 	}
-	rows, err := a.opts.Ledger.Deliveries(q)
+	rows, err := a.ledger.Deliveries(q)
 	if err != nil {
 		return err
 	}
 	out := struct {
 		Deliveries []Delivery `json:"deliveries"`
 	}{[]Delivery{}}
-	names := a.nodeNames()
+	names := nodeNames(a.status().Peers)
 	for _, d := range rows {
 		out.Deliveries = append(out.Deliveries, Delivery{
 			Seq: d.Seq, ID: d.ID, DeliveryKey: keyOf(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
@@ -88,9 +112,9 @@ func (a *API) getDeliveries(c echo.Context) error {
 }
 
 // nodeNames are the names of the nodes that are known, by ID.
-func (a *API) nodeNames() map[model.NodeID]string {
+func nodeNames(peers []model.Peer) map[model.NodeID]string {
 	names := make(map[model.NodeID]string)
-	for _, p := range a.opts.Status().Peers {
+	for _, p := range peers {
 		names[p.ID] = p.Name
 	}
 	return names
@@ -124,7 +148,7 @@ func deliveryQuery(c echo.Context) (model.HistoryQuery, error) {
 	return q, nil
 }
 
-func (a *API) getLedger(c echo.Context) error {
+func (a *ledgerAPI) getLedger(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
@@ -134,7 +158,7 @@ func (a *API) getLedger(c echo.Context) error {
 		More    bool        `json:"more"`
 	}{Entries: []entryJSON{}}
 	wanted := ledgerFilter(c)
-	for e := range a.opts.Ledger.Entries() {
+	for e := range a.ledger.Entries() {
 		if !wanted(e) {
 			continue
 		}
@@ -176,15 +200,15 @@ func entryOf(e *model.Entry) entryJSON {
 // PartnerPath is where a partner cluster fetches this one's report, below Path.
 const PartnerPath = "/partner/report"
 
-func (a *API) getPartnerReport(c echo.Context) error {
-	if a.opts.Partner == nil {
+func (a *ledgerAPI) getPartnerReport(c echo.Context) error {
+	if a.partner == nil {
 		return echo.ErrNotFound
 	}
 	sums, err := base64.RawURLEncoding.DecodeString(c.QueryParam("sums"))
 	if err != nil {
 		return badRequest("sums is not base64url", "leave it out for the first page")
 	}
-	report, err := a.opts.Partner(sums)
+	report, err := a.partner(sums)
 	if err != nil {
 		return &fault{http.StatusServiceUnavailable, faultBody{Error: err.Error(), Hint: "ask another node"}}
 	}

@@ -17,6 +17,17 @@ import (
 	"tocsin/httpapi/answer"
 )
 
+// receiversAPI serves the receivers and their tests.
+type receiversAPI struct {
+	receivers Receivers
+}
+
+func registerReceivers(g *echo.Group, o *Options) {
+	a := &receiversAPI{receivers: o.Receivers}
+	g.GET("/receivers", a.getReceivers, noStore)
+	g.POST("/receivers/:name/test", a.testReceiver, noStore)
+}
+
 // Receivers are those of the active configuration.
 type Receivers interface {
 	Running() dispatcher.Running
@@ -59,10 +70,10 @@ func ReceiversOf(running dispatcher.Running) []Receiver {
 	return out
 }
 
-func (a *API) getReceivers(c echo.Context) error {
+func (a *receiversAPI) getReceivers(c echo.Context) error {
 	answer.JSON(c.Response(), http.StatusOK, struct {
 		Receivers []Receiver `json:"receivers"`
-	}{ReceiversOf(a.opts.Receivers.Running())})
+	}{ReceiversOf(a.receivers.Running())})
 	return nil
 }
 
@@ -87,7 +98,7 @@ type Tried struct {
 
 // testReceiver needs an Operator, as silences do: a test notifies people and changes
 // nothing, and who is on call has to be able to make it at night.
-func (a *API) testReceiver(c echo.Context) error {
+func (a *receiversAPI) testReceiver(c echo.Context) error {
 	var body ReceiverTest
 	if c.Request().ContentLength != 0 {
 		if err := readBody(c, &body); err != nil {
@@ -103,7 +114,7 @@ func (a *API) testReceiver(c echo.Context) error {
 	if err := access.MayTest(ctx, name); err != nil {
 		return err
 	}
-	tried, err := a.opts.Receivers.Try(ctx, dispatcher.Trial{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
+	tried, err := a.receivers.Try(ctx, dispatcher.Trial{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
 		return &fault{http.StatusNotFound, faultBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
@@ -147,16 +158,17 @@ type Forget struct {
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// heartbeats are the routes below /heartbeats.
-type heartbeats struct{ of Heartbeats }
+// heartbeatsAPI serves the routes below /heartbeats.
+type heartbeatsAPI struct{ of Heartbeats }
 
-func (h heartbeats) register(g *echo.Group) {
+func registerHeartbeats(g *echo.Group, o *Options) {
+	h := heartbeatsAPI{o.Heartbeats}
 	g.GET("/heartbeats", h.list, noStore)
 	g.POST("/heartbeats/:name", h.beat, noStore)
 	g.POST("/heartbeats/:name/forget", h.forget, noStore)
 }
 
-func (h heartbeats) list(c echo.Context) error {
+func (h heartbeatsAPI) list(c echo.Context) error {
 	all := h.of.List()
 	answer.JSON(c.Response(), http.StatusOK, model.Heartbeats{
 		Heartbeats: append([]model.Heartbeat{}, all.Heartbeats...), Pings: append([]model.Ping{}, all.Pings...),
@@ -164,14 +176,14 @@ func (h heartbeats) list(c echo.Context) error {
 	return nil
 }
 
-func (h heartbeats) beat(c echo.Context) error {
+func (h heartbeatsAPI) beat(c echo.Context) error {
 	if err := h.of.Beat(c.Param("name"), c.RealIP()); err != nil {
 		return heartbeatFault(err)
 	}
 	return c.NoContent(http.StatusNoContent)
 }
 
-func (h heartbeats) forget(c echo.Context) error {
+func (h heartbeatsAPI) forget(c echo.Context) error {
 	var body Forget
 	if err := readBody(c, &body); err != nil {
 		return err

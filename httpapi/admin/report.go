@@ -16,11 +16,24 @@ import (
 	"tocsin/httpapi/answer"
 )
 
+// reportAPI serves the report of a shift.
+type reportAPI struct {
+	ledger   Ledger
+	audit    Audit
+	silences func() iter.Seq[*model.Silence]
+	now      func() time.Time
+}
+
+func registerReport(g *echo.Group, o *Options) {
+	a := &reportAPI{ledger: o.Ledger, audit: o.Audit, silences: o.Silences, now: o.Now}
+	g.GET("/report", a.getReport, noStore)
+}
+
 // defaultShift is the time that a report is about if nobody says.
 const defaultShift = 12 * time.Hour
 
 // getReport counts what happened in a time. Who may not read the audit gets the rest.
-func (a *API) getReport(c echo.Context) error {
+func (a *reportAPI) getReport(c echo.Context) error {
 	since, err := timeParam(c, "since")
 	if err != nil {
 		return err
@@ -30,7 +43,7 @@ func (a *API) getReport(c echo.Context) error {
 		return err
 	}
 	if until == 0 {
-		until = model.Millis(a.opts.Now().UnixMilli())
+		until = model.Millis(a.now().UnixMilli())
 	}
 	if since == 0 {
 		since = until - model.Millis(defaultShift.Milliseconds())
@@ -38,9 +51,9 @@ func (a *API) getReport(c echo.Context) error {
 	if since >= until {
 		return badRequest("since must be before until", "")
 	}
-	from := ReportSources{Deliveries: a.opts.Ledger.Deliveries, Silences: a.opts.Silences()}
+	from := ReportSources{Deliveries: a.ledger.Deliveries, Silences: a.silences()}
 	if access.May(c.Request().Context(), access.Operator) {
-		from.Audit = a.opts.Audit.Audit
+		from.Audit = a.audit.Audit
 	}
 	r, err := NewReport(from, time.UnixMilli(int64(since)), time.UnixMilli(int64(until)))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"time"
@@ -13,6 +14,20 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/answer"
 )
+
+// snapshotAPI serves backups and their schedule.
+type snapshotAPI struct {
+	backups Backups
+	logger  *slog.Logger
+}
+
+func registerSnapshot(g *echo.Group, o *Options) {
+	a := &snapshotAPI{backups: o.Backups, logger: o.Logger}
+	g.GET("/snapshot", a.getSnapshot, noStore)
+	g.POST(RestorePath, a.restoreSnapshot, noStore)
+	g.GET("/snapshot/schedule", a.getSchedule, noStore)
+	g.PUT("/snapshot/schedule", a.setSchedule, noStore)
+}
 
 // Backups makes backups of the state and brings them back. Errors are as with
 // Versions.Apply.
@@ -95,7 +110,7 @@ const maxSnapshotBytes = 4 << 30
 // their own, because they are kept in a file and not in memory.
 const RestorePath = "/snapshot/restore"
 
-func (a *API) getSnapshot(c echo.Context) error {
+func (a *snapshotAPI) getSnapshot(c echo.Context) error {
 	stale, err := flag(c, "stale")
 	if err != nil {
 		return err
@@ -104,11 +119,11 @@ func (a *API) getSnapshot(c echo.Context) error {
 	w.Header().Set(echo.HeaderContentType, echo.MIMEOctetStream)
 	w.Header().Set(echo.HeaderContentDisposition, `attachment; filename="tocsin.snapshot"`)
 	giveTime(w)
-	a.opts.Logger.Info("A backup is made", "from", c.RealIP())
-	err = a.opts.Backups.Write(c.Request().Context(), newPaced(w, backupPace()), stale)
+	a.logger.Info("A backup is made", "from", c.RealIP())
+	err = a.backups.Write(c.Request().Context(), newPaced(w, backupPace()), stale)
 	if err != nil && w.Committed {
 		// The file ends too early, which who reads it notices.
-		a.opts.Logger.Error("A backup was broken off", "from", c.RealIP(), "err", err)
+		a.logger.Error("A backup was broken off", "from", c.RealIP(), "err", err)
 		return nil
 	}
 	if err != nil {
@@ -118,7 +133,7 @@ func (a *API) getSnapshot(c echo.Context) error {
 	return err
 }
 
-func (a *API) restoreSnapshot(c echo.Context) (err error) {
+func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
 	var o RestoreOptions
 	for name, to := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens} {
 		if *to, err = flag(c, name); err != nil {
@@ -127,7 +142,7 @@ func (a *API) restoreSnapshot(c echo.Context) (err error) {
 	}
 	giveTime(c.Response())
 	body := http.MaxBytesReader(c.Response(), c.Request().Body, maxSnapshotBytes)
-	done, err := a.opts.Backups.Restore(c.Request().Context(), body, o)
+	done, err := a.backups.Restore(c.Request().Context(), body, o)
 	if status, text, ok := answer.BodyFault(err); ok {
 		return &fault{status, faultBody{Error: text}}
 	}
@@ -135,7 +150,7 @@ func (a *API) restoreSnapshot(c echo.Context) (err error) {
 		return err
 	}
 	if !o.DryRun {
-		a.opts.Logger.Warn("A backup was restored", "cluster", done.Cluster, "index", done.Index, "changes", done.Changes, "from", c.RealIP())
+		a.logger.Warn("A backup was restored", "cluster", done.Cluster, "index", done.Index, "changes", done.Changes, "from", c.RealIP())
 	}
 	answer.JSON(c.Response(), http.StatusOK, done)
 	return nil
@@ -157,18 +172,18 @@ type Scheduled struct {
 	Last LastBackup `json:"last"`
 }
 
-func (a *API) getSchedule(c echo.Context) error {
-	s, last := a.opts.Backups.Schedule()
+func (a *snapshotAPI) getSchedule(c echo.Context) error {
+	s, last := a.backups.Schedule()
 	answer.JSON(c.Response(), http.StatusOK, Scheduled{s, last})
 	return nil
 }
 
-func (a *API) setSchedule(c echo.Context) error {
+func (a *snapshotAPI) setSchedule(c echo.Context) error {
 	var s Schedule
 	if err := readBody(c, &s); err != nil {
 		return err
 	}
-	if err := a.opts.Backups.SetSchedule(c.Request().Context(), s); err != nil {
+	if err := a.backups.SetSchedule(c.Request().Context(), s); err != nil {
 		return err
 	}
 	return a.getSchedule(c)

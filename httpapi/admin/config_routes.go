@@ -1,0 +1,141 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/route"
+	"tocsin/httpapi/answer"
+)
+
+// Route is one route with those below it.
+type Route struct {
+	ID             string   `json:"id"`
+	Receiver       string   `json:"receiver"`
+	Matchers       []string `json:"matchers,omitempty"`
+	Continue       bool     `json:"continue,omitempty"`
+	GroupBy        []string `json:"group_by,omitempty"`
+	GroupWait      string   `json:"group_wait"`
+	GroupInterval  string   `json:"group_interval"`
+	RepeatInterval string   `json:"repeat_interval"`
+	Routes         []Route  `json:"routes,omitempty"`
+}
+
+// RouteOf is a route with those below it.
+func RouteOf(r *route.Route) Route {
+	out := Route{
+		ID: r.ID, Receiver: r.Receiver, Continue: r.Continue, GroupBy: r.GroupBy,
+		GroupWait: r.GroupWait.String(), GroupInterval: r.GroupInterval.String(), RepeatInterval: r.RepeatInterval.String(),
+	}
+	if r.GroupByAll {
+		out.GroupBy = []string{"..."}
+	}
+	for _, m := range r.Matchers {
+		out.Matchers = append(out.Matchers, m.String())
+	}
+	for _, child := range r.Routes {
+		out.Routes = append(out.Routes, RouteOf(child))
+	}
+	return out
+}
+
+func (a *configAPI) getRoutes(c echo.Context) error {
+	v, tree, err := a.routes(c)
+	if err != nil {
+		return err
+	}
+	answer.JSON(c.Response(), http.StatusOK, struct {
+		Rev   uint64 `json:"rev"`
+		Route Route  `json:"route"`
+	}{v, RouteOf(tree.Root())})
+	return nil
+}
+
+// TakenRoute is a route that labels take.
+type TakenRoute struct {
+	ID             string   `json:"id"`
+	Receiver       string   `json:"receiver"`
+	GroupKey       string   `json:"group_key"`
+	GroupWait      string   `json:"group_wait"`
+	RepeatInterval string   `json:"repeat_interval"`
+	MutedIn        []string `json:"muted_in,omitempty"`
+	// Integrations are those of the receiver, if the version is the one that runs.
+	Integrations []string `json:"integrations,omitempty"`
+}
+
+// Taken is where an alert goes, by a version of the configuration.
+type Taken struct {
+	Rev       uint64       `json:"rev"`
+	Receivers []string     `json:"receivers"`
+	Routes    []TakenRoute `json:"routes"`
+}
+
+// TakenBy is where an alert with these labels goes.
+func TakenBy(tree *route.Tree, labels alert.Labels) (out Taken) {
+	for _, r := range tree.Match(labels) {
+		out.Routes = append(out.Routes, TakenRoute{
+			ID: r.ID, Receiver: r.Receiver, GroupKey: r.GroupKey(r.GroupLabels(labels)),
+			GroupWait: r.GroupWait.String(), RepeatInterval: r.RepeatInterval.String(), MutedIn: r.MuteTimeIntervals,
+		})
+		out.Receivers = append(out.Receivers, r.Receiver)
+	}
+	return out
+}
+
+// maxLabels bounds how many labels are tested.
+const maxLabels = 128
+
+// testRoutes says which receivers an alert with these labels reaches, one for
+// each route that it takes.
+func (a *configAPI) testRoutes(c echo.Context) error {
+	labels, err := labelParams(c.QueryParams()["label"])
+	if err != nil {
+		return err
+	}
+	v, tree, err := a.routes(c)
+	if err != nil {
+		return err
+	}
+	out := TakenBy(tree, labels)
+	out.Rev = v
+	if active := a.versions.Active(); active != nil && active.Rev == v {
+		integrations := a.receivers.Running().Integrations
+		for i := range out.Routes {
+			out.Routes[i].Integrations = integrations[out.Routes[i].Receiver]
+		}
+	}
+	answer.JSON(c.Response(), http.StatusOK, out)
+	return nil
+}
+
+func labelParams(texts []string) (alert.Labels, error) {
+	if len(texts) > maxLabels {
+		return nil, badRequest(fmt.Sprintf("there are more than %d labels", maxLabels), "")
+	}
+	set := make(map[string]string)
+	for _, text := range texts {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return nil, badRequest(fmt.Sprintf("label %q is not name=value", text), "give label=NAME=VALUE as often as there are labels")
+		}
+		if value != "" {
+			set[name] = value
+		}
+	}
+	return alert.NewLabels(set), nil
+}
+
+// routes is the routing tree of the version that the parameter rev names.
+func (a *configAPI) routes(c echo.Context) (uint64, *route.Tree, error) {
+	v, err := a.versionParam(c, "rev")
+	if err != nil {
+		return 0, nil, err
+	}
+	tree, err := config.Routes(v)
+	return v.Rev, tree, err
+}

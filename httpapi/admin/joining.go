@@ -1,0 +1,187 @@
+package admin
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/answer"
+)
+
+// Joining says who may join the cluster, and by what the nodes know each other, and has this
+// node join one. *cluster.Node is one.
+type Joining interface {
+	JoinTokens() []model.JoinToken
+	// CreateJoinToken makes a token for uses nodes; 0 = any number.
+	CreateJoinToken(ctx context.Context, who model.Actor, ttl time.Duration, uses int) (model.JoinToken, error)
+	RevokeJoinToken(ctx context.Context, who model.Actor, id string) (found bool, err error)
+	// JoinPolicy is who may join now.
+	JoinPolicy() model.JoinPolicy
+	Require(ctx context.Context, who model.Actor, what model.Requirement) (changed bool, err error)
+	// Admit lets one node join at an address, and says what it did.
+	Admit(ctx context.Context, who model.Actor, address string) (did string, err error)
+	// JoinAt says what it did. token is the text of a join token; may be empty.
+	JoinAt(ctx context.Context, address, token string) (did string, err error)
+	Security(ctx context.Context) model.Security
+	// RotateKeys begins to replace keys.
+	RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKind) error
+}
+
+// joiningAPI serves join tokens, the join policy and the keys between nodes.
+type joiningAPI struct {
+	joining Joining
+	logger  *slog.Logger
+}
+
+func registerJoining(g *echo.Group, o *Options) {
+	a := &joiningAPI{joining: o.Joining, logger: o.Logger}
+	g.POST("/raft/join", a.join, noStore)
+	g.GET("/raft/tokens", a.getJoinTokens, noStore)
+	g.POST("/raft/tokens", a.createJoinToken, noStore)
+	g.DELETE("/raft/tokens/:id", a.revokeJoinToken, noStore)
+	g.PUT("/raft/join-policy", a.setJoinPolicy, noStore)
+	g.POST("/raft/admit", a.admit, noStore)
+	g.GET("/raft/security", a.getSecurity, noStore)
+	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
+}
+
+func (a *joiningAPI) getJoinTokens(c echo.Context) error {
+	answer.JSON(c.Response(), http.StatusOK, struct {
+		model.JoinPolicy
+		Tokens []model.JoinToken `json:"tokens"`
+	}{a.joining.JoinPolicy(), a.joining.JoinTokens()})
+	return nil
+}
+
+// NewJoinToken is the body of POST /raft/tokens.
+type NewJoinToken struct {
+	// TTL is in seconds; 0 = an hour. Uses: 0 = once, below 0 = any number.
+	TTL  int64 `json:"ttl_seconds"`
+	Uses int   `json:"uses"`
+}
+
+func (a *joiningAPI) createJoinToken(c echo.Context) error {
+	n := NewJoinToken{TTL: 3600, Uses: 1}
+	if c.Request().ContentLength != 0 {
+		if err := readBody(c, &n); err != nil {
+			return err
+		}
+	}
+	if n.TTL < 1 || n.TTL > int64(MaxJoinTTL.Seconds()) {
+		return badRequest("ttl_seconds must be from 1 to ten years", "")
+	}
+	if n.Uses < 0 || n.Uses > MaxJoinUses {
+		return badRequest("uses must be from 1 to 1000, or 0 for any number", "")
+	}
+	ctx := c.Request().Context()
+	t, err := a.joining.CreateJoinToken(ctx, access.Actor(ctx), time.Duration(n.TTL)*time.Second, n.Uses)
+	if err != nil {
+		return err
+	}
+	a.logger.Info("A join token was made", "id", t.ID, "uses", t.Uses, "expires", t.Expires, "from", c.RealIP())
+	answer.JSON(c.Response(), http.StatusCreated, t)
+	return nil
+}
+
+func (a *joiningAPI) revokeJoinToken(c echo.Context) error {
+	ctx := c.Request().Context()
+	found, err := a.joining.RevokeJoinToken(ctx, access.Actor(ctx), c.Param("id"))
+	if err != nil {
+		return err
+	}
+	if !found {
+		return &fault{http.StatusNotFound, faultBody{Error: "there is no such join token", Hint: "GET raft/tokens lists them"}}
+	}
+	return a.getJoinTokens(c)
+}
+
+func (a *joiningAPI) setJoinPolicy(c echo.Context) error {
+	var p struct {
+		Require model.Requirement `json:"require"`
+	}
+	if err := readBody(c, &p); err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	changed, err := a.joining.Require(ctx, access.Actor(ctx), p.Require)
+	if err != nil {
+		return err
+	}
+	answer.JSON(c.Response(), http.StatusOK, map[string]any{"require": p.Require, "changed": changed})
+	return nil
+}
+
+func (a *joiningAPI) admit(c echo.Context) error {
+	var p struct {
+		Address string `json:"address"`
+	}
+	if err := readBody(c, &p); err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	did, err := a.joining.Admit(ctx, access.Actor(ctx), p.Address)
+	if err != nil {
+		return err
+	}
+	a.logger.Info("A node was admitted", "node", p.Address, "from", c.RealIP())
+	answer.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
+	return nil
+}
+
+// maxJoinText bounds the text of a join token in a request.
+const maxJoinText = 1024
+
+func (a *joiningAPI) join(c echo.Context) error {
+	var j struct {
+		Address string `json:"address"`
+		Token   string `json:"token"`
+	}
+	if err := readBody(c, &j); err != nil {
+		return err
+	}
+	if _, _, err := net.SplitHostPort(j.Address); err != nil {
+		return badRequest("address is not host:port", "it is the port between nodes of a member, 9094 unless it was changed")
+	}
+	if len(j.Token) > maxJoinText {
+		return badRequest("token is no join token", "")
+	}
+	did, err := a.joining.JoinAt(c.Request().Context(), j.Address, j.Token)
+	if err != nil {
+		return err
+	}
+	a.logger.Info("This node was asked to join", "address", j.Address, "did", did, "from", c.RealIP())
+	answer.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
+	return nil
+}
+
+func (a *joiningAPI) getSecurity(c echo.Context) error {
+	answer.JSON(c.Response(), http.StatusOK, a.joining.Security(c.Request().Context()))
+	return nil
+}
+
+func (a *joiningAPI) rotateKeys(c echo.Context) error {
+	var r struct {
+		Kind model.KeyKind `json:"kind"`
+	}
+	if err := readBody(c, &r); err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	if err := a.joining.RotateKeys(ctx, access.Actor(ctx), r.Kind); err != nil {
+		return err
+	}
+	a.logger.Info("Keys are being replaced", "kind", r.Kind, "from", c.RealIP())
+	return a.getSecurity(c)
+}
+
+// The bounds of join tokens.
+const (
+	MaxJoinTTL  = 10 * 365 * 24 * time.Hour
+	MaxJoinUses = 1000
+)
