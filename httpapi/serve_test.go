@@ -29,20 +29,6 @@ import (
 	"tocsin/httpapi"
 )
 
-// listen opens count listeners on free ports of loopback.
-func listen(t *testing.T, count int) []net.Listener {
-	t.Helper()
-	addresses := make([]string, count)
-	for i := range addresses {
-		addresses[i] = "127.0.0.1:0"
-	}
-	out, err := httpapi.Listen(addresses, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
 func fetch(t *testing.T, client *http.Client, url string, change func(*http.Request)) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -132,22 +118,6 @@ func TestServeFailsAsAWhole(t *testing.T) {
 	}
 }
 
-func TestListenFailsAsAWhole(t *testing.T) {
-	taken := listen(t, 1)[0]
-	defer taken.Close()
-	if _, err := httpapi.Listen([]string{"127.0.0.1:0", taken.Addr().String()}, false); err == nil {
-		t.Error("no error")
-	}
-	for _, bad := range []string{"vsock://", "vsock://:x"} {
-		if _, err := httpapi.Listen([]string{bad}, false); err == nil {
-			t.Errorf("%s: no error", bad)
-		}
-	}
-	if _, err := httpapi.Listen(nil, true); !errors.Is(err, httpapi.ErrNoSockets) {
-		t.Errorf("without systemd: got %v", err)
-	}
-}
-
 func TestTLSAndUsers(t *testing.T) {
 	dir := t.TempDir()
 	pool := certificate(t, dir)
@@ -234,4 +204,16 @@ func (b *lockedBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.b.String()
+}
+
+func listen(t *testing.T, n int) []net.Listener {
+	t.Helper()
+	out := make([]net.Listener, n)
+	for i := range out {
+		var err error
+		if out[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return out
 }

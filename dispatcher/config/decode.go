@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -180,9 +181,9 @@ var kinds = map[string]string{
 func explain(err error, p place) string {
 	text := strings.TrimSpace(parserPrefix.ReplaceAllString(err.Error(), ""))
 	if m := wrongKind.FindStringSubmatch(text); m != nil {
-		text = "this may not be " + orWord(kinds[m[1]], "what it is")
+		text = "this may not be " + cmp.Or(kinds[m[1]], "what it is")
 		if p.typ != nil {
-			text = fmt.Sprintf("needs %s, not %s", wanted(p.typ), orWord(kinds[m[1]], "this"))
+			text = fmt.Sprintf("needs %s, not %s", wanted(p.typ), cmp.Or(kinds[m[1]], "this"))
 		}
 		return named(p.key, text)
 	}
@@ -197,11 +198,4 @@ func named(key, text string) string {
 		return text
 	}
 	return key + ": " + text
-}
-
-func orWord(s, other string) string {
-	if s == "" {
-		return other
-	}
-	return s
 }

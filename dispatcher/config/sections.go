@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -205,7 +206,7 @@ func (r *reader) ping(n *yaml.Node, heartbeats []string) Ping {
 	p := Ping{Receiver: r.target(r.needed(n, "receiver", "RECEIVER")), Every: r.duration(r.given(n, "every"), defaultPingEvery)}
 	for _, name := range r.items(n, "heard", maxEntries) {
 		if !slices.Contains(heartbeats, name.Value) {
-			r.complain(name, "there is no heartbeat %q%s", name.Value, orWord(didYouMean(name.Value, heartbeats), "; add it under heartbeats"))
+			r.complain(name, "there is no heartbeat %q%s", name.Value, cmp.Or(didYouMean(name.Value, heartbeats), "; add it under heartbeats"))
 		}
 		p.Heard = append(p.Heard, name.Value)
 	}
@@ -235,7 +236,7 @@ func (r *reader) receiver(n *yaml.Node) string {
 		for _, e := range elements(lookup(r.main, "receivers")) {
 			names = append(names, valueOf[string](lookup(e, "name")))
 		}
-		r.complain(n, "there is no receiver %q%s", n.Value, orWord(didYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
+		r.complain(n, "there is no receiver %q%s", n.Value, cmp.Or(didYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
 	}
 	return n.Value
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -212,7 +213,7 @@ func (w *walker) list(p place) {
 	}
 	for _, n := range p.node.Content {
 		if isNull(n) && base(elem).Kind() == reflect.Struct && base(elem) != inhibitType {
-			w.complain(n, "this entry of %s is empty; fill it in or remove it", orWord(p.key, "the list"))
+			w.complain(n, "this entry of %s is empty; fill it in or remove it", cmp.Or(p.key, "the list"))
 			w.give(n)
 			continue
 		}

@@ -26,6 +26,8 @@ var ErrNoListeners = errors.New("systemd handed over no sockets: is there a .soc
 func listenWeb(w WebSettings) ([]net.Listener, error) {
 	if w.SystemdSocket {
 		ls, err := activation.Listeners()
+		// A descriptor that is not a stream socket comes as nil.
+		ls = slices.DeleteFunc(ls, func(l net.Listener) bool { return l == nil })
 		if err == nil && len(ls) == 0 {
 			err = ErrNoListeners
 		}
