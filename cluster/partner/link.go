@@ -132,7 +132,7 @@ func (l *Link) merge(ctx context.Context, s *session) {
 		return
 	}
 	var batch []command.Command
-	size, now := 0, model.Millis(l.opts.Cluster.Now().UnixMilli())
+	size, now := 0, model.MillisOf(l.opts.Cluster.Now())
 	for c := range s.theirs.Load().changes(l.opts.View(), now) {
 		l.sign(c, s.config.Load().Name)
 		encoded, err := command.Encode(command.Envelope{Stamp: now, Commands: c})
@@ -174,7 +174,7 @@ func (l *Link) Report(sums []byte) (*Report, error) {
 	if !l.opts.Cluster.Quorum().Held || v.Cluster() == "" {
 		return nil, ErrNoQuorum
 	}
-	r := &Report{Cluster: v.Cluster(), Now: model.Millis(l.opts.Cluster.Now().UnixMilli())}
+	r := &Report{Cluster: v.Cluster(), Now: model.MillisOf(l.opts.Cluster.Now())}
 	if s := l.current.Load(); s != nil {
 		r.Terms = s.config.Load().Terms
 	}
@@ -332,7 +332,7 @@ func (r *replica) with(report *Report, now time.Time) *replica {
 			next.state[i] = *b
 		}
 	}
-	if ahead := time.UnixMilli(int64(report.Now)).Sub(now); ahead.Abs() > fetchTimeout {
+	if ahead := report.Now.Time().Sub(now); ahead.Abs() > fetchTimeout {
 		next.ahead = ahead
 	}
 	return next

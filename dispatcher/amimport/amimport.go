@@ -88,7 +88,7 @@ func millis(t *timestamppb.Timestamp) model.Millis {
 	if t == nil || t.CheckValid() != nil || t.AsTime().IsZero() {
 		return 0
 	}
-	return model.Millis(t.AsTime().UnixMilli())
+	return model.MillisOf(t.AsTime())
 }
 
 // Origin stands for all Alertmanagers in the ledger, as the sender.

@@ -19,7 +19,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"time"
 
 	upstreamalert "github.com/prometheus/alertmanager/alert"
 	"github.com/prometheus/alertmanager/eventrecorder"
@@ -174,7 +173,7 @@ func silenceOf(s *model.Silence) *eventrecorderpb.Silence {
 	return out
 }
 
-func stamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(time.UnixMilli(int64(t))) }
+func stamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Time()) }
 
 func labelSet(ls alert.Labels) *eventrecorderpb.LabelSet {
 	out := &eventrecorderpb.LabelSet{}

@@ -160,7 +160,7 @@ func due(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.R
 	if len(g.firing) == 0 {
 		return model.ReasonNone
 	}
-	now := model.Millis(in.Now.UnixMilli())
+	now := model.MillisOf(in.Now)
 	return dispatcher.NeedsUpdate(entry, dispatcher.Situation{
 		Firing: g.firing, Muted: g.muted, SendResolved: i.SendResolved(), Acked: !g.unattended,
 		Repeat: g.route.RepeatInterval, Tick: now, Now: now,

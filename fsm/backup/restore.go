@@ -55,7 +55,7 @@ func PlanRestore(living, backup *fsm.View, o RestoreOptions) Plan {
 	if !o.SameLine {
 		p.doubt(backup)
 	}
-	p.silences(living, backup, model.Millis(o.Now.UnixMilli()))
+	p.silences(living, backup, model.MillisOf(o.Now))
 	p.records(living, backup, o.Tokens)
 	p.config(living, backup, o)
 	return p

@@ -239,6 +239,12 @@ type Time struct{ time.Time }
 // At is t as a Time.
 func At(t time.Time) Time { return Time{t} }
 
+// MillisOf returns t, rounded down to milliseconds.
+func MillisOf(t time.Time) Millis { return Millis(t.UnixMilli()) }
+
+// Time returns m in UTC. 0 gives the Unix epoch; use AtMillis where 0 means "not set".
+func (m Millis) Time() time.Time { return time.UnixMilli(int64(m)).UTC() }
+
 // AtMillis is m as a Time; 0 is the zero time.
 func AtMillis(m Millis) Time {
 	if m == 0 {

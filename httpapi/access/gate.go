@@ -88,7 +88,7 @@ func NewGate(o Options) *Gate {
 func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
 		path := strings.TrimPrefix(r.Path, g.prefix)
-		role, _ := needOf(r.Method, path)
+		role, _ := Need(r.Method, path)
 		g.needs[r.Method+" "+r.Path] = need{role, strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath), strings.Count(path, "/") == 1, forTeams(r.Method, path)}
 	}
 }
@@ -98,7 +98,7 @@ func (g *Gate) Unlisted(routes []*echo.Route) []string {
 	var out []string
 	for _, r := range routes {
 		path := strings.TrimPrefix(r.Path, g.prefix)
-		if _, ok := needOf(r.Method, path); !ok {
+		if _, ok := Need(r.Method, path); !ok {
 			out = append(out, r.Method+" "+path)
 		}
 	}

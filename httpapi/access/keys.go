@@ -179,11 +179,11 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	}
 	secret, t := mint(n.Name, n.Role)
 	now := k.now()
-	t.Created, t.CreatedBy = model.Millis(now.UnixMilli()), Actor(ctx).Name
+	t.Created, t.CreatedBy = model.MillisOf(now), Actor(ctx).Name
 	detail := "role " + n.Role.String() + ", for ever"
 	if n.TTL > 0 {
 		end := now.Add(n.TTL)
-		t.Expires = model.Millis(end.UnixMilli())
+		t.Expires = model.MillisOf(end)
 		detail = "role " + n.Role.String() + ", until " + end.UTC().Format(time.RFC3339)
 	}
 	if t.Team = n.Team; t.Team != "" {

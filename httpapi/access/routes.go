@@ -183,8 +183,8 @@ var table = [...]row{
 	{"DELETE", ownPath + "/tokens/:name", Admin},
 }
 
-// needOf is what the row of a route says; false if there is none.
-func needOf(method, path string) (Role, bool) {
+// Need returns the role that a route needs; false if the table has no row for it.
+func Need(method, path string) (Role, bool) {
 	if len(path) > 1 {
 		path = strings.TrimSuffix(path, "/")
 	}
@@ -207,10 +207,6 @@ func Routes() []string {
 	}
 	return all
 }
-
-// Need is what a route needs: method, and path as in the table. It is for tests;
-// false says that there is no row.
-func Need(method, path string) (Role, bool) { return needOf(method, path) }
 
 // Role is what somebody may do.
 type Role uint8

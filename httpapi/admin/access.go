@@ -256,5 +256,5 @@ func timeParam(c echo.Context, name string) (model.Millis, error) {
 	if err != nil {
 		return 0, badRequest(name+" must be a time as RFC 3339 has it", "such as 2026-01-02T15:04:05Z")
 	}
-	return model.Millis(t.UnixMilli()), nil
+	return model.MillisOf(t), nil
 }

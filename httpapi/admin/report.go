@@ -43,7 +43,7 @@ func (a *reportAPI) getReport(c echo.Context) error {
 		return err
 	}
 	if until == 0 {
-		until = model.Millis(a.now().UnixMilli())
+		until = model.MillisOf(a.now())
 	}
 	if since == 0 {
 		since = until - model.Millis(defaultShift.Milliseconds())
@@ -55,7 +55,7 @@ func (a *reportAPI) getReport(c echo.Context) error {
 	if access.May(c.Request().Context(), access.Operator) {
 		from.Audit = a.audit.Audit
 	}
-	r, err := NewReport(from, time.UnixMilli(int64(since)), time.UnixMilli(int64(until)))
+	r, err := NewReport(from, since.Time(), until.Time())
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ const (
 // NewReport counts what happened between two times.
 func NewReport(from ReportSources, since, until time.Time) (Report, error) {
 	r := Report{Since: model.At(since), Until: model.At(until), Failed: []ReportFailure{}, Silences: []ReportSilence{}, Changes: []ReportChange{}}
-	n := reportCounter{from: model.Millis(since.UnixMilli()), to: model.Millis(until.UnixMilli()), groups: make(map[reportKey]*groupCount), failed: make(map[reportKey]*ReportFailure)}
+	n := reportCounter{from: model.MillisOf(since), to: model.MillisOf(until), groups: make(map[reportKey]*groupCount), failed: make(map[reportKey]*ReportFailure)}
 	if err := n.read(from.Deliveries, &r); err != nil {
 		return r, fmt.Errorf("read the notification history: %w", err)
 	}

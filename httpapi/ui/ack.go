@@ -142,7 +142,7 @@ func (p *Pages) doneAck(c echo.Context) *toast {
 		return &toast{"Nobody is on it now: it notifies again.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + why.Span(timeOf(a.Until).Sub(p.opts.Now())) + ".",
+			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + why.Span(a.Until.Time().Sub(p.opts.Now())) + ".",
 			address("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:

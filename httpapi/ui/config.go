@@ -68,7 +68,7 @@ func (p *Pages) showConfig(c echo.Context, status int, said *toast) error {
 	}
 	for i, v := range versions {
 		b.Versions = append(b.Versions, versionRow{
-			Rev: v.Rev, Comment: clip(v.Comment), Author: clip(v.Author), At: timeOf(v.Stamp), On: v.Rev == b.To, Active: v.Rev == b.Active,
+			Rev: v.Rev, Comment: clip(v.Comment), Author: clip(v.Author), At: v.Stamp.Time(), On: v.Rev == b.To, Active: v.Rev == b.Active,
 		})
 		if v.Rev == b.To && i+1 < len(versions) {
 			b.From = versions[i+1].Rev

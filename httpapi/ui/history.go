@@ -55,7 +55,7 @@ const maxPast = 40
 // resolved are the groups whose last notification, in the last 24 hours, said that all was
 // over, newest first.
 func (l *list) resolved() []past {
-	since := model.Millis(l.now.Add(-24 * time.Hour).UnixMilli())
+	since := model.MillisOf(l.now.Add(-24 * time.Hour))
 	var newest []past
 	at := make(map[string]int)
 	for e := range l.page.opts.Entries() {
@@ -64,11 +64,11 @@ func (l *list) resolved() []past {
 		}
 		id := why.GroupID(e.Key.Routed())
 		if i, known := at[id]; known {
-			newest[i].At = later(newest[i].At, timeOf(e.Stamp))
+			newest[i].At = later(newest[i].At, e.Stamp.Time())
 			continue
 		}
 		at[id] = len(newest)
-		newest = append(newest, past{ID: id, At: timeOf(e.Stamp), key: e.Key})
+		newest = append(newest, past{ID: id, At: e.Stamp.Time(), key: e.Key})
 	}
 	return newestFirst(newest)
 }

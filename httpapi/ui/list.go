@@ -196,7 +196,7 @@ func (c *countChip) filter(a *asked, param, now, value string) {
 }
 
 func (l *list) activeSilences() int {
-	n, at := 0, model.Millis(l.now.UnixMilli())
+	n, at := 0, model.MillisOf(l.now)
 	for s := range l.page.opts.Silences.Silences() {
 		if s.State(at) == model.SilenceActive {
 			n++

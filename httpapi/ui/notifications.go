@@ -180,7 +180,7 @@ func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 	b.Full = len(rows) == countedRows
 	for i := range rows {
 		d := &rows[i]
-		r, ago := at[place{d.Key.Receiver, d.Key.Integration}], l.now.Sub(timeOf(d.At))
+		r, ago := at[place{d.Key.Receiver, d.Key.Integration}], l.now.Sub(d.At.Time())
 		if r == nil || ago < 0 || ago >= 24*time.Hour {
 			continue
 		}
@@ -188,7 +188,7 @@ func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 		bar := &r.Hours[23-int(ago.Hours())]
 		if d.Outcome == model.OutcomeSent {
 			r.Sent++
-			r.Last = later(r.Last, timeOf(d.At))
+			r.Last = later(r.Last, d.At.Time())
 			bar.Class = cmp.Or(bar.Class, "ok")
 			continue
 		}
@@ -226,7 +226,7 @@ func newIntegrationRow(name, receiver string) *integrationRow {
 
 func (l *list) historyRow(d *model.Delivery) historyRow {
 	r := historyRow{
-		At: timeOf(d.At), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
+		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
 		ID: why.GroupID(d.Key.Routed()), Title: groupText(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
 	}

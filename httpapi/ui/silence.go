@@ -256,7 +256,7 @@ func setTimes(s *model.Silence, q url.Values, now time.Time) error {
 		end, err = now.Add(mute.MaxUntilResolved), nil
 		s.Annotations = []model.Pair{{Name: model.SilenceUntil, Value: model.UntilResolved}}
 	}
-	s.StartsAt, s.EndsAt = model.Millis(now.UnixMilli()), model.Millis(end.UnixMilli())
+	s.StartsAt, s.EndsAt = model.MillisOf(now), model.MillisOf(end)
 	return err
 }
 

@@ -70,7 +70,7 @@ func (p *Pages) silences(ctx context.Context, by string, unused bool) silencesBo
 	l := p.newList(ctx)
 	hidden := l.hidden()
 	b := silencesBody{May: l.may}
-	now := model.Millis(l.now.UnixMilli())
+	now := model.MillisOf(l.now)
 	parts := []silenceSection{{Title: "Expire soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
 	critical, mine, idle := 0, 0, 0
 	user := access.SignedIn(access.Actor(ctx))
@@ -132,7 +132,7 @@ func partOf(s *model.Silence, now model.Millis) int {
 // sorted are the silences that are shown: the next to expire first, then what expired
 // last.
 func (l *list) sorted() []*model.Silence {
-	now := model.Millis(l.now.UnixMilli())
+	now := model.MillisOf(l.now)
 	var all []*model.Silence
 	for s := range l.page.opts.Silences.Silences() {
 		if s.Repeats() || now-s.EndsAt < model.Millis(expiredFor.Milliseconds()) {
@@ -189,13 +189,13 @@ func (l *list) each(do func(*dispatcher.GroupedAlert)) {
 func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
-		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: timeOf(s.EndsAt), Then: "left", Rule: clip(mute.RuleText(s)),
+		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Then: "left", Rule: clip(mute.RuleText(s)),
 	}
 	switch part {
 	case 2:
-		r.At, r.Then = timeOf(s.StartsAt), "to go"
+		r.At, r.Then = s.StartsAt.Time(), "to go"
 		if !r.At.After(l.now) {
-			r.Alerts, r.At, r.Then = "next window not set yet", timeOf(s.EndsAt), "ago"
+			r.Alerts, r.At, r.Then = "next window not set yet", s.EndsAt.Time(), "ago"
 		}
 	case 3:
 		r.Then = "ago"
@@ -264,7 +264,7 @@ func (p *Pages) renewSilence(c echo.Context) error {
 	}
 	want := *s
 	want.EndsAt = millisOf(c.QueryParam("end"))
-	if now := model.Millis(p.opts.Now().UnixMilli()); s.Over(now) {
+	if now := model.MillisOf(p.opts.Now()); s.Over(now) {
 		want.ID, want.StartsAt = "", now
 	}
 	want.StartsAt = cmp.Or(millisOf(c.QueryParam("start")), want.StartsAt)

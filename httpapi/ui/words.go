@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"tocsin/dispatcher/why"
-	"tocsin/fsm/model"
 )
 
 // Bounds of what others may make as long as they like, in bytes.
@@ -94,8 +93,6 @@ func thousands(n int) string {
 	}
 	return s
 }
-
-func timeOf(m model.Millis) time.Time { return time.UnixMilli(int64(m)).UTC() }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {

@@ -369,4 +369,4 @@ func writeWhole(path string, text []byte) error {
 	return nil
 }
 
-func (t *importer) millis() model.Millis { return model.Millis(t.now().UnixMilli()) }
+func (t *importer) millis() model.Millis { return model.MillisOf(t.now()) }

@@ -104,7 +104,7 @@ func overruledBy(active *model.ConfigVersion, file string) error {
 		"%s was not applied: this node got version %d (made %s by %s) after the file was last changed, and the cluster goes on with that version. "+
 			"If the file is right, run `tocsin config apply %s`; `tocsin config plan %s` shows the difference. "+
 			"If version %d is right, copy the file from the node where it was changed",
-		file, active.Rev, time.UnixMilli(int64(active.Stamp)).UTC().Format(time.DateTime+" UTC"), cmp.Or(active.Author, "somebody"),
+		file, active.Rev, active.Stamp.Time().Format(time.DateTime+" UTC"), cmp.Or(active.Author, "somebody"),
 		file, file, active.Rev)}
 }
 

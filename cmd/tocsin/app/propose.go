@@ -84,7 +84,7 @@ func silenceText(s *model.Silence) string {
 		}
 		sets = append(sets, "{"+strings.Join(matchers, ", ")+"}")
 	}
-	text := strings.Join(sets, " or ") + " until " + time.UnixMilli(int64(s.EndsAt)).UTC().Format(time.RFC3339)
+	text := strings.Join(sets, " or ") + " until " + s.EndsAt.Time().Format(time.RFC3339)
 	if rule := mute.RuleText(s); rule != "" {
 		text += " (" + rule + ")"
 	}

@@ -30,7 +30,7 @@ func (r receivers) Try(ctx context.Context, t dispatcher.Trial) ([]dispatcher.Tr
 		}
 		said = append(said, tried[i].Integration+became)
 	}
-	note := command.Note("receiver.test", t.Receiver, auditDetail(strings.Join(said, ", ")))
+	note := command.Note("receiver.test", t.Receiver, strings.Join(said, ", "))
 	r.audit.noteOrLog(context.WithoutCancel(ctx), note)
 	return tried, nil
 }
@@ -53,12 +53,8 @@ func (h heartbeats) Beat(name, from string) error { return h.dispatch.Heartbeats
 func (h heartbeats) Forget(ctx context.Context, name string, labels map[string]string) ([]model.Heartbeat, error) {
 	gone, err := h.dispatch.Heartbeats().Forget(name, labels)
 	if err == nil {
-		note := command.Note("heartbeat.forget", name, auditDetail(model.Heartbeat{Name: name, Labels: labels}.Source()))
+		note := command.Note("heartbeat.forget", name, model.Heartbeat{Name: name, Labels: labels}.Source())
 		h.audit.noteOrLog(context.WithoutCancel(ctx), note)
 	}
 	return gone, err
-}
-
-func auditDetail(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), model.MaxDetailBytes)], "")
 }

@@ -83,7 +83,7 @@ func (s *silences) logChange(p mute.SilenceChange) {
 	}
 	if p.Put.ID != "" {
 		s.log.Info("a silence was set", "id", p.Put.ID, "new", p.BaseRev == 0, "created_by", p.Put.CreatedBy, "comment", p.Put.Comment,
-			"starts_at", time.UnixMilli(int64(p.Put.StartsAt)).UTC(), "ends_at", time.UnixMilli(int64(p.Put.EndsAt)).UTC())
+			"starts_at", p.Put.StartsAt.Time(), "ends_at", p.Put.EndsAt.Time())
 	}
 }
 
@@ -105,7 +105,7 @@ func (s *silenceCounts) Describe(ch chan<- *prometheus.Desc) { ch <- s.desc }
 // Collect is for the registry.
 func (s *silenceCounts) Collect(ch chan<- prometheus.Metric) {
 	counts := map[model.SilenceState]int{model.SilencePending: 0, model.SilenceActive: 0, model.SilenceExpired: 0}
-	now := model.Millis(s.now().UnixMilli())
+	now := model.MillisOf(s.now())
 	for silence := range s.view().Silences() {
 		counts[silence.State(now)]++
 	}
@@ -149,7 +149,7 @@ func (s *silences) putWithoutQuorum(ctx context.Context, p *mute.SilenceChange) 
 			return detailed(answer.ErrLimit, "there are too many silences")
 		}
 	}
-	if err := s.shorten(&p.Put, model.Millis(s.now().UnixMilli())); err != nil {
+	if err := s.shorten(&p.Put, model.MillisOf(s.now())); err != nil {
 		return err
 	}
 	return s.keep(ctx, p.Put, action)
@@ -195,7 +195,7 @@ func (s *silences) keep(ctx context.Context, silence model.Silence, action strin
 // once there is a quorum.
 func (n *Node) proposeLater(ctx context.Context, c command.Signed) error {
 	signed := command.SignedBy(access.Actor(ctx), n.cluster.ID(), newToken(), c)
-	return n.cluster.Writes().Put(ctx, signed, model.Millis(n.cluster.Now().UnixMilli()))
+	return n.cluster.Writes().Put(ctx, signed, model.MillisOf(n.cluster.Now()))
 }
 
 const (

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/cmd/tocsin/client"
 	"tocsin/cmd/tocsin/install"
 	"tocsin/dispatcher/config"
 )
@@ -278,7 +278,7 @@ func newMigrateCheck(s Streams) *cobra.Command {
 			}
 			if address != "" {
 				var err error
-				if source.URL, err = baseURL(address); err != nil {
+				if source.URL, err = client.ParseAddress(address); err != nil {
 					return usageError{fmt.Errorf("--url: %w", err)}
 				}
 			}
@@ -294,18 +294,6 @@ func newMigrateCheck(s Streams) *cobra.Command {
 	fs.StringVarP(&r.output, "output", "o", asTable, "Output: table or json.")
 	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "How long to wait for answers.")
 	return cmd
-}
-
-// baseURL reads the address of an API.
-func baseURL(address string) (*url.URL, error) {
-	if !strings.Contains(address, "://") {
-		address = "http://" + address
-	}
-	u, err := url.Parse(address)
-	if err == nil && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		err = fmt.Errorf("%q is not an address such as http://alertmanager:9093", address)
-	}
-	return u, err
 }
 
 func (r *remote) migrateCheck(ctx context.Context, source install.AlertmanagerSource) error {

@@ -56,8 +56,7 @@ func (n *addition) addRule(fs *pflag.FlagSet) error {
 
 // ruled is as much of a silence as reading its rule needs.
 func ruled(s *client.Silence) *model.Silence {
-	millis := func(t time.Time) model.Millis { return model.Millis(t.UnixMilli()) }
-	out := &model.Silence{StartsAt: millis(s.StartsAt), EndsAt: millis(s.EndsAt), UpdatedAt: millis(s.UpdatedAt)}
+	out := &model.Silence{StartsAt: model.MillisOf(s.StartsAt), EndsAt: model.MillisOf(s.EndsAt), UpdatedAt: model.MillisOf(s.UpdatedAt)}
 	for name, value := range s.Annotations {
 		out.Annotations = append(out.Annotations, model.Pair{Name: name, Value: value})
 	}

@@ -205,12 +205,9 @@ func newNode(address string, o Options) (*node, error) {
 	if path, ok := strings.CutPrefix(address, socketScheme); ok && path != "" {
 		return newSocket(address, path, o), nil
 	}
-	if !strings.Contains(address, "://") {
-		address = "http://" + address
-	}
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, fmt.Errorf("%q: %w", address, ErrAddress)
+	u, err := ParseAddress(address)
+	if err != nil {
+		return nil, err
 	}
 	return &node{base: u, http: &http.Client{Transport: o.Transport, CheckRedirect: sameHost}, token: o.Token, shown: u.Redacted()}, nil
 }
@@ -280,4 +277,16 @@ func (n *node) authorize(req *http.Request) {
 	default:
 		req.Header.Set("Authorization", "Bearer "+n.token)
 	}
+}
+
+// ParseAddress reads the address of an HTTP API; the default scheme is http. Its error wraps ErrAddress.
+func ParseAddress(address string) (*url.URL, error) {
+	if !strings.Contains(address, "://") {
+		address = "http://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+		return nil, fmt.Errorf("%q: %w", address, ErrAddress)
+	}
+	return u, nil
 }

@@ -306,7 +306,7 @@ func FindFailing(rows []model.Delivery, now time.Time) []Failing {
 		if through[w] {
 			continue
 		}
-		at, f := time.UnixMilli(int64(d.Stamp)), failing[w]
+		at, f := d.Stamp.Time(), failing[w]
 		switch partly := d.Outcome == model.OutcomeSent && d.Error != ""; {
 		case d.Outcome == model.OutcomeExpired:
 			continue
