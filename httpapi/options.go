@@ -25,11 +25,10 @@ import (
 	v2 "tocsin/httpapi/v2"
 )
 
-// DefaultMaxBodyBytes bounds a request's body where nothing else is said.
+// DefaultMaxBodyBytes bounds a request's body by default.
 const DefaultMaxBodyBytes = 32 << 20
 
-// DefaultMaxConnections bounds the connections from the network where nothing else is
-// said.
+// DefaultMaxConnections bounds the connections from the network by default.
 const DefaultMaxConnections = 4096
 
 // Dispatcher says where alerts stand and takes posted ones in.

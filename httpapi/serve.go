@@ -181,10 +181,10 @@ func clearSocket(path string) error {
 	return os.Remove(path)
 }
 
-// ServeSocket answers requests on the admin socket until Shutdown, then returns
-// nil. Who reaches it is an admin: its file says who can. There is no TLS and
-// there are no users on it, and paths need no route prefix: a command on the node
-// does not know that.
+// ServeSocket answers requests on the admin socket until Shutdown, then returns nil. Every
+// caller on it is an admin: the mode of its file controls access. There is no TLS and there
+// are no users on it, and paths need no route prefix: a command on the node does not know
+// that.
 func (s *Server) ServeSocket(l net.Listener) error {
 	srv := s.HTTPServer()
 	srv.Handler = withPrefix(s.prefix, s.admin)

@@ -1,34 +1,27 @@
-// Package clock is the wall clock that a node goes by: its own, unless most of
-// the others' contradict it.
+// Package clock is a node's corrected wall clock: its own, unless most other nodes contradict it.
 //
-// It owns the judgement (Judge, a pure function) and the clock that follows it.
-// It must not know how the others' clocks are asked, nor who votes: it is given
-// what was measured.
+// It owns the decision (Judge, a pure function) and the clock that follows it. It is given
+// measurements, and must not know how they are taken or which nodes vote.
 //
-// What it holds up is I16: a wall clock that is wrong or is set, by whatever
-// amount, changes neither what is notified nor when. Alerts' ends, silences and time
-// intervals are judged by Clock.Now, the leader stamps by it.
+// It keeps I16: a wall clock that is wrong or is set, by any amount, changes neither what is
+// notified nor when. Alerts' ends, silences, time intervals and the leader's stamps use Clock.Now.
 //
-// All reckoning is in bases: what a wall clock shows less the time that has
-// passed on this node's own monotonic clock. The base of a clock that nobody sets
-// stays the same, so measurements of different moments can be compared, a
-// process that was stopped sees nothing jump, and a clock that is set shows as a
-// base that jumps. The raw wall clocks are compared, never the corrected ones,
-// so that nodes cannot pull each other along.
+// It computes with bases. A base is a wall clock's time minus this node's monotonic time, and it
+// is constant until somebody sets that clock. So measurements of different moments can be
+// compared, and a paused process sees no jump. Only raw wall clocks are compared, never corrected
+// ones, so that nodes cannot pull each other along.
 //
 // The rules:
 //
-//   - Three clocks or more, of a majority of the voters: their median is right.
-//     A node's own clock counts as long as it is within Tolerance of it.
-//   - Fewer: what the node has gone by so far is one more clock, if a majority
-//     agreed with it once; so is what the other goes by, if that is so there.
-//   - Nobody else is heard: a jump is not believed for as long as holdTime, if
-//     there was a majority that agreed before. A machine that slept is distinguished from
-//     one whose clock was set by a monotonic clock that counts sleep.
-//   - A node alone in its cluster, or one that never had a majority, goes by its
-//     own clock.
+//   - Three or more clocks, from a majority of the voters: their median is right. A node uses
+//     its own clock while that is within Tolerance of the median.
+//   - Fewer clocks: the time that either node has used so far counts as one more clock, if a
+//     majority once agreed with it.
+//   - No other node is reachable: a jump is ignored for holdTime, if a majority agreed before.
+//     The monotonic clock counts sleep, so a machine that slept sees no jump.
+//   - A single node, or one that never had a majority, uses its own clock.
 //
-// A jump of more than Step is never believed before the next measurement.
+// A jump of more than Step is never accepted before the next measurement.
 package clock
 
 import (
@@ -50,8 +43,8 @@ type Options struct {
 	Elapsed func() time.Duration
 }
 
-// Clock is the wall clock to go by. All methods may be called from several
-// goroutines; Now takes no lock.
+// Clock is the node's corrected wall clock. All methods may be called from several goroutines;
+// Now takes no lock.
 type Clock struct {
 	opts  Options
 	now   atomic.Pointer[course]
@@ -63,7 +56,7 @@ type Clock struct {
 	judged  time.Duration // when, by Elapsed
 }
 
-// course is what Now goes by until the next judgement.
+// course is what Now follows until the next judgement.
 type course struct {
 	base Base
 	own  bool // the own wall clock, while it stays near base
@@ -92,7 +85,7 @@ func (c *Clock) read() (time.Time, Base, time.Duration) {
 	return wall, Base(wall.UnixNano() - int64(elapsed)), elapsed
 }
 
-// Now is the time to go by. It has no monotonic reading.
+// Now returns the corrected time. It has no monotonic reading.
 func (c *Clock) Now() time.Time {
 	wall, own, elapsed := c.read()
 	by := c.now.Load()
@@ -118,9 +111,8 @@ func (c *Clock) Elapsed() time.Duration { return c.opts.Elapsed() }
 
 // Report is what a node reports of its clock when it is asked.
 type Report struct {
-	// Wall is its wall clock in nanoseconds since 1970, Believed what it goes
-	// by, Sure whether a majority agreed with that once, Corrected whether that
-	// is not its own.
+	// Wall is its wall clock in nanoseconds since 1970, Believed the time that it uses, Sure
+	// whether a majority agreed with that once, Corrected whether that is not its own.
 	Wall      int64 `json:"wall"`
 	Believed  int64 `json:"believed"`
 	Sure      bool  `json:"sure,omitempty"`
@@ -160,9 +152,8 @@ func (c *Clock) Observe(from model.NodeID, t Report, sent, received time.Duratio
 	}
 }
 
-// Judge decides which time to go by, from the clocks of those named that
-// were heard lately, and forgets the others. voters is how many there are in the
-// cluster, 0 if that is not known.
+// Judge decides which time to use, from the clocks of those named that were heard lately, and
+// forgets the others. voters is how many there are in the cluster, 0 if that is not known.
 func (c *Clock) Judge(voters int, among func(model.NodeID) bool) Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,7 +177,7 @@ type Standing struct {
 	// Skew is by how much the machine's wall clock is ahead of the median of
 	// the clocks that are compared; 0 where fewer than three are.
 	Skew time.Duration
-	// Corrected: Now goes by another time than the machine's.
+	// Corrected: Now returns another time than the machine's.
 	Corrected bool
 	// Clocks is how many are compared, this one included.
 	Clocks int
@@ -201,8 +192,8 @@ type PeerClock struct {
 	// Error bounds how far the two may be off, from the time that the
 	// measurement took.
 	Error time.Duration
-	// Corrected: it goes by another time than its own clock's. Reported is its skew
-	// as it judges itself.
+	// Corrected: it uses another time than its own clock's. Reported is its skew as it judges
+	// itself.
 	Corrected bool
 	Reported  time.Duration
 }
@@ -267,9 +258,8 @@ func newSample(t Report, sent, received time.Duration) (sample, bool) {
 	}, true
 }
 
-// replaces reports whether s is to be used rather than old: it is more exact, or
-// the old one is too old, or they cannot both be right, or the node goes by
-// another time now.
+// replaces reports whether s is better than old: it is more exact, or the old one is too old,
+// or they cannot both be right, or the node uses another time now.
 func (s sample) replaces(old sample) bool {
 	return s.trip <= old.trip || s.at-old.at > bestFor ||
 		!near(s.vote.Wall, old.vote.Wall, (s.trip+old.trip)/2) ||

@@ -23,19 +23,19 @@ const (
 	// than these, so that nothing flaps and time does not tremble.
 	backWithin = Tolerance / 2
 	tremble    = 500 * time.Millisecond
-	// holdTime is how long a jump is disbelieved on a node that reaches no other.
+	// holdTime is how long a jump is ignored on a node that reaches no other.
 	holdTime = 6 * time.Hour
 )
 
 // Vote is one other node's clock.
 type Vote struct {
-	// Wall is its wall clock, Believed what it goes by.
+	// Wall is its wall clock, Believed the time that it uses.
 	Wall, Believed Base
-	// Sure: a majority agreed once with what it goes by.
+	// Sure: a majority agreed once with the time that it uses.
 	Sure bool
 }
 
-// Belief is what a node goes by.
+// Belief is the time that a node uses.
 type Belief struct {
 	Base Base
 	// Sure: a majority agreed with it once, and nothing since said otherwise.
@@ -66,7 +66,7 @@ type Verdict struct {
 	Clocks int
 }
 
-// Judge says which time to go by. The package's comment has the rules.
+// Judge decides which time to use. The package's comment has the rules.
 func Judge(e Evidence) Verdict {
 	clocks := []Base{e.Own}
 	for _, v := range e.Heard {
@@ -126,7 +126,7 @@ func (e Evidence) follow(med Base) Belief {
 	return b
 }
 
-// alone is the belief when there is nothing to go by but the past.
+// alone is the belief when only past measurements are known.
 func (e Evidence) alone() Belief {
 	if near(e.Own, e.Before.Base, Tolerance) {
 		return Belief{Base: e.Own, Sure: true}

@@ -193,7 +193,7 @@ type plan struct {
 	own                 map[uint64]Entry // of the bucket at hand
 }
 
-// weigh adds what is to be done about one bucket.
+// weigh adds the work that one bucket needs.
 func (p *plan) weigh(own, theirs []Entry) {
 	clear(p.own)
 	for _, e := range own {

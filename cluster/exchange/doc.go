@@ -10,28 +10,26 @@
 //
 // # What is sent when
 //
-// Transitions (new, changed, resolved) are pushed with their bodies, at once and
-// all that are waiting together; what comes while a push is under way goes with
-// the next. Refreshes are sent every second, as states of 32 bytes without
-// bodies: where nothing but the end has moved the peer moves it too, and only if
-// it knows the alert otherwise it asks for the body. A refresh of an alert that
-// would be over at a peer within seconds does not wait for its second. Where all
-// sources reach all nodes there are thus no bodies for refreshes at all. The
-// message of each second goes out even if it is empty: it finds out that a peer
-// is gone, or has begun a new life.
+// Transitions (new, changed, resolved) are pushed with their bodies, at once and all that are
+// waiting together; what comes while a push is under way goes with the next. Refreshes are
+// sent every second, as states of 32 bytes without bodies: where nothing but the end has moved
+// the peer moves it too, and only if it knows the alert otherwise it asks for the body. A
+// refresh of an alert that would be over at a peer within seconds does not wait for its
+// second. Where all sources reach all nodes there are thus no bodies for refreshes at all. The
+// message of each second goes out even if it is empty: it finds out that a peer is gone, or
+// has restarted.
 //
-// The comparison brings everything else: checksums of 1024 buckets, then listings
-// of those that differ, then what either side lacks, in both directions. It is
-// done when a peer is first reached, whenever it was out of reach, when the peer
-// or this process was restarted or stopped for a while, when a queue overflowed,
-// and once a minute for no reason. That last one leaves out what was updated
-// during the last 30 s, because where thousands of alerts are refreshed some are
-// always on their way.
+// The comparison brings everything else: checksums of 1024 buckets, then listings of those
+// that differ, then what either side lacks, in both directions. It is done when a peer is
+// first reached, whenever it was out of reach, when the peer or this process was restarted or
+// stopped for a while, when a queue overflowed, and once a minute as a precaution. That last
+// one leaves out what was updated during the last 30 s, because where thousands of alerts are
+// refreshed some are always on their way.
 //
-// Alerts from peers are not forwarded. A peer that somebody else does not reach is
-// named in that node's messages; who reaches it then compares with it about once
-// a second, and so the two get each other's alerts through a third. A peer that
-// answers but never asks is compared with in the same way: it does not reach us.
+// Alerts from peers are not forwarded. A peer that somebody else does not reach is named in
+// that node's messages; a node that reaches it then compares with it about once a second, and
+// so the two get each other's alerts through a third. A peer that answers but never asks is
+// compared with in the same way: it does not reach us.
 //
 // # Queues
 //
@@ -57,18 +55,16 @@
 //
 // # Clocks
 //
-// A post is stamped by the node that takes it in, and is always newer than all
-// that this node has heard of. So the order in which one alert's sources speak
-// to nodes in step is kept, however their clocks differ. It can be reversed only
-// by posts to two nodes that follow each other faster than they are exchanged
-// (milliseconds for a transition, a second for a refresh) or during a cut: then
-// the node whose clock is ahead wins. Of a resolve that is posted to a node 2 s
-// behind, while a refresh posted elsewhere is not there yet, this means that the
-// alert fires on, everywhere, until the source repeats the resolve or the end of
-// the refresh is reached: late, but never a resolve that was not meant. Of a
-// firing state that is posted to a node behind, right after a resolve elsewhere
-// that has not come there, it means that the alert is over until its source
-// speaks again. The cluster's clock keeps nodes together better than that.
+// A post is stamped by the node that takes it in, and is always newer than all that this node
+// has heard of. So the order in which one alert's sources speak to nodes in step is kept,
+// however their clocks differ. It can be reversed only by posts to two nodes that follow each
+// other faster than they are exchanged (milliseconds for a transition, a second for a refresh)
+// or during a cut: then the node whose clock is ahead wins. If a resolve is posted to a node 2
+// s behind, while a refresh posted elsewhere is not there yet, the alert keeps firing,
+// everywhere, until the source repeats the resolve or the end of the refresh is reached: late,
+// but never a resolve that was not meant. If a firing state is posted to a node behind, right
+// after a resolve elsewhere that has not arrived there, the alert stays resolved until its
+// source posts again. The cluster's clock keeps nodes together better than that.
 //
 // # Bounds that are known
 //

@@ -39,10 +39,10 @@ var errWire = errors.New("malformed message")
 
 // head opens every question.
 type head struct {
-	// from is who asks, boot the number of its life.
+	// from is the asking node; boot identifies its process.
 	from string
 	boot uint64
-	// cut are the nodes that it does not reach. Who does may help.
+	// cut are the nodes that it does not reach. A node that does may help.
 	cut []string
 }
 

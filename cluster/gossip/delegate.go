@@ -74,19 +74,19 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	}
 }
 
-// NotifyJoin takes down a node that appeared.
+// NotifyJoin records a node that appeared.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.g.metrics.joined.Inc()
 	d.g.seen(n)
 }
 
-// NotifyLeave takes down a node that died or left.
+// NotifyLeave records a node that died or left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.g.metrics.left.Inc()
 	d.g.lost(n)
 }
 
-// NotifyUpdate takes down that a node's facts changed.
+// NotifyUpdate records that a node's facts changed.
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	d.g.metrics.updated.Inc()
 	d.g.seen(n)
@@ -115,7 +115,7 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 // AckPayload goes with the answer to a ping.
 func (d *delegate) AckPayload() []byte { return nil }
 
-// NotifyPingComplete takes down how long a ping took.
+// NotifyPingComplete records how long a ping took.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
 	if m, ok := d.g.Member(model.NodeID(n.Name)); ok {
 		d.g.observe(m.ID, func(name string) { d.g.metrics.pings.WithLabelValues(name).Observe(rtt.Seconds()) })

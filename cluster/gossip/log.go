@@ -12,10 +12,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// logWriter turns memberlist's lines, "[WARN] memberlist: text", into records.
-// Its warnings are mostly about single lost packets, so they come one level
-// lower than memberlist has them. What it cannot read, and anybody may send, is
-// said once a minute and sender.
+// logWriter turns memberlist's lines, "[WARN] memberlist: text", into records. Its warnings
+// are mostly about single lost packets, so they come one level lower than memberlist has them.
+// Anybody can send unreadable messages, so they are logged once a minute for each sender.
 type logWriter struct {
 	logger *slog.Logger
 

@@ -174,11 +174,11 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// There are series of the names that members have, and of no others. A scrape holds
-// a vector while it waits for gauges that want g.mu, so no vector is touched with
-// g.mu held. Who makes a series looks the name up, and who drops one looks whether it
-// is still somebody's, both under g.series, which no scrape wants. A name is given up
-// before its series is dropped: so whoever made one meanwhile made it before the drop.
+// There are series of the names that members have, and of no others. A scrape holds a vector
+// while it waits for gauges that want g.mu, so no vector is touched with g.mu held. Creating
+// and dropping a series both look the name up under g.series, which no scrape takes. A name is
+// given up before its series is dropped: so whoever made one meanwhile made it before the
+// drop.
 
 // heard counts a sign of life of a member, by the name that it is known by. The
 // first one is counted by seen: a series for a node that seen never sees, or under a name

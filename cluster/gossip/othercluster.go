@@ -99,7 +99,7 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 	return out
 }
 
-// refuse reports whether the node is of another cluster, and logs that once.
+// refuse reports whether the node belongs to another cluster, and logs that once.
 func (g *Gossip) refuse(meta Meta, address string) bool {
 	g.mu.Lock()
 	foreign := meta.ID != g.meta.ID && g.isOtherCluster(meta)

@@ -11,10 +11,9 @@ import (
 const (
 	// settleTime bounds how long a starting node waits for the others' clocks.
 	settleTime = 2 * time.Second
-	// skewSaid is from where on a clock that is off is worth a line in the log,
-	// skewSaidEvery how often it is said while it lasts.
-	skewSaid      = time.Second
-	skewSaidEvery = 10 * time.Minute
+	// skewLogged is the smallest skew that is logged, skewLoggedEvery how often while it lasts.
+	skewLogged      = time.Second
+	skewLoggedEvery = 10 * time.Minute
 )
 
 // ClockSettled is closed when the other nodes' clocks have been asked once, as
@@ -48,10 +47,10 @@ func (l *skewLog) see(ps *Peers, v clock.Verdict) {
 			ps.log.Info("this machine's clock agrees with the other nodes' again and counts from now on")
 		}
 	}
-	off, clocks := s.Skew.Abs() > skewSaid, s.Clocks
+	off, clocks := s.Skew.Abs() > skewLogged, s.Clocks
 	if clocks == 2 && !v.Corrected {
 		for _, p := range s.Peers {
-			off = off || p.Offset.Abs() > skewSaid
+			off = off || p.Offset.Abs() > skewLogged
 		}
 	}
 	if !off {
@@ -61,7 +60,7 @@ func (l *skewLog) see(ps *Peers, v clock.Verdict) {
 		l.said, l.at = false, time.Time{}
 		return
 	}
-	if !l.at.IsZero() && time.Since(l.at) < skewSaidEvery {
+	if !l.at.IsZero() && time.Since(l.at) < skewLoggedEvery {
 		return
 	}
 	l.said, l.at = true, time.Now()

@@ -62,7 +62,7 @@ func newProbes() *probes {
 	return &probes{connectionBroke: make(chan struct{}, 1), byID: make(map[model.NodeID]probe)}
 }
 
-// ConnectionLost is to be called when a connection to another node broke. It does not block.
+// ConnectionLost must be called when a connection to another node broke. It does not block.
 func (ps *Peers) ConnectionLost() {
 	select {
 	case ps.probes.connectionBroke <- struct{}{}:

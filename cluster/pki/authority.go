@@ -94,8 +94,8 @@ func (a *Authority) Sign(r Request, now time.Time) (*x509.Certificate, error) {
 // Issued is when a node's certificate was signed.
 func Issued(c *x509.Certificate) time.Time { return c.NotBefore.Add(backdated) }
 
-// Due is when a node's certificate is to be renewed: after two thirds of its
-// life, counted from when it was signed.
+// Due is when a node's certificate needs renewal: after two thirds of its life, counted from
+// when it was signed.
 func Due(c *x509.Certificate) time.Time {
 	issued := Issued(c)
 	return issued.Add(c.NotAfter.Sub(issued) / 3 * 2)
@@ -351,9 +351,8 @@ type Vetting struct {
 // ErrExpired, or ErrRemoved, with the name. That the other side has the certificate's key is for
 // TLS to prove.
 //
-// When a certificate begins is not looked at: it would only keep out a node
-// whose clock is behind, and what is not begun was signed by an authority of the
-// cluster all the same.
+// The start of a certificate's validity is not checked: that would only keep out a node whose
+// clock is behind, and an authority of the cluster has signed it anyway.
 func (b Bundle) Vet(shown []*x509.Certificate, v Vetting) (Name, error) {
 	if len(shown) == 0 {
 		return Name{}, ErrNoCertificate

@@ -10,7 +10,7 @@ var (
 	ErrProvisional = errors.New("the node is not a member of a cluster yet")
 	// ErrForeign says that a certificate is none of Tocsin's.
 	ErrForeign = errors.New("the certificate is not one of a Tocsin node")
-	// ErrOtherCluster says that a certificate is of another cluster.
+	// ErrOtherCluster says that a certificate belongs to another cluster.
 	ErrOtherCluster = errors.New("the certificate is of another cluster")
 	// ErrUnknownAuthority says that a certificate claims to be of this cluster,
 	// but none of its authorities has signed it.
@@ -78,8 +78,8 @@ type advised interface {
 	Next() string
 }
 
-// Explain is why something was refused, without the words of whoever was, and what to do
-// about it. Both are "" if that is not known.
+// Explain returns the reason for a refusal and what to do about it, without any text from the
+// refused side. Both are "" if that is not known.
 func Explain(err error) (reason, step string) {
 	if own, ok := errors.AsType[advised](err); ok {
 		return own.Error(), own.Next()

@@ -8,11 +8,11 @@ import (
 	"github.com/gtank/ristretto255"
 )
 
-// Pace is one side of CPace (draft-irtf-cfrg-cpace, ristretto255 with SHA-512), by which
-// two nodes agree on a key if they know the same password. Whoever listens learns nothing
-// that passwords could be tried out on; whoever takes part can try one password, and learns
-// whether it was right only from a proof that is made with the key. So the number of
-// attempts has to be limited.
+// Pace is one side of CPace (draft-irtf-cfrg-cpace, ristretto255 with SHA-512), by which two
+// nodes agree on a key if they know the same password. An eavesdropper learns nothing that
+// passwords could be tried out on; a participant can try one password, and learns whether it
+// was right only from a proof that is made with the key. So the number of attempts has to be
+// limited.
 type Pace struct {
 	session []byte
 	secret  *ristretto255.Scalar

@@ -80,12 +80,12 @@ func (r Ring) Add(it Item) (Ring, bool) {
 	return next, true
 }
 
-// Step is what is to be done next.
+// Step is the next action.
 type Step uint8
 
 // The steps of a replacement.
 const (
-	// StepNone: nothing is to be done.
+	// StepNone: nothing to do.
 	StepNone Step = iota
 	// StepAccept: some nodes do not accept the new item yet.
 	StepAccept

@@ -77,7 +77,7 @@ type Refusals struct {
 	count uint64
 }
 
-// The bounds of what is said.
+// The bounds of these log lines.
 const (
 	sayAgain = time.Minute
 	maxPeers = 1024

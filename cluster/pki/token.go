@@ -183,10 +183,9 @@ func AdmissionOf(t Token, uses int, by string, now time.Time) Admission {
 	return a
 }
 
-// Admit takes down that a node joins with the token, or says why it may not:
-// ErrWrongToken, ErrTokenExpired, ErrTokenUsed. A node that has joined with it
-// may come again: its answer may have been lost. proven says whether it has
-// proven that it knows the token.
+// Admit records that a node joins with the token, or says why it may not: ErrWrongToken,
+// ErrTokenExpired, ErrTokenUsed. A node that has joined with it may come again: its answer may
+// have been lost. proven says whether it has proven that it knows the token.
 func (a Admission) Admit(node model.NodeID, proven bool, now time.Time) (Admission, error) {
 	switch {
 	case !proven:

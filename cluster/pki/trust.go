@@ -80,8 +80,7 @@ var (
 	ErrNoTLS = errors.New("the connection has no TLS")
 )
 
-// Open reads what was kept. What cannot be read is said, and the node has to
-// enrol again.
+// Open reads what was kept. Unreadable data is logged, and the node has to enrol again.
 func Open(opts Options) (*Trust, error) {
 	t := &Trust{opts: opts, removed: make(map[model.NodeID]bool)}
 	key, err := NewKey()
@@ -229,8 +228,8 @@ func (t *Trust) isRemoved(id model.NodeID) bool {
 // Own are the operator's own certificates. Both functions are asked for every
 // handshake, so files may be replaced at any time.
 type Own struct {
-	// ServerConfig must demand and verify the certificate of whoever connects,
-	// and have a GetCertificate.
+	// ServerConfig must demand and verify the certificate of every client, and have a
+	// GetCertificate.
 	ServerConfig func() (*tls.Config, error)
 	// ClientConfig must verify the certificate of the other node.
 	ClientConfig func() (*tls.Config, error)

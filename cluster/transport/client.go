@@ -87,8 +87,8 @@ func (c *Client) Close() {
 	c.wg.Wait()
 }
 
-// peer is the connection to address, dialled if there is none. Who comes while
-// somebody dials waits for the same connection.
+// peer is the connection to address, dialled if there is none. Callers that arrive during a
+// dial wait for the same connection.
 func (c *Client) peer(ctx context.Context, address string) (_ *peer, fresh bool, err error) {
 	c.mu.Lock()
 	if c.closed {

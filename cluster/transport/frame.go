@@ -59,9 +59,8 @@ func (b *budget) give(n int) { b.left.Add(int64(n)) }
 // step is how much of a body is read, and counted, at a time.
 const step = 64 << 10
 
-// readFrame reads one frame. What its body takes of the budget is given back by
-// whoever has done with the frame; after an error nothing is held. A nil budget
-// is without bounds.
+// readFrame reads one frame. The frame's last user returns its body's share of the budget;
+// after an error nothing is held. A nil budget is without bounds.
 func readFrame(r io.Reader, of *budget) (frame, error) {
 	var head [headBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -9,11 +9,11 @@
 //
 // # What must hold
 //
-// Comments and tests cite these by their number. A delivery key is a group, its
-// receiver and one integration of that. The ledger keeps an entry for each: which
-// alerts the receiver has certainly last been notified are firing (must), which it may
-// have been notified of (maybe), a generation that counts what was settled, and at most
-// one claim, by its token. Who has a claim sends, and settles it.
+// Comments and tests cite these by their number. A delivery key is a group, its receiver and
+// one integration of that. The ledger keeps an entry for each: which alerts the receiver has
+// certainly last been notified are firing (must), which it may have been notified of (maybe),
+// a generation that counts what was settled, and at most one claim, by its token. The node
+// that has a claim sends, and settles it.
 //
 //	I1   No silent miss. Once views are stable, after group_interval, the wait of
 //	     the ranks, the time of a claim and its expiry (and an election), what the

@@ -236,9 +236,8 @@ type File struct {
 	Err error
 }
 
-// Mark is equal for two files of the same name that say the same, white space at
-// their ends aside, if key is. Who does not know the key cannot try guesses against
-// it.
+// Mark is equal for two files of the same name that say the same, white space at their ends
+// aside, if key is. Without the key nobody can test guesses against it.
 func (f File) Mark(key []byte) (string, error) {
 	content, err := os.ReadFile(f.Path)
 	if err != nil {

@@ -83,11 +83,10 @@ func (ps Problems) sorted(yamlName string) Problems {
 	return slices.Compact(ps)
 }
 
-// Nearly all of Alertmanager's own titles, from a mail's subject to a page's
-// summary, are the template subject. Ours is theirs, and says of a message that was
-// sent without a quorum that it was: whoever gets it must know that it may come
-// twice, and that a silence may have been missed. A template file that defines
-// subject again has the last word, as for all others.
+// Nearly all of Alertmanager's own titles, from a mail's subject to a page's summary, are the
+// template subject. Ours is theirs plus a note on messages that were sent without a quorum:
+// the reader must know that it may come twice, and that a silence may have been missed. A
+// template file that defines subject again has the last word, as for all others.
 const (
 	subject = "__subject"
 	plain   = "__subject_of_alertmanager"

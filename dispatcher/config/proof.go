@@ -21,7 +21,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Proof is what a configuration has that shows who has it.
+// Proof holds the parts of a configuration by which a node proves that it has it.
 type Proof struct {
 	// Secrets are the values that count: issued by a service, so that nobody can
 	// guess them. Sorted, each once, 32 at most.

@@ -231,8 +231,8 @@ func (w *walker) costly(p place) bool {
 	return found
 }
 
-// What is wrong with tocsin.yml only together with the routes refuses a proposal.
-// Load does not ask: a version that runs is loaded all the same.
+// What is wrong with tocsin.yml only together with the routes refuses a proposal. Load does
+// not ask: a version that runs is still loaded.
 
 // shortestHeartbeat is twice the minute after which Prometheus sends an alert again.
 const shortestHeartbeat = 2 * time.Minute

@@ -261,9 +261,9 @@ func (t *Team) prefix(name *string) {
 	}
 }
 
-// Who writes a team's file chooses where its receivers send. So they must have nothing to send
-// that is not in the file: it is parsed alone, without the global settings of the main file, and
-// may not name a node's files, its environment or its cloud identity.
+// The author of a team's file chooses where its receivers send. So they must have nothing to
+// send that is not in the file: it is parsed alone, without the global settings of the main
+// file, and may not name a node's files, its environment or its cloud identity.
 
 // maxTeamBytes bounds a team's file.
 const maxTeamBytes = 128 << 10

@@ -30,8 +30,8 @@ import (
 type ConfigVersion struct {
 	// Rev counts versions from 1.
 	Rev uint64
-	// MainRev is the version in which YAML or Templates last changed, TocsinRev the same for Tocsin.
-	// Who proposes the version sets them by Follow; 0 stands for Rev.
+	// MainRev is the version in which YAML or Templates last changed, TocsinRev the same for
+	// Tocsin. The proposer sets them by Follow; 0 stands for Rev.
 	MainRev, TocsinRev uint64
 	// YAML is the text as it was proposed.
 	YAML []byte

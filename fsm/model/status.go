@@ -145,8 +145,8 @@ type Peer struct {
 	// LastSeen is when it last showed that it is there. In a Status it is zero for a node
 	// that is there now.
 	LastSeen Time `json:"last_seen,omitzero"`
-	// ClockSkew is by how many seconds its wall clock is ahead of most clocks; nil if not
-	// known. ClockCorrected: it goes by theirs.
+	// ClockSkew is by how many seconds its wall clock is ahead of most clocks; nil if not known.
+	// ClockCorrected: it uses their time.
 	ClockSkew      *float64 `json:"clock_skew_seconds,omitempty"`
 	ClockCorrected bool     `json:"clock_corrected,omitempty"`
 }

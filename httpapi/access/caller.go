@@ -57,8 +57,8 @@ var forwarding = [...]string{
 	"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-Ip", "Via",
 }
 
-// byPlace is who asks, going by where he is: at the node's own machine, or
-// nobody in particular.
+// byPlace identifies a caller by address: local on the node's own machine, otherwise
+// anonymous.
 func (g *Gate) byPlace(r *http.Request, n *known) caller {
 	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
 		name := "unix"

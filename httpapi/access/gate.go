@@ -75,7 +75,7 @@ func NewGate(o Options) *Gate {
 		}, []string{"reason"}),
 		lost: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_alert_posts_refused_total",
-			Help: "Posts of alerts that were refused because of the token or role, by reason: their alerts are not known from them.",
+			Help: "Alert POSTs that were refused because of the token or role, by reason.",
 		}, []string{"reason"}),
 	}
 	for _, reason := range reasons {

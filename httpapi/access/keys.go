@@ -210,8 +210,8 @@ func (k *Keys) Revoke(ctx context.Context, name string) (bool, error) {
 type Policy struct {
 	// Anonymous is what somebody unknown may do.
 	Anonymous Role
-	// LoopbackOff: who comes from the node's own machine by loopback is unknown, too. A proxy
-	// there that says nothing of itself looks like such a caller. The admin socket is not meant.
+	// LoopbackOff: callers on loopback are anonymous, too. A proxy there that says nothing of
+	// itself looks like such a caller. The admin socket is not meant.
 	LoopbackOff bool
 }
 
@@ -222,8 +222,8 @@ const DefaultAnonymous = Operator
 // policyName is that of the record of what is allowed.
 const policyName = "access"
 
-// policy is the body of that record. A node of the release before LoopbackOff does
-// not go by it, and forgets it when it writes the policy.
+// policy is the body of that record. A node of the release before LoopbackOff ignores it, and
+// forgets it when it writes the policy.
 type policy struct {
 	Anonymous   Role `json:"anonymous"`
 	LoopbackOff bool `json:"loopback_off,omitempty"`
@@ -282,8 +282,8 @@ func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	return k.writer.PutRecord(ctx, record, Words{"access.set", detail})
 }
 
-// opensElsewhere reports whether an admin is left without loopback: who asks came
-// by the admin socket, or there is a token.
+// opensElsewhere reports whether an admin is left without loopback: the caller came by the
+// admin socket, or there is a token.
 func (k *Keys) opensElsewhere(ctx context.Context) bool {
 	if name := Actor(ctx).Name; name == "unix" || strings.HasPrefix(name, "unix:") {
 		return true

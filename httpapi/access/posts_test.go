@@ -56,7 +56,7 @@ func TestWhoPosts(t *testing.T) {
 		t.Errorf("%d were cut off, and %d are; refused were %v", before, cutOff(), d.posts.Refused())
 	}
 	const want = `
-		# HELP tocsin_alert_posts_refused_total Posts of alerts that were refused because of the token or role, by reason: their alerts are not known from them.
+		# HELP tocsin_alert_posts_refused_total Alert POSTs that were refused because of the token or role, by reason.
 		# TYPE tocsin_alert_posts_refused_total counter
 		tocsin_alert_posts_refused_total{reason="expired_token"} 0
 		tocsin_alert_posts_refused_total{reason="no_token"} 1

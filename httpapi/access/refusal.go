@@ -57,8 +57,8 @@ func throttled() *Refusal {
 	}
 }
 
-// noToken is for who has not said who he is. If there are no tokens, there is
-// nothing to say. Without loopback the node itself is its admin socket.
+// noToken refuses a caller without a token. If there are no tokens, there is nothing to say.
+// Without loopback the node itself is its admin socket.
 func noToken(need need, tokens, loopbackOff bool) *Refusal {
 	there := "on the node itself none is needed"
 	if loopbackOff {
@@ -98,9 +98,8 @@ const (
 	maxAddresses = 4096
 )
 
-// throttle counts failures by address. It only ever refuses what has failed: who
-// has a token that is known is never kept waiting by somebody behind the same
-// address who has none.
+// throttle counts failures by address. It refuses only failed attempts: a caller with a valid
+// token never waits for another one behind the same address.
 type throttle struct {
 	now func() time.Time
 

@@ -126,7 +126,8 @@ var table = [...]row{
 	{"POST", ownPath + "/heartbeats/:name", Ingest},
 	{"POST", ownPath + "/heartbeats/:name/forget", Operator},
 
-	// Tocsin's own. Who may silence may acknowledge and write notes, so these are as open as silences.
+	// Tocsin's own. A caller that may silence may acknowledge and write notes, so these are as
+	// open as silences.
 	{"GET", acksPath, Viewer},
 	{"POST", acksPath, Operator},
 	{"DELETE", acksPath + "/:id", Operator},

@@ -126,7 +126,7 @@ func (a *accessAPI) revokeToken(c echo.Context) error {
 // Access is what those without a token may do.
 type Access struct {
 	Anonymous access.Role `json:"anonymous"`
-	// Loopback: who comes from the node's own machine by loopback may do all.
+	// Loopback: callers on loopback may do everything.
 	Loopback bool `json:"loopback"`
 	// Tokens is how many there are.
 	Tokens int `json:"tokens"`

@@ -70,7 +70,7 @@ type NewAck struct {
 	// Group is a group key, as the history of notifications has it.
 	Group        string   `json:"group,omitempty"`
 	Fingerprints []string `json:"fingerprints,omitempty"`
-	// By is who works on them; empty: who is signed in.
+	// By is who works on them; empty: the caller.
 	By      string `json:"by,omitempty"`
 	Comment string `json:"comment,omitempty"`
 	// TTL is in seconds; 0 = as long as can be.
@@ -162,7 +162,7 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	return nil
 }
 
-// chooses is the predicate of the alerts that are to be acknowledged.
+// chooses selects the alerts to acknowledge.
 func (n *NewAck) chooses() (func(*dispatcher.GroupView, *alert.Alert) bool, error) {
 	ms, err := match.Parse(n.Matchers)
 	if err != nil {
@@ -229,7 +229,7 @@ type NewNote struct {
 	// Matchers choose groups as they do for GET /why.
 	Matchers []string `json:"matchers"`
 	Text     string   `json:"text"`
-	// By is the author; empty: who is signed in.
+	// By is the author; empty: the caller.
 	By string `json:"by,omitempty"`
 }
 

@@ -41,7 +41,7 @@ type Invalid struct {
 	Node string
 }
 
-// Error is a sentence; the problems are to be looked at one by one.
+// Error is a summary; the details are in Problems.
 func (e *Invalid) Error() string {
 	if e.Node != "" {
 		return "node " + e.Node + " cannot load the configuration"

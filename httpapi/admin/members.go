@@ -28,8 +28,7 @@ type Members interface {
 	TransferLeadership(ctx context.Context, to model.NodeID) (did string, err error)
 	// Leave takes this node out of the cluster, stops it, and says what was done.
 	Leave(ctx context.Context, force bool) (did string, err error)
-	// LookAround asks all nodes how they are, so that the next answer about them
-	// is of now.
+	// LookAround asks all nodes how they are, so that the next answer about them is current.
 	LookAround(ctx context.Context)
 	Autopilot() model.Autopilot
 	SetAutopilot(context.Context, model.Autopilot) error
@@ -79,7 +78,7 @@ type NewPeer struct {
 	Voter   *bool        `json:"voter"`
 }
 
-// maxID bounds what is taken for a node's ID or name.
+// maxID bounds the length of a node's ID or name.
 const maxID = 128
 
 func (a *membersAPI) addPeer(c echo.Context) error {

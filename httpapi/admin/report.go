@@ -32,7 +32,8 @@ func registerReport(g *echo.Group, o *Options) {
 // defaultShift is the time that a report is about if nobody says.
 const defaultShift = 12 * time.Hour
 
-// getReport counts what happened in a time. Who may not read the audit gets the rest.
+// getReport counts what happened in a time. A caller that may not read the audit gets the
+// rest.
 func (a *reportAPI) getReport(c echo.Context) error {
 	since, err := timeParam(c, "since")
 	if err != nil {

@@ -60,8 +60,8 @@ type Restored struct {
 	Cluster model.ClusterID `json:"cluster_id"`
 	Index   uint64          `json:"index"`
 	Created time.Time       `json:"created"`
-	// Foreign: the backup is of another cluster. OtherGeneration: it is no earlier
-	// state of this very one, so what it says was sent came in as doubt.
+	// Foreign: the backup comes from another cluster. OtherGeneration: it is no earlier state of
+	// this very one, so what it says was sent came in as doubt.
 	Foreign         bool `json:"foreign,omitempty"`
 	OtherGeneration bool `json:"other_generation,omitempty"`
 	// ConfigFrom is the backup's version that became ConfigRev; 0 if the active
@@ -202,9 +202,9 @@ func flag(c echo.Context, name string) (bool, error) {
 	return on, nil
 }
 
-// pace is what is asked of a client that takes a backup. While one is sent, the
-// state is held as it is, and what changes meanwhile takes room on the disk: who
-// does not read must not have that for as long as a request may take.
+// pace is what is asked of a client that takes a backup. While one is sent, the state is held
+// as it is, and what changes meanwhile takes room on the disk: a client that does not read
+// must not have that for as long as a request may take.
 //
 // The other way would be to keep the backup in a file first. Then a node whose disk
 // is full could not be saved from, and the secrets would lie on the disk twice.

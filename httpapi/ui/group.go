@@ -25,7 +25,7 @@ type groupBody struct {
 	// Why is the title of the story.
 	Why   string
 	story why.Story
-	// May: who asks may write notes.
+	// May: the caller may write notes.
 	May bool
 	// Gone: nothing of the group fires any more. Then there is a story at most.
 	Gone bool

@@ -23,7 +23,7 @@ type list struct {
 	page *Pages
 	now  time.Time
 	all  []dispatcher.GroupView
-	// may: who asks may silence.
+	// may: the caller may silence.
 	may bool
 	// foldLines is how many groups each fold shows.
 	foldLines int

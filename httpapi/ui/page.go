@@ -243,8 +243,8 @@ func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error
 	return out.Bytes(), nil
 }
 
-// answer answers with a page; status 0 means 200. Who has it already gets 304: times that
-// only went on do not count.
+// answer answers with a page; status 0 means 200. A browser that has it already gets 304:
+// times that only went on do not count.
 func (p *Pages) answer(c echo.Context, status int, page *made) error {
 	h, now := c.Response().Header(), p.opts.Status()
 	h.Set("Cache-Control", "no-store")

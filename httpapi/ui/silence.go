@@ -36,7 +36,7 @@ type silenceBody struct {
 	Name    string
 	Signed  bool
 	Preview preview
-	// May: who asks may silence.
+	// May: the caller may silence.
 	May bool
 }
 
@@ -205,8 +205,7 @@ func (p preview) What() string {
 	return count(p.N, "alert")
 }
 
-// postSilence makes a silence. What is wrong is said on the form, which keeps what was
-// typed.
+// postSilence makes a silence. Errors are shown on the form, which keeps what was typed.
 func (p *Pages) postSilence(c echo.Context) error {
 	q, err := c.FormParams()
 	if err != nil {

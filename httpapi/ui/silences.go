@@ -21,7 +21,7 @@ import (
 type silencesBody struct {
 	Sections []silenceSection
 	Filters  []countChip
-	// May: who asks may change silences.
+	// May: the caller may change silences.
 	May   bool
 	Total int
 }

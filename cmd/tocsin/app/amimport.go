@@ -26,23 +26,23 @@ import (
 // The files of an Alertmanager's data folder, and ours that says which of them
 // were taken over. They are read and never written.
 const (
-	oldSilences  = "silences"
-	oldLog       = "nflog"
-	heritageDone = "alertmanager-import.json"
+	oldSilences = "silences"
+	oldLog      = "nflog"
+	importDone  = "alertmanager-import.json"
 )
 
 // Times of an import.
 const (
-	// heritageAgain is when a proposal that was not taken is repeated.
-	heritageAgain = time.Second
-	// heritageSaid is how often it is said that none was taken yet.
-	heritageSaid = time.Minute
+	// importAgain is when a proposal that was not taken is repeated.
+	importAgain = time.Second
+	// importLogEvery is how often it is logged that none was taken yet.
+	importLogEvery = time.Minute
 )
 
 // The bounds of one proposal of an import.
 const (
-	heritageBatch      = 256
-	heritageBatchBytes = 1 << 20
+	importBatch      = 256
+	importBatchBytes = 1 << 20
 )
 
 // maxOldFile bounds the size of a file that is taken over.
@@ -147,7 +147,7 @@ func readOld(path string) ([]byte, error) {
 
 // noted reports whether just these files were taken over before.
 func (t *importer) noted(files map[string][]byte) bool {
-	text, err := os.ReadFile(filepath.Join(t.dir, heritageDone))
+	text, err := os.ReadFile(filepath.Join(t.dir, importDone))
 	var note imported
 	if err != nil || json.Unmarshal(text, &note) != nil || len(note.Files) != len(files) {
 		return false
@@ -184,12 +184,12 @@ func (t *importer) run(ctx context.Context, files map[string][]byte, said []amim
 			t.log.Info("the Alertmanager's data was taken over", "silences", note.Silences, "notifications", note.Notifications, "left_out", note.LeftOut)
 			return t.note(note, files)
 		}
-		if warned.IsZero() || time.Since(warned) >= heritageSaid {
+		if warned.IsZero() || time.Since(warned) >= importLogEvery {
 			t.log.Warn("the Alertmanager's data is not taken over yet; it is tried again", "err", err)
 			warned = time.Now()
 		}
 		select {
-		case <-time.After(heritageAgain):
+		case <-time.After(importAgain):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -212,8 +212,8 @@ func (t *importer) once(ctx context.Context, files map[string][]byte) (imported,
 	return note, left, t.put(ctx, cmds)
 }
 
-// commands bring the files in. Error: there is no configuration to read the log with;
-// the silences are there all the same.
+// commands bring the files in. Error: there is no configuration to read the log with; the
+// silences are still returned.
 func (t *importer) commands(files map[string][]byte) ([]command.Command, []amimport.LeftOut, error) {
 	cmds, left := t.silences(files[oldSilences])
 	notifications, more, err := t.notifications(files[oldLog])
@@ -306,7 +306,7 @@ func fits(c command.Command) error {
 func (t *importer) put(ctx context.Context, cmds []command.Command) error {
 	for len(cmds) > 0 {
 		n, size := 0, 0
-		for n < len(cmds) && n < heritageBatch && (n == 0 || size < heritageBatchBytes) {
+		for n < len(cmds) && n < importBatch && (n == 0 || size < importBatchBytes) {
 			size += command.Size(cmds[n])
 			n++
 		}
@@ -346,7 +346,7 @@ func (t *importer) note(note imported, files map[string][]byte) error {
 	if err != nil {
 		return fmt.Errorf("note what was taken over: %w", err)
 	}
-	if err := writeWhole(filepath.Join(t.dir, heritageDone), append(text, '\n')); err != nil {
+	if err := writeWhole(filepath.Join(t.dir, importDone), append(text, '\n')); err != nil {
 		return fmt.Errorf("note what was taken over: %w", err)
 	}
 	return nil

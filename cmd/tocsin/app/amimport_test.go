@@ -23,7 +23,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-const heritageYAML = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: 'http://a.example/'}]}]\n"
+const importYAML = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: 'http://a.example/'}]}]\n"
 
 // oldFolder is a data folder of an Alertmanager, with one silence and one
 // notification, both of the given time.
@@ -96,7 +96,7 @@ func TestTakeover(t *testing.T) {
 		time.Sleep(time.Hour)
 		older, younger := oldFolder(t, start, "before", 1, 2), oldFolder(t, start.Add(time.Minute), "after", 2, 3)
 		for _, order := range [][]string{{older, younger}, {younger, older}} {
-			b := newBench(t, heritageYAML)
+			b := newBench(t, importYAML)
 			var log bytes.Buffer
 			for _, dir := range order {
 				for range 2 { // the second time there is nothing to do
@@ -123,7 +123,7 @@ func TestTakeover(t *testing.T) {
 				}
 			}
 			for _, dir := range order {
-				note := filepath.Join(dir, heritageDone)
+				note := filepath.Join(dir, importDone)
 				if info, err := os.Stat(note); err != nil || info.Mode().Perm() != 0o600 {
 					t.Errorf("the note: %v, %v", info, err)
 				}
@@ -148,7 +148,7 @@ func mustFiles(t *testing.T, o *importer) map[string][]byte {
 // counts on this node.
 func TestTakeoverWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, heritageYAML)
+		b := newBench(t, importYAML)
 		var log bytes.Buffer
 		o := b.takeoverOf(oldFolder(t, time.Now(), "why", 1), &log)
 		healed := time.Now().Add(2 * time.Minute)
@@ -180,7 +180,7 @@ func TestTakeoverWaitsForTheCluster(t *testing.T) {
 // TestTakeoverOfDamagedFiles takes what can be read, and says what not.
 func TestTakeoverOfDamagedFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, heritageYAML)
+		b := newBench(t, importYAML)
 		dir := oldFolder(t, time.Now(), "why", 1)
 		f, err := os.OpenFile(filepath.Join(dir, oldSilences), os.O_APPEND|os.O_WRONLY, 0)
 		if err != nil {

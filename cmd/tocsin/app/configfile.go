@@ -22,9 +22,9 @@ import (
 // this node was down during the edit, or it is new and has the file of its package.
 // Such a reload must not bring the old text back for the whole cluster.
 //
-// What counts is that the file changed here, not what it says: to go back to an old
-// text, by a revert in Git for instance, needs no other steps than any edit. Who wants
-// an overruled file to run says so with `tocsin config apply`.
+// What counts is that the file changed here, not what it says: to go back to an old text, by a
+// revert in Git for instance, needs no other steps than any edit. To run an overruled file,
+// use `tocsin config apply`.
 //
 // The main file and tocsin.yml are judged each by itself. So an edit of one does not bring
 // an old text of the other back, and a version overrules only the files that it changed.
@@ -199,11 +199,11 @@ func (c *configs) runFile(file *model.ConfigVersion) error {
 	return nil
 }
 
-// The nodes compare the files that the configuration names, such as passwords, without
-// showing them. Who examines the cluster sends all nodes a new random key, and each
-// answers with marks of its files under that key. The key never leaves the nodes, so
-// the marks in an answer of the API help nobody to guess what is in a file. A node
-// learns nothing that it could not have sent to itself by a configuration.
+// The nodes compare the files that the configuration names, such as passwords, without showing
+// them. The node that examines the cluster sends all nodes a new random key, and each answers
+// with marks of its files under that key. The key never leaves the nodes, so the marks in an
+// answer of the API help nobody to guess what is in a file. A node learns nothing that it
+// could not have sent to itself by a configuration.
 
 // fileKeyBytes is the size of such a key.
 const fileKeyBytes = 32

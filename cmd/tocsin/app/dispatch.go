@@ -158,8 +158,8 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	return err
 }
 
-// inStep waits until this node's alerts are those of the others, as far as that
-// can be had, and then has it take its turns. It is false if ctx ended before.
+// inStep waits until this node has the others' alerts, as far as possible, and then enables
+// sending. It is false if ctx ended before.
 func (n *Node) inStep(ctx context.Context) bool {
 	select {
 	case <-n.exchange.Synced():

@@ -34,8 +34,8 @@ const (
 type factsCache struct {
 	// open is set when all is there that facts are gathered from.
 	open atomic.Bool
-	// slot is full while facts are gathered, and guards what follows. That takes
-	// seconds where the network does not answer; who comes meanwhile may give up.
+	// slot is full while facts are gathered, and guards what follows. That takes seconds where the
+	// network does not answer; callers that wait meanwhile may give up.
 	slot  chan struct{}
 	facts *doctor.Facts
 	at    time.Time

@@ -170,10 +170,9 @@ const (
 	noteTime = 3 * time.Second
 )
 
-// noted does what is no command of the state machine, and notes in the audit what
-// became of it. Only that this node is to be removed is noted before, since it is
-// no member after. Both go on although who asked has hung up: what is done has a
-// row.
+// noted does what is no command of the state machine, and notes in the audit what became of
+// it. Only this node's own removal is recorded beforehand, because it is no member afterwards.
+// Both go on although who asked has hung up: what is done has a row.
 func (m members) noted(ctx context.Context, note command.Signed, within time.Duration, do func(context.Context) error) error {
 	ctx = context.WithoutCancel(ctx)
 	before := note.Target == string(m.node.ID()) && (note.Action == "node.remove" || note.Action == "node.leave")

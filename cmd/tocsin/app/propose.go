@@ -21,8 +21,8 @@ import (
 	"tocsin/httpapi/answer"
 )
 
-// propose has the cluster make changes in the name of who asks in ctx: each has
-// a row in the audit, unless the program acts by itself.
+// propose has the cluster make changes in the name of the caller in ctx: each has a row in the
+// audit, unless the program acts by itself.
 func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error) {
 	for _, c := range cmds {
 		_, target, _ := command.Describe(c)

@@ -15,8 +15,8 @@ type receivers struct {
 	audit members
 }
 
-// Try sends a test message and notes that in the audit. Without a quorum it is sent all the
-// same, and only logged: then it matters most whether a receiver is reached.
+// Try sends a test message and notes that in the audit. Without a quorum it is still sent, and
+// only logged: then it matters most whether a receiver is reached.
 func (r receivers) Try(ctx context.Context, t dispatcher.Trial) ([]dispatcher.Tried, error) {
 	tried, err := r.Dispatcher.Try(ctx, t)
 	if err != nil {

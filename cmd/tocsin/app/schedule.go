@@ -112,7 +112,7 @@ func (s *schedule) run(ctx context.Context) error {
 	}
 }
 
-// idle is how long nothing is due where no backups are to be made.
+// idle is the wait when no backups are scheduled.
 const idle = time.Hour
 
 // due is how long until the next backup.

@@ -135,8 +135,8 @@ type RaftSettings struct {
 	BootstrapExpect int
 }
 
-// DefaultMaxBodyBytes bounds request bodies where nothing else is said. It is
-// far above what Prometheus sends: 64 alerts a request, some kilobytes each.
+// DefaultMaxBodyBytes bounds request bodies by default. It is far above what Prometheus sends:
+// 64 alerts a request, some kilobytes each.
 const DefaultMaxBodyBytes = 32 << 20
 
 // usualPort is the port between nodes, where --cluster.listen-address says nothing else.
@@ -187,8 +187,8 @@ type Options struct {
 	Gatherer   prometheus.Gatherer
 	// Started is when the process started; the time of Open if zero.
 	Started time.Time
-	// Now is the machine's wall clock; nil means time.Now. What judges alerts
-	// and silences goes by the cluster's word on it: cluster.Node.Now.
+	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use the corrected
+	// time instead: cluster.Node.Now.
 	Now func() time.Time
 	// Elapsed is the time that has passed on a clock that nobody sets, what the
 	// machine slept included; nil means the monotonic clock.

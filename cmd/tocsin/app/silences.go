@@ -73,7 +73,7 @@ func (s *silences) WriteSilence(ctx context.Context, p mute.SilenceChange) error
 	return nil
 }
 
-// logChange logs what was changed, if it is to be logged.
+// logChange logs what was changed, if that is enabled.
 func (s *silences) logChange(p mute.SilenceChange) {
 	if s.log == nil {
 		return

@@ -88,7 +88,7 @@ func (p partnership) open() error {
 	p.partner = partner.New(partner.Options{Cluster: p.cluster, View: p.machine.View, Shared: dispatcher.Shared, Logger: p.opts.Logger})
 	p.background("link to the partner", closeFile, p.partner.Run)
 	promauto.With(p.opts.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "tocsin_partner_last_contact_seconds", Help: "How long ago this node last heard the partner cluster; 0 without a partner.",
+		Name: "tocsin_partner_last_contact_seconds", Help: "How long ago this node last reached the partner cluster; 0 without a partner.",
 	}, func() float64 {
 		if heard, _ := p.partner.Heard(); !heard.IsZero() {
 			return time.Since(heard).Seconds()

@@ -62,9 +62,9 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	return append(all, r.unreached.warnings()...)
 }
 
-// unreached are the integrations that nothing gets through to, as of the last look at
-// the history. Who asks for the status gets that and waits for no disk (I15). The zero
-// value knows of none.
+// unreached are the integrations that nothing gets through to, as of the last look at the
+// history. The status shows that result and waits for no disk (I15). The zero value knows of
+// none.
 type unreached struct {
 	last atomic.Pointer[[]doctor.Failing]
 }

@@ -259,8 +259,8 @@ func (r *remote) alertTable(ctx context.Context, c *client.Client, q client.Aler
 	if err := r.list(nil, func(t *table) { r.alertRows(t, alerts, &known{causes, ackedBy(acks)}) }); err != nil {
 		return err
 	}
-	// An alert that is active looks as if somebody had been notified. Who may not see the
-	// status, sees the alerts all the same.
+	// An alert that is active looks as if somebody had been notified. A caller that may not see
+	// the status still gets the alerts.
 	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
 		fmt.Fprintln(r.Err, st.Node.Paused)
 	}
@@ -297,9 +297,8 @@ func otherLabels(a *client.Alert) string {
 	return labelWords(of)
 }
 
-// sayHidden says how many alerts q leaves out because of their state: an empty table
-// alone says that nothing fires. It goes to the standard error, for
-// who counts lines.
+// sayHidden says how many alerts q leaves out because of their state: an empty table alone
+// says that nothing fires. It goes to standard error, so that scripts can count lines.
 func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.AlertQuery) error {
 	if q.Active && q.Silenced && q.Inhibited {
 		return nil

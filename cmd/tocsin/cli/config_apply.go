@@ -108,7 +108,7 @@ func teamFlag(cmd *cobra.Command, team *string) {
 	cmd.Flags().StringVar(team, "team", "", "Only the file of this team: see \"tocsin help teams\".")
 }
 
-// fileStays is said when an older version runs again: a file does not follow.
+// fileStays is printed when an older version runs again: a file does not follow.
 const fileStays = "The nodes' configuration files were not changed. Change them as well: after the next edit of one, a reload proposes all that\n" +
 	"it says, which undoes this. `tocsin config diff` shows what this changed"
 

@@ -4,6 +4,6 @@ package cli
 
 import "syscall"
 
-// keepPrivate sees to it that nobody else reads what the program makes from now
-// on: the libraries that write the log's snapshots leave that to it.
+// keepPrivate sets the umask so that only the owner can read new files: the libraries that
+// write the log's snapshots rely on it.
 func keepPrivate() { syscall.Umask(0o077) }

@@ -34,8 +34,8 @@ func (sp *times) register(cmd *cobra.Command, duration string) {
 	fs.StringVar(&sp.end, "end", "", "When the silence ends, as 2006-01-02T15:04:05Z; overrules --duration.")
 }
 
-// over changes the times of s; what is not said stays as it is. A duration counts from now:
-// who changes a silence that began yesterday thinks of the time that is left.
+// over changes the times of s; what is not said stays as it is. A duration counts from now: a
+// person who changes a silence that began yesterday thinks of the time that is left.
 func (sp *times) over(s *client.Silence, now time.Time) error {
 	start, err := parseTime("--start", sp.start)
 	if err != nil {

@@ -217,8 +217,8 @@ question.`,
 	return cmd
 }
 
-// agreeToRevoke asks before a token ends without which alerts are lost. Who posts
-// with it is not known, so it asks as if somebody did.
+// agreeToRevoke asks before a token ends without which alerts are lost. Its users are not
+// known, so it asks as if the token were in use.
 func (r *remote) agreeToRevoke(cmd *cobra.Command, name string) error {
 	ask := false
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {

@@ -195,7 +195,7 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 	return nil
 }
 
-// Restore has the cluster go by a backup again.
+// Restore restores a backup to the running cluster.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, o admin.RestoreOptions) (admin.Restored, error) {
 	query := url.Values{}
 	for name, on := range map[string]bool{"force": o.Force, "dry_run": o.DryRun, "api_tokens": o.Tokens} {

@@ -1,5 +1,5 @@
-// Package doctor finds what threads of trouble with Alertmanager and its kin turn
-// out to be, and says what to do about each.
+// Package doctor finds the common causes of trouble in an alerting setup, and says what to do
+// about each.
 //
 // It owns what is looked at (Facts of a node, Machine of the computer it runs
 // on), how that is measured, and the judgement, which is pure: Diagnose makes

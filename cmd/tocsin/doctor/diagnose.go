@@ -293,7 +293,7 @@ func clocks(f *found, n *Facts) {
 }
 
 func file(f *found, n *Facts) {
-	// Who copies the shown text has a file that every reload refuses.
+	// A copy of the shown text would be refused by every reload.
 	const masked = "never copy what `tocsin config show` prints over the file, its secrets are masked"
 	me, c := n.label(), &n.Config
 	for _, problem := range c.LeftOut {

@@ -114,9 +114,9 @@ func OwnAddresses() []string {
 	return out
 }
 
-// A ping over udp that stays without an answer says that it or its answer was
-// dropped: the firewall of either machine may be the one. Who else misses pings
-// tells the two apart.
+// A ping over udp that stays without an answer says that it or its answer was dropped: the
+// firewall of either machine may be the one. The other nodes' missed pings distinguish the
+// two.
 
 // pair is the way from one node to another, by ID.
 type pair struct{ from, to string }

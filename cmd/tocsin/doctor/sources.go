@@ -232,9 +232,9 @@ func refusedWords(all []Refused) (finding, fix string) {
 	return finding, "if that is a Prometheus, " + IngestFix(reasons...)
 }
 
-// IngestFix is how a Prometheus gets a token whose posts are refused for one of these
-// reasons; without any, because it had no token. Who has a token of another role is not
-// helped by what others may do without one.
+// IngestFix is how a Prometheus gets a token whose posts are refused for one of these reasons;
+// without any, because it had no token. Permissions for requests without a token do not help a
+// sender whose token has the wrong role.
 func IngestFix(reasons ...string) string {
 	fix := "`tocsin token create prometheus --role ingest --to prometheus.token` on a node makes its token; " +
 		"put the file on its machine, and `authorization: {credentials_file: FILE}` below alertmanagers in prometheus.yml"

@@ -328,7 +328,7 @@ func run(ctx context.Context, m *Machine, s Step, report Report) (func(context.C
 	return undo, err
 }
 
-// note keeps which file a step changes, for those that go by it.
+// note records which file a step changes, for the steps that depend on it.
 func note(m *Machine, s Step) {
 	if f, ok := s.(fileStep); ok {
 		m.touch(f.Path)
