@@ -115,7 +115,12 @@ func (f *fakes) Status(*alert.Alert, time.Time) dispatcher.AlertStatus {
 	return dispatcher.AlertStatus{State: dispatcher.StateActive}
 }
 
-func (f *fakes) Receivers(*alert.Alert) []string                           { return nil }
+func (f *fakes) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert {
+	return func(r *alert.Record) dispatcher.GroupedAlert {
+		return dispatcher.GroupedAlert{Alert: r.Load(), Status: new(f.Status(r.Load(), now))}
+	}
+}
+
 func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView      { return nil }
 func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook        { return nil }
 func (f *fakes) Muted(*route.Route) (by []string, until time.Time)         { return nil, until }
