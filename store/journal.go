@@ -29,7 +29,10 @@ type Journal struct {
 
 	mu   sync.Mutex // guards the rest
 	next *batch
-	due  time.Time // zero: nothing waits
+	// fresh are the sends that neither the file nor next has a record of. Most are settled
+	// before they are due, and cost no write at all.
+	fresh map[model.Token]freshSend
+	due   time.Time // zero: nothing waits
 	// failing: the last write failed.
 	failing bool
 }
@@ -37,17 +40,20 @@ type Journal struct {
 // changes are the new values of records, by bucket and key. nil deletes the record.
 type changes map[string]map[string][]byte
 
+type freshSend struct {
+	model.Send
+	due time.Time
+}
+
 // batch is what one transaction writes.
 type batch struct {
 	changes changes
-	// begun are the sends that began since the last write, so the file has no record of them.
-	begun map[model.Token]bool
-	done  chan struct{} // closed after the write
-	err   error         // of the write, valid after done
+	done    chan struct{} // closed after the write
+	err     error         // of the write, valid after done
 }
 
 func newBatch() *batch {
-	return &batch{changes: make(changes), begun: make(map[model.Token]bool), done: make(chan struct{})}
+	return &batch{changes: make(changes), done: make(chan struct{})}
 }
 
 const (
@@ -72,7 +78,7 @@ func startJournal(write func(changes) error, o Options) *Journal {
 	metrics := promauto.With(o.Registerer)
 	j := &Journal{
 		write: write, log: o.logger(), end: end, ended: make(chan struct{}),
-		timer: time.NewTimer(time.Hour), next: newBatch(),
+		timer: time.NewTimer(time.Hour), next: newBatch(), fresh: make(map[model.Token]freshSend),
 		lost: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_journal_changes_lost_total", Help: "Records of sends that were not written to the local file because too many waited for it.",
 		}),
@@ -93,38 +99,36 @@ func (j *Journal) stop() {
 // PutSend writes the record of a send under a claim, in place of an earlier one of its token.
 // SendBegun has to be the first of them.
 func (j *Journal) PutSend(s model.Send) {
-	delay := putDelay
-	if s.Phase == model.SendBegun {
-		delay = begunDelay
-		j.mu.Lock()
-		if len(j.next.begun) < maxChanges {
-			j.next.begun[s.Token] = true
-		}
-		j.mu.Unlock()
-	}
-	j.change(bucketSends, s.Token[:], wire.Encode(&s), delay)
-}
-
-// DropSend deletes the record of a send. Most sends are settled before their record is written,
-// and then cost no write at all.
-func (j *Journal) DropSend(t model.Token) {
-	if !j.cancelSend(t) {
-		j.change(bucketSends, t[:], nil, dropDelay)
-	}
-}
-
-func (j *Journal) cancelSend(t model.Token) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if !j.next.begun[t] {
-		return false
+	begun, delay := s.Phase == model.SendBegun, putDelay
+	if begun {
+		delay = begunDelay
 	}
-	delete(j.next.begun, t)
-	sends := j.next.changes[string(bucketSends)]
-	if delete(sends, string(t[:])); len(sends) == 0 {
-		delete(j.next.changes, string(bucketSends))
+	_, fresh := j.fresh[s.Token]
+	switch {
+	case begun && len(j.fresh) >= maxChanges:
+		j.lost.Inc()
+	case begun || fresh:
+		j.fresh[s.Token] = freshSend{s, time.Now().Add(delay)}
+	default:
+		j.addSend(s)
 	}
-	return true
+	j.writeWithin(delay)
+}
+
+func (j *Journal) addSend(s model.Send) { j.add(bucketSends, s.Token[:], wire.Encode(&s)) }
+
+// DropSend deletes the record of a send.
+func (j *Journal) DropSend(t model.Token) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if _, fresh := j.fresh[t]; fresh {
+		delete(j.fresh, t)
+		return
+	}
+	j.add(bucketSends, t[:], nil)
+	j.writeWithin(dropDelay)
 }
 
 // PutOverlay writes o in place of an earlier overlay of its key and origin.
@@ -148,6 +152,7 @@ func (j *Journal) DropWrite(name string) { j.change(bucketWrites, []byte(name), 
 // of the file, and ctx's.
 func (j *Journal) Sync(ctx context.Context) error {
 	j.mu.Lock()
+	j.takeFresh(begunDelay)
 	b := j.next
 	j.writeWithin(0)
 	j.mu.Unlock()
@@ -162,6 +167,12 @@ func (j *Journal) Sync(ctx context.Context) error {
 func (j *Journal) change(bucket, key, value []byte, delay time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.add(bucket, key, value)
+	j.writeWithin(delay)
+}
+
+// add puts a change into the next batch. j.mu is held.
+func (j *Journal) add(bucket, key, value []byte) {
 	of := j.next.changes[string(bucket)]
 	if of == nil {
 		of = make(map[string][]byte)
@@ -172,7 +183,23 @@ func (j *Journal) change(bucket, key, value []byte, delay time.Duration) {
 		return
 	}
 	of[string(key)] = value
-	j.writeWithin(delay)
+}
+
+// takeFresh puts the fresh sends into the next batch that are due within d, and sets the timer for
+// the others. j.mu is held.
+func (j *Journal) takeFresh(d time.Duration) {
+	now, next := time.Now(), begunDelay
+	for token, s := range j.fresh {
+		if left := s.due.Sub(now); left > d {
+			next = min(next, left)
+			continue
+		}
+		j.addSend(s.Send)
+		delete(j.fresh, token)
+	}
+	if len(j.fresh) > 0 {
+		j.writeWithin(next)
+	}
 }
 
 // writeWithin has the next write begin after delay at the latest. While writes fail, only
@@ -189,22 +216,26 @@ func (j *Journal) writeWithin(delay time.Duration) {
 
 func (j *Journal) run(ctx context.Context) {
 	defer close(j.ended)
-	defer j.flush()
+	defer j.flush(begunDelay)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-j.timer.C:
-			j.flush()
+			j.flush(0)
 		}
 	}
 }
 
-// flush writes all changes in one transaction.
-func (j *Journal) flush() {
+// flush writes all changes in one transaction, with the fresh sends that are due within d.
+func (j *Journal) flush(d time.Duration) {
 	j.mu.Lock()
 	b := j.next
-	j.next, j.due = newBatch(), time.Time{}
+	j.due = time.Time{}
+	if j.takeFresh(d); len(b.changes) > 0 {
+		j.takeFresh(putDelay) // they would need a write of their own right after this one
+	}
+	j.next = newBatch()
 	j.mu.Unlock()
 	if len(b.changes) > 0 {
 		b.err = j.write(b.changes)

@@ -203,9 +203,13 @@ func TestJournalOnAHangingDisk(t *testing.T) {
 
 func TestSendThatIsSettledAtOnceIsNotWritten(t *testing.T) {
 	withJournal(t, func(t *testing.T, j *Journal, d *disk) {
-		j.PutSend(send(1, model.SendBegun))
-		j.PutSend(send(1, model.SendDone))
-		j.DropSend(model.Token{1})
+		for n := range byte(100) { // at any moment one is under way
+			j.PutSend(send(n, model.SendBegun))
+			time.Sleep(putDelay / 3)
+			j.PutSend(send(n, model.SendDone))
+			time.Sleep(putDelay / 2)
+			j.DropSend(model.Token{n})
+		}
 		time.Sleep(2 * dropDelay)
 		synctest.Wait()
 		if d.writes != 0 {
