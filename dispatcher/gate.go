@@ -13,7 +13,7 @@ import (
 )
 
 // situation returns the view as NeedsUpdate wants it for this delivery.
-func (d *delivery) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
+func (d *destination) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
 	s := v.situation(d.to.SendResolved(), ignoreTimeouts, base)
 	s = d.withoutOutdated(v, s, base)
 	return d.gated(v, d.forwarded(v, s, base), base)
@@ -21,7 +21,7 @@ func (d *delivery) situation(v *view, ignoreTimeouts bool, base *model.Entry) Si
 
 // gated applies the gate of a further receiver or of a ping. A closed gate holds back new
 // alerts and repeats. It never holds back the end of an alert that the receiver knows of.
-func (d *delivery) gated(v *view, s Situation, base *model.Entry) Situation {
+func (d *destination) gated(v *view, s Situation, base *model.Entry) Situation {
 	if d.stage != nil {
 		s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
 	}
@@ -32,7 +32,7 @@ func (d *delivery) gated(v *view, s Situation, base *model.Entry) Situation {
 	return s
 }
 
-func (d *delivery) gateOpen(v *view, firing model.AlertSet) bool {
+func (d *destination) gateOpen(v *view, firing model.AlertSet) bool {
 	switch {
 	case d.stage != nil:
 		at, _ := d.stage.opens(v, firing)

@@ -36,12 +36,12 @@ func Shared(key model.DeliveryKey) bool {
 }
 
 // shared reports whether a partner may send in this delivery's place.
-func (d *delivery) shared() bool {
+func (d *destination) shared() bool {
 	return d.group.epoch.setup.Extensions.Partner != nil && Shared(d.key)
 }
 
 // away reports whether the partner sends first.
-func (d *delivery) away() bool {
+func (d *destination) away() bool {
 	return d.shared() && !d.group.epoch.setup.Extensions.Partner.Home.Match(d.group.labels)
 }
 
@@ -82,7 +82,7 @@ func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bo
 // withUnreported adds what a partner that is not heard may have sent after its last report. An
 // alert that began after the last known message and is in Must has resolved in between, and the
 // partner may have said so. One that is resolved by now may have been notified as firing.
-func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
+func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
 	if !d.away() {
 		return base
 	}
@@ -109,7 +109,7 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 // withoutOutdated holds back alerts that this node has only from before its start, if a later
 // message says the opposite: the partner sent it while this cluster was down (I17). The next post
 // of Prometheus ends that.
-func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
+func (d *destination) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
 	if !d.shared() {
 		return s
 	}
@@ -184,10 +184,10 @@ func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 // route's repeat interval, which config.Load has shortened, brings the refreshes.
 
 // forwards reports whether the delivery posts alerts to another cluster.
-func (d *delivery) forwards() bool { return notify.Forwards(d.key.Integration) }
+func (d *destination) forwards() bool { return notify.Forwards(d.key.Integration) }
 
 // forwardValid is how long forwarded alerts fire at the target; 0 for other deliveries.
-func (d *delivery) forwardValid() time.Duration {
+func (d *destination) forwardValid() time.Duration {
 	if f, ok := d.to.(interface{ Valid() time.Duration }); ok {
 		return f.Valid()
 	}
@@ -197,7 +197,7 @@ func (d *delivery) forwardValid() time.Duration {
 // atTarget returns the alerts that may fire at the target; none if the delivery does not
 // forward. Muting does not apply to them: without refreshes the target would notify them as
 // resolved while they fire.
-func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
+func (d *destination) atTarget(base *model.Entry) model.AlertSet {
 	if !d.forwards() {
 		return nil
 	}
@@ -206,7 +206,7 @@ func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
 
 // forwarded returns s with the muted alerts that the target has, firing or resolved. An
 // acknowledgement does not stop the refreshes.
-func (d *delivery) forwarded(v *view, s Situation, base *model.Entry) Situation {
+func (d *destination) forwarded(v *view, s Situation, base *model.Entry) Situation {
 	if !d.forwards() {
 		return s
 	}
@@ -233,7 +233,7 @@ func (d *Dispatcher) pathName() string { return cmp.Or(string(d.opts.Cluster()),
 
 // markPaths adds this cluster to the path of alerts that are forwarded, and removes the path
 // from those that go to people.
-func (d *delivery) markPaths(alerts []notify.MessageAlert) {
+func (d *destination) markPaths(alerts []notify.MessageAlert) {
 	for i := range alerts {
 		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)
 		if path == "" && !d.forwards() {

@@ -18,7 +18,7 @@ const leaveCluster = 25 * time.Second
 
 // openCluster takes part in the cluster.
 func (n *Node) openCluster() error {
-	n.findAddress()
+	n.opts.findAddress()
 	opts := n.clusterOptions()
 	var err error
 	if opts.Security, err = n.security(); err != nil {
@@ -26,7 +26,7 @@ func (n *Node) openCluster() error {
 	}
 	node, err := cluster.Open(opts)
 	if err != nil {
-		return n.explainCluster(err)
+		return n.opts.explainCluster(err)
 	}
 	n.cluster = node
 	n.closers.push("cluster files", closeFile, func(context.Context) error { return node.Close() })
@@ -119,13 +119,13 @@ func (n *Node) apiAddress() string {
 
 // explainCluster names the flag that would help: that of the address that
 // somebody else listens on.
-func (n *Node) explainCluster(err error) error {
-	s := &n.opts.Settings
+func (o *Options) explainCluster(err error) error {
+	s := &o.Settings
 	for flag, address := range map[string]string{
 		"--cluster.listen-address": s.Cluster.ListenAddress,
 		"--raft.listen-address":    s.Raft.ListenAddress,
 	} {
-		if address == "" || n.opts.Replace.Transports.Stream != nil {
+		if address == "" || o.Replace.Transports.Stream != nil {
 			continue
 		}
 		l, perr := net.Listen("tcp", address)

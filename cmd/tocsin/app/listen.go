@@ -83,10 +83,10 @@ const resolvePeers = 3 * time.Second
 // findAddress advertises an address of this machine that the others reach, where the
 // flags do not say one. It is looked for at each start, so that machines may get other
 // addresses.
-func (n *Node) findAddress() {
-	c := &n.opts.Settings.Cluster
+func (o *Options) findAddress() {
+	c := &o.Settings.Cluster
 	interfaces, err := net.InterfaceAddrs()
-	if err != nil || len(c.Peers) == 0 || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || n.opts.Replace.Transports.Stream != nil {
+	if err != nil || len(c.Peers) == 0 || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Replace.Transports.Stream != nil {
 		return
 	}
 	found := facing(addressesOf(c.Peers), addresses(interfaces), sourceTo)
@@ -96,7 +96,7 @@ func (n *Node) findAddress() {
 	}
 	if found.IsValid() {
 		c.AdvertiseAddress = net.JoinHostPort(found.String(), port)
-		n.opts.Logger.Info("Advertising this address to the other nodes", "address", found)
+		o.Logger.Info("Advertising this address to the other nodes", "address", found)
 	}
 }
 

@@ -3,7 +3,6 @@ package app
 import (
 	"context"
 	"net"
-	"net/url"
 	"testing"
 	"time"
 )
@@ -18,8 +17,7 @@ func TestHungAPIIsNotAlive(t *testing.T) {
 	defer l.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	n := &Node{external: &url.URL{}}
-	if err := n.answersOver(ctx, l.Addr()); err == nil {
+	if err := probeListener(ctx, l.Addr(), ""); err == nil {
 		t.Error("an API that says nothing counts as alive")
 	}
 }

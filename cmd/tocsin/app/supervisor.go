@@ -141,29 +141,26 @@ const probeTime = 5 * time.Second
 // and a restart would not bring them back.
 func (n *Node) alive(ctx context.Context) error {
 	n.dispatch.Groups(dispatcher.GroupFilter{Receiver: func(string) bool { return false }})
-	if n.opts.Settings.Web.ConfigFile != "" || n.WebAddress() == "" {
-		return n.answers(ctx) // over TLS, who asks may have to show a certificate
+	if n.opts.Settings.Web.ConfigFile != "" || n.WebAddress() == "" || n.listeners[0].Addr().Network() != "tcp" {
+		return probeHandler(ctx, n.web.Handler(), n.external.Path) // over TLS a client may need a certificate
 	}
-	return n.answersOver(ctx, n.listeners[0].Addr())
+	return probeListener(ctx, n.listeners[0].Addr(), cmp.Or(n.opts.Settings.Web.RoutePrefix, n.external.Path))
 }
 
-// answers asks the API without the network.
-func (n *Node) answers(ctx context.Context) error {
+// probeHandler asks the API without the network.
+func probeHandler(ctx context.Context, api http.Handler, prefix string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.external.Path+"/-/healthy", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, prefix+"/-/healthy", nil)
 	if err != nil {
 		return err
 	}
-	n.web.Handler().ServeHTTP(unread{http.Header{}}, req)
+	api.ServeHTTP(unread{http.Header{}}, req)
 	return nil // whatever it says, it says something
 }
 
-// answersOver asks the API over its listener. Any answer is one.
-func (n *Node) answersOver(ctx context.Context, addr net.Addr) error {
-	if addr.Network() != "tcp" {
-		return n.answers(ctx)
-	}
+// probeListener asks the API over TCP. Any answer counts.
+func probeListener(ctx context.Context, addr net.Addr, prefix string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.String())
@@ -173,7 +170,7 @@ func (n *Node) answersOver(ctx context.Context, addr net.Addr) error {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	path := cmp.Or(n.opts.Settings.Web.RoutePrefix, n.external.Path) + "/-/healthy"
+	path := prefix + "/-/healthy"
 	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n"+
 		"User-Agent: tocsin-watchdog\r\nConnection: close\r\n\r\n", path); err != nil {
 		return fmt.Errorf("ask this node's API: %w", err)

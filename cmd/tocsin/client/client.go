@@ -22,9 +22,12 @@ import (
 
 // Client speaks to a node: to the first of its addresses that answers. It is safe
 // for use by several goroutines.
-type Client struct {
+type Client struct{ failover failover }
+
+// failover chooses the node that gets a call.
+type failover struct {
 	nodes []*node
-	// at is the place in nodes of the one that answered last.
+	// at is the index of the one that answered last.
 	at atomic.Int32
 }
 
@@ -53,7 +56,7 @@ func New(address string, o Options) (*Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.nodes = append(c.nodes, n)
+		c.failover.nodes = append(c.failover.nodes, n)
 	}
 	return c, nil
 }
@@ -72,14 +75,14 @@ type request struct {
 
 // do makes the call and decodes the answer into out, unless out is nil.
 func (c *Client) do(ctx context.Context, r request, out any) error {
-	resp, err := c.send(ctx, r)
+	resp, err := c.failover.send(ctx, r)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
-		return c.current().unreachable(r, err)
+		return c.failover.current().unreachable(r, err)
 	}
 	if resp.StatusCode >= 300 {
 		return refusal(resp, body)
@@ -94,7 +97,7 @@ func (c *Client) do(ctx context.Context, r request, out any) error {
 }
 
 // Address is the address of the node that answered last, without a password.
-func (c *Client) Address() string { return c.current().shown }
+func (c *Client) Address() string { return c.failover.current().shown }
 
 // patience is how long a node may take to say that it is there, if there are others to ask.
 const patience = time.Second
@@ -102,39 +105,39 @@ const patience = time.Second
 // ErrOneNode says that a call needs to know which node is meant.
 var ErrOneNode = errors.New("this is about one node, and several are named: name that one alone with --address")
 
-func (c *Client) current() *node { return c.nodes[c.at.Load()] }
+func (f *failover) current() *node { return f.nodes[f.at.Load()] }
 
 // send makes the call at the node that answered last, or at the next one that answers.
 // Only what reads is asked of a second node when the first breaks off: nobody knows
 // what became of a write, and its repetition could be a second silence.
-func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
-	if len(c.nodes) == 1 {
-		return c.nodes[0].send(ctx, r)
+func (f *failover) send(ctx context.Context, r request) (*http.Response, error) {
+	if len(f.nodes) == 1 {
+		return f.nodes[0].send(ctx, r)
 	}
 	if r.one {
 		return nil, ErrOneNode
 	}
-	for range c.nodes {
-		if err := c.choose(ctx, r.method != http.MethodGet); err != nil {
+	for range f.nodes {
+		if err := f.choose(ctx, r.method != http.MethodGet); err != nil {
 			return nil, err
 		}
-		resp, err := c.current().send(ctx, r)
+		resp, err := f.current().send(ctx, r)
 		if err == nil || r.method != http.MethodGet || ctx.Err() != nil {
 			return resp, err
 		}
-		c.at.Store((c.at.Load() + 1) % int32(len(c.nodes)))
+		f.at.Store((f.at.Load() + 1) % int32(len(f.nodes)))
 	}
-	return nil, c.silent(nil)
+	return nil, f.silent(nil)
 }
 
 // choose makes the next node that answers the current one, beginning with the one that
 // is. For a write it prefers a node that has a quorum: another one would refuse it.
-func (c *Client) choose(ctx context.Context, write bool) error {
-	first, found := int(c.at.Load()), -1
+func (f *failover) choose(ctx context.Context, write bool) error {
+	first, found := int(f.at.Load()), -1
 	var why []error
-	for i := range c.nodes {
-		at := (first + i) % len(c.nodes)
-		quorum, err := c.nodes[at].ping(ctx)
+	for i := range f.nodes {
+		at := (first + i) % len(f.nodes)
+		quorum, err := f.nodes[at].ping(ctx)
 		if err != nil {
 			why = append(why, err)
 			continue
@@ -147,9 +150,9 @@ func (c *Client) choose(ctx context.Context, write bool) error {
 		}
 	}
 	if found < 0 {
-		return c.silent(why)
+		return f.silent(why)
 	}
-	c.at.Store(int32(found))
+	f.at.Store(int32(found))
 	return nil
 }
 
@@ -170,13 +173,13 @@ func (n *node) ping(ctx context.Context) (quorum bool, err error) {
 }
 
 // silent is the error of a call that no node answered.
-func (c *Client) silent(why []error) error {
+func (f *failover) silent(why []error) error {
 	var tried []string
 	for _, err := range why {
 		tried = append(tried, err.Error())
 	}
 	if len(tried) == 0 {
-		for _, n := range c.nodes {
+		for _, n := range f.nodes {
 			tried = append(tried, n.shown+" (broke off)")
 		}
 	}

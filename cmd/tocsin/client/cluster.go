@@ -180,7 +180,7 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 	if stale {
 		r.query = url.Values{"stale": {"true"}}
 	}
-	resp, err := c.send(ctx, r)
+	resp, err := c.failover.send(ctx, r)
 	if err != nil {
 		return err
 	}
