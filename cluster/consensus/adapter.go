@@ -76,7 +76,7 @@ func (a *adapter) apply(batch []fsm.LogEntry) ([][]command.Result, error) {
 	defer done()
 	last := batch[len(batch)-1].Index
 	a.stuck.Store(last)
-	// First, so that a restart without a quorum finds all that anybody has seen: see Contents.Committed.
+	// First, so that a process that is killed replays all that anybody has seen: see Contents.Committed.
 	err := a.disk.file.SetCommitted(last)
 	var results [][]command.Result
 	if err == nil && a.disk.faults != nil {

@@ -58,10 +58,14 @@ func (g *guard) LastIndex() (uint64, error) {
 	return last, nil
 }
 
-// GetLog reads an entry.
+// GetLog reads an entry. A failure takes the node out of Raft: as a leader it would never get a
+// follower past that entry.
 func (g *guard) GetLog(index uint64, log *raft.Log) (err error) {
 	if *log, err = readEntry(g.file, index); errors.Is(err, store.ErrNoEntry) {
 		return raft.ErrLogNotFound
+	}
+	if err != nil {
+		g.fail(fmt.Errorf("%w: %w", ErrStorage, err))
 	}
 	return err
 }

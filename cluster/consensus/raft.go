@@ -16,6 +16,7 @@
 //   - I12: failover within the election timeouts given in Timing.
 //   - I14: Propose returns after this node's own state machine has applied the commands; by then a
 //     majority has synced its log. The state file follows within a second, and a restart replays the rest.
+//     After a power cut, the last changes of that second may show only when there is a leader again.
 //   - I15: a node whose disk fails or hangs stops answering within the stall timeout, so that the others
 //     elect a leader, and recovers by itself.
 //

@@ -79,7 +79,7 @@ func (h *holdingTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 			return err
 		}
 	}
-	err := h.NetworkTransport.AppendEntries(id, target, req, resp)
+	err := h.send(id, target, *req, resp)
 	switch {
 	case err != nil:
 		h.setUnreachable(id)
@@ -89,6 +89,22 @@ func (h *holdingTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		h.commits.accepted(id, target, *req)
 	}
 	return err
+}
+
+// send retries a rejected request without its first entry, if the follower may have that one.
+//
+// A follower of hashicorp/raft v1.7.3 that has entries after a leader's snapshot rejects a request
+// that follows the snapshot: it looks for the previous entry only in its log. If the response to
+// those entries was lost, the leader would send the snapshot and the same request for ever.
+// The retry is safe, because logs that share an entry share all before it.
+func (h *holdingTransport) send(id raft.ServerID, target raft.ServerAddress, req raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := h.NetworkTransport.AppendEntries(id, target, &req, resp)
+	if err != nil || resp.Success || len(req.Entries) == 0 || resp.LastLog <= req.PrevLogEntry {
+		return err
+	}
+	first := req.Entries[0]
+	req.PrevLogEntry, req.PrevLogTerm, req.Entries = first.Index, first.Term, req.Entries[1:]
+	return h.NetworkTransport.AppendEntries(id, target, &req, resp)
 }
 
 // isHeartbeat tells heartbeats from entries as Raft's own transport does.
