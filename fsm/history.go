@@ -151,8 +151,8 @@ func refTo(a *model.AuditRow) auditRef {
 	return auditRef{a.Seq, a.Token, a.Outcome == command.CodeOK.String()}
 }
 
-// signed applies a change made by a person and tells of it. A proposal that is
-// repeated is told of once.
+// signed applies a change made by a person and adds it to the audit. A proposal that is
+// repeated is added once.
 func (s *stage) signed(c command.Signed) command.Result {
 	r := command.Result{Code: command.CodeOK}
 	if c.Command != nil {

@@ -46,7 +46,7 @@ type Machine struct {
 
 	view atomic.Pointer[View]
 
-	// apply is held by who changes the state. It comes before the locks of the
+	// apply is held to change the state. It comes before the locks of the
 	// store and of watch.
 	apply sync.Mutex
 
@@ -172,10 +172,10 @@ func (m *Machine) load(tx *store.Tx) (*View, error) {
 	return v, err
 }
 
-// publish shows a view to readers first and tells those who wait then.
+// publish shows a view to readers first, and then wakes the waiters.
 func (m *Machine) publish(v *View, c Change) {
 	m.view.Store(v)
-	m.watch.tell(c)
+	m.watch.wake(c)
 }
 
 // everything says that all may have changed between two views.

@@ -1,5 +1,5 @@
 // Package fsm is the replicated state machine: the configuration, the silences,
-// the ledger of what receivers were told, the nodes, the delivery history,
+// the ledger of what receivers know, the nodes, the delivery history,
 // the records that other packages keep here, the audit of what people changed.
 // Commands go in by the log, and the same log makes the same state on every
 // node.
@@ -205,7 +205,7 @@ func (w *watch) moved() (<-chan struct{}, error) {
 	return w.next, nil
 }
 
-func (w *watch) tell(c Change) {
+func (w *watch) wake(c Change) {
 	w.mu.Lock()
 	if !w.closed {
 		close(w.next)

@@ -188,7 +188,7 @@ func (d *database) swap(draft string) error {
 	old := d.live
 	d.live = &handle{db: db, uses: 1}
 	d.mu.Unlock()
-	// The new file is in place: what is left of the old one is only litter.
+	// The new file is in place: the old one only takes space.
 	if err := errors.Join(d.release(old), removeIfThere(previous)); err != nil {
 		d.o.logger().Warn("could not clear away a file that was replaced", "file", previous, "err", err)
 	}

@@ -103,7 +103,7 @@ var (
 	keySchema  = []byte("schema")
 )
 
-// openFile opens a bbolt file and believes nothing in it before it is checked.
+// openFile opens a bbolt file and checks all of it.
 func openFile(path string, o Options, l layout) (*bbolt.DB, error) {
 	if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
 		return nil, fmt.Errorf("create the folder of %s: %w", path, classify(err))

@@ -227,7 +227,7 @@ type Summary struct {
 	Sum   [sha256.Size]byte
 }
 
-// Summarise reads a snapshot to its end and believes nothing in it: every
+// Summarise reads a snapshot to its end and checks it: every
 // record is read as it would be for a restore, and the checksum is compared. It
 // makes no file.
 //

@@ -180,7 +180,7 @@ func (s *storage) get() (since time.Time, err error) {
 	return s.since, s.err
 }
 
-// fail takes down a failure and reports whether it is a new one.
+// fail records a failure and reports whether it is a new one.
 func (s *storage) fail(err error, until uint64, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

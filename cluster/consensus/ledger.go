@@ -34,7 +34,7 @@ func (l *Ledger) Watch(changed func([]model.DeliveryKey)) (cancel func()) {
 	return l.raft.opts.Machine.Observe(func(c fsm.Change) { changed(c.Keys) })
 }
 
-// Claim asks for the right to send. The grant is told after this node's own
+// Claim asks for the right to send. The grant is returned after this node's own
 // state machine has applied it. Errors are Propose's.
 func (l *Ledger) Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error) {
 	got, err := l.one(ctx, command.Claim{ClaimRequest: req})

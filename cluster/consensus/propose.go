@@ -264,11 +264,11 @@ func (r *Raft) AskLeader(ctx context.Context, kind uint8, body []byte, here func
 
 // ProposeAs is Propose for changes that somebody asked for: each leaves a row in
 // the audit, whatever becomes of it. A command that is wrapped in
-// command.As has its own words there; command.Note is only told of. An actor
+// command.As has its own words there; command.Note is only recorded. An actor
 // without a name is the program by itself: then there is no row.
 //
 // Errors are those of Propose. Without a quorum nothing is changed, and
-// nothing told.
+// nothing recorded.
 func (r *Raft) ProposeAs(ctx context.Context, who model.Actor, cmds ...command.Command) ([]command.Result, error) {
 	if who.Name == "" {
 		return r.proposeUnsigned(ctx, cmds)

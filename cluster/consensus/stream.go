@@ -23,7 +23,7 @@ var errSilenced = errors.New("raft is silenced on this node")
 type streamLayer struct {
 	port    Port
 	accept  net.Listener
-	address string // as told to others
+	address string // as advertised
 	ctx     context.Context
 	cancel  context.CancelFunc
 
@@ -92,7 +92,7 @@ func (s *streamLayer) Close() error {
 	return s.accept.Close()
 }
 
-// Addr is what the others are told.
+// Addr is the advertised address.
 func (s *streamLayer) Addr() net.Addr { return address(s.address) }
 
 type streamConn struct {
@@ -129,7 +129,7 @@ func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	case at == "":
 		return "", fmt.Errorf("address of node %s: %w", id, ErrUnknownPeer)
 	case node == b.r.opts.Self:
-		return raft.ServerAddress(at), nil // told to others as it is
+		return raft.ServerAddress(at), nil // advertised as it is
 	}
 	return named(node, at), nil
 }

@@ -125,7 +125,7 @@ const (
 	maxSaid  = 256
 )
 
-// isNews reports whether it was not said lately, and takes down that it was. kept
+// isNews reports whether it was not logged lately, and records that it is now. kept
 // is how often it was not said since the last time.
 func (s *raftSink) isNews(what string) (kept int, news bool) {
 	s.mu.Lock()

@@ -244,7 +244,7 @@ func (r *Raft) answerRenewal(body []byte) error {
 	return nil
 }
 
-// answerIndex says how far the leader's state is: who has applied that much has
+// answerIndex says how far the leader's state is: a node that has applied that much has
 // seen everything that was acknowledged before the question.
 func (r *Raft) answerIndex() ([]byte, error) {
 	if !r.Leads() {

@@ -84,7 +84,7 @@ func (f Folder) identify(raft consensus.Contents, m *fsm.Machine) (Identity, err
 	}
 	id := p.identity(m)
 	if id.ID == "" {
-		return id, errors.Join(fmt.Errorf("%w that can be told from others", ErrNoNode), p.problem(id))
+		return id, errors.Join(fmt.Errorf("%w that can be identified", ErrNoNode), p.problem(id))
 	}
 	return id, nil
 }

@@ -102,7 +102,7 @@ func (w *Writes) Put(ctx context.Context, c command.Signed, made model.Millis) e
 			w.opts.Logger.Error("a change made without a quorum is not on the disk: it is lost if this node stops", "id", c.Target, "err", err)
 		}
 	}
-	w.tell(ctx)
+	w.broadcast(ctx)
 	return nil
 }
 
@@ -256,8 +256,8 @@ func (w *Writes) run(ctx context.Context) {
 	}
 }
 
-// tell gives all changes to the nodes that are there.
-func (w *Writes) tell(ctx context.Context) {
+// broadcast gives all changes to the nodes that are there.
+func (w *Writes) broadcast(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, tellTime)
 	defer cancel()
 	b := wire.Encode(&bundle{writes: w.encode()})

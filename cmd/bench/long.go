@@ -45,7 +45,8 @@ func (f *fleet) drive(r *rig, d time.Duration) int {
 // long keeps one node at 80 % load for d, with alerts that come, are notified and resolve. It
 // prints thirty times what the node holds.
 func long(ctx context.Context, s setup, d time.Duration, out io.Writer) error {
-	s.notify, s.flags = true, []string{"--alerts.gc-interval=1m"}
+	// Both are short, so that old alerts and history expire during the run.
+	s.notify, s.flags = true, []string{"--alerts.gc-interval=1m", "--data.retention=5m"}
 	return s.run(ctx, func(r *rig) {
 		var f fleet
 		for f.next < usual {
