@@ -34,8 +34,6 @@ type handle struct {
 }
 
 const (
-	// suffixPrevious names the old file between the two renames of a replacement.
-	suffixPrevious = ".previous"
 	// copyBatch is how many bytes of records one transaction of a copy holds.
 	copyBatch = 8 << 20
 	// A file shrinks if minFree bytes and three quarters of it are free.
@@ -43,34 +41,17 @@ const (
 	shrinkRetry = 10 * time.Minute
 )
 
-// openDatabase opens or creates a file, and undoes a replacement that a crash interrupted.
+// openDatabase opens or creates a file, and removes a draft that a crash has left.
 func openDatabase(path string, o Options, l layout) (*database, error) {
-	if err := undoSwap(path); err != nil {
-		return nil, fmt.Errorf("open %s: %w", path, err)
-	}
 	db, err := openFile(path, o, l)
 	if err != nil {
 		return nil, err
 	}
-	// Only now, with the lock: they may be another process's.
-	if err := errors.Join(removeIfThere(path+suffixPrevious), removeIfThere(path+suffixDraft)); err != nil {
+	// Only now, with the lock: it may be another process's.
+	if err := removeIfThere(path + suffixDraft); err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Join(err, db.Close()))
 	}
 	return &database{path: path, o: o, layout: l, live: &handle{db: db, uses: 1}}, nil
-}
-
-// undoSwap puts the old file back if a crash came between the two renames of swap.
-func undoSwap(path string) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	switch err := os.Rename(path+suffixPrevious, path); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	}
-	return syncFolder(path)
 }
 
 func (d *database) acquire() (*handle, error) {
@@ -148,49 +129,23 @@ func (d *database) replace(fill func(*bbolt.DB) error) error {
 	if err := removeIfThere(draft); err != nil {
 		return err
 	}
-	// One sync at the end is enough for a file that nobody relies on before.
-	o := d.o
-	o.NoSync = true
-	db, err := bbolt.Open(draft, fileMode, o.bolt())
-	if err == nil {
-		if err = fill(db); err == nil && !d.o.NoSync {
-			err = db.Sync()
-		}
-		err = errors.Join(err, db.Close())
-	}
+	db, err := bbolt.Open(draft, fileMode, d.o.bolt())
 	if err != nil {
 		return errors.Join(classify(err), removeIfThere(draft))
 	}
-	return d.swap(draft)
-}
-
-// swap puts the file draft in the place of the live one. The old one stays open
-// for those who still read it.
-func (d *database) swap(draft string) error {
-	previous := d.path + suffixPrevious
-	if err := os.Rename(d.path, previous); err != nil {
-		return errors.Join(err, removeIfThere(draft))
+	// The draft stays open, so the path never names a file without a lock.
+	if err = fill(db); err == nil {
+		err = os.Rename(draft, d.path)
 	}
-	undo := func(err error) error {
-		return errors.Join(err, os.Rename(previous, d.path), syncFolder(d.path), removeIfThere(draft))
-	}
-	if err := os.Rename(draft, d.path); err != nil {
-		return undo(err)
-	}
-	if err := syncFolder(d.path); err != nil {
-		return undo(err)
-	}
-	db, err := openFile(d.path, d.o, d.layout)
 	if err != nil {
-		return undo(err)
+		return errors.Join(classify(err), db.Close(), removeIfThere(draft))
 	}
 	d.mu.Lock()
 	old := d.live
 	d.live = &handle{db: db, uses: 1}
 	d.mu.Unlock()
-	// The new file is in place: the old one only takes space.
-	if err := errors.Join(d.release(old), removeIfThere(previous)); err != nil {
-		d.o.logger().Warn("could not clear away a file that was replaced", "file", previous, "err", err)
+	if err := errors.Join(syncFolder(d.path), d.release(old)); err != nil {
+		d.o.logger().Warn("a file was replaced, but a power cut may bring the old one back", "file", d.path, "err", err)
 	}
 	return nil
 }

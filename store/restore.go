@@ -32,7 +32,7 @@ func (s *State) Restore(r io.Reader, check func(*Tx) error) error {
 	return nil
 }
 
-func (s *State) restore(r io.Reader, check func(*Tx) error) error {
+func (s *State) restore(r io.Reader, look func(*Tx) error) error {
 	// No reader may see changes of the old state on top of the new file.
 	if err := s.commit(s.unsynced.Load()); err != nil {
 		return err
@@ -61,7 +61,10 @@ func (s *State) restore(r io.Reader, check func(*Tx) error) error {
 		if err := fill(db, in, h); err != nil {
 			return err
 		}
-		return db.View(func(tx *bbolt.Tx) error { return examine(&Tx{file: tx, unsynced: newUnsynced()}, h, check) })
+		if err := check(db); err != nil {
+			return err
+		}
+		return db.View(func(tx *bbolt.Tx) error { return examine(&Tx{file: tx, unsynced: newUnsynced()}, h, look) })
 	})
 }
 

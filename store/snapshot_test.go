@@ -186,16 +186,15 @@ func TestFailedRestoreLeavesTheOldState(t *testing.T) {
 	}
 }
 
-// A restore that cannot open what it put in place puts the old file back.
-func TestRestoreUndone(t *testing.T) {
+// A restore that cannot make its new file leaves the old one.
+func TestRestoreWithoutAFile(t *testing.T) {
 	from := openState(t, statePath(t), fast)
 	sample(t, from, "c1", 42, 300)
 	path := statePath(t)
-	opens := 0
 	o := fast
 	cause := errors.New("too many open files")
 	o.OpenFile = func(name string, flag int, perm os.FileMode) (*os.File, error) {
-		if opens++; name == path && opens > 1 {
+		if name != path {
 			return nil, cause
 		}
 		return os.OpenFile(name, flag, perm)
@@ -216,11 +215,11 @@ func TestRestoreUndone(t *testing.T) {
 	only(t, path)
 	s = openState(t, path, fast)
 	if got := len(entries(t, s)); got != 11 {
-		t.Errorf("%d entries in the file that was put back", got)
+		t.Errorf("%d entries in the old file", got)
 	}
 }
 
-// A crash may come at any step of a restore.
+// A crash in a restore leaves half a draft.
 func TestInterruptedRestore(t *testing.T) {
 	path := statePath(t)
 	s, err := store.OpenState(path, fast)
@@ -232,33 +231,11 @@ func TestInterruptedRestore(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	write := func(name string) {
-		if err := os.WriteFile(name, []byte("half"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	noError(t, os.WriteFile(path+".new", []byte("half"), 0o600))
+	if !bytes.Equal(dump(t, openState(t, path, fast)), before) {
+		t.Error("the state is not what it was")
 	}
-	for _, f := range []struct {
-		name string
-		left func()
-	}{
-		{"before the first rename", func() { write(path + ".new") }},
-		{"between the renames", func() {
-			write(path + ".new")
-			if err := os.Rename(path, path+".previous"); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		{"after the second rename", func() { write(path + ".previous") }},
-	} {
-		t.Run(f.name, func(t *testing.T) {
-			f.left()
-			s := openState(t, path, fast)
-			if !bytes.Equal(dump(t, s), before) {
-				t.Error("the state is not what it was")
-			}
-			only(t, path)
-		})
-	}
+	only(t, path)
 }
 
 // Equal states are equal bytes, whatever happened in the files before.

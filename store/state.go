@@ -41,8 +41,7 @@ func newUnsynced() *btree.BTreeG[*change] {
 }
 
 // OpenState opens the state file at path and creates it, with its folder, if
-// it is missing. A restore that a crash interrupted is undone. Everything in
-// the file is checked.
+// it is missing. Everything in the file is checked.
 //
 // Errors: ErrLocked, ErrDamaged, ErrNewerSchema, ErrDiskFull.
 func OpenState(path string, o Options) (*State, error) {
@@ -118,6 +117,9 @@ func (s *State) begin() (_ *Tx, end func() error, err error) {
 //
 // Errors: ErrDiskFull, ErrClosed, those of the disk.
 func (s *State) Sync() error {
+	if s.unsynced.Load().Len() == 0 {
+		return nil // without waiting for a restore
+	}
 	s.db.write.Lock()
 	defer s.db.write.Unlock()
 	written := s.unsynced.Load()
