@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"tocsin/cluster/consensus"
@@ -77,7 +78,7 @@ func (l *duties) cleanUp(ctx context.Context) {
 			l.log.Debug("a dead member stays", "node", s.ID, "why", why)
 			continue
 		}
-		if l.removeDead(ctx, s) {
+		if l.removeDead(ctx, cfg, s) {
 			l.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
 				"node", s.ID, "address", s.Address, "gone_for", time.Since(since).Round(time.Second))
 		}
@@ -125,10 +126,14 @@ func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s 
 	return ""
 }
 
-// removeDead reports whether a dead member is removed now. If not, whoever calls tries again.
-func (l *duties) removeDead(ctx context.Context, s consensus.Server) bool {
+// removeDead removes a dead member unless cfg is out of date, and reports whether it did. The caller
+// retries.
+func (l *duties) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
 	l.turn.Lock()
 	defer l.turn.Unlock()
+	if l.changedSince(cfg) {
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
 	err := l.remove(ctx, s.ID)
@@ -170,9 +175,9 @@ func (l *duties) promoteNext(ctx context.Context) {
 		if old != nil {
 			l.replace(ctx, cfg, *old, s)
 		} else {
-			l.promote(ctx, s, cfg.Index)
+			l.promote(ctx, cfg, s)
 		}
-		return // the index has changed
+		return // cfg is out of date
 	}
 }
 
@@ -182,9 +187,21 @@ func (ms *membership) wantsVote(id model.NodeID) bool {
 	return ok && m.Alive && !ms.voteless()[id] && m.Is(gossip.FlagVoter) && !m.Is(gossip.FlagStorageFailed) && !m.Is(gossip.FlagDraining)
 }
 
-func (l *duties) promote(ctx context.Context, s consensus.Server, index uint64) {
+// changedSince reports whether the members differ from cfg. The duties probe nodes without holding
+// l.turn, so they check this once they hold it.
+func (l *duties) changedSince(cfg consensus.Configuration) bool {
+	return !slices.Equal(cfg.Servers, l.Configuration().Servers)
+}
+
+// promote gives s its vote, unless it was demoted meanwhile or cfg is out of date.
+func (l *duties) promote(ctx context.Context, cfg consensus.Configuration, s consensus.Server) {
+	l.turn.Lock()
+	defer l.turn.Unlock()
+	if l.changedSince(cfg) || !l.wantsVote(s.ID) {
+		return
+	}
 	s.Voter = true
-	if err := l.Add(ctx, s, index); err != nil {
+	if err := l.Add(ctx, s); err != nil {
 		if ctx.Err() == nil {
 			l.log.Warn("giving a node its vote failed", "node", s.ID, "err", err)
 		}
@@ -275,7 +292,7 @@ func (l *duties) replace(ctx context.Context, cfg consensus.Configuration, old, 
 		l.log.Debug("a dead member is not replaced yet", "node", old.ID, "new_node", by.ID, "err", err)
 		return
 	}
-	if l.removeDead(ctx, old) {
+	if l.removeDead(ctx, cfg, old) {
 		l.log.Warn("removed a member that is gone: a new node of its name replaces it", "node", old.ID, "address", old.Address, "new_node", by.ID)
 	}
 }

@@ -133,7 +133,8 @@ func (ms *membership) foundAlone(ctx context.Context) (did string, err error) {
 	ms.mu.Lock()
 	ms.lone = true
 	ms.mu.Unlock()
-	ms.identity.Change(func(to *datadir.Identity) { to.Founding = ms.ownCluster })
+	own := ms.ownCluster()
+	ms.identity.Change(func(to *datadir.Identity) { to.Founding = own })
 	for !ms.ca.IsFounded() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval) {
 			return "", ms.raft.NoQuorum(ctx.Err())

@@ -134,7 +134,7 @@ func (l leader) promoteMember(ctx context.Context, s consensus.Server) (string, 
 		return name + " gets its vote as soon as it has caught up", nil
 	}
 	s.Voter = true
-	if err := l.Add(ctx, s, l.Configuration().Index); err != nil {
+	if err := l.Add(ctx, s); err != nil {
 		return "", err
 	}
 	return name + " votes from now on", nil
@@ -160,7 +160,7 @@ func (l leader) demoteMember(ctx context.Context, cfg consensus.Configuration, s
 		return "", err
 	}
 	if s.Voter {
-		if err := l.Demote(ctx, s.ID, l.Configuration().Index); err != nil {
+		if err := l.Demote(ctx, s.ID); err != nil {
 			return "", err
 		}
 	}

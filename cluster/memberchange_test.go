@@ -119,3 +119,24 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 		stopAll(rest...)
 	})
 }
+
+// TestDemotionOvertakesPromotion: a node that is demoted while the leader asks whether it has caught
+// up gets no vote.
+func TestDemotionOvertakesPromotion(t *testing.T) {
+	for after := time.Duration(0); after < 2*time.Second; after += 250 * time.Millisecond {
+		bubble(t, func(r *rig) {
+			a := r.start(1)
+			<-a.Ready()
+			r.net.Delay(ip(1), ip(2), 150*time.Millisecond)
+			b := r.start(2, peers(1))
+			defer stopAll(b, a)
+			r.until(20*time.Second, "it joins", b.IsMember)
+			time.Sleep(after)
+			a.tend(cluster.MemberChange{Op: cluster.OpDemote, Node: b.ID()}, "has no vote from now on", "")
+			time.Sleep(2 * time.Second)
+			if votes(a, b.ID()) {
+				r.Errorf("demoted %v after it joined, it votes", after)
+			}
+		})
+	}
+}

@@ -258,5 +258,5 @@ func (e *engine) configuration() Configuration {
 	if f.Error() != nil {
 		return Configuration{}
 	}
-	return Configuration{Servers: serversOf(f.Configuration()), Index: f.Index()}
+	return Configuration{Servers: serversOf(f.Configuration())}
 }

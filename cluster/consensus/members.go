@@ -18,27 +18,27 @@ import (
 func (t *Term) Configuration() Configuration { return t.e.configuration() }
 
 // Add makes a node a member, with or without a vote, or changes the address or the vote of one.
-// index is that of the configuration that this was decided by: if it has changed since, nothing
-// is done. Errors of this and the following are *transport.Refusal with VerdictBusy: trying again may
-// help.
-func (t *Term) Add(ctx context.Context, s Server, index uint64) error {
+// The caller keeps other changes out between its decision and this call: Raft could check that by the
+// configuration's index, but reports that as 0 (raft 1.7.3). Errors of this and the following are
+// *transport.Refusal with VerdictBusy: trying again may help.
+func (t *Term) Add(ctx context.Context, s Server) error {
 	add := t.e.raft.AddNonvoter
 	if s.Voter {
 		add = t.e.raft.AddVoter
 	}
 	return t.change(ctx, func() raft.Future {
-		return add(raft.ServerID(s.ID), raft.ServerAddress(s.Address), index, enqueueTime)
+		return add(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0, enqueueTime)
 	})
 }
 
 // Demote takes a member's vote.
-func (t *Term) Demote(ctx context.Context, id model.NodeID, index uint64) error {
-	return t.change(ctx, func() raft.Future { return t.e.raft.DemoteVoter(raft.ServerID(id), index, enqueueTime) })
+func (t *Term) Demote(ctx context.Context, id model.NodeID) error {
+	return t.change(ctx, func() raft.Future { return t.e.raft.DemoteVoter(raft.ServerID(id), 0, enqueueTime) })
 }
 
 // Remove takes a member out.
-func (t *Term) Remove(ctx context.Context, id model.NodeID, index uint64) error {
-	return t.change(ctx, func() raft.Future { return t.e.raft.RemoveServer(raft.ServerID(id), index, enqueueTime) })
+func (t *Term) Remove(ctx context.Context, id model.NodeID) error {
+	return t.change(ctx, func() raft.Future { return t.e.raft.RemoveServer(raft.ServerID(id), 0, enqueueTime) })
 }
 
 func (t *Term) change(ctx context.Context, f func() raft.Future) error {
@@ -144,6 +144,21 @@ func (r *Raft) Found(ctx context.Context, members []Server) error {
 	return err
 }
 
+// ResetIfNeverLed is Reset for a log that has nothing but the entry of Found, and reports whether
+// this is one. If a leader writes to it before the instance has ended, then is not called.
+func (r *Raft) ResetIfNeverLed(cause error, then func()) bool {
+	e := r.engine.Load()
+	if e == nil || e.raft.LastIndex() > 1 {
+		return false
+	}
+	e.fail(&resetError{cause, func() {
+		if e.raft.LastIndex() <= 1 {
+			then()
+		}
+	}})
+	return true
+}
+
 // StandForElection has this node stand for election now, where it need not wait for the
 // heartbeats of a leader because there can be none.
 func (r *Raft) StandForElection() {
@@ -166,8 +181,6 @@ type Server struct {
 // node is one of them. Shared and immutable.
 type Configuration struct {
 	Servers []Server
-	// Index is the log entry that made it.
-	Index uint64
 }
 
 // Find is the member with that ID.

@@ -15,6 +15,8 @@
 //     can only come back to life with nodes that were left out of the later one, and these
 //     are fewer than a quorum (see Enough). That is why two of three nodes found a cluster
 //     without the third, and why three of five do not.
+//   - A node whose log has an entry of a leader takes part in no other founding, because that
+//     entry may be committed. A log with only the list of voters binds nobody.
 package founding
 
 import (
@@ -53,20 +55,22 @@ func (v View) Next() Step {
 	if p, ok := v.oneSided(); ok {
 		return Step{Wait: p.At + ", which finds this node behind none of its own peers", Advice: v.name(p.At)}
 	}
-	partners := v.Partners()
-	all := v.Count()
-	step := Step{Enough: len(partners) >= all || v.Expect == 0 && Enough(len(partners), all)}
+	partners, founders, all := v.Partners(), v.Founders(), v.Count()
+	step := Step{Enough: founders != nil}
 	switch {
+	case !step.Enough && v.enough(len(partners)):
+		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are there%s", len(partners), all, v.missing())
+		step.Advice = "name all nodes with --cluster.peer on each of them, and open that port between them"
 	case !step.Enough:
 		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are there%s", len(partners), all, v.missing()), v.advice()
 	case all == 1 && v.Expect == 0 && v.Ready < AlonePatience:
 		step.Wait = "other nodes: its peers lead to this node only"
-	case len(partners) < all && v.Ready < Patience:
-		step.Wait = fmt.Sprintf("the missing nodes, for %v at most before the cluster is founded without them: %d of %d nodes are there%s", Patience, len(partners), all, v.missing())
-	case partners[0].Node.ID != v.Self.ID:
-		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to found the cluster", partners[0].At)
+	case len(founders) < all && v.Ready < Patience:
+		step.Wait = fmt.Sprintf("the missing nodes, for %v at most before the cluster is founded without them: %d of %d nodes are there%s", Patience, len(founders), all, v.missing())
+	case founders[0].Node.ID != v.Self.ID:
+		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to found the cluster", founders[0].At)
 	default:
-		step.Found = partners[:min(len(partners), all)]
+		step.Found = founders[:min(len(founders), all)]
 	}
 	return step
 }
@@ -245,6 +249,34 @@ func (v View) Partners() []Peer {
 	out = append(out, Peer{At: v.Self.Address, Node: v.Self, Trusted: true})
 	slices.SortFunc(out, func(a, b Peer) int { return cmp.Compare(a.Node.ID, b.Node.ID) })
 	return out
+}
+
+// Founders returns enough partners that all reach each other, ascending by ID; nil if there are
+// too few. Of several such sets it picks the one with the lowest IDs. So all nodes of the lowest
+// set agree on who founds, whichever other links are cut.
+func (v View) Founders() []Peer { return v.extend(nil, v.Partners()) }
+
+// extend completes a set of founders from candidates, each of which reaches all that are chosen.
+func (v View) extend(chosen, candidates []Peer) []Peer {
+	if !v.enough(len(chosen) + len(candidates)) {
+		return nil
+	}
+	if len(candidates) == 0 {
+		return chosen
+	}
+	next, rest := candidates[0], candidates[1:]
+	reached := slices.DeleteFunc(slices.Clone(rest), func(p Peer) bool {
+		return !slices.Contains(p.Node.Peers, next.Node.ID) || !slices.Contains(next.Node.Peers, p.Node.ID)
+	})
+	if all := v.extend(append(chosen, next), reached); all != nil || len(reached) == len(rest) {
+		return all // leaving out a node that reaches all candidates cannot help
+	}
+	return v.extend(chosen, rest)
+}
+
+// enough reports whether so many nodes may found the cluster.
+func (v View) enough(some int) bool {
+	return some >= v.Count() || v.Expect == 0 && Enough(some, v.Count())
 }
 
 // ErrNotYet says that a founder has not heard of the others so far. The next try will do.

@@ -52,7 +52,9 @@
 //	     many as before.
 //	I19  From one list of peers there are never two clusters with a quorum, as long
 //	     as a majority keeps its disks. There is one 40 s after enough nodes to found
-//	     it reach each other. Until then each of them pages by its own file (I10).
+//	     it all reach each other, also if one attempt fails midway. But a node that has
+//	     entries of a leader needs a majority of that leader's voters. Until there is a
+//	     quorum each of them pages by its own file (I10).
 //	I20  A node that comes late joins the cluster that is there, within 10 s.
 //	I21  No false loss of a heartbeat: it is not called lost while its source reaches
 //	     the majority, or the node that decides, within its time. One that stops is

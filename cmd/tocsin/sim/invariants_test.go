@@ -242,18 +242,36 @@ func (w *world) checkI20() {
 
 // checkI19Majority: enough nodes to found a cluster do so (I19). w.mu is held.
 func (w *world) checkI19Majority() {
-	for _, m := range w.members {
-		together := 0
-		for _, o := range w.members {
-			if min(w.togetherLocked(m, o), time.Since(w.quorum)) > foundTime {
-				together++
-			}
+	if time.Since(w.quorum) <= foundTime {
+		return
+	}
+	for set := range 1 << len(w.members) {
+		group := slices.DeleteFunc(slices.Clone(w.members), func(m *member) bool { return set&(1<<m.i) == 0 })
+		apart := func(m *member) bool {
+			return slices.ContainsFunc(group, func(o *member) bool { return w.togetherLocked(m, o) <= foundTime })
 		}
-		if founding.Enough(together, len(w.members)) {
-			w.violateOnce("I19", "%d nodes reach each other for %v and have no cluster", together, foundTime)
+		if founding.Enough(len(group), len(w.members)) && !slices.ContainsFunc(group, apart) &&
+			!slices.ContainsFunc(group, func(m *member) bool { return m.lacksMajority(group) }) {
+			w.violateOnce("I19", "%d nodes reach each other for %v and have no cluster", len(group), foundTime)
 			return
 		}
 	}
+}
+
+// lacksMajority reports whether a member has entries of a leader, and group is no majority of its
+// voters. The entries may be committed, so it must not found another cluster. It pages (checkI1Now).
+func (m *member) lacksMajority(group []*member) bool {
+	node, _ := m.process()
+	if node == nil || node.Cluster().Raft.Status().LastIndex <= 1 {
+		return false
+	}
+	voters, there := node.Cluster().Voters(), 0
+	for _, o := range group {
+		if other, _ := o.process(); other != nil && slices.Contains(voters, other.Cluster().ID()) {
+			there++
+		}
+	}
+	return there <= len(voters)/2
 }
 
 func active(s *model.Silence) bool {

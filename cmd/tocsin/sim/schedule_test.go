@@ -84,6 +84,7 @@ const (
 	opLate      op = "late"       // the receivers take 3 times N+1 seconds to answer for what they took
 	opWell      op = "answer-ok"  // the receivers are well
 	opFound     op = "found"      // only in a list of faults: the schedule is New
+	opFoundCut  op = "found-cut"  // the same, with the faults of drawCutFounding
 	opPromised  op = "promised"   // wait until a node has promised to found a cluster with others, for 15 s at most
 )
 
@@ -98,7 +99,7 @@ var faults = []op{
 	opFound, opBlock, opLoss, opDelay, opUnreach, opPause, opCrash, opKillAll, opStop, opWipe, opClock, opRefuse, opBusy, opNoAnswer, opSlow, opLate,
 }
 
-var scenes = []op{opFell, opSchism, opHermit, opEmergency, opAck}
+var scenes = []op{opFell, opSchism, opHermit, opEmergency, opAck, opFoundCut}
 
 // undo are the ops that end a fault; they come with it.
 var undo = map[op]op{
@@ -114,10 +115,13 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	if nodes == 0 {
 		s.Nodes = []int{3, 3, 3, 3, 3, 3, 4, 5}[draw(t, 8)]
 	}
-	menu := []op{opFire, opResolve}
+	menu, first := []op{opFire, opResolve}, drawFounding
 	for range 1 + draw(t, 4) {
 		f := faults[draw(t, len(faults))]
-		if f == opFound {
+		if f == opFoundCut {
+			first = drawCutFounding
+		}
+		if f == opFound || f == opFoundCut {
 			s.New, f = true, opCrash
 		}
 		menu = append(menu, f, f)
@@ -126,7 +130,7 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 		}
 	}
 	if s.New {
-		s.Steps = drawFounding(t, s.Nodes)
+		s.Steps = first(t, s.Nodes)
 	}
 	for range 5 + draw(t, 12) {
 		s.Steps = append(s.Steps, step{
@@ -159,6 +163,25 @@ func drawFounding(t *rapid.T, nodes int) []step {
 		steps = append(steps, step{After: after(pauses), Op: opStart, A: (first + nodes - late + i) % nodes, N: draw(t, 4)})
 	}
 	return steps
+}
+
+// drawCutFounding draws a founding whose faults last longer than it may take: links are broken from
+// the start, and a founder that fails may stay away while a late machine comes.
+func drawCutFounding(t *rapid.T, nodes int) []step {
+	steps := []step{{Op: opFire, Alert: draw(t, len(alertNames))}}
+	for range draw(t, nodes) {
+		steps = append(steps, step{Op: []op{opOneWay, opPart, opLoss, opDelay}[draw(t, 4)], A: draw(t, nodes), B: draw(t, nodes), N: draw(t, 4)})
+	}
+	early := nodes - draw(t, 2)
+	for i := range early {
+		steps = append(steps, step{Op: opStart, A: i, N: draw(t, 4)})
+	}
+	moment := time.Duration(moments[draw(t, len(moments))]) * time.Millisecond
+	return append(steps,
+		step{Op: opPromised},
+		step{After: moment, Op: []op{opCrash, opWipe, opCut, opOneWay}[draw(t, 4)], A: draw(t, early), B: draw(t, nodes)},
+		step{After: time.Second, Op: opStart, A: draw(t, nodes)},
+		step{After: foundTime + joinTime, Op: opResolve})
 }
 
 // moments are the milliseconds from the first promise to the death of a node: what the

@@ -1,0 +1,131 @@
+package cluster_test
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tocsin/cluster"
+)
+
+// firstApply calls itself before the first entry is applied.
+type firstApply func()
+
+func (f firstApply) BeforeWrite() error { return nil }
+
+func (f firstApply) BeforeApply() error { f(); return nil }
+
+// TestJoiningNodeKeepsItsLog: a node that joins has a log before it has a state. If it loses
+// its leader just then, that log is not of a cluster that never came to be.
+func TestJoiningNodeKeepsItsLog(t *testing.T) {
+	bubble(t, func(r *rig) {
+		a := r.start(1)
+		<-a.Ready()
+		b := r.start(2, peers(1))
+		r.until(10*time.Second, "two voters", func() bool { return b.isReady() && votes(a, b.ID()) })
+		leader := leaderOf(a, b)
+		cutOff := sync.OnceFunc(func() {
+			r.net.Split([]string{ip(leader.i)}, []string{ip(3)})
+			time.Sleep(3 * time.Second)
+			r.net.Heal()
+		})
+		c := r.start(3, peers(1, 2), func(o *cluster.Options) { o.Disk = firstApply(cutOff) })
+		r.until(20*time.Second, "it joins", c.isReady)
+		if said := r.log(3); strings.Contains(said, "empty raft log") {
+			t.Errorf("it has set its log aside:\n%s", said)
+		}
+		stopAll(a, b, c)
+	})
+}
+
+// openByID opens nodes that name each other, and returns them ascending by ID. They do not run yet.
+func (r *rig) openByID(count int, more ...option) (nodes []*node) {
+	r.Helper()
+	for i := 1; i <= count; i++ {
+		n, err := r.open(i, more...)
+		if err != nil {
+			r.Fatal(err)
+		}
+		nodes = append(nodes, n)
+	}
+	slices.SortFunc(nodes, func(a, b *node) int { return cmp.Compare(a.ID(), b.ID()) })
+	return nodes
+}
+
+// TestFoundersNeedNotReachAll: nodes that reach each other found the cluster, whichever other
+// links are cut (I19).
+func TestFoundersNeedNotReachAll(t *testing.T) {
+	for name, test := range map[string]struct {
+		peers []int
+		cut   [][2]int // one way, by the order of IDs
+	}{
+		"the lowest ID reaches both others": {[]int{1, 2, 3}, [][2]int{{1, 2}}},
+		"the lowest ID reaches too few":     {[]int{1, 2, 3, 4}, [][2]int{{0, 2}, {0, 3}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				nodes := r.openByID(len(test.peers), secure, peers(test.peers...))
+				for _, c := range test.cut {
+					r.net.Cut(ip(nodes[c[0]].i), ip(nodes[c[1]].i))
+				}
+				for _, n := range nodes {
+					n.run()
+				}
+				defer stopAll(nodes...)
+				r.until(40*time.Second, "a cluster", nodes[1].isReady)
+				r.net.Heal()
+				for _, n := range nodes {
+					r.until(10*time.Second, "the rest joins", n.isReady)
+				}
+				r.sameState(nodes...)
+			})
+		})
+	}
+}
+
+// TestFounderLosesItsDisk: one of two founders loses its disk between its promise and the first
+// election. The other has a list of voters that can never elect, and gives it up (I19).
+func TestFounderLosesItsDisk(t *testing.T) {
+	bubble(t, func(r *rig) {
+		nodes := r.openByID(2, secure, peers(1, 2, 3))
+		r.net.Delay(ip(1), ip(2), 20*time.Millisecond)
+		for _, n := range nodes {
+			n.run()
+		}
+		r.until(20*time.Second, "the list of voters is written", nodes[0].IsMember)
+		nodes[1].kill()
+		if err := os.RemoveAll(r.dir(nodes[1].i)); err != nil {
+			r.Fatal(err)
+		}
+		r.net.Heal()
+		nodes[1] = r.start(nodes[1].i, secure, peers(1, 2, 3))
+		defer stopAll(nodes...)
+		r.until(40*time.Second, "a cluster", func() bool { return nodes[0].isReady() && nodes[1].isReady() })
+		nodes[1].put("one")
+		r.sameState(nodes...)
+	})
+}
+
+// TestFounderKeepsALeadersEntries: these entries may be committed, so a node that has them takes
+// part in no other founding, also if it has applied none (I19).
+func TestFounderKeepsALeadersEntries(t *testing.T) {
+	bubble(t, func(r *rig) {
+		nodes := r.openByID(2, peers(1, 2, 3))
+		r.net.Delay(ip(1), ip(2), 20*time.Millisecond)
+		for _, n := range nodes {
+			n.run()
+		}
+		r.until(20*time.Second, "the follower has entries", func() bool { return nodes[1].Raft.Status().LastIndex > 1 })
+		nodes[0].kill()
+		nodes[0] = r.start(3, peers(1, 2, 3))
+		defer stopAll(nodes...)
+		time.Sleep(time.Minute)
+		if id := nodes[0].Status().Cluster.ID; id != "" || !nodes[1].IsMember() {
+			r.Errorf("the follower has given up its log; the new node is in cluster %q", id)
+		}
+	})
+}
