@@ -25,10 +25,10 @@ const (
 	cleanupInterval  = 5 * time.Second
 )
 
-// ErrAutopilot says that settings of the autopilot make no sense.
+// ErrAutopilot says that the autopilot's settings are out of range.
 var ErrAutopilot = errors.New("bad autopilot settings")
 
-// AutopilotOf are the settings of a state.
+// AutopilotOf returns the autopilot's settings in a state.
 func AutopilotOf(v *fsm.View) model.Autopilot {
 	a := model.Autopilot{DeadAfterSeconds: int64(defaultDeadAfter / time.Second), MinQuorum: defaultMinQuorum}
 	if r, ok := v.Record(model.RecordAutopilot, autopilotRecord); ok {
@@ -37,7 +37,7 @@ func AutopilotOf(v *fsm.View) model.Autopilot {
 	return a
 }
 
-// Autopilot are the settings as this node knows them.
+// Autopilot returns the settings in this node's state.
 func (ms *membership) Autopilot() model.Autopilot { return AutopilotOf(ms.opts.Machine.View()) }
 
 // SetAutopilot changes the settings, in the name of who. Errors: ErrAutopilot,
@@ -61,8 +61,8 @@ func (ms *membership) SetAutopilot(ctx context.Context, who model.Actor, a model
 	return err
 }
 
-// cleanUp removes a member that has been gone for long, if that is wanted. How long it is gone
-// this leader knows only since it leads, so a new leader counts from zero.
+// cleanUp removes one member that has been dead for long, if the settings allow it. Each new leader
+// counts that time from zero.
 func (l *duties) cleanUp(ctx context.Context) {
 	a, cfg := l.Autopilot(), l.Configuration()
 	alive := l.noteGone(cfg)
@@ -82,11 +82,11 @@ func (l *duties) cleanUp(ctx context.Context) {
 			l.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
 				"node", s.ID, "address", s.Address, "gone_for", time.Since(since).Round(time.Second))
 		}
-		return // one at a time: the next look is at what is left
+		return // one at a time: cfg is out of date
 	}
 }
 
-// noteGone takes down who is gone, and returns those that are there.
+// noteGone records since when members are dead, and returns the live ones.
 func (l *duties) noteGone(cfg consensus.Configuration) (alive []consensus.Server) {
 	for _, s := range cfg.Servers {
 		if l.peers.IsAlive(s.ID) {
@@ -99,9 +99,8 @@ func (l *duties) noteGone(cfg consensus.Configuration) (alive []consensus.Server
 	return alive
 }
 
-// mayCleanUp says why a dead member must stay, "" if it need not: too few voters
-// would be left, those that are there would be no quorum, or somebody is catching
-// up, with a snapshot perhaps, and may count on it.
+// mayCleanUp returns why a dead member must stay, or "": too few voters would be left, the live ones
+// would have no quorum, or a node is still catching up.
 func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s consensus.Server, a model.Autopilot, alive []consensus.Server) string {
 	voters, there := 0, 0
 	for _, o := range cfg.Servers {
@@ -144,10 +143,9 @@ func (l *duties) removeDead(ctx context.Context, cfg consensus.Configuration, s 
 	return err == nil && l.Context().Err() == nil
 }
 
-// Promotion of a node that follows without a vote. It gets its vote when it has
-// answered twice in a row, at the address that it is to vote from, that it has
-// all but the last few entries: a mistyped address never counts as a voter. Before that,
-// the member that it replaces is removed.
+// A new member gets its vote when it has reported twice in a row that it has caught up. The leader
+// asks at the member's Raft address, so a mistyped address never becomes a voter. The member that it
+// replaces is removed first.
 const (
 	promoteInterval = 150 * time.Millisecond
 	promoteChecks   = 2

@@ -18,12 +18,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// dialTime bounds opening a connection. The longer one attempt goes on, the longer
-// TCP waits to knock again, also when the way is open by then.
+// dialTime is the timeout for opening a connection. It is short because TCP backs off: a new attempt
+// finds a restored link sooner.
 const dialTime = 2 * time.Second
 
-// connect makes the parts of the node, each with what it needs of the others. Some need each other's
-// answers; they ask for them from Run on, when all are there.
+// connect creates the parts of the node and wires them. Some depend on each other; they call each
+// other only from Run on.
 func (n *Node) connect(listeners []net.Listener) error {
 	known := func(host string) bool { return n.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTime}
@@ -68,7 +68,7 @@ func (n *Node) connect(listeners []net.Listener) error {
 	return n.openOffline()
 }
 
-// facts are what this node always says of itself.
+// facts returns the part of this node's gossip metadata that never changes.
 func (n *Node) facts() gossip.Meta {
 	m := gossip.Meta{ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows()}
 	if !n.opts.NonVoter {
@@ -103,8 +103,8 @@ type offlineLedger struct {
 	peers *peers.Peers
 }
 
-// HasQuorum implements offline.Ledger. A node that has just come back does not know yet
-// which claims live, so it brings nothing in before it is in step.
+// HasQuorum implements offline.Ledger. A node that has just reconnected does not know the live claims,
+// so it merges nothing until it has caught up.
 func (l offlineLedger) HasQuorum() bool { return l.Raft.HasQuorum() && !l.peers.IsBehind() }
 
 // HasMember implements offline.Ledger.
@@ -137,8 +137,8 @@ func (p offlinePeers) Swap(ctx context.Context, address string, all []byte) ([]b
 	return p.client.Call(ctx, address, transport.KindOverlays, all)
 }
 
-// listen begins to gossip on packets, unless that is nil, and works out which address the others are
-// told. listeners is how many TCP ports are open.
+// listen starts gossip, unless packets is nil, and determines the advertised address. listeners is the
+// number of open TCP ports.
 func (n *Node) listen(packets net.PacketConn, listeners int) error {
 	if packets == nil {
 		n.Peers.Listen(nil, n.mux.Addr().String())
@@ -201,8 +201,8 @@ func (n *Node) otherRaftBind() string {
 	return n.opts.RaftBind
 }
 
-// advertised is the raft address for others: what was asked for, else the address
-// where this node takes it, with gossip's host if that is bound to any.
+// advertised returns the Raft address for other nodes: the configured one, else the listener's. A
+// wildcard host is replaced by gossip's.
 func (n *Node) advertised(address, gossip string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

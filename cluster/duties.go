@@ -13,9 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// duties are what the leader does for the members by itself. One goroutine does it all, one
-// thing after the other; each of them has a time within which it ends. What people and new nodes ask
-// for is done in between: see membership.turn.
+// duties are the changes that the leader makes by itself. One goroutine runs them in turn, each with a
+// timeout. Requests of operators and new nodes run in between: see membership.turn.
 type duties struct {
 	leader
 
@@ -23,13 +22,13 @@ type duties struct {
 	checks map[model.NodeID]int
 	// absent is since when members with the name of a new one do not answer.
 	absent map[model.NodeID]time.Time
-	// gone is since when members are gone.
+	// gone is since when each dead member has been dead.
 	gone map[model.NodeID]time.Time
 	// better is since when another voter reaches more of the others than this node.
 	better time.Time
 }
 
-// lead is a duty of the leader.
+// lead runs the duties until the term ends.
 func (ms *membership) lead(t *consensus.Term) {
 	l := duties{
 		leader: leader{ms, t},
@@ -58,10 +57,9 @@ func (ms *membership) lead(t *consensus.Term) {
 	}
 }
 
-// Command versions. The state says which one every member knows; nothing newer is
-// proposed, because a member that does not know a command has to stop. The leader
-// raises it when all members say that they know more. So a cluster of old and new
-// nodes works as an old one, and becomes a new one when the last node is new.
+// The state holds the command version that all members know. Nothing newer is proposed, because a
+// member must stop at an unknown command. The leader raises the version when the last member is
+// upgraded.
 
 // versionsInterval is how often the leader looks at what the members know.
 const versionsInterval = 500 * time.Millisecond
@@ -73,8 +71,7 @@ type memberVersion struct {
 	commands      uint32 // 0 = not known
 }
 
-// memberVersions is what all members can apply, by ID: as they say themselves, or as
-// they said when they were last there.
+// memberVersions returns the version that each member reported last.
 func (ms *membership) memberVersions() []memberVersion {
 	cfg, _ := ms.raft.Configuration()
 	view := ms.opts.Machine.View()
@@ -108,9 +105,9 @@ func (ms *membership) commonVersion() uint32 {
 	return common
 }
 
-// raiseVersion raises what may be proposed when all members know more.
+// raiseVersion raises the cluster's command version when all members know a newer one.
 func (l *duties) raiseVersion(ctx context.Context) {
-	// No member may come in between the look and the word.
+	// No member may join between the check and the proposal.
 	l.turn.Lock()
 	defer l.turn.Unlock()
 	have, common := l.opts.Machine.View().MinVersion(), l.commonVersion()
@@ -130,7 +127,7 @@ func (l *duties) raiseVersion(ctx context.Context) {
 	}
 }
 
-// Before a node stops, another one leads, and the nodes that stay can go on.
+// A leader hands over before it stops, so that the other nodes need no election timeout.
 
 // handOver has another node lead before this one stops.
 func (ms *membership) handOver(ctx context.Context) {
@@ -140,7 +137,7 @@ func (ms *membership) handOver(ctx context.Context) {
 	ms.raft.HandOver(ctx)
 }
 
-// handOverTime bounds it.
+// handOverTime is the timeout of handOver.
 const handOverTime = 4 * time.Second
 
 // awaitNextVoters waits until recently added nodes have their votes, if the remaining voters would have
@@ -197,7 +194,7 @@ const (
 	balanceTime = 4 * time.Second
 )
 
-// balance has a voter lead that reaches more of the others than this node, if there is one.
+// balance transfers leadership to a voter that reaches more voters than this node, if there is one.
 func (l *duties) balance(ctx context.Context) {
 	better := l.peers.BetterPlaced()
 	if better == "" {

@@ -13,8 +13,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Examination is what another member answered when it was asked how it is, or why
-// it did not.
+// Examination is another member's health report, or the error of asking for it.
 type Examination struct {
 	ID   model.NodeID
 	Name string
@@ -25,12 +24,11 @@ type Examination struct {
 	Err  error
 }
 
-// errNoAddress says that nobody knows where a member is.
+// errNoAddress says that a member's address is not known.
 var errNoAddress = errors.New("it is not known where it is")
 
-// Examine asks all other members, also those that gossip does not see, how they
-// are, and waits for their answers until ctx ends. They are ordered by name. body is
-// for their Options.Examine.
+// Examine asks all other members for their health, including those that gossip does not see, and waits
+// until ctx ends at most. body is passed to their Options.Examine. The results are ordered by name.
 func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	var (
 		mu  sync.Mutex // guards out
@@ -39,7 +37,7 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	)
 	for _, p := range n.ListPeers() {
 		if p.Self || !p.Member() && !p.Alive || n.IsOtherGeneration(p.ID) {
-			continue // one of another generation refuses to answer, and is said so
+			continue // a node of another generation would refuse; Status reports it
 		}
 		wg.Go(func() {
 			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.Member() && n.IsRemoved(p.ID), Err: errNoAddress}
@@ -64,15 +62,14 @@ func (n *Node) answerExamine(ctx context.Context, body []byte) ([]byte, error) {
 	return n.opts.Examine(ctx, body)
 }
 
-// Reach says how this node reaches another one. The errors are nil where it does.
-// GossipTCP is only tried where Raft has another address.
+// Reach holds the results of probing another node; nil means reachable. GossipTCP is probed only if it
+// differs from Raft's address.
 type Reach struct {
 	Peer                          model.Peer
 	RaftTCP, GossipTCP, GossipUDP error
 }
 
-// probeTime bounds one connection, probePings are sent of which one must be
-// answered.
+// probeTime is the timeout of the probes. One of probePings pings must be answered.
 const (
 	probeTime  = 3 * time.Second
 	probePings = 3
@@ -81,8 +78,7 @@ const (
 // ErrNoPong says that no ping over udp was answered.
 var ErrNoPong = errors.New("no answer to a ping")
 
-// ReachPeers tries all ways to all other members: a connection that is hung up
-// at once, and gossip's pings.
+// ReachPeers probes all other members, with a TCP connection and with gossip's pings.
 func (n *Node) ReachPeers(ctx context.Context) []Reach {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
@@ -124,21 +120,18 @@ func knock(ctx context.Context, address string) error {
 	return c.Close()
 }
 
-// Objection is a voter's refusal of what it was asked about.
+// Objection is a voter's refusal in AskVoters.
 type Objection struct {
 	Node model.NodeID
 	Name string
 	Text string
 }
 
-// askTime bounds asking the voters. One that does not answer within it counts
-// as not there.
+// askTime is the timeout of AskVoters.
 const askTime = 5 * time.Second
 
-// AskVoters asks every other voter that gossip sees whether it could go along
-// with body, by its Options.Question, and returns the objections, by name. A
-// voter that cannot be reached or does not answer has none: what it is asked
-// about must not wait for a node that is gone.
+// AskVoters passes body to Options.Question of every other live voter, and returns the objections,
+// ordered by name. A voter that does not answer has none, because a dead node must not block a change.
 func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()

@@ -17,9 +17,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// What JoinAt may have to refuse.
+// The errors of JoinAt.
 var (
-	// ErrJoinSelf says that a node was told to join at itself.
+	// ErrJoinSelf says that a node was asked to join its own address.
 	ErrJoinSelf = errors.New("that is this node's own address; name another node's port between nodes")
 	// ErrIsMemberOf says that a node has a cluster already.
 	ErrIsMemberOf = errors.New("this node is a member of a cluster already; to change it, stop the node and start it with an empty data folder")
@@ -27,13 +27,10 @@ var (
 	ErrWasRemoved = errors.New("this node was removed from its cluster; stop it and start it with an empty data folder")
 )
 
-// JoinAt has this node, which waits for a cluster, join the one of the node whose
-// port between nodes is at address, and returns when it is a member. A member
-// that lost the others' trust gets a new certificate. It reports what it did in
-// words, and may be repeated. text is that of a join token; it may be empty
-// in an open cluster. Errors:
-// ErrJoinSelf, ErrIsMemberOf, ErrWasRemoved, ErrRefused with the other side's
-// words, and the reasons of package pki.
+// JoinAt joins the cluster of the node at address, and returns what it did once this node is a member.
+// A member whose certificate is no longer trusted gets a new one. The call may be repeated. text is a
+// join token, or empty if none is needed. Errors: ErrJoinSelf, ErrIsMemberOf, ErrWasRemoved,
+// ErrRefused with the other node's reason, and those of package pki.
 func (ms *membership) JoinAt(ctx context.Context, address, text string) (string, error) {
 	var token *pki.Token
 	if text != "" {
@@ -98,11 +95,10 @@ var (
 	ErrClusterInSight = errors.New("this node has no cluster, and one of its peers has")
 )
 
-// Admit lets one node join that answers at an address, within the next hour, and says what it
-// did. A node that waits for a cluster founds one first: somebody has to begin where nodes
-// have nothing to know each other by. Given a member's ID or name, it takes down that this
-// node belongs here. Errors: ErrAdmitAddress, ErrClusterInSight, ErrAmbiguous, and those of
-// enrol.CA.AdmitAddress.
+// Admit lets the node at an address join within the next hour, and returns what it did. A node without
+// a cluster founds one first, because nodes that share no secret cannot found one together. Given a
+// member's ID or name, Admit confirms that member instead. Errors: ErrAdmitAddress, ErrClusterInSight,
+// ErrAmbiguous, and those of enrol.CA.AdmitAddress.
 func (ms *membership) Admit(ctx context.Context, who model.Actor, address string) (string, error) {
 	if _, err := netip.ParseAddrPort(address); err != nil {
 		id, err := ms.FindPeer(address)
@@ -122,7 +118,7 @@ func (ms *membership) Admit(ctx context.Context, who model.Actor, address string
 	return founded + did, err
 }
 
-// foundAlone has a node that waits found a cluster, unless it sees one.
+// foundAlone founds a cluster of one, unless this node or a peer has a cluster.
 func (ms *membership) foundAlone(ctx context.Context) (did string, err error) {
 	if !ms.isEmpty() {
 		return "", nil
@@ -143,13 +139,11 @@ func (ms *membership) foundAlone(ctx context.Context) (did string, err error) {
 	return "this node has founded a cluster; ", nil
 }
 
-// finishTime is how long a node that leaves gets to finish what it is sending: as long
-// as a claim lives.
+// finishTime is how long a leaving node may take to finish its notifications: the lifetime of a claim.
 const finishTime = 10 * time.Second
 
-// MayLeave is an error if this node cannot leave its cluster now. force: although the
-// others would have no quorum. Errors: ErrNotMember, ErrRefused with the reason and what
-// to do.
+// MayLeave returns an error if this node cannot leave its cluster now. force allows it even if the
+// others lose their quorum. Errors: ErrNotMember, ErrRefused with the reason and what to do.
 func (ms *membership) MayLeave(force bool) error {
 	cfg, _ := ms.raft.Configuration()
 	self, _ := cfg.Find(ms.self)
@@ -171,10 +165,9 @@ func (ms *membership) MayLeave(force bool) error {
 	return nil
 }
 
-// Leave takes this node out of its cluster and says what was done. The others take over
-// its turns and the leadership before, and what it is sending is settled, so that nobody
-// is notified twice. On an error the node is a member as before. Errors: those of
-// MayLeave, *NoQuorumError.
+// Leave removes this node from its cluster and returns what it did. It first finishes its
+// notifications and hands over leadership, so that no receiver is notified twice. On an error the node
+// stays a member. Errors: those of MayLeave, *NoQuorumError.
 func (ms *membership) Leave(ctx context.Context, force bool) (did string, err error) {
 	if err := ms.MayLeave(force); err != nil {
 		return "", err

@@ -20,8 +20,7 @@ import (
 	"tocsin/store"
 )
 
-// Options say how a node is made. Fields without a word on their default are
-// needed.
+// Options configure a node. A field that names no default is required.
 type Options struct {
 	// DataDir is the folder for the node's identity and its raft folder. It
 	// must exist and be used by one process at a time.
@@ -39,7 +38,7 @@ type Options struct {
 	// gossip, which works without. Empty switches clustering off: one voter, no
 	// gossip, Raft on a free loopback port.
 	GossipBind string
-	// GossipAdvertise is IP:port as told to others. Default: found out.
+	// GossipAdvertise is the advertised IP:port. Default: detected.
 	GossipAdvertise string
 	// Peers are host:port of the other nodes; this node may be among them.
 	// Package founding says how they make a cluster.
@@ -50,14 +49,13 @@ type Options struct {
 	// NonVoter: follow the cluster, never vote.
 	NonVoter bool
 
-	// RaftBind is another host:port, which the other nodes are told to use for all
-	// but gossip. GossipBind takes that as well, for nodes that have not heard of
-	// it. Default: GossipBind alone.
+	// RaftBind is a second host:port, advertised for all traffic but gossip. GossipBind still accepts
+	// that traffic, for nodes that know only that address. Default: none.
 	RaftBind string
-	// RaftAdvertise is host:port as told to others. Default: the gossip address, or
-	// its host and the port of RaftBind.
+	// RaftAdvertise is the advertised host:port. Default: the gossip address, or its host with the
+	// port of RaftBind.
 	RaftAdvertise string
-	// APIAddress is the host:port or URL of the HTTP API, as told to others.
+	// APIAddress is the advertised host:port or URL of the HTTP API.
 	APIAddress string
 
 	// Gossip are the timings of the --cluster.* flags; zero fields take
@@ -69,8 +67,8 @@ type Options struct {
 	// delivery history are kept. Default 120 h.
 	Retention time.Duration
 
-	// Question answers AskVoters of another node: an error is the objection
-	// that it is told. Nil has none. It must return soon after ctx ends.
+	// Question answers another node's AskVoters; an error is an objection. Nil never objects. It must
+	// return soon after ctx ends.
 	Question func(ctx context.Context, body []byte) error
 
 	// Examine answers another node's Examine. Nil refuses. It must return soon
@@ -85,9 +83,8 @@ type Options struct {
 	Registerer prometheus.Registerer // nil: no metrics
 	// Now is the machine's wall clock; default time.Now. Only Node.Now reads it.
 	Now func() time.Time
-	// Elapsed is the time on a clock that nobody sets, counting what the
-	// machine slept: clock.SinceBoot. Default: the monotonic clock of package
-	// time, which may not count that.
+	// Elapsed is a monotonic clock that includes the time the machine was suspended: clock.SinceBoot.
+	// Default: that of package time, which may not include it.
 	Elapsed func() time.Duration
 
 	Security   Security
@@ -128,8 +125,8 @@ func (o *Options) fill() error {
 	return o.Timing.Fill()
 }
 
-// Security says how the nodes know each other. The zero value is that of nodes whose
-// configuration has nothing to steal: their addresses decide who may join.
+// Security configures how nodes authenticate each other. With the zero value, addresses alone decide
+// who may join.
 type Security struct {
 	// JoinToken lets this node into a closed cluster, or founds one; nil: none.
 	JoinToken *pki.Token
@@ -138,9 +135,7 @@ type Security struct {
 	// OverInjected switches TLS on over injected transports, too, which have
 	// none otherwise. For tests.
 	OverInjected bool
-	// Proofs are what the version that runs and this node's own file have to prove
-	// themselves with; nil where that is not loaded yet. It answers at once, and may
-	// be called from several goroutines. The field nil: there is nothing to prove.
+	// Proofs is enrol.Options.Proofs.
 	Proofs func() (active, file *Proof)
 }
 
@@ -149,7 +144,7 @@ func (o *Options) wantsTLS() bool {
 	return o.Transports.Stream == nil || o.Security.OverInjected
 }
 
-// What callers of a Node meet of the errors and options of its parts.
+// The errors of the parts, as a Node returns them.
 var (
 	ErrNoQuorum       = consensus.ErrNoQuorum
 	ErrOutcomeUnknown = consensus.ErrOutcomeUnknown
@@ -176,7 +171,7 @@ var (
 	ErrTooManyAdmitted = enrol.ErrTooManyAdmitted
 )
 
-// The same of their types.
+// The types of the parts that a Node's callers use.
 type (
 	// NoQuorumError is ErrNoQuorum with what a client can do about it.
 	NoQuorumError = consensus.NoQuorumError
@@ -184,9 +179,9 @@ type (
 	TooNewError = consensus.TooNewError
 	// Timing bounds elections, claims and faults.
 	Timing = consensus.Timing
-	// DiskFaults stands before every write, for tests.
+	// DiskFaults is called before every write, for tests.
 	DiskFaults = consensus.DiskFaults
-	// Proof is what a configuration has that shows who has it.
+	// Proof holds the secrets by which nodes prove that they have a configuration.
 	Proof = enrol.Proof
 )
 

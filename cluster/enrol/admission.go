@@ -29,9 +29,8 @@ type newcomer struct {
 	sealed   sealed
 }
 
-// admitWithoutToken decides whether a node without a token and without a certificate may have a
-// certificate. how is the reason, by what this node proves in turn. Errors: *notKnownError,
-// pki.ErrTokenNeeded.
+// admitWithoutToken decides whether a node with neither token nor certificate may join. how is the
+// reason; by is what this node proves in return. Errors: *notKnownError, pki.ErrTokenNeeded.
 func (d *door) admitWithoutToken(ctx context.Context, c newcomer) (by proving, how string, err error) {
 	switch d.JoinPolicy().Require {
 	case model.RequireNothing:
@@ -88,8 +87,8 @@ func (d *door) lacking(ctx context.Context, c newcomer, known bool, of int) erro
 	return e
 }
 
-// compare counts the secrets that a node knows of the configuration that runs or, if it
-// is about to be replaced, of this node's own file. by proves the same ones.
+// compare counts the secrets that a newcomer knows: of the active configuration, or of this node's own
+// file, which may be about to replace it. by proves the same secrets.
 func (d *door) compare(c newcomer) (by proving, known, of int) {
 	if key := c.conn.agreed; key != nil {
 		by = proving{key: key, passwords: true, guesses: d.guesses}
@@ -177,13 +176,11 @@ func (d *door) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey, err
 	return key, nil
 }
 
-// Why a newcomer is refused, in words that are right on both sides: members log them and
-// show them in their status, the newcomer shows them in its own. Only the kind goes over
-// the line.
+// Members and newcomers show the same text for a refusal, in their logs and their status. Only its
+// kind is sent.
 
-// lack is what a refused newcomer lacks. It is told which, and never how near it was: who
-// guesses secrets must not learn that some of them were right. That all of them were, it
-// knows by then, because members prove theirs in turn.
+// lack is the kind of a refusal. It never includes a count: an attacker must not learn that some
+// guesses were right. That all were right is no secret, because members then prove theirs.
 type lack string
 
 const (
@@ -222,7 +219,7 @@ func (e *notKnownError) Next() string {
 	}
 }
 
-// plainAddress is an address that a stranger has given, for a person who copies a command.
+// plainAddress sanitises an untrusted address, because operators copy it into a command.
 func plainAddress(s string) string {
 	if a, err := netip.ParseAddrPort(s); err == nil && a.Addr().Zone() == "" {
 		return a.String()
@@ -238,10 +235,9 @@ type refusedNode struct {
 }
 
 const (
-	// refusedFor is how long a refused node is named after it has asked. It asks again
-	// within seconds.
+	// refusedFor is how long the status lists a refused node. Such a node retries within seconds.
 	refusedFor = 30 * time.Second
-	// maxRefused bounds those that are named.
+	// maxRefused bounds that list.
 	maxRefused = 8
 )
 
@@ -251,7 +247,7 @@ type refusedNodes struct {
 	at map[string]refusedNode
 }
 
-// add takes down that a newcomer was refused.
+// add records that a newcomer was refused.
 func (r *refusedNodes) add(c newcomer, err error) {
 	one := refusedNode{id: c.question.Node, at: time.Now()}
 	one.Address = plainAddress(c.question.Address)
@@ -271,7 +267,7 @@ func (r *refusedNodes) add(c newcomer, err error) {
 	}
 }
 
-// forget drops what is old. r.mu is held.
+// forget drops expired entries. r.mu is held.
 func (r *refusedNodes) forget() {
 	for address, one := range r.at {
 		if time.Since(one.at) > refusedFor {
@@ -280,7 +276,7 @@ func (r *refusedNodes) forget() {
 	}
 }
 
-// list has them by address, without those that another member has let in since.
+// list returns the refused nodes ordered by address, except those that have joined since.
 func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.RefusedNode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -294,7 +290,7 @@ func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.Refus
 	return all
 }
 
-// Refused are the nodes that were refused lately.
+// Refused returns the nodes that were refused recently.
 func (ca *CA) Refused() []model.RefusedNode {
 	cfg, _ := ca.opts.Raft.Configuration()
 	return ca.refused.list(cfg.Has)

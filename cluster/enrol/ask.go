@@ -14,10 +14,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// How this node enrols. It knows the right cluster from a wrong one because the other side
-// must prove as much as this one does: that it knows the join token, or most secrets of
-// this node's configuration. Where there is neither, it believes the peers that it was
-// given.
+// The client side of enrolment. The member must prove the same as this node: the join token, or most
+// secrets of the configuration. That keeps a node out of the wrong cluster. With neither, the node
+// trusts its configured peers.
 
 // enrolTime bounds enrolling at one member.
 const enrolTime = 5 * time.Second
@@ -40,7 +39,7 @@ func (ca *CA) NeedsCertificate(sees model.ClusterID) bool {
 	case own != "":
 		return has != own
 	default:
-		// It was to be a member of another cluster, and never was.
+		// Its certificate may be of a cluster that it never joined.
 		return sees != "" && has != sees && !ca.opts.Identity.Get().Member
 	}
 }
@@ -102,7 +101,7 @@ func (ca *CA) Enrol(ctx context.Context, address string, token *pki.Token) error
 	return ca.adopt(g, a.Grant.Members, token, address)
 }
 
-// dialEnrol opens a connection that this node can ask on.
+// dialEnrol opens an enrolment connection, and returns the function that closes it.
 func (ca *CA) dialEnrol(ctx context.Context, address string) (*enrolConn, func(), error) {
 	c, err := ca.opts.Dialer.Connect(ctx, address, transport.ProtocolEnrol)
 	if err != nil {
@@ -122,8 +121,8 @@ func (ca *CA) dialEnrol(ctx context.Context, address string) (*enrolConn, func()
 	return e, func() { stop(); _ = c.Close() }, nil
 }
 
-// ask says q and hears the answer. known: the other side has proven the same as this one.
-// Errors: errEnrolRefused, a *notKnownError with it, transport.ErrOtherCluster.
+// ask sends q and reads the answer. known reports whether the other side has proven the same as this
+// one. Errors: errEnrolRefused, which may wrap a *notKnownError, and transport.ErrOtherCluster.
 func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool, err error) {
 	if by.token != nil {
 		q.Token = by.token.ID.String()
@@ -145,7 +144,7 @@ func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool,
 	return a, e.knows(s, by), nil
 }
 
-// checkGrant looks at what this node was given before it believes any of it.
+// checkGrant verifies a grant before this node uses any of it.
 func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, token *pki.Token) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
@@ -164,8 +163,7 @@ func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, tok
 	if _, err := bundle.Vet(e.tls.PeerCertificates, vetting); err != nil {
 		return pki.Grant{}, err
 	}
-	// Who knows the cluster already believes no other authority only because it
-	// was told to; a token may tell it.
+	// A node that knows its cluster accepts another authority only with a token.
 	if token == nil && ca.cluster() != "" && pinned.Cluster() == cluster {
 		if _, err := pinned.Vet(e.tls.PeerCertificates, vetting); err != nil {
 			return pki.Grant{}, err
@@ -185,7 +183,7 @@ func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, tok
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil
 }
 
-// adopt takes over what this node was given.
+// adopt saves a verified grant and starts to use it.
 func (ca *CA) adopt(g pki.Grant, members []string, token *pki.Token, from string) error {
 	if err := ca.opts.Trust.Adopt(g); err != nil {
 		return fmt.Errorf("keep the certificate: %w", err)
@@ -207,15 +205,15 @@ func (ca *CA) adopt(g pki.Grant, members []string, token *pki.Token, from string
 	return nil
 }
 
-// HasNoCertificate reports whether this node has no certificate yet, so that no other
-// would speak with it.
+// HasNoCertificate reports whether this node has no certificate yet, so that members refuse its
+// connections.
 func (ca *CA) HasNoCertificate() bool {
 	return ca.opts.Trust != nil && !ca.opts.Trust.External() && ca.opts.Trust.Cluster() == ""
 }
 
-// GossipKeys are those to speak with, the one in use first: those of the state, else those
-// that were handed out. A node that has none yet speaks with nobody, under a key of its
-// own; if it founds a cluster, that is the cluster's.
+// GossipKeys returns the gossip keys, the primary one first: from the state, else from the grant. A
+// node with neither uses a key of its own (shared is false), which becomes the key of a cluster that it
+// founds.
 func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	ring, _ := ca.gossipRing()
 	if len(ring.Items) == 0 {
@@ -236,7 +234,7 @@ func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	return keys, true
 }
 
-// UseGossipKeys has gossip speak with the keys of now.
+// UseGossipKeys passes the current keys to gossip.
 func (ca *CA) UseGossipKeys() {
 	if ca.opts.Trust == nil {
 		return
@@ -267,8 +265,8 @@ func (ca *CA) certificateAt(ctx context.Context, address, protocol string) (*x50
 	return s.PeerCertificates[0], nil
 }
 
-// Identify reads off its certificate which node is at an address. One of another cluster
-// sees this node's as well, and says that it refuses it.
+// Identify reads the node and cluster ID from the certificate at an address. A node of another cluster
+// logs this as a refused connection.
 func (ca *CA) Identify(ctx context.Context, address string) (model.NodeID, model.ClusterID) {
 	ctx, cancel := context.WithTimeout(ctx, enrolTime)
 	defer cancel()
@@ -283,8 +281,8 @@ func (ca *CA) Identify(ctx context.Context, address string) (model.NodeID, model
 	return name.Node, name.Cluster
 }
 
-// AskWho asks who the node at an address is. trusted: it has shown that it belongs to this one, or has
-// to be believed because there is nothing to prove.
+// AskWho asks who the node at an address is. trusted reports whether it has proven the same token or
+// configuration, or there is nothing to prove.
 func (ca *CA) AskWho(ctx context.Context, address string) (who founding.Node, trusted bool, err error) {
 	e, closeConn, err := ca.dialEnrol(ctx, address)
 	if err != nil {

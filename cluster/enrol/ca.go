@@ -34,7 +34,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Options say how a CA is made. All fields are needed, unless they say otherwise.
+// Options configure a CA. All fields are required unless they say otherwise.
 type Options struct {
 	Self     model.NodeID
 	Name     string // for people
@@ -45,9 +45,9 @@ type Options struct {
 	HasPeers bool
 	// JoinToken lets this node into a closed cluster, or founds one; may be nil.
 	JoinToken *pki.Token
-	// Proofs are what the version that runs and this node's own file have to prove
-	// themselves with; nil where that is not loaded yet. It answers at once, and may
-	// be called from several goroutines. The field nil: there is nothing to prove.
+	// Proofs returns the proofs of the active configuration and of this node's own file; each is nil
+	// until it is loaded. It must not block, and may be called from several goroutines. If the field
+	// is nil, there is nothing to prove.
 	Proofs func() (active, file *Proof)
 
 	// Trust is nil where there is no TLS. Then nobody enrols.
@@ -72,7 +72,7 @@ type Others interface {
 	Gossip() *gossip.Gossip
 	// Members are the nodes that were heard of, dead ones included.
 	Members() []gossip.Member
-	// Address is where a node says that it is, this one included; "" if it is not heard of.
+	// Address returns a node's advertised address, "" if it is not known.
 	Address(id model.NodeID) string
 	// IsOwnAddress reports whether this node listens at an address.
 	IsOwnAddress(address string) bool
@@ -108,7 +108,7 @@ type CA struct {
 
 	mu      sync.Mutex     // guards the rest
 	founder *pki.Authority // of the cluster that is being founded
-	speaks  pki.Report     // the gossip keys that this node goes by
+	speaks  pki.Report     // the gossip keys that this node uses
 }
 
 // New makes a CA. Nothing runs before Run.
@@ -154,14 +154,14 @@ func (ca *CA) Run(ctx context.Context) {
 // AnswerKeys is this node's answer to transport.KindKeys.
 func (ca *CA) AnswerKeys() ([]byte, error) { return json.Marshal(ca.ownKeys()) }
 
-// trustMetrics tell when certificates end, and how many were refused.
+// trustMetrics report when certificates expire, and how many connections were refused.
 type trustMetrics struct {
 	ca      *CA
 	expiry  *prometheus.Desc
 	refused *prometheus.Desc
 }
 
-// Metrics are those of certificates, for a registry.
+// Metrics returns the collector of the certificate metrics.
 func (ca *CA) Metrics() prometheus.Collector {
 	return &trustMetrics{
 		ca: ca,

@@ -15,14 +15,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Enrolment is how a node gets its certificate: a protocol of its own on the port
-// between nodes, because it has none to show yet. What is said is JSON, so that a
-// newer node can say more, with proofs beside it that its sender knows the join token or
-// the secrets of the configuration.
+// Enrolment has its own protocol on the port between nodes, because a new node has no certificate yet.
+// Messages are JSON, so that newer nodes can add fields. Each carries proofs that its sender knows the
+// join token or the secrets of the configuration.
 
 const maxEnrolBytes = 64 << 10
 
-// The questions.
+// The kinds of requests.
 const (
 	enrolJoin = "join" // a newcomer asks a member
 	enrolForm = "form" // a founder asks another
@@ -32,7 +31,7 @@ const (
 	enrolAgree = "agree"
 )
 
-// enrolQuestion is what is asked.
+// enrolQuestion is a request.
 type enrolQuestion struct {
 	Kind string       `json:"kind"`
 	Node model.NodeID `json:"node"`
@@ -52,24 +51,24 @@ type enrolQuestion struct {
 	Grant    *enrolGrant        `json:"grant,omitempty"`
 }
 
-// enrolAnswer is what is answered: a refusal, or what was asked for.
+// enrolAnswer is a response or a refusal.
 type enrolAnswer struct {
 	Refused string `json:"refused,omitempty"`
 	Next    string `json:"next,omitempty"`  // what to do about it
 	Busy    bool   `json:"busy,omitempty"`  // asking later may help
 	Other   bool   `json:"other,omitempty"` // the node is of another cluster
-	// Lacks is what keeps a node out that has not shown that it belongs here.
+	// Lacks is set if the node is refused for lack of proof.
 	Lacks lack   `json:"lacks,omitempty"`
 	Node  string `json:"node,omitempty"`
 	Share []byte `json:"share,omitempty"`
 	// Who is the answer to enrolWho.
 	Who   *founding.Node `json:"who,omitempty"`
 	Grant *enrolGrant    `json:"grant,omitempty"`
-	// Request is a founder's for its certificate.
+	// Request is a founder's certificate request.
 	Request []byte `json:"request,omitempty"`
 }
 
-// enrolGrant is a certificate with what comes along.
+// enrolGrant is a certificate, with all else that a node needs to connect.
 type enrolGrant struct {
 	Certificate []byte   `json:"certificate"`
 	Bundle      [][]byte `json:"bundle"`
@@ -94,7 +93,7 @@ type enrolConn struct {
 	calledBack *bool
 }
 
-// openEnrol begins to talk on c, as the one that asks or the one that answers.
+// openEnrol wraps c, as the client (asks) or as the server.
 func openEnrol(c net.Conn, asks bool) (*enrolConn, error) {
 	s, ok := transport.Handshaken(c)
 	if !ok {
@@ -119,7 +118,7 @@ type sealed struct {
 	Shared [][]byte        `json:"shared,omitempty"`
 }
 
-// say sends v with what its sender can prove.
+// say sends v with the proofs of by.
 func (e *enrolConn) say(v any, by proving) error {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -140,7 +139,7 @@ func (e *enrolConn) say(v any, by proving) error {
 	return err
 }
 
-// hear receives into v, and gives what is needed to check the proof.
+// hear reads a message into v, and returns it with its unverified proofs.
 func (e *enrolConn) hear(v any) (sealed, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(e, head[:]); err != nil {

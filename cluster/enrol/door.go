@@ -18,8 +18,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The side that answers. Every member can sign certificates, because its state
-// has the authority's key; only that a token was used is the cluster's affair.
+// The server side of enrolment. Every member can sign certificates, because its state has the
+// authority's key. Only the use of a token needs a quorum.
 
 // maxEnrolling bounds the nodes that enrol here at a time; see transport.ConnLimit.
 const maxEnrolling = 64
@@ -27,7 +27,7 @@ const maxEnrolling = 64
 var (
 	errNoAuthority = errors.New("this node does not hold the cluster's authority yet")
 	errIsMember    = errors.New("a member has that ID already")
-	// errNoConfiguration says that there is nothing yet to know a newcomer by.
+	// errNoConfiguration says that this node cannot check a newcomer's proofs yet.
 	errNoConfiguration = errors.New("this node has loaded no configuration yet")
 )
 
@@ -91,8 +91,8 @@ func (d *door) answerEnrol(ctx context.Context, c net.Conn, strangers *transport
 	}
 }
 
-// hearNewcomer hears what a node wants, after it has agreed on a key with this one if they have
-// only passwords to prove.
+// hearNewcomer reads a node's request. If the nodes have only passwords to prove, they agree on a key
+// first.
 func (d *door) hearNewcomer(ctx context.Context, e *enrolConn) (from newcomer, err error) {
 	from.conn = e
 	if from.sealed, err = e.hear(&from.question); err != nil || from.question.Kind != enrolAgree {
@@ -122,7 +122,7 @@ func (d *door) answerNewcomer(ctx context.Context, from newcomer) error {
 	}
 }
 
-// refusalOf is what a node is told that is not let in.
+// refusalOf returns the answer to a refused node.
 func refusalOf(err error, busy bool) enrolAnswer {
 	if e, ok := errors.AsType[*notKnownError](err); ok {
 		return enrolAnswer{Lacks: e.lack}
@@ -130,7 +130,7 @@ func refusalOf(err error, busy bool) enrolAnswer {
 	return enrolAnswer{Refused: err.Error(), Next: pki.Next(err), Busy: busy, Other: errors.Is(err, pki.ErrOtherCluster)}
 }
 
-// maxSaid bounds what the log says in a stranger's words.
+// maxSaid bounds untrusted text in the log, in bytes.
 const maxSaid = 64
 
 func shorten(s string) string {
@@ -140,8 +140,8 @@ func shorten(s string) string {
 	return s[:maxSaid] + "…"
 }
 
-// tellWho says who this node is. Whoever asks could read that off the certificate as well;
-// proofs go only to a node that has shown its own.
+// tellWho answers enrolWho. The certificate shows who this node is anyway; proofs go only to a node
+// that has sent valid ones.
 func (d *door) tellWho(from newcomer) error {
 	by, _, _ := d.compare(from)
 	if from.question.Token != "" {
@@ -204,21 +204,22 @@ func (d *door) takeNewcomer(ctx context.Context, from newcomer) error {
 	return from.conn.say(enrolAnswer{Node: string(d.opts.Self), Grant: grant}, by)
 }
 
-// grant is what a node is given with its certificate.
+// grant adds the authorities, gossip keys and member addresses to a certificate.
 func (d *door) grant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *enrolGrant {
 	g := &enrolGrant{Certificate: c.Raw, Bundle: bundle.Raw(), Rev: rev}
 	g.Gossip, _ = d.gossipRing()
 	for _, m := range d.opts.Others.Members() {
-		if m.Alive && m.Address != "" && len(g.Members) < maxMembersTold {
+		if m.Alive && m.Address != "" && len(g.Members) < maxGrantMembers {
 			g.Members = append(g.Members, m.Address)
 		}
 	}
 	return g
 }
 
-const maxMembersTold = 16
+const maxGrantMembers = 16
 
-// mayJoin reports how a node may have a certificate, and what this node proves to it.
+// mayJoin decides whether a node gets a certificate. It returns what this node proves in return, and
+// the reason.
 func (d *door) mayJoin(ctx context.Context, from newcomer, node model.NodeID) (proving, string, error) {
 	if d.IsRemoved(node) {
 		return proving{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
@@ -243,8 +244,8 @@ func (d *door) mayJoin(ctx context.Context, from newcomer, node model.NodeID) (p
 	return by, how, err
 }
 
-// mayTakeID makes sure that a node gets the ID of a member only if it is that member,
-// which has lost its certificate, or if that one answers nowhere.
+// mayTakeID refuses a member's ID to a newcomer, unless it is that member and has lost its
+// certificate, or that member is unreachable.
 func (d *door) mayTakeID(ctx context.Context, from newcomer, node model.NodeID) error {
 	if !d.hasMember(node) {
 		return nil
@@ -261,8 +262,8 @@ func (d *door) hasMember(id model.NodeID) bool {
 	return !up || cfg.Has(id) // while Raft is down here, that is not known
 }
 
-// useToken takes down that a node joins with a token. A token that this node does
-// not know may have been made a moment ago at another.
+// useToken checks a join token and records its use. For an unknown token it catches up first, because
+// another node may just have created it.
 func (d *door) useToken(ctx context.Context, from newcomer, node model.NodeID) (*pki.TokenKey, error) {
 	q := from.question
 	if _, ok := d.admission(q.Token); !ok {
@@ -286,16 +287,16 @@ func (d *door) useToken(ctx context.Context, from newcomer, node model.NodeID) (
 			return nil, err
 		}
 		if own, _, _ := d.authorities(); a.Void(own) {
-			return nil, pki.ErrTokenVoid // the node would not believe this one
+			return nil, pki.ErrTokenVoid // the node would not trust this authority
 		}
 		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
-			return &key, nil // it comes again
+			return &key, nil // a retry of the same node
 		}
 		done, err := d.putRecordOf(ctx, model.RecordJoinToken, q.Token, r.Rev, next.Encode())
 		if err != nil || done {
 			return &key, err
 		}
-		// Somebody else has used it meanwhile.
+		// Another node has used the token meanwhile: retry.
 	}
 }
 

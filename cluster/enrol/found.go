@@ -72,14 +72,14 @@ func (ca *CA) CertifySelf() error {
 	})
 }
 
-// foundingGossip has the key under which this node's gossip was closed until now.
+// foundingGossip returns the new cluster's first ring, with this node's own gossip key.
 func (ca *CA) foundingGossip() pki.Ring {
 	ring, _ := pki.Ring{}.Add(ca.gossipKey)
 	return ring
 }
 
-// Enlist has another founder promise to take part, and gives it its certificate. at is
-// where it has answered before.
+// Enlist gets another founder's promise and gives it its certificate. at is the address where it
+// answered.
 func (ca *CA) Enlist(ctx context.Context, at string, v founding.Founder, f founding.Founders) error {
 	a, err := ca.foundingAuthority(f.Cluster)
 	if err != nil {
@@ -118,8 +118,8 @@ func (ca *CA) Enlist(ctx context.Context, at string, v founding.Founder, f found
 	return err
 }
 
-// checkFounding looks at what a founder was given. The authority is believed
-// because of the token, or, without one, because this node has promised.
+// checkFounding verifies a founder's grant. The authority is trusted because of the token or, without
+// one, because of this node's promise.
 func (ca *CA) checkFounding(g *enrolGrant, key *ecdsa.PrivateKey, cluster model.ClusterID) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
@@ -139,10 +139,9 @@ func (ca *CA) checkFounding(g *enrolGrant, key *ecdsa.PrivateKey, cluster model.
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip}, nil
 }
 
-// Found puts into the state what the nodes of a new cluster go by: the
-// authority, the keys of the gossip, who may join, and the founders' token. A
-// leader that did not make the authority, because the one that did is gone,
-// makes another, and goes on trusting the first.
+// Found writes a new cluster's authority, gossip keys, join policy and founders' token to the state.
+// If the proposer is gone, the leader lacks its authority's key: it creates a second authority and
+// trusts both.
 func (ca *CA) Found(t *consensus.Term) error {
 	switch {
 	case ca.opts.Trust == nil:
@@ -216,7 +215,7 @@ func (ca *CA) firstAuthorities() (pki.Authorities, error) {
 	return a, nil
 }
 
-// Forget gives up the certificate of a cluster that never came to be. Errors are those of the disk.
+// Forget deletes the certificate of an aborted cluster. Errors are those of the disk.
 func (ca *CA) Forget() error {
 	if ca.opts.Trust == nil {
 		return nil
@@ -229,10 +228,9 @@ func (ca *CA) Forget() error {
 	return nil
 }
 
-// Taking part in a cluster that another node founds.
+// The side of the other founders.
 
-// takeFounder promises the node that asks to take part in its cluster, and takes
-// the certificate that it gets.
+// takeFounder gives the proposer this node's promise, and accepts a certificate from it.
 func (d *door) takeFounder(ctx context.Context, from newcomer) error {
 	e, q := from.conn, from.question
 	by, err := d.knowsFounder(ctx, from)

@@ -18,15 +18,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// How keys are replaced: by a new item in a ring (see pki.Ring), which the leader
-// takes one step further whenever all members have told it that they followed
-// the last. A member that is away holds it up; taking it out lets it go on.
+// A rotation adds a key to a pki.Ring. The leader advances the ring one step when all members report
+// the previous step. An unreachable member blocks the rotation until it returns or is removed.
 
 // ErrKeyKind says that there is no such kind of keys.
 var ErrKeyKind = errors.New("there is no such kind of keys")
 
-// keysInterval is how often the leader looks whether a replacement can go on,
-// keysPause how long it waits at the most where it fails again and again.
+// keysInterval is how often the leader tries to advance a rotation. After errors it backs off up to
+// keysPause.
 const (
 	keysInterval = 300 * time.Millisecond
 	keysPause    = 30 * time.Second
@@ -65,7 +64,7 @@ func (ca *CA) RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKin
 	return ca.changeRecord(ctx, who, command.As(cmd, "keys.rotate", string(kind), ""))
 }
 
-// withNewAuthority is a with another authority that is to take the place of the one in use.
+// withNewAuthority adds a new authority to a, to replace the one in use.
 func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time) (pki.Authorities, error) {
 	fresh, err := pki.NewAuthority(cluster, now)
 	if err != nil {
@@ -82,8 +81,8 @@ func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time)
 	return pki.Authorities{Ring: ring, Fresh: a.Fresh}, nil
 }
 
-// Security is how the nodes know each other. It asks the members where keys are
-// being replaced.
+// Security returns the status of certificates, keys and the join policy. During a rotation it asks all
+// members.
 func (ca *CA) Security(ctx context.Context) model.Security {
 	s := model.Security{TLS: ca.opts.Trust != nil, Keys: []model.KeyStatus{}}
 	if ca.opts.Trust == nil {
@@ -115,7 +114,7 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 	return s
 }
 
-// standing is how one ring stands.
+// standing returns the status of one ring.
 func standing(kind model.KeyKind, r pki.Ring, all []memberKeys, of func(memberKeys) pki.Report) model.KeyStatus {
 	s := model.KeyStatus{Kind: kind, Using: r.Using, Changing: r.Changing()}
 	if !s.Changing {
@@ -131,14 +130,14 @@ func standing(kind model.KeyKind, r pki.Ring, all []memberKeys, of func(memberKe
 	return s
 }
 
-// nodeKeys is what a node tells of its keys.
+// nodeKeys is a node's report of the keys that it accepts and uses.
 type nodeKeys struct {
 	Node        model.NodeID `json:"node"`
 	Authorities pki.Report   `json:"authorities"`
 	Gossip      pki.Report   `json:"gossip"`
 }
 
-// ownKeys is what this node tells.
+// ownKeys returns this node's report.
 func (ca *CA) ownKeys() nodeKeys {
 	if ca.IsOff() {
 		return nodeKeys{Node: ca.opts.Self}
@@ -149,13 +148,13 @@ func (ca *CA) ownKeys() nodeKeys {
 	return nodeKeys{Node: ca.opts.Self, Authorities: ca.opts.Trust.Report(), Gossip: gossip}
 }
 
-// memberKeys is what a member told of its keys; nothing if it did not answer.
+// memberKeys is a member's report; keys is zero if it did not answer.
 type memberKeys struct {
 	name string
 	keys nodeKeys
 }
 
-// memberKeys asks all members at a time. It takes a second at the most.
+// memberKeys asks all members in parallel, for keysTime at most.
 func (ca *CA) memberKeys(ctx context.Context) []memberKeys {
 	cfg, up := ca.opts.Raft.Configuration()
 	if !up {
@@ -183,9 +182,9 @@ func (ca *CA) askKeys(ctx context.Context, id model.NodeID) memberKeys {
 		return m
 	}
 	b, err := ca.opts.Client.Call(ctx, ca.opts.Raft.Address(id), transport.KindKeys, nil)
-	var told nodeKeys
-	if err == nil && json.Unmarshal(b, &told) == nil && told.Node == id {
-		m.keys = told
+	var report nodeKeys
+	if err == nil && json.Unmarshal(b, &report) == nil && report.Node == id {
+		m.keys = report
 	}
 	return m
 }
@@ -198,8 +197,8 @@ func reportsOf(all []memberKeys, of func(memberKeys) pki.Report) []pki.Report {
 	return out
 }
 
-// ReplaceKeys is a duty of the leader: it takes replacements one step further when all members
-// have followed the last, and replaces the authority when it grows old.
+// ReplaceKeys is a duty of the leader: it advances rotations, and rotates the authority before it
+// expires.
 func (ca *CA) ReplaceKeys(t *consensus.Term) {
 	if ca.IsOff() {
 		return

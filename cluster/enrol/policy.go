@@ -28,7 +28,7 @@ var (
 	ErrRequirement = errors.New("nodes can be required to have a token, the configuration or nothing")
 	// ErrAdmitPolicy says that an admitted address would make no difference.
 	ErrAdmitPolicy = errors.New("addresses count only where nodes join by their configuration; see `tocsin raft token require`")
-	// ErrTooManyAdmitted says that there are maxAdmitted.
+	// ErrTooManyAdmitted says that maxAdmitted addresses are admitted already.
 	ErrTooManyAdmitted = errors.New("too many addresses are admitted already; they expire after an hour")
 )
 
@@ -40,8 +40,8 @@ func encodePolicy(p model.JoinPolicy) []byte {
 	return b
 }
 
-// JoinPolicy is the cluster's. What cannot be read asks for a token. Its OpenUntil is zero
-// once that has ended, and Unproven has only those that are still in doubt.
+// JoinPolicy returns the cluster's policy. An unreadable policy requires a token. OpenUntil is zero
+// once it has expired, and Unproven lists only nodes that are still unconfirmed.
 func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
@@ -67,7 +67,7 @@ func (ca *CA) joinPolicy() (p model.JoinPolicy, rev uint64) {
 	return p, r.Rev
 }
 
-// firstPolicy is that of a cluster that this node founds.
+// firstPolicy returns the policy of a cluster that this node founds.
 func (ca *CA) firstPolicy() model.JoinPolicy {
 	if ca.opts.JoinToken != nil {
 		return model.JoinPolicy{Require: model.RequireToken}
@@ -79,8 +79,8 @@ func (ca *CA) firstPolicy() model.JoinPolicy {
 	return p
 }
 
-// Require says what nodes need to join from now on, and reports whether that is a change.
-// Errors: ErrRequirement, ErrOwnCertificates, ErrKeysChanging, and those of Propose.
+// Require sets what nodes need to join, and reports whether that is a change. Errors: ErrRequirement,
+// ErrOwnCertificates, ErrKeysChanging, and those of Propose.
 func (ca *CA) Require(ctx context.Context, who model.Actor, what model.Requirement) (changed bool, err error) {
 	if !slices.Contains([]model.Requirement{model.RequireToken, model.RequireConfiguration, model.RequireNothing}, what) {
 		return false, ErrRequirement
@@ -96,9 +96,8 @@ func (ca *CA) Require(ctx context.Context, who model.Actor, what model.Requireme
 	return true, ca.changeRecord(ctx, who, command.As(policyCommand(p, rev), "cluster.require", string(what), ""))
 }
 
-// AdmitAddress lets one node join that answers at an address, within the next hour, and says so.
-// Errors: ErrAdmitPolicy, ErrTooManyAdmitted, ErrOwnCertificates, ErrKeysChanging, and those of
-// Propose.
+// AdmitAddress lets the node at an address join within the next hour, and returns what it did. Errors:
+// ErrAdmitPolicy, ErrTooManyAdmitted, ErrOwnCertificates, ErrKeysChanging, and those of Propose.
 func (ca *CA) AdmitAddress(ctx context.Context, who model.Actor, address string) (did string, err error) {
 	if _, err := ca.ownAuthorities(); err != nil {
 		return "", err
@@ -121,7 +120,7 @@ func policyCommand(p model.JoinPolicy, rev uint64) command.PutRecord {
 	return command.PutRecord{Record: model.RecordPolicy, Name: recordJoin, BaseRev: rev, Body: encodePolicy(p)}
 }
 
-// notePolicy has the state say something about a node before it gets its certificate.
+// notePolicy changes the policy in the state, and retries on conflicts.
 func (ca *CA) notePolicy(ctx context.Context, change func(*model.JoinPolicy)) error {
 	for {
 		p, rev := ca.joinPolicy()
@@ -144,11 +143,11 @@ func (d *door) noteAdmitted(ctx context.Context, q enrolQuestion) error {
 	})
 }
 
-// Nodes that joined while anyone could, and had nothing to prove. People are told of them
-// until somebody has said whose they are.
+// A node is unproven if it joined a new, open cluster without any proof. The status lists it until an
+// operator confirms it.
 
-// noteUnproven has the state name a node that has shown nothing. One that listens on this
-// machine's loopback is not named: whoever starts it there may do all here anyway.
+// noteUnproven records an unproven node, unless it listens on this machine's loopback: a local user
+// has full access anyway.
 func (d *door) noteUnproven(ctx context.Context, c newcomer, known bool) error {
 	at, err := netip.ParseAddrPort(c.question.Address)
 	if known || err == nil && at.Addr().IsLoopback() && d.answersAt(ctx, c) {
@@ -178,7 +177,7 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	})
 }
 
-// Recognise takes down that a member belongs here, and says so. name is what people call it.
+// Recognise confirms an unproven member, and returns what it did. name is for messages.
 func (ca *CA) Recognise(ctx context.Context, who model.Actor, id model.NodeID, name string) (did string, err error) {
 	p, rev := ca.joinPolicy()
 	left := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })

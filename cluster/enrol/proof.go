@@ -11,11 +11,11 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// errNotKnownHere says that the node at a peer's address has not shown that it has this
-// node's configuration, so that this one does not join there.
+// errNotKnownHere says that a peer has not proven this node's configuration, so this node does not
+// join it.
 var errNotKnownHere = errors.New("the node there has not shown that it has this node's configuration; is it of the right cluster?")
 
-// Proof is what a configuration has that shows who has it. Shared and immutable. It
+// Proof holds the secrets by which nodes prove a configuration. Shared and immutable. It
 // decides which nodes may join without a token:
 //
 //	secrets            may join
@@ -38,8 +38,8 @@ type Proof struct {
 // proofs are Options.Proofs.
 type proofs func() (active, file *Proof)
 
-// get are those of the configuration that runs and of this node's own file. Before
-// there is a version, the file is what runs. Both nil: nothing was loaded yet.
+// get returns the proofs of the active configuration and of this node's own file. Until the cluster
+// has a version, the file is the active one. Both are nil before anything is loaded.
 func (p proofs) get() (active, file *Proof) {
 	if p == nil {
 		return &Proof{}, nil
@@ -51,7 +51,7 @@ func (p proofs) get() (active, file *Proof) {
 	return active, file
 }
 
-// areNone reports whether peers are to be believed because of their address.
+// areNone reports whether there is nothing to prove, so that peers are trusted by their address.
 func (p proofs) areNone() bool {
 	active, _ := p.get()
 	return active != nil && len(active.Secrets) == 0 && !active.Guarded
@@ -63,14 +63,14 @@ type proving struct {
 	token  *pki.Token
 	key    *pki.TokenKey
 	shared pki.SharedKeys
-	// passwords: it was to be shown that both have the same; without a key that was not
-	// possible. guesses counts those that were wrong.
+	// passwords: both sides must prove the same passwords; key is nil if the exchange did not happen.
+	// guesses limits the failed attempts.
 	passwords bool
 	guesses   *rate.Limiter
 }
 
-// show is what this node shows, with a token if it has one. Passwords take an exchange
-// of their own: see CA.prove.
+// show returns what this node proves: the token, else its secrets. Passwords need their own exchange:
+// see CA.prove.
 func (p proofs) show(token *pki.Token) proving {
 	if token != nil {
 		key := token.Key()
@@ -82,7 +82,7 @@ func (p proofs) show(token *pki.Token) proving {
 	return proving{}
 }
 
-// demand is an error if the other side was to prove as much, and has not. Errors:
+// demand returns an error if the other side owes a proof and has not given it. Errors:
 // pki.ErrWrongToken, errNotKnownHere.
 func (p proving) demand(known bool) error {
 	switch {
@@ -98,11 +98,11 @@ func (p proving) demand(known bool) error {
 	case len(p.shared) > 0:
 		return errNotKnownHere
 	default:
-		return nil // the address has to do
+		return nil // the address is the only proof
 	}
 }
 
-// ProofWanted is what other founders have to show, and what to do where they have not.
+// ProofWanted describes what other founders must prove, and what to do if they do not.
 func (ca *CA) ProofWanted() (what, next string) {
 	const copyFile = "give all nodes the same --config.file"
 	active, _ := ca.proofs.get()
@@ -121,12 +121,11 @@ func (ca *CA) ProofWanted() (what, next string) {
 	}
 }
 
-// Where a configuration has only passwords that people chose, two nodes find out by pki.Pace
-// whether they have the same ones. Nothing that goes over the line can be tried out at home.
-// Who takes part can try one guess a connection, so attempts are few, and only nodes at known
-// addresses may make any.
+// If a configuration has only passwords, two nodes compare them with pki.Pace, which allows no offline
+// guessing. A participant gets one guess per connection, so attempts are rate-limited and allowed only
+// from known addresses.
 
-// One attempt a guessInterval may fail, and maxGuesses at once.
+// One attempt per guessInterval may fail, with a burst of maxGuesses.
 const (
 	guessInterval = time.Minute
 	maxGuesses    = 10
@@ -134,9 +133,9 @@ const (
 
 func newGuesses() *rate.Limiter { return rate.NewLimiter(rate.Every(guessInterval), maxGuesses) }
 
-// prove is what this node shows on a connection that it has opened: ownProof or, where there
-// are only passwords, a key that both sides have if they know the same. It is nothing if the
-// other side does not take part, or if too many were wrong lately.
+// prove returns what this node proves on a connection that it has opened. With only passwords, that is
+// a key which both sides derive from them. There is no key if the other side declines, or after too
+// many failed attempts.
 func (ca *CA) prove(e *enrolConn, token *pki.Token) (proving, error) {
 	by := ca.proofs.show(token)
 	active, _ := ca.proofs.get()
@@ -158,8 +157,8 @@ func (ca *CA) prove(e *enrolConn, token *pki.Token) (proving, error) {
 	return by, err
 }
 
-// agree answers prove; without a share if this node has other proofs than passwords, or if
-// whoever asks is not where a node is expected.
+// agree answers prove. It declines if this node has better proofs than passwords, or if the newcomer
+// is not at an expected address.
 func (d *door) agree(ctx context.Context, from newcomer) error {
 	a := enrolAnswer{Node: string(d.opts.Self)}
 	active, _ := d.proofs.get()

@@ -25,13 +25,13 @@ const (
 	recordJoin        = "join"
 )
 
-// records are what the replicated state says of trust.
+// records reads authorities, keys and removed nodes from the replicated state.
 type records struct {
 	machine *fsm.Machine
 	log     *slog.Logger
 }
 
-// authorities are those of the state; false if it has none.
+// authorities returns the state's authorities and their revision; false if it has none.
 func (r records) authorities() (pki.Authorities, uint64, bool) {
 	rec, ok := r.machine.View().Record(model.RecordPKI, recordAuthorities)
 	if !ok {
@@ -48,7 +48,7 @@ func (r records) authorities() (pki.Authorities, uint64, bool) {
 // IsFounded reports whether the state has an authority, so that others can join.
 func (r records) IsFounded() bool { _, _, ok := r.authorities(); return ok }
 
-// gossipRing are the keys of the state; empty if it has none.
+// gossipRing returns the state's gossip keys, which may be none, and their revision.
 func (r records) gossipRing() (pki.Ring, uint64) {
 	rec, ok := r.machine.View().Record(model.RecordPKI, recordGossip)
 	if !ok {
@@ -61,7 +61,7 @@ func (r records) gossipRing() (pki.Ring, uint64) {
 	return ring, rec.Rev
 }
 
-// Removed are the nodes that were removed from the cluster, and when, as the state has them.
+// Removed returns the removed nodes, with the time of each removal.
 func (r records) Removed() map[model.NodeID]time.Time {
 	var out map[model.NodeID]time.Time
 	if rec, ok := r.machine.View().Record(model.RecordPKI, recordRemoved); ok {
@@ -78,8 +78,8 @@ func (r records) IsRemoved(id model.NodeID) bool {
 	return ok
 }
 
-// putRecordOf changes a record that had the given revision, 0 for a new one. It
-// reports false if somebody else was faster.
+// putRecordOf writes a record if its revision is base (0 for a new one). It reports false on a
+// conflict.
 func (ca *CA) putRecordOf(ctx context.Context, kind model.RecordKind, name string, base uint64, body []byte) (done bool, err error) {
 	results, err := ca.opts.Raft.Propose(ctx, command.PutRecord{Record: kind, Name: name, BaseRev: base, Body: body})
 	if err != nil {
@@ -95,14 +95,12 @@ func (ca *CA) putRecordOf(ctx context.Context, kind model.RecordKind, name strin
 	}
 }
 
-// How a member follows the authorities, the gossip keys and the removed nodes in
-// the replicated state.
+// A member follows the authorities, the gossip keys and the removed nodes in the replicated state.
 
-// followAlways is how often a node looks whether its certificate is due, the
-// state changed or not.
+// followAlways is how often a node checks whether its certificate is due for renewal.
 const followAlways = time.Minute
 
-// Follow brings this node in line with its state.
+// Follow updates this node's certificate, gossip keys and list of removed nodes from its state.
 func (ca *CA) Follow() {
 	if ca.opts.Trust == nil {
 		return
@@ -123,7 +121,7 @@ func (ca *CA) Follow() {
 	ca.UseGossipKeys()
 }
 
-// observe is told of changes of the state.
+// observe wakes runFollow when records change.
 func (ca *CA) observe(c fsm.Change) {
 	if !c.Records {
 		return
@@ -155,13 +153,12 @@ func (ca *CA) runFollow(ctx context.Context) {
 	}
 }
 
-// maxRemovals bounds the removed nodes that are remembered, so that their record
-// stays within model.MaxRecordBytes whatever the IDs: the newest are. Time alone
-// makes none of them forgotten: a removed node that still runs has the
-// authority's key, and renews its certificate as the members do.
+// maxRemovals bounds the list of removed nodes, so that its record fits model.MaxRecordBytes; the
+// oldest are dropped. Entries never expire: a removed node that still runs has the authority's key,
+// and can renew its own certificate.
 const maxRemovals = 256
 
-// SetRemoved has the cluster take down that a node was removed, or that it is welcome again.
+// SetRemoved adds a node to the list of removed nodes, or takes it off.
 func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID, removed bool) error {
 	if ca.opts.Trust == nil {
 		return nil

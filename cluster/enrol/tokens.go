@@ -27,9 +27,9 @@ var (
 	// ErrOwnCertificates says that the nodes have the operator's certificates,
 	// so that the cluster has neither tokens nor keys of its own.
 	ErrOwnCertificates = errors.New("the nodes have certificates of your own (--cluster.tls-config), so the cluster has no authority and no join tokens")
-	// ErrKeysChanging says that one key is taking another's place already.
+	// ErrKeysChanging says that a rotation is in progress.
 	ErrKeysChanging = errors.New("a replacement is under way; `tocsin raft keys show` says what it waits for")
-	// ErrTooManyTokens says that there are MaxJoinTokens.
+	// ErrTooManyTokens says that the cluster has MaxJoinTokens tokens already.
 	ErrTooManyTokens = errors.New("there are too many join tokens; revoke some")
 )
 
@@ -60,7 +60,7 @@ func (ca *CA) CreateJoinToken(ctx context.Context, who model.Actor, ttl time.Dur
 	return out, ca.changeRecord(ctx, who, command.As(cmd, "join_token.create", out.ID, detail))
 }
 
-// shownToken is a token as it may be shown.
+// shownToken returns a token without its secret.
 func shownToken(id string, a pki.Admission) model.JoinToken {
 	out := model.JoinToken{ID: id, Created: model.At(a.Created), CreatedBy: a.By, Expires: model.At(a.Expires), Uses: a.Uses, Used: []model.JoinUse{}}
 	for _, u := range a.Used {
@@ -69,7 +69,7 @@ func shownToken(id string, a pki.Admission) model.JoinToken {
 	return out
 }
 
-// JoinTokens are those that the cluster keeps, the newest first.
+// JoinTokens returns the cluster's tokens, the newest first.
 func (ca *CA) JoinTokens() []model.JoinToken {
 	out := []model.JoinToken{}
 	own, _, _ := ca.authorities()
@@ -102,7 +102,7 @@ func (ca *CA) RevokeJoinToken(ctx context.Context, who model.Actor, id string) (
 // and the configuration let nobody in.
 func (ca *CA) OwnCertificates() bool { return ca.opts.Trust != nil && ca.opts.Trust.External() }
 
-// ownAuthorities are the cluster's, if it has any of its own.
+// ownAuthorities returns the cluster's authorities, or why it has none.
 func (ca *CA) ownAuthorities() (pki.Authorities, error) {
 	if ca.IsOff() {
 		return pki.Authorities{}, ErrOwnCertificates
@@ -114,8 +114,7 @@ func (ca *CA) ownAuthorities() (pki.Authorities, error) {
 	return a, nil
 }
 
-// changeRecord changes records in somebody's name. Error: ErrKeysChanging, if
-// somebody else was faster.
+// changeRecord proposes cmds in the name of who. On a conflict it returns ErrKeysChanging.
 func (ca *CA) changeRecord(ctx context.Context, who model.Actor, cmds ...command.Command) error {
 	results, err := ca.opts.Raft.ProposeAs(ctx, who, cmds...)
 	if err != nil {
