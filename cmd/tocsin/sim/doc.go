@@ -15,6 +15,7 @@
 // are killed between any two messages, some with their disks (drawFounding). There is no
 // TLS between nodes, so that nothing but the order of founding (cluster/founding,
 // cluster/form.go, cluster/transport/hello.go) keeps them from founding two clusters.
+// With -sim.menu=found-cut the faults outlast the founding (drawCutFounding).
 //
 // # What goes wrong
 //

@@ -22,24 +22,72 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/cluster"
+	"tocsin/cluster/clustertest"
 	"tocsin/cmd/tocsin/app"
 )
 
 // clusterPort is the port between nodes.
 const clusterPort = 9094
 
+// host is a machine with its disk and its clock. Runs of one cluster (member) and of several
+// (machine) start and kill nodes on it.
+type host struct {
+	network *clustertest.Network
+	ip      string
+	// root is the disk; each life of the process has a folder of its own there.
+	root string
+	life int
+	// wrong is how far the clock is ahead, in nanoseconds.
+	wrong atomic.Int64
+}
+
+// folder is the data folder of the life that is now, or comes next.
+func (h *host) folder() string { return filepath.Join(h.root, fmt.Sprint(h.life)) }
+
+func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.wrong.Load())) }
+
+// open opens a node on the host's network and disk.
+func (h *host) open(o app.Options) (*app.Node, error) {
+	on := h.network.Host(h.ip)
+	stream, packets, err := on.Bind(clusterPort)
+	if err != nil {
+		return nil, err
+	}
+	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.folder(), on.Address(clusterPort), peerTimeout
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
+	o.Replace = app.Replace{
+		NoWeb: true, ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)},
+		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: on.Dial, Resolve: on.Resolve},
+	}
+	node, err := app.Open(context.Background(), o)
+	if err != nil {
+		h.network.Kill(h.ip)
+		_ = packets.Close()
+	}
+	return node, err
+}
+
+// crash kills a node, after synctest.Wait. The next life gets a copy of the files as they are now,
+// which the dying process cannot reach. What waits in its memory to be written is lost.
+func (h *host) crash(dead *app.Node, graves *sync.WaitGroup) {
+	from := h.folder()
+	h.life++
+	copyFolder(from, h.folder())
+	h.network.Kill(h.ip)
+	graves.Go(func() {
+		_ = dead.Cluster().Close()
+		_ = dead.Close(context.Background())
+	})
+}
+
 // member is one machine of the cluster, over all lives of its process.
 type member struct {
+	host
 	w    *world
 	i    int
 	name string
-	ip   string
-	// root is the machine's disk; each life has a folder of its own there.
-	root string
-	skew atomic.Int64 // nanoseconds
 
-	mu   sync.Mutex // guards the rest
-	life int
+	mu sync.Mutex // guards the rest
 	// node is the process; nil while there is none.
 	node *app.Node
 	// paused until then, by the world's clock.
@@ -49,55 +97,24 @@ type member struct {
 }
 
 func (w *world) newMember(i int) *member {
-	m := &member{w: w, i: i, name: fmt.Sprintf("n%d", i+1), ip: nodeIP(i)}
-	m.root = filepath.Join(w.dir, m.name)
-	return m
+	name := fmt.Sprintf("n%d", i+1)
+	return &member{host: host{network: w.net, ip: nodeIP(i), root: filepath.Join(w.dir, name)}, w: w, i: i, name: name}
 }
 
 func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
-// folder is the data folder of the life that is now, or comes next.
-func (m *member) folder() string     { return filepath.Join(m.root, fmt.Sprint(m.life)) }
 func (m *member) configFile() string { return filepath.Join(m.root, "alertmanager.yml") }
-
-func (m *member) now() time.Time { return time.Now().Add(time.Duration(m.skew.Load())) }
-
-// settings are a node's command line.
-func (m *member) settings() app.Settings {
-	s := app.DefaultSettings()
-	s.ConfigFile = m.configFile()
-	s.DataDir = m.folder()
-	s.Cluster.ListenAddress = fmt.Sprintf("%s:%d", m.ip, clusterPort)
-	s.Cluster.PeerName = m.name
-	s.Cluster.PeerTimeout = peerTimeout
-	for _, peer := range m.w.members {
-		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
-	}
-	return s
-}
 
 // start opens the node over the folder of its current life.
 func (m *member) start() {
-	if err := os.MkdirAll(m.folder(), 0o700); err != nil {
-		panic(err)
+	s := app.DefaultSettings()
+	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
+	for _, peer := range m.w.members {
+		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
 	}
-	host := m.w.net.Host(m.ip)
-	stream, packets, err := host.Bind(clusterPort)
-	if err != nil {
-		panic(err)
-	}
-	o := app.Options{Settings: m.settings(), Now: m.now, Logger: m.logger(), Replace: app.Replace{
-		NoWeb:      true,
-		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: host.Dial, Resolve: host.Resolve},
-		ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(func(ctx context.Context, _, address string) (net.Conn, error) {
-			return host.Dial(ctx, address)
-		})},
-	}}
-	node, err := app.Open(context.Background(), o)
+	node, err := m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger()})
 	if err != nil {
 		m.w.violate("start", "%s did not start: %v", m.name, err)
-		m.w.net.Kill(m.ip)
-		_ = packets.Close()
 		return
 	}
 	m.mu.Lock()
@@ -141,25 +158,13 @@ func (m *member) take() *app.Node {
 	return node
 }
 
-// kill ends the process without a word. What it has written up to now is what
-// the next life finds: the files are copied while nothing runs, so that nothing
-// that the dying process does can reach them. What waits in its memory to be
-// written is lost.
+// kill ends the process without a word.
 func (m *member) kill() {
 	synctest.Wait()
-	dead := m.take()
-	if dead == nil {
-		return
+	if dead := m.take(); dead != nil {
+		m.w.died(m, dead)
+		m.crash(dead, &m.w.graves)
 	}
-	m.w.died(m, dead)
-	from := m.folder()
-	m.life++
-	copyFolder(from, m.folder())
-	m.w.net.Kill(m.ip)
-	m.w.graves.Go(func() {
-		_ = dead.Cluster().Close()
-		_ = dead.Close(context.Background())
-	})
 }
 
 // wipe is kill, and the disk is gone too.

@@ -1,12 +1,10 @@
 package sim_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,9 +17,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	commoncfg "github.com/prometheus/common/config"
-
-	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/tocsin/app"
 	"tocsin/cmd/tocsin/testkit"
@@ -59,12 +54,9 @@ type site struct {
 
 type machine struct {
 	*site
-	ip   string
-	life int
+	host
 	node *app.Node // nil while it is down
 	web  *http.Server
-	// wrong is how far its clock is ahead of the site's, in nanoseconds.
-	wrong atomic.Int64
 }
 
 // rule is an alert as Prometheus has it.
@@ -196,7 +188,8 @@ func (g *globe) newSite(name string, size int) *site {
 	s := &site{globe: g, name: name, dir: dir}
 	g.sites = append(g.sites, s)
 	for i := range size {
-		s.machines = append(s.machines, &machine{site: s, ip: fmt.Sprintf("10.%d.0.%d", len(g.sites), i+1)})
+		ip := fmt.Sprintf("10.%d.0.%d", len(g.sites), i+1)
+		s.machines = append(s.machines, &machine{site: s, host: host{network: g.net, ip: ip, root: filepath.Join(dir, ip)}})
 	}
 	return s
 }
@@ -261,31 +254,21 @@ func (m *machine) silence(name string) string {
 	return made.SilenceID
 }
 
-func (m *machine) folder() string { return filepath.Join(m.dir, fmt.Sprint(m.ip, "-", m.life)) }
-
 func (m *machine) start() {
-	host := m.net.Host(m.ip)
-	stream, packets, err := host.Bind(clusterPort)
-	m.must(err)
 	s := app.DefaultSettings()
-	s.ConfigFile, s.DataDir, s.Web.ExternalURL = filepath.Join(m.dir, "alertmanager.yml"), m.folder(), "http://"+m.name
-	s.Cluster.ListenAddress, s.Cluster.PeerName, s.Cluster.PeerTimeout = host.Address(clusterPort), m.ip, peerTimeout
+	s.ConfigFile, s.Web.ExternalURL, s.Cluster.PeerName = filepath.Join(m.dir, "alertmanager.yml"), "http://"+m.name, m.ip
 	for _, ip := range m.ips() {
 		if len(m.machines) > 1 {
 			s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprint(ip, ":", clusterPort))
 		}
 	}
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) }
-	o := app.Options{Settings: s, Now: func() time.Time { return time.Now().Add(m.skew + time.Duration(m.wrong.Load())) }, Replace: app.Replace{
-		NoWeb: true, ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)},
-		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: host.Dial, Resolve: host.Resolve},
-	}}
+	o := app.Options{Settings: s, Now: func() time.Time { return m.now().Add(m.skew) }}
 	if *simLog {
 		o.Logger = slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", m.ip)
 	}
-	node, err := app.Open(context.Background(), o)
+	node, err := m.open(o)
 	m.must(err)
-	l, err := host.Listen(9093)
+	l, err := m.net.Host(m.ip).Listen(9093)
 	m.must(err)
 	web := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if m.walled.Load() {
@@ -297,19 +280,11 @@ func (m *machine) start() {
 	m.graves.Go(func() { _ = web.Serve(l) }) // until it is killed
 }
 
-// kill is that of a member.
 func (m *machine) kill() {
 	synctest.Wait()
-	dead, web, from := m.node, m.web, m.folder()
+	m.crash(m.node, &m.graves)
+	_ = m.web.Close()
 	m.node = nil
-	m.life++
-	copyFolder(from, m.folder())
-	m.net.Kill(m.ip)
-	m.graves.Go(func() {
-		_ = web.Close()
-		_ = dead.Cluster().Close()
-		_ = dead.Close(context.Background())
-	})
 }
 
 // call makes a request on the node's own machine, which must succeed. out may be nil.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"tocsin/cluster/clustertest"
-	"tocsin/cluster/datadir"
 	"tocsin/cmd/tocsin/app"
 )
 
@@ -165,9 +164,12 @@ func (w *world) doStart(x step, a, _ *member, _ *source) {
 func (w *world) doPromised(step, *member, *member, *source) {
 	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		for _, m := range w.members {
-			id, err := datadir.Load(m.folder())
-			if err == nil && id.Founding != "" && !w.foundings[id.Founding] {
-				w.foundings[id.Founding] = true
+			node, _ := m.process()
+			if node == nil {
+				continue
+			}
+			if id := node.Cluster().Hello().Founding; id != "" && !w.foundings[id] {
+				w.foundings[id] = true
 				w.note("%s has promised to be part of a new cluster", m.name)
 				return
 			}
@@ -272,11 +274,11 @@ func (w *world) doPause(x step, a, _ *member, _ *source) {
 func (w *world) doClock(x step, a, _ *member, _ *source) {
 	skew := []time.Duration{0, time.Hour, -time.Hour, 2 * time.Minute}[x.N]
 	for _, m := range w.members {
-		if m != a && m.skew.Load() != 0 {
+		if m != a && m.wrong.Load() != 0 {
 			return
 		}
 	}
-	a.skew.Store(int64(skew))
+	a.wrong.Store(int64(skew))
 	if skew == 0 {
 		w.relieve(troubleClock, a)
 	} else {
