@@ -14,6 +14,9 @@ import (
 // TestEveryNodeHonoursAnAck: what was acknowledged at one node no node repeats, with a quorum
 // or without.
 func TestEveryNodeHonoursAnAck(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs three nodes for 42 minutes")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 3, func(n *labNode) {
 			often := strings.Replace(labConfig, "repeat_interval: 12h", "repeat_interval: 5m", 1)

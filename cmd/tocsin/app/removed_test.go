@@ -23,6 +23,9 @@ func (l *lab) remove(by, gone *labNode) {
 // the others while it hears that they have a quorum, also of alerts that it alone gets.
 // It sends when it hears nobody.
 func TestRemovedNodeIsQuiet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs three nodes with TLS for 13 minutes")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 3, secured)
 		ends := time.Now().Add(time.Hour)

@@ -68,6 +68,9 @@ func valueOf(t *testing.T, g prometheus.Gatherer, metric string) string {
 // alerts, scrapes them as Prometheus does, and has promtool evaluate the rule that
 // compares their hashes at every step.
 func TestConfigNotSyncedStaysSilent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a hundred configurations")
+	}
 	promtool := testkit.NeedTool(t, "promtool")
 	var hashes, revs series
 	synctest.Test(t, func(t *testing.T) { hashes, revs = scrapeApplies(t, 100) })

@@ -68,6 +68,9 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 // TestStartDelayIsSeen: a start delay that somebody has forgotten keeps pages back, and
 // nothing else looks wrong.
 func TestStartDelayIsSeen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a node for four hours")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabOf(t, 1, func(n *labNode) { n.opts.Settings.Dispatch.StartDelay = 4 * time.Hour })
 		l.post(`{"alertname":"Late"}`, time.Now().Add(24*time.Hour))
