@@ -163,7 +163,7 @@ func TestWaitApplied(t *testing.T) {
 	})
 }
 
-func TestObserveAndWatch(t *testing.T) {
+func TestObserve(t *testing.T) {
 	r := newReplica(t)
 	var changes []fsm.Change
 	cancel := r.Observe(func(c fsm.Change) {
@@ -172,23 +172,15 @@ func TestObserveAndWatch(t *testing.T) {
 		}
 		changes = append(changes, c)
 	})
-	changed, unwatch := r.Watch(theKey)
-	other, unwatchOther := r.Watch(model.DeliveryKey{Group: "other"})
 	r.ok(1, command.PutNode{Node: model.Node{ID: "n1"}})
 	r.ok(1, configOf("a", "1"))
 	r.ok(1, command.PutSilence{Silence: model.Silence{ID: "s"}})
 	r.do(1, command.Release{Release: model.Release{Key: theKey, Token: token("t"), Node: "n1"}})
-	if isClosed(changed) {
-		t.Error("a command that changed nothing woke a watcher")
-	}
 	k2 := model.DeliveryKey{Group: "a"}
 	claim := func(k model.DeliveryKey) command.Command {
 		return command.Claim{ClaimRequest: model.ClaimRequest{Key: k, Token: token("t"), Node: "n1", ConfigRev: 1}}
 	}
 	r.do(1, claim(theKey), claim(k2), claim(theKey))
-	if !isClosed(changed) || isClosed(other) {
-		t.Error("not the right watcher was woken")
-	}
 	cancel()
 	cancel()
 	r.ok(1, command.RemoveNode{ID: "n1"})
@@ -206,21 +198,6 @@ func TestObserveAndWatch(t *testing.T) {
 	}) {
 		t.Errorf("changes are\n%+v, want\n%+v", changes, want)
 	}
-	unwatch()
-	unwatch()
-	unwatchOther()
-	if n := r.Watching(); n != 0 {
-		t.Errorf("%d watchers are left", n)
-	}
-}
-
-func isClosed(ch <-chan struct{}) bool {
-	select {
-	case <-ch:
-		return true
-	default:
-		return false
-	}
 }
 
 // A restore wakes everybody: what they wait for may be in it.
@@ -237,15 +214,6 @@ func TestRestoreWakes(t *testing.T) {
 		r.ok(1, command.Claim{ClaimRequest: model.ClaimRequest{Key: old, Token: token("t"), Node: "n2"}})
 		var last fsm.Change
 		defer r.Observe(func(c fsm.Change) { last = c })()
-		for _, k := range []model.DeliveryKey{theKey, old} {
-			changed, cancel := r.Watch(k)
-			defer cancel()
-			defer func() {
-				if !isClosed(changed) {
-					t.Errorf("who watches %v was not woken", k)
-				}
-			}()
-		}
 		var wait sync.WaitGroup
 		wait.Go(func() {
 			if err := r.WaitApplied(context.Background(), 40); err != nil {
@@ -258,7 +226,8 @@ func TestRestoreWakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		wait.Wait()
-		if !last.Restored || !last.Config || !last.Silences || !last.Nodes || last.Index != 40 || len(last.Keys) != 2 {
+		if !last.Restored || !last.Config || !last.Silences || !last.Nodes || last.Index != 40 || len(last.Keys) != 2 ||
+			!slices.Contains(last.Keys, theKey) || !slices.Contains(last.Keys, old) {
 			t.Errorf("observers were told %+v", last)
 		}
 		if _, ok := held.Entry(old); !ok || held.Index() != 2 {

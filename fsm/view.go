@@ -186,13 +186,11 @@ type watch struct {
 	closed    bool          // guarded by mu
 	number    int           // of the last observer; guarded by mu
 	observers map[int]func(Change)
-	keys      map[model.DeliveryKey]map[chan struct{}]struct{}
 }
 
 func (w *watch) open() {
 	w.next = make(chan struct{})
 	w.observers = map[int]func(Change){}
-	w.keys = map[model.DeliveryKey]map[chan struct{}]struct{}{}
 }
 
 // moved is closed at the next change, or when the machine closes.
@@ -210,12 +208,6 @@ func (w *watch) wake(c Change) {
 	if !w.closed {
 		close(w.next)
 		w.next = make(chan struct{})
-	}
-	for _, k := range c.Keys {
-		for ch := range w.keys[k] {
-			close(ch)
-		}
-		delete(w.keys, k)
 	}
 	numbers := slices.Sorted(maps.Keys(w.observers))
 	calls := make([]func(Change), len(numbers))
@@ -252,37 +244,4 @@ func (m *Machine) Observe(fn func(Change)) (cancel func()) {
 		defer w.mu.Unlock()
 		delete(w.observers, n)
 	}
-}
-
-// Watch returns a channel that is closed at the next change of the key's entry:
-// to miss none, watch first and read the entry then. Call cancel when done; it
-// may be called more than once.
-func (m *Machine) Watch(key model.DeliveryKey) (changed <-chan struct{}, cancel func()) {
-	w := &m.watch
-	ch := make(chan struct{})
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.keys[key] == nil {
-		w.keys[key] = map[chan struct{}]struct{}{}
-	}
-	w.keys[key][ch] = struct{}{}
-	return ch, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.keys[key], ch)
-		if len(w.keys[key]) == 0 {
-			delete(w.keys, key)
-		}
-	}
-}
-
-// Watching is how many channels of Watch are open.
-func (m *Machine) Watching() int {
-	m.watch.mu.Lock()
-	defer m.watch.mu.Unlock()
-	n := 0
-	for _, chs := range m.watch.keys {
-		n += len(chs)
-	}
-	return n
 }
