@@ -227,15 +227,15 @@ func (x *exchange) wroteRequest() {
 }
 
 // sent takes down, when an answer has come, when the last byte of its request
-// left. The kernel knows, also where this process stood still in between. x.mu is
-// held.
+// left. The kernel knows, also where this process stood still in between. If the
+// connection is closed already, it is now: wrote is noted before the transport flushes, so it
+// may be too early. x.mu is held.
 func (x *exchange) sent(now time.Time) {
-	at := x.wrote
+	at := now
 	if age, ok := tcptime.SinceSent(x.conn); ok {
 		at = now.Add(-age)
-	}
-	if at.IsZero() {
-		at = now
+	} else if x.conn == nil && !x.wrote.IsZero() {
+		at = x.wrote
 	}
 	if at.After(x.sentAt) {
 		x.sentAt = at
