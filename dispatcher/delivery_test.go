@@ -2,6 +2,7 @@ package dispatcher_test
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"testing"
@@ -554,4 +555,31 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 			t.Fatalf("%d goroutines, %d before", runtime.NumGoroutine(), before)
 		}
 	}
+}
+
+// Deliveries that wait for another node's claim have no goroutine, and end with the claim.
+func TestWaitForAnotherNode(t *testing.T) { // not parallel: it counts goroutines
+	const groups = 40
+	inBubble(t, 3, simple("1s", "1m", "4h"), func(r *rig) {
+		pending := func() (sum int) {
+			for _, n := range r.nodes {
+				sum += n.Pending()
+			}
+			return sum
+		}
+		synctest.Wait()
+		quiet := runtime.NumGoroutine()
+		r.answer = sleeps(200 * time.Millisecond)
+		for i := range groups {
+			r.fire(fmt.Sprintf("a job=j%d", i))
+		}
+		r.until(1100 * time.Millisecond)
+		if more := runtime.NumGoroutine() - quiet; more >= 2*groups || pending() != 3*groups {
+			t.Errorf("%d goroutines for %d sends, %d pending deliveries", more, groups, pending())
+		}
+		r.until(1300 * time.Millisecond)
+		if n := pending(); n != 0 {
+			t.Errorf("%d deliveries still wait after the settlement", n)
+		}
+	})
 }
