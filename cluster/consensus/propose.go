@@ -47,12 +47,17 @@ func (r *Raft) Propose(ctx context.Context, cmds ...command.Command) ([]command.
 	if err != nil {
 		return nil, fmt.Errorf("propose: %w", err)
 	}
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, r.opts.Timing.Hold)
+		defer cancel()
+	}
+	a, err := r.proposeUntilKnown(ctx, p) // the batchers answer when the node is closed
+	if err != nil || r.opts.Machine.View().Index() >= a.index {
+		return a.results, err
+	}
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
-	a, err := r.proposeUntilKnown(ctx, p)
-	if err != nil {
-		return nil, err
-	}
 	if err := r.opts.Machine.WaitApplied(ctx, a.index); err != nil {
 		return a.results, fmt.Errorf("%w: entry %d: %w", ErrBehind, a.index, err)
 	}
@@ -110,7 +115,7 @@ func (r *Raft) attempt(ctx context.Context, p proposal) (reply, error) {
 // waitRetry waits before the next attempt, and reports whether to make one. Without a quorum it
 // gives up after Timing.Hold, unless the outcome of an attempt is unknown.
 func (r *Raft) waitRetry(ctx context.Context, try int, doubt bool) bool {
-	if !doubt && r.WithoutQuorumFor() > r.opts.Timing.Hold {
+	if r.ctx.Err() != nil || !doubt && r.WithoutQuorumFor() > r.opts.Timing.Hold {
 		return false
 	}
 	pause := min(10*time.Millisecond<<min(try, 4), 100*time.Millisecond)
