@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -22,6 +21,7 @@ type Sink struct {
 	seen    map[string]bool
 	last    time.Time
 	repeats int
+	awaited int
 }
 
 // PagePath is where a Sink counts.
@@ -34,13 +34,18 @@ func NewSink() *Sink {
 	return s
 }
 
+var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != PagePath {
 		_, _ = discard(r.Body)
 		return
 	}
-	body, err := io.ReadAll(r.Body)
-	_, id, found := bytes.Cut(body, []byte(`"id":"`))
+	body := bodies.Get().(*bytes.Buffer)
+	defer bodies.Put(body)
+	body.Reset()
+	_, err := body.ReadFrom(r.Body)
+	_, id, found := bytes.Cut(body.Bytes(), []byte(`"id":"`))
 	if err != nil || !found {
 		return
 	}
@@ -52,6 +57,9 @@ func (s *Sink) receive(_ http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.seen[string(id)], s.last = true, time.Now()
+	if len(s.seen) < s.awaited {
+		return
+	}
 	select {
 	case s.arrived <- struct{}{}:
 	default:
@@ -65,15 +73,18 @@ func (s *Sink) Await(ctx context.Context, n int) (time.Time, error) {
 	defer cancel()
 	for {
 		s.mu.Lock()
+		s.awaited = n
 		got, last := len(s.seen), s.last
 		s.mu.Unlock()
 		if got >= n {
 			return last, nil
 		}
+		if err := ctx.Err(); err != nil {
+			return last, fmt.Errorf("wait for %d notifications, %d came: %w", n, got, err)
+		}
 		select {
 		case <-s.arrived:
 		case <-ctx.Done():
-			return last, fmt.Errorf("wait for %d notifications, %d came: %w", n, got, ctx.Err())
 		}
 	}
 }
