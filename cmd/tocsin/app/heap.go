@@ -4,26 +4,37 @@ import (
 	"context"
 	"os"
 	"runtime/debug"
+	"runtime/metrics"
 	"time"
 )
 
-// paceCollector keeps the heap close to what is in use while there are many alerts, until ctx
-// ends. By default Go lets it double between two collections. That suits the garbage of
-// requests, but alerts stay for hours, and would take twice their size. GOGC in the environment
-// turns this off.
+// paceCollector sets how far the heap may grow between two collections, until ctx ends. GOGC in
+// the environment turns this off.
 func paceCollector(ctx context.Context, alerts func() int) {
-	const usual, tight, many = 100, 33, 20_000
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	for percent := usual; pauseFor(ctx, time.Second); {
-		want := usual
-		if alerts() >= many {
-			want = tight
-		}
-		if want != percent {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	for percent := 100; pauseFor(ctx, time.Second); {
+		metrics.Read(live)
+		if want := heapGrowth(alerts(), live[0].Value.Uint64()); want != percent {
 			percent = want
 			debug.SetGCPercent(percent)
 		}
+	}
+}
+
+// heapGrowth returns that growth in percent of the live bytes. Go's default is 100. Many alerts
+// stay for hours, and would then take twice their size. A small heap would be collected ten
+// times in a burst of notifications, to save a few megabytes.
+func heapGrowth(alerts int, live uint64) int {
+	const manyAlerts, smallHeap = 20_000, 32 << 20
+	switch {
+	case alerts >= manyAlerts:
+		return 33
+	case live < smallHeap:
+		return 300
+	default:
+		return 100
 	}
 }
