@@ -140,3 +140,21 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 		})
 	}
 }
+
+// TestLostJoinIsRepeated: a leader adds a node and loses its quorum before that is committed. Only
+// the node's own log says that it is a member, so it asks the next leader (I20).
+func TestLostJoinIsRepeated(t *testing.T) {
+	bubble(t, func(r *rig) {
+		nodes := r.trio()
+		leader := leaderOf(nodes...)
+		rest := others(nodes, leader)
+		r.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
+		d := r.start(4, peers(leader.i))
+		defer stopAll(append(nodes, d)...)
+		r.until(5*time.Second, "it has the entry that adds it", d.IsMember)
+		r.until(10*time.Second, "another leader", func() bool { return rest[0].Leads() || rest[1].Leads() })
+		r.net.Heal()
+		r.until(10*time.Second, "it votes", func() bool { return votes(rest[0], d.ID()) && d.HasQuorum() })
+		d.put("one")
+	})
+}
