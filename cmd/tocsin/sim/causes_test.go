@@ -89,7 +89,7 @@ func (c *checker) doubtedAgain(r *receiver, rec receipt) bool {
 // checkEcho: what a node has told without a quorum, and was answered, it does not tell
 // again, whatever its ledger lacks (I10). It does so once if another node may have sent
 // meanwhile, as that one had a claim, or if another one has sent the same without a quorum
-// and was killed before it had an answer. c.mu is held.
+// and was killed before it had an answer, or is back with a doubt. c.mu is held.
 func (c *checker) checkEcho(r *receiver, rec receipt) {
 	for i := len(r.got) - 1; i >= 0; i-- {
 		g := r.got[i]
@@ -100,7 +100,7 @@ func (c *checker) checkEcho(r *receiver, rec receipt) {
 		if g.from != rec.from || !g.degraded || g.late || !lately || !slices.Equal(g.states, rec.states) {
 			return
 		}
-		if key := inWords(rec.key) + rec.from.name; (c.claimedByOther(rec, g.at) || c.unsureOther(r, rec)) && !c.echoes[key] {
+		if key := inWords(rec.key) + rec.from.name; (c.claimedByOther(rec, g.at) || c.unsureOther(r, rec) || c.backWithDoubt(r, rec, g.at)) && !c.echoes[key] {
 			c.echoes[key] = true
 			return
 		}
@@ -116,6 +116,25 @@ func (c *checker) unsureOther(r *receiver, rec receipt) bool {
 	return slices.ContainsFunc(r.got, func(g receipt) bool {
 		return g.key.Group == rec.key.Group && g.degraded && g.unanswered && g.from != rec.from && slices.Equal(g.states, rec.states)
 	})
+}
+
+// backWithDoubt reports whether another node has come back after since, whose last message without
+// a quorum said something else, or whose answer it did not live to record. The nodes cannot know which
+// message the receiver got last. c.mu is held.
+func (c *checker) backWithDoubt(r *receiver, rec receipt, since time.Time) bool {
+	seen := map[*member]bool{rec.from: true}
+	for _, g := range slices.Backward(r.got) {
+		if g.key.Group != rec.key.Group || seen[g.from] {
+			continue
+		}
+		seen[g.from] = true
+		back := c.ailed[g.from].After(since) || c.joined[pairOf(g.from, rec.from)].After(since)
+		recorded := slices.ContainsFunc(c.alone, func(a receipt) bool { return a.from == g.from && a.at.Equal(g.at) })
+		if g.degraded && back && (!recorded || !slices.Equal(g.states, rec.states)) {
+			return true
+		}
+	}
+	return false
 }
 
 // claimedByOther reports whether the ledger has another node's claim, or had one that came
