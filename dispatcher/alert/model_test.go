@@ -88,11 +88,7 @@ func (m *storeModel) Check(t *rapid.T) { m.compare(t, alert.Filter{}, m.want) }
 
 func (m *storeModel) compare(t *rapid.T, f alert.Filter, want map[string]plainAlert) {
 	got, n := map[string]plainAlert{}, 0
-	records := slices.Collect(m.store.Candidates(f))
-	if !slices.IsSortedFunc(records, func(a, b *alert.Record) int { return alert.CompareFingerprint(a.Load(), b.Load()) }) {
-		t.Fatal("the records are not in the order of their fingerprints")
-	}
-	for _, r := range records {
+	for _, r := range inOrder(t, m.store, f) {
 		if a := r.Load(); f.Match(a.Labels) {
 			p := plainAlert{Annotations: a.Annotations.Map(), EndsAt: alert.Time(a.EndsAt)}
 			if err := json.Unmarshal(a.Labels.AppendJSON(nil), &p.Labels); err != nil || record(t, m.store, *a) != r {
@@ -104,6 +100,15 @@ func (m *storeModel) compare(t *rapid.T, f alert.Filter, want map[string]plainAl
 	if !reflect.DeepEqual(got, want) || n != len(want) || m.store.Len() != len(m.want) {
 		t.Fatalf("%d of %d alerts: %v, want %v", n, m.store.Len(), got, want)
 	}
+}
+
+// inOrder returns the candidates, which must come by fingerprint.
+func inOrder(t rapid.TB, s *alert.Store, f alert.Filter) []*alert.Record {
+	records := slices.Collect(s.Candidates(f))
+	if !slices.IsSortedFunc(records, func(a, b *alert.Record) int { return alert.CompareFingerprint(a.Load(), b.Load()) }) {
+		t.Fatal("the records are not in the order of their fingerprints")
+	}
+	return records
 }
 
 func storeAgainstMaps(t *rapid.T) {
@@ -156,9 +161,15 @@ func TestIndexesGrowAndShrink(t *testing.T) {
 	for i := range 5000 {
 		all = append(all, build(fmt.Sprint(i), "", times{end: time.Duration(1 + i%3)}))
 	}
-	s.Put(base, all)
+	for some := range slices.Chunk(all, 1000) {
+		inOrder(t, s, alert.Filter{})
+		s.Put(base, some)
+	}
 	for d := range time.Duration(4) {
 		s.GC(base.Add(d))
+		if n := len(inOrder(t, s, alert.Filter{})); n != s.Len() {
+			t.Fatalf("after %v, %d of %d alerts are listed", d, n, s.Len())
+		}
 		for _, a := range all {
 			_, found := s.Get(a.Hash)
 			var guesses [1]*alert.Alert
