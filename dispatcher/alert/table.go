@@ -129,7 +129,9 @@ func Prefetched[T any](items []T, alertOf func(T) *Alert) iter.Seq2[int, T] {
 			for i := range some {
 				alerts[i] = alertOf(some[i])
 			}
-			prefetch(alerts[:len(some)])
+			if len(some) > 1 {
+				prefetch(alerts[:len(some)])
+			}
 			for i := range some {
 				if !yield(n+i, some[i]) {
 					return
