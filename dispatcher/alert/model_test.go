@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -120,7 +121,15 @@ func TestStoreAgainstMaps(t *testing.T) {
 	rapid.Check(t, storeAgainstMaps)
 }
 
-func FuzzStore(f *testing.F) { f.Fuzz(rapid.MakeFuzz(storeAgainstMaps)) }
+func FuzzStore(f *testing.F) {
+	// rapid skips an input that ends before the last draw, so the fuzzer needs long ones to start from.
+	for i := range byte(4) {
+		seed := make([]byte, 32<<10)
+		_, _ = rand.NewChaCha8([32]byte{i}).Read(seed) // never fails
+		f.Add(seed)
+	}
+	f.Fuzz(rapid.MakeFuzz(storeAgainstMaps))
+}
 
 // Every body that is one byte away from a usual one is read as Alertmanager reads it, by the
 // scanner or by the general decoder.
