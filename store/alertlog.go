@@ -23,7 +23,8 @@ type AlertLog struct {
 	size int64
 }
 
-var alertsWAL = walKind{magic: "alerts\x00\x01"}
+// alertsWAL keeps its syncs short, because the sync of a claim waits behind them on the same disk.
+var alertsWAL = walKind{magic: "alerts\x00\x01", syncEvery: 2 << 20}
 
 // OpenAlertLog checks the file at path, and creates it if it is missing.
 //
@@ -60,7 +61,7 @@ func (l *AlertLog) Read(fn func(Record)) error {
 	return err
 }
 
-// Append adds the records and syncs once. A crash meanwhile leaves the first few of them.
+// Append adds the records and syncs. A crash meanwhile leaves the first few of them.
 //
 // Errors: ErrDiskFull, fs.ErrNotExist if somebody removed the file, those of the disk.
 func (l *AlertLog) Append(records iter.Seq[Record]) error {

@@ -50,6 +50,8 @@ type walKind struct {
 	magic string // 8 bytes
 	// spare is how many zeros are written ahead. A sync takes half the time if the file has not grown.
 	spare int64
+	// syncEvery is after how many bytes a long append syncs in between; 0 for never.
+	syncEvery int
 }
 
 const (
@@ -110,7 +112,7 @@ func (k walKind) replace(path string, o Options, records iter.Seq[Record]) (end 
 	return w.end, syncFolder(path)
 }
 
-// append adds records and syncs once. A crash meanwhile leaves the first few of them.
+// append adds records and syncs. A crash meanwhile leaves the first few of them.
 func (w *wal) append(records iter.Seq[Record]) error {
 	end := w.write(records)
 	err := w.out.Flush()
@@ -131,7 +133,7 @@ func (w *wal) append(records iter.Seq[Record]) error {
 // write returns where the records end. Errors stay in w.out until it is flushed.
 func (w *wal) write(records iter.Seq[Record]) (end int64) {
 	end = w.end
-	w.out.Reset(io.NewOffsetWriter(w.file, end))
+	w.out.Reset(&syncingWriter{to: io.NewOffsetWriter(w.file, end), wal: w})
 	head := make([]byte, recordHead)
 	for r := range records {
 		binary.BigEndian.PutUint32(head[4:], uint32(len(r.Body)))
@@ -148,6 +150,22 @@ func (w *wal) write(records iter.Seq[Record]) (end int64) {
 		w.length = end + w.spare
 	}
 	return end
+}
+
+// syncingWriter writes to a wal's file, and keeps its syncEvery.
+type syncingWriter struct {
+	to       io.Writer
+	wal      *wal
+	unsynced int
+}
+
+// Write implements io.Writer.
+func (s *syncingWriter) Write(p []byte) (int, error) {
+	n, err := s.to.Write(p)
+	if s.unsynced += n; err == nil && s.wal.syncEvery > 0 && s.unsynced >= s.wal.syncEvery {
+		s.unsynced, err = 0, s.wal.sync()
+	}
+	return n, err
 }
 
 // copyFrom appends the records that src has between two positions, and syncs.
