@@ -33,7 +33,7 @@ func heapGrowth(alerts int, live uint64) int {
 	case alerts >= manyAlerts:
 		return 33
 	case live < smallHeap:
-		return 300
+		return 200
 	default:
 		return 100
 	}
