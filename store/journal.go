@@ -97,24 +97,23 @@ func (j *Journal) stop() {
 }
 
 // PutSend writes the record of a send under a claim, in place of an earlier one of its token.
-// SendBegun has to be the first of them.
+// SendBegun has to be the first of them. Nothing is written in the first 50 ms of a send: the
+// Raft log takes a quick settlement sooner than this file would.
 func (j *Journal) PutSend(s model.Send) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	begun, delay := s.Phase == model.SendBegun, putDelay
-	if begun {
-		delay = begunDelay
-	}
-	_, fresh := j.fresh[s.Token]
-	switch {
-	case begun && len(j.fresh) >= maxChanges:
-		j.lost.Inc()
-	case begun || fresh:
-		j.fresh[s.Token] = freshSend{s, time.Now().Add(delay)}
-	default:
+	switch was, fresh := j.fresh[s.Token]; {
+	case fresh:
+		j.fresh[s.Token] = freshSend{s, was.due}
+	case s.Phase != model.SendBegun:
 		j.addSend(s)
+		j.writeWithin(putDelay)
+	case len(j.fresh) < maxChanges:
+		j.fresh[s.Token] = freshSend{s, time.Now().Add(begunDelay)}
+		j.writeWithin(begunDelay)
+	default:
+		j.lost.Inc()
 	}
-	j.writeWithin(delay)
 }
 
 func (j *Journal) addSend(s model.Send) { j.add(bucketSends, s.Token[:], wire.Encode(&s)) }

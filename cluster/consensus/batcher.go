@@ -18,9 +18,11 @@ const (
 	// maxQueuedProposals and maxQueuedBytes bound the queue.
 	maxQueuedProposals = 8192
 	maxQueuedBytes     = 32 << 20
-	// maxConcurrentBatches bounds the batches that are being sent. More would not be
-	// faster: while a batch waits, it grows.
-	maxConcurrentBatches = 4
+	// These bound the batches that are being sent. While a batch waits, it grows, and shares its
+	// sync with more proposals. Raft can write one and apply another; to the leader, two more
+	// can be on the network.
+	batchesToRaft   = 2
+	batchesToLeader = 4
 	// batchTimeout bounds one attempt. Its outcome is unknown when it expires.
 	batchTimeout = 5 * time.Second
 )
@@ -52,9 +54,10 @@ type answer struct {
 // batcher sends proposals to Raft or to the leader. Those that arrive while others are
 // being sent share the next batch.
 type batcher struct {
-	send func(ctx context.Context, cmds []command.Command) (reply, error)
-	ctx  context.Context
-	wg   sync.WaitGroup
+	send  func(ctx context.Context, cmds []command.Command) (reply, error)
+	ctx   context.Context
+	limit int // of the batches that are being sent
+	wg    sync.WaitGroup
 
 	mu      sync.Mutex // guards the rest
 	queue   []*proposal
@@ -64,8 +67,8 @@ type batcher struct {
 	refused uint64
 }
 
-func newBatcher(ctx context.Context, send func(context.Context, []command.Command) (reply, error)) *batcher {
-	return &batcher{ctx: ctx, send: send}
+func newBatcher(ctx context.Context, limit int, send func(context.Context, []command.Command) (reply, error)) *batcher {
+	return &batcher{ctx: ctx, limit: limit, send: send}
 }
 
 // submit queues a proposal and waits for the answer. When ctx ends first, the outcome is
@@ -98,7 +101,7 @@ func (b *batcher) enqueue(p *proposal) error {
 	}
 	b.queue = append(b.queue, p)
 	b.bytes += p.bytes
-	if b.sending < maxConcurrentBatches {
+	if b.sending < b.limit {
 		b.sending++
 		b.wg.Go(b.sendBatches)
 	}

@@ -112,8 +112,8 @@ func New(opts Options) *Raft {
 	r := &Raft{opts: opts, log: opts.Logger, retired: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.quorum.lost = time.Now()
-	r.toRaft = newBatcher(r.ctx, r.putIntoLog)
-	r.toLeader = newBatcher(r.ctx, r.forward)
+	r.toRaft = newBatcher(r.ctx, batchesToRaft, r.putIntoLog)
+	r.toLeader = newBatcher(r.ctx, batchesToLeader, r.forward)
 	r.metrics = newMetrics()
 	return r
 }

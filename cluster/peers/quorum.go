@@ -20,7 +20,13 @@ func (ps *Peers) Quorum() model.Quorum {
 		// The wall clock may have been set or corrected since.
 		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lost))
 	}
-	q.Reachable, q.Voters = ps.countVoters()
+	count := ps.counted.Load()
+	if count == nil || !q.Held || time.Since(count.at) >= countValid {
+		count = &voterCount{at: time.Now()}
+		count.alive, count.voters = ps.countVoters()
+		ps.counted.Store(count)
+	}
+	q.Reachable, q.Voters = count.alive, count.voters
 	if q.Held {
 		return q
 	}
@@ -82,6 +88,15 @@ func (ps *Peers) lastHeard(m gossip.Member) time.Time {
 	}
 	return at
 }
+
+// voterCount is a result of countVoters.
+type voterCount struct {
+	alive, voters int
+	at            time.Time
+}
+
+// countValid is how long a count is used again under a quorum. Each notification asks several times.
+const countValid = time.Millisecond
 
 // countVoters is how many voters are alive, and how many there are.
 func (ps *Peers) countVoters() (alive, voters int) {

@@ -219,14 +219,14 @@ func (x *exchange) giveUpConnecting() {
 	x.giveUp(errNoConnection)
 }
 
-// wroteRequest takes down that all of a request was written.
+// wroteRequest records that all of a request was written.
 func (x *exchange) wroteRequest() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.wrote = time.Now()
 }
 
-// sent takes down, when an answer has come, when the last byte of its request
+// sent records, when an answer has come, when the last byte of its request
 // left. The kernel knows, also where this process stood still in between. If the
 // connection is closed already, it is now: wrote is noted before the transport flushes, so it
 // may be too early. x.mu is held.
