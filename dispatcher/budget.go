@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unique"
 
 	prommodel "github.com/prometheus/common/model"
 
@@ -280,7 +279,7 @@ func (b *budget) announce(held []*delivery, now time.Time) {
 		"description": "They are sent later, the oldest first. Those with the most alerts: " + strings.Join(largest, ", "),
 	})
 	if t := b.epoch.setup.Template; t != nil {
-		a.GeneratorURL = unique.Make(t.ExternalURL.String())
+		a.GeneratorURL = t.ExternalURL.String()
 	}
 	b.epoch.core.raise(a)
 }

@@ -3,7 +3,6 @@ package alert_test
 import (
 	"testing"
 	"time"
-	"unique"
 
 	"tocsin/dispatcher/alert"
 )
@@ -33,7 +32,7 @@ func TestResolvedByTime(t *testing.T) {
 
 func TestUpstreamSaysTheSame(t *testing.T) {
 	a := build("disk", "full", times{start: 0, end: time.Minute, updated: time.Second})
-	a.GeneratorURL = unique.Make("http://prom/graph")
+	a.GeneratorURL = "http://prom/graph"
 	a.Timeout = true
 	u := a.Upstream()
 	if u.Name() != "disk" || u.Annotations["summary"] != "full" || u.GeneratorURL != "http://prom/graph" || !u.Timeout {

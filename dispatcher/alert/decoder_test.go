@@ -41,8 +41,8 @@ func TestDecodeTakesAnAlert(t *testing.T) {
 	if a.StartsAt != at(-time.Hour)+123456789 || a.EndsAt != at(5*time.Minute) || a.UpdatedAt != at(0) || a.Timeout {
 		t.Errorf("times are %s", show(a))
 	}
-	if a.Generator() != "http://prom/graph?g0.expr=up" {
-		t.Errorf("generator is %q", a.Generator())
+	if a.GeneratorURL != "http://prom/graph?g0.expr=up" {
+		t.Errorf("generator is %q", a.GeneratorURL)
 	}
 	if b.Firing != 1 || b.Resolved != 0 {
 		t.Errorf("counted %d firing and %d resolved", b.Firing, b.Resolved)
@@ -284,8 +284,8 @@ func TestDecodeReusesWhatIsKnown(t *testing.T) {
 		if &a.Labels[0] != &old.Labels[0] || a.Hash != old.Hash || a.Fingerprint != old.Fingerprint {
 			t.Errorf("%s: the labels are not the record's", tt.name)
 		}
-		if a.Annotations.Get("x") != tt.annotation || a.Generator() != tt.url {
-			t.Errorf("%s: %s from %q", tt.name, show(a), a.Generator())
+		if a.Annotations.Get("x") != tt.annotation || a.GeneratorURL != tt.url {
+			t.Errorf("%s: %s from %q", tt.name, show(a), a.GeneratorURL)
 		}
 	}
 }
@@ -304,7 +304,7 @@ func TestDecodeSharesNothing(t *testing.T) {
 	if _, err := d.Decode([]byte(`[{"labels":{"alertname":"two"},"annotations":{"summary":"else"},"generatorURL":"http://h"}]`), arrival); err != nil {
 		t.Fatalf("decode: %v", err)
 	}
-	if a := &b.Alerts[0]; a.Name() != "one" || a.Annotations.Get("summary") != "text" || a.Generator() != "http://g" {
+	if a := &b.Alerts[0]; a.Name() != "one" || a.Annotations.Get("summary") != "text" || a.GeneratorURL != "http://g" {
 		t.Errorf("the alert changed with the body: %s", show(a))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"unique"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -126,6 +125,10 @@ func sharedLabel(name, value []byte) (l Label) {
 	return l
 }
 
+// sharedURL shares the text of a generator URL in the same way. Package unique would make a POST
+// wait for the garbage collector: 175 ms were seen on the way to a million alerts.
+func sharedURL(url []byte) string { return sharedLabel([]byte("generatorURL"), url).Value() }
+
 // AppendJSON appends s as a JSON string. Bytes that are not UTF-8 become U+FFFD.
 func AppendJSON[S string | []byte](dst []byte, s S) []byte {
 	if literal(s) == len(s) {
@@ -134,11 +137,6 @@ func AppendJSON[S string | []byte](dst []byte, s S) []byte {
 	dst, _ = jsontext.AppendQuote(dst, s) // the error only says that there were such bytes
 	return dst
 }
-
-// Symbol is an interned string: equal strings are equal handles, so comparing
-// two costs one machine word. The zero Symbol is not a string and must not be
-// asked for its Value; the empty string is unique.Make("").
-type Symbol = unique.Handle[string]
 
 // Labels are an alert's labels: ascending by name, without repeats, immutable.
 // The nil slice has no labels.

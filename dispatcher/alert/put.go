@@ -266,7 +266,7 @@ func compareContent(a, b *Alert) int {
 	return cmp.Or(
 		compareBool(a.Timeout, b.Timeout),
 		CompareLabels(a.Annotations.list, b.Annotations.list),
-		cmp.Compare(a.Generator(), b.Generator()),
+		cmp.Compare(a.GeneratorURL, b.GeneratorURL),
 	)
 }
 

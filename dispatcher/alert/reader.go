@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/url"
 	"strconv"
-	"unique"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -26,11 +25,11 @@ type reader struct {
 	// labelsOf and notesOf, if set, have the same labels or annotations, and stand in for them.
 	labelsOf, notesOf *Alert
 	// url is generator once it is checked.
-	url Symbol
+	url string
 	// text is room for one string.
 	text []byte
 	// urls are valid generator URLs by their JSON, without the quotes.
-	urls map[string]Symbol
+	urls map[string]string
 }
 
 // maxKept bounds the room that a reader keeps for later bodies, in bytes a
@@ -61,7 +60,7 @@ func (r *reader) close() {
 func (r *reader) reset() {
 	r.labels.reset()
 	r.notes.reset()
-	r.labelsOf, r.notesOf, r.url = nil, nil, Symbol{}
+	r.labelsOf, r.notesOf, r.url = nil, nil, ""
 	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
 }
 
@@ -256,11 +255,11 @@ func isURI(b []byte) bool {
 // checkURL sets r.url, and reports whether it is valid. What the store knows was checked before.
 func (r *reader) checkURL(known *Alert) bool {
 	switch {
-	case r.url != Symbol{}:
-	case known != nil && known.Generator() == string(r.generator):
+	case r.url != "":
+	case known != nil && known.GeneratorURL == string(r.generator):
 		r.url = known.GeneratorURL
 	case len(r.generator) == 0 || isURI(r.generator):
-		r.url = unique.Make(string(r.generator))
+		r.url = sharedURL(r.generator)
 	default:
 		return false
 	}

@@ -175,7 +175,7 @@ func (s *scanner) url(r *reader, guess *Alert) {
 	const maxURLs, maxBytes = 256, 4 << 10
 	from := s.at
 	raw := s.raw()
-	if r.url = r.urls[string(raw)]; r.url != (Symbol{}) || s.gaveUp {
+	if r.url = r.urls[string(raw)]; r.url != "" || s.gaveUp {
 		return
 	}
 	end := s.at
@@ -185,7 +185,7 @@ func (s *scanner) url(r *reader, guess *Alert) {
 		return
 	}
 	if r.urls == nil || len(r.urls) == maxURLs {
-		r.urls = make(map[string]Symbol)
+		r.urls = make(map[string]string)
 	}
 	r.urls[string(raw)] = r.url
 }

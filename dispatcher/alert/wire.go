@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"unicode/utf8"
-	"unique"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -36,7 +35,7 @@ var (
 // AppendWire writes a behind dst. It returns dst as it is if a part of a is
 // larger than MaxWireSection.
 func AppendWire(dst []byte, a *Alert) []byte {
-	labels, annotations, generator := wireLabels(a.Labels), wireLabels(a.Annotations.list), a.Generator()
+	labels, annotations, generator := wireLabels(a.Labels), wireLabels(a.Annotations.list), a.GeneratorURL
 	if max(labels, annotations, len(generator)) > MaxWireSection {
 		return dst
 	}
@@ -55,7 +54,7 @@ func AppendWire(dst []byte, a *Alert) []byte {
 
 // Size is about how many bytes the wire form has. It reads none of the labels' text.
 func (a *Alert) Size() int {
-	n := wireHead + len(a.Generator())
+	n := wireHead + len(a.GeneratorURL)
 	for _, ls := range [...]Labels{a.Labels, a.Annotations.list} {
 		for _, l := range ls {
 			n += len(l.text)
@@ -111,7 +110,7 @@ func ReadWire(b []byte) (Alert, error) {
 		return Alert{}, fmt.Errorf("%w: sections", ErrWire)
 	}
 	if len(generator) > 0 {
-		a.GeneratorURL = unique.Make(string(generator))
+		a.GeneratorURL = sharedURL(generator)
 	}
 	var err error
 	if a.Labels, err = readLabels(labels); err != nil {
@@ -175,7 +174,7 @@ func (a *Alert) Sum() uint64 {
 		flags |= wireTimeout
 	}
 	b = append(b, flags)
-	generator := a.Generator()
+	generator := a.GeneratorURL
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(generator)))
 	b = append(b, generator...)
 	b = appendLabels(b, a.Annotations.list)

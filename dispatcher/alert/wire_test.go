@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"unique"
 
 	"pgregory.net/rapid"
 
@@ -19,7 +18,7 @@ func drawWire(t *rapid.T) alert.Alert {
 	a.StartsAt, a.EndsAt, a.UpdatedAt = times.Draw(t, "start"), times.Draw(t, "end"), times.Draw(t, "updated")
 	a.Timeout = rapid.Bool().Draw(t, "timeout")
 	if g := rapid.SampledFrom([]string{"", "http://x/g?a=b"}).Draw(t, "generator"); g != "" {
-		a.GeneratorURL = unique.Make(g)
+		a.GeneratorURL = g
 	}
 	return a
 }
@@ -32,12 +31,12 @@ func TestWireKeepsAll(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		if show(&got) != show(&a) || got.Generator() != a.Generator() || !got.Labels.Equal(a.Labels) ||
+		if show(&got) != show(&a) || got.GeneratorURL != a.GeneratorURL || !got.Labels.Equal(a.Labels) ||
 			got.Hash != a.Hash || got.Fingerprint != a.Fingerprint || !got.Annotations.Equal(a.Annotations) {
 			rt.Fatalf("written %s, read %s", show(&a), show(&got))
 		}
 		same := bytes.Equal(alert.AppendWire(nil, &a), alert.AppendWire(nil, &b))
-		if equal := show(&a) == show(&b) && a.Generator() == b.Generator(); same != equal {
+		if equal := show(&a) == show(&b) && a.GeneratorURL == b.GeneratorURL; same != equal {
 			rt.Fatalf("equal alerts: %v, equal bytes: %v: %s and %s", equal, same, show(&a), show(&b))
 		}
 		refreshed := a
@@ -83,7 +82,7 @@ func TestWireOfANewerProgram(t *testing.T) {
 // FuzzReadWire holds that what is read is written with the same bytes again.
 func FuzzReadWire(f *testing.F) {
 	a := build("x", "summary", times{start: 1, end: 2, updated: 3})
-	a.GeneratorURL = unique.Make("http://x")
+	a.GeneratorURL = "http://x"
 	wire := alert.AppendWire(nil, &a)
 	f.Add(wire)
 	f.Add(wire[:len(wire)-1])

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"unique"
 
 	"github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/eventrecorder"
@@ -20,7 +19,7 @@ import (
 )
 
 func made() *alert.Alert {
-	return &alert.Alert{Labels: alert.Labels{alert.NewLabel("alertname", "Down")}, GeneratorURL: unique.Make("")}
+	return &alert.Alert{Labels: alert.Labels{alert.NewLabel("alertname", "Down")}, GeneratorURL: ""}
 }
 
 // TestNothing: without a recorder nothing is written, nothing breaks, and nothing

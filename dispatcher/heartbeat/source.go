@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unique"
 
 	prommodel "github.com/prometheus/common/model"
 
@@ -315,7 +314,7 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 		description += " The node that says so is cut off from the others, which may still receive it."
 	}
 	if strings.Contains(b.from, "://") {
-		a.GeneratorURL = unique.Make(b.from)
+		a.GeneratorURL = b.from
 	}
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.of.After)),

@@ -202,7 +202,7 @@ func (w *Watcher) hear(h *watched, a *alert.Alert) {
 		h.sources++
 	}
 	b := beat{event: heard, at: w.opts.Now()}
-	if u, err := url.Parse(a.Generator()); err == nil && u.Host != "" {
+	if u, err := url.Parse(a.GeneratorURL); err == nil && u.Host != "" {
 		b.from = u.Scheme + "://" + u.Host // the rest is a query, and may have a password
 	}
 	w.write(labels, b)

@@ -7,7 +7,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"unique"
 
 	commoncfg "github.com/prometheus/common/config"
 
@@ -35,7 +34,7 @@ func kubernetes(n int) *notify.Message {
 			"namespace": "shop", "pod": pod, "severity": severity,
 		}))
 		a.StartsAt = begun.UnixNano()
-		a.GeneratorURL = unique.Make("http://prometheus.example.org:9090/graph?g0.expr=rate%28kube_pod_container_status_restarts_total%5B5m%5D%29+%3E+0&g0.tab=1")
+		a.GeneratorURL = "http://prometheus.example.org:9090/graph?g0.expr=rate%28kube_pod_container_status_restarts_total%5B5m%5D%29+%3E+0&g0.tab=1"
 		a.Annotations = alert.NewAnnotations(map[string]string{
 			"summary":     "Pod " + pod + " " + what + ".",
 			"description": "Pod shop/" + pod + " (api) " + what + ", for more than fifteen minutes now.",

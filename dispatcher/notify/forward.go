@@ -146,7 +146,7 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 	out := make([]postableAlert, len(m.Alerts))
 	for n, t := range m.Alerts {
 		a := t.Alert
-		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.Valid), a.Generator()}
+		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.Valid), a.GeneratorURL}
 		for name, value := range f.Labels {
 			p.Labels[name] = cmp.Or(p.Labels[name], value)
 		}

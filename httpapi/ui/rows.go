@@ -148,7 +148,7 @@ func linksOf(a *dispatcher.GroupedAlert) []link {
 		}
 		out = append(out, l)
 	}
-	if address := safeAddress(a.Generator()); address != "" {
+	if address := safeAddress(a.GeneratorURL); address != "" {
 		out = append(out, link{Text: "Graph", Address: address})
 	}
 	return out

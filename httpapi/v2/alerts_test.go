@@ -18,7 +18,7 @@ func TestAlertsAreWrittenAsAlertmanagerDoes(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=B,severity=both", "alertname=A,instance=a\x00\"\\é")
 	withURL := alert.Of(labelsOf("alertname=C"))
-	withURL.GeneratorURL, withURL.StartsAt = alertSymbol("http://prom/graph?g0.expr=a>1&b"), alert.Nanos(now)
+	withURL.GeneratorURL, withURL.StartsAt = "http://prom/graph?g0.expr=a>1&b", alert.Nanos(now)
 	n.store.Put(now, []alert.Alert{withURL})
 	n.disp.suppress("alertname=B,severity=both", dispatcher.AlertStatus{
 		SilencedBy: []string{"s1", "s2"}, InhibitedBy: []string{"00ff"},

@@ -28,7 +28,7 @@ func many(b *testing.B, count int) *node {
 			"runbook_url": "https://runbooks.example.com/alerts/something-is-wrong-with-a-host",
 		})
 		a.StartsAt, a.UpdatedAt, a.EndsAt = now.Add(-3600e9).UnixNano(), now.UnixNano(), now.Add(240e9).UnixNano()
-		a.GeneratorURL = alertSymbol(fmt.Sprintf("http://prometheus.example.com/graph?g0.expr=up+%%3D%%3D+%d&g0.tab=1", i%50))
+		a.GeneratorURL = fmt.Sprintf("http://prometheus.example.com/graph?g0.expr=up+%%3D%%3D+%d&g0.tab=1", i%50)
 		batch = append(batch, a)
 	}
 	n.store.Put(now, batch)

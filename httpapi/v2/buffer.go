@@ -32,8 +32,6 @@ type buffer struct {
 		midnight int64
 		text     []byte
 	}
-	// urls are generator URLs as JSON. All alerts of a rule have the same.
-	urls map[alert.Symbol][]byte
 }
 
 // A piece is sent when it is longer than sendAt. The reader of a piece has
@@ -49,7 +47,7 @@ const (
 )
 
 var buffers = sync.Pool{New: func() any {
-	return &buffer{b: make([]byte, 0, sendAt+room), urls: make(map[alert.Symbol][]byte)}
+	return &buffer{b: make([]byte, 0, sendAt+room)}
 }}
 
 // newBuffer is an empty buffer that will answer w. The caller must defer release.
@@ -103,7 +101,6 @@ func (b *buffer) finish() error {
 func (b *buffer) release() {
 	b.sender.Wait()
 	b.w, b.rc = nil, nil
-	clear(b.urls)
 	if max(cap(b.b), cap(b.piece)) <= maxKept {
 		buffers.Put(b)
 	}
@@ -139,18 +136,6 @@ func (b *buffer) appendTime(dst []byte, ns int64) []byte {
 		'0'+byte(s/10), '0'+byte(s%10), '.', '0'+byte(ms/100%10), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
 }
 
-func (b *buffer) appendURL(dst []byte, url alert.Symbol) []byte {
-	const maxURLs, maxBytes = 256, 4 << 10
-	if json, ok := b.urls[url]; ok {
-		return append(dst, json...)
-	}
-	out := alert.AppendJSON(dst, url.Value())
-	if json := out[len(dst):]; len(b.urls) < maxURLs && len(json) <= maxBytes {
-		b.urls[url] = slices.Clone(json)
-	}
-	return out
-}
-
 // alert appends one alert in Alertmanager's order of fields.
 func (b *buffer) alert(a *dispatcher.GroupedAlert) {
 	var fingerprint [8]byte
@@ -171,8 +156,8 @@ func (b *buffer) alert(a *dispatcher.GroupedAlert) {
 	dst = appendTexts(append(dst, `],"silencedBy":[`...), a.Status.SilencedBy)
 	dst = append(append(dst, `],"state":"`...), a.Status.State...)
 	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.UpdatedAt)
-	if a.Generator() != "" {
-		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.GeneratorURL)
+	if a.GeneratorURL != "" {
+		dst = alert.AppendJSON(append(dst, `,"generatorURL":`...), a.GeneratorURL)
 	}
 	b.b = append(a.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
 }

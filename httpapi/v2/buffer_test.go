@@ -60,7 +60,7 @@ func TestLongAnswersAreWhole(t *testing.T) {
 	want := make([]alert.Alert, 3000)
 	for i := range want {
 		want[i] = alert.Of(labelsOf(fmt.Sprint("instance=", i)))
-		want[i].StartsAt, want[i].GeneratorURL = int64(random.Uint64()), alertSymbol(fmt.Sprint(`/"`, i%500))
+		want[i].StartsAt, want[i].GeneratorURL = int64(random.Uint64()), fmt.Sprint(`/"`, i%500)
 	}
 	for some := range slices.Chunk(want, 1000) { // new alerts join those that a listing has sorted
 		n.do("GET", "/api/v2/alerts?filter=a=b", "")
@@ -72,8 +72,8 @@ func TestLongAnswersAreWhole(t *testing.T) {
 		t.Fatalf("%d alerts: %v", len(got), err)
 	}
 	for i, a := range want {
-		if start := alert.Time(a.StartsAt).Format("2006-01-02T15:04:05.000Z"); got[i].StartsAt != start || got[i].GeneratorURL != a.Generator() {
-			t.Fatalf("alert %d is %v, want %s %s", i, got[i], start, a.Generator())
+		if start := alert.Time(a.StartsAt).Format("2006-01-02T15:04:05.000Z"); got[i].StartsAt != start || got[i].GeneratorURL != a.GeneratorURL {
+			t.Fatalf("alert %d is %v, want %s %s", i, got[i], start, a.GeneratorURL)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unique"
 
 	"tocsin/cmd/tocsin/doctor"
 	"tocsin/dispatcher/alert"
@@ -90,7 +89,7 @@ func TestDial(t *testing.T) {
 
 func made(t *testing.T, source string, pairs ...string) *alert.Alert {
 	t.Helper()
-	a := &alert.Alert{GeneratorURL: unique.Make(source)}
+	a := &alert.Alert{GeneratorURL: source}
 	for i := 0; i < len(pairs); i += 2 {
 		a.Labels = append(a.Labels, alert.NewLabel(pairs[i], pairs[i+1]))
 	}
@@ -146,7 +145,7 @@ func TestSources(t *testing.T) {
 
 func BenchmarkPosted(b *testing.B) {
 	s := doctor.NewSources()
-	a := &alert.Alert{GeneratorURL: unique.Make("http://prom1:9090/graph?g0.expr=up")}
+	a := &alert.Alert{GeneratorURL: "http://prom1:9090/graph?g0.expr=up"}
 	at := time.Now()
 	b.ReportAllocs()
 	for b.Loop() {
