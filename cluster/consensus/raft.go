@@ -240,7 +240,7 @@ func (r *Raft) Reset(cause error, then func()) {
 // known before.
 func (r *Raft) Configuration() (cfg Configuration, up bool) {
 	if e := r.engine.Load(); e != nil {
-		return e.configuration(), true
+		return e.configuration(), e.failure() == nil
 	}
 	if last := r.last.Load(); last != nil {
 		return *last, false
