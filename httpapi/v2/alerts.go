@@ -14,45 +14,49 @@ import (
 	"tocsin/httpapi/intake"
 )
 
-// states are the parameters that hide alerts by their state.
-type states struct{ active, silenced, inhibited bool }
-
-func statesOf(q url.Values) states {
-	return states{flag(q, "active"), flag(q, "silenced"), flag(q, "inhibited")}
+// selection is what the parameters of a listing ask for.
+type selection struct {
+	filter alert.Filter
+	receivers *receiverFilter
+	// Alerts in a state that is false are hidden.
+	active, silenced, inhibited bool
 }
 
-func (s states) show(st *dispatcher.AlertStatus) bool {
+func (a *API) selectionOf(q url.Values) (selection, error) {
+	filter, err := filterOf(q)
+	if err != nil {
+		return selection{}, err
+	}
+	receivers, err := receiverFilterOf(q, a.config())
+	return selection{filter, receivers, flag(q, "active"), flag(q, "silenced"), flag(q, "inhibited")}, err
+}
+
+func (s *selection) shows(st *dispatcher.AlertStatus) bool {
 	return (s.active || st.State != dispatcher.StateActive) &&
 		(s.silenced || len(st.SilencedBy) == 0) &&
 		(s.inhibited || len(st.InhibitedBy) == 0)
 }
 
 func (a *API) getAlerts(c echo.Context) error {
-	q := c.QueryParams()
-	filter, err := filterOf(q)
+	s, err := a.selectionOf(c.QueryParams())
 	if err != nil {
 		return err
 	}
-	receivers, err := receiverFilterOf(q, a.config())
-	if err != nil {
-		return err
-	}
-	show := statesOf(q)
 	b := newBuffer(c.Response())
 	defer b.release()
 	b.b = append(b.b, '[')
 	first := true
 	ctx, now := c.Request().Context(), a.opts.Now()
 	describe, justBefore := a.opts.Dispatcher.Describer(now), now.Add(-1) // at its very end an alert is shown
-	for r := range a.opts.Alerts.Candidates(filter) {
+	for r := range a.opts.Alerts.Candidates(s.filter) {
 		if ctx.Err() != nil {
 			break
 		}
-		if al := r.Load(); al.Resolved(justBefore) || !filter.Match(al.Labels) {
+		if al := r.Load(); al.Resolved(justBefore) || !s.filter.Match(al.Labels) {
 			continue
 		}
 		al := describe(r)
-		if !receivers.any(al.Receivers) || !show.show(al.Status) {
+		if !s.receivers.any(al.Receivers) || !s.shows(al.Status) {
 			continue
 		}
 		if !first {
@@ -102,24 +106,18 @@ func (a *API) bodyRefused(c echo.Context, err error) error {
 }
 
 func (a *API) getGroups(c echo.Context) error {
-	q := c.QueryParams()
-	filter, err := filterOf(q)
+	s, err := a.selectionOf(c.QueryParams())
 	if err != nil {
 		return err
 	}
-	receivers, err := receiverFilterOf(q, a.config())
-	if err != nil {
-		return err
-	}
-	show := statesOf(q)
 	ctx := c.Request().Context() // once the reader has left, nothing passes
 	groups := a.opts.Dispatcher.Groups(dispatcher.GroupFilter{
-		Receiver: func(name string) bool { return ctx.Err() == nil && receivers.passes(name) },
+		Receiver: func(name string) bool { return ctx.Err() == nil && s.receivers.passes(name) },
 		Alert: func(al *alert.Alert, st dispatcher.AlertStatus) bool {
-			return ctx.Err() == nil && filter.Match(al.Labels) && show.show(&st)
+			return ctx.Err() == nil && s.filter.Match(al.Labels) && s.shows(&st)
 		},
 	})
-	if !flag(q, "muted") {
+	if !flag(c.QueryParams(), "muted") {
 		groups = slices.DeleteFunc(groups, func(g dispatcher.GroupView) bool { return len(g.MutedBy) > 0 })
 	}
 	a.writeGroups(c, groups)

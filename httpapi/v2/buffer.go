@@ -27,6 +27,8 @@ type buffer struct {
 	sent   bool
 	err    error
 
+	// urls are the first generator URLs of the answer with their JSON. All alerts of a rule have the same.
+	urls map[string][]byte
 	// days are dates that were formatted.
 	days [64]struct {
 		midnight int64
@@ -47,7 +49,7 @@ const (
 )
 
 var buffers = sync.Pool{New: func() any {
-	return &buffer{b: make([]byte, 0, sendAt+room)}
+	return &buffer{b: make([]byte, 0, sendAt+room), urls: make(map[string][]byte)}
 }}
 
 // newBuffer is an empty buffer that will answer w. The caller must defer release.
@@ -101,6 +103,7 @@ func (b *buffer) finish() error {
 func (b *buffer) release() {
 	b.sender.Wait()
 	b.w, b.rc = nil, nil
+	clear(b.urls)
 	if max(cap(b.b), cap(b.piece)) <= maxKept {
 		buffers.Put(b)
 	}
@@ -157,9 +160,21 @@ func (b *buffer) alert(a *dispatcher.GroupedAlert) {
 	dst = append(append(dst, `],"state":"`...), a.Status.State...)
 	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.UpdatedAt)
 	if a.GeneratorURL != "" {
-		dst = alert.AppendJSON(append(dst, `,"generatorURL":`...), a.GeneratorURL)
+		dst = b.appendURL(append(dst, `,"generatorURL":`...), a.GeneratorURL)
 	}
 	b.b = append(a.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
+}
+
+func (b *buffer) appendURL(dst []byte, url string) []byte {
+	const maxURLs, maxBytes = 256, 4 << 10
+	if json, ok := b.urls[url]; ok {
+		return append(dst, json...)
+	}
+	out := alert.AppendJSON(dst, url)
+	if json := out[len(dst):]; len(b.urls) < maxURLs && len(json) <= maxBytes {
+		b.urls[url] = slices.Clone(json)
+	}
+	return out
 }
 
 func appendReceiver(dst []byte, name string) []byte {
