@@ -60,12 +60,14 @@ func (k *sortKey) compare(o *sortKey) int {
 // then at the first name that differs, the one that has it comes last; then by
 // values.
 func CompareLabels(a, b Labels) int {
-	if c := cmp.Compare(len(a), len(b)); c != 0 {
-		return c
+	x, y := a.cursor(), b.cursor()
+	if x.left != y.left {
+		return cmp.Compare(x.left, y.left)
 	}
-	for i := range a {
-		if a[i] != b[i] {
-			return cmp.Or(strings.Compare(b[i].Name(), a[i].Name()), strings.Compare(a[i].Value(), b[i].Value()))
+	for x.left > 0 {
+		xName, xValue := x.next()
+		if yName, yValue := y.next(); xName != yName || xValue != yValue {
+			return cmp.Or(strings.Compare(yName, xName), strings.Compare(xValue, yValue))
 		}
 	}
 	return 0
@@ -85,14 +87,14 @@ type term struct{ matcher *labels.Matcher }
 // NewFilter compiles the matchers.
 func NewFilter(matchers []*labels.Matcher) Filter {
 	var terms []term
-	var needs []Label
+	var needs signature
 	for _, m := range matchers {
 		terms = append(terms, term{m})
 		if m.Type == labels.MatchEqual && m.Value != "" {
-			needs = append(needs, NewLabel(m.Name, m.Value))
+			needs.add(m.Value)
 		}
 	}
-	return Filter{terms, signatureOf(needs)}
+	return Filter{terms, needs}
 }
 
 // Empty reports whether everything passes.

@@ -216,7 +216,7 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 	}
 	if known == nil {
 		a.Labels, a.Fingerprint, a.Hash = r.labels.labels(), r.labels.fingerprint(), r.labels.hash()
-		if err := a.Labels.validate(d.opts.ValidName); err != nil {
+		if err := r.labels.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid label set: %w", err)
 		}
 	} else {
@@ -225,11 +225,11 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 	r.notes.normalize(keepEmpty)
 	if r.notesOf != nil {
 		a.Annotations = r.notesOf.Annotations
-	} else if known != nil && r.notes.equal(known.Annotations.list) {
+	} else if known != nil && r.notes.equal(known.Annotations.list...) {
 		a.Annotations = known.Annotations
 	} else {
-		a.Annotations = Annotations{r.notes.labels()}
-		if err := a.Annotations.list.validate(d.opts.ValidName); err != nil {
+		a.Annotations = r.notes.annotations()
+		if err := r.notes.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid annotations: %w", err)
 		}
 	}

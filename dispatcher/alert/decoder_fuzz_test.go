@@ -138,6 +138,10 @@ func (x expected) compare(t *testing.T, got alert.Batch) {
 			!g.EndsAt.Equal(w.EndsAt) || !g.UpdatedAt.Equal(w.UpdatedAt) || g.Timeout != w.Timeout || g.GeneratorURL != w.GeneratorURL {
 			t.Fatalf("alert %d is\n%+v, want\n%+v", i, g, w)
 		}
+		// Equal labels must be equal text, however the body wrote them.
+		if a := got.Alerts[i]; a.Labels != alert.NewLabels(a.Labels.Map()) || !a.Annotations.Equal(alert.NewAnnotations(a.Annotations.Map())) {
+			t.Fatalf("alert %d differs from one that is made of its maps: %#v", i, a)
+		}
 		if prommodel.Fingerprint(got.Alerts[i].Fingerprint) != w.Fingerprint() || got.Alerts[i].Hash != got.Alerts[i].Labels.Hash() {
 			t.Fatalf("alert %d has fingerprint %x and hash %x", i, got.Alerts[i].Fingerprint, got.Alerts[i].Hash)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	prommodel "github.com/prometheus/common/model"
 
@@ -230,7 +231,7 @@ func TestDecodeRepeatedNames(t *testing.T) {
 		}
 	}
 	b, err := d.Decode([]byte(`[{"labels": {`+many+`}}]`), arrival)
-	if err != nil || len(b.Alerts) != 1 || b.Alerts[0].Labels.Get("a") != "39" || len(b.Alerts[0].Labels) != 41 {
+	if err != nil || len(b.Alerts) != 1 || b.Alerts[0].Labels.Get("a") != "39" || b.Alerts[0].Labels.Len() != 41 {
 		t.Errorf("of many repeated labels not the last counts: %v, %+v", err, b)
 	}
 }
@@ -281,7 +282,7 @@ func TestDecodeReusesWhatIsKnown(t *testing.T) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		a := &b.Alerts[0]
-		if &a.Labels[0] != &old.Labels[0] || a.Hash != old.Hash || a.Fingerprint != old.Fingerprint {
+		if unsafe.StringData(a.Labels.Get("a")) != unsafe.StringData(old.Labels.Get("a")) || a.Hash != old.Hash || a.Fingerprint != old.Fingerprint {
 			t.Errorf("%s: the labels are not the record's", tt.name)
 		}
 		if a.Annotations.Get("x") != tt.annotation || a.GeneratorURL != tt.url {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math/bits"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -121,10 +122,8 @@ func jsonKey(json []byte) (key uint64, size int) {
 // add leaves out labels that may not read back from their JSON as they are.
 func (x *byJSON) add(r *Record) {
 	ls := r.Load().Labels
-	for _, l := range ls {
-		if !l.short() || l.Value() == "" {
-			return
-		}
+	if !ls.plain() {
+		return
 	}
 	var room [512]byte
 	key, _ := jsonKey(ls.AppendJSON(room[:0]))
@@ -132,6 +131,12 @@ func (x *byJSON) add(r *Record) {
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	part.put(key, r)
+}
+
+// plain reports whether no name or value is empty or needs an escape: only then an entry has a 0.
+func (ls Labels) plain() bool {
+	c := ls.cursor()
+	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0
 }
 
 func (x *byJSON) sweep() {

@@ -1,133 +1,205 @@
 package alert
 
 import (
-	"cmp"
 	"encoding/binary"
-	"fmt"
-	"hash/maphash"
 	"iter"
-	"math"
+	"maps"
 	"slices"
 	"strconv"
-	"sync"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tocsin/fsm/model"
 )
 
-// Label is a name with its value: a label or an annotation. Two are equal (==) exactly if
-// their names and values are. The zero Label is none, and its methods panic.
-type Label struct {
-	// text ends with the label as JSON, so a listing only copies it. Name and value are
-	// read from that too, unless they need escapes or the name's length is not 1 to 255:
+// Labels are an alert's labels: ascending by name, without repeats, immutable. Two are
+// equal (==) exactly if their names and values are. The zero value has no labels.
+type Labels struct {
+	// text ends with the labels as JSON, so a listing copies them and a refresh compares them
+	// in one piece. The head before that has an entry for each label. All numbers are varints.
 	//
-	//	length of the name │ "name":"value"
-	//	0 │ where the JSON starts (4) │ length │ name │ length │ value │ "name":"value"
+	//	size of the head │ count │ entry │ entry │ "job":"node","pod":"api-7d9"
+	//
+	// An entry has the sizes of the name and the value, which are read from the JSON. If
+	// they need escapes there, or the name is empty, the entry has them itself:
+	//
+	//	size of the name │ size of the value
+	//	0 │ size of their JSON │ size │ name │ size │ value
 	text string
 }
 
-// longHead is how many bytes the second layout has before the length of the name.
-const longHead = 5
+// punctuation is how many bytes JSON adds to a name and a value that need no escapes.
+const punctuation = len(`"":"",`)
 
-// NewLabel makes a label.
-func NewLabel(name, value string) Label { return makeLabel(name, value) }
-
-func makeLabel[S string | []byte](name, value S) Label {
-	var room [256]byte
-	b := AppendJSON(append(room[:0], byte(len(name))), name)
-	b = AppendJSON(append(b, ':'), value)
-	escaped := len(b) > 1+len(name)+len(value)+len(`"":""`)
-	if escaped || len(name) == 0 || len(name) > math.MaxUint8 {
-		head := appendPacked(make([]byte, longHead), name, value)
-		binary.LittleEndian.PutUint32(head[1:], uint32(len(head)))
-		return Label{string(head) + string(b[1:])}
+// NewLabels makes Labels of a map. It keeps empty values; an alert's labels
+// should have none.
+func NewLabels(m map[string]string) Labels {
+	var b builder
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		b = appendLabel(b, name, m[name])
 	}
-	return Label{string(b)}
+	return b.labels()
 }
 
-// Name returns the name.
-func (l Label) Name() string {
-	name, _ := l.pair()
-	return name
+// builder is Labels in the making. Its JSON has one byte more after the last label.
+type builder struct {
+	count         int
+	entries, json []byte
 }
 
-// Value returns the value.
-func (l Label) Value() string {
-	_, value := l.pair()
-	return value
-}
+// newBuilder is inlined, so the usual labels are built on the caller's stack.
+func newBuilder() builder { return builder{0, make([]byte, 0, 64), make([]byte, 0, 512)} }
 
-// short reports whether the label has the first layout.
-func (l Label) short() bool { return l.text[0] > 0 }
-
-func (l Label) pair() (name, value string) {
-	if n := int(l.text[0]); n > 0 {
-		return l.text[2 : 2+n], l.text[2+n+len(`":"`) : len(l.text)-1]
+// appendLabel adds a label whose name comes after all that b has.
+func appendLabel[S string | []byte](b builder, name, value S) builder {
+	json := append(AppendJSON(append(AppendJSON(b.json, name), ':'), value), ',')
+	if size := len(json) - len(b.json); len(name) == 0 || size != len(name)+len(value)+punctuation {
+		return builder{b.count + 1, appendPacked(appendSizes(b.entries, 0, size), name, value), json}
 	}
-	name, rest := unpack(l.text[longHead:])
-	value, _ = unpack(rest)
-	return name, value
+	return builder{b.count + 1, appendSizes(b.entries, len(name), len(value)), json}
 }
 
-// json is small enough to be inlined: refreshes and listings call it for every label.
-func (l Label) json() string {
-	t := l.text
-	if l.short() {
-		return t[1:]
+func appendSizes(dst []byte, a, b int) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(a)), uint64(b))
+}
+
+func (b builder) labels() Labels {
+	if b.count == 0 {
+		return Labels{}
 	}
-	return t[int(t[1])|int(t[2])<<8|int(t[3])<<16|int(t[4])<<24:]
+	start := appendSizes(make([]byte, 0, 64), uvarintLen(uint64(b.count))+len(b.entries), b.count)
+	// With a constant among them, the compiler joins the parts without copying each first.
+	return Labels{string(append(start, b.entries...)) + string(b.json[:len(b.json)-2]) + `"`}
 }
 
-// mayBe is false for most names that are not the label's, at the cost of reading one byte.
-func (l Label) mayBe(name string) bool { return int(l.text[0]) == len(name) || !l.short() }
-
-func (l Label) is(name, value []byte) bool {
-	n, v := l.pair()
-	return v == string(value) && n == string(name)
+// cursor reads one label after the other.
+type cursor struct {
+	text string
+	// left counts the labels that were not read. entry and json are where the next one is.
+	left, entry, json int
 }
 
-// recent are the labels that were read last, so that alerts share the text of common ones.
-// A label that loses its place only costs another copy. So nothing is counted or swept.
-// A label starts as new and becomes common when it comes again. So the many labels that a
-// single alert has replace only each other.
-var recent [2048]struct {
-	sync.Mutex
-	common, new recentLabel
+func (ls Labels) cursor() cursor {
+	size, head := uvarint(ls.text, 0)
+	count, entry := uvarint(ls.text, head)
+	return cursor{ls.text, count, entry, head + size}
 }
 
-type recentLabel struct {
-	// hash is odd, or 0 for none. It saves reading the text of another label.
-	hash uint64
-	Label
+// next panics if no label is left.
+func (c *cursor) next() (name, value string) {
+	n, at := uvarint(c.text, c.entry)
+	v, at := uvarint(c.text, at)
+	c.left--
+	if n == 0 {
+		name, at = unpack(c.text, at)
+		value, c.entry = unpack(c.text, at)
+		c.json += v
+		return name, value
+	}
+	nameAt, valueAt := c.json+len(`"`), c.json+n+len(`"":"`)
+	c.entry, c.json = at, c.json+n+v+punctuation
+	return c.text[nameAt : nameAt+n], c.text[valueAt : valueAt+v]
 }
 
-// maxShared bounds a label in recent, in bytes.
-const maxShared = 4 << 10
+// json is the JSON object without its braces.
+func (ls Labels) json() string {
+	size, head := uvarint(ls.text, 0)
+	return ls.text[head+size:]
+}
 
-// sharedLabel is NewLabel for what is read from a request, a peer or a file.
-func sharedLabel(name, value []byte) (l Label) {
-	hash := maphash.Bytes(seed, name)*31 + maphash.Bytes(seed, value) | 1
-	place := &recent[hash>>1%uint64(len(recent))]
-	place.Lock()
-	switch {
-	case place.common.hash == hash && place.common.is(name, value):
-		l = place.common.Label
-	case place.new.hash == hash && place.new.is(name, value):
-		l = place.new.Label
-		place.common, place.new = place.new, place.common
-	default:
-		if l = makeLabel(name, value); len(l.text) <= maxShared {
-			place.new = recentLabel{hash, l}
+// Len counts the labels.
+func (ls Labels) Len() int { return ls.cursor().left }
+
+// Size is how many bytes of memory the labels take.
+func (ls Labels) Size() int { return len(ls.text) }
+
+// Get is the value of the label, or the empty string if there is none.
+func (ls Labels) Get(name string) string {
+	v, _ := ls.Find(name)
+	return v
+}
+
+// Find is the value of the label, and whether there is one.
+func (ls Labels) Find(name string) (string, bool) {
+	for n, v := range ls.All() {
+		if n == name {
+			return v, true
 		}
 	}
-	place.Unlock()
-	return l
+	return "", false
 }
 
-// sharedURL shares the text of a generator URL in the same way. Package unique would make a POST
-// wait for the garbage collector: 175 ms were seen on the way to a million alerts.
-func sharedURL(url []byte) string { return sharedLabel([]byte("generatorURL"), url).Value() }
+// All goes through the labels in ascending order of their names.
+func (ls Labels) All() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		c := ls.cursor()
+		for c.left > 0 {
+			if !yield(c.next()) {
+				return
+			}
+		}
+	}
+}
+
+// Map is a new map of the labels.
+func (ls Labels) Map() map[string]string {
+	m := make(map[string]string, ls.Len())
+	for n, v := range ls.All() {
+		m[n] = v
+	}
+	return m
+}
+
+// Equal reports whether both have the same labels.
+func (ls Labels) Equal(o Labels) bool { return ls == o }
+
+// Select returns the labels whose names keep accepts.
+func (ls Labels) Select(keep func(name string) bool) Labels {
+	b := newBuilder()
+	for n, v := range ls.All() {
+		if keep(n) {
+			b = appendLabel(b, n, v)
+		}
+	}
+	return b.labels()
+}
+
+// Fingerprint is the fingerprint that Alertmanager shows for these labels: the
+// 64-bit FNV-1a of the names and values.
+func (ls Labels) Fingerprint() uint64 { return fingerprint(ls) }
+
+// Hash identifies these labels in the ledger, see model.AlertHash.
+func (ls Labels) Hash() model.AlertHash { return ls.HashOf(func(string) bool { return true }) }
+
+// HashOf is the Hash of what Select returns, without making that.
+func (ls Labels) HashOf(keep func(name string) bool) model.AlertHash {
+	b := make([]byte, 0, 512)
+	for n, v := range ls.All() {
+		if keep(n) {
+			b = append(append(b, n...), separator)
+			b = append(append(b, v...), separator)
+		}
+	}
+	return model.AlertHash(xxhash.Sum64(b))
+}
+
+// String is Alertmanager's form: {a="x", b="y"}.
+func (ls Labels) String() string {
+	b := append(make([]byte, 0, 256), '{')
+	for n, v := range ls.All() {
+		if len(b) > 1 {
+			b = append(b, ", "...)
+		}
+		b = strconv.AppendQuote(append(append(b, n...), '='), v)
+	}
+	return string(append(b, '}'))
+}
+
+// AppendJSON appends the labels as a JSON object.
+func (ls Labels) AppendJSON(dst []byte) []byte {
+	return append(append(append(dst, '{'), ls.json()...), '}')
+}
 
 // AppendJSON appends s as a JSON string. Bytes that are not UTF-8 become U+FFFD.
 func AppendJSON[S string | []byte](dst []byte, s S) []byte {
@@ -138,136 +210,74 @@ func AppendJSON[S string | []byte](dst []byte, s S) []byte {
 	return dst
 }
 
-// Labels are an alert's labels: ascending by name, without repeats, immutable.
-// The nil slice has no labels.
-type Labels []Label
-
-// NewLabels makes Labels of a map. It keeps empty values; an alert's labels
-// should have none.
-func NewLabels(m map[string]string) Labels {
-	if len(m) == 0 {
-		return nil
-	}
-	ls := make(Labels, 0, len(m))
-	for n, v := range m {
-		ls = append(ls, NewLabel(n, v))
-	}
-	slices.SortFunc(ls, func(a, b Label) int { return cmp.Compare(a.Name(), b.Name()) })
-	return ls
+// Annotations are an alert's annotations: ascending by name, without repeats,
+// immutable. The zero value has none.
+type Annotations struct {
+	// list has one name and value in each element. They are long, and many are the same for
+	// all alerts of a rule, which then share them.
+	list []Labels
 }
 
-// Get is the value of the label, or the empty string if there is none.
-func (ls Labels) Get(name string) string {
-	v, _ := ls.Find(name)
-	return v
+// NewAnnotations makes Annotations of a map.
+func NewAnnotations(m map[string]string) (as Annotations) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		as.list = append(as.list, appendLabel(newBuilder(), name, m[name]).labels())
+	}
+	return as
 }
 
-// Find is the value of the label, and whether there is one.
-func (ls Labels) Find(name string) (string, bool) {
-	for _, l := range ls {
-		if !l.mayBe(name) {
-			continue
-		}
-		if n, v := l.pair(); n == name {
-			return v, true
+// first panics if there is no label.
+func (ls Labels) first() (name, value string) {
+	c := ls.cursor()
+	return c.next()
+}
+
+// Get is the annotation's value, or the empty string if there is none.
+func (as Annotations) Get(name string) string {
+	for _, one := range slices.Backward(as.list) { // "summary" and PathAnnotation are asked for most
+		if n, v := one.first(); n == name {
+			return v
+		} else if n < name {
+			break
 		}
 	}
-	return "", false
+	return ""
 }
 
-// All goes through the labels in ascending order of their names.
-func (ls Labels) All() iter.Seq2[string, string] {
+// All goes through the annotations in ascending order of their names.
+func (as Annotations) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for _, l := range ls {
-			if !yield(l.pair()) {
+		for _, one := range as.list {
+			if !yield(one.first()) {
 				return
 			}
 		}
 	}
 }
 
-// Map is a new map of the labels.
-func (ls Labels) Map() map[string]string {
-	m := make(map[string]string, len(ls))
-	for n, v := range ls.All() {
-		m[n] = v
-	}
-	return m
-}
-
-// Equal reports whether both have the same labels.
-func (ls Labels) Equal(o Labels) bool {
-	return len(ls) == len(o) && (len(ls) == 0 || &ls[0] == &o[0] || slices.Equal(ls, o))
-}
-
-// Fingerprint is the fingerprint that Alertmanager shows for these labels: the
-// 64-bit FNV-1a of the names and values.
-func (ls Labels) Fingerprint() uint64 { return fingerprint(ls) }
-
-// Hash identifies these labels in the ledger, see model.AlertHash.
-func (ls Labels) Hash() model.AlertHash { return hashOf(ls) }
-
-// String is Alertmanager's form: {a="x", b="y"}.
-func (ls Labels) String() string {
-	b := append(make([]byte, 0, 256), '{')
-	for i, l := range ls {
-		if i > 0 {
-			b = append(b, ", "...)
-		}
-		b = append(b, l.Name()...)
-		b = append(b, '=')
-		b = strconv.AppendQuote(b, l.Value())
-	}
-	return string(append(b, '}'))
-}
-
-// AppendJSON appends the labels as a JSON object.
-func (ls Labels) AppendJSON(dst []byte) []byte {
-	dst = append(dst, '{')
-	for i, l := range ls {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, l.json()...)
-	}
-	return append(dst, '}')
-}
-
-// validate finds the first name that is not allowed. Values were made valid UTF-8 when they
-// were read.
-func (ls Labels) validate(valid func(string) bool) error {
-	for _, l := range ls {
-		if !valid(l.Name()) {
-			return fmt.Errorf("invalid name %q", l.Name())
-		}
-	}
-	return nil
-}
-
-// Annotations are an alert's annotations: ascending by name, without repeats,
-// immutable. The zero value has none.
-type Annotations struct{ list Labels }
-
-// NewAnnotations makes Annotations of a map.
-func NewAnnotations(m map[string]string) Annotations { return Annotations{NewLabels(m)} }
-
-// Get is the annotation's value, or the empty string if there is none.
-func (as Annotations) Get(name string) string { return as.list.Get(name) }
-
-// All goes through the annotations in ascending order of their names.
-func (as Annotations) All() iter.Seq2[string, string] { return as.list.All() }
-
 // Len counts the annotations.
 func (as Annotations) Len() int { return len(as.list) }
 
 // Map is a new map of the annotations.
-func (as Annotations) Map() map[string]string { return as.list.Map() }
+func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
 
 // Equal reports whether both have the same annotations.
-func (as Annotations) Equal(o Annotations) bool { return as.list.Equal(o.list) }
+func (as Annotations) Equal(o Annotations) bool {
+	a, b := as.list, o.list
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+}
 
 // AppendJSON appends the annotations as a JSON object.
-func (as Annotations) AppendJSON(dst []byte) []byte { return as.list.AppendJSON(dst) }
+func (as Annotations) AppendJSON(dst []byte) []byte {
+	dst = append(dst, '{')
+	for i, one := range as.list {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, one.json()...)
+	}
+	return append(dst, '}')
+}
 
 // appendPacked appends the name and the value, each behind its length as a varint.
 func appendPacked[S string | []byte](b []byte, name, value S) []byte {
@@ -275,15 +285,20 @@ func appendPacked[S string | []byte](b []byte, name, value S) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-// unpack takes one string off the front of p. Only this package makes packed
+// unpack reads the string that is behind its length at s[at:]. Only this package makes packed
 // strings, so a short one is a programming error and panics by its bounds.
-func unpack(p string) (s, rest string) {
-	size, shift, i := 0, 0, 0
-	for ; p[i] >= 0x80; i++ {
-		size |= int(p[i]&0x7f) << shift
-		shift += 7
+func unpack(s string, at int) (text string, end int) {
+	size, at := uvarint(s, at)
+	return s[at : at+size], at + size
+}
+
+// uvarint reads the number at s[at:]. It is 0 at the end of s.
+func uvarint(s string, at int) (n, end int) {
+	for shift := 0; at < len(s); shift += 7 {
+		b := s[at]
+		if n, at = n|int(b&0x7f)<<(shift&63), at+1; b < 0x80 {
+			break
+		}
 	}
-	size |= int(p[i]) << shift
-	i++
-	return p[i : i+size], p[i+size:]
+	return n, at
 }

@@ -2,8 +2,11 @@ package alert
 
 import (
 	"bytes"
+	"fmt"
+	"hash/maphash"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -20,6 +23,11 @@ type pairs struct {
 	spans []span
 	// spare is room for normalize.
 	spare []byte
+	// source is the object that the scanner read the pairs from, after its opening brace. It is
+	// nil if they came another way, or were changed since.
+	source []byte
+	// valid are names that validate has accepted, by their position.
+	valid [32]string
 }
 
 // span is where a pair is in the text: its name begins at start, its value at
@@ -33,7 +41,7 @@ const (
 	keepEmpty = false
 )
 
-func (p *pairs) reset() { p.text, p.spans = p.text[:0], p.spans[:0] }
+func (p *pairs) reset() { p.text, p.spans, p.source = p.text[:0], p.spans[:0], nil }
 
 func (p *pairs) len() int { return len(p.spans) }
 
@@ -65,7 +73,7 @@ func (p *pairs) normalize(drop bool) {
 		out = append(out, p.text[s.start:s.end]...)
 		kept = append(kept, span{start, start + s.middle - s.start, len(out)})
 	}
-	p.text, p.spare, p.spans = out, p.text, kept
+	p.text, p.spare, p.spans, p.source = out, p.text, kept, nil
 }
 
 // isNormal reports whether there is nothing to normalize. Prometheus sends
@@ -95,29 +103,119 @@ func (p *pairs) fingerprint() uint64 {
 	return sum
 }
 
-// equal reports whether ls has exactly these pairs, which are normal.
-func (p *pairs) equal(ls Labels) bool {
-	if len(p.spans) != len(ls) {
-		return false
-	}
-	for i, s := range p.spans {
-		if !ls[i].is(p.name(s), p.value(s)) {
-			return false
+// equal reports whether the parts together have exactly these pairs, which are normal.
+func (p *pairs) equal(parts ...Labels) bool {
+	rest := p.spans
+	for _, ls := range parts {
+		for n, v := range ls.All() {
+			if len(rest) == 0 || n != string(p.name(rest[0])) || v != string(p.value(rest[0])) {
+				return false
+			}
+			rest = rest[1:]
 		}
 	}
-	return true
+	return len(rest) == 0
+}
+
+// validate finds the first name that is not allowed. Values were made valid UTF-8 when they
+// were read. Most alerts have the names of the one before, which need no second check.
+func (p *pairs) validate(valid func(string) bool) error {
+	for i, s := range p.spans {
+		name, last := p.name(s), &p.valid[i%len(p.valid)]
+		if len(name) > 0 && string(name) == *last {
+			continue
+		}
+		text := string(name)
+		if !valid(text) {
+			return fmt.Errorf("invalid name %q", text)
+		}
+		*last = text
+	}
+	return nil
 }
 
 // labels makes Labels of the pairs, which are normal.
 func (p *pairs) labels() Labels {
-	if len(p.spans) == 0 {
-		return nil
+	b := newBuilder()
+	if !p.verbatim() {
+		for _, s := range p.spans {
+			b = appendLabel(b, p.name(s), p.value(s))
+		}
+		return b.labels()
 	}
-	ls := make(Labels, len(p.spans))
-	for i, s := range p.spans {
-		ls[i] = sharedLabel(p.name(s), p.value(s))
+	for _, s := range p.spans {
+		b.entries = appendSizes(b.entries, len(p.name(s)), len(p.value(s)))
 	}
-	return ls
+	return builder{p.len(), b.entries, p.source}.labels()
+}
+
+// verbatim reports whether Labels can take the source as their JSON and read all pairs from it.
+// Every space or escape would have made it longer. Only the first name can be empty.
+func (p *pairs) verbatim() bool {
+	const separators = 2
+	return p.len() > 0 && len(p.name(p.spans[0])) > 0 && len(p.source) == len(p.text)+p.len()*(punctuation-separators)
+}
+
+// annotations makes Annotations of the pairs, which are normal.
+func (p *pairs) annotations() Annotations {
+	list := slices.Grow([]Labels(nil), p.len())
+	for _, s := range p.spans {
+		list = append(list, shared(p.name(s), p.value(s)))
+	}
+	return Annotations{list}
+}
+
+// recent are the annotations that were read last, so that alerts share the text of common ones.
+// One that loses its place only costs another copy. So nothing is counted or swept.
+// An annotation starts as new and becomes common when it comes again. So the many that a
+// single alert has replace only each other.
+var recent [2048]struct {
+	sync.Mutex
+	common, new recentPair
+}
+
+type recentPair struct {
+	// hash is odd, or 0 for none. It saves reading the text of another pair.
+	hash uint64
+	one  Labels
+}
+
+func (r *recentPair) is(hash uint64, name, value []byte) bool {
+	if r.hash != hash {
+		return false
+	}
+	n, v := r.one.first()
+	return v == string(value) && n == string(name)
+}
+
+// maxShared bounds a pair in recent, in bytes.
+const maxShared = 4 << 10
+
+// shared returns an annotation that was read from a request, a peer or a file.
+func shared(name, value []byte) (one Labels) {
+	hash := maphash.Bytes(seed, name)*31 + maphash.Bytes(seed, value) | 1
+	place := &recent[hash>>1%uint64(len(recent))]
+	place.Lock()
+	switch {
+	case place.common.is(hash, name, value):
+		one = place.common.one
+	case place.new.is(hash, name, value):
+		one = place.new.one
+		place.common, place.new = place.new, place.common
+	default:
+		if one = appendLabel(newBuilder(), name, value).labels(); one.Size() <= maxShared {
+			place.new = recentPair{hash, one}
+		}
+	}
+	place.Unlock()
+	return one
+}
+
+// sharedURL shares the text of a generator URL in the same way. Package unique would make a POST
+// wait for the garbage collector: 175 ms were seen on the way to a million alerts.
+func sharedURL(url []byte) string {
+	_, text := shared([]byte("generatorURL"), url).first()
+	return text
 }
 
 // field is a field of an alert in the API.

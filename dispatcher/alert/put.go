@@ -2,6 +2,7 @@ package alert
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -265,7 +266,8 @@ func mergeEqual(a, b *Alert) Alert {
 func compareContent(a, b *Alert) int {
 	return cmp.Or(
 		compareBool(a.Timeout, b.Timeout),
-		CompareLabels(a.Annotations.list, b.Annotations.list),
+		cmp.Compare(a.Annotations.Len(), b.Annotations.Len()),
+		slices.CompareFunc(a.Annotations.list, b.Annotations.list, CompareLabels),
 		cmp.Compare(a.GeneratorURL, b.GeneratorURL),
 	)
 }

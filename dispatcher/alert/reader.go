@@ -49,6 +49,7 @@ func (r *reader) open(body []byte) {
 
 // close lets go of the body and of room that was unusually large.
 func (r *reader) close() {
+	r.reset()
 	r.src = bytes.Buffer{}
 	r.json.Reset(&r.src)
 	if cap(r.labels.text)+cap(r.notes.text)+cap(r.generator)+cap(r.text) > maxKept {

@@ -127,7 +127,7 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 			r.labelsOf = guess
 		case f == fieldLabels:
 			s.pairs(&r.labels)
-		case f == fieldAnnotations && guess != nil && s.same(guess.Annotations.list):
+		case f == fieldAnnotations && guess != nil && s.same(guess.Annotations.list...):
 			r.notesOf = guess
 		case f == fieldAnnotations:
 			s.pairs(&r.notes)
@@ -143,17 +143,17 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 	r.hasLabels = seen[fieldLabels]
 }
 
-// same takes the next object if it is the JSON of ls, byte for byte, and not empty.
-func (s *scanner) same(ls Labels) bool {
+// same takes the next object if it is the JSON of the parts, byte for byte, and not empty.
+func (s *scanner) same(parts ...Labels) bool {
 	rest, before := s.body[s.at:], byte('{')
-	for _, l := range ls {
-		json := l.json()
-		if len(rest) < len(json)+2 || rest[0] != before || string(rest[1:1+len(json)]) != json {
+	for _, ls := range parts {
+		json := ls.json()
+		if json == "" || len(rest) < len(json)+2 || rest[0] != before || string(rest[1:1+len(json)]) != json {
 			return false
 		}
 		rest, before = rest[1+len(json):], ','
 	}
-	if len(ls) == 0 || rest[0] != '}' {
+	if len(parts) == 0 || rest[0] != '}' {
 		return false
 	}
 	s.at = len(s.body) - len(rest) + 1
@@ -161,13 +161,16 @@ func (s *scanner) same(ls Labels) bool {
 }
 
 func (s *scanner) pairs(p *pairs) {
-	for more := s.first('{', '}'); more; more = s.next('}') {
+	more := s.first('{', '}')
+	from := s.at
+	for ; more; more = s.next('}') {
 		start := len(p.text)
 		name := append(s.text(p.text), separator)
 		s.need(':')
 		p.text = append(s.text(name), separator)
 		p.add(start, len(name))
 	}
+	p.source = s.body[from:s.at]
 }
 
 // url reads the generator URL. All alerts of a rule have the same, so the reader remembers some.

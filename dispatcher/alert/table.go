@@ -35,18 +35,22 @@ func compareRows(a, b row) int {
 	return Compare(a.record.Load(), b.record.Load())
 }
 
-// signature is a Bloom filter of labels, four bits for each. Of the alerts with ten labels that
-// lack a label, one in 200 has its bits. A search reads only the alerts that have them. Lists of
+// signature is a Bloom filter of label values, four bits for each. Of the alerts with ten labels that
+// lack a value, one in 200 has its bits. A search reads only the alerts that have them. Lists of
 // alerts by label would take several times the memory, as most labels belong to a single alert.
 type signature [2]uint64
 
-func signatureOf(ls []Label) (s signature) {
-	for _, l := range ls {
-		h := maphash.String(seed, l.text)
-		s[0] |= 1<<(h&63) | 1<<(h>>6&63)
-		s[1] |= 1<<(h>>12&63) | 1<<(h>>18&63)
+func signatureOf(ls Labels) (s signature) {
+	for _, value := range ls.All() {
+		s.add(value)
 	}
 	return s
+}
+
+func (s *signature) add(value string) {
+	h := maphash.String(seed, value)
+	s[0] |= 1<<(h&63) | 1<<(h>>6&63)
+	s[1] |= 1<<(h>>12&63) | 1<<(h>>18&63)
 }
 
 func (s *signature) has(o signature) bool { return o[0]&^s[0]|o[1]&^s[1] == 0 }
@@ -154,21 +158,23 @@ func PrefetchTimes(records []*Record) {
 // prefetch follows the pointers of the alerts, one step at a time. Alerts may be nil.
 func prefetch(alerts []*Alert) {
 	var sum byte
-	lists := make([]Labels, 0, 2*ahead)
 	for _, a := range alerts {
 		if a != nil {
-			lists = append(lists, a.Labels, a.Annotations.list)
-			sum += byte(a.keptUntil)
+			sum += byte(a.Labels.Size()) + byte(a.EndsAt) + byte(a.keptUntil)
 		}
 	}
-	for _, ls := range lists {
-		if n := len(ls); n > 0 {
-			sum += byte(len(ls[0].text) + len(ls[n/2].text) + len(ls[n-1].text))
+	texts := make([]Labels, 0, 5*ahead)
+	for _, a := range alerts {
+		if a != nil {
+			texts = append(texts, a.Labels)
+			for _, one := range a.Annotations.list[:min(4, a.Annotations.Len())] {
+				texts = append(texts, one)
+			}
 		}
 	}
-	for _, ls := range lists {
-		for _, l := range ls {
-			sum += l.text[0] + l.text[len(l.text)-1]
+	for _, ls := range texts {
+		if t, n := ls.text, len(ls.text); n > 0 {
+			sum += t[0] + t[n/4] + t[n/2] + t[n*3/4] + t[n-1]
 		}
 	}
 	runtime.KeepAlive(sum)

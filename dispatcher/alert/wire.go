@@ -35,48 +35,45 @@ var (
 // AppendWire writes a behind dst. It returns dst as it is if a part of a is
 // larger than MaxWireSection.
 func AppendWire(dst []byte, a *Alert) []byte {
-	labels, annotations, generator := wireLabels(a.Labels), wireLabels(a.Annotations.list), a.GeneratorURL
-	if max(labels, annotations, len(generator)) > MaxWireSection {
-		return dst
-	}
 	var flags byte
 	if a.Timeout {
 		flags |= wireTimeout
 	}
-	dst = append(dst, wireVersion, flags)
+	out := append(dst, wireVersion, flags)
 	for _, ns := range [...]int64{a.StartsAt, a.EndsAt, a.UpdatedAt} {
-		dst = binary.LittleEndian.AppendUint64(dst, uint64(ns))
+		out = binary.LittleEndian.AppendUint64(out, uint64(ns))
 	}
-	dst = append(binary.AppendUvarint(dst, uint64(len(generator))), generator...)
-	dst = appendLabels(binary.AppendUvarint(dst, uint64(labels)), a.Labels)
-	return appendLabels(binary.AppendUvarint(dst, uint64(annotations)), a.Annotations.list)
+	out = append(binary.AppendUvarint(out, uint64(len(a.GeneratorURL))), a.GeneratorURL...)
+	out, ok1 := appendSection(out, a.Labels)
+	out, ok2 := appendSection(out, a.Annotations.list...)
+	if !ok1 || !ok2 || len(a.GeneratorURL) > MaxWireSection {
+		return dst
+	}
+	return out
 }
 
 // Size is about how many bytes the wire form has. It reads none of the labels' text.
 func (a *Alert) Size() int {
-	n := wireHead + len(a.GeneratorURL)
-	for _, ls := range [...]Labels{a.Labels, a.Annotations.list} {
-		for _, l := range ls {
-			n += len(l.text)
-		}
+	n := wireHead + len(a.GeneratorURL) + a.Labels.Size()
+	for _, one := range a.Annotations.list {
+		n += one.Size()
 	}
 	return n
 }
 
-func appendLabels(dst []byte, ls Labels) []byte {
-	for name, value := range ls.All() {
-		dst = appendPacked(dst, name, value)
+func appendLabels(dst []byte, parts ...Labels) []byte {
+	for _, ls := range parts {
+		for name, value := range ls.All() {
+			dst = appendPacked(dst, name, value)
+		}
 	}
 	return dst
 }
 
-// wireLabels is how many bytes ls take.
-func wireLabels(ls Labels) int {
-	n := 0
-	for name, value := range ls.All() {
-		n += uvarintLen(uint64(len(name))) + len(name) + uvarintLen(uint64(len(value))) + len(value)
-	}
-	return n
+// appendSection appends the parts behind their length, and reports whether that is allowed.
+func appendSection(dst []byte, parts ...Labels) ([]byte, bool) {
+	section := appendLabels(make([]byte, 0, 1024), parts...)
+	return append(binary.AppendUvarint(dst, uint64(len(section))), section...), len(section) <= MaxWireSection
 }
 
 func uvarintLen(v uint64) int {
@@ -116,23 +113,23 @@ func ReadWire(b []byte) (Alert, error) {
 	if a.Labels, err = readLabels(labels); err != nil {
 		return Alert{}, err
 	}
-	if a.Annotations.list, err = readLabels(annotations); err != nil {
+	if a.Annotations, err = readAnnotations(annotations); err != nil {
 		return Alert{}, err
 	}
 	a.Hash, a.Fingerprint = a.Labels.Hash(), a.Labels.Fingerprint()
 	return a, nil
 }
 
-func readLabels(b []byte) (Labels, error) {
-	n := 0
-	if err := wirePairs(b, func(_, _ []byte) { n++ }); err != nil || n == 0 {
-		return nil, err
-	}
-	ls := make(Labels, 0, n)
-	err := wirePairs(b, func(name, value []byte) {
-		ls = append(ls, sharedLabel(name, value))
-	})
-	return ls, err
+func readLabels(section []byte) (Labels, error) {
+	b := newBuilder()
+	err := wirePairs(section, func(name, value []byte) { b = appendLabel(b, name, value) })
+	return b.labels(), err
+}
+
+func readAnnotations(section []byte) (Annotations, error) {
+	list := make([]Labels, 0, 8)
+	err := wirePairs(section, func(name, value []byte) { list = append(list, shared(name, value)) })
+	return Annotations{append([]Labels(nil), list...)}, err
 }
 
 // wirePairs goes through packed names and values. The names must ascend, without
@@ -177,6 +174,6 @@ func (a *Alert) Sum() uint64 {
 	generator := a.GeneratorURL
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(generator)))
 	b = append(b, generator...)
-	b = appendLabels(b, a.Annotations.list)
+	b = appendLabels(b, a.Annotations.list...)
 	return xxhash.Sum64(b)
 }

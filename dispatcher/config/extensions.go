@@ -13,6 +13,7 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 	"gopkg.in/yaml.v3"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/notify"
 )
@@ -261,7 +262,7 @@ func (c *Config) RoutesSum() string {
 			continue
 		}
 		for _, i := range c.Receivers[r.Receiver].Integrations {
-			lines = append(lines, fmt.Sprintln(r.LedgerKey(nil), r.GroupBy, r.GroupByAll, r.GroupWait, r.GroupInterval, r.RepeatInterval, r.Receiver, i.Identity()))
+			lines = append(lines, fmt.Sprintln(r.LedgerKey(alert.Labels{}), r.GroupBy, r.GroupByAll, r.GroupWait, r.GroupInterval, r.RepeatInterval, r.Receiver, i.Identity()))
 		}
 	}
 	slices.Sort(lines)

@@ -52,7 +52,7 @@ partner: {name: us, to: ["http://b"], home: [region="eu"]}
 		{oncall.Escalate, []config.Step{{After: 24 * time.Hour, To: "leads"}}},
 		{oncall.Limit.Messages, 30},
 		{oncall.Limit.Always.Match(alert.NewLabels(map[string]string{"severity": "critical"})), true},
-		{oncall.Limit.Always.Match(nil), false},
+		{oncall.Limit.Always.Match(alert.Labels{}), false},
 		{forward.To, []string{"https://a:9093"}},
 		{forward.Valid, 15 * time.Minute},
 		{forward.HTTPConfig.Authorization.CredentialsFile, filepath.Join(dir, "token")},

@@ -90,7 +90,7 @@ func (r *reader) readTeams(root *yaml.Node) Teams {
 		r.prefixIsFree(t, name)
 		switch i := slices.IndexFunc(before, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
 		case t.Matchers.Empty():
-		case t.Matchers.Match(nil):
+		case t.Matchers.Match(alert.Labels{}):
 			r.complain(lookup(n, "matchers"), `these match alerts that have none of the labels; add a matcher such as team=%q`, t.Name)
 		case i >= 0:
 			r.complain(lookup(n, "matchers"), "these may match alerts of the team %s, too; give the two different values or prefixes of one label", before[i].Name)

@@ -48,13 +48,7 @@ type Change struct {
 // size is about how many bytes the change takes. Labels and the group are counted as if no
 // other change had the same: it may keep those of alerts that are gone.
 func (c *Change) size() int {
-	size := 200 + len(c.By) + len(c.Group)
-	for _, of := range [...]alert.Labels{c.Labels, c.Source} {
-		for _, l := range of {
-			size += 16 + len(l.Value())
-		}
-	}
-	return size
+	return 200 + len(c.By) + len(c.Group) + c.Labels.Size() + c.Source.Size()
 }
 
 // The bounds of a History.

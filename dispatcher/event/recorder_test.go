@@ -19,7 +19,7 @@ import (
 )
 
 func made() *alert.Alert {
-	return &alert.Alert{Labels: alert.Labels{alert.NewLabel("alertname", "Down")}, GeneratorURL: ""}
+	return &alert.Alert{Labels: alert.NewLabels(map[string]string{"alertname": "Down"}), GeneratorURL: ""}
 }
 
 // TestNothing: without a recorder nothing is written, nothing breaks, and nothing

@@ -106,7 +106,7 @@ func (w *Watcher) read(now time.Time) {
 			}
 		}
 		h.since = cmp.Or(h.since, now)
-		if labels := sourceLabels(h.Heartbeat, nil); h.sources == 0 && w.sources[labels.Hash()] == nil {
+		if labels := sourceLabels(h.Heartbeat, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
 			// As old as can be, so that it never replaces a beat that another node knows of.
 			a := beat{event: added, at: w.opts.Now()}.marker(labels)
 			a.UpdatedAt = 1

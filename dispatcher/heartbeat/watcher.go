@@ -183,7 +183,7 @@ func (w *Watcher) Beat(name, from string) error {
 	case !h.called():
 		return fmt.Errorf("call %q: %w", name, ErrNotCalled)
 	default:
-		w.write(sourceLabels(h.Heartbeat, nil), beat{heard, w.opts.Now(), from})
+		w.write(sourceLabels(h.Heartbeat, alert.Labels{}), beat{heard, w.opts.Now(), from})
 		return nil
 	}
 }
@@ -227,7 +227,7 @@ func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbe
 		return nil, fmt.Errorf("forget %q: %w", model.Heartbeat{Name: name, Labels: labels}.Source(), ErrUnknown)
 	}
 	if w.countSources(); w.named(name).sources == 0 {
-		w.write(sourceLabels(w.named(name).Heartbeat, nil), beat{event: added, at: w.opts.Now()})
+		w.write(sourceLabels(w.named(name).Heartbeat, alert.Labels{}), beat{event: added, at: w.opts.Now()})
 	}
 	return sorted(gone), nil
 }

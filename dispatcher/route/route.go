@@ -88,18 +88,13 @@ func (r *Route) GroupLabels(ls alert.Labels) alert.Labels {
 	if r.GroupByAll {
 		return ls
 	}
-	return r.AppendGroupLabels(nil, ls)
+	return ls.Select(r.groupsBy)
 }
 
-// AppendGroupLabels is GroupLabels for callers that bring their own slice.
-func (r *Route) AppendGroupLabels(dst, ls alert.Labels) alert.Labels {
-	for _, l := range ls {
-		if r.GroupByAll || slices.Contains(r.GroupBy, l.Name()) {
-			dst = append(dst, l)
-		}
-	}
-	return dst
-}
+// GroupHash is the hash of the GroupLabels, without making them.
+func (r *Route) GroupHash(ls alert.Labels) model.AlertHash { return ls.HashOf(r.groupsBy) }
+
+func (r *Route) groupsBy(name string) bool { return r.GroupByAll || slices.Contains(r.GroupBy, name) }
 
 // GroupKey is Alertmanager's key of the group with these labels. It is what
 // goes out in messages.
@@ -183,7 +178,7 @@ func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts
 
 // LabelSet is labels in the form that Alertmanager's packages take.
 func LabelSet(ls alert.Labels) prommodel.LabelSet {
-	set := make(prommodel.LabelSet, len(ls))
+	set := make(prommodel.LabelSet, ls.Len())
 	for n, v := range ls.All() {
 		set[prommodel.LabelName(n)] = prommodel.LabelValue(v)
 	}

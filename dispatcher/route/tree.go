@@ -264,7 +264,7 @@ func StormLabels(receiver string) alert.Labels {
 
 // IsStorm reports whether these are the StormLabels of some receiver.
 func IsStorm(ls alert.Labels) bool {
-	return len(ls) > 0 && ls[0].Value() == StormName && ls.Equal(StormLabels(ls.Get("receiver")))
+	return ls.Get("alertname") == StormName && ls.Equal(StormLabels(ls.Get("receiver")))
 }
 
 // WithStorms returns the tree with a direct route for the storm alert of each receiver. They

@@ -214,7 +214,7 @@ func TestLedgerKeyOfTwins(t *testing.T) {
 	}
 	var got []string
 	for _, r := range tree.Root().Routes {
-		got = append(got, r.LedgerKey(nil))
+		got = append(got, r.LedgerKey(alert.Labels{}))
 	}
 	want := []string{`{}/{x="1"}:{}`, `{}/{x="1"}:{}#2`, `{}/{x="1"}:{}`}
 	if !slices.Equal(got, want) {

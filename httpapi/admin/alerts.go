@@ -124,7 +124,7 @@ func (k *Ack) add(x *alert.Alert) {
 	if k.Firing++; len(k.Alerts) == maxAcked {
 		return
 	}
-	shown := AckedAlert{fmt.Sprintf("%016x", x.Fingerprint), make(map[string]string, len(x.Labels))}
+	shown := AckedAlert{fmt.Sprintf("%016x", x.Fingerprint), make(map[string]string, x.Labels.Len())}
 	for n, v := range x.Labels.All() {
 		shown.Labels[n] = v
 	}

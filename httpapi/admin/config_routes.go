@@ -115,13 +115,13 @@ func (a *configAPI) testRoutes(c echo.Context) error {
 
 func labelParams(texts []string) (alert.Labels, error) {
 	if len(texts) > maxLabels {
-		return nil, badRequest(fmt.Sprintf("there are more than %d labels", maxLabels), "")
+		return alert.Labels{}, badRequest(fmt.Sprintf("there are more than %d labels", maxLabels), "")
 	}
 	set := make(map[string]string)
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return nil, badRequest(fmt.Sprintf("label %q is not name=value", text), "give label=NAME=VALUE as often as there are labels")
+			return alert.Labels{}, badRequest(fmt.Sprintf("label %q is not name=value", text), "give label=NAME=VALUE as often as there are labels")
 		}
 		if value != "" {
 			set[name] = value

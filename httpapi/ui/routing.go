@@ -80,16 +80,16 @@ func (p *Pages) getRouting(c echo.Context) error {
 func labelsOf(text string) (alert.Labels, error) {
 	words, texts := split(text)
 	if len(words) > 0 {
-		return nil, fmt.Errorf("%q is not a label such as team=\"db\"", clip(words[0]))
+		return alert.Labels{}, fmt.Errorf("%q is not a label such as team=\"db\"", clip(words[0]))
 	}
 	ms, err := match.Parse(texts)
 	if err != nil {
-		return nil, err
+		return alert.Labels{}, err
 	}
 	set := make(map[string]string)
 	for _, m := range ms {
 		if m.Type != labels.MatchEqual {
-			return nil, fmt.Errorf("%s is not a label: an alert has one value of each, such as %s=\"x\"", clip(m.String()), clip(m.Name))
+			return alert.Labels{}, fmt.Errorf("%s is not a label: an alert has one value of each, such as %s=\"x\"", clip(m.String()), clip(m.Name))
 		}
 		if m.Value != "" {
 			set[m.Name] = m.Value

@@ -16,7 +16,7 @@ import (
 
 // selection is what the parameters of a listing ask for.
 type selection struct {
-	filter alert.Filter
+	filter    alert.Filter
 	receivers *receiverFilter
 	// Alerts in a state that is false are hidden.
 	active, silenced, inhibited bool

@@ -34,7 +34,7 @@ func grouped(t *testing.T) *node {
 			},
 		},
 		{
-			Receiver: "team-y", Labels: nil, MutedBy: []string{"night"},
+			Receiver: "team-y", Labels: alert.Labels{}, MutedBy: []string{"night"},
 			Alerts: []dispatcher.GroupedAlert{{
 				Alert:     find("alertname=B"),
 				Status:    &dispatcher.AlertStatus{State: dispatcher.StateSuppressed, MutedBy: []string{"night"}},

@@ -89,11 +89,11 @@ func TestDial(t *testing.T) {
 
 func made(t *testing.T, source string, pairs ...string) *alert.Alert {
 	t.Helper()
-	a := &alert.Alert{GeneratorURL: source}
+	labels := map[string]string{}
 	for i := 0; i < len(pairs); i += 2 {
-		a.Labels = append(a.Labels, alert.NewLabel(pairs[i], pairs[i+1]))
+		labels[pairs[i]] = pairs[i+1]
 	}
-	return a
+	return &alert.Alert{Labels: alert.NewLabels(labels), GeneratorURL: source}
 }
 
 func TestFindTwins(t *testing.T) {

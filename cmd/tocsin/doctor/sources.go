@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 )
@@ -123,8 +121,8 @@ func FindTwins(alerts iter.Seq[*alert.Alert]) []Twin {
 		if n++; n > maxTwins {
 			break
 		}
-		for i := range a.Labels {
-			add(groups, a, i)
+		for name, value := range a.Labels.All() {
+			add(groups, a, name, value)
 		}
 	}
 	found := map[string]*Twin{}
@@ -152,19 +150,18 @@ func FindTwins(alerts iter.Seq[*alert.Alert]) []Twin {
 	return out
 }
 
-// add puts the alert without its label i where its twins are.
-func add(groups map[twinKey]*twins, a *alert.Alert, i int) {
-	name := a.Labels[i].Name()
+// add puts the alert without one of its labels where its twins are.
+func add(groups map[twinKey]*twins, a *alert.Alert, name, value string) {
 	if !namesReplica(name) {
 		return
 	}
-	key := twinKey{name, without(a.Labels, i)}
+	key := twinKey{name, uint64(a.Labels.HashOf(func(n string) bool { return n != name }))}
 	g := groups[key]
 	if g == nil {
 		g = &twins{example: a.Name()}
 		groups[key] = g
 	}
-	g.values = insert(g.values, a.Labels[i].Value())
+	g.values = insert(g.values, value)
 }
 
 func insert(list []string, s string) []string {
@@ -172,22 +169,6 @@ func insert(list []string, s string) []string {
 		return list
 	}
 	return append(list, s)
-}
-
-// without is a hash of the labels but one.
-func without(ls alert.Labels, skip int) uint64 {
-	var d xxhash.Digest
-	d.Reset()
-	for i, l := range ls {
-		if i == skip {
-			continue
-		}
-		d.WriteString(l.Name())
-		d.Write([]byte{0xff})
-		d.WriteString(l.Value())
-		d.Write([]byte{0})
-	}
-	return d.Sum64()
 }
 
 // namesReplica reports whether a label is one of those that tell the replicas of

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tocsin/cmd/tocsin/app"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
@@ -179,7 +180,7 @@ func (r *findings) sameRoutes(v *model.ConfigVersion, masked bool) {
 		return
 	}
 	for _, route := range tree.Routes() {
-		if route.LedgerKey(nil) != route.GroupKey(nil) {
+		if route.LedgerKey(alert.Labels{}) != route.GroupKey(alert.Labels{}) {
 			r.say(Changes, "routes", "", "the route %s to %s is there more than once: Alertmanager counts a notification by one of them for all, here each notifies", route.Key, route.Receiver)
 		}
 	}
