@@ -31,7 +31,7 @@ func heapGrowth(alerts int, live uint64) int {
 	const manyAlerts, smallHeap = 20_000, 32 << 20
 	switch {
 	case alerts >= manyAlerts:
-		return 33
+		return 25
 	case live < smallHeap:
 		return 200
 	default:
