@@ -3,11 +3,11 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"tocsin/fsm/command"
-	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
 )
 
@@ -25,6 +25,11 @@ const (
 	batchesToLeader = 4
 	// batchTimeout bounds one attempt. Its outcome is unknown when it expires.
 	batchTimeout = 5 * time.Second
+	// After a batch of busyBatch proposals or more, the next one starts commitDelay later, as with
+	// PostgreSQL's commit_delay. A fast disk would otherwise keep the batches of a burst small, and
+	// each one costs CPU time. A proposal that comes alone does not wait.
+	busyBatch   = 8
+	commitDelay = 5 * time.Millisecond
 )
 
 // reply is what the cluster answered to a batch.
@@ -42,7 +47,7 @@ func (r *reply) Wire(w *wire.Codec) {
 // proposal is a list of commands that stay together and in order.
 type proposal struct {
 	cmds   []command.Command
-	bytes  int
+	part   command.Part // their wire form
 	answer chan answer
 }
 
@@ -54,7 +59,7 @@ type answer struct {
 // batcher sends proposals to Raft or to the leader. Those that arrive while others are
 // being sent share the next batch.
 type batcher struct {
-	send  func(ctx context.Context, cmds []command.Command) (reply, error)
+	send  func(ctx context.Context, parts []command.Part) (reply, error)
 	ctx   context.Context
 	limit int // of the batches that are being sent
 	wg    sync.WaitGroup
@@ -65,9 +70,11 @@ type batcher struct {
 	sending int
 	closed  bool
 	refused uint64
+	// notBefore is when the commit delay ends.
+	notBefore time.Time
 }
 
-func newBatcher(ctx context.Context, limit int, send func(context.Context, []command.Command) (reply, error)) *batcher {
+func newBatcher(ctx context.Context, limit int, send func(context.Context, []command.Part) (reply, error)) *batcher {
 	return &batcher{ctx: ctx, limit: limit, send: send}
 }
 
@@ -95,12 +102,12 @@ func (b *batcher) enqueue(p *proposal) error {
 	switch {
 	case b.closed:
 		return ErrClosed
-	case len(b.queue) >= maxQueuedProposals || b.bytes+p.bytes > maxQueuedBytes && b.bytes > 0:
+	case len(b.queue) >= maxQueuedProposals || b.bytes+p.part.Size() > maxQueuedBytes && b.bytes > 0:
 		b.refused++
 		return ErrBusy
 	}
 	b.queue = append(b.queue, p)
-	b.bytes += p.bytes
+	b.bytes += p.part.Size()
 	if b.sending < b.limit {
 		b.sending++
 		b.wg.Go(b.sendBatches)
@@ -115,7 +122,7 @@ func (b *batcher) withdraw(p *proposal) bool {
 	for i, q := range b.queue {
 		if q == p {
 			b.queue = append(b.queue[:i], b.queue[i+1:]...)
-			b.bytes -= p.bytes
+			b.bytes -= p.part.Size()
 			return true
 		}
 	}
@@ -124,21 +131,29 @@ func (b *batcher) withdraw(p *proposal) bool {
 
 // sendBatches sends until the queue is empty.
 func (b *batcher) sendBatches() {
-	for batch := b.next(); len(batch) > 0; batch = b.next() {
-		b.sendBatch(batch)
+	for {
+		switch batch, wait := b.next(); {
+		case wait > 0:
+			time.Sleep(wait)
+		case len(batch) > 0:
+			b.sendBatch(batch)
+		default:
+			return
+		}
 	}
 }
 
 func (b *batcher) sendBatch(batch []*proposal) {
-	var cmds []command.Command
-	for _, p := range batch {
-		cmds = append(cmds, p.cmds...)
+	parts, count := make([]command.Part, len(batch)), 0
+	for i, p := range batch {
+		parts[i] = p.part
+		count += len(p.cmds)
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, batchTimeout)
 	defer cancel()
-	r, err := b.send(ctx, cmds)
-	if err == nil && len(r.results) != len(cmds) {
-		err = fmt.Errorf("%d results for %d commands", len(r.results), len(cmds))
+	r, err := b.send(ctx, parts)
+	if err == nil && len(r.results) != count {
+		err = fmt.Errorf("%d results for %d commands", len(r.results), count)
 	}
 	for _, p := range batch {
 		a := answer{err: err}
@@ -150,28 +165,35 @@ func (b *batcher) sendBatch(batch []*proposal) {
 	}
 }
 
-// next removes the next batch from the queue. It returns nil when the queue is empty, and
-// then the calling sendBatches ends.
-func (b *batcher) next() []*proposal {
+// next removes the next batch from the queue, or says how long to wait for it. It returns
+// neither when the queue is empty, and then the calling sendBatches ends.
+func (b *batcher) next() (batch []*proposal, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	bytes, count, n := 0, 0, 0
 	for n < len(b.queue) && (n == 0 ||
-		bytes+b.queue[n].bytes <= maxBatchBytes && count+len(b.queue[n].cmds) <= command.MaxCommands) {
-		bytes += b.queue[n].bytes
+		bytes+b.queue[n].part.Size() <= maxBatchBytes && count+len(b.queue[n].cmds) <= command.MaxCommands) {
+		bytes += b.queue[n].part.Size()
 		count += len(b.queue[n].cmds)
 		n++
 	}
 	if n == 0 {
 		b.sending--
 		b.queue = nil
-		return nil
+		return nil, 0
 	}
-	batch := append([]*proposal(nil), b.queue[:n]...)
+	now := time.Now()
+	if full := n < len(b.queue); !full && now.Before(b.notBefore) {
+		return nil, b.notBefore.Sub(now)
+	}
+	if n >= busyBatch {
+		b.notBefore = now.Add(commitDelay)
+	}
+	batch = slices.Clone(b.queue[:n])
 	clear(b.queue[:n])
 	b.queue = b.queue[n:]
 	b.bytes -= bytes
-	return batch
+	return batch, 0
 }
 
 // close refuses new proposals, answers the queued ones with ErrClosed, and waits for the
@@ -195,16 +217,8 @@ func (b *batcher) depth() (queued int, refused uint64) {
 	return len(b.queue), b.refused
 }
 
-// newProposal checks cmds as the state machine's wire form does.
+// newProposal checks and encodes cmds. Errors: those of command.NewPart.
 func newProposal(cmds []command.Command) (proposal, error) {
-	b, err := command.Encode(command.Envelope{Commands: cmds})
-	if err != nil {
-		return proposal{}, err
-	}
-	return proposal{cmds: cmds, bytes: len(b)}, nil
-}
-
-// encodeForLog is a log entry: the leader stamps it.
-func encodeForLog(stamp model.Millis, by model.NodeID, cmds []command.Command) ([]byte, error) {
-	return command.Encode(command.Envelope{Stamp: stamp, Proposer: by, Commands: cmds})
+	part, err := command.NewPart(cmds)
+	return proposal{cmds: cmds, part: part}, err
 }

@@ -171,12 +171,12 @@ func (r *Raft) lookUp(cmds []command.Command) (reply, bool) {
 
 // putIntoLog sends a batch to Raft. It is for a node that leads, or takes itself for the
 // leader.
-func (r *Raft) putIntoLog(ctx context.Context, cmds []command.Command) (reply, error) {
+func (r *Raft) putIntoLog(ctx context.Context, parts []command.Part) (reply, error) {
 	e := r.engine.Load()
 	if e == nil || !e.leads() {
 		return reply{}, errNotLeading
 	}
-	data, err := encodeForLog(model.Millis(r.opts.Now().UnixMilli()), r.opts.Self, cmds)
+	data, err := command.Join(model.Millis(r.opts.Now().UnixMilli()), r.opts.Self, parts)
 	if err != nil {
 		return reply{}, fmt.Errorf("%w: %w", ErrTooLarge, err)
 	}
@@ -199,8 +199,8 @@ func (r *Raft) putIntoLog(ctx context.Context, cmds []command.Command) (reply, e
 }
 
 // forward sends a batch to the leader.
-func (r *Raft) forward(ctx context.Context, cmds []command.Command) (reply, error) {
-	body, err := encodeForLog(0, r.opts.Self, cmds)
+func (r *Raft) forward(ctx context.Context, parts []command.Part) (reply, error) {
+	body, err := command.Join(0, r.opts.Self, parts)
 	if err != nil {
 		return reply{}, fmt.Errorf("%w: %w", ErrTooLarge, err)
 	}

@@ -222,7 +222,11 @@ func (r *Raft) answerProposal(ctx context.Context, body []byte) ([]byte, error) 
 	if err := r.checkVersion(env.Commands); err != nil {
 		return nil, transport.Refuse("%v", err)
 	}
-	a, err := r.toRaft.submit(ctx, proposal{cmds: env.Commands, bytes: len(body)})
+	p, err := newProposal(env.Commands)
+	if err != nil {
+		return nil, transport.Refuse("%v", err)
+	}
+	a, err := r.toRaft.submit(ctx, p)
 	if err != nil {
 		return nil, verdictOf(err)
 	}
