@@ -7,7 +7,6 @@ import (
 
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
-	"tocsin/fsm/wire"
 	"tocsin/store"
 )
 
@@ -118,7 +117,7 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 		}
 	}
 	v.Rev, v.Stamp, v.Token = active+1, s.stamp, c.Token
-	s.mix('k', wire.Encode(&v))
+	s.mixValue('k', &v)
 	s.fail(s.tx.PutConfig(&v))
 	s.v.config = &v
 	s.v.configs = append(slices.Clip(s.v.configs), configRef{v.Rev, v.Token})
@@ -170,7 +169,7 @@ func (s *stage) signed(c command.Signed) command.Result {
 }
 
 func (s *stage) addAudit(a model.AuditRow) {
-	s.mix('a', wire.Encode(&a))
+	s.mixValue('a', &a)
 	s.fail(s.tx.PutAudit(&a))
 	recent := s.v.recent[max(0, len(s.v.recent)+1-auditMemory):]
 	s.v.recent = append(recent, refTo(&a)) // older views do not look beyond their length

@@ -119,15 +119,20 @@ func (v *View) Config() *model.ConfigVersion { return v.config }
 
 // Entry is the ledger's entry of a key.
 func (v *View) Entry(key model.DeliveryKey) (*model.Entry, bool) {
-	probe := probes.Get().(*model.Entry)
-	defer probes.Put(probe)
-	probe.Key = key
-	return v.entries.Get(probe)
+	p := probes.Get().(*probe)
+	defer probes.Put(p)
+	p.entry.Key = key
+	return v.entries.GetHint(&p.entry, &p.last)
 }
 
-// probes are entries with only a key. The tree needs one on the heap to search, and a
-// notification searches ten times.
-var probes = sync.Pool{New: func() any { return new(model.Entry) }}
+// probe searches the ledger. A notification does that ten times, mostly for the key that it
+// searched last.
+type probe struct {
+	entry model.Entry // has only a key; the tree needs it on the heap
+	last  btree.PathHint
+}
+
+var probes = sync.Pool{New: func() any { return new(probe) }}
 
 // Entries are all entries of the ledger, by key.
 func (v *View) Entries() iter.Seq[*model.Entry] { return v.entries.Scan }

@@ -97,12 +97,12 @@ func (t *Tx) Silences() iter.Seq2[*model.Silence, error] {
 
 // PutEntry writes a ledger entry.
 func (t *Tx) PutEntry(e *model.Entry) error {
-	return t.put(bucketEntries, entryKey(e.Key), wire.Encode(e))
+	return t.put(bucketEntries, entryKey(&e.Key), wire.Encode(e))
 }
 
 // DeleteEntry drops a ledger entry.
 func (t *Tx) DeleteEntry(k model.DeliveryKey) error {
-	return t.delete(bucketEntries, entryKey(k))
+	return t.delete(bucketEntries, entryKey(&k))
 }
 
 // Entries are all ledger entries, in no order that means anything.
@@ -182,8 +182,9 @@ func recordKey(k model.RecordKind, name string) []byte {
 
 // entryKey is where an entry is kept: a hash, because a group's labels may be
 // longer than bbolt lets a key be.
-func entryKey(k model.DeliveryKey) []byte {
-	sum := sha256.Sum256(wire.Encode(&k))
+func entryKey(k *model.DeliveryKey) []byte {
+	var sum [sha256.Size]byte
+	wire.Borrow(k, func(b []byte) { sum = sha256.Sum256(b) })
 	return sum[:]
 }
 

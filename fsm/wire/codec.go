@@ -25,6 +25,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -63,12 +64,18 @@ type Codec struct {
 const none = math.MaxInt // is above all fields
 
 // Encode is the wire form of a value.
-func Encode(v Value) []byte {
+func Encode(v Value) (b []byte) {
+	Borrow(v, func(form []byte) { b = append([]byte{}, form...) })
+	return b
+}
+
+// Borrow is Encode without an allocation. The bytes are valid until use returns.
+func Borrow(v Value, use func([]byte)) {
 	c := writers.Get().(*Codec)
 	defer writers.Put(c)
 	*c = Codec{buf: c.buf[:0]}
 	v.Wire(c)
-	return append([]byte{}, c.buf...)
+	use(c.buf)
 }
 
 // writers keep their buffers, so that Encode allocates once, and no more than it returns.
@@ -196,7 +203,7 @@ func (c *Codec) bytes() []byte {
 }
 
 func (c *Codec) tag(field int, t protowire.Type) {
-	c.buf = protowire.AppendTag(c.buf, protowire.Number(field), t)
+	c.buf = binary.AppendUvarint(c.buf, protowire.EncodeTag(protowire.Number(field), t))
 }
 
 // pointer is a *T that is a Value.
