@@ -139,8 +139,9 @@ func (s *sends) forget(u *send) {
 	if u.begun {
 		s.outbox.DropSend(u.token)
 	}
-	s.keys[u.key] = slices.DeleteFunc(slices.Clone(s.keys[u.key]), func(o *send) bool { return o == u })
-	if len(s.keys[u.key]) == 0 {
+	if rest := slices.DeleteFunc(slices.Clone(s.keys[u.key]), func(o *send) bool { return o == u }); len(rest) > 0 {
+		s.keys[u.key] = rest
+	} else {
 		delete(s.keys, u.key)
 	}
 }

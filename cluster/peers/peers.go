@@ -84,7 +84,7 @@ type Peers struct {
 	behind       atomic.Bool   // has a quorum again and is not in step yet
 	back         chan struct{} // it has a quorum again
 	loss         lossLog
-	counted      atomic.Pointer[voterCount]
+	lastHeld     atomic.Pointer[heldQuorum]
 }
 
 // New makes a Peers that knows nobody yet.

@@ -12,22 +12,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Quorum is how the node sees its cluster now.
+// Quorum is how the node sees its cluster now. A loss may show a millisecond late.
 func (ps *Peers) Quorum() model.Quorum {
+	if last := ps.lastHeld.Load(); last != nil && time.Since(last.at) < heldValid && ps.opts.Raft.HasQuorum() {
+		return last.Quorum
+	}
 	ps.refreshQuorum()
 	q := model.Quorum{Held: ps.opts.Raft.HasQuorum()}
 	if lost := ps.opts.Raft.WithoutQuorumFor(); !q.Held {
 		// The wall clock may have been set or corrected since.
 		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lost))
 	}
-	count := ps.counted.Load()
-	if count == nil || !q.Held || time.Since(count.at) >= countValid {
-		count = &voterCount{at: time.Now()}
-		count.alive, count.voters = ps.countVoters()
-		ps.counted.Store(count)
-	}
-	q.Reachable, q.Voters = count.alive, count.voters
+	q.Reachable, q.Voters = ps.countVoters()
 	if q.Held {
+		ps.lastHeld.Store(&heldQuorum{q, time.Now()})
 		return q
 	}
 	if heard, ok := ps.quorumElsewhere(); ok {
@@ -89,14 +87,14 @@ func (ps *Peers) lastHeard(m gossip.Member) time.Time {
 	return at
 }
 
-// voterCount is a result of countVoters.
-type voterCount struct {
-	alive, voters int
-	at            time.Time
+// heldQuorum is an answer of Quorum under a quorum.
+type heldQuorum struct {
+	model.Quorum
+	at time.Time
 }
 
-// countValid is how long a count is used again under a quorum. Each notification asks several times.
-const countValid = time.Millisecond
+// heldValid is how long that answer is used again. Each notification asks several times.
+const heldValid = time.Millisecond
 
 // countVoters is how many voters are alive, and how many there are.
 func (ps *Peers) countVoters() (alive, voters int) {

@@ -21,6 +21,8 @@ import (
 type exchange struct {
 	ctx context.Context
 	id  string
+	// began is when the notifier was called.
+	began time.Time
 	// check allows a request to be written; nil allows all. watched: it is
 	// asked for all that the integration sends.
 	check   func() error
@@ -232,6 +234,10 @@ func (x *exchange) wroteRequest() {
 // may be too early. x.mu is held.
 func (x *exchange) sent(now time.Time) {
 	at := now
+	if now.Sub(x.began) < quickAnswer {
+		x.sentAt = at
+		return
+	}
 	if age, ok := tcptime.SinceSent(x.conn); ok {
 		at = now.Add(-age)
 	} else if x.conn == nil && !x.wrote.IsZero() {
@@ -241,6 +247,10 @@ func (x *exchange) sent(now time.Time) {
 		x.sentAt = at
 	}
 }
+
+// quickAnswer is up to how long a try may take for its end to count as the time of sending.
+// That saves a system call, and errs on the safe side: see Result.SentAt.
+const quickAnswer = 50 * time.Millisecond
 
 // errNoConnection is why a try ended before anything was written.
 var errNoConnection = errors.New("no connection to the receiver in time")

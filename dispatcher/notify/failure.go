@@ -68,7 +68,7 @@ func reasonOf(ctx context.Context, err error, status int) string {
 		return said.Reason.String()
 	case status/100 == 4 || status/100 == 5:
 		return upstream.GetFailureReasonFromStatusCode(status).String()
-	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		return upstream.ContextDeadlineExceededReason.String()
 	case errors.Is(err, context.Canceled) || ctx.Err() != nil:
 		return upstream.ContextCanceledReason.String()
