@@ -220,9 +220,9 @@ type feed struct {
 	refreshes   queue      // guarded by mu
 }
 
-// queue is the newest hashes; the first of them has the number base.
+// queue is a ring of the newest hashes: number n is at n % limit.
 type queue struct {
-	base   uint64
+	added  uint64
 	hashes []uint64
 	limit  int
 }
@@ -237,30 +237,27 @@ func newFeed(limit int) *feed {
 // end is behind all that was added. The caller has the lock.
 func (f *feed) end() position { return position{f.transitions.end(), f.refreshes.end()} }
 
-func (q *queue) end() uint64 { return q.base + uint64(len(q.hashes)) }
+func (q *queue) end() uint64 { return q.added }
 
 func (q *queue) add(hashes []uint64) {
-	q.hashes = append(q.hashes, hashes...)
-	// Dropping them by halves makes it cheap.
-	if over := len(q.hashes) - q.limit; over > q.limit {
-		q.base += uint64(over)
-		q.hashes = q.hashes[:copy(q.hashes, q.hashes[over:])]
+	for _, h := range hashes {
+		if len(q.hashes) < q.limit {
+			q.hashes = append(q.hashes, h)
+		} else {
+			q.hashes[q.added%uint64(q.limit)] = h
+		}
+		q.added++
 	}
 }
 
 // read adds up to limit hashes from the position on to dst, and says where to go on
 // and how many were lost before that.
 func (q *queue) read(dst []uint64, from uint64, limit int) (_ []uint64, next, lost uint64) {
-	oldest := q.base
-	if len(q.hashes) > q.limit {
-		oldest = q.end() - uint64(q.limit)
+	oldest := max(from, q.added-uint64(len(q.hashes)))
+	for next = oldest; next < min(q.added, oldest+uint64(limit)); next++ {
+		dst = append(dst, q.hashes[next%uint64(q.limit)])
 	}
-	if from < oldest {
-		lost, from = oldest-from, oldest
-	}
-	n := min(uint64(limit), q.end()-from)
-	start := from - q.base
-	return append(dst, q.hashes[start:start+n]...), from + n, lost
+	return dst, next, oldest - from
 }
 
 // State is which state of an alert a node has: enough to say whether two nodes

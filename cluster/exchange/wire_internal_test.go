@@ -85,7 +85,7 @@ func TestQueue(t *testing.T) {
 			}
 			got, at = append(got, out...), next
 		}
-		if uint64(len(got))+lost != at || len(q.hashes) > 2*q.limit {
+		if uint64(len(got))+lost != at || len(q.hashes) > q.limit {
 			rt.Fatalf("read %d, lost %d, at %d; %d are kept", len(got), lost, at, len(q.hashes))
 		}
 	})
