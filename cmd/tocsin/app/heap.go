@@ -15,7 +15,7 @@ func paceCollector(ctx context.Context, alerts func() int) {
 		return
 	}
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for percent := 100; pauseFor(ctx, time.Second); {
+	for percent, running := 100, true; running; running = pauseFor(ctx, time.Second) {
 		metrics.Read(live)
 		if want := heapGrowth(alerts(), live[0].Value.Uint64()); want != percent {
 			percent = want
