@@ -113,7 +113,7 @@ func (x *index) rebuild() {
 // taken inside a shard's.
 type byJSON [shardCount]index
 
-// jsonKey hashes an object up to the first closing brace, which mostly is its end.
+// jsonKey hashes the inside of an object, up to the first closing brace, which mostly is its end.
 func jsonKey(json []byte) (key uint64, size int) {
 	json, _, _ = bytes.Cut(json, []byte("}"))
 	return maphash.Bytes(seed, json), len(json)
@@ -125,8 +125,8 @@ func (x *byJSON) add(r *Record) {
 	if !ls.plain() {
 		return
 	}
-	var room [512]byte
-	key, _ := jsonKey(ls.AppendJSON(room[:0]))
+	json, _, _ := strings.Cut(ls.json(), "}")
+	key := maphash.String(seed, json) // as jsonKey
 	part := &x[key%shardCount]
 	part.mu.Lock()
 	defer part.mu.Unlock()
@@ -176,13 +176,13 @@ func appendKeys(keys []uint64, json []byte) []uint64 {
 		if at < 0 {
 			break
 		}
-		size := 1
+		size := 0
 		if bytes.HasSuffix(json[:at], []byte(`"labels":`)) {
 			var key uint64
-			key, size = jsonKey(json[at:])
+			key, size = jsonKey(json[at+1:])
 			keys = append(keys, key)
 		}
-		json = json[at+size:]
+		json = json[at+1+size:]
 	}
 	return keys
 }

@@ -51,6 +51,9 @@ func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
 			in.Hash, in.Fingerprint = in.Labels.Hash(), in.Labels.Fingerprint()
 		}
 		s.applyOne(in, &b)
+		if i == 1 && len(b.res.Changes) == 2 { // it looks as if all are changes
+			b.res.Changes = slices.Grow(b.res.Changes, len(batch)-2)
+		}
 	}
 	s.metrics.count(b.res)
 	s.subs.tell(subs, b.told, from)
