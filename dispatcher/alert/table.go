@@ -157,24 +157,29 @@ func PrefetchTimes(records []*Record) {
 
 // prefetch follows the pointers of the alerts, one step at a time. Alerts may be nil.
 func prefetch(alerts []*Alert) {
+	const cacheLine, maxBytes = 64, 1 << 10
 	var sum byte
+	found := make([]*Alert, 0, ahead)
 	for _, a := range alerts {
 		if a != nil {
+			found = append(found, a)
 			sum += byte(a.Labels.Size()) + byte(a.EndsAt) + byte(a.keptUntil)
 		}
 	}
-	texts := make([]Labels, 0, 5*ahead)
-	for _, a := range alerts {
-		if a != nil {
-			texts = append(texts, a.Labels)
-			for _, one := range a.Annotations.list[:min(4, a.Annotations.Len())] {
-				texts = append(texts, one)
+	for _, a := range found {
+		if list := a.Annotations.list; len(list) > 0 {
+			sum += byte(list[0].Size() + list[len(list)-1].Size())
+		}
+		if text := a.Labels.text; text != "" {
+			for i := 0; i < min(len(text), maxBytes); i += cacheLine {
+				sum += text[i]
 			}
+			sum += text[len(text)-1]
 		}
 	}
-	for _, ls := range texts {
-		if t, n := ls.text, len(ls.text); n > 0 {
-			sum += t[0] + t[n/4] + t[n/2] + t[n*3/4] + t[n-1]
+	for _, a := range found {
+		for _, one := range a.Annotations.list {
+			sum += one.text[0] + one.text[len(one.text)-1]
 		}
 	}
 	runtime.KeepAlive(sum)
