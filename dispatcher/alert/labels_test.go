@@ -103,6 +103,20 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 	})
 }
 
+func TestSelectIsTheLabelsOfASmallerMap(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		text := rapid.OneOf(someText, rapid.Just(""))
+		m := rapid.MapOf(text, text).Draw(t, "labels")
+		all, keep := alert.NewLabels(m), func(name string) bool { return len(name)%3 < 2 }
+		maps.DeleteFunc(m, func(name, _ string) bool { return !keep(name) })
+		got, want := all.Select(keep), alert.NewLabels(m)
+		if got != want || got.Len() != len(m) || !maps.Equal(got.Map(), m) || all.HashOf(keep) != want.Hash() {
+			t.Fatalf("of %s, %s are selected, want %q", all, got, m)
+		}
+	})
+}
+
 func TestAnnotationsKeepWhatTheyGot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := rapid.MapOf(rapid.String(), rapid.OneOf(rapid.String(),

@@ -31,7 +31,7 @@ type storeModel struct {
 	want  map[string]plainAlert
 }
 
-// someText is often the same, and covers both layouts of a label.
+// someText is often the same, and covers both kinds of entry in Labels.
 var someText = rapid.OneOf(
 	rapid.SampledFrom([]string{"a", "b", `a":"b`, `\`, "ü", "a long line\n<&>", strings.Repeat("n", 255), strings.Repeat("n", 257)}),
 	rapid.SampledFrom([]string{"a", "b"}),
@@ -142,6 +142,28 @@ func TestBodiesNearAUsualOne(t *testing.T) {
 			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i:]))
 			decodesAsAlertmanager(t, []byte(usual[:i]+c+usual[i+1:]))
 		}
+	}
+}
+
+// Labels without escapes are taken from the body as they are, unless they are out of order.
+func TestLabelsNearPlainOnes(t *testing.T) {
+	t.Parallel()
+	const plain = `[{"labels":{"b":"1","c":"ü"}}]`
+	for i := range len(plain) {
+		for _, c := range []string{"", " ", "a", "b", `\/`, `\u0041`, "\u2028"} {
+			decodesAsAlertmanager(t, []byte(plain[:i]+c+plain[i:]))
+			decodesAsAlertmanager(t, []byte(plain[:i]+c+plain[i+1:]))
+		}
+	}
+}
+
+// The decoder remembers valid names, and no others.
+func TestAnInvalidNameIsRefusedEveryTime(t *testing.T) {
+	t.Parallel()
+	d := alert.NewDecoder(alert.DecoderOptions{ValidName: func(name string) bool { return name == "a" }})
+	b, err := d.Decode([]byte(`[{"labels":{"":"0"}},{"labels":{"a":"1"}},{"labels":{"b":"2"}},{"labels":{"b":"3"}},{"labels":{"a":"4"}}]`), arrival)
+	if err != nil || len(b.Alerts) != 2 || len(b.Invalid) != 3 {
+		t.Errorf("%d are taken and %v refused: %v", len(b.Alerts), b.Invalid, err)
 	}
 }
 
