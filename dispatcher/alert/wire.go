@@ -58,7 +58,8 @@ func (a *Alert) Size() int {
 	for _, one := range a.Annotations.list {
 		n += one.Size()
 	}
-	return n
+	// The wire form has no quotes, and each of these texts has those of one pair at least.
+	return n - (1+a.Annotations.Len())*punctuation
 }
 
 func appendLabels(dst []byte, parts ...Labels) []byte {
