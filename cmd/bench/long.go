@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"tocsin/cmd/bench/load"
+	"tocsin/cmd/bench/server"
 )
 
 // fleet is alerts in a hundred parts. Every second the oldest part resolves and a new one fires.
@@ -23,8 +26,9 @@ func (f *fleet) grow() {
 }
 
 // drive posts for d, and returns how many alerts a second that were. It posts as fast as the
-// server answers for four fifths of the time, and pauses for the rest.
-func (f *fleet) drive(r *rig, d time.Duration) int {
+// server answers for four fifths of the time, and pauses for the rest. It calls sample about
+// every second.
+func (f *fleet) drive(r *rig, d time.Duration, sample func()) int {
 	began, posted := time.Now(), 0
 	for time.Since(began) < d && r.ctx.Err() == nil {
 		round := time.Now()
@@ -32,6 +36,7 @@ func (f *fleet) drive(r *rig, d time.Duration) int {
 			r.post(f.parts[0], 0)
 			f.parts = f.parts[1:]
 			f.grow()
+			sample()
 		}
 		for _, p := range f.parts {
 			r.post(p, load.Lifetime)
@@ -42,8 +47,54 @@ func (f *fleet) drive(r *rig, d time.Duration) int {
 	return int(float64(posted) / time.Since(began).Seconds())
 }
 
+// gauge is something that must not grow.
+type gauge struct {
+	name string
+	read func(server.Holdings) float64
+	// level sums samples up: a file is a sawtooth and counts by its peak, the rest by its median.
+	level   func([]float64) float64
+	samples []float64
+}
+
+func newGauges(r *rig) []*gauge {
+	const mib = 1 << 20
+	file := func(title, name string) *gauge {
+		return &gauge{name: title + " MiB", level: slices.Max[[]float64], read: func(h server.Holdings) float64 { return float64(h.Disk[name]) / mib }}
+	}
+	return []*gauge{
+		{name: "resident MiB", level: middle, read: func(server.Holdings) float64 { return r.resident() / mib }},
+		{name: "goroutines", level: middle, read: func(h server.Holdings) float64 { return float64(h.Goroutines) }},
+		{name: "open files", level: middle, read: func(h server.Holdings) float64 { return float64(h.Files) }},
+		file("raft.wal", "raft.wal"), file("snapshot", "state.bin"), file("state.db", "state.db"),
+		file("local.db", "local.db"), file("alerts.wal", "alerts.wal"),
+	}
+}
+
+// between returns the level of the samples from one position to before another.
+func (g *gauge) between(from, to int) float64 { return g.level(slices.Clone(g.samples[from:to])) }
+
+// judge prints the levels of each third of the run. The first is the warm-up. A gauge is flat if the
+// last is at most a fifth and half a unit above the second; steady growth from zero would add half.
+func judge(gauges []*gauge, out io.Writer) error {
+	t := newTable(out, "what", "first third", "second", "last", "flat")
+	var grew []string
+	for _, g := range gauges {
+		n, flat := len(g.samples), "yes"
+		second, last := g.between(n/3, 2*n/3), g.between(2*n/3, n)
+		if last > 1.2*second+0.5 {
+			grew, flat = append(grew, g.name), "NO"
+		}
+		t.line(g.name, g.between(0, n/3), second, last, flat)
+	}
+	if err := t.Flush(); err != nil || len(grew) == 0 {
+		return err
+	}
+	return fmt.Errorf("not flat: %s", strings.Join(grew, ", "))
+}
+
 // long keeps one node at 80 % load for d, with alerts that come, are notified and resolve. It
-// prints thirty times what the node holds.
+// prints thirty times what the node holds, and fails if any of that grows. The files level off
+// after about ten minutes, so a run much shorter than thirty fails.
 func long(ctx context.Context, s setup, d time.Duration, out io.Writer) error {
 	// Both are short, so that old alerts and history expire during the run.
 	s.notify, s.flags = true, []string{"--alerts.gc-interval=1m", "--data.retention=5m"}
@@ -52,14 +103,36 @@ func long(ctx context.Context, s setup, d time.Duration, out io.Writer) error {
 		for f.next < usual {
 			f.grow()
 		}
-		const line = "%8v %9v %16v %13v %11v %11v %9v\n"
-		fmt.Fprintf(out, line, "after", "alerts/s", "slowest page ms", "resident MiB", "goroutines", "open files", "disk MiB")
-		for began := time.Now(); time.Since(began) < d && r.ctx.Err() == nil; {
-			var rate int
-			slowest := r.slowestPage(time.Second, func() { rate = f.drive(r, d/30) })
-			h, err := r.node().Holdings(r.ctx)
-			r.check(err)
-			fmt.Fprintf(out, line, time.Since(began).Round(time.Second), rate, int(slowest), int(r.resident())>>20, h.Goroutines, h.Files, h.Disk>>20)
+		gauges := newGauges(r)
+		if f.watch(r, d, gauges, out); r.ctx.Err() == nil {
+			r.check(judge(gauges, out))
 		}
 	})
+}
+
+// watch drives for d and samples the gauges. It prints their levels in each thirtieth of that time.
+func (f *fleet) watch(r *rig, d time.Duration, gauges []*gauge, out io.Writer) {
+	const parts, line = 30, "%8v %9v %16v"
+	sample := func() {
+		h, err := r.node().Holdings(r.ctx)
+		r.check(err)
+		for _, g := range gauges {
+			g.samples = append(g.samples, g.read(h))
+		}
+	}
+	fmt.Fprintf(out, line, "after", "alerts/s", "slowest page ms")
+	for _, g := range gauges {
+		fmt.Fprint(out, "  ", g.name)
+	}
+	fmt.Fprintln(out)
+	for part, began := 0, time.Now(); part < parts && r.ctx.Err() == nil; part++ {
+		rate, from := 0, len(gauges[0].samples)
+		slowest := r.slowestPage(time.Second, func() { rate = f.drive(r, d/parts, sample) })
+		sample()
+		fmt.Fprintf(out, line, time.Since(began).Round(time.Second), rate, int(slowest))
+		for _, g := range gauges {
+			fmt.Fprintf(out, "  %*.1f", len(g.name), g.between(from, len(g.samples)))
+		}
+		fmt.Fprintln(out)
+	}
 }

@@ -110,7 +110,7 @@ func parse(args []string, log io.Writer) (plan, error) {
 	rows := fs.String("rows", strings.Join(names, ","), "what to measure")
 	fs.IntVar(&p.repeats, "repeats", 3, "how often to measure each row")
 	fs.BoolVar(&p.notify, "notify", false, "have the many alerts of post, get, million and growth notified meanwhile")
-	fs.DurationVar(&p.long, "long", 0, "instead of the tables: run at 80 % load for so long, and print memory, goroutines and files")
+	fs.DurationVar(&p.long, "long", 0, "instead of the tables: run at 80 % load for so long, and fail if memory, goroutines or files grow; needs 30m")
 	if err := fs.Parse(args); err != nil {
 		return p, err
 	}

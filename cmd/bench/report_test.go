@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 )
 
@@ -23,5 +24,15 @@ func TestParseRefuses(t *testing.T) {
 		if _, err := parse(args, io.Discard); err == nil {
 			t.Errorf("%q is taken", args)
 		}
+	}
+}
+
+func TestSawtoothIsFlatAndGrowthIsNot(t *testing.T) {
+	saw, ramp := &gauge{name: "saw", level: slices.Max[[]float64]}, &gauge{name: "ramp", level: slices.Max[[]float64]}
+	for i := range 30 {
+		saw.samples, ramp.samples = append(saw.samples, float64(2+i%7)), append(ramp.samples, float64(i))
+	}
+	if err := judge([]*gauge{saw, ramp}, io.Discard); fmt.Sprint(err) != "not flat: ramp" {
+		t.Errorf("verdict: %v", err)
 	}
 }

@@ -37,8 +37,10 @@ func (s *Server) Resident() (int64, error) {
 
 // Holdings are what must not grow in a long run.
 type Holdings struct {
-	// Files counts open descriptors, Disk the bytes in the server's folder.
-	Goroutines, Files, Disk int64
+	// Files counts open descriptors.
+	Goroutines, Files int64
+	// Disk has the bytes that each file takes on the disk, by base name; of several, the largest.
+	Disk map[string]int64
 }
 
 // Holdings reads the server's metrics and its folder.
@@ -56,9 +58,11 @@ func (s *Server) Holdings(ctx context.Context) (h Holdings, err error) {
 	var errs [3]error
 	h.Goroutines, errs[0] = field(metrics, "go_goroutines ")
 	h.Files, errs[1] = field(metrics, "process_open_fds ")
-	errs[2] = filepath.Walk(s.Dir, func(_ string, info fs.FileInfo, err error) error {
-		if err == nil { // files come and go
-			h.Disk += info.Size()
+	h.Disk = make(map[string]int64)
+	errs[2] = filepath.WalkDir(s.Dir, func(path string, _ fs.DirEntry, _ error) error {
+		var stat unix.Stat_t
+		if name := filepath.Base(path); unix.Stat(path, &stat) == nil { // files come and go
+			h.Disk[name] = max(h.Disk[name], stat.Blocks*512) // bbolt's files end with a hole
 		}
 		return nil
 	})
