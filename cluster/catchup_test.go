@@ -2,19 +2,21 @@ package cluster_test
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/fsm"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
@@ -29,41 +31,34 @@ func (r *rig) raftFiles(i int) consensus.Files {
 	return consensus.FilesIn(filepath.Join(r.dir(i), datadir.Raft), slog.New(slog.DiscardHandler))
 }
 
-// compact replaces the start of a stopped node's log by a snapshot. Raft would need tens of
-// thousands of entries for that.
-func (r *rig) compact(i int, at *fsm.View, state []byte) {
-	files := r.raftFiles(i)
-	contents, err := files.Read()
+// cutAll has a node cut all entries that it has applied.
+func cutAll(o *cluster.Options) { o.LogLimit = 1 }
+
+// logOf returns the bounds of a running node's log.
+func (r *rig) logOf(n *node) (first, last uint64) {
+	synctest.Wait()
+	log, err := store.ReadRaftLog(r.raftFiles(n.i).Log())
 	r.noError(err)
-	var voters raft.Configuration
-	for _, s := range contents.Servers {
-		voters.Servers = append(voters.Servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
+	defer log.Close()
+	return log.Bounds()
+}
+
+func (r *rig) awaitEmptyLogs(nodes ...*node) {
+	r.Helper()
+	for _, n := range nodes {
+		r.until(5*time.Second, "the log is cut", func() bool { _, last := r.logOf(n); return last == 0 })
 	}
-	snapshots, err := files.Snapshots()
-	r.noError(err)
-	_, codec := raft.NewInmemTransport("")
-	sink, err := snapshots.Create(1, at.Index(), at.Term(), voters, 1, codec)
-	r.noError(err)
-	_, err = sink.Write(state)
-	r.noError(errors.Join(err, sink.Close()))
-	log, err := store.OpenRaftLog(files.Log(), store.Options{NoSync: true})
-	r.noError(err)
-	r.noError(errors.Join(log.DropBefore(at.Index()+1), log.Close()))
 }
 
 // behindASnapshot returns a stopped node, and the two others, whose logs begin after its own ends.
 func (r *rig) behindASnapshot() (behind *node, rest []*node) {
-	nodes := r.trio()
+	nodes := r.trio(cutAll)
 	behind, rest = nodes[2], nodes[:2]
 	behind.stop()
 	rest[0].put("in the snapshot")
-	r.sameState(rest...)
-	at, state := rest[0].machine.View(), rest[0].snapshot()
-	rest[0].put("after the snapshot")
-	r.sameState(rest...)
+	r.awaitEmptyLogs(rest...)
 	stopAll(rest...)
 	for i, n := range rest {
-		r.compact(n.i, at, state)
 		r.net.Delay(ip(n.i), ip(behind.i), 20*time.Millisecond) // an endless exchange must not stop the clock
 		rest[i] = r.start(n.i, peers(1, 2, 3))
 	}
@@ -139,15 +134,97 @@ func TestLeaderThatCannotReadItsLogLosesItsPlace(t *testing.T) {
 		leader := leaderOf(rest...)
 		log, err := os.OpenFile(r.raftFiles(leader.i).Log(), os.O_WRONLY, 0)
 		r.noError(err)
+		leader.put("the last entry")
 		r.sameState(rest...)
-		const inFirstEntry = 48
-		_, err = log.WriteAt([]byte("damage"), inFirstEntry)
+		content, err := os.ReadFile(log.Name())
+		r.noError(err)
+		_, err = log.WriteAt([]byte("damage"), int64(strings.Index(string(content), "after the restart")))
 		r.noError(errors.Join(err, log.Close()))
 		n := r.start(old.i, peers(1, 2, 3))
 		defer stopAll(n, rest[0], rest[1])
 		r.until(20*time.Second, "the follower catches up (I15)", func() bool { return n.has("after the restart") })
 		if leader.Status().Node.Storage == "" {
 			r.Error("the node does not report its disk")
+		}
+	})
+}
+
+// An old leader's entries that were never committed end before, at or after the new leader's snapshot.
+func TestFollowerWithAStaleTailCatchesUp(t *testing.T) {
+	t.Parallel()
+	for _, beyond := range []int{-1, 0, 5} {
+		for _, crash := range []bool{false, true} {
+			t.Run(fmt.Sprint(beyond, " crash ", crash), func(t *testing.T) {
+				t.Parallel()
+				bubble(t, func(r *rig) { r.staleTail(beyond, crash) })
+			})
+		}
+	}
+}
+
+// staleTail: with crash, the follower has died between storing the snapshot and cutting its log.
+func (r *rig) staleTail(beyond int, crash bool) {
+	old, rest := r.behindASnapshot()
+	files, leaders := r.raftFiles(old.i), r.raftFiles(leaderOf(rest...).i)
+	synctest.Wait()
+	theirs, err := leaders.Read()
+	r.noError(err)
+	own, err := files.Read()
+	r.noError(err)
+	log, err := store.OpenRaftLog(files.Log(), store.Options{NoSync: true})
+	r.noError(err)
+	noop := []byte{7: 1, 8: 1} // of term 1, in which nobody led
+	for i := max(own.Last, own.Snapshot.Index) + 1; int(i) <= int(theirs.Snapshot.Index)+beyond; i++ {
+		r.noError(log.Append(store.Record{Key: i, Body: noop}))
+	}
+	r.noError(log.Close())
+	if crash {
+		r.noError(os.CopyFS(filepath.Join(files.Dir, "snapshots"), os.DirFS(filepath.Join(leaders.Dir, "snapshots"))))
+	}
+	n := r.start(old.i, peers(1, 2, 3))
+	defer stopAll(n, rest[0], rest[1])
+	r.sameState(n, rest[0], rest[1])
+	if first, _ := r.logOf(n); first != theirs.Snapshot.Index+1 {
+		r.Errorf("the log begins at %d, the snapshot ends at %d", first, theirs.Snapshot.Index)
+	}
+}
+
+// The product's own limit: the files grow with the state, and shrink again.
+func TestRaftFilesFollowTheSizeOfTheState(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(r *rig) {
+		const limit, each = 8 << 20, 512 << 10
+		draft := filepath.Join(r.raftFiles(1).Dir, "snapshots", "left by a crash.tmp")
+		r.noError(os.MkdirAll(draft, 0o700))
+		n := r.start(1, func(o *cluster.Options) { o.Retention = time.Second })
+		defer n.stop()
+		<-n.Ready()
+		for i := range 3 * limit / 2 / each {
+			put := silence(fmt.Sprint(i)).(command.PutSilence)
+			put.Silence.Comment, put.Silence.EndsAt = strings.Repeat("x", each), model.Millis(time.Now().Add(10*time.Second).UnixMilli())
+			_, err := n.Propose(r.Context(), put, put)
+			r.noError(err)
+		}
+		size := func(pattern string) (sum int64) {
+			synctest.Wait()
+			names, _ := filepath.Glob(filepath.Join(r.raftFiles(1).Dir, pattern))
+			for _, name := range names {
+				info, err := os.Stat(name)
+				r.noError(err)
+				sum += info.Size()
+			}
+			return sum
+		}
+		r.until(3*time.Second, "a large snapshot", func() bool { return size("snapshots/*/*") > limit })
+		if got := size("raft.wal"); got < limit/4 || got > limit/2 {
+			r.Errorf("the log has %d bytes, want about a quarter of the state", got)
+		}
+		time.Sleep(3 * time.Minute) // the silences expire and are deleted
+		if log, snapshots := size("raft.wal"), size("snapshots/*/*"); log > limit/4 || snapshots > each {
+			r.Errorf("the log has %d bytes, the snapshots have %d", log, snapshots)
+		}
+		if _, err := os.Stat(draft); err == nil {
+			r.Error("the draft is still there")
 		}
 	})
 }

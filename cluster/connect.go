@@ -45,7 +45,8 @@ func (n *Node) connect(listeners []net.Listener) error {
 	})
 	n.client = &transport.Client{Dial: n.port.DialRPC, Lost: func(string) { n.ConnectionLost() }}
 	n.Raft = consensus.New(consensus.Options{
-		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention, Disk: n.opts.Disk,
+		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
+		Disk: n.opts.Disk, LogLimit: n.opts.LogLimit,
 		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Others: others{n},
 		Found:   n.establish,
 		Duties:  []func(*consensus.Term){n.lead, func(t *consensus.Term) { n.ReplaceKeys(t) }},

@@ -90,6 +90,7 @@ type Options struct {
 	Security   Security
 	Transports Transports
 	Disk       DiskFaults // for tests; default none
+	LogLimit   int64      // for tests: the Raft log is cut above so many bytes
 }
 
 // Transports replace the network, for tests. Nil fields mean the real one.

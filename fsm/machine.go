@@ -155,6 +155,12 @@ func (m *Machine) Sync() error { return m.state.Sync() }
 // Shrink makes the state file smaller if it is mostly free space.
 func (m *Machine) Shrink() { m.state.Shrink() }
 
+// Size returns how many bytes of the state file are in use. A snapshot of it is smaller.
+func (m *Machine) Size() (int64, error) {
+	size, free, err := m.state.Size()
+	return size - free, err
+}
+
 func (m *Machine) read() (v *View, err error) {
 	err = m.state.View(func(tx *store.Tx) error {
 		v, err = m.load(tx)

@@ -23,8 +23,7 @@ type AlertLog struct {
 	size int64
 }
 
-// alertsWAL keeps its syncs short, because the sync of a claim waits behind them on the same disk.
-var alertsWAL = walKind{magic: "alerts\x00\x01", syncEvery: 2 << 20}
+var alertsWAL = walKind{magic: "alerts\x00\x01"}
 
 // OpenAlertLog checks the file at path, and creates it if it is missing.
 //

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ var ErrNoEntry = errors.New("the log has no such entry")
 // Its methods may be called from any goroutine, in the process that has the folder's State open.
 // After a failed write all writes fail, until the file is opened again.
 //
-// Locks: compacting before write before mu. Readers never wait for a sync.
+// Locks: compacting before write before mu. Readers of entries never wait for a sync.
 type RaftLog struct {
 	path       string
 	opts       Options
@@ -117,6 +118,21 @@ func (l *RaftLog) Bounds() (first, last uint64) {
 	return l.first, l.first + uint64(len(l.entries)) - 1
 }
 
+// Size returns how many bytes of the file are in use, also by entries that were replaced.
+func (l *RaftLog) Size() int64 {
+	l.write.Lock()
+	defer l.write.Unlock()
+	return l.wal.end
+}
+
+// Tail returns the lowest index from which on the entries take at most size bytes of the file.
+func (l *RaftLog) Tail(size int64) uint64 {
+	l.write.Lock()
+	defer l.write.Unlock()
+	i, _ := slices.BinarySearchFunc(l.entries, l.wal.end-size, func(e extent, at int64) int { return cmp.Compare(e.at, at) })
+	return l.first + uint64(i)
+}
+
 // Entry reads an entry. Errors: ErrNoEntry, ErrDamaged, those of the disk.
 func (l *RaftLog) Entry(index uint64) ([]byte, error) {
 	l.mu.RLock()
@@ -206,17 +222,17 @@ func (l *RaftLog) Committed() uint64 {
 	return l.wal.mark
 }
 
-// DropBefore drops the entries before that of index, by copying the others to a new file. Writes
+// DropBefore drops the entries before index, by copying the others to a new file. Writes
 // wait only while it copies what came meanwhile. If the copy fails, the log is as before.
 func (l *RaftLog) DropBefore(index uint64) error {
 	l.compacting.Lock()
 	defer l.compacting.Unlock()
 	l.write.Lock()
 	old, copied := l.wal, l.wal.end
-	keep, ok := l.extentOf(index)
+	keep, ok := l.extentOf(max(index, l.first))
 	l.write.Unlock()
 	if !ok {
-		return nil
+		keep.at = copied
 	}
 	draft, err := raftWAL.draft(l.path, l.opts)
 	if err != nil {

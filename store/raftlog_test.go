@@ -74,7 +74,7 @@ func (m *raftModel) DropFrom(t *rapid.T) {
 func (m *raftModel) DropBefore(t *rapid.T) {
 	keep := someIndex.Draw(t, "keep")
 	noError(t, m.log.DropBefore(keep))
-	maps.DeleteFunc(m.entries, func(i uint64, _ string) bool { return i < keep && m.entries[keep] != "" })
+	maps.DeleteFunc(m.entries, func(i uint64, _ string) bool { return i < keep })
 }
 
 func (m *raftModel) Vote(t *rapid.T) {
@@ -157,6 +157,9 @@ func TestRaftLogShrinksDuringWrites(t *testing.T) {
 	}})
 	noError(t, err)
 	noError(t, l.Append(store.Record{Key: 1, Body: make([]byte, 1<<20)}, store.Record{Key: 2, Body: []byte("kept")}, store.Record{Key: 3, Body: []byte("old")}))
+	if all, some, none := l.Tail(l.Size()), l.Tail(1<<20), l.Tail(0); all != 1 || some != 2 || none != 4 {
+		t.Errorf("the tails begin at %d, %d and %d", all, some, none)
+	}
 	noError(t, l.DropBefore(2))
 	again, err := store.ReadRaftLog(path)
 	noError(t, err)

@@ -50,14 +50,14 @@ type walKind struct {
 	magic string // 8 bytes
 	// spare is how many zeros are written ahead. A sync takes half the time if the file has not grown.
 	spare int64
-	// syncEvery is after how many bytes a long append syncs in between; 0 for never.
-	syncEvery int
 }
 
 const (
 	walHead    = 28
 	recordHead = 16
 	walBuffer  = 64 << 10
+	// syncEvery is after how many bytes a long write syncs in between.
+	syncEvery = 2 << 20
 	// suffixDraft names a file that is to replace another.
 	suffixDraft = ".new"
 )
@@ -133,7 +133,7 @@ func (w *wal) append(records iter.Seq[Record]) error {
 // write returns where the records end. Errors stay in w.out until it is flushed.
 func (w *wal) write(records iter.Seq[Record]) (end int64) {
 	end = w.end
-	w.out.Reset(&syncingWriter{to: io.NewOffsetWriter(w.file, end), wal: w})
+	w.out.Reset(w.writer())
 	head := make([]byte, recordHead)
 	for r := range records {
 		binary.BigEndian.PutUint32(head[4:], uint32(len(r.Body)))
@@ -152,25 +152,31 @@ func (w *wal) write(records iter.Seq[Record]) (end int64) {
 	return end
 }
 
-// syncingWriter writes to a wal's file, and keeps its syncEvery.
-type syncingWriter struct {
-	to       io.Writer
-	wal      *wal
+// writer writes after the last record.
+func (w *wal) writer() io.Writer {
+	return &SyncingWriter{To: io.NewOffsetWriter(w.file, w.end), Sync: w.sync}
+}
+
+// SyncingWriter calls Sync after every 2 MiB that it writes to To. That keeps the syncs of a large
+// file short: the sync of a claim waits behind them on the same disk.
+type SyncingWriter struct {
+	To       io.Writer
+	Sync     func() error
 	unsynced int
 }
 
 // Write implements io.Writer.
-func (s *syncingWriter) Write(p []byte) (int, error) {
-	n, err := s.to.Write(p)
-	if s.unsynced += n; err == nil && s.wal.syncEvery > 0 && s.unsynced >= s.wal.syncEvery {
-		s.unsynced, err = 0, s.wal.sync()
+func (s *SyncingWriter) Write(p []byte) (int, error) {
+	n, err := s.To.Write(p)
+	if s.unsynced += n; err == nil && s.unsynced >= syncEvery {
+		s.unsynced, err = 0, s.Sync()
 	}
 	return n, err
 }
 
 // copyFrom appends the records that src has between two positions, and syncs.
 func (w *wal) copyFrom(src *wal, from, to int64) error {
-	n, err := io.CopyN(io.NewOffsetWriter(w.file, w.end), io.NewSectionReader(src.file, from, to-from), to-from)
+	n, err := io.CopyN(w.writer(), io.NewSectionReader(src.file, from, to-from), to-from)
 	w.end += n
 	if err != nil {
 		return err

@@ -1,14 +1,19 @@
 package consensus
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"tocsin/fsm"
 	"tocsin/fsm/command"
+	"tocsin/store"
 )
 
 // adapter shows Raft the state machine. After its first failure it does nothing
@@ -25,6 +30,8 @@ type adapter struct {
 
 	mu     ChanMutex // serialises changes of machine, guards the rest
 	failed error
+	// given is the last index that Raft has passed on. After a start the machine may be ahead of it.
+	given uint64
 
 	// stuck is the last index of the batch that failed or has not come back: it
 	// is read while a disk that hangs holds mu.
@@ -91,18 +98,9 @@ func (a *adapter) apply(batch []fsm.LogEntry) ([][]command.Result, error) {
 		return nil, a.failed
 	}
 	a.stuck.Store(0)
-	select {
-	case a.applied <- struct{}{}:
-	default:
-	}
+	a.given = last
+	wake(a.applied)
 	return results, nil
-}
-
-// witness moves the machine's index to that of a snapshot, which counts entries
-// that never reach the machine. Otherwise every start after a snapshot would
-// look as if the state file were behind it.
-func (a *adapter) witness(index, term uint64) {
-	_, _ = a.apply([]fsm.LogEntry{{Index: index, Term: term}})
 }
 
 // end waits for the batch under way, as the end of Raft does. What is committed and
@@ -127,11 +125,14 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 	if a.failed != nil {
 		return nil, a.failed
 	}
+	if a.machine.View().Index() > a.given {
+		return nil, raft.ErrNothingNewToSnapshot // it would have more than its index says
+	}
 	s, err := a.machine.Snapshot()
 	if err != nil {
 		return nil, fmt.Errorf("hold the state: %w", err)
 	}
-	return heldState{s, a}, nil
+	return heldState{s}, nil
 }
 
 // Restore replaces the state by a snapshot of a leader, or of this node's own.
@@ -144,32 +145,18 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 	if err := a.machine.Restore(r); err != nil {
 		return fmt.Errorf("restore the state: %w", err)
 	}
+	a.given = a.machine.View().Index()
 	return nil
 }
 
 // heldState is a snapshot on its way into a file.
-type heldState struct {
-	s *fsm.Snapshot
-	a *adapter
-}
+type heldState struct{ *fsm.Snapshot }
 
-// Persist writes it out.
+// Persist writes it out. Raft closes or cancels the sink.
 func (h heldState) Persist(sink raft.SnapshotSink) error {
-	if _, err := h.s.WriteTo(sink); err != nil {
-		_ = sink.Cancel()
-		return fmt.Errorf("write snapshot: %w", err)
-	}
-	if err := sink.Close(); err != nil {
-		return fmt.Errorf("complete snapshot: %w", err)
-	}
-	if at, ok := sink.(*indexedSink); ok {
-		h.a.witness(at.index, at.term)
-	}
-	return nil
+	_, err := h.WriteTo(sink)
+	return err
 }
-
-// Release lets it go.
-func (h heldState) Release() { h.s.Release() }
 
 // ChanMutex is a mutex made of a channel, for locks that are held while waiting for the
 // cluster. Where time is simulated (testing/synctest), a goroutine that waits for a
@@ -185,22 +172,54 @@ func (t ChanMutex) Lock() { t <- struct{}{} }
 // Unlock unlocks it.
 func (t ChanMutex) Unlock() { <-t }
 
-// snapshots is the folder of snapshots. What it creates knows its index, which
-// Raft does not tell the state machine.
+// snapshots is the folder of snapshots while Raft runs.
 type snapshots struct {
 	raft.SnapshotStore
+	dir string
+	// size is that of the newest, in bytes, when it was last looked up.
+	size atomic.Int64
 	// unreadable gets a value when one cannot be read.
 	unreadable chan struct{}
 }
 
-// Open opens a snapshot.
+// raft.FileSnapshotStore writes a snapshot to ID.tmp/state.bin, and then renames the folder.
+const (
+	snapshotDraft = ".tmp"
+	snapshotFile  = "state.bin"
+)
+
+// openSnapshots opens the folder, and removes the drafts that a crash has left.
+func (f Files) openSnapshots() (_ *snapshots, newest raft.SnapshotMeta, err error) {
+	s := &snapshots{dir: f.snapshotDir(), unreadable: make(chan struct{}, 1)}
+	if s.SnapshotStore, err = f.Snapshots(); err != nil {
+		return nil, newest, err
+	}
+	drafts, _ := fs.Glob(os.DirFS(s.dir), "*"+snapshotDraft) // the pattern is valid
+	for _, name := range drafts {
+		_ = os.RemoveAll(filepath.Join(s.dir, name)) // a failure costs only space
+	}
+	newest, err = s.newest()
+	return s, newest, err
+}
+
+// newest returns the zero value if there is no snapshot.
+func (s *snapshots) newest() (meta raft.SnapshotMeta, err error) {
+	list, err := s.List()
+	if err != nil {
+		return meta, fmt.Errorf("list the snapshots: %w", err)
+	}
+	if len(list) > 0 {
+		meta = *list[0]
+	}
+	s.size.Store(meta.Size)
+	return meta, nil
+}
+
+// Open opens a snapshot, to send or to restore it.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
-	if err != nil {
-		select {
-		case s.unreadable <- struct{}{}:
-		default:
-		}
+	if newest, _ := s.newest(); err != nil && newest.ID == id { // an older one may be gone
+		wake(s.unreadable)
 	}
 	return meta, r, err
 }
@@ -213,27 +232,20 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err != nil {
 		return nil, err
 	}
-	return &indexedSink{SnapshotSink: sink, index: index, term: term}, nil
+	return syncingSink{sink, &store.SyncingWriter{To: sink, Sync: func() error {
+		f, err := os.OpenFile(filepath.Join(s.dir, sink.ID()+snapshotDraft, snapshotFile), os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(f.Sync(), f.Close())
+	}}}, nil
 }
 
-type indexedSink struct {
+// syncingSink syncs a snapshot while it is written. Raft would sync all of it at the end.
+type syncingSink struct {
 	raft.SnapshotSink
-	index, term uint64
+	w io.Writer
 }
 
-// replaceSnapshots writes another snapshot when the newest cannot be read: Raft would
-// go on trying to send that one to the nodes that have to catch up.
-func (t *Term) replaceSnapshots() {
-	for {
-		select {
-		case <-t.ctx.Done():
-			return
-		case <-t.e.unreadable:
-		}
-		if err := t.e.await(t.ctx, func() raft.Future { return t.e.raft.Snapshot() }); err != nil {
-			t.r.log.Warn("a snapshot is damaged, and the state could not be written into another one yet", "err", err)
-			continue
-		}
-		t.r.log.Error("a snapshot was damaged; the state was written into another one")
-	}
-}
+// Write implements io.Writer.
+func (s syncingSink) Write(p []byte) (int, error) { return s.w.Write(p) }

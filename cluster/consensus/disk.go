@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -17,6 +18,8 @@ import (
 // guard stands between Raft and its file: every write is timed, and the first
 // that fails takes the node out of Raft (I15). Raft by itself would go on as a
 // follower that acknowledges nothing, or panic where it keeps its term.
+//
+// It has no cache of entries: the kernel has the newest pages of the file.
 type guard struct {
 	file   *store.RaftLog
 	dog    *watchdog
@@ -82,13 +85,22 @@ func (g *guard) StoreLogs(logs []*raft.Log) error {
 	return g.write("append to the raft log", func() error { return g.file.Append(records...) })
 }
 
-// DeleteRange drops the newest entries after a conflict, or the oldest after a snapshot. The
-// latter only frees space, so it may take long or fail: Raft tries again at the next snapshot.
-func (g *guard) DeleteRange(from, to uint64) error {
-	if _, last := g.file.Bounds(); to < last {
-		return g.file.DropBefore(to + 1)
-	}
+// DeleteRange drops the newest entries after a conflict. Raft drops no others: see trailingLogs.
+func (g *guard) DeleteRange(from, _ uint64) error {
 	return g.write("truncate the raft log", func() error { return g.file.DropFrom(from) })
+}
+
+// dropSuperseded drops the entries up to a snapshot's, unless the log has that one. They may never
+// have been committed, and this node would send them to others when it leads. Later entries stay,
+// because Raft remembers the last one; the leader's next entry replaces them.
+func (g *guard) dropSuperseded(index, term uint64) error {
+	if first, _ := g.file.Bounds(); first == 0 || first > index {
+		return nil
+	}
+	if entry, err := readEntry(g.file, index); err == nil && entry.Term == term {
+		return nil
+	}
+	return g.write("cut the raft log", func() error { return g.file.DropBefore(index + 1) })
 }
 
 // Set keeps a value: the node's ID, its term or its vote.
@@ -132,12 +144,106 @@ func (e *engine) syncState(ctx context.Context) {
 		}
 		if clock.Sleep(ctx, stateSyncDelay) && e.syncStateOnce() == nil {
 			e.state.machine.Shrink()
+			wake(e.compactor.synced)
 		}
 	}
 }
 
 func (e *engine) syncStateOnce() error {
 	return e.disk.write("sync the state file", e.state.machine.Sync)
+}
+
+// wake gives c a value, unless it has one.
+func wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+const (
+	// minLogLimit is how many bytes the log may have however small the state is.
+	minLogLimit = 8 << 20
+	// compactRetry is the pause after a failure, which costs only space.
+	compactRetry = time.Minute
+)
+
+// compactor bounds the log in bytes. The limit is the size of the state, and at least minLogLimit.
+// When the log or the last snapshot is larger, it takes a snapshot and cuts the log to a quarter of
+// the limit. Entries are appended and applied meanwhile.
+//
+// The limit grows with the state, so snapshots write about as much as the log does, at most. It
+// also gives a follower time for a large snapshot: one that receives four times as fast as the log
+// grows needs two snapshots at worst.
+type compactor struct {
+	e     *engine
+	files *snapshots
+	opts  *Options
+	// synced gets a value after each sync of the state file.
+	synced chan struct{}
+	// mu is held to take a snapshot or to install a leader's. Raft takes the one that ends last
+	// for the newest.
+	mu ChanMutex
+}
+
+func newCompactor(e *engine, files *snapshots, opts *Options) *compactor {
+	return &compactor{e: e, files: files, opts: opts, synced: make(chan struct{}, 1), mu: NewChanMutex()}
+}
+
+// run compacts until ctx ends. It also replaces a snapshot that cannot be read: Raft would go on
+// trying to send that one.
+func (c *compactor) run(ctx context.Context) {
+	for {
+		var err error
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.synced:
+			err = c.compact(ctx)
+		case <-c.files.unreadable:
+			if _, err = c.snapshot(ctx); err == nil {
+				c.opts.Logger.Error("a snapshot was damaged; the state was written into another one")
+			}
+		}
+		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && ctx.Err() == nil {
+			c.opts.Logger.Warn("the raft log could not be compacted", "err", err, "retry_in", compactRetry)
+			clock.Sleep(ctx, compactRetry)
+		}
+	}
+}
+
+// compact takes a snapshot and cuts the log, if that is due.
+func (c *compactor) compact(ctx context.Context) error {
+	state, err := c.opts.Machine.Size()
+	if err != nil {
+		return err
+	}
+	limit := max(state, minLogLimit)
+	log, logLimit := c.e.file, cmp.Or(c.opts.LogLimit, limit)
+	if log.Size() <= logLimit && c.files.size.Load() <= limit {
+		return nil
+	}
+	index, err := c.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	// With this sync two files have what is cut, so either may be damaged.
+	if err := c.e.syncStateOnce(); err != nil {
+		return err
+	}
+	return log.DropBefore(min(index+1, log.Tail(logLimit/4)))
+}
+
+// snapshot takes one, and returns the index up to which this node needs no entries any more.
+func (c *compactor) snapshot(ctx context.Context) (uint64, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.e.await(ctx, func() raft.Future { return c.e.raft.Snapshot() }); err != nil {
+		return 0, err
+	}
+	// The newest may be a leader's that could not be restored.
+	newest, err := c.files.newest()
+	return min(newest.Index, c.e.raft.AppliedIndex()), err
 }
 
 // watchdog reports writes that take too long. A leader with a hung disk would otherwise stay

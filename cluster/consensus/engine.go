@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/store"
 )
@@ -18,15 +18,11 @@ import (
 const (
 	// maxAppendEntries is also the size of a batch for the state machine.
 	maxAppendEntries = 64
-	// trailingLogs must never be small: below 10240 a node that rejoins can
-	// restore the same snapshot for ever, which is a known defect of hashicorp/raft.
-	trailingLogs = 20480
-	// Snapshots only compact the log and help others catch up. A restart begins
-	// with the state file.
-	snapshotThreshold = 32768
-	snapshotInterval  = 5 * time.Minute
-	logCacheSize      = 512
-	raftIOTimeout     = 10 * time.Second
+	// Raft would take snapshots and cut the log by the number of entries, whatever their size.
+	// These two turn that off: see compactor.
+	trailingLogs     = math.MaxUint64
+	snapshotInterval = 100 * 365 * 24 * time.Hour
+	raftIOTimeout    = 10 * time.Second
 	// idleTime is how long the end of an instance waits for its futures.
 	idleTime = 3 * time.Second
 	// One request at a time to a follower, which turns Raft's pipeline off. In
@@ -44,18 +40,17 @@ const (
 // engine is one instance of Raft on this node's files. It is replaced when
 // the disk has failed or hung.
 type engine struct {
-	id      model.NodeID
-	raft    *raft.Raft
-	trans   *holdingTransport
-	file    *store.RaftLog
-	disk    *guard
-	state   *adapter
-	stream  *streamLayer
-	leading chan bool // leadership gained and lost
-	failed  chan struct{}
-	// unreadable gets a value when a snapshot cannot be read.
-	unreadable chan struct{}
-	syncing    sync.WaitGroup
+	id        model.NodeID
+	raft      *raft.Raft
+	trans     *holdingTransport
+	file      *store.RaftLog
+	disk      *guard
+	state     *adapter
+	stream    *streamLayer
+	leading   chan bool // leadership gained and lost
+	failed    chan struct{}
+	compactor *compactor
+	workers   sync.WaitGroup // they end with the stream's context
 
 	mu      sync.Mutex // guards the rest
 	cause   error
@@ -76,8 +71,6 @@ func (r *Raft) openEngine() (*engine, error) {
 		leading: make(chan bool, 10),
 		failed:  make(chan struct{}),
 		idle:    make(chan struct{}),
-
-		unreadable: make(chan struct{}, 1),
 	}
 	dog := &watchdog{limit: r.opts.Timing.Stall, onStall: e.fail}
 	e.disk = &guard{file: file, dog: dog, faults: r.opts.Disk, fail: e.fail}
@@ -97,18 +90,17 @@ func (e *engine) start(r *Raft) error {
 	if err := e.syncStateOnce(); err != nil {
 		return err
 	}
-	files, err := r.opts.Files.Snapshots()
+	files, newest, err := r.opts.Files.openSnapshots()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrStorage, err)
 	}
-	logs, err := raft.NewLogCache(logCacheSize, e.disk)
-	if err != nil {
-		return fmt.Errorf("make log cache: %w", err)
-	}
-	cfg := r.raftConfig(e.leading)
-	if cfg.NoSnapshotRestoreOnStart, err = covers(r.opts.Machine, files); err != nil {
+	// The last process may have died right after it had received that snapshot.
+	if err := e.disk.dropSuperseded(newest.Index, newest.Term); err != nil {
 		return err
 	}
+	e.state.given, e.compactor = newest.Index, newCompactor(e, files, &r.opts)
+	cfg := r.raftConfig(e.leading)
+	cfg.NoSnapshotRestoreOnStart = r.opts.Machine.View().Index() >= newest.Index
 	e.trans = newHoldingTransport(e.stream.ctx, raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider:   addressBook{r},
 		Logger:                  NewLogger(r.log, true),
@@ -119,12 +111,14 @@ func (e *engine) start(r *Raft) error {
 		MsgpackUseNewTimeFormat: true,
 	}))
 	e.state.committed = e.trans.commits.announce
-	e.raft, err = raft.NewRaft(cfg, e.state, logs, e.disk, &snapshots{files, e.unreadable}, e.trans)
+	e.raft, err = raft.NewRaft(cfg, e.state, e.disk, e.disk, files, e.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w: start raft: %w", ErrStorage, err), e.trans.Close())
 	}
 	e.trans.raft.Store(e.raft)
-	e.syncing.Go(func() { e.syncState(e.stream.ctx) })
+	e.workers.Go(func() { e.receive(e.stream.ctx) })
+	e.workers.Go(func() { e.syncState(e.stream.ctx) })
+	e.workers.Go(func() { e.compactor.run(e.stream.ctx) })
 	return nil
 }
 
@@ -139,22 +133,11 @@ func (r *Raft) raftConfig(leading chan<- bool) *raft.Config {
 	cfg.BatchApplyCh = true
 	cfg.ShutdownOnRemove = false // a removed node must go on paging, and say so
 	cfg.TrailingLogs = trailingLogs
-	cfg.SnapshotThreshold = snapshotThreshold
 	cfg.SnapshotInterval = snapshotInterval
 	cfg.NoLegacyTelemetry = true
 	cfg.NotifyCh = leading
 	cfg.Logger = r.opts.Files.Logger // one for all instances: it counts what it has said
 	return cfg
-}
-
-// covers reports whether the state file is at least as new as the newest
-// snapshot, so that Raft need not restore it.
-func covers(m *fsm.Machine, files raft.SnapshotStore) (bool, error) {
-	list, err := files.List()
-	if err != nil {
-		return false, fmt.Errorf("%w: list the snapshots: %w", ErrStorage, err)
-	}
-	return len(list) == 0 || m.View().Index() >= list[0].Index, nil
 }
 
 // leads reports whether Raft takes this node for the leader.
@@ -238,7 +221,7 @@ func (e *engine) close() error {
 		e.answered()
 	}
 	err := e.raft.Shutdown().Error()
-	e.syncing.Wait()
+	e.workers.Wait()
 	return errors.Join(err, e.state.machine.Sync(), e.stream.Close(), e.file.Close())
 }
 

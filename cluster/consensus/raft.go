@@ -20,6 +20,9 @@
 //   - I15: a node whose disk fails or hangs stops answering within the stall timeout, so that the others
 //     elect a leader, and recovers by itself.
 //
+// The log is bounded in bytes (disk.go, compactor). A follower catches up however little of it is left
+// (transport.go, receive).
+//
 // A proposal has one of three outcomes: applied, not applied, unknown (outcome.go is the only place that
 // decides it). "Not applied" is retried. "Unknown" is looked up in the applied state and then proposed
 // again under the same token; the state machine gives the same result as the first time. Nothing ever
@@ -51,6 +54,7 @@ type Options struct {
 	Timing    Timing
 	Retention time.Duration // of old data; the leader deletes it
 	Disk      DiskFaults    // for tests; may be nil
+	LogLimit  int64         // for tests: the log is cut above so many bytes; may be 0
 	// Now is the corrected wall clock. Its readings get into the log.
 	Now    func() time.Time
 	Logger *slog.Logger

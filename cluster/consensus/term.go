@@ -103,7 +103,6 @@ func (t *Term) run() {
 	var wg sync.WaitGroup
 	wg.Go(func() { t.lessor.run(t.ctx) })
 	wg.Go(t.runGC)
-	wg.Go(t.replaceSnapshots)
 	for _, duty := range t.r.opts.Duties {
 		wg.Go(func() { duty(t) })
 	}

@@ -66,6 +66,7 @@ func (n *Node) clusterOptions() cluster.Options {
 			ReconnectTimeout:    c.ReconnectTimeout,
 		},
 		Timing:     n.opts.Replace.Timing,
+		LogLimit:   n.opts.Replace.LogLimit,
 		Retention:  s.Retention,
 		Question:   ballots{n}.objectTo,
 		Examine:    examiner{n}.examineForOther,

@@ -207,9 +207,10 @@ type Replace struct {
 	NoWeb bool
 	// Listeners are used instead of opening those of the settings.
 	Listeners []net.Listener
-	// Transports, Timing and Security are the cluster's.
+	// Transports, Timing, LogLimit and Security are the cluster's.
 	Transports cluster.Transports
 	Timing     cluster.Timing
+	LogLimit   int64
 	Security   cluster.Security
 	// ReceiverHTTP goes to every HTTP client of the receivers.
 	ReceiverHTTP []commoncfg.HTTPClientOption

@@ -30,6 +30,9 @@
 // Then everything is well for a while, and what is true must be what the
 // receivers believe.
 //
+// In two runs of three the Raft log is cut every few seconds, so a node that was away
+// needs a snapshot (logLimits).
+//
 // A killed node finds its files as they were at a moment when none of its
 // goroutines ran. All of the product's writes are synced before they are relied
 // on, so what a kill loses is what waits in memory to be written; a file that is

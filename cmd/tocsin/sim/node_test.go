@@ -56,7 +56,7 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.folder(), on.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
 	o.Replace = app.Replace{
-		NoWeb: true, ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)},
+		NoWeb: true, LogLimit: o.Replace.LogLimit, ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)},
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: on.Dial, Resolve: on.Resolve},
 	}
 	node, err := app.Open(context.Background(), o)
@@ -105,6 +105,10 @@ func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
 func (m *member) configFile() string { return filepath.Join(m.root, "alertmanager.yml") }
 
+// logLimits are the limits of the Raft log, one for a run. A cut leaves no entry, or a few; the
+// product's own limit is never reached.
+var logLimits = []int64{1, 4 << 10, 0}
+
 // start opens the node over the folder of its current life.
 func (m *member) start() {
 	s := app.DefaultSettings()
@@ -112,7 +116,8 @@ func (m *member) start() {
 	for _, peer := range m.w.members {
 		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
 	}
-	node, err := m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger()})
+	limit := logLimits[m.w.s.Seed%uint64(len(logLimits))]
+	node, err := m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Replace: app.Replace{LogLimit: limit}})
 	if err != nil {
 		m.w.violate("start", "%s did not start: %v", m.name, err)
 		return
