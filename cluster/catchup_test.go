@@ -110,7 +110,8 @@ func TestFollowerThatCrashesRightAfterASnapshotCatchesUp(t *testing.T) {
 		var crashed atomic.Bool
 		n := r.start(old.i, peers(1, 2, 3), func(o *cluster.Options) {
 			o.Disk = onWrite(func() {
-				if _, restored := o.Machine.View().Silence("in the snapshot"); restored && !crashed.Swap(true) {
+				_, restored := o.Machine.View().Silence("in the snapshot")
+				if c, _ := r.raftFiles(old.i).Read(); restored && c.Last == 0 && !crashed.Swap(true) {
 					r.net.Kill(ip(old.i))
 				}
 			})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ import (
 
 // TestPowerCut cuts the power of all nodes at once, in the middle of writes. No silence that was
 // acknowledged is lost (I14), and no settled notification is sent again (I11). The second cut also
-// destroys every state.db.
+// destroys every state.db, and comes at about the time when the Raft log is compacted.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
 	testkit.SkipOracle(t, 0, noDamage)
@@ -48,6 +49,9 @@ func powerCuts(t *testing.T, nodes int) {
 	}
 	for cut := range 3 {
 		page()
+		if cut == 1 {
+			fillLog(t, c.Nodes[0])
+		}
 		acknowledged = append(acknowledged, silenceUntil(t, c, disk.PowerOff)...)
 		if err := disk.PowerOn(); err != nil {
 			t.Fatal(err)
@@ -72,6 +76,12 @@ func powerCuts(t *testing.T, nodes int) {
 	c.AwaitAgreement(t, 10*time.Second)
 	if got := len(hook.Accepted()); got != len(alerts) {
 		t.Errorf("%d notifications of %d alerts", got, len(alerts))
+	}
+	if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool {
+		log, err := os.Stat(filepath.Join(c.Nodes[0].Dir, files["raft log"]))
+		return err == nil && log.Size() < 8<<20
+	}) {
+		t.Error("the Raft log was not compacted")
 	}
 }
 
@@ -121,6 +131,17 @@ func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
 	}
 	wg.Wait()
 	return comments
+}
+
+// fillLog brings the Raft log over its limit of 8 MiB, and leaves the state small.
+func fillLog(t *testing.T, n *testkit.Node) {
+	t.Helper()
+	s := testkit.Mute("a", "b", time.Hour)
+	s.StartsAt = s.StartsAt.Add(time.Minute) // a pending silence is changed in place
+	for i := range 17 {
+		s.Comment = fmt.Sprint(i, strings.Repeat("x", 512<<10))
+		s.ID = n.MustSilence(t, s)
+	}
 }
 
 // lostSilences counts the comments that no silence of the node has.

@@ -30,7 +30,7 @@
 // Then everything is well for a while, and what is true must be what the
 // receivers believe.
 //
-// In two runs of three the Raft log is cut every few seconds, so a node that was away
+// In three runs of four the Raft log is cut after a few entries, so a node that was away
 // needs a snapshot (logLimits).
 //
 // A killed node finds its files as they were at a moment when none of its

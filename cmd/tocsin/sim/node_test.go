@@ -107,7 +107,7 @@ func (m *member) configFile() string { return filepath.Join(m.root, "alertmanage
 
 // logLimits are the limits of the Raft log, one for a run. A cut leaves no entry, or a few; the
 // product's own limit is never reached.
-var logLimits = []int64{1, 4 << 10, 0}
+var logLimits = []int64{1, 1, 1 << 10, 0}
 
 // start opens the node over the folder of its current life.
 func (m *member) start() {
