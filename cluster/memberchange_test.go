@@ -158,3 +158,24 @@ func TestLostJoinIsRepeated(t *testing.T) {
 		d.put("one")
 	})
 }
+
+// A new member that misses its removal asks again, as after a lost join.
+func TestRemovedNewMemberStaysOut(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(r *rig) {
+		nodes := r.trio()
+		leader := leaderOf(nodes...)
+		r.net.Delay(ip(leader.i), ip(4), 50*time.Millisecond)
+		d := r.start(4, peers(leader.i))
+		defer stopAll(append(nodes, d)...)
+		r.until(5*time.Second, "it has the entry that adds it", d.IsMember)
+		r.net.Split([]string{ip(4)}, []string{ip(1), ip(2), ip(3)})
+		r.noError(leader.remove(d.ID()))
+		time.Sleep(30 * time.Second) // the leader's last request times out
+		r.net.Heal()
+		time.Sleep(30 * time.Second)
+		if cfg, _ := leader.Configuration(); cfg.Has(d.ID()) {
+			r.Error("the removed node is a member again")
+		}
+	})
+}

@@ -160,9 +160,6 @@ const maxRemovals = 256
 
 // SetRemoved adds a node to the list of removed nodes, or takes it off.
 func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID, removed bool) error {
-	if ca.opts.Trust == nil {
-		return nil
-	}
 	list := ca.Removed()
 	if _, is := list[id]; is == removed {
 		return nil
