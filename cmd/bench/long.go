@@ -127,7 +127,8 @@ func (f *fleet) watch(r *rig, d time.Duration, gauges []*gauge, out io.Writer) {
 	fmt.Fprintln(out)
 	for part, began := 0, time.Now(); part < parts && r.ctx.Err() == nil; part++ {
 		rate, from := 0, len(gauges[0].samples)
-		slowest := r.slowestPage(time.Second, func() { rate = f.drive(r, d/parts, sample) })
+		left := d/parts*time.Duration(part+1) - time.Since(began)
+		slowest := r.slowestPage(time.Second, func() { rate = f.drive(r, left, sample) })
 		sample()
 		fmt.Fprintf(out, line, time.Since(began).Round(time.Second), rate, int(slowest))
 		for _, g := range gauges {
