@@ -15,6 +15,7 @@ import (
 
 // Labels are an alert's labels: ascending by name, without repeats, immutable. Two are
 // equal (==) exactly if their names and values are. The zero value has no labels.
+// A name or a value keeps all labels in memory: clone one that outlives its alert.
 type Labels struct {
 	// text ends with the labels as JSON, so a listing copies them and a refresh compares them
 	// in one piece. The head before that has an entry for each label. All numbers are varints.

@@ -2,6 +2,7 @@ package alert
 
 import (
 	"math"
+	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,7 +45,7 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) bool {
 	n := q.names[name]
 	if n == nil {
 		n = &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64}
-		q.names[name] = n
+		q.names[strings.Clone(name)] = n
 	}
 	defer q.tidy(name, n)
 	if old != nil && upd.resolvedAt(now) {
@@ -148,7 +149,7 @@ func newMetrics(opts Options) *metrics {
 
 func (m *metrics) limit(a *Alert) {
 	if m.byName {
-		m.limited.WithLabelValues(a.Name()).Inc()
+		m.limited.WithLabelValues(strings.Clone(a.Name())).Inc()
 		return
 	}
 	m.limited.WithLabelValues().Inc()

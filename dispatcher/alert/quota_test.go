@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 	"weak"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -131,4 +132,22 @@ alertmanager_alerts_per_alert_limit 1
 	if err := testutil.GatherAndCompare(reg, strings.NewReader(want), "alertmanager_alerts_limited_total", "alertmanager_alerts_per_alert_limit"); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestNamesKeepNoLabelsAlive: the quota and the metric of an alertname outlive the alert that brought it.
+func TestNamesKeepNoLabelsAlive(t *testing.T) {
+	t.Parallel()
+	s := alert.NewStore(alert.Options{PerAlertnameLimit: 2, NamesInMetrics: true})
+	put := func(instance string, end time.Duration) weak.Pointer[byte] {
+		a := member("x", instance, times{end: end})
+		s.Put(base, []alert.Alert{a})
+		return weak.Make(unsafe.StringData(a.Name()))
+	}
+	first, _, dropped := put("first", time.Second), put("stays", 48*time.Hour), put("dropped", time.Hour)
+	s.GC(base.Add(24 * time.Hour))
+	runtime.GC()
+	if first.Value() != nil || dropped.Value() != nil {
+		t.Errorf("labels in memory: of the collected alert %v, of the dropped alert %v", first.Value() != nil, dropped.Value() != nil)
+	}
+	runtime.KeepAlive(s)
 }
