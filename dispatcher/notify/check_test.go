@@ -8,14 +8,17 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	commoncfg "github.com/prometheus/common/config"
+	"golang.org/x/net/dns/dnsmessage"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 )
 
 var errLate = errors.New("too late")
@@ -309,4 +312,64 @@ func TestSentAt(t *testing.T) {
 	if r.Err != nil || r.SentAt.IsZero() || r.SentAt.After(at.Add(slow/2)) {
 		t.Errorf("it was there at %v, and left at %v: %v", at, r.SentAt, r.Err)
 	}
+}
+
+// TestErrorSaysWhyTheSendEnded: HTTP/2 reports the error of a context, not its cause.
+func TestErrorSaysWhyTheSendEnded(t *testing.T) {
+	t.Parallel()
+	ctx, end := context.WithCancelCause(t.Context())
+	defer end(nil)
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		end(context.DeadlineExceeded)
+		<-r.Context().Done()
+	}))
+	s.EnableHTTP2 = true
+	s.StartTLS()
+	defer s.Close()
+	i := build(t, webhookYAML("{url: '"+s.URL+"', http_config: {tls_config: {insecure_skip_verify: true}}}"), config.Options{})[0]
+	r := i.Send(ctx, message())
+	if !errors.Is(r.Err, context.DeadlineExceeded) || strings.Contains(r.Err.Error(), "canceled") || r.Reason != "contextDeadlineExceeded" {
+		t.Errorf("the result is %+v", r)
+	}
+}
+
+// TestMailTriesTheNextAddress: a dead address of the server must not take all the time for connecting.
+func TestMailTriesTheNextAddress(t *testing.T) {
+	t.Parallel()
+	const connect = time.Minute
+	var left []time.Duration
+	d := notify.MailDialer(connect)
+	d.Resolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go answerWithTwoAddresses(server)
+		return client, nil
+	}}
+	d.ControlContext = func(ctx context.Context, _, _ string, _ syscall.RawConn) error {
+		if deadline, ok := ctx.Deadline(); ok {
+			left = append(left, time.Until(deadline))
+		}
+		return errLate
+	}
+	if _, err := d.DialContext(t.Context(), "tcp4", "mail.example.:25"); len(left) != 2 || left[0] > connect*2/3 {
+		t.Errorf("the addresses have the timeouts %v of %v: %v", left, connect, err)
+	}
+}
+
+// answerWithTwoAddresses answers one DNS query over a stream.
+func answerWithTwoAddresses(c net.Conn) {
+	defer c.Close()
+	var m dnsmessage.Message
+	query := make([]byte, 512)
+	if n, err := c.Read(query); err != nil || m.Unpack(query[2:n]) != nil {
+		return
+	}
+	m.Response = true
+	for host := range byte(2) {
+		m.Answers = append(m.Answers, dnsmessage.Resource{
+			Header: dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET},
+			Body:   &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1 + host}},
+		})
+	}
+	answer, _ := m.Pack() // after an error the lookup fails, and so does the test
+	_, _ = c.Write(append([]byte{0, byte(len(answer))}, answer...))
 }

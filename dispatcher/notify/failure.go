@@ -36,9 +36,15 @@ func newFailure(err error, x *exchange) *failure {
 	if errors.As(err, &broken) { // around it is only how it was rendered
 		text = "a template fails: " + broken.Error()
 	}
+	// HTTP/2 and the client of SNS say "context canceled" whatever the cause, also for a timeout.
+	cause := err
+	if errors.Is(err, context.Canceled) && x.ctx.Err() != nil {
+		cause = context.Cause(x.ctx)
+		text = strings.Replace(text, context.Canceled.Error(), cause.Error(), 1)
+	}
 	f := &failure{text: shortened(strings.ToValidUTF8(x.masked(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(cause, context.DeadlineExceeded):
 		f.ctx = context.DeadlineExceeded
 	case errors.Is(err, context.Canceled):
 		f.ctx = context.Canceled

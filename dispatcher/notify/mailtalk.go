@@ -92,11 +92,19 @@ func (m *mail) tlsConfig() (*tls.Config, error) {
 
 func (m *mail) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
 	if m.implicitTLS() {
-		d := tls.Dialer{Config: tlsConfig}
+		d := tls.Dialer{NetDialer: exchangeOf(ctx).dialer(), Config: tlsConfig}
 		return d.DialContext(ctx, "tcp", m.conf.Smarthost.String())
 	}
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", m.conf.Smarthost.String())
+	return exchangeOf(ctx).dialer().DialContext(ctx, "tcp", m.conf.Smarthost.String())
+}
+
+// dialer has a timeout, because only then it goes on from an address that does not answer to the
+// server's next one. The timeout is a little longer than x.connect, so that x still ends the try.
+func (x *exchange) dialer() *net.Dialer {
+	if x == nil || x.connect <= 0 {
+		return &net.Dialer{}
+	}
+	return &net.Dialer{Timeout: x.connect + time.Second}
 }
 
 // introduce says hello, changes to TLS where that is asked for, and logs in
