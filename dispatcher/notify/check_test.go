@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -311,25 +310,6 @@ func TestSentAt(t *testing.T) {
 	r := i.Send(t.Context(), message())
 	if r.Err != nil || r.SentAt.IsZero() || r.SentAt.After(at.Add(slow/2)) {
 		t.Errorf("it was there at %v, and left at %v: %v", at, r.SentAt, r.Err)
-	}
-}
-
-// TestErrorSaysWhyTheSendEnded: HTTP/2 reports the error of a context, not its cause.
-func TestErrorSaysWhyTheSendEnded(t *testing.T) {
-	t.Parallel()
-	ctx, end := context.WithCancelCause(t.Context())
-	defer end(nil)
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		end(context.DeadlineExceeded)
-		<-r.Context().Done()
-	}))
-	s.EnableHTTP2 = true
-	s.StartTLS()
-	defer s.Close()
-	i := build(t, webhookYAML("{url: '"+s.URL+"', http_config: {tls_config: {insecure_skip_verify: true}}}"), config.Options{})[0]
-	r := i.Send(ctx, message())
-	if !errors.Is(r.Err, context.DeadlineExceeded) || strings.Contains(r.Err.Error(), "canceled") || r.Reason != "contextDeadlineExceeded" {
-		t.Errorf("the result is %+v", r)
 	}
 }
 

@@ -36,15 +36,9 @@ func newFailure(err error, x *exchange) *failure {
 	if errors.As(err, &broken) { // around it is only how it was rendered
 		text = "a template fails: " + broken.Error()
 	}
-	// HTTP/2 and the client of SNS say "context canceled" whatever the cause, also for a timeout.
-	cause := err
-	if errors.Is(err, context.Canceled) && x.ctx.Err() != nil {
-		cause = context.Cause(x.ctx)
-		text = strings.Replace(text, context.Canceled.Error(), cause.Error(), 1)
-	}
 	f := &failure{text: shortened(strings.ToValidUTF8(x.masked(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
-	case errors.Is(cause, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded):
 		f.ctx = context.DeadlineExceeded
 	case errors.Is(err, context.Canceled):
 		f.ctx = context.Canceled
@@ -74,7 +68,7 @@ func reasonOf(ctx context.Context, err error, status int) string {
 		return said.Reason.String()
 	case status/100 == 4 || status/100 == 5:
 		return upstream.GetFailureReasonFromStatusCode(status).String()
-	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return upstream.ContextDeadlineExceededReason.String()
 	case errors.Is(err, context.Canceled) || ctx.Err() != nil:
 		return upstream.ContextCanceledReason.String()
