@@ -229,3 +229,69 @@ func TestRaftFilesFollowTheSizeOfTheState(t *testing.T) {
 		}
 	})
 }
+
+// The leader has missed a response, and sends a snapshot from the middle of the follower's log.
+// Raft by itself would go back to the snapshot's members.
+func TestSnapshotDoesNotUndoALaterChangeOfMembers(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(r *rig) {
+		const limit = 64 << 10
+		nodes := r.trio(func(o *cluster.Options) { o.LogLimit = limit })
+		leader := leaderOf(nodes...)
+		old, other := others(nodes, leader)[0], others(nodes, leader)[1]
+		old.stop()
+		time.Sleep(time.Second) // the leader holds a request without entries
+		large := silence("large").(command.PutSilence)
+		large.Silence.Comment = strings.Repeat("x", limit)
+		_, err := leader.Propose(r.Context(), large)
+		r.noError(err)
+		r.copyEntries(leader, old)
+		r.awaitEmptyLogs(leader)
+		r.noError(leader.AddPeer(r.Context(), "added", ip(4)+":9094"))
+		r.copyEntries(leader, old)
+		n := r.start(old.i, peers(1, 2, 3))
+		defer stopAll(n, leader, other)
+		r.sameState(n, leader)
+		if cfg, _ := n.Configuration(); !cfg.Has("added") {
+			r.Errorf("the follower's members are %v", cfg.Servers)
+		}
+	})
+}
+
+// copyEntries appends to a stopped node's log what it lacks of another's.
+func (r *rig) copyEntries(from, to *node) {
+	synctest.Wait()
+	src, err := store.ReadRaftLog(r.raftFiles(from.i).Log())
+	r.noError(err)
+	dst, err := store.OpenRaftLog(r.raftFiles(to.i).Log(), store.Options{NoSync: true})
+	r.noError(err)
+	_, last := src.Bounds()
+	for _, i := dst.Bounds(); i < last; i++ {
+		body, err := src.Entry(i + 1)
+		r.noError(errors.Join(err, dst.Append(store.Record{Key: i + 1, Body: body})))
+	}
+	r.noError(errors.Join(src.Close(), dst.Close()))
+}
+
+// The majority is lost while a follower has an old leader's entries after a newer leader's snapshot.
+func TestRecoveryLeavesOutAStaleTail(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(r *rig) {
+		nodes := r.trio(cutAll)
+		r.awaitEmptyLogs(nodes...)
+		n := others(nodes, leaderOf(nodes...))[0]
+		n.stop()
+		stopAll(others(nodes, n)...)
+		c, err := r.raftFiles(n.i).Read()
+		r.noError(err)
+		data, err := command.Encode(command.Envelope{Commands: []command.Command{silence("stale")}})
+		r.noError(err)
+		log, err := store.OpenRaftLog(r.raftFiles(n.i).Log(), store.Options{NoSync: true})
+		r.noError(err)
+		ofTerm1 := append([]byte{7: 1, 8: 0}, data...)
+		r.noError(errors.Join(log.Append(store.Record{Key: c.Snapshot.Index + 1, Body: ofTerm1}), log.Close()))
+		if did, err := r.folder(n.i).MakeOnlyVoter(); err != nil || did.Replayed > 0 || did.LastTerm != c.Snapshot.Term {
+			r.Errorf("%d entries were replayed, the last term is %d, want 0 and %d; %v", did.Replayed, did.LastTerm, c.Snapshot.Term, err)
+		}
+	})
+}

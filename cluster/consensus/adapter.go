@@ -210,9 +210,19 @@ func (s *snapshots) newest() (meta raft.SnapshotMeta, err error) {
 	}
 	if len(list) > 0 {
 		meta = *list[0]
+		s.size.Store(meta.Size)
 	}
-	s.size.Store(meta.Size)
 	return meta, nil
+}
+
+// List lists the snapshots. The library leaves out one whose metadata is damaged.
+func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
+	hadOne := s.size.Load() > 0
+	list, err := s.SnapshotStore.List()
+	if hadOne && len(list) == 0 {
+		wake(s.unreadable)
+	}
+	return list, err
 }
 
 // Open opens a snapshot, to send or to restore it.
@@ -232,8 +242,9 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err != nil {
 		return nil, err
 	}
-	return syncingSink{sink, &store.SyncingWriter{To: sink, Sync: func() error {
-		f, err := os.OpenFile(filepath.Join(s.dir, sink.ID()+snapshotDraft, snapshotFile), os.O_WRONLY, 0)
+	path := filepath.Join(s.dir, sink.ID()+snapshotDraft, snapshotFile)
+	return syncingSink{sink, path, &store.SyncingWriter{To: sink, Sync: func() error {
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			return err
 		}
@@ -244,8 +255,17 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 // syncingSink syncs a snapshot while it is written. Raft would sync all of it at the end.
 type syncingSink struct {
 	raft.SnapshotSink
-	w io.Writer
+	path string // of the draft
+	w    io.Writer
 }
 
 // Write implements io.Writer.
 func (s syncingSink) Write(p []byte) (int, error) { return s.w.Write(p) }
+
+// Cancel gives the draft's space back. On a full disk the library neither closes nor removes it.
+func (s syncingSink) Cancel() error {
+	if s.SnapshotSink.Cancel() == nil {
+		return nil
+	}
+	return errors.Join(os.Truncate(s.path, 0), os.RemoveAll(filepath.Dir(s.path)))
+}

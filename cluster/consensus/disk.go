@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -25,6 +27,8 @@ type guard struct {
 	dog    *watchdog
 	faults DiskFaults
 	fail   func(error) // returns after the node can no longer be heard
+	// started: only Raft's own goroutines call GetLog from now on.
+	started atomic.Bool
 }
 
 var (
@@ -62,13 +66,17 @@ func (g *guard) LastIndex() (uint64, error) {
 }
 
 // GetLog reads an entry. A failure takes the node out of Raft: as a leader it would never get a
-// follower past that entry.
+// follower past that entry. It also ends Raft's calling goroutine, which would panic if the entry
+// is to be applied. The process has to go on paging, and this instance is replaced anyway.
 func (g *guard) GetLog(index uint64, log *raft.Log) (err error) {
 	if *log, err = readEntry(g.file, index); errors.Is(err, store.ErrNoEntry) {
 		return raft.ErrLogNotFound
 	}
 	if err != nil {
 		g.fail(fmt.Errorf("%w: %w", ErrStorage, err))
+		if g.started.Load() {
+			runtime.Goexit()
+		}
 	}
 	return err
 }
@@ -94,13 +102,16 @@ func (g *guard) DeleteRange(from, _ uint64) error {
 // have been committed, and this node would send them to others when it leads. Later entries stay,
 // because Raft remembers the last one; the leader's next entry replaces them.
 func (g *guard) dropSuperseded(index, term uint64) error {
-	if first, _ := g.file.Bounds(); first == 0 || first > index {
-		return nil
-	}
-	if entry, err := readEntry(g.file, index); err == nil && entry.Term == term {
+	if first, _ := g.file.Bounds(); first == 0 || first > index || g.has(index, term) {
 		return nil
 	}
 	return g.write("cut the raft log", func() error { return g.file.DropBefore(index + 1) })
+}
+
+// has reports whether the log has that entry.
+func (g *guard) has(index, term uint64) bool {
+	entry, err := readEntry(g.file, index)
+	return err == nil && entry.Term == term
 }
 
 // Set keeps a value: the node's ID, its term or its vote.

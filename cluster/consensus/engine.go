@@ -83,16 +83,17 @@ func (r *Raft) openEngine() (*engine, error) {
 }
 
 func (e *engine) start(r *Raft) error {
+	// First, because a draft of a snapshot may be what fills the disk.
+	files, newest, err := r.opts.Files.openSnapshots()
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrStorage, err)
+	}
 	// These also show whether the disk takes writes.
 	if err := e.disk.Set([]byte(keyNode), []byte(r.opts.Self)); err != nil {
 		return err
 	}
 	if err := e.syncStateOnce(); err != nil {
 		return err
-	}
-	files, newest, err := r.opts.Files.openSnapshots()
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrStorage, err)
 	}
 	// The last process may have died right after it had received that snapshot.
 	if err := e.disk.dropSuperseded(newest.Index, newest.Term); err != nil {
@@ -115,6 +116,7 @@ func (e *engine) start(r *Raft) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w: start raft: %w", ErrStorage, err), e.trans.Close())
 	}
+	e.disk.started.Store(true)
 	e.trans.raft.Store(e.raft)
 	e.workers.Go(func() { e.receive(e.stream.ctx) })
 	e.workers.Go(func() { e.syncState(e.stream.ctx) })

@@ -190,7 +190,9 @@ func (e *engine) handle(ctx context.Context, rpc raft.RPC) (any, error) {
 	case *raft.AppendEntriesRequest:
 		skipCommitted(req, committed)
 	case *raft.InstallSnapshotRequest:
-		if req.LastLogIndex > committed {
+		// A log with the snapshot's last entry needs none. Raft would keep the later entries, but
+		// forget the changes of members among them.
+		if req.LastLogIndex > committed && !e.disk.has(req.LastLogIndex, req.LastLogTerm) {
 			return e.install(ctx, rpc, req)
 		}
 		_, err := io.Copy(io.Discard, rpc.Reader)

@@ -82,10 +82,9 @@ func (s *Start) Repair(id Identity) (_ Identity, fresh bool, err error) {
 		lost = s.missing(s.raft)
 	}
 	if lost == nil {
-		// The state file lags behind the log. Raft would replay only when it has a leader.
-		if _, err := s.Raft.Replay(s.Machine, s.raft, s.raft.Committed); err != nil {
-			s.Logger.Warn("the raft log could not be replayed; the state may be old until there is a quorum", "err", err)
-		}
+		lost = s.replay()
+	}
+	if lost == nil {
 		return s.identity, false, nil
 	}
 	aside, err := store.SetAside(s.Raft.Dir, s.Now())
@@ -101,6 +100,17 @@ func (s *Start) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	}
 	id, err = s.startOver()
 	return id, false, err
+}
+
+// replay brings the state file up to the log; Raft would do that only when it has a leader. It
+// returns an error if the state needs a snapshot that is damaged: then Raft can never start.
+func (s *Start) replay() error {
+	_, err := s.Raft.Replay(s.Machine, s.raft, s.raft.Committed)
+	if err == nil || errors.Is(err, store.ErrDamaged) {
+		return err
+	}
+	s.Logger.Warn("the raft log could not be replayed; the state may be old until there is a quorum", "err", err)
+	return nil
 }
 
 // missing says what the folder lacks, nil if it is complete.
