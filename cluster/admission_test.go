@@ -178,9 +178,12 @@ func TestFirstHour(t *testing.T) {
 		if p := a.JoinPolicy(); len(p.Unproven) != 2 || !a.JoinPolicy().OpenUntil.IsZero() {
 			r.Errorf("three are there: %+v, open until %v", p, a.JoinPolicy().OpenUntil)
 		}
-		d := r.start(4, secure, peers(1, 2, 3))
+		if err := a.remove(c.ID()); err != nil { // it stays closed with two
+			r.Fatal(err)
+		}
+		d := r.start(4, secure, peers(1, 2))
 		time.Sleep(20 * time.Second)
-		r.isOut(d, a, b, c)
+		r.isOut(d, a, b)
 		if _, err := a.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
 			r.Fatal(err)
 		}
@@ -228,6 +231,14 @@ func TestFirstHour(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		r.isOut(b, a)
 		stopAll(a, b)
+	})
+	bubble(t, func(r *rig) {
+		a := r.start(1, having("a", "b"))
+		<-a.Ready()
+		if until := a.JoinPolicy().OpenUntil; !until.IsZero() {
+			r.Errorf("open until %v, although the secrets alone decide", until)
+		}
+		a.stop()
 	})
 }
 

@@ -30,6 +30,12 @@ func TestJoiningAfterADisaster(t *testing.T) {
 			<-a.Ready()
 			b, c := r.start(5, secure, peers(4)), r.start(6, secure, peers(4, 5))
 			r.until(10*time.Second, "the others join", func() bool { return b.isReady() && c.isReady() })
+			if err := a.remove(c.ID()); err != nil {
+				r.Fatal(err)
+			}
+			if p := a.JoinPolicy(); !p.OpenUntil.IsZero() || len(p.Unproven) != 1 {
+				r.Errorf("after the third has left: %+v, want it closed and only %s unproven", p, b.ID())
+			}
 			stopAll(a, b, c)
 		})
 	})
@@ -52,6 +58,9 @@ func TestJoiningAfterADisaster(t *testing.T) {
 			}
 			b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1))
 			r.until(10*time.Second, "the others join", func() bool { return b.isReady() && c.isReady() })
+			if p := a.JoinPolicy(); len(p.Unproven) > 0 {
+				r.Errorf("former members are listed: %+v", p.Unproven)
+			}
 			stopAll(a, b, c)
 		})
 	})

@@ -41,19 +41,39 @@ func encodePolicy(p model.JoinPolicy) []byte {
 }
 
 // JoinPolicy returns the cluster's policy. An unreadable policy requires a token. OpenUntil is zero
-// once it has expired, and Unproven lists only nodes that are still unconfirmed.
+// once it has ended, or if the secrets alone decide. Unproven lists only nodes that are still unconfirmed.
 func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
-	if r, ok := generation.Of(ca.opts.Machine.View()); ok && r.Backup {
-		// It was founded again from a backup, also by a node without peers.
-		p.OpenUntil = r.Generation.Begun().Add(openTime).UTC()
-	}
+	p.OpenUntil, p.ClosedIn = ca.openUntil(p), 0
 	cfg, up := ca.opts.Raft.Configuration()
-	if p.Require != model.RequireConfiguration || !ca.opts.Now().Before(p.OpenUntil) || !up || len(cfg.Servers) >= openMembers {
+	active, _ := ca.proofs.get()
+	if !up || len(cfg.Servers) >= openMembers || active != nil && len(active.Secrets) > 1 {
 		p.OpenUntil = time.Time{}
 	}
 	return p
+}
+
+// openUntil returns the end of a new cluster's open hour; zero if that is over.
+func (ca *CA) openUntil(p model.JoinPolicy) time.Time {
+	if r, ok := generation.Of(ca.opts.Machine.View()); ok && r.Backup && r.Generation.Number() != p.ClosedIn {
+		// It was founded again from a backup, also by a node without peers.
+		p.OpenUntil = r.Generation.Begun().Add(openTime).UTC()
+	}
+	if p.Require != model.RequireConfiguration || !ca.opts.Now().Before(p.OpenUntil) {
+		return time.Time{}
+	}
+	return p.OpenUntil
+}
+
+// CloseIfComplete ends the open hour for good if that many members complete the cluster, so that it
+// stays closed when one leaves. Errors: those of Propose.
+func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
+	if p, _ := ca.joinPolicy(); ca.IsOff() || members < openMembers || ca.openUntil(p).IsZero() {
+		return nil
+	}
+	r, _ := generation.Of(ca.opts.Machine.View())
+	return ca.notePolicy(ctx, func(p *model.JoinPolicy) { p.OpenUntil, p.ClosedIn = time.Time{}, r.Generation.Number() })
 }
 
 func (ca *CA) joinPolicy() (p model.JoinPolicy, rev uint64) {
@@ -160,8 +180,8 @@ func (d *door) noteUnproven(ctx context.Context, c newcomer, known bool) error {
 	})
 }
 
-// stillUnproven leaves out this node, those that were removed, and those at an address that
-// this node was given with --cluster.peer.
+// stillUnproven leaves out this node, those that were removed or left behind by a recovery, and those
+// at an address that this node was given with --cluster.peer.
 func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	if len(all) == 0 {
 		return nil
@@ -171,9 +191,11 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 		given, _, _ = g.Named()
 	}
 	cfg, _ := ca.opts.Raft.Configuration()
+	current, _ := generation.Of(ca.opts.Machine.View())
 	return slices.DeleteFunc(slices.Clone(all), func(u model.Unproven) bool {
 		s, member := cfg.Find(u.Node)
-		return u.Node == ca.opts.Self || ca.IsRemoved(u.Node) || member && slices.Contains(given, s.Address)
+		gone := ca.IsRemoved(u.Node) || !member && slices.Contains(current.Left, u.Node)
+		return u.Node == ca.opts.Self || gone || member && slices.Contains(given, s.Address)
 	})
 }
 
