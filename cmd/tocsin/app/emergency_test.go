@@ -121,6 +121,37 @@ func TestEmergencySilence(t *testing.T) {
 	})
 }
 
+// TestLongSilenceWithoutQuorum: a silence with more than an hour left can be edited, but not extended.
+func TestLongSilenceWithoutQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStory(newLab(t, 3))
+		n := s.nodes[0]
+		id := s.silenceFor(n, "Loud", 4*time.Hour)
+		s.cutOff(n, s.nodes[1:])
+		time.Sleep(30 * time.Second)
+		end := n.silence(id).EndsAt
+		var edit map[string]any
+		if err := json.Unmarshal(n.do(http.MethodGet, "/api/v2/silence/"+id, "").Body.Bytes(), &edit); err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range []struct {
+			by      time.Duration
+			code    int
+			comment string
+		}{{2 * time.Hour, http.StatusServiceUnavailable, "loud"}, {0, http.StatusOK, "edited"}} {
+			edit["endsAt"], edit["comment"] = end.Add(c.by), "edited"
+			body, err := json.Marshal(edit)
+			if err != nil {
+				t.Fatal(err)
+			}
+			w := n.do(http.MethodPost, "/api/v2/silences", string(body))
+			if got := n.silence(id); w.Code != c.code || got.Comment != c.comment || !got.EndsAt.Equal(end) {
+				t.Errorf("extend by %s: %d %s, then %+v", c.by, w.Code, w.Body, got)
+			}
+		}
+	})
+}
+
 // acked reports whether a node lists an acknowledgement.
 func (n *labNode) acked(id string) bool {
 	return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/acks", "").Body.String(), id)

@@ -165,11 +165,14 @@ func (s *silences) full() bool {
 }
 
 // shorten lets a silence last maxEmergency from now, or as long as the cluster has agreed to
-// before, if that is later.
+// before, if that is later. It refuses to extend a silence that lasts longer already.
 func (s *silences) shorten(put *model.Silence, now model.Millis) error {
 	latest := now + model.Millis(maxEmergency.Milliseconds())
-	if old, ok := s.view().Silence(put.ID); ok {
-		latest = max(latest, old.EndsAt)
+	if old, ok := s.view().Silence(put.ID); ok && old.EndsAt > latest {
+		if put.EndsAt > old.EndsAt {
+			return &answer.Refusal{Why: "without a quorum a silence can be extended to an hour from now at most, and this one ends later already; nothing was written"}
+		}
+		return nil // the cluster has agreed to this end, so the note would be false
 	}
 	if put.StartsAt >= latest {
 		return &answer.Refusal{Why: "without a quorum a silence lasts an hour at most, and this one would begin later; nothing was written"}
