@@ -278,8 +278,8 @@ func TestMailFailures(t *testing.T) {
 		entry, says string
 		retryable   bool
 	}{
-		{"{to: refused@example.com}", "name the receiver: refused@example.com: 550", false},
-		{"{to: 'refused@example.com, busy@example.com'}", "name the receiver: busy@example.com: 451", true},
+		{"{to: refused@example.com}", "send to refused@example.com: 550", false},
+		{"{to: 'refused@example.com, busy@example.com'}", "send to busy@example.com: 451", true},
 		{"{to: a@example.com, auth_password: hush-wrong}", "log in: 535", true},
 		{"{to: '{{ .Status }}'}", "read to: ", false},
 		{"{to: a@example.com, from: 'a@example.com, b@example.com'}", "2 addresses", false},

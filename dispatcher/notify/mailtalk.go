@@ -211,7 +211,7 @@ func (t *talk) deliver(from string, to []string, text []byte) error {
 // what is asked for: a message that breaks off before is none.
 func (t *talk) send(from string, to []string, text []byte) error {
 	if err := t.client.Mail(from); err != nil {
-		return fmt.Errorf("name the sender: %w", err)
+		return fmt.Errorf("send from %s: %w", from, err)
 	}
 	if err := t.address(to); err != nil {
 		return err
@@ -244,7 +244,7 @@ func (t *talk) address(to []string) error {
 		}
 		var answer *textproto.Error
 		if !errors.As(err, &answer) {
-			return fmt.Errorf("name the receiver: %w", err)
+			return fmt.Errorf("send to %s: %w", addr, err)
 		}
 		refused = append(refused, unreachable{addr, answer})
 	}
@@ -254,5 +254,5 @@ func (t *talk) address(to []string) error {
 	}
 	// All of them: what may change for one is worth another try.
 	slices.SortStableFunc(refused, func(a, b unreachable) int { return a.answer.Code - b.answer.Code })
-	return fmt.Errorf("name the receiver: %w", refused[0])
+	return fmt.Errorf("send to %w", refused[0])
 }
