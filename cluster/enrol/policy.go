@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tocsin/cluster/generation"
+	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -45,7 +46,7 @@ func encodePolicy(p model.JoinPolicy) []byte {
 func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
-	p.OpenUntil, p.ClosedIn = ca.openUntil(p), 0
+	p.OpenUntil, p.ClosedIn = openUntil(p, ca.opts.Machine.View(), ca.opts.Now()), 0
 	cfg, up := ca.opts.Raft.Configuration()
 	active, _ := ca.proofs.get()
 	if !up || len(cfg.Servers) >= openMembers || active != nil && len(active.Secrets) > 1 {
@@ -55,12 +56,12 @@ func (ca *CA) JoinPolicy() model.JoinPolicy {
 }
 
 // openUntil returns the end of a new cluster's open hour; zero if that is over.
-func (ca *CA) openUntil(p model.JoinPolicy) time.Time {
-	if r, ok := generation.Of(ca.opts.Machine.View()); ok && r.Backup && r.Generation.Number() != p.ClosedIn {
+func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
+	if r, ok := generation.Of(state); ok && r.Backup && r.Generation.Number() != p.ClosedIn {
 		// It was founded again from a backup, also by a node without peers.
 		p.OpenUntil = r.Generation.Begun().Add(openTime).UTC()
 	}
-	if p.Require != model.RequireConfiguration || !ca.opts.Now().Before(p.OpenUntil) {
+	if p.Require != model.RequireConfiguration || !now.Before(p.OpenUntil) {
 		return time.Time{}
 	}
 	return p.OpenUntil
@@ -69,7 +70,7 @@ func (ca *CA) openUntil(p model.JoinPolicy) time.Time {
 // CloseIfComplete ends the open hour for good if that many members complete the cluster, so that it
 // stays closed when one leaves. Errors: those of Propose.
 func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
-	if p, _ := ca.joinPolicy(); ca.IsOff() || members < openMembers || ca.openUntil(p).IsZero() {
+	if p, _ := ca.joinPolicy(); ca.IsOff() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
 	}
 	r, _ := generation.Of(ca.opts.Machine.View())
