@@ -302,7 +302,7 @@ func TestSilenceOfEverythingReleases(t *testing.T) {
 			t.Errorf("%d deliveries pending", n.Pending())
 		}
 		r.until(60 * sec)
-		r.wants("32.301s hook firing a")
+		r.wants("32.3s hook firing a")
 	})
 }
 

@@ -36,21 +36,21 @@ time_intervals:
 		later      func(r *rig) // after seven minutes
 		at         string
 	}{
-		{"silence expires", plain, func(r *rig) { silence(r, "s", 7*time.Minute) }, nil, "7m1.001s"},
+		{"silence expires", plain, func(r *rig) { silence(r, "s", 7*time.Minute) }, nil, "7m1s"},
 		{"silence is expired", plain, func(r *rig) { silence(r, "s", 2*time.Hour) }, func(r *rig) { silence(r, "s", 7*time.Minute-1) }, "7m1s"},
-		{"silence is shortened", plain, func(r *rig) { silence(r, "s", 2*time.Hour) }, func(r *rig) { silence(r, "s", 8*time.Minute) }, "8m1.001s"},
-		{"silence is extended", plain, func(r *rig) { silence(r, "s", 8*time.Minute) }, func(r *rig) { silence(r, "s", 9*time.Minute) }, "9m1.001s"},
+		{"silence is shortened", plain, func(r *rig) { silence(r, "s", 2*time.Hour) }, func(r *rig) { silence(r, "s", 8*time.Minute) }, "8m1s"},
+		{"silence is extended", plain, func(r *rig) { silence(r, "s", 8*time.Minute) }, func(r *rig) { silence(r, "s", 9*time.Minute) }, "9m1s"},
 		{"silence matches less", plain, func(r *rig) { silence(r, "s", 2*time.Hour) }, func(r *rig) {
 			r.sils.put("t", "b", r.zero, r.zero.Add(2*time.Hour))
 			silence(r, "s", 7*time.Minute-1)
 		}, "7m1s"},
-		{"last of two silences", plain, func(r *rig) { silence(r, "s", 7*time.Minute); silence(r, "t", 3*time.Minute) }, nil, "7m1.001s"},
+		{"last of two silences", plain, func(r *rig) { silence(r, "s", 7*time.Minute); silence(r, "t", 3*time.Minute) }, nil, "7m1s"},
 		{"mute time interval", replaceOnce(plain, "  group_wait", "  routes: [{mute_time_intervals: [early]}]\n  group_wait") + hours, nil, nil, "7m1s"},
 		{"active time interval", replaceOnce(plain, "  group_wait", "  routes: [{active_time_intervals: [late]}]\n  group_wait") + hours, nil, nil, "7m1s"},
 		{"source resolves", plain + inhibits, func(r *rig) { source(r, 2*time.Hour) }, func(r *rig) { source(r, 0) }, "7m1s"},
 		{"source expires", plain + inhibits, func(r *rig) { source(r, 7*time.Minute) }, nil, "7m1s"},
 		{"source is refreshed", plain + inhibits, func(r *rig) { source(r, 7*time.Minute+1) }, func(r *rig) { source(r, time.Minute) }, "8m1s"},
-		{"source, then silence", plain + inhibits, func(r *rig) { source(r, 2*time.Minute); silence(r, "s", 7*time.Minute) }, nil, "7m1.001s"},
+		{"source, then silence", plain + inhibits, func(r *rig) { source(r, 2*time.Minute); silence(r, "s", 7*time.Minute) }, nil, "7m1s"},
 		{"configuration", plain + inhibits, func(r *rig) { source(r, 2*time.Hour) }, func(r *rig) {
 			r.ledger.setConfig(2)
 			for _, n := range r.nodes {
@@ -129,7 +129,7 @@ func TestUnblockedAlertIsNotifiedByAnother(t *testing.T) {
 		r.nodes[0].stop()
 		r.nodes = r.nodes[1:]
 		r.until(50 * time.Minute)
-		r.wants("1m1.501s hook firing a")
+		r.wants("1m1.5s hook firing a")
 	})
 }
 
@@ -141,11 +141,11 @@ func TestUnblockedAlertKeepsTheGroupInterval(t *testing.T) {
 		r.sils.put("t", "b", r.zero, r.zero.Add(25*time.Minute))
 		r.fire("a", "b", "c")
 		r.until(29 * time.Minute)
-		r.wants("1s hook firing c", "10m1s hook firing a,c", "25m1.001s hook firing a,b,c")
+		r.wants("1s hook firing c", "10m1s hook firing a,c", "25m1s hook firing a,b,c")
 		// From then on the interval counts.
 		r.fire("d")
 		r.until(36 * time.Minute)
-		r.wants("35m1.001s hook firing a,b,c,d")
+		r.wants("35m1s hook firing a,b,c,d")
 	})
 }
 
@@ -169,7 +169,7 @@ func TestNotifiedAlertIsNotRepeatedEarly(t *testing.T) {
 	for _, c := range []struct {
 		again bool
 		want  string
-	}{{false, "30m1s hook firing a,b,c"}, {true, "27m1.001s hook firing a,b,c"}} {
+	}{{false, "30m1s hook firing a,b,c"}, {true, "27m1s hook firing a,b,c"}} {
 		inBubble(t, 1, simple("1s", "10m", "4h"), func(r *rig) {
 			r.fire("a", "b")
 			r.until(5 * time.Minute)

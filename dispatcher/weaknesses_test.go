@@ -230,7 +230,7 @@ func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
 		r.sils.put("s", "a", time.Now(), time.Now().Add(5*sec))
 		n.fire("a")
 		r.until(8 * sec)
-		r.wants("6.001s hook firing a")
+		r.wants("6s hook firing a")
 		// The silence is over, and the alert was looked at since; now it is
 		// extended.
 		if st := n.Status(recordOf(n, "a"), time.Now()); st.State != "active" {
@@ -243,7 +243,7 @@ func TestSilenceExtensionMutesKnownAlerts(t *testing.T) {
 		r.until(100 * sec)
 		r.wants()
 		r.until(150 * sec)
-		r.wants("1m56.001s hook firing a", "2m16.001s hook firing a")
+		r.wants("1m56s hook firing a", "2m16s hook firing a")
 	})
 }
 

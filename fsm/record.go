@@ -115,8 +115,7 @@ func (s *stage) setSilence(c command.PutSilence) command.Result {
 	return command.Result{Code: command.CodeOK, Rev: s.index}
 }
 
-// expireSilence ends a silence. One that is active ends at the given time and
-// is active in that millisecond still, as both ends belong to it; one that is
+// expireSilence ends a silence. One that is active ends at the given time; one that is
 // pending never starts, and one that repeats gets no further window.
 func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	old, exists := s.v.Silence(c.ID)
@@ -127,7 +126,7 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended := *old
-	if old.State(c.At) != model.SilenceActive {
+	if c.At < old.StartsAt || c.At > old.EndsAt {
 		ended.StartsAt = c.At
 	}
 	ended.EndsAt = c.At

@@ -60,15 +60,15 @@ func sameText(a, b model.Silence) bool {
 
 func TestExpireSilence(t *testing.T) {
 	for _, f := range []struct {
-		name                 string
-		at                   model.Millis
-		from, to             model.Millis
-		before, now, justNow string
+		name     string
+		at       model.Millis
+		from, to model.Millis
+		before   string
 	}{
-		{"active", 150, 100, 150, "active", "expired", "active"},
-		{"pending", 50, 50, 50, "pending", "expired", "active"},
-		{"at its start", 100, 100, 100, "active", "expired", "active"},
-		{"over", 201, 100, 200, "expired", "expired", "expired"},
+		{"active", 150, 100, 150, "active"},
+		{"pending", 50, 50, 50, "pending"},
+		{"at its start", 100, 100, 100, "active"},
+		{"over", 201, 100, 200, "expired"},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			r := newReplica(t)
@@ -82,11 +82,8 @@ func TestExpireSilence(t *testing.T) {
 			if s.StartsAt != f.from || s.EndsAt != f.to {
 				t.Errorf("it goes from %d to %d", s.StartsAt, s.EndsAt)
 			}
-			if got := s.State(f.at).String(); got != f.justNow {
+			if got := s.State(f.at).String(); got != "expired" {
 				t.Errorf("at that time it is %s", got)
-			}
-			if got := s.State(f.at + 1).String(); got != f.now {
-				t.Errorf("after it it is %s", got)
 			}
 			if again := r.ok(f.at, command.ExpireSilence{ID: "a", At: f.at}); again.Rev != first.Rev {
 				t.Error("expiring it twice changed it")

@@ -228,7 +228,7 @@ func (k *Keeper) Due(v View, now time.Time) []model.Silence {
 	}
 	var due []model.Silence
 	for _, s := range k.ruled {
-		if s.Repeats() && now.UnixMilli() > int64(s.EndsAt) {
+		if s.Repeats() && now.UnixMilli() >= int64(s.EndsAt) {
 			due = append(due, k.advance(s, now))
 		}
 	}

@@ -63,10 +63,10 @@ func TestWindows(t *testing.T) {
 		var got []string
 		for s.Repeats() && len(got) < 3 {
 			got = append(got, time.UnixMilli(int64(s.StartsAt)).In(zone).Format("01-02 15:04 MST"))
-			if len(dueAt(s, s.EndsAt)) > 0 {
+			if len(dueAt(s, s.EndsAt-1)) > 0 {
 				t.Errorf("%s: a window is cut short", c.rule)
 			}
-			if s = dueAt(s, s.EndsAt+1)[0]; s.EndsAt-s.StartsAt != 20*60_000 {
+			if s = dueAt(s, s.EndsAt)[0]; s.EndsAt-s.StartsAt != 20*60_000 {
 				t.Errorf("%s: a window lasts %d ms", c.rule, s.EndsAt-s.StartsAt)
 			}
 		}

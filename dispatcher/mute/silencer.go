@@ -9,8 +9,8 @@
 //
 // A Silencer reads the newest view on every question. So a silence counts as soon as this node's
 // state has it, for new alerts and for old ones alike (I7, I14). It remembers per alert which
-// silences match its labels, and decides each time whether they are active; both ends belong to
-// a silence's time. After a change only the silences that changed are compiled and matched again.
+// silences match its labels, and decides each time whether they are active.
+// After a change only the silences that changed are compiled and matched again.
 // Expired silences are not matched at all. An alert for which the index has no silence is neither
 // matched nor remembered.
 //
@@ -116,7 +116,7 @@ func (m *Silencer) Expires(id string) time.Time {
 	if c == nil {
 		return time.Time{}
 	}
-	return time.UnixMilli(int64(c.EndsAt) + 1)
+	return time.UnixMilli(int64(c.EndsAt))
 }
 
 func (m *Silencer) matching(l *library, a *alert.Alert, t model.Millis) []*compiled {

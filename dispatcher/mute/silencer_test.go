@@ -71,8 +71,8 @@ func TestMutes(t *testing.T) {
 	is(0)
 	is(time.Minute-time.Millisecond, nil...)
 	is(time.Minute, "s2")
-	is(time.Hour, "s2")
-	is(time.Hour+time.Millisecond, nil...)
+	is(time.Hour-time.Millisecond, "s2")
+	is(time.Hour, nil...)
 	// An extension counts for an alert that was looked at after the silence was
 	// over, where Alertmanager goes by what it found then.
 	v = v.put(model.Silence{ID: "s2", MatcherSets: eq("job", "x"), StartsAt: at(time.Minute), EndsAt: at(9 * time.Hour)})

@@ -30,7 +30,7 @@ func TestToken(t *testing.T) {
 
 func TestSilenceState(t *testing.T) {
 	s := model.Silence{StartsAt: 10, EndsAt: 20}
-	for now, want := range map[model.Millis]string{9: "pending", 10: "active", 20: "active", 21: "expired"} {
+	for now, want := range map[model.Millis]string{9: "pending", 10: "active", 19: "active", 20: "expired"} {
 		if got := s.State(now).String(); got != want {
 			t.Errorf("at %d it is %s", now, got)
 		}

@@ -101,13 +101,13 @@ func (s *Silence) MatcherText() string {
 	return strings.Join(sets, " or ")
 }
 
-// State is where the silence stands at now. As in Alertmanager both ends
-// belong to the silence's time.
+// State is where the silence stands at now. It has expired in the millisecond of its end: now is
+// rounded down, so the end has passed. A read that follows an expire sees it, however soon.
 func (s *Silence) State(now Millis) SilenceState {
 	switch {
 	case now < s.StartsAt:
 		return SilencePending
-	case now > s.EndsAt:
+	case now >= s.EndsAt:
 		return SilenceExpired
 	default:
 		return SilenceActive
@@ -142,7 +142,7 @@ func (s *Silence) Annotation(name string) string {
 func (s *Silence) Repeats() bool { return s.UpdatedAt < s.EndsAt && s.Annotation(SilenceRepeat) != "" }
 
 // Over reports whether the silence has expired at now, and no further window follows.
-func (s *Silence) Over(now Millis) bool { return now > s.EndsAt && !s.Repeats() }
+func (s *Silence) Over(now Millis) bool { return now >= s.EndsAt && !s.Repeats() }
 
 // NodeID names a node for life. It is random, kept in the data folder, and
 // never derived from an address: addresses change, nodes stay.
