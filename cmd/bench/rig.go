@@ -43,7 +43,7 @@ func (s setup) config(sink string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `receivers:
 - {name: team, webhook_configs: [{url: %q}]}
-- {name: pager, webhook_configs: [{url: %q}]}
+- {name: pager, webhook_configs: [{url: %q, send_resolved: false}]}
 route:
   receiver: team
   group_by: [alertname, namespace]
@@ -122,7 +122,7 @@ func (r *rig) page(n int) time.Duration {
 	pages := load.Pages(r.paged, n)
 	r.paged += n
 	began := time.Now()
-	r.post(pages, time.Hour)
+	r.post(pages, time.Minute) // they resolve, or a long run would pile their groups up
 	last, err := r.sink.Await(r.ctx, r.paged)
 	r.check(err)
 	return last.Sub(began)
