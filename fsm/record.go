@@ -126,6 +126,7 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended := *old
+	// Not State, which differs at the end: all versions must write the same silence.
 	if c.At < old.StartsAt || c.At > old.EndsAt {
 		ended.StartsAt = c.At
 	}
