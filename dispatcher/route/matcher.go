@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
 
@@ -106,7 +107,8 @@ func anything(re *syntax.Regexp) bool {
 }
 
 // literal is a text to be found as it stands. The replacement character is left
-// to the regexp package: there it also matches bytes that are not UTF-8.
+// to the regexp package: there it also matches bytes that are not UTF-8. So are surrogates,
+// which a conversion to a string turns into that character.
 func literal(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0 && !strings.ContainsRune(string(re.Rune), unicode.ReplacementChar)
 }
@@ -141,7 +143,7 @@ func classOf(re *syntax.Regexp) ([]string, bool) {
 	var texts []string
 	for i := 0; i+1 < len(re.Rune); i += 2 {
 		for r := re.Rune[i]; r <= re.Rune[i+1]; r++ {
-			if len(texts) == maxLiterals || r == unicode.ReplacementChar {
+			if len(texts) == maxLiterals || r == unicode.ReplacementChar || !utf8.ValidRune(r) {
 				return nil, false
 			}
 			texts = append(texts, string(r))

@@ -27,6 +27,7 @@ var (
 	regexps = []string{
 		"", ".*", ".+", "x.*", "(x.*)", "x|y", "warn(ing)?", "x|xy|y", "[xy]", "x[xy]?", "(?i)X", "critical|warning", "(?s)x.*", "x.*y",
 		"^x$", "x$", ".*y", "x{1,2}y?", "()", "caf.", "(?:x|y)(?:y|x)?", "[^x]", "a.b", "x\\b", "\uFFFD", "a\uFFFDb", "x|", "(x|y).*",
+		`[a\x{D800}]`, `\x{D800}`, `a\x{DFFF}.*`,
 	}
 )
 
