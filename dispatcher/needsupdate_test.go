@@ -161,7 +161,7 @@ func askUpstream(t *rapid.T, e *model.Entry, alerts []*upstream.Alert, sendResol
 
 type fixedLog struct{ entry *nflogpb.Entry }
 
-func (l *fixedLog) Log(*nflogpb.Receiver, string, []uint64, []uint64, *nflog.Store, time.Duration) error {
+func (l *fixedLog) Log(*nflogpb.Receiver, string, []uint64, []uint64, []uint64, *nflog.Store, time.Duration) error {
 	return nil
 }
 

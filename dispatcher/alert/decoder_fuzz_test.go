@@ -103,8 +103,7 @@ func decodeByAlertmanager(body []byte) expected {
 }
 
 func convert(p *models.PostableAlert) *upstream.Alert {
-	a := &upstream.Alert{UpdatedAt: base}
-	a.Labels, a.Annotations = labelSet(p.Labels), labelSet(p.Annotations)
+	a := upstream.New(prommodel.Alert{Labels: labelSet(p.Labels), Annotations: labelSet(p.Annotations)}, base, false)
 	a.StartsAt, a.EndsAt = representable(p.StartsAt), representable(p.EndsAt)
 	a.GeneratorURL = string(p.GeneratorURL)
 	if a.StartsAt.IsZero() {
@@ -121,7 +120,7 @@ func convert(p *models.PostableAlert) *upstream.Alert {
 			delete(a.Labels, n)
 		}
 	}
-	return a
+	return upstream.New(a.Alert, a.UpdatedAt, a.Timeout) // New computes the fingerprint
 }
 
 // representable is the time as an Alert can have it; the epoch is not one.

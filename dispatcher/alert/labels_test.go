@@ -52,7 +52,7 @@ func hashByAlertmanager(t *testing.T, m map[string]string) model.AlertHash {
 	ctx := notify.WithGroupKey(context.Background(), "key")
 	ctx = notify.WithRepeatInterval(ctx, time.Hour)
 	stage := notify.NewDedupStage(resolvedSender{}, emptyLog{}, &nflogpb.Receiver{})
-	ctx, _, err := stage.Exec(ctx, nil, &upstream.Alert{Alert: prommodel.Alert{Labels: labelSet(m)}})
+	ctx, _, err := stage.Exec(ctx, nil, upstream.New(prommodel.Alert{Labels: labelSet(m)}, time.Time{}, false))
 	if err != nil {
 		t.Fatalf("ask upstream: %v", err)
 	}
@@ -69,7 +69,7 @@ func (resolvedSender) SendResolved() bool { return true }
 
 type emptyLog struct{}
 
-func (emptyLog) Log(*nflogpb.Receiver, string, []uint64, []uint64, *nflog.Store, time.Duration) error {
+func (emptyLog) Log(*nflogpb.Receiver, string, []uint64, []uint64, []uint64, *nflog.Store, time.Duration) error {
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	amcommon "github.com/prometheus/alertmanager/config/common"
+	"github.com/prometheus/alertmanager/notify/email"
 	"gopkg.in/yaml.v3"
 )
 
@@ -218,7 +219,7 @@ var (
 	configType   = reflect.TypeFor[amconfig.Config]()
 	receiverType = reflect.TypeFor[amconfig.Receiver]()
 	routeType    = reflect.TypeFor[amconfig.Route]()
-	mailType     = reflect.TypeFor[amconfig.EmailConfig]()
+	mailType     = reflect.TypeFor[email.EmailConfig]()
 	matchersType = reflect.TypeFor[amcommon.Matchers]()
 	regexpType   = reflect.TypeFor[amcommon.Regexp]()
 	inhibitType  = reflect.TypeFor[amcommon.InhibitRule]()

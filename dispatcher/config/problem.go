@@ -153,10 +153,9 @@ func advice(at *yaml.Node, text string, p place) string {
 	return ""
 }
 
-// rounds are what ranges may want to go around, as friday:monday does, by the parser's
+// rounds are what ranges may want to go around, as november:february does, by the parser's
 // complaint of it. It is only read.
 var rounds = [...]struct{ complaint, last, first string }{
-	{"start day cannot be before end day", "saturday", "sunday"},
 	{"is before start month", "december", "january"},
 	{"is always before start day", "-1", "1"},
 	{"end day must be negative", "-1", "1"},

@@ -16,6 +16,7 @@ import (
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	amcommon "github.com/prometheus/alertmanager/config/common"
+	"github.com/prometheus/alertmanager/notify/email"
 	"golang.org/x/net/publicsuffix"
 
 	"tocsin/fsm/model"
@@ -117,7 +118,7 @@ func (p *prover) visit(v reflect.Value, place string) {
 }
 
 func (p *prover) fields(v reflect.Value, place string) {
-	if mail, ok := v.Interface().(amconfig.EmailConfig); ok {
+	if mail, ok := v.Interface().(email.EmailConfig); ok {
 		place = domainOf(mail.Smarthost.Host) // who issues its password
 	}
 	s := cmp.Or(shapeOf(v.Type()), &shape{})

@@ -17,14 +17,13 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	upstreamalert "github.com/prometheus/alertmanager/alert"
 	"github.com/prometheus/alertmanager/eventrecorder"
-	"github.com/prometheus/alertmanager/eventrecorder/eventrecorderpb"
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/alertmanager/pkg/labels"
+	"github.com/prometheus/alertmanager/silence/silencepb"
 	"github.com/prometheus/client_golang/prometheus"
 	prommodel "github.com/prometheus/common/model"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -40,10 +39,12 @@ type Group struct {
 	Labels        alert.Labels
 }
 
-func (g *Group) info() *eventrecorderpb.AlertGroupInfo {
-	return &eventrecorderpb.AlertGroupInfo{
-		GroupKey: g.Key, GroupId: upstream.Key(g.Key).Hash(), ReceiverName: g.Receiver, GroupLabels: labelSet(g.Labels),
+func (g *Group) info() eventrecorder.AlertGroup {
+	labels := make(prommodel.LabelSet, g.Labels.Len())
+	for name, value := range g.Labels.All() {
+		labels[prommodel.LabelName(name)] = prommodel.LabelValue(value)
 	}
+	return eventrecorder.NewAlertGroup(g.Key, labels, upstream.Key(g.Key).Hash(), g.Receiver, nil, "")
 }
 
 // Started records the start of the process.
@@ -51,11 +52,7 @@ func (r *Recorder) Started(version, build string) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData {
-		return &eventrecorderpb.EventData{EventType: &eventrecorderpb.EventData_AlertmanagerStartupEvent{
-			AlertmanagerStartupEvent: &eventrecorderpb.AlertmanagerStartupEvent{Version: version, BuildContext: build},
-		}}
-	})
+	r.record(func() eventrecorder.EventData { return eventrecorder.NewAlertmanagerStartupEvent(version, build) })
 }
 
 // Stopped records its end.
@@ -63,11 +60,7 @@ func (r *Recorder) Stopped() {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData {
-		return &eventrecorderpb.EventData{EventType: &eventrecorderpb.EventData_AlertmanagerShutdownEvent{
-			AlertmanagerShutdownEvent: &eventrecorderpb.AlertmanagerShutdownEvent{},
-		}}
-	})
+	r.record(eventrecorder.NewAlertmanagerShutdownEvent)
 }
 
 // Created records an alert that is new to this node.
@@ -75,7 +68,7 @@ func (r *Recorder) Created(a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData { return eventrecorder.NewAlertCreatedEvent(a.Upstream()) })
+	r.record(func() eventrecorder.EventData { return eventrecorder.NewAlertCreatedEvent(a.Upstream()) })
 }
 
 // Grouped records that an alert came into a group.
@@ -83,7 +76,7 @@ func (r *Recorder) Grouped(g Group, a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData { return upstream.NewAlertGroupedEvent(g.info(), a.Upstream()) })
+	r.record(func() eventrecorder.EventData { return upstream.NewAlertGroupedEvent(g.info(), a.Upstream()) })
 }
 
 // Resolved records that a group dropped an alert after its resolved notification.
@@ -91,16 +84,46 @@ func (r *Recorder) Resolved(g Group, a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData { return upstream.NewAlertResolvedEvent(g.info(), a.Upstream()) })
+	r.record(func() eventrecorder.EventData { return upstream.NewAlertResolvedEvent(g.info(), a.Upstream()) })
 }
 
-// Notified records a message that arrived. ctx is what the integration was called
-// with.
+// Notified records a delivered notification. ctx is the context that was passed
+// to the integration.
 func (r *Recorder) Notified(ctx context.Context, alerts []*upstreamalert.Alert, i upstream.Integration) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData { return upstream.NewNotificationEvent(ctx, alerts, i) })
+	r.record(func() eventrecorder.EventData {
+		key, _ := upstream.ExtractGroupKey(ctx)
+		labels, _ := upstream.GroupLabels(ctx)
+		receiver, _ := upstream.ReceiverName(ctx)
+		reason, _ := upstream.NotificationReason(ctx)
+		n := eventrecorder.Notification{
+			Group:       eventrecorder.NewAlertGroup(key.String(), labels, key.Hash(), receiver, nil, ""),
+			Reason:      eventReasons[reason],
+			Integration: i.Name(), IntegrationIdx: int64(i.Index()),
+		}
+		n.RepeatInterval, _ = upstream.RepeatInterval(ctx)
+		for _, a := range alerts {
+			n.Alerts = append(n.Alerts, eventrecorder.NewGroupedAlert(a))
+			if ref := eventrecorder.NewGroupedAlertReference(a.Fingerprint()); a.Resolved() {
+				n.ResolvedAlerts = append(n.ResolvedAlerts, ref)
+			} else {
+				n.FiringAlerts = append(n.FiringAlerts, ref)
+			}
+		}
+		return eventrecorder.NewNotificationEvent(n)
+	})
+}
+
+// eventReasons maps the reason for a notification to its value in the event
+// schema. Other reasons are recorded as unspecified.
+var eventReasons = map[upstream.NotifyReason]eventrecorder.NotificationReason{
+	upstream.ReasonFirstNotification:     eventrecorder.NotificationReasonFirstNotification,
+	upstream.ReasonNewAlertsInGroup:      eventrecorder.NotificationReasonNewAlertsInGroup,
+	upstream.ReasonNewResolvedAlerts:     eventrecorder.NotificationReasonNewResolvedAlerts,
+	upstream.ReasonAllAlertsResolved:     eventrecorder.NotificationReasonAllAlertsResolved,
+	upstream.ReasonRepeatIntervalElapsed: eventrecorder.NotificationReasonRepeatIntervalElapsed,
 }
 
 // Silenced records that silences mute an alert at a tick of its group.
@@ -109,8 +132,8 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 		return
 	}
 	for _, id := range ids {
-		r.record(func() *eventrecorderpb.EventData {
-			s := &eventrecorderpb.Silence{Id: id}
+		r.record(func() eventrecorder.EventData {
+			s := &silencepb.Silence{Id: id}
 			if known, ok := r.opts.Silence(id); ok {
 				s = silenceOf(known)
 			}
@@ -125,7 +148,7 @@ func (r *Recorder) Inhibited(by uint64, a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData {
+	r.record(func() eventrecorder.EventData {
 		u := a.Upstream()
 		return eventrecorder.NewInhibitionMutedAlertEvent(nil, u.Fingerprint(), u.Labels, []prommodel.Fingerprint{prommodel.Fingerprint(by)})
 	})
@@ -136,7 +159,7 @@ func (r *Recorder) SilenceSet(s *model.Silence, created bool) {
 	if r == nil {
 		return
 	}
-	r.record(func() *eventrecorderpb.EventData {
+	r.record(func() eventrecorder.EventData {
 		if created {
 			return eventrecorder.NewSilenceCreatedEvent(silenceOf(s))
 		}
@@ -154,63 +177,28 @@ func (r *Recorder) SilenceEnded(id string) {
 	}
 }
 
-func silenceOf(s *model.Silence) *eventrecorderpb.Silence {
-	out := &eventrecorderpb.Silence{
+var matcherTypes = map[labels.MatchType]silencepb.Matcher_Type{
+	labels.MatchEqual:     silencepb.Matcher_EQUAL,
+	labels.MatchNotEqual:  silencepb.Matcher_NOT_EQUAL,
+	labels.MatchRegexp:    silencepb.Matcher_REGEXP,
+	labels.MatchNotRegexp: silencepb.Matcher_NOT_REGEXP,
+}
+
+func silenceOf(s *model.Silence) *silencepb.Silence {
+	out := &silencepb.Silence{
 		Id: s.ID, StartsAt: stamp(s.StartsAt), EndsAt: stamp(s.EndsAt), UpdatedAt: stamp(s.UpdatedAt), CreatedBy: s.CreatedBy, Comment: s.Comment,
 	}
 	for _, set := range s.MatcherSets {
-		ms := &eventrecorderpb.MatcherSet{}
+		ms := &silencepb.MatcherSet{}
 		for _, m := range set {
-			// Nothing is matched here, so no expression is compiled.
-			lm := &labels.Matcher{Type: match.TypeOf(m.Type), Name: m.Name, Value: m.Value}
-			ms.Matchers = append(ms.Matchers, eventrecorder.MatcherAsProto(lm))
+			ms.Matchers = append(ms.Matchers, &silencepb.Matcher{Type: matcherTypes[match.TypeOf(m.Type)], Name: m.Name, Pattern: m.Value})
 		}
 		out.MatcherSets = append(out.MatcherSets, ms)
-	}
-	if len(out.MatcherSets) > 0 {
-		out.Matchers = out.MatcherSets[0].Matchers
 	}
 	return out
 }
 
 func stamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Time()) }
-
-func labelSet(ls alert.Labels) *eventrecorderpb.LabelSet {
-	out := &eventrecorderpb.LabelSet{}
-	for name, value := range ls.All() {
-		out.Labels = append(out.Labels, &eventrecorderpb.LabelPair{Key: name, Value: value})
-	}
-	return out
-}
-
-// addresses are those of outputs, which may have a token in them, and their hosts.
-var addresses = regexp.MustCompile(`(https?://)(?:[^\s"/?#]*@)?([^\s"/?#]+)(?:[^\s"\\]|\\.)*`)
-
-// withoutAddresses logs where events cannot go, but of an address only the host.
-type withoutAddresses struct{ slog.Handler }
-
-// Handle implements slog.Handler.
-func (h withoutAddresses) Handle(ctx context.Context, r slog.Record) error {
-	out := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-	r.Attrs(func(a slog.Attr) bool {
-		if text := a.Value.String(); addresses.MatchString(text) {
-			a.Value = slog.StringValue(addresses.ReplaceAllString(text, "$1$2"))
-		}
-		out.AddAttrs(a)
-		return true
-	})
-	return h.Handler.Handle(ctx, out)
-}
-
-// WithAttrs implements slog.Handler.
-func (h withoutAddresses) WithAttrs(as []slog.Attr) slog.Handler {
-	return withoutAddresses{h.Handler.WithAttrs(as)}
-}
-
-// WithGroup implements slog.Handler.
-func (h withoutAddresses) WithGroup(name string) slog.Handler {
-	return withoutAddresses{h.Handler.WithGroup(name)}
-}
 
 // Recorder writes events down. All methods may be called from several goroutines,
 // and do nothing for nil.
@@ -235,7 +223,6 @@ type Options struct {
 
 // New makes a Recorder without outputs. Close must be called.
 func New(o Options) *Recorder {
-	o.Logger = slog.New(withoutAddresses{o.Logger.Handler()})
 	return &Recorder{
 		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
 		to: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
@@ -264,7 +251,7 @@ func (r *Recorder) Close() error {
 	return r.to.Close()
 }
 
-func (r *Recorder) record(build func() *eventrecorderpb.EventData) { r.to.RecordEvent(r.ctx, build) }
+func (r *Recorder) record(build func() eventrecorder.EventData) { r.to.RecordEvent(r.ctx, build) }
 
 // Outputs is how many outputs a configuration asks for.
 func Outputs(c eventrecorder.Config) int {

@@ -47,7 +47,7 @@ func TestNothing(t *testing.T) {
 	}
 }
 
-// TestAddressIsNotLogged where an output cannot be reached, but for its host.
+// TestAddressIsNotLogged checks that an unreachable output is logged by name, because its URL may be a secret.
 func TestAddressIsNotLogged(t *testing.T) {
 	var log bytes.Buffer // written until Close returns
 	r := event.New(event.Options{Instance: "n1", Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -55,12 +55,12 @@ func TestAddressIsNotLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Apply(eventrecorder.Config{WebhookOutputs: []eventrecorder.WebhookOutputConfig{{URL: &common.SecretURL{URL: address}, HTTPConfig: &commoncfg.HTTPClientConfig{}, MaxRetries: 1}}})
+	r.Apply(eventrecorder.Config{WebhookOutputs: []eventrecorder.WebhookOutputConfig{{Name: "1", URL: &common.SecretURL{URL: address}, HTTPConfig: &commoncfg.HTTPClientConfig{}, MaxRetries: 1}}})
 	r.Created(made())
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(log.String(), "hush") || !strings.Contains(log.String(), "http://127.0.0.1:1") || !strings.Contains(log.String(), "refused") {
+	if strings.Contains(log.String(), "hush") || !strings.Contains(log.String(), "output=webhook:1") {
 		t.Errorf("the log is %s", log.String())
 	}
 }
@@ -74,7 +74,7 @@ func TestFile(t *testing.T) {
 		Instance: "n1", Folder: dir, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) { return silence, id == silence.ID },
 	})
-	c := eventrecorder.Config{FileOutputs: []eventrecorder.FileOutputConfig{{Path: "events.jsonl"}}}
+	c := eventrecorder.Config{FileOutputs: []eventrecorder.FileOutputConfig{{Name: "1", Path: "events.jsonl"}}}
 	if event.Outputs(c) != 1 || event.Outputs(eventrecorder.Config{}) != 0 {
 		t.Error("outputs are counted wrongly")
 	}

@@ -59,13 +59,25 @@ func shortened(s string, n int) string {
 	return s[:cut] + mark
 }
 
-// reasonOf is the reason that a failure is counted under. The notifier knows
-// best; where it says nothing, the last answer does.
-func reasonOf(ctx context.Context, err error, status int) string {
-	var said *upstream.ErrorWithReason
+// verdictOf returns the verdict on an attempt that ended with err, which may be nil.
+func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVerdict {
 	switch {
-	case errors.As(err, &said) && said.Reason != upstream.DefaultReason:
-		return said.Reason.String()
+	case err == nil:
+		return upstream.Success()
+	case retry:
+		return upstream.Retry(0, err, reason)
+	default:
+		return upstream.Unrecoverable(err, reason)
+	}
+}
+
+// reasonOf returns the reason label of a failed attempt: the notifier's reason
+// if it gave one, or else one derived from the last response or the context.
+func reasonOf(ctx context.Context, o outcome, status int) string {
+	err := o.err
+	switch {
+	case o.reason != upstream.DefaultReason:
+		return o.reason.String()
 	case status/100 == 4 || status/100 == 5:
 		return upstream.GetFailureReasonFromStatusCode(status).String()
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded):

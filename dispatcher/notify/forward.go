@@ -98,7 +98,10 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	var posts sync.WaitGroup
 	for n, to := range f.To {
 		posts.Go(func() {
-			results[n] = i.try(ctx, m, func(ctx context.Context) (bool, error) { return f.postAll(ctx, to, alerts) })
+			results[n] = i.try(ctx, m, func(ctx context.Context) upstream.NotifyVerdict {
+				retry, err := f.postAll(ctx, to, alerts)
+				return verdictOf(retry, err, upstream.DefaultReason)
+			})
 			if results[n].Err == nil {
 				startGrace()
 			}

@@ -135,7 +135,8 @@ var limits = map[string]map[string]field{
 		"Priority": extra(2, runes).with(pushoverPriority), "Sound": extra(100, runes), "Device": extra(1000, runes),
 	},
 	"rocketchat": {
-		"Title": title(1024, runes), "Text": text(5000, utf16Units), "Fields.Value": aside(5000, utf16Units),
+		"Title": title(1024, runes), "Text": text(5000, utf16Units), "MessageText": aside(5000, utf16Units),
+		"Fields.Value": aside(5000, utf16Units),
 	},
 	"slack": {
 		"Title": title(1024, runes).in(slackText), "Text": text(20000, runes).in(slackText),

@@ -14,13 +14,14 @@ import (
 	netmail "net/mail"
 	"net/textproto"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	upstreamalert "github.com/prometheus/alertmanager/alert"
-	amconfig "github.com/prometheus/alertmanager/config"
 	upstream "github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/alertmanager/notify/email"
 	"github.com/prometheus/alertmanager/template"
 )
 
@@ -29,7 +30,7 @@ import (
 // past the end of its claim (I9). What it sends is the same; a test compares the
 // two.
 type mail struct {
-	conf    *amconfig.EmailConfig
+	conf    *email.EmailConfig
 	tmpl    *template.Template
 	logger  *slog.Logger
 	headers map[string]string
@@ -37,9 +38,9 @@ type mail struct {
 }
 
 // newMail fills in the headers that the configuration leaves out.
-func newMail(conf *amconfig.EmailConfig, tmpl *template.Template, logger *slog.Logger) *mail {
+func newMail(conf *email.EmailConfig, tmpl *template.Template, logger *slog.Logger) *mail {
 	m := &mail{conf: conf, tmpl: tmpl, logger: logger, headers: map[string]string{
-		"Subject": amconfig.DefaultEmailSubject,
+		"Subject": email.DefaultEmailSubject,
 		"To":      conf.To,
 		"From":    conf.From,
 	}}
@@ -61,7 +62,12 @@ func newMail(conf *amconfig.EmailConfig, tmpl *template.Template, logger *slog.L
 
 // Notify implements upstream's Notifier. The message is made before the first
 // word to the server, so a bad template never leaves half a message there.
-func (m *mail) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) (bool, error) {
+func (m *mail) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
+	retry, err := m.send(ctx, alerts)
+	return verdictOf(retry, err, upstream.DefaultReason)
+}
+
+func (m *mail) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
 	data := upstream.GetTemplateData(ctx, m.tmpl, alerts, m.logger)
 	from, to, err := m.addresses(data)
 	if err != nil {
@@ -239,8 +245,12 @@ func headerLines(name, value string) string {
 	} else {
 		value = mime.QEncoding.Encode("utf-8", value)
 	}
-	return fold(name+": "+strings.TrimRight(value, " "), len(name)+len(": ")) + "\r\n"
+	value = longSpace.ReplaceAllString(strings.TrimRight(value, " \t"), " ")
+	return fold(name+": "+value, len(name)+len(": ")) + "\r\n"
 }
+
+// longSpace matches white space that would fill a folded line by itself.
+var longSpace = regexp.MustCompile(`[ \t]{78,}`)
 
 // isAddresses reports whether a header has mail addresses.
 func isAddresses(name string) bool {
@@ -290,12 +300,16 @@ func fold(line string, from int) string {
 	return b.String() + line
 }
 
-// breakAt is where a line ends: before the last space that keeps it short, else before
-// the first there is, but within a word that is longer than any line may be.
+// breakAt returns where a line ends: before the last space that keeps it short, or else
+// before the first one after that, or inside a word that is longer than any line may be.
+// It never breaks in the line's leading white space: RFC 5322, 3.2.2 forbids a line that
+// holds nothing else.
 func breakAt(line string, from int) int {
+	from = max(from, len(line)-len(strings.TrimLeft(line, " \t"))+1)
 	at := strings.LastIndexByte(line[:foldAt+1], ' ')
 	if at < from {
-		at = foldAt + strings.IndexByte(line[foldAt:]+" ", ' ')
+		start := min(max(foldAt, from), len(line))
+		at = start + strings.IndexByte(line[start:]+" ", ' ')
 	}
 	return min(at, maxLine)
 }

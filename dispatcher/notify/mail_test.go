@@ -12,6 +12,7 @@ import (
 	"net/mail"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/prometheus/alertmanager/template"
 	prommodel "github.com/prometheus/common/model"
 	"github.com/prometheus/common/promslog"
+	"pgregory.net/rapid"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
@@ -235,10 +237,10 @@ func upstreamTemplate(t *testing.T) *template.Template {
 	return tmpl
 }
 
-func sendUpstream(t *testing.T, c *amconfig.EmailConfig) {
+func sendUpstream(t *testing.T, c *email.EmailConfig) {
 	t.Helper()
 	ctx, alerts := upstreamMessage(t.Context())
-	if _, err := email.New(c, upstreamTemplate(t), promslog.NewNopLogger()).Notify(ctx, alerts...); err != nil {
+	if err := email.New(c, upstreamTemplate(t), promslog.NewNopLogger()).Notify(ctx, alerts...).Err(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -375,4 +377,28 @@ func TestMailWhoseHeaderFails(t *testing.T) {
 	if !strings.HasPrefix(headers.Get("Subject"), "[FIRING:1]") || headers["X"] != nil || !strings.Contains(parts["text/html"], "CRITICAL Down: It burns") {
 		t.Errorf("%v\n%s", headers, parts)
 	}
+}
+
+// TestFoldedHeaders checks RFC 5322: no line is too long or holds only white space, and
+// unfolding gives the words back.
+func TestFoldedHeaders(t *testing.T) {
+	piece := rapid.Custom(func(t *rapid.T) string {
+		length := rapid.SampledFrom([]int{1, 2, 3, 40, 69, 77, 78, 80, 200, 1200}).Draw(t, "length")
+		if text := rapid.SampledFrom([]string{"a", " ", "\t"}).Draw(t, "text"); text != "a" {
+			return strings.Repeat(text, length)
+		}
+		return strings.Repeat("a", min(length, 80)) + " "
+	})
+	rapid.Check(t, func(t *rapid.T) {
+		value := strings.Join(rapid.SliceOfN(piece, 1, 8).Draw(t, "pieces"), "")
+		header := strings.TrimSuffix(notify.HeaderLines("Subject", value), "\r\n")
+		for line := range strings.SplitSeq(header, "\r\n") {
+			if strings.TrimSpace(line) == "" || len(line) > 998 {
+				t.Fatalf("bad line %q in %q", line, header)
+			}
+		}
+		if got, want := strings.Fields(strings.ReplaceAll(header, "\r\n", ""))[1:], strings.Fields(value); !slices.Equal(got, want) {
+			t.Fatalf("unfolded words = %q, want %q", got, want)
+		}
+	})
 }

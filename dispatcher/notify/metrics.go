@@ -43,6 +43,8 @@ func Reasons() []string {
 	for _, r := range []upstream.Reason{
 		upstream.DefaultReason, upstream.ClientErrorReason, upstream.ServerErrorReason, upstream.ContextCanceledReason,
 		upstream.ContextDeadlineExceededReason, upstream.AuthErrorReason, upstream.RateLimitedReason,
+		upstream.TemplateErrorReason, upstream.FileReadErrorReason, upstream.ConfigErrorReason,
+		upstream.EncodingErrorReason, upstream.RequestErrorReason, upstream.MissingContextReason,
 	} {
 		out = append(out, r.String())
 	}

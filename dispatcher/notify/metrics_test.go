@@ -104,7 +104,7 @@ alertmanager_notifications_total{integration="webhook"LABEL} 1
 		if err != nil {
 			t.Error(err)
 		}
-		if n, err := testutil.GatherAndCount(reg, "alertmanager_notifications_failed_total"); err != nil || names && n != 7 || !names && n != 7*18 {
+		if n, err := testutil.GatherAndCount(reg, "alertmanager_notifications_failed_total"); err != nil || names && n != 13 || !names && n != 13*18 {
 			t.Errorf("there are %d series of failures, %v", n, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
+	"github.com/prometheus/alertmanager/notify/sns"
 	"github.com/prometheus/alertmanager/notify/telegram"
 	"github.com/prometheus/alertmanager/template"
 )
@@ -120,7 +121,7 @@ func variant(service string, conf any) string {
 		if name := service + "." + c.ParseMode; limits[name] != nil {
 			return name
 		}
-	case *amconfig.SNSConfig:
+	case *sns.SNSConfig:
 		if c.PhoneNumber != "" {
 			return service + ".PhoneNumber"
 		}

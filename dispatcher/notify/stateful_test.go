@@ -228,3 +228,36 @@ func TestConnectionsAreUsedAgain(t *testing.T) {
 		}
 	}
 }
+
+// TestSlackRepliesInThread checks that another node replies to the first message.
+func TestSlackRepliesInThread(t *testing.T) {
+	s := newTLSSink(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"ok":true,"ts":"1700000000.0002","channel":"C42"}`)
+	})
+	text := `route: {receiver: r}
+receivers: [{name: r, slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', channel: '#ops',
+  post_updates_to_thread: true, http_config: {tls_config: {insecure_skip_verify: true}}}]}]`
+	m := message()
+	m.Data = model.Data{{Key: "channelId", Str: "C42"}, {Key: "threadTs", Str: "1700000000.0001"}}
+	r := build(t, text, toServer(s.Server))[0].Send(t.Context(), m)
+	if r.Err != nil || fmt.Sprint(r.Data) != fmt.Sprint(m.Data) {
+		t.Fatalf("result = %+v, want the data of the first message", r)
+	}
+	if body := s.take()[0].body; !strings.Contains(body, `"thread_ts":"1700000000.0001"`) {
+		t.Errorf("not a reply: %s", body)
+	}
+}
+
+// TestTelegramTimeout checks that the configured timeout survives the replacement of
+// the request's context.
+func TestTelegramTimeout(t *testing.T) {
+	s := newSink(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	text := "route: {receiver: r}\nreceivers: [{name: r, telegram_configs: [{api_url: '" + s.URL + "', bot_token: '1:hush', chat_id: 1, timeout: 50ms}]}]\n"
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	r := build(t, text, config.Options{})[0].Send(ctx, message())
+	if r.Err == nil || !r.Retryable || ctx.Err() != nil {
+		t.Errorf("result = %+v, context: %v; want a retryable error before the context ends", r, ctx.Err())
+	}
+}

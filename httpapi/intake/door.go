@@ -294,7 +294,7 @@ func (t *throttle) enter(size int) (leave func(), overloaded bool) {
 // AlertmanagerVersion is that of the Alertmanager whose API, configuration and
 // templates a node has: the one in go.mod. Clients choose by it how they speak, and
 // some speak to no older one.
-const AlertmanagerVersion = "0.34.2"
+const AlertmanagerVersion = "0.35.1"
 
 // Config is what the HTTP side needs of the active configuration. It is made
 // once per version, shared and immutable.

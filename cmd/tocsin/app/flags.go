@@ -54,7 +54,9 @@ func (s *Flags) registerData(fs set) {
 	fs.duration(&c.Dispatch.MaintenanceInterval, "dispatch.maintenance-interval", "Accepted and not used: an empty group is removed at once.")
 	fs.duration(&c.Dispatch.StartDelay, "dispatch.start-delay", "Minimum time after the start of the process before alerts are dispatched. Set it to Prometheus' --rules.alert.resend-delay.")
 	fs.text(&c.Features, "enable-feature", "Comma-separated features to enable. Valid options: "+features())
-	fs.Float64Var(&c.MemLimitRatio, "auto-gomemlimit.ratio", c.MemLimitRatio, "Share of the memory available to the process that Go may use, with the feature auto-gomemlimit. Greater than 0, at most 1.")
+	fs.toggle(&c.MemLimit, "auto-gomemlimit", "Set GOMEMLIMIT from the memory limit of the container or the machine.")
+	fs.Float64Var(&c.MemLimitRatio, "auto-gomemlimit.ratio", c.MemLimitRatio, "Share of the memory available to the process that Go may use, with --auto-gomemlimit. Greater than 0, at most 1.")
+	fs.duration(&c.MemLimitRefresh, "auto-gomemlimit.refresh-interval", "Interval at which --auto-gomemlimit detects the limit again. If zero, only at startup.")
 }
 
 func (s *Flags) registerWeb(fs set) {
@@ -72,6 +74,18 @@ func (s *Flags) registerWeb(fs set) {
 	fs.duration(&w.Timeout, "web.timeout", "Timeout of HTTP requests. If negative or zero, none.")
 	fs.toggle(&w.EnablePprof, "web.enable-pprof", "Serve Go's profiles under /debug/pprof/. Off by default, other than in Alertmanager.")
 	fs.Int64Var(&w.MaxBodyBytes, "web.max-body-bytes", w.MaxBodyBytes, "Maximum size of a request's body in bytes.")
+	for _, name := range connectFlags {
+		fs.String(name, "", "")
+		fs.Lookup(name).Hidden = true
+	}
+}
+
+// connectFlags configure Alertmanager's experimental Connect API, which Tocsin
+// does not serve. They are accepted so that existing command lines work.
+var connectFlags = []string{
+	"api.connect.unary-concurrency", "api.connect.stream-concurrency", "api.connect.unary-timeout",
+	"api.connect.stream-idle-timeout", "api.connect.stream-lifetime", "api.connect.read-max-bytes",
+	"api.connect.send-max-bytes", "api.connect.max-request-body-bytes",
 }
 
 func (s *Flags) registerCluster(fs set) {
@@ -118,12 +132,16 @@ func (s *Flags) Warnings() []string {
 type warning struct{ flag, instead string }
 
 func (s *Flags) meaningless() []warning {
-	return []warning{
+	all := []warning{
 		{"data.maintenance-interval", "has no effect: what is past its retention is removed every minute, so the flag can be removed"},
 		{"dispatch.maintenance-interval", "has no effect: an empty group is removed at once, so the flag can be removed"},
 		{"cluster.settle-timeout", "has no effect: a node waits until it is a member of the cluster and holds its state, so the flag can be removed"},
 		{"cluster.allow-insecure-public-advertise-address-discovery", "has no effect: name the public address with --cluster.advertise-address"},
 	}
+	for _, name := range connectFlags {
+		all = append(all, warning{name, "has no effect: Tocsin does not serve the Connect API, so the flag can be removed"})
+	}
+	return all
 }
 
 // Log is what --log.level and --log.format say.

@@ -61,6 +61,10 @@ func TestParse(t *testing.T) {
 			[]string{"--log.silences", "--no-log.silences", "--no-web.systemd-socket"},
 			func(*app.Settings) {},
 		},
+		"Alertmanager 0.35": {
+			[]string{"--auto-gomemlimit", "--auto-gomemlimit.refresh-interval=30s", "--api.connect.unary-timeout=5s"},
+			func(s *app.Settings) { s.MemLimit, s.MemLimitRefresh = true, 30*time.Second },
+		},
 		"days": {
 			[]string{"--data.retention=5d", "--dispatch.start-delay=1m30s"},
 			func(s *app.Settings) { s.Retention, s.Dispatch.StartDelay = 120*time.Hour, 90*time.Second },

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -30,9 +31,13 @@ type Settings struct {
 	MaintenanceInterval time.Duration
 	// Features are Alertmanager's feature names, separated by commas.
 	Features string
-	// MemLimitRatio is the share of the memory that the feature
-	// auto-gomemlimit lets Go use: above 0, at most 1.
+	// MemLimit sets GOMEMLIMIT from the memory of the container or the machine.
+	// The feature auto-gomemlimit does the same.
+	MemLimit bool
+	// MemLimitRatio is the share of that memory that Go may use: above 0, at most 1.
 	MemLimitRatio float64
+	// MemLimitRefresh is the interval at which the limit is detected again; 0 is never.
+	MemLimitRefresh time.Duration
 
 	Silences SilenceSettings
 	Alerts   AlertSettings
@@ -240,20 +245,24 @@ func UseFeatures(names string, logger *slog.Logger) (featurecontrol.Flagger, err
 	if err != nil {
 		return nil, fmt.Errorf("%w: --enable-feature=%s: %w", ErrSettings, names, err)
 	}
+	if features.EnableMutedAlertsInNflog() {
+		logger.Warn("Feature has no effect in Tocsin", "feature", featurecontrol.FeatureMutedAlertsInNflog)
+	}
 	compat.InitFromFlags(logger, features)
 	return features, nil
 }
 
-// limitMemory gives Go the share ratio of the memory that the container, or
-// else the machine, has. Where neither can be found out, the node runs without.
-func limitMemory(ratio float64, logger *slog.Logger) {
-	limit, err := memlimit.SetGoMemLimitWithOpts(
-		memlimit.WithRatio(ratio),
+// limitMemory sets GOMEMLIMIT to a share of the container's memory, or else the
+// machine's, and refreshes it until ctx ends. If neither is known, it sets no limit.
+func limitMemory(ctx context.Context, s Settings, logger *slog.Logger) {
+	limit, err := memlimit.Set(
+		memlimit.WithRatio(s.MemLimitRatio),
+		memlimit.WithRefreshInterval(ctx, s.MemLimitRefresh),
 		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)),
 	)
 	if err != nil {
 		logger.Warn("could not set GOMEMLIMIT: set it in the environment instead", "err", err)
 		return
 	}
-	logger.Info("GOMEMLIMIT is set", "limit", fmt.Sprintf("%d MiB", limit>>20), "ratio", ratio)
+	logger.Info("GOMEMLIMIT is set", "limit", fmt.Sprintf("%d MiB", limit>>20), "ratio", s.MemLimitRatio)
 }

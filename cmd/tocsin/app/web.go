@@ -227,8 +227,8 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 		return err
 	}
 	o.Features = features
-	if features.EnableAutoGOMEMLIMIT() {
-		limitMemory(o.Settings.MemLimitRatio, o.Logger)
+	if o.Settings.MemLimit || features.EnableAutoGOMEMLIMIT() {
+		limitMemory(ctx, o.Settings, o.Logger)
 	}
 	if o.Registerer != nil {
 		if err := registerBuildInfo(o.Registerer); err != nil {

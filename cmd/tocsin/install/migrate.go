@@ -67,7 +67,7 @@ func CheckMigration(f *Alertmanager) []Finding {
 		r.say(Todo, "reading", "", "%s", m)
 	}
 	if f.Version != "" {
-		r.say(Same, "version", "", "it is Alertmanager %s; its API v2, flags, configuration and templates are those of 0.34 here", f.Version)
+		r.say(Same, "version", "", "it is Alertmanager %s; its API v2, flags, configuration and templates are those of 0.35 here", f.Version)
 	}
 	r.flags(f)
 	r.config(f)

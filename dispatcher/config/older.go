@@ -1,0 +1,96 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"gopkg.in/yaml.v3"
+)
+
+// This file rewrites settings that Alertmanager accepted up to 0.34 and rejects
+// since 0.35, so that a working configuration keeps its meaning.
+
+// nameOutputs gives each unnamed output of event_recorder a number as its name.
+// It reports whether the document changed.
+func (d *document) nameOutputs() (changed bool) {
+	recorder := lookup(d.root, "event_recorder")
+	for _, key := range []string{"file_outputs", "webhook_outputs", "kafka_outputs", "stdout_outputs"} {
+		outputs := elements(lookup(recorder, key))
+		taken := make(map[string]bool)
+		for _, output := range outputs {
+			if name := lookup(output, "name"); name != nil {
+				taken[name.Value] = true
+			}
+		}
+		number := 1
+		for _, output := range outputs {
+			if output.Kind != yaml.MappingNode || lookup(output, "name") != nil {
+				continue
+			}
+			for taken[strconv.Itoa(number)] {
+				number++
+			}
+			setValue(output, d.standIn(output, "name"), textNode(output, strconv.Itoa(number)))
+			number++
+			changed = true
+		}
+	}
+	return changed
+}
+
+// clampMonths removes month numbers outside 1 to 12 from the time intervals, and
+// adds a warning for each. It reports whether the document changed.
+func (d *document) clampMonths() bool {
+	before := len(d.warnings)
+	for _, key := range []string{"time_intervals", "mute_time_intervals"} {
+		for _, named := range elements(lookup(d.root, key)) {
+			if intervals := lookup(named, "time_intervals"); len(elements(intervals)) > 0 {
+				intervals.Content = slices.DeleteFunc(intervals.Content, d.clampInterval)
+			}
+		}
+	}
+	return len(d.warnings) > before
+}
+
+// clampInterval clamps the months of one interval. It reports whether none is left:
+// such an interval never matches, whereas one without months matches all year.
+func (d *document) clampInterval(interval *yaml.Node) (never bool) {
+	months := lookup(interval, "months")
+	if len(elements(months)) == 0 {
+		return false
+	}
+	months.Content = slices.DeleteFunc(months.Content, func(n *yaml.Node) bool {
+		first, last, ok := monthRange(n.Value)
+		if !ok || first >= 1 && last <= 12 {
+			return false
+		}
+		d.warnings = append(d.warnings, d.problem(n, fmt.Sprintf(
+			"months: %q includes numbers outside 1 to 12, which never match and which Alertmanager 0.35 rejects; correct or remove them", n.Value)))
+		first, last = max(first, 1), min(last, 12)
+		*n = *textNode(n, fmt.Sprintf("%d:%d", first, last))
+		return first > last
+	})
+	return len(months.Content) == 0
+}
+
+// monthRange parses a month or an ascending range of months, given as names or numbers.
+func monthRange(text string) (first, last int, ok bool) {
+	from, to, isRange := strings.Cut(text, ":")
+	if !isRange {
+		to = from
+	}
+	first, okFirst := monthNumber(from)
+	last, okLast := monthNumber(to)
+	return first, last, okFirst && okLast && first <= last
+}
+
+func monthNumber(text string) (int, bool) {
+	if t, err := time.Parse("January", text); err == nil {
+		return int(t.Month()), true
+	}
+	n, err := strconv.Atoi(text)
+	return n, err == nil
+}
