@@ -85,7 +85,9 @@ type others struct{ n *Node }
 func (o others) Address(id model.NodeID) string { return o.n.Peers.Address(id) }
 
 // CanLead implements consensus.Others.
-func (o others) CanLead(id model.NodeID) bool { return o.n.CanLead(id) }
+func (o others) CanLead(id model.NodeID) bool {
+	return o.n.CanLead(id) && !o.n.divergence.Load().IsOutvoted(id)
+}
 
 func (n *Node) openOffline() (err error) {
 	opts := offline.Options{

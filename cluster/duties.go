@@ -44,6 +44,7 @@ func (ms *membership) lead(t *consensus.Term) {
 		{every: promoteInterval, do: l.promoteNext},
 		{every: versionsInterval, do: l.raiseVersion},
 		{every: balanceInterval, do: l.balance, after: balanceDelay},
+		{every: balanceInterval, do: l.resignIfOutvoted},
 		{every: cleanupInterval, do: l.cleanUp, after: cleanupInterval},
 	}
 	for clock.Sleep(t.Context(), promoteInterval) {
@@ -197,7 +198,7 @@ const (
 // balance transfers leadership to a voter that reaches more voters than this node, if there is one.
 func (l *duties) balance(ctx context.Context) {
 	better := l.peers.BetterPlaced()
-	if better == "" {
+	if better == "" || l.divergence.Load().IsOutvoted(better) {
 		l.better = time.Time{}
 		return
 	}

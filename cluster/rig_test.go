@@ -330,8 +330,8 @@ func (n *node) claim(k model.DeliveryKey, t model.Token) (model.Grant, error) {
 	})
 }
 
-// sameState checks that all nodes come to the same state (I5).
-func (r *rig) sameState(nodes ...*node) {
+// sameIndex waits until all nodes have applied the same entries.
+func (r *rig) sameIndex(nodes ...*node) {
 	r.Helper()
 	r.until(10*time.Second, "equal index", func() bool {
 		for _, n := range nodes[1:] {
@@ -341,8 +341,14 @@ func (r *rig) sameState(nodes ...*node) {
 		}
 		return true
 	})
+}
+
+// sameState checks that all nodes come to the same state (I5).
+func (r *rig) sameState(nodes ...*node) {
+	r.Helper()
+	r.sameIndex(nodes...)
 	for _, n := range nodes[1:] {
-		if a, b := nodes[0].machine.View(), n.machine.View(); a.Index() == b.Index() && a.StateHash() != b.StateHash() {
+		if a, b := nodes[0].machine.View(), n.machine.View(); a.Index() == b.Index() && a.Checksum() != b.Checksum() {
 			r.Errorf("nodes %d and %d differ at index %d (I5)", nodes[0].i, n.i, a.Index())
 		}
 	}

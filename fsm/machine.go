@@ -44,7 +44,8 @@ type Machine struct {
 	metrics *metrics
 	watch   watch
 
-	view atomic.Pointer[View]
+	view      atomic.Pointer[View]
+	checksums checksumRing
 
 	// apply is held to change the state. It comes before the locks of the
 	// store and of watch.
@@ -74,6 +75,7 @@ func Open(o Options) (*Machine, error) {
 		return nil, fmt.Errorf("open the state machine: %w", err)
 	}
 	m.view.Store(v)
+	m.checksums.reset(v)
 	m.watch.open()
 	if m.metrics, err = newMetrics(m, o.Registerer); err != nil {
 		return nil, fmt.Errorf("open the state machine: %w", err)
@@ -120,8 +122,9 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	var results [][]command.Result
 	var change Change
 	v := before.clone()
+	s := &stage{v: v}
 	err = m.state.Update(func(tx *store.Tx) (err error) {
-		s := &stage{v: v, tx: tx}
+		s.tx = tx
 		results = applyAll(s, entries)
 		change, err = s.finish()
 		return err
@@ -132,6 +135,7 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 	if change.Config || change.Nodes || change.Records || v.cluster != before.cluster {
 		err = m.Sync()
 	}
+	m.checksums.add(s.checksums)
 	m.publish(v, change)
 	done(entries, results)
 	return results, err
@@ -139,12 +143,15 @@ func (m *Machine) ApplyBatch(batch []LogEntry) ([][]command.Result, error) {
 
 func applyAll(s *stage, entries []decoded) [][]command.Result {
 	results := make([][]command.Result, len(entries))
+	sumBefore := s.v.contentSum
 	for i := range entries {
 		if entries[i].Index <= s.v.index {
 			results[i] = entries[i].skipped()
-		} else {
-			results[i] = s.applyEntry(&entries[i])
+			continue
 		}
+		results[i] = s.applyEntry(&entries[i])
+		s.v.contentSum = sumBefore + s.tx.ChecksumDelta()
+		s.checksums = append(s.checksums, checksumOf(s.v))
 	}
 	return results
 }
@@ -263,6 +270,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+	m.checksums.reset(v)
 	m.publish(v, everything(m.view.Load(), v))
 	m.metrics.restored()
 	m.logger.Info("state restored from a snapshot", "index", v.index, "cluster", string(v.cluster))

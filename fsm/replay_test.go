@@ -134,7 +134,14 @@ func TestSameLogSameState(t *testing.T) {
 			// After a restart the log comes again from somewhere before.
 			from := max(0, at-rapid.IntRange(0, 5).Draw(rt, "replayed"))
 			at = min(len(first.log), at+rapid.IntRange(1, 12).Draw(rt, "batch"))
+			before := second.View().Index()
 			second.apply(first.log[from:at]...)
+			for _, e := range first.log[from:at] {
+				want, _ := first.ChecksumAt(e.Index)
+				if got, ok := second.ChecksumAt(e.Index); e.Index >= before && (!ok || got != want) {
+					rt.Fatalf("checksum at %d: %x, %v; want %x", e.Index, got, ok, want)
+				}
+			}
 			switch rapid.IntRange(0, 4).Draw(rt, "then") {
 			case 0:
 				second.close()
@@ -174,7 +181,7 @@ func TestSameLogSameState(t *testing.T) {
 func sameViews(t *rapid.T, a, b *fsm.View) {
 	t.Helper()
 	text := func(v *fsm.View) string {
-		s := fmt.Sprint(v.Index(), v.Term(), v.StateHash(), v.Cluster(), v.MinVersion(), v.SilenceRev(), v.ClaimCount(), v.AuditCount())
+		s := fmt.Sprint(v.Index(), v.Term(), v.StateHash(), v.Checksum(), v.Cluster(), v.MinVersion(), v.SilenceRev(), v.ClaimCount(), v.AuditCount())
 		for e := range v.Entries() {
 			s += fmt.Sprintf("\n%x", wire.Encode(e))
 		}

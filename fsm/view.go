@@ -41,6 +41,7 @@ import (
 type View struct {
 	index, term uint64
 	hash        uint64
+	contentSum  uint64 // store.Tx.Checksum
 	cluster     model.ClusterID
 	minVersion  uint32
 	silenceRev  uint64

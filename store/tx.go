@@ -49,6 +49,8 @@ type Tx struct {
 	file     *bbolt.Tx // only reads
 	unsynced *btree.BTreeG[*change]
 	writable bool
+
+	checksumDelta uint64
 }
 
 func (t *Tx) put(b bucket, key, value []byte) error {
@@ -67,6 +69,7 @@ func (t *Tx) set(c *change) error {
 	if !t.writable {
 		return fmt.Errorf("write to %s: the transaction is read-only", c.bucket.name())
 	}
+	t.checksumDelta += hashRecord(c.bucket, c.key, c.value) - hashRecord(c.bucket, c.key, t.get(c.bucket, c.key))
 	t.unsynced.Set(c)
 	return nil
 }

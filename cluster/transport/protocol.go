@@ -126,6 +126,7 @@ const (
 	KindExamine                       // how a node and its machine are
 	KindChangeMember                  // a member to change, for the leader
 	KindWho                           // who a node is, from one without a cluster
+	KindChecksum                      // the checksum of a node's state at a log index
 )
 
 // Refuse is the refusal of a question that is not to be asked again.

@@ -99,6 +99,8 @@ type ClusterStatus struct {
 	Generation *Generation `json:"line,omitempty"`
 	// SplitClusterNodes have this cluster's ID, and belong to a second cluster.
 	SplitClusterNodes []SplitClusterNode `json:"split_cluster_nodes,omitempty"`
+	// Divergence is nil unless this node has found members with different states.
+	Divergence *Divergence `json:"divergence,omitempty"`
 }
 
 // LeaderName is the leader's name, "" if none is known.

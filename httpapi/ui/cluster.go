@@ -49,14 +49,20 @@ func healthOf(s *model.Status) health {
 	if n := noticeOf(s, up, all, down); n.Lead != "" {
 		h.State, h.Notices = "degraded", []notice{n}
 	}
+	if d := s.Cluster.Divergence; d != nil {
+		h.State, h.Notices = "degraded", append(h.Notices, notice{"crit", sentence(d.Problem), sentence(d.Repair)})
+	}
 	if s.Node.Paused != "" {
 		h.State, h.Notices = "degraded", append(h.Notices, notice{Kind: "crit", Lead: s.Node.Paused})
 	}
 	for _, w := range s.Node.Warnings {
-		h.Notices = append(h.Notices, notice{Kind: "warn", Text: strings.ToUpper(w[:1]) + w[1:] + "."})
+		h.Notices = append(h.Notices, notice{Kind: "warn", Text: sentence(w)})
 	}
 	return h
 }
+
+// sentence capitalises text, which must not be empty, and adds a full stop.
+func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
 // noticeOf is the worst that is wrong with the cluster.
 func noticeOf(s *model.Status, up, all int, down []string) notice {
@@ -98,6 +104,7 @@ type clusterBody struct {
 type nodeRow struct {
 	Name, State string
 	Self, Down  bool
+	Diverged    bool
 	Since       time.Time
 	Facts       [][2]string
 }
@@ -110,6 +117,9 @@ func (p *Pages) getCluster(c echo.Context) error {
 	for i := range st.Peers {
 		peer := &st.Peers[i]
 		n := nodeOf(peer)
+		if st.Cluster.Divergence.Includes(peer.ID) && !n.Down {
+			n.State, n.Diverged = "Up, but its state differs", true
+		}
 		b.Nodes = append(b.Nodes, n)
 		switch {
 		case !peer.Voter:

@@ -31,6 +31,9 @@ func TestHealth(t *testing.T) {
 		}},
 		{"3 of 3 nodes up", "The disk of this node failed. full", func(s *model.Status) { s.Node.Storage = "full" }},
 		{"3 of 3 nodes up", "am9 belongs to the other one", func(s *model.Status) { s.Cluster.SplitClusterNodes = []model.SplitClusterNode{{Name: "am9"}} }},
+		{"3 of 3 nodes up", "The state of c differs. Stop c.", func(s *model.Status) {
+			s.Cluster.Divergence = &model.Divergence{Problem: "the state of c differs", Repair: "stop c"}
+		}},
 		{"3 of 3 nodes up", "<team>", func(s *model.Status) { s.Node.Warnings = []string{"nothing gets through to <team>"} }},
 		{"Single node", "", func(s *model.Status) { s.Peers = s.Peers[:1] }},
 	} {

@@ -202,7 +202,7 @@ func (e examiner) standing() *doctor.Facts {
 		ID: string(s.Node.ID), Name: s.Node.Name, Version: Version(), Time: e.opts.Now(), Started: e.opts.Started,
 		State: s.Node.State, Waiting: s.Node.Waiting, Next: s.Node.Next, Clustered: s.Cluster.Enabled,
 		Storage: s.Node.Storage, Newcomers: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes,
-		AbsentPeers: s.AbsentPeers, SplitClusterNodes: s.Cluster.SplitClusterNodes,
+		AbsentPeers: s.AbsentPeers, SplitClusterNodes: s.Cluster.SplitClusterNodes, Divergence: s.Cluster.Divergence,
 		Quorum: s.Cluster.Quorum.Held, Voters: s.Cluster.Quorum.Voters, Reachable: s.Cluster.Quorum.Reachable,
 		Applied: s.Node.Applied, ConfigRev: s.Node.ConfigRev,
 	}

@@ -67,6 +67,10 @@ func statusText(st *model.Status, verbose bool) string {
 		line("WRONG", "%s", finding)
 		line("Next", "%s", fix)
 	}
+	if d := st.Cluster.Divergence; d != nil {
+		line("DIVERGED", "%s", d.Problem)
+		line("Next", "%s", d.Repair)
+	}
 	if !st.Node.DegradedSince.IsZero() && st.Node.NoCluster == "" {
 		line("Degraded", "since %s: notifications are delayed by up to 20 s and may be duplicated", when(st.Node.DegradedSince))
 	}

@@ -96,6 +96,7 @@ func Diagnose(answers []Answer) []Check {
 	checkSplitCluster(&f, nodes)
 	ports(&f, nodes, stuck)
 	versions(&f, nodes)
+	checkDivergence(&f, nodes)
 	lag(&f, nodes)
 	localFiles(&f, nodes)
 	receivers(&f, nodes)

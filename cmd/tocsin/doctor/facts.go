@@ -51,6 +51,8 @@ type Facts struct {
 
 	// SplitClusterNodes are the nodes of a second cluster with the same ID.
 	SplitClusterNodes []model.SplitClusterNode `json:"split_cluster_nodes,omitempty"`
+	// Divergence is nil unless the node has found members with different states.
+	Divergence *model.Divergence `json:"divergence,omitempty"`
 
 	Peers []Reach `json:"peers,omitempty"`
 	// AbsentPeers say what is wrong with each --cluster.peer that no node was found at.

@@ -74,8 +74,6 @@ type prometheus struct{ *testkit.Client }
 // the Alertmanagers at the given addresses.
 func startPrometheus(t testing.TB, listen string, e *exporter, targets []string) *prometheus {
 	t.Helper()
-	prog := testkit.NeedTool(t, "prometheus")
-	dir := t.TempDir()
 	cfg := fmt.Sprintf(`global: { scrape_interval: 1s, evaluation_interval: 1s, external_labels: { site: e2e } }
 alerting:
   alertmanagers:
@@ -85,16 +83,7 @@ scrape_configs:
 - job_name: e2e
   static_configs: [{ targets: ["%s"] }]
 `, `"`+strings.Join(targets, `","`)+`"`, e.addr)
-	for file, text := range map[string]string{"prometheus.yml": cfg, "rules.yml": rules} {
-		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	testkit.Start(t, testkit.Spec{Name: "prometheus", Dir: dir, Quiet: true, Argv: []string{
-		prog, "--config.file=prometheus.yml", "--storage.tsdb.path=data",
-		"--rules.alert.resend-delay=1s", "--web.listen-address=" + listen,
-	}})
-	p := &prometheus{testkit.NewClient("http://" + listen)}
+	p := launchPrometheus(t, listen, cfg, rules)
 	ok := testkit.Eventually(40*time.Second, 200*time.Millisecond, func() bool {
 		var got struct {
 			Data struct {
@@ -108,6 +97,23 @@ scrape_configs:
 		t.Fatal("prometheus does not know its alertmanagers after 40 s")
 	}
 	return p
+}
+
+// launchPrometheus starts a Prometheus with a configuration and its rules.yml. It does not wait for it.
+func launchPrometheus(t testing.TB, listen, cfg, rules string) *prometheus {
+	t.Helper()
+	prog := testkit.NeedTool(t, "prometheus")
+	dir := t.TempDir()
+	for file, text := range map[string]string{"prometheus.yml": cfg, "rules.yml": rules} {
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testkit.Start(t, testkit.Spec{Name: "prometheus", Dir: dir, Quiet: true, Argv: []string{
+		prog, "--config.file=prometheus.yml", "--storage.tsdb.path=data",
+		"--rules.alert.resend-delay=1s", "--web.listen-address=" + listen,
+	}})
+	return &prometheus{testkit.NewClient("http://" + listen)}
 }
 
 // firing are the alerts that it holds for firing: when each began, by alertname

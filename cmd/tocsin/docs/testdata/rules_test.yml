@@ -198,6 +198,23 @@ tests:
     - { labels: '{alertname="TocsinStorageFailed",instance="b"}', value: 1 }
     - { labels: '{alertname="TocsinAlertsNotSaved",instance="b"}', value: 1 }
 
+- name: a node's state differs, also after a restart, until the node is repaired
+  interval: 1m
+  input_series:
+  - { series: 'tocsin_state_differs{job="tocsin",instance="a"}', values: '0x30' }
+  - { series: 'tocsin_state_differs{job="tocsin",instance="b"}', values: '0x4 1x4 0 1x4 0x14' }
+  promql_expr_test:
+  - { eval_time: 4m, expr: 'ALERTS', exp_samples: [] }
+  - eval_time: 5m
+    expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    exp_samples:
+    - { labels: '{alertname="TocsinStateDiffers",instance="b"}', value: 1 }
+  - eval_time: 10m
+    expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    exp_samples:
+    - { labels: '{alertname="TocsinStateDiffers",instance="b"}', value: 1 }
+  - { eval_time: 18m, expr: 'ALERTS', exp_samples: [] }
+
 - name: a Prometheus without a token
   interval: 1m
   input_series:

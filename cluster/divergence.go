@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"tocsin/cluster/clock"
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/transport"
+	"tocsin/fsm/model"
+)
+
+// Raft compares logs, not states, so it would never notice a violation of I5. Every member therefore
+// asks all others for the checksum that their state had at its own applied index. The leader has no
+// special role: its state may be the wrong one, and each node needs the result for its own status.
+const (
+	compareInterval = 10 * time.Second
+	// compareTimeout limits one comparison, including the wait for members that lag.
+	compareTimeout = 10 * time.Second
+)
+
+// checksumRequest is the body of transport.KindChecksum. The response is a model.ComparedNode.
+type checksumRequest struct {
+	// Node is the member that is meant. Another node may have taken over its address.
+	Node  model.NodeID `json:"node"`
+	Index uint64       `json:"index"`
+}
+
+// runComparisons compares the members' states until ctx ends.
+func (n *Node) runComparisons(ctx context.Context) {
+	select {
+	case <-n.ready:
+	case <-ctx.Done():
+		return
+	}
+	for {
+		n.compareStates(ctx)
+		if !clock.Sleep(ctx, compareInterval) {
+			return
+		}
+	}
+}
+
+// compareStates compares this node's state with those of the other members, and updates n.divergence.
+func (n *Node) compareStates(ctx context.Context) {
+	cfg, _ := n.Configuration()
+	if !cfg.Has(n.self) {
+		return
+	}
+	view := n.opts.Machine.View()
+	compared := append(n.fetchChecksums(ctx, cfg, view.Index()), n.comparedNode(view.Checksum()))
+	slices.SortFunc(compared, func(a, b model.ComparedNode) int { return cmp.Compare(a.ID, b.ID) })
+	last, found := n.divergence.Load(), model.FindDivergence(view.Index(), compared, len(cfg.Servers))
+	if found == nil && !isResolved(last, compared, cfg) {
+		return
+	}
+	n.divergence.Store(found)
+	switch {
+	case found != nil && (last == nil || last.Problem != found.Problem):
+		n.log.Error("Node states differ", "index", found.Index, "problem", found.Problem, "repair", found.Repair)
+	case found == nil && last != nil:
+		n.log.Info("Node states are equal again", "index", view.Index())
+	}
+}
+
+// isResolved reports whether equal checksums end the divergence d, which may be nil. They do not
+// while a node of d is a member and was not compared with another: stopping a node does not repair it.
+func isResolved(d *model.Divergence, equal []model.ComparedNode, cfg consensus.Configuration) bool {
+	for _, s := range cfg.Servers {
+		responded := slices.ContainsFunc(equal, func(c model.ComparedNode) bool { return c.ID == s.ID })
+		if !responded && (d.Includes(s.ID) || len(equal) == 1) {
+			return false
+		}
+	}
+	return true
+}
+
+// fetchChecksums returns the other members' checksums at index. It leaves out members that do not
+// respond in time, no longer have that checksum, or run a version without this request.
+func (n *Node) fetchChecksums(ctx context.Context, cfg consensus.Configuration, index uint64) []model.ComparedNode {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	responses := make([]model.ComparedNode, len(cfg.Servers))
+	var wg sync.WaitGroup
+	for i, s := range cfg.Servers {
+		if s.ID == n.self {
+			continue
+		}
+		wg.Go(func() {
+			var err error
+			if responses[i], err = n.fetchChecksum(ctx, s.ID, index); err != nil {
+				n.log.Debug("Failed to fetch state checksum", "node", s.ID, "index", index, "err", err)
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(responses, func(c model.ComparedNode) bool { return c.ID == "" })
+}
+
+func (n *Node) fetchChecksum(ctx context.Context, id model.NodeID, index uint64) (model.ComparedNode, error) {
+	body, err := json.Marshal(checksumRequest{Node: id, Index: index})
+	if err != nil {
+		return model.ComparedNode{}, err
+	}
+	if body, err = n.client.Call(ctx, n.Raft.Address(id), transport.KindChecksum, body); err != nil {
+		return model.ComparedNode{}, err
+	}
+	var c model.ComparedNode
+	if err := json.Unmarshal(body, &c); err != nil {
+		return model.ComparedNode{}, err
+	}
+	return c, nil
+}
+
+// answerChecksum handles a checksumRequest. It waits until this node has applied the index.
+func (n *Node) answerChecksum(ctx context.Context, body []byte) ([]byte, error) {
+	var req checksumRequest
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, transport.Refuse("malformed checksum request: %v", err)
+	}
+	if req.Node != n.self {
+		return nil, transport.Refuse("this is node %s, not %s", n.self, req.Node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	if err := n.opts.Machine.WaitApplied(ctx, req.Index); err != nil {
+		return nil, err
+	}
+	sum, ok := n.opts.Machine.ChecksumAt(req.Index)
+	if !ok {
+		return nil, transport.Refuse("no checksum is kept for index %d", req.Index)
+	}
+	return json.Marshal(n.comparedNode(sum))
+}
+
+func (n *Node) comparedNode(checksum uint64) model.ComparedNode {
+	return model.ComparedNode{ID: n.self, Name: n.opts.Name, Checksum: fmt.Sprintf("%016x", checksum)}
+}
+
+// resignIfOutvoted transfers leadership if this node's state differs from the majority's. A leader's
+// state decides the results of writes, and reaches other nodes in snapshots.
+func (l *duties) resignIfOutvoted(ctx context.Context) {
+	if !l.divergence.Load().IsOutvoted(l.self) || !l.mayBalance() {
+		return
+	}
+	l.log.Warn("Transferring leadership because this node's state differs from the majority's")
+	ctx, cancel := context.WithTimeout(ctx, balanceTime)
+	defer cancel()
+	if err := l.Transfer(ctx, ""); err != nil && l.Context().Err() == nil {
+		l.log.Warn("Failed to transfer leadership", "err", err)
+	}
+}

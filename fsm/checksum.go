@@ -1,0 +1,58 @@
+package fsm
+
+import (
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"tocsin/fsm/wire"
+)
+
+// Checksum returns a hash of the whole state at Index, for comparison with other nodes (I5). It
+// covers StateHash, which is stored and only describes the changes that were applied, and every
+// record as it was read from the state file or written since.
+func (v *View) Checksum() uint64 {
+	meta := v.meta()
+	return xxhash.Sum64(wire.Encode(&meta)) + v.contentSum
+}
+
+// ChecksumAt returns the View.Checksum that the state had after the log entry at index. ok is false
+// unless that entry is among the last 1,024, and the machine has applied it or was opened or
+// restored at it.
+func (m *Machine) ChecksumAt(index uint64) (sum uint64, ok bool) { return m.checksums.get(index) }
+
+// checksum is the View.Checksum at one index.
+type checksum struct{ index, sum uint64 }
+
+func checksumOf(v *View) checksum { return checksum{v.index, v.Checksum()} }
+
+// checksumRing holds the checksums of the newest log entries. It is safe for concurrent use.
+type checksumRing struct {
+	mu    sync.Mutex
+	slots [checksumsKept]checksum // by index modulo the length; guarded by mu
+}
+
+const checksumsKept = 1024
+
+func (r *checksumRing) add(sums []checksum) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range sums {
+		r.slots[c.index%checksumsKept] = c
+	}
+}
+
+// reset forgets all checksums but that of v.
+func (r *checksumRing) reset(v *View) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.slots[:])
+	r.slots[v.index%checksumsKept] = checksumOf(v)
+}
+
+func (r *checksumRing) get(index uint64) (sum uint64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.slots[index%checksumsKept]
+	return c.sum, index > 0 && c.index == index
+}

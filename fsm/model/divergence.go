@@ -1,0 +1,66 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Divergence reports members whose states differ at the same log index.
+type Divergence struct {
+	// Index is the log index at which the states were compared.
+	Index uint64 `json:"index"`
+	// Majority is true if most members have the same state; Nodes are then the members with another
+	// state. Otherwise it is not known which state is right, and Nodes are all that were compared.
+	Majority bool           `json:"majority"`
+	Nodes    []ComparedNode `json:"nodes"`
+	// Problem and Repair describe the divergence and its repair for people. They have no full stop.
+	Problem string `json:"problem"`
+	Repair  string `json:"repair"`
+}
+
+// ComparedNode is a member with the checksum of its state, in 16 hexadecimal digits.
+type ComparedNode struct {
+	ID       NodeID `json:"id"`
+	Name     string `json:"name"`
+	Checksum string `json:"checksum"`
+}
+
+// FindDivergence compares the checksums that some of a cluster's members had at one log index.
+// members is the number of all members. It returns nil if the checksums are equal.
+func FindDivergence(index uint64, compared []ComparedNode, members int) *Divergence {
+	counts := make(map[string]int)
+	for _, n := range compared {
+		counts[n.Checksum]++
+	}
+	if len(counts) < 2 {
+		return nil
+	}
+	d := &Divergence{Index: index}
+	var names []string
+	for _, n := range compared {
+		if counts[n.Checksum] > members/2 {
+			d.Majority = true
+		} else {
+			d.Nodes, names = append(d.Nodes, n), append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	list := strings.Join(names, ", ")
+	if d.Majority {
+		d.Problem = fmt.Sprintf("the state of %s differs from the majority's: silences, configuration or the notification log may be wrong there", list)
+		d.Repair = fmt.Sprintf("stop %s, run `tocsin raft recover --rejoin --storage.path DIR` there, and restart with `--cluster.peer`; see `tocsin help divergence`", list)
+	} else {
+		d.Problem = fmt.Sprintf("the states of %s differ, and no majority agrees, so it is not known which is right", list)
+		d.Repair = "start all members that are down; if there is still no majority, choose the state to keep as `tocsin help divergence` describes"
+	}
+	return d
+}
+
+// Includes reports whether a node is among d.Nodes. d may be nil.
+func (d *Divergence) Includes(id NodeID) bool {
+	return d != nil && slices.ContainsFunc(d.Nodes, func(n ComparedNode) bool { return n.ID == id })
+}
+
+// IsOutvoted reports whether a node's state differs from that of a majority. d may be nil.
+func (d *Divergence) IsOutvoted(id NodeID) bool { return d.Includes(id) && d.Majority }
