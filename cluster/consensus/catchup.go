@@ -1,0 +1,108 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"tocsin/cluster/transport"
+)
+
+// CatchUp waits until this node's state includes every write that any node
+// acknowledged before the call, so that a local read after it is linearizable.
+// It costs one log entry. If ctx has no deadline, it waits for Timing.Hold.
+// The error is a *NoQuorumError.
+func (r *Raft) CatchUp(ctx context.Context) error {
+	ctx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	for try := 0; ; try++ {
+		index, err := r.readIndex(ctx)
+		if err == nil {
+			err = r.opts.Machine.WaitApplied(ctx, index)
+		}
+		if err == nil {
+			return nil
+		}
+		if !r.waitRetry(ctx, try, false) {
+			return r.NoQuorum(err)
+		}
+	}
+}
+
+// readIndex returns an index that covers all acknowledged writes. It gives up on a
+// silent leader after the time in which a successor is normally elected.
+func (r *Raft) readIndex(ctx context.Context) (uint64, error) {
+	if t := r.term.Load(); t != nil {
+		return t.readIndex(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*r.opts.Timing.Election)
+	defer cancel()
+	return r.askIndex(ctx, transport.KindReadIndex)
+}
+
+// readIndex proves that this node still leads, and returns its applied index.
+//
+// The proof is a committed entry. Raft's VerifyLeader is cheaper but proves less: it
+// counts non-voters, and responses to heartbeats that were sent before the call.
+func (t *Term) readIndex(ctx context.Context) (uint64, error) {
+	if err := t.e.barrier(ctx); err != nil {
+		return 0, err
+	}
+	return t.r.opts.Machine.View().Index(), nil
+}
+
+// barrier commits an empty entry and waits until all entries before it are applied.
+func (e *engine) barrier(ctx context.Context) error {
+	return e.await(ctx, func() raft.Future { return e.raft.Barrier(enqueueTime) })
+}
+
+// InStep reports whether this node's state includes all that the leader had applied a
+// moment ago. It writes nothing and takes at most a second, so it can be polled. A deposed
+// leader may answer, so use CatchUp before a decision that depends on the state.
+func (r *Raft) InStep(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if !r.Leads() {
+		index, err := r.askIndex(ctx, transport.KindIndex)
+		if err != nil || r.opts.Machine.WaitApplied(ctx, index) != nil {
+			return false
+		}
+	}
+	return r.opts.Machine.View().Cluster() != ""
+}
+
+func (r *Raft) askIndex(ctx context.Context, kind uint8) (uint64, error) {
+	b, err := r.askLeader(ctx, kind, nil)
+	if err != nil {
+		return 0, err
+	}
+	index, n := binary.Uvarint(b)
+	if n <= 0 {
+		return 0, errors.New("malformed response from the leader")
+	}
+	return index, nil
+}
+
+// answerIndex answers transport.KindIndex.
+func (r *Raft) answerIndex() ([]byte, error) {
+	if !r.Leads() {
+		return nil, r.NotLeader()
+	}
+	return binary.AppendUvarint(nil, r.opts.Machine.View().Index()), nil
+}
+
+// answerReadIndex answers transport.KindReadIndex.
+func (r *Raft) answerReadIndex(ctx context.Context) ([]byte, error) {
+	t := r.term.Load()
+	if t == nil {
+		return nil, r.NotLeader()
+	}
+	index, err := t.readIndex(ctx)
+	if err != nil {
+		return nil, verdictOf(err)
+	}
+	return binary.AppendUvarint(nil, index), nil
+}

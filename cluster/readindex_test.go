@@ -1,0 +1,79 @@
+package cluster_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cluster"
+)
+
+// A deposed leader still reaches a non-voter, and its lease has not run out. Neither node may
+// claim to be up to date (I14).
+func TestCatchUpWithADeposedLeader(t *testing.T) {
+	bubble(t, func(r *rig) {
+		longLease := func(o *cluster.Options) {
+			o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = time.Minute, time.Minute, time.Minute
+		}
+		old := r.start(1, peers(1, 2, 3), expect(3), longLease)
+		rest := []*node{r.start(2, peers(1, 2, 3), expect(3)), r.start(3, peers(1, 2, 3), expect(3))}
+		time.Sleep(20 * time.Second)
+		learner := r.start(4, peers(1, 2, 3))
+		defer stopAll(old, rest[0], rest[1], learner)
+		r.until(time.Minute, "the fourth node joins", learner.isReady)
+		if _, err := old.ChangeMember(r.Context(), cluster.MemberChange{Op: cluster.OpDemote, Node: learner.ID()}); err != nil {
+			r.Fatal(err)
+		}
+		if err := old.TransferLeadership(r.Context(), old.ID()); err != nil {
+			r.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		if err := learner.CatchUp(r.Context()); err != nil {
+			r.Fatal(err)
+		}
+
+		r.net.Split([]string{ip(1), ip(4)}, []string{ip(2), ip(3)})
+		r.until(20*time.Second, "a successor", func() bool { return leaderOf(rest...) != nil })
+		leaderOf(rest...).put("acknowledged")
+		if leaderOf(old) == nil {
+			r.Fatal("the old leader has stepped down already")
+		}
+		for _, n := range []*node{old, learner} {
+			if err := n.CatchUp(r.Context()); err == nil {
+				r.Errorf("node %d has caught up; has the write: %v", n.i, n.has("acknowledged"))
+			}
+		}
+	})
+}
+
+// The target of a transfer stops responding after it has shown that it has all entries. Raft
+// rejects writes until its request times out after ten seconds (hashicorp/raft issue 696).
+func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
+	bubble(t, func(r *rig) {
+		nodes := r.trio()
+		defer stopAll(nodes...)
+		time.Sleep(5 * time.Second)
+		leader := leaderOf(nodes...)
+		to, other := others(nodes, leader)[0], others(nodes, leader)[1]
+		const delay = 50 * time.Millisecond
+		r.net.Delay(ip(leader.i), ip(to.i), delay)
+		time.Sleep(5 * time.Second)
+
+		start := time.Now()
+		time.AfterFunc(5*delay/2, func() { r.net.Split([]string{ip(leader.i)}, []string{ip(to.i)}) })
+		ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
+		defer cancel()
+		if err := leader.TransferLeadership(ctx, to.ID()); err == nil {
+			r.Fatal("the transfer succeeded")
+		}
+		ctx, cancel = context.WithTimeout(r.Context(), time.Minute)
+		defer cancel()
+		if _, err := other.Propose(ctx, silence("afterwards")); err != nil || time.Since(start) > 9*time.Second {
+			r.Errorf("writes resumed after %v: %v", time.Since(start), err)
+		}
+		if !strings.Contains(r.log(leader.i), "Leadership transfer is stuck") {
+			r.Error("the transfer was not stuck")
+		}
+	})
+}
