@@ -3,7 +3,7 @@
 //
 // All servers run on loopback addresses of this machine and share its processors with the load.
 // CPU seconds are those of the servers alone. The programs take turns, and a table has the
-// medians. The bounds in milliseconds are of one quiet machine: elsewhere, read the ratios.
+// medians. The goals are ratios to Alertmanager in the same run, and bench fails if one is missed.
 // bench ends by itself and stops what it started.
 package main
 
@@ -33,6 +33,10 @@ type plan struct {
 	rows    []string
 	repeats int
 	long    time.Duration
+	// goals is set if other is Alertmanager, to which the goals refer.
+	goals bool
+	// missed lists the rows that missed their goal.
+	missed []string
 }
 
 func main() {
@@ -57,16 +61,19 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	if p.long > 0 {
 		return long(ctx, p.setup, p.long, out)
 	}
-	t := newTable(out, "work", p.other.Name, p.program.Name, "ratio", "must", "reached")
+	t := newTable(out, "work", p.other.Name, p.program.Name, "ratio", "goal", "reached")
 	for _, m := range measurements {
 		if err == nil && slices.Contains(p.rows, m.name) {
 			err = p.compare(ctx, m, t, log)
 		}
 	}
-	if err := errors.Join(err, t.Flush()); err != nil || !slices.Contains(p.rows, "growth") {
-		return err
+	if err = errors.Join(err, t.Flush()); err == nil && slices.Contains(p.rows, "growth") {
+		err = growth(ctx, p.setup, out)
 	}
-	return growth(ctx, p.setup, out)
+	if err == nil && len(p.missed) > 0 {
+		err = fmt.Errorf("goals missed: %s", strings.Join(p.missed, "; "))
+	}
+	return err
 }
 
 // compare measures the programs in turns, and adds the rows to t.
@@ -89,7 +96,14 @@ func (p *plan) compare(ctx context.Context, m measurement, t table, log io.Write
 		}
 	}
 	for i, r := range m.rows {
-		t.line(r.cells(values[i][0], values[i][1])...)
+		if !p.goals {
+			r.goal = 0
+		}
+		cells, missed := r.cells(values[i][0], values[i][1])
+		t.line(cells...)
+		if missed {
+			p.missed = append(p.missed, m.name+": "+r.title)
+		}
 	}
 	return nil
 }
@@ -115,7 +129,7 @@ func parse(args []string, log io.Writer) (plan, error) {
 		return p, err
 	}
 	p.program, p.other, p.rows = server.Tocsin(*bin), server.Alertmanager(*am), strings.Split(*rows, ",")
-	if *base != "" {
+	if p.goals = *base == ""; !p.goals {
 		p.other = server.Tocsin(*base)
 		p.other.Name = "base"
 	}

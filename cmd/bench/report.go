@@ -31,20 +31,22 @@ func (t table) line(cells ...any) {
 	fmt.Fprintln(t, "|")
 }
 
-// cells returns the row with the medians of Tocsin's values and the other program's, which may be none.
-func (r row) cells(ours, theirs []float64) []any {
-	var other, ratio, must, reached any = "–", "–", "", ""
+// cells returns the row with the medians of Tocsin's values and of the other program's,
+// which may be absent, and reports whether the ratio misses the goal.
+func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
+	var other, ratio, goal, reached any = "–", "–", "", ""
 	value := middle(ours)
 	if len(theirs) > 0 {
-		if other = middle(theirs); middle(theirs) > 0 {
-			ratio = value / middle(theirs)
+		other = middle(theirs)
+	}
+	if base, ok := other.(float64); ok && base > 0 {
+		ratio = value / base
+		if r.goal > 0 {
+			goal, reached = fmt.Sprint("≤ ", r.goal), "yes"
+			if missed = value/base > r.goal; missed {
+				reached = "NO"
+			}
 		}
 	}
-	if r.must > 0 {
-		must, reached = fmt.Sprint("≤ ", r.must), "yes"
-		if value > r.must {
-			reached = "NO"
-		}
-	}
-	return []any{r.title, other, value, ratio, must, reached}
+	return []any{r.title, other, value, ratio, goal, reached}, missed
 }

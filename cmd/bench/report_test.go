@@ -8,13 +8,19 @@ import (
 )
 
 func TestRowHasMediansRatioAndVerdict(t *testing.T) {
-	for want, got := range map[string][]any{
-		"[a 8 2 0.25 ≤ 2 yes]": row{"a", 2}.cells([]float64{9, 1, 2}, []float64{6, 10}),
-		"[b – 3 – ≤ 2 NO]":     row{"b", 2}.cells([]float64{3}, nil),
-		"[c 0 0 –  ]":          row{"c", 0}.cells([]float64{0}, []float64{0}),
+	for _, c := range []struct {
+		row          row
+		ours, theirs []float64
+		want         string
+	}{
+		{row{"a", 0.25}, []float64{9, 1, 2}, []float64{6, 10}, "[a 8 2 0.25 ≤ 0.25 yes] false"},
+		{row{"b", 2}, []float64{1.5}, []float64{0.5}, "[b 0.5 1.5 3 ≤ 2 NO] true"},
+		{row{"c", 2}, []float64{3}, nil, "[c – 3 –  ] false"},
+		{row{"d", 0}, []float64{0}, []float64{0}, "[d 0 0 –  ] false"},
 	} {
-		if fmt.Sprint(got) != want {
-			t.Errorf("got %v, want %s", got, want)
+		cells, missed := c.row.cells(c.ours, c.theirs)
+		if got := fmt.Sprint(cells, missed); got != c.want {
+			t.Errorf("got %s, want %s", got, c.want)
 		}
 	}
 }

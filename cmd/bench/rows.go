@@ -9,10 +9,12 @@ import (
 	"tocsin/cmd/bench/load"
 )
 
-// row is a line of the table. Less is better in all of them. must is 0 where there is no bound.
+// row is a line of the table. Less is better in every row.
 type row struct {
 	title string
-	must  float64
+	// goal is the highest allowed ratio of Tocsin's value to Alertmanager's in the same
+	// run; 0 means none.
+	goal float64
 }
 
 // measurement is rows that come from one run of the servers.
@@ -26,30 +28,30 @@ type measurement struct {
 	rows    []row
 }
 
-func burstRows(nodes string, seconds, cpu float64) []row {
-	return []row{{"burst of 5,000 groups, " + nodes + ", s", seconds}, {"… CPU-s", cpu}, {"… duplicates", 0}}
+func burstRows(nodes string, goal float64) []row {
+	return []row{{"burst of 5,000 groups, " + nodes + ", s", goal}, {"… CPU-s", goal}, {"… duplicates", 0}}
 }
 
 var measurements = []measurement{
 	{name: "post", measure: posts, rows: []row{
-		{"first POST of 50k alerts, CPU-s per 100k", 0.7},
-		{"… with the 3 s after it", 1.2},
-		{"refresh, CPU-s per 100k", 0.3},
-		{"resident per alert after refreshes, KiB", 1.2},
+		{"first POST of 50k alerts, CPU-s per 100k", 1.0 / 5},
+		{"… with the 3 s after it", 0},
+		{"refresh, CPU-s per 100k", 1.0 / 20},
+		{"resident per alert after refreshes, KiB", 1.0 / 4},
 	}},
 	{name: "get", measure: gets, rows: []row{
-		{"GET /api/v2/alerts, 50k, ms", 45},
-		{"GET /api/v2/alerts/groups, 50k, ms", 60},
-		{"GET with a matcher that hits 2 %, ms", 2},
+		{"GET /api/v2/alerts, 50k, ms", 1.0 / 20},
+		{"GET /api/v2/alerts/groups, 50k, ms", 0},
+		{"GET with a matcher that hits 2 %, ms", 0},
 	}},
-	{name: "burst", measure: burst, rows: burstRows("one node", 1, 1.5)},
-	{name: "burst3", nodes: 3, measure: burst, rows: burstRows("three nodes", 2.5, 0)},
-	{name: "single", measure: single, rows: []row{{"one alert to its webhook, p50, ms", 1.2}}},
-	{name: "silence", measure: silence, rows: []row{{"making a silence, p50, ms", 0.5}}},
+	{name: "burst", measure: burst, rows: burstRows("one node", 1)},
+	{name: "burst3", nodes: 3, measure: burst, rows: burstRows("three nodes", 0)},
+	{name: "single", measure: single, rows: []row{{"one alert to its webhook, p50, ms", 2}}},
+	{name: "silence", measure: silence, rows: []row{{"making a silence, p50, ms", 3}}},
 	{name: "million", alone: true, measure: million, rows: []row{
-		{"1,000,000 alerts: resident, GiB", 1},
-		{"… refresh, CPU-s per 100k", 0.4},
-		{"… slowest page meanwhile, ms", 100},
+		{"1,000,000 alerts: resident, GiB", 0},
+		{"… refresh, CPU-s per 100k", 0},
+		{"… slowest page meanwhile, ms", 0},
 	}},
 }
 
