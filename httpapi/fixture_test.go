@@ -58,7 +58,8 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	store := alert.NewStore(alert.Options{})
 	f := &fakes{store: store}
 	n.opts = httpapi.Options{
-		Alerts: store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
+		CatchUp: func(context.Context) error { return nil },
+		Alerts:  store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
 		Notes: &intake.Notes{Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now},
 		Acks:  mute.NewAcks(func() mute.RecordView { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
 		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,

@@ -79,6 +79,9 @@ type Options struct {
 	Receivers admin.Receivers
 	// Heartbeats serves the admin API and the Cluster page. Needed.
 	Heartbeats admin.Heartbeats
+	// CatchUp waits until this node's state includes every acknowledged write. Its error
+	// is an *answer.Refusal. Needed.
+	CatchUp func(context.Context) error
 	// Refused is for admin.Options.
 	Refused func(error) error
 	// Keys are the API tokens, and what those without one may do. Needed.
@@ -147,6 +150,7 @@ func (o *Options) validate() error {
 		"Silences": o.Silences == nil, "Writer": o.Writer == nil, "Acks": o.Acks == nil, "Records": o.Records == nil, "Config": o.Config == nil,
 		"Status": o.Status == nil, "Versions": o.Versions == nil, "Planner": o.Planner == nil, "Members": o.Members == nil, "Joining": o.Joining == nil,
 		"Ledger": o.Ledger == nil, "Backups": o.Backups == nil, "Audit": o.Audit == nil, "Receivers": o.Receivers == nil, "Heartbeats": o.Heartbeats == nil, "Keys": o.Keys == nil, "Reload": o.Reload == nil, "Revision": o.Revision == nil, "Ready": o.Ready == nil,
+		"CatchUp": o.CatchUp == nil,
 	} {
 		if missing {
 			return fmt.Errorf("%w: %s is not set", ErrOptions, name)
@@ -217,11 +221,11 @@ func (o *Options) teams() config.Teams {
 }
 
 func (o *Options) silencer() *intake.Silences {
-	return &intake.Silences{Known: o.Silences, Writer: o.Writer, MaxBytes: o.MaxSilenceBytes, Now: o.Now}
+	return &intake.Silences{Known: o.Silences, Writer: o.Writer, CatchUp: o.CatchUp, MaxBytes: o.MaxSilenceBytes, Now: o.Now}
 }
 
 func (o *Options) acks() *intake.Acks {
-	return &intake.Acks{Known: o.Acks, Writer: o.Records, Now: o.Now}
+	return &intake.Acks{Known: o.Acks, Writer: o.Records, CatchUp: o.CatchUp, Now: o.Now}
 }
 
 func (o *Options) admin() admin.Options {

@@ -16,6 +16,7 @@
 //   - Reads never need a quorum. A write without one is refused at once with
 //     503, a sentence that says who leads, and Retry-After (package answer); but
 //     silences are taken, for an hour at most.
+//   - A write is never decided on stale state (consistency.go).
 //   - Connections from the network are bounded (connLimit), and idle ones or slow
 //     readers make room for new ones. The admin socket has limits of its own.
 //   - Health checks and metrics have no part in the limit on GETs, so that a
@@ -38,6 +39,7 @@ import (
 
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
+	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/ui"
 	v2 "tocsin/httpapi/v2"
@@ -118,7 +120,7 @@ func (s *Server) route() error {
 		Keys: s.opts.Keys, WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix, Posts: s.opts.Posts,
 		Teams: s.opts.teams, Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
 	})
-	e.Use(s.gate.Middleware)
+	e.Use(s.gate.Middleware, s.catchUp)
 
 	root := e.Group(s.prefix)
 	s.routeHealth(root)
@@ -181,6 +183,11 @@ func (s *Server) fault(err error, c echo.Context) {
 	var no *access.Refusal
 	if errors.As(err, &no) && no.Page {
 		if err = s.pages.Refuse(c, no); err == nil {
+			return
+		}
+	}
+	if _, unavailable := answer.RefusalOf(err); unavailable {
+		if err = s.pages.Unavailable(c, err); err == nil {
 			return
 		}
 	}

@@ -105,6 +105,12 @@ func (g *Gate) Unlisted(routes []*echo.Route) []string {
 	return out
 }
 
+// Routed reports whether the request matches a route.
+func (g *Gate) Routed(c echo.Context) bool {
+	_, ok := g.needs[c.Request().Method+" "+c.Path()]
+	return ok
+}
+
 // Middleware is what each request meets behind the router. What has no route is
 // left to the router's own answer.
 func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {

@@ -65,8 +65,9 @@ func newNode(t *testing.T) *node {
 		Silences: func() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} },
 		Groups:   func(dispatcher.GroupFilter) []dispatcher.GroupView { return n.groups },
 		Acks: &intake.Acks{
-			Known:  mute.NewAcks(func() mute.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
-			Writer: &n.records, Now: func() time.Time { return now },
+			CatchUp: func(context.Context) error { return nil },
+			Known:   mute.NewAcks(func() mute.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
+			Writer:  &n.records, Now: func() time.Time { return now },
 		},
 		Logger: slog.New(slog.DiscardHandler),
 	})

@@ -33,7 +33,9 @@ type KnownAcks interface {
 type Acks struct {
 	Known  KnownAcks
 	Writer access.Writer
-	Now    func() time.Time
+	// CatchUp waits until Known includes every acknowledged write, or returns an *answer.Refusal.
+	CatchUp func(context.Context) error
+	Now     func() time.Time
 }
 
 // Add acknowledges alerts that fire now, for a time that may be 0 for the longest; with a team's
@@ -59,11 +61,12 @@ func (s *Acks) Add(ctx context.Context, by, comment string, alerts []*alert.Aler
 }
 
 // End ends an acknowledgement: its alerts are repeated again. ErrNotFound: there is none of
-// that ID.
+// that ID. Without a quorum it can end only an acknowledgement that this node knows.
 func (s *Acks) End(ctx context.Context, id string) error {
+	stale := s.CatchUp(ctx)
 	a := s.Known.Get(id)
 	if a == nil {
-		return answer.ErrNotFound
+		return cmp.Or(stale, answer.ErrNotFound)
 	}
 	if err := madeByTeam(ctx, a.Team); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type SilenceWriter interface {
 type Silences struct {
 	Known  KnownSilences
 	Writer SilenceWriter
+	// CatchUp waits until Known includes every acknowledged write, or returns an *answer.Refusal.
+	CatchUp func(context.Context) error
 	// MaxBytes bounds a silence's size; 0 or less: no bound.
 	MaxBytes int
 	Now      func() time.Time
@@ -43,14 +46,27 @@ type Silences struct {
 // ErrTooLarge says that a silence is larger than the operator allows.
 var ErrTooLarge = errors.New("silence exceeded maximum size")
 
+// Current returns a silence that the caller is about to change. Without a quorum it returns
+// this node's copy, which allows an emergency change; if there is no copy, the error is that
+// of CatchUp. Otherwise the error is mute.ErrNotFound.
+func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, error) {
+	stale := s.CatchUp(ctx)
+	if known, ok := s.Known.Silence(id); ok {
+		return known, nil
+	}
+	return nil, cmp.Or(stale, mute.ErrNotFound)
+}
+
 // Put makes the silence want, or changes the one of its ID, and returns its ID. oneSet: who
 // asks knows of one matcher set only, and does not mean to remove others.
 func (s *Silences) Put(ctx context.Context, want model.Silence, oneSet bool) (id string, err error) {
-	err = s.retry(func() error {
+	err = s.retry(func() (err error) {
 		want := want
 		var existing *model.Silence
 		if want.ID != "" {
-			existing, _ = s.Known.Silence(want.ID)
+			if existing, err = s.Current(ctx, want.ID); err != nil {
+				return err
+			}
 		}
 		if oneSet && existing != nil && len(existing.MatcherSets) > 1 && slices.Equal(existing.MatcherSets[0], want.MatcherSets[0]) {
 			want.MatcherSets = existing.MatcherSets
@@ -72,18 +88,20 @@ func (s *Silences) Put(ctx context.Context, want model.Silence, oneSet bool) (id
 }
 
 // Expire ends a silence; one that has expired stays as it is. ErrNotFound: there is none.
+// Without a quorum it can end only a silence that this node knows to be in effect.
 func (s *Silences) Expire(ctx context.Context, id string) error {
 	return s.retry(func() error {
+		stale := s.CatchUp(ctx)
 		known, ok := s.Known.Silence(id)
 		if !ok {
-			return mute.ErrNotFound
+			return cmp.Or(stale, mute.ErrNotFound)
 		}
 		if err := ownSilence(ctx, known); err != nil {
 			return err
 		}
 		now := model.Millis(s.Now().UnixMilli())
 		if known.Over(now) {
-			return nil
+			return stale // the cluster may have extended it
 		}
 		return s.Writer.WriteSilence(ctx, mute.SilenceChange{ID: id, Expire: id, At: now})
 	})

@@ -59,6 +59,10 @@ func (p *Pages) refuse(c echo.Context, err error) error {
 	})
 }
 
+// Unavailable responds to a change that was rejected before its handler ran, with the
+// Alerts view and the reason.
+func (p *Pages) Unavailable(c echo.Context, err error) error { return p.refuseAck(c, err) }
+
 // reason is an error of a change for people, and its status.
 func (p *Pages) reason(err error) (int, string) {
 	var denied *answer.Denied

@@ -256,9 +256,9 @@ func (n *node) handler(tb testing.TB) http.Handler {
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(ui.Options{
-		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: &intake.Silences{Known: n, Writer: n, Now: clock},
+		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: &intake.Silences{CatchUp: func(context.Context) error { return nil }, Known: n, Writer: n, Now: clock},
 		Heartbeats: func() (none model.Heartbeats) { return none },
-		Acks:       &intake.Acks{Known: acks, Writer: &n.records, Now: clock},
+		Acks:       &intake.Acks{CatchUp: func(context.Context) error { return nil }, Known: acks, Writer: &n.records, Now: clock},
 		Versions:   n, Planner: n, Receivers: n, Sessions: n, Revision: n.changed.Load, History: n.deliveries, Audit: n.audit,
 		Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,

@@ -287,9 +287,9 @@ func repetitionOf(q url.Values, now time.Time) repetition {
 
 // skipWindow leaves out the window that a silence holds.
 func (p *Pages) skipWindow(c echo.Context) error {
-	s := p.silence(c.QueryParam("id"))
-	if s == nil {
-		return p.refuse(c, mute.ErrNotFound)
+	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+	if err != nil {
+		return p.refuse(c, err)
 	}
 	want, err := mute.Skip(*s, p.opts.Now())
 	if err != nil {

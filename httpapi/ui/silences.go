@@ -230,9 +230,9 @@ func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
 // expireSilence ends a silence at once; its page then offers to take that back.
 func (p *Pages) expireSilence(c echo.Context) error {
 	id := c.QueryParam("id")
-	s := p.silence(id)
-	if s == nil {
-		return p.refuse(c, mute.ErrNotFound)
+	s, err := p.opts.Silencer.Current(c.Request().Context(), id)
+	if err != nil {
+		return p.refuse(c, err)
 	}
 	if err := p.opts.Silencer.Expire(c.Request().Context(), id); err != nil {
 		return p.refuse(c, err)
@@ -243,9 +243,9 @@ func (p *Pages) expireSilence(c echo.Context) error {
 
 // extendSilence moves the end of a silence.
 func (p *Pages) extendSilence(c echo.Context) error {
-	s := p.silence(c.QueryParam("id"))
-	if s == nil {
-		return p.refuse(c, mute.ErrNotFound)
+	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+	if err != nil {
+		return p.refuse(c, err)
 	}
 	by, err := parseDuration(c.QueryParam("by"))
 	if err != nil {
@@ -258,9 +258,9 @@ func (p *Pages) extendSilence(c echo.Context) error {
 
 // renewSilence sets the times of a silence, and makes it again if it has expired.
 func (p *Pages) renewSilence(c echo.Context) error {
-	s := p.silence(c.QueryParam("id"))
-	if s == nil {
-		return p.refuse(c, mute.ErrNotFound)
+	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+	if err != nil {
+		return p.refuse(c, err)
 	}
 	want := *s
 	want.EndsAt = millisOf(c.QueryParam("end"))

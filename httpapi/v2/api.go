@@ -243,6 +243,11 @@ func (a *API) Fault(err error, c echo.Context) {
 		answer.JSON(w, no.status, no.text)
 		return
 	}
+	if r, ok := answer.RefusalOf(err); ok {
+		w.Header().Set("Retry-After", r.Header())
+		answer.JSON(w, http.StatusServiceUnavailable, r.Error())
+		return
+	}
 	f := a.faultOf(err, c)
 	body, _ := encode(f) // strings and a number: cannot fail
 	answer.Bytes(w, f.status(), body)

@@ -75,7 +75,7 @@ func newNode(tb testing.TB) *node {
 	api := v2.New(v2.Options{
 		Alerts: n.store, Dispatcher: n.disp, Silences: n.silences, Intake: door,
 		Status: func() model.Status { return n.status }, Config: cfg,
-		Silencer: &intake.Silences{Known: n.silences, Writer: n.silences, MaxBytes: 4000, Now: clock},
+		Silencer: &intake.Silences{CatchUp: func(context.Context) error { return nil }, Known: n.silences, Writer: n.silences, MaxBytes: 4000, Now: clock},
 		Logger:   slog.New(slog.DiscardHandler), Now: clock,
 	})
 	e := echo.New()

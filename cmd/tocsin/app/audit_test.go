@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"tocsin/fsm"
-	"tocsin/fsm/command"
-	"tocsin/fsm/model"
 )
 
 // TestAuditOfWhatIsRefused: one row, that says what became of it and why.
@@ -60,7 +58,7 @@ func TestAuditOfWhatIsRefused(t *testing.T) {
 }
 
 // TestAuditOfWhoHangsUp: what is done has its row, also where nobody waits for it any
-// more; and where the node that was asked is behind, nobody says that it has none.
+// more; and where the node that was asked falls behind, nobody says that it has none.
 func TestAuditOfWhoHangsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lines
@@ -79,7 +77,7 @@ func TestAuditOfWhoHangsUp(t *testing.T) {
 			return strings.Contains(leader.do("GET", "/api/tocsin/v1/audit?action="+action, "").Body.String(), `"outcome":"ok"`)
 		}
 		l.net.Delay(asked.ip, leader.ip, 100*time.Millisecond)
-		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond) // one round trip to catch up, and most of the next
 		defer cancel()
 		change(ctx, "demote")
 		within(t, 10*time.Second, "it is done", func() bool { return leader.Cluster().Status().Cluster.Quorum.Voters == 2 })
@@ -87,10 +85,6 @@ func TestAuditOfWhoHangsUp(t *testing.T) {
 
 		l.net.Heal()
 		stop := asked.Machine().Observe(func(fsm.Change) { time.Sleep(20 * time.Second) })
-		if _, err := leader.Cluster().ProposeAs(t.Context(), model.Actor{Name: "local"}, command.Note("x.y", "", "")); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Second)
 		if code := change(t.Context(), "promote"); code != http.StatusOK || !has("node.promote") {
 			t.Errorf("asked of a node that is behind: %d", code)
 		}

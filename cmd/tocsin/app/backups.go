@@ -30,8 +30,8 @@ type backups struct{ n *Node }
 // Write streams a backup to w.
 func (b backups) Write(ctx context.Context, w io.Writer, stale bool) error {
 	if !stale {
-		if err := b.n.cluster.CatchUp(ctx); err != nil {
-			return refused(err)
+		if err := b.n.catchUp(ctx); err != nil {
+			return err
 		}
 	}
 	// A backup holds all secrets, so the audit records it if there is a quorum.
@@ -63,8 +63,8 @@ func (b backups) Restore(ctx context.Context, r io.Reader, o admin.RestoreOption
 		return admin.Restored{}, badBackup(err)
 	}
 	out := admin.Restored{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
-	if err := b.n.cluster.CatchUp(ctx); err != nil {
-		return out, refused(err)
+	if err := b.n.catchUp(ctx); err != nil { // again, because the upload may have taken long
+		return out, err
 	}
 	own := b.n.machine.View().Cluster()
 	out.Foreign = m.Cluster != own

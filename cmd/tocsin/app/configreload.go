@@ -22,14 +22,14 @@ const reloadWithin = 30 * time.Second
 // dispatcher runs what the file says, and never otherwise: a script that copies a
 // file and reloads must notice that something else runs.
 //
-// Errors: errConflict for a file that the active version has overruled, those of
-// proposals.
+// Errors: errConflict for a file that the active version has overruled, errUnconfirmed
+// without a quorum, those of proposals.
 func (c *configs) Reload(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reloadWithin)
 	defer cancel()
 	c.opts.Logger.Info("Loading configuration file", "file", c.opts.File)
 	err := c.reload(ctx)
-	if !errors.Is(err, errConflict) { // else the file is good, and so is what runs
+	if !errors.Is(err, errConflict) && !errors.Is(err, errUnconfirmed) { // else the file is good, and so is what runs
 		c.metrics.reloaded(err == nil)
 	}
 	if err != nil {
@@ -39,6 +39,9 @@ func (c *configs) Reload(ctx context.Context) error {
 	c.opts.Logger.Info("Completed loading of configuration file", "file", c.opts.File)
 	return nil
 }
+
+// errUnconfirmed reports a reload whose outcome depends on a version that may be out of date.
+var errUnconfirmed = errors.New("cannot compare the file with the cluster's configuration")
 
 func (c *configs) reload(ctx context.Context) error {
 	checkedWith := c.opts.Machine.View().Config()
@@ -52,9 +55,12 @@ func (c *configs) reload(ctx context.Context) error {
 		}
 	}
 	for {
+		stale := c.opts.CatchUp(ctx)
 		active := c.opts.Machine.View().Config()
 		next, err := c.edited(active, file)
 		switch {
+		case stale != nil && (next == active || errors.Is(err, errConflict)):
+			return fmt.Errorf("%w: %w", errUnconfirmed, stale)
 		case err != nil:
 			return err
 		case next == active:

@@ -90,6 +90,7 @@ func (b *bench) start(local *store.Local) {
 	t := b.t
 	b.configs = newConfigs(configOptions{
 		File: b.file, Machine: b.machine, Propose: b.propose, Ready: b.ready, Said: local,
+		CatchUp:  func(context.Context) error { return nil },
 		Ballot:   func(context.Context, *model.ConfigVersion) error { return b.objection },
 		Apply:    func(c *config.Config) error { b.applied = append(b.applied, c.Rev); return nil },
 		Renumber: func(rev uint64) { b.renumbered = rev },

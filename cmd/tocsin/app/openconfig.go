@@ -64,6 +64,7 @@ func (n *Node) openConfigs() error {
 		File:     n.opts.Settings.ConfigFile,
 		Machine:  n.machine,
 		Propose:  n.propose,
+		CatchUp:  n.catchUp,
 		Ballot:   ballots{n}.ballot,
 		Ready:    n.cluster.Ready(),
 		First:    n.importer().begin,

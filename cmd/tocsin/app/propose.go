@@ -31,6 +31,10 @@ func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.
 	return n.cluster.ProposeAs(ctx, access.Actor(ctx), cmds...)
 }
 
+// catchUp waits until this node's state includes every acknowledged write. The error is an
+// *answer.Refusal.
+func (n *Node) catchUp(ctx context.Context) error { return refused(n.cluster.CatchUp(ctx)) }
+
 // audit is what people changed, for the API.
 type audit struct{ machine *fsm.Machine }
 

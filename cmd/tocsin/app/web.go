@@ -93,6 +93,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Planner:         &planner{n},
 		Members:         members{n.cluster, n.opts.Logger, n.stopSoon},
 		Joining:         n.cluster,
+		CatchUp:         n.catchUp,
 		Refused:         refused,
 		Ledger:          ledger{n.machine, n.cluster},
 		Revision:        func() uint64 { return n.dispatch.Changes() + n.machine.View().Index() },

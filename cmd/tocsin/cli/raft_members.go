@@ -228,7 +228,7 @@ func newAutopilotSet(r *remote) *cobra.Command {
 			return usagef("nothing to set: give --cleanup-dead-servers, --dead-after or --min-quorum")
 		}
 		return r.pilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) {
-			a, err := c.Autopilot(ctx)
+			a, err := c.CurrentAutopilot(ctx)
 			if err != nil {
 				return a, err
 			}

@@ -131,7 +131,12 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 	var matchers []string
 	var out []client.Silence
 	var errs []error
-	all, err := c.Silences(ctx, nil)
+	all, err := c.CurrentSilences(ctx)
+	var stale error
+	if client.IsUnavailable(err) { // the silences that this node knows can be changed in an emergency
+		stale = err
+		all, err = c.Silences(ctx, nil)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +160,10 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 		}
 		out, errs = append(out, having...), append(errs, err)
 	}
-	return out, errors.Join(errs...)
+	if err = errors.Join(errs...); err != nil && stale != nil {
+		err = fmt.Errorf("this node may not know all silences, so some of %s were not changed: %w", strings.Join(names, " "), stale)
+	}
+	return out, err
 }
 
 // silenceNamed is the silence with that ID, or the only one that has not expired and

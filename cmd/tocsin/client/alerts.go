@@ -202,6 +202,14 @@ func (c *Client) Silences(ctx context.Context, filter []string) ([]Silence, erro
 	return out, err
 }
 
+// CurrentSilences is Silences after the node has caught up with the leader. Without a
+// quorum the error satisfies IsUnavailable.
+func (c *Client) CurrentSilences(ctx context.Context) ([]Silence, error) {
+	var out []Silence
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "silences"}, consistent: true}, &out)
+	return out, err
+}
+
 // Silence is the silence of that ID.
 func (c *Client) Silence(ctx context.Context, id string) (Silence, error) {
 	var out Silence

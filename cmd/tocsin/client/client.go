@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -71,6 +72,8 @@ type request struct {
 	stream io.Reader
 	// one: the call is about the node that is asked, not about its cluster.
 	one bool
+	// consistent makes the node catch up with the leader before it answers a GET.
+	consistent bool
 }
 
 // do makes the call and decodes the answer into out, unless out is nil.
@@ -118,7 +121,7 @@ func (f *failover) send(ctx context.Context, r request) (*http.Response, error) 
 		return nil, ErrOneNode
 	}
 	for range f.nodes {
-		if err := f.choose(ctx, r.method != http.MethodGet); err != nil {
+		if err := f.choose(ctx, r.method != http.MethodGet || r.consistent); err != nil {
 			return nil, err
 		}
 		resp, err := f.current().send(ctx, r)
@@ -249,7 +252,12 @@ func (n *node) send(ctx context.Context, r request) (*http.Response, error) {
 
 func (n *node) build(ctx context.Context, r request) (*http.Request, error) {
 	u := n.base.JoinPath(r.path...)
-	u.RawQuery = r.query.Encode()
+	query := url.Values{}
+	maps.Copy(query, r.query)
+	if r.consistent {
+		query.Set("consistent", "true")
+	}
+	u.RawQuery = query.Encode()
 	body, kind := r.stream, "application/octet-stream"
 	if r.body != nil {
 		b, err := json.Marshal(r.body)

@@ -61,6 +61,12 @@ func (c *Client) Autopilot(ctx context.Context) (out model.Autopilot, err error)
 	return out, err
 }
 
+// CurrentAutopilot is Autopilot after the node has caught up with the leader.
+func (c *Client) CurrentAutopilot(ctx context.Context) (out model.Autopilot, err error) {
+	err = c.do(ctx, request{method: http.MethodGet, path: autopilotPath, consistent: true}, &out)
+	return out, err
+}
+
 // SetAutopilot changes that.
 func (c *Client) SetAutopilot(ctx context.Context, a model.Autopilot) (out model.Autopilot, err error) {
 	err = c.do(ctx, request{method: http.MethodPut, path: autopilotPath, body: a}, &out)

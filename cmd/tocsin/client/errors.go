@@ -125,3 +125,9 @@ func nextStep(resp *http.Response) string {
 	}
 	return ""
 }
+
+// IsUnavailable reports whether the node responded with 503, as it does without a quorum.
+func IsUnavailable(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.Status == http.StatusServiceUnavailable
+}

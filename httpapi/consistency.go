@@ -1,0 +1,71 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/httpapi/admin"
+)
+
+// catchUp is the middleware that keeps a node from deciding a write on stale state.
+// Handlers read this node's state and may answer from it alone: "nothing to change",
+// 404 or 409. So the node first catches up with the leader, or else responds with 503.
+// A GET of the APIs does the same if it has the parameter consistent=true.
+func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		if s.needsCurrentState(c) {
+			if err := s.opts.CatchUp(c.Request().Context()); err != nil {
+				return err
+			}
+		}
+		return next(c)
+	}
+}
+
+func (s *Server) needsCurrentState(c echo.Context) bool {
+	method, route := c.Request().Method, below(s.prefix, c.Path())
+	switch {
+	case !s.gate.Routed(c):
+		return false
+	case method == http.MethodGet || method == http.MethodHead:
+		return strings.HasPrefix(route, "/api/") && c.QueryParam("consistent") == "true"
+	default:
+		return !worksWithoutQuorum[route] && !strings.HasPrefix(route, "/debug/") && !strings.HasPrefix(route, "/api/v1/")
+	}
+}
+
+// worksWithoutQuorum lists the routes whose writes bypass catchUp. Any other route
+// needs a quorum, so a new one is safe by default.
+var worksWithoutQuorum = map[string]bool{
+	// These change no replicated state.
+	"/api/v2/alerts":                        true,
+	"/sign-in":                              true,
+	"/sign-out":                             true,
+	"/receiver-test":                        true,
+	admin.Path + "/receivers/:name/test":    true,
+	admin.Path + "/heartbeats/:name":        true,
+	admin.Path + "/heartbeats/:name/forget": true,
+	admin.Path + "/config/check":            true,
+	admin.Path + "/config/plan":             true,
+
+	// These also serve a node that is in no cluster, and check for themselves.
+	"/-/reload":                true,
+	admin.Path + "/raft/join":  true,
+	admin.Path + "/raft/leave": true,
+
+	// Silences and acknowledgements are accepted in an emergency. Package intake
+	// catches up before it reads an existing one.
+	"/api/v2/silences":           true,
+	"/api/v2/silence/:silenceID": true,
+	"/silences":                  true,
+	"/silence-expire":            true,
+	"/silence-extend":            true,
+	"/silence-skip":              true,
+	"/silence-renew":             true,
+	"/ack":                       true,
+	"/ack-end":                   true,
+	admin.Path + "/acks":         true,
+	admin.Path + "/acks/:id":     true,
+}
