@@ -1,0 +1,75 @@
+package ledger
+
+import (
+	"slices"
+	"strings"
+
+	"tocsin/fsm/model"
+)
+
+// importPrefix starts the origin of every overlay that Import returns.
+const importPrefix = "import:"
+
+// Import returns the overlay that adds an entry of another cluster, from, to the entry e of this
+// one. It returns false if e includes that entry already. e is the zero Entry if there is none.
+//
+// The two clusters notified the same receiver independently, usually about alerts from different
+// sources. Unlike Merge, Import therefore believes each side about the alerts that the other never
+// mentioned. An alert is in doubt if the sides contradict each other, or if the last notification
+// of all resolved the whole group.
+//
+// If two imports are based on the same revision, Merge puts their differences in doubt. Calling
+// Import again on the result returns an overlay that repairs this.
+func Import(e, other model.Entry, from model.ClusterID) (model.Overlay, bool) {
+	o := model.Overlay{
+		Key: other.Key, Origin: importPrefix + model.NodeID(from), Epoch: 1, Seq: 1, BaseRev: e.Rev, BaseGen: e.Gen,
+	}
+	parts, doubt := []known{knownOf(&e), knownOf(&other)}, e.Doubt.With(other.Doubt.Cause, other.Doubt.Alerts)
+	if i := slices.IndexFunc(e.Merged, func(m model.OverlayMark) bool { return m.Origin == o.Origin }); i >= 0 {
+		if parts = concurrentImports(&e); len(parts) < 2 {
+			return model.Overlay{}, false
+		}
+		o.Seq = e.Merged[i].Seq + 1
+	}
+	all := unite(parts)
+	if o.Seq > 1 && all.must.Equal(e.Must) && all.maybe.Equal(e.Maybe) {
+		return model.Overlay{}, false
+	}
+	o.Must, o.Maybe, o.Resolved, o.Stamp, o.Data = all.must, all.maybe, all.resolved, all.stamp, all.data
+	o.Doubt = doubt.Without(all.must).With(model.CauseApart, all.maybe.Minus(doubt.Alerts))
+	return o, true
+}
+
+// concurrentImports returns the branches of e if all of them are imports, and nil otherwise.
+func concurrentImports(e *model.Entry) []known {
+	var parts []known
+	for _, b := range e.Branches {
+		switch {
+		case b.Absent:
+		case !strings.HasPrefix(string(b.Origin), importPrefix):
+			return nil
+		default:
+			parts = append(parts, known{b.Must, b.Maybe, b.Resolved, b.Stamp, b.Data})
+		}
+	}
+	return parts
+}
+
+// unite returns what a receiver knows after independent senders have notified it.
+func unite(parts []known) known {
+	var all, last known
+	for _, p := range parts {
+		all.must, all.maybe, all.resolved = all.must.Union(p.must), all.maybe.Union(p.maybe), all.resolved.Union(p.resolved)
+		if p.stamp >= last.stamp {
+			last = p
+		}
+	}
+	all.stamp, all.data = last.stamp, last.data
+	all.maybe = all.maybe.Union(all.must.Intersect(all.resolved))
+	if last.stamp > 0 && len(last.must)+len(last.maybe) == 0 {
+		// A receiver such as PagerDuty has closed the incident of the whole group.
+		all.maybe = all.maybe.Union(all.must)
+	}
+	all.must, all.resolved = all.must.Minus(all.maybe), all.resolved.Minus(all.maybe)
+	return all
+}
