@@ -162,6 +162,9 @@ func (n *Node) listen(packets net.PacketConn, listeners int) error {
 		return errors.Join(err, g.Close())
 	}
 	n.Peers.Listen(g, address)
+	if len(n.opts.Join.Gossip) > 0 {
+		g.Meet(n.opts.Join.Gossip)
+	}
 	return nil
 }
 

@@ -21,24 +21,21 @@ import (
 var (
 	// ErrJoinSelf says that a node was asked to join its own address.
 	ErrJoinSelf = errors.New("that is this node's own address; name another node's port between nodes")
-	// ErrIsMemberOf says that a node has a cluster already.
-	ErrIsMemberOf = errors.New("this node is a member of a cluster already; to change it, stop the node and start it with an empty data folder")
+	// ErrIsMemberOf says that a node shares its cluster with other nodes.
+	ErrIsMemberOf = errors.New("this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data folder")
 	// ErrWasRemoved says that the node was removed from its cluster.
 	ErrWasRemoved = errors.New("this node was removed from its cluster; stop it and start it with an empty data folder")
 )
 
 // JoinAt joins the cluster of the node at address, and returns what it did once this node is a member.
+// The only member of a cluster uses PrepareJoin instead.
 // A member whose certificate is no longer trusted gets a new one. The call may be repeated. text is a
 // join token, or empty if none is needed. Errors: ErrJoinSelf, ErrIsMemberOf, ErrWasRemoved,
 // ErrRefused with the other node's reason, and those of package pki.
 func (ms *membership) JoinAt(ctx context.Context, address, text string) (string, error) {
-	var token *pki.Token
-	if text != "" {
-		t, err := pki.ParseToken(text)
-		if err != nil {
-			return "", fmt.Errorf("%w; %s", err, pki.Next(err))
-		}
-		token = &t
+	token, err := parseJoinToken(text)
+	if err != nil {
+		return "", err
 	}
 	if ms.peers.IsOwnAddress(address) {
 		return "", ErrJoinSelf
@@ -60,11 +57,33 @@ func (ms *membership) JoinAt(ctx context.Context, address, text string) (string,
 	return fmt.Sprintf("this node is a member of cluster %s now", ms.ca.Cluster()), nil
 }
 
+// parseJoinToken returns nil for an empty text.
+func parseJoinToken(text string) (*pki.Token, error) {
+	if text == "" {
+		return nil, nil
+	}
+	t, err := pki.ParseToken(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, pki.Next(err))
+	}
+	return &t, nil
+}
+
 // renewAt is JoinAt of a node that is or was a member.
 func (ms *membership) renewAt(ctx context.Context, address string, token *pki.Token) (string, error) {
 	known := false
 	for _, p := range ms.peers.ListPeers() {
 		known = known || p.Raft == address
+	}
+	if !known { // the address may be a host name; only nodes of this cluster answer
+		asking, cancel := context.WithTimeout(ctx, joinTime)
+		who, err := askWho(asking, ms.client, address)
+		cancel()
+		if who.ID == ms.self {
+			return "", ErrJoinSelf
+		}
+		cfg, _ := ms.raft.Configuration()
+		known = err == nil && cfg.Has(who.ID)
 	}
 	switch {
 	case !ms.raft.IsMember():

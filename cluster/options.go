@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/enrol"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/pki"
@@ -46,6 +47,9 @@ type Options struct {
 	// BootstrapExpect is how many nodes are to found the cluster; 0: all that Peers
 	// name, and this one.
 	BootstrapExpect int
+	// Join is the pending join of a node that has left its own cluster; see Node.PrepareJoin. Such a
+	// node never bootstraps a cluster by itself. Default: none.
+	Join datadir.Join
 	// NonVoter: follow the cluster, never vote.
 	NonVoter bool
 

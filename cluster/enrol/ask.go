@@ -66,39 +66,46 @@ func (ca *CA) EnrolAt(ctx context.Context, members []string) (at string, err err
 func (ca *CA) Enrol(ctx context.Context, address string, token *pki.Token) error {
 	ctx, cancel := context.WithTimeout(ctx, enrolTime)
 	defer cancel()
-	key, err := pki.NewKey()
-	if err != nil {
-		return err
-	}
-	request, err := pki.NewRequest(ca.opts.Self, key)
-	if err != nil {
-		return err
-	}
 	e, closeConn, err := ca.dialEnrol(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer closeConn()
-	by, err := ca.prove(e, token)
+	g, members, err := ca.requestGrant(e, token, pki.Name{Cluster: ca.cluster(), Node: ca.opts.Self})
 	if err != nil {
 		return err
 	}
-	q := enrolQuestion{Kind: enrolJoin, Node: ca.opts.Self, Name: ca.opts.Name, Address: ca.address(), Cluster: ca.cluster(), Request: request}
+	return ca.adopt(g, members, token, address)
+}
+
+// requestGrant asks for a certificate with the given name, whose cluster is empty if any will do. It
+// returns the verified grant and the members' gossip addresses.
+func (ca *CA) requestGrant(e *enrolConn, token *pki.Token, as pki.Name) (g pki.Grant, members []string, err error) {
+	key, err := pki.NewKey()
+	if err != nil {
+		return g, nil, err
+	}
+	request, err := pki.NewRequest(as.Node, key)
+	if err != nil {
+		return g, nil, err
+	}
+	by, err := ca.prove(e, token)
+	if err != nil {
+		return g, nil, err
+	}
+	q := enrolQuestion{Kind: enrolJoin, Node: as.Node, Name: ca.opts.Name, Address: ca.address(), Cluster: as.Cluster, Request: request}
 	a, known, err := e.ask(q, by)
 	if err == nil {
 		err = by.demand(known)
 	}
 	if err != nil {
-		return err
+		return g, nil, err
 	}
 	if a.Grant == nil {
-		return fmt.Errorf("%w: the answer has no certificate", errEnrolRefused)
+		return g, nil, fmt.Errorf("%w: the answer has no certificate", errEnrolRefused)
 	}
-	g, err := ca.checkGrant(e, a.Grant, key, token)
-	if err != nil {
-		return err
-	}
-	return ca.adopt(g, a.Grant.Members, token, address)
+	g, err = ca.checkGrant(e, a.Grant, key, token, as)
+	return g, a.Grant.Members, err
 }
 
 // dialEnrol opens an enrolment connection, and returns the function that closes it.
@@ -145,7 +152,7 @@ func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool,
 }
 
 // checkGrant verifies a grant before this node uses any of it.
-func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, token *pki.Token) (pki.Grant, error) {
+func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, token *pki.Token, as pki.Name) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
 		return pki.Grant{}, err
@@ -157,14 +164,14 @@ func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, tok
 		return pki.Grant{}, fmt.Errorf("%w: its authority is not the one there; the token is of another cluster, or the authority was replaced since",
 			pki.ErrWrongToken)
 	}
-	if own := ca.cluster(); own != "" && own != cluster {
+	if own := as.Cluster; own != "" && own != cluster {
 		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, that is cluster %s", transport.ErrOtherCluster, own, cluster)
 	}
 	if _, err := bundle.Vet(e.tls.PeerCertificates, vetting); err != nil {
 		return pki.Grant{}, err
 	}
 	// A node that knows its cluster accepts another authority only with a token.
-	if token == nil && ca.cluster() != "" && pinned.Cluster() == cluster {
+	if token == nil && as.Cluster != "" && pinned.Cluster() == cluster {
 		if _, err := pinned.Vet(e.tls.PeerCertificates, vetting); err != nil {
 			return pki.Grant{}, err
 		}
@@ -177,7 +184,7 @@ func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, tok
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("the certificate that was given: %w", err)
 	}
-	if name.Node != ca.opts.Self || !key.PublicKey.Equal(c.PublicKey) {
+	if name.Node != as.Node || !key.PublicKey.Equal(c.PublicKey) {
 		return pki.Grant{}, fmt.Errorf("%w: the certificate that was given is for somebody else", errEnrolRefused)
 	}
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil

@@ -128,6 +128,7 @@ const (
 	KindWho                           // who a node is, from one without a cluster
 	KindChecksum                      // the checksum of a node's state at a log index
 	KindReadIndex                     // KindIndex after a proof of leadership, for the leader
+	KindCheckJoin                     // whether a node would be added, for the leader
 )
 
 // Refuse is the refusal of a question that is not to be asked again.

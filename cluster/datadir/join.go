@@ -1,0 +1,151 @@
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+	"tocsin/store"
+)
+
+// JoinFile records the move of a node from its single-node cluster into another cluster. Writing
+// the file commits the node to the move. The remaining steps are idempotent, and each start of the
+// node resumes them.
+const JoinFile = "join.json"
+
+// JoinPhase is the last completed step of a Join.
+type JoinPhase string
+
+// The phases, in order.
+const (
+	// JoinAdmitted: the cluster has admitted the node, which still has its old files.
+	JoinAdmitted JoinPhase = "admitted"
+	// JoinMoved: the old files are in Join.KeptIn.
+	JoinMoved JoinPhase = "moved"
+	// JoinImporting: the node has its new identity. It has yet to become a member and import its data.
+	JoinImporting JoinPhase = "importing"
+	// JoinDone: the cluster has the node's data.
+	JoinDone JoinPhase = "done"
+)
+
+// Join is the content of JoinFile.
+type Join struct {
+	Phase JoinPhase `json:"phase"`
+	// Node is the node's ID in the new cluster.
+	Node model.NodeID `json:"node"`
+	// Address is the member's address as the operator gave it.
+	Address string `json:"address"`
+	// Gossip holds the gossip addresses of the members.
+	Gossip []string `json:"gossip,omitempty"`
+	// KeptIn names the subdirectory for the old files. It is a complete data directory.
+	KeptIn string `json:"kept_in"`
+	// Credentials is the new content of CredentialsFile, if there is one. It is secret, and is
+	// cleared in phase JoinImporting.
+	Credentials []byte `json:"credentials,omitempty"`
+	// ImportToken is model.JoinRequest.ImportToken. It is secret, and is cleared in phase JoinDone.
+	ImportToken string `json:"import_token,omitempty"`
+	// Import is set in phase JoinDone.
+	Import *model.JoinImport `json:"import,omitempty"`
+}
+
+// Pending reports whether the join has begun and is not done.
+func (j Join) Pending() bool { return j.Phase != "" && j.Phase != JoinDone }
+
+// LoadJoin reads JoinFile in dir. It returns the zero Join if there is none. Errors:
+// store.ErrDamaged, and those of the disk.
+func LoadJoin(dir string) (Join, error) {
+	path := filepath.Join(dir, JoinFile)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Join{}, nil
+	}
+	if err != nil {
+		return Join{}, err
+	}
+	var j Join
+	if json.Unmarshal(b, &j) != nil || j.Node == "" || !filepath.IsLocal(j.KeptIn) {
+		return Join{}, fmt.Errorf("read %s: %w", path, store.ErrDamaged)
+	}
+	return j, nil
+}
+
+// Save writes JoinFile in dir atomically.
+func (j Join) Save(dir string) error {
+	b, err := json.Marshal(j)
+	if err != nil {
+		return err
+	}
+	return ReplaceFile(filepath.Join(dir, JoinFile), append(b, '\n'))
+}
+
+// ResumeJoin advances an admitted join to phase JoinImporting: it moves the files of the old
+// cluster aside and gives the node its new identity. It returns the join, which is the zero Join if
+// there never was one. Errors: store.ErrLocked, and those of LoadJoin and of the disk.
+func (f Folder) ResumeJoin() (Join, error) {
+	j, err := LoadJoin(f.Dir)
+	if err == nil && j.Phase == JoinAdmitted {
+		if err = f.moveAside(j.KeptIn); err == nil {
+			j.Phase = JoinMoved
+			err = j.Save(f.Dir)
+		}
+	}
+	if err == nil && j.Phase == JoinMoved {
+		if err = f.installIdentity(j); err == nil {
+			j.Phase, j.Credentials = JoinImporting, nil
+			err = j.Save(f.Dir)
+		}
+	}
+	return j, err
+}
+
+// moveAside moves the files that belong to a cluster into a subdirectory. The alerts stay.
+func (f Folder) moveAside(name string) error {
+	if f.has(StateFile) {
+		// Opening the state fails if another process still runs the node.
+		n, err := f.open(f.Dir)
+		if errors.Is(err, store.ErrLocked) {
+			return err
+		}
+		if err == nil {
+			if err := n.close(); err != nil {
+				return err
+			}
+		}
+	}
+	kept := filepath.Join(f.Dir, name)
+	if err := os.MkdirAll(kept, 0o700); err != nil {
+		return err
+	}
+	for _, file := range []string{StateFile, LocalFile, Raft, CredentialsFile, IdentityFile} {
+		if err := os.Rename(filepath.Join(f.Dir, file), filepath.Join(kept, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return errors.Join(Sync(kept), Sync(f.Dir))
+}
+
+func (f Folder) installIdentity(j Join) error {
+	if j.Credentials != nil {
+		if err := ReplaceFile(filepath.Join(f.Dir, CredentialsFile), j.Credentials); err != nil {
+			return err
+		}
+	}
+	return Identity{ID: j.Node, Others: true}.Save(f.Dir)
+}
+
+// FinalState returns the state of a stopped node that was the only member of its cluster. It first
+// applies the whole log, because the state file lags behind it after a crash. Errors: those of
+// Inspect.
+func (f Folder) FinalState() (*fsm.View, error) {
+	n, _, raft, err := f.openAndInspect()
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", f.Dir, err)
+	}
+	_, err = n.raft.Replay(n.machine, raft, raft.Last)
+	return n.machine.View(), errors.Join(err, n.close())
+}

@@ -1,0 +1,60 @@
+package datadir_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"tocsin/cluster/datadir"
+)
+
+// TestResumeJoinAfterCrash starts from the files that a crash leaves after each step (I25).
+func TestResumeJoinAfterCrash(t *testing.T) {
+	old := []string{datadir.StateFile, datadir.LocalFile, datadir.Raft, datadir.CredentialsFile, datadir.IdentityFile}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for steps := range len(old) + 4 {
+		dir := t.TempDir()
+		kept := filepath.Join(dir, "kept")
+		must(os.Mkdir(kept, 0o700))
+		for i, name := range old {
+			in := dir
+			if i < steps {
+				in = kept
+			}
+			must(os.WriteFile(filepath.Join(in, name), []byte("old"), 0o600))
+		}
+		j := datadir.Join{Phase: datadir.JoinAdmitted, Node: "new", KeptIn: "kept", Credentials: []byte("new")}
+		if steps > len(old) {
+			j.Phase = datadir.JoinMoved
+		}
+		if steps > len(old)+1 {
+			must(os.WriteFile(filepath.Join(dir, datadir.CredentialsFile), j.Credentials, 0o600))
+		}
+		if steps > len(old)+2 {
+			must(datadir.Identity{ID: j.Node}.Save(dir))
+		}
+		must(j.Save(dir))
+
+		for range 2 {
+			j, err := datadir.Folder{Dir: dir}.ResumeJoin()
+			must(err)
+			id, err := datadir.Load(dir)
+			must(err)
+			credentials, err := os.ReadFile(filepath.Join(dir, datadir.CredentialsFile))
+			must(err)
+			if j.Phase != datadir.JoinImporting || j.Credentials != nil || id.ID != "new" || string(credentials) != "new" {
+				t.Errorf("after %d steps: %+v, %+v, credentials %q", steps, j, id, credentials)
+			}
+			for _, name := range old {
+				if b, err := os.ReadFile(filepath.Join(kept, name)); string(b) != "old" {
+					t.Errorf("after %d steps: kept %s is %q, %v", steps, name, b, err)
+				}
+			}
+		}
+	}
+}

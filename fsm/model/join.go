@@ -1,0 +1,50 @@
+package model
+
+// JoinRequest asks a node to join a cluster.
+type JoinRequest struct {
+	// Address is host:port of a member's cluster port.
+	Address string `json:"address"`
+	// Token is the text of a join token; empty if the cluster needs none.
+	Token string `json:"token,omitempty"`
+	// ImportToken is an API token of the cluster that is joined. The node imports its silences and
+	// acknowledgements with the role of this token, or anonymously if it is empty.
+	ImportToken string `json:"import_token,omitempty"`
+}
+
+// JoinResult is the response to a JoinRequest.
+type JoinResult struct {
+	// Did describes the outcome in one sentence.
+	Did string `json:"did"`
+	// Pending reports that the join is in progress. Repeat the request to get its outcome.
+	Pending bool `json:"pending,omitempty"`
+	// Import is set if the node came from a cluster of its own.
+	Import *JoinImport `json:"import,omitempty"`
+}
+
+// JoinImport describes what a node brought from its single-node cluster into the one that it joined.
+type JoinImport struct {
+	Cluster ClusterID `json:"cluster_id"`
+	// Silences, Acks and Notifications count the node's unexpired silences, unexpired
+	// acknowledgements and ledger entries that the cluster now has.
+	Silences      int `json:"silences"`
+	Acks          int `json:"acknowledgements"`
+	Notifications int `json:"notifications"`
+	// Refused lists the items that were not imported.
+	Refused []RefusedImport `json:"refused,omitempty"`
+	// ConfigVersion is the cluster's configuration version at the time of the join. ConfigChanged
+	// reports whether it differs from the configuration that the node ran before.
+	ConfigVersion uint64 `json:"config_version"`
+	ConfigChanged bool   `json:"config_changed"`
+	// KeptIn is the directory, on the node, that holds the data of the previous cluster.
+	KeptIn string `json:"kept_in"`
+}
+
+// RefusedImport is an item that a joining node could not import.
+type RefusedImport struct {
+	// Kind is "silence", "acknowledgement", "notification", or "data" if nothing could be read.
+	Kind string `json:"kind"`
+	ID   string `json:"id"`
+	// Summary identifies the item for people, for example by a silence's matchers.
+	Summary string `json:"summary,omitempty"`
+	Reason  string `json:"reason"`
+}
