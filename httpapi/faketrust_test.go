@@ -28,7 +28,9 @@ func (fakeTrust) Require(context.Context, model.Actor, model.Requirement) (bool,
 	return true, nil
 }
 
-func (fakeTrust) JoinAt(context.Context, string, string) (string, error) { return "", nil }
+func (fakeTrust) Join(context.Context, model.JoinRequest) (model.JoinResult, error) {
+	return model.JoinResult{}, nil
+}
 
 func (fakeTrust) Security(context.Context) model.Security { return model.Security{} }
 

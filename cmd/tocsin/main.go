@@ -69,6 +69,10 @@
 //	I24  Partner clusters miss nothing: I1 holds for what reaches either of them, later
 //	     by partner.after and a group_interval at most. While they reach each other, or
 //	     one is dead, they repeat only what the other has sent since the last exchange.
+//	I25  The only member of a cluster that joins another one loses nothing. If it is
+//	     refused, it is unchanged. Once admitted, it completes the join across restarts,
+//	     and the cluster gets its ledger and each silence that the access policy allows.
+//	     Until then both count on the node, and it notifies without a quorum (I10).
 package main
 
 import (

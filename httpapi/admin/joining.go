@@ -15,7 +15,7 @@ import (
 )
 
 // Joining says who may join the cluster, and by what the nodes know each other, and has this
-// node join one. *cluster.Node is one.
+// node join one.
 type Joining interface {
 	JoinTokens() []model.JoinToken
 	// CreateJoinToken makes a token for uses nodes; 0 = any number.
@@ -26,8 +26,8 @@ type Joining interface {
 	Require(ctx context.Context, who model.Actor, what model.Requirement) (changed bool, err error)
 	// Admit lets one node join at an address, and says what it did.
 	Admit(ctx context.Context, who model.Actor, address string) (did string, err error)
-	// JoinAt says what it did. token is the text of a join token; may be empty.
-	JoinAt(ctx context.Context, address, token string) (did string, err error)
+	// Join makes this node join a cluster. It is idempotent.
+	Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error)
 	Security(ctx context.Context) model.Security
 	// RotateKeys begins to replace keys.
 	RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKind) error
@@ -138,10 +138,7 @@ func (a *joiningAPI) admit(c echo.Context) error {
 const maxJoinText = 1024
 
 func (a *joiningAPI) join(c echo.Context) error {
-	var j struct {
-		Address string `json:"address"`
-		Token   string `json:"token"`
-	}
+	var j model.JoinRequest
 	if err := readBody(c, &j); err != nil {
 		return err
 	}
@@ -151,12 +148,15 @@ func (a *joiningAPI) join(c echo.Context) error {
 	if len(j.Token) > maxJoinText {
 		return badRequest("token is no join token", "")
 	}
-	did, err := a.joining.JoinAt(c.Request().Context(), j.Address, j.Token)
+	if len(j.ImportToken) > maxJoinText {
+		return badRequest("import_token is not an API token", "")
+	}
+	result, err := a.joining.Join(c.Request().Context(), j)
 	if err != nil {
 		return err
 	}
-	a.logger.Info("This node was asked to join", "address", j.Address, "did", did, "from", c.RealIP())
-	answer.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
+	a.logger.Info("This node was asked to join", "address", j.Address, "did", result.Did, "from", c.RealIP())
+	answer.JSON(c.Response(), http.StatusOK, result)
 	return nil
 }
 

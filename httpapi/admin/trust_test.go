@@ -43,9 +43,9 @@ func (f *fakeTrust) Admit(_ context.Context, _ model.Actor, address string) (str
 	return "admitted", f.err
 }
 
-func (f *fakeTrust) JoinAt(_ context.Context, address, token string) (string, error) {
-	f.asked = append(f.asked, "join "+address+" "+token)
-	return "joined", f.err
+func (f *fakeTrust) Join(_ context.Context, r model.JoinRequest) (model.JoinResult, error) {
+	f.asked = append(f.asked, "join "+r.Address+" "+r.Token)
+	return model.JoinResult{Did: "joined", Import: &model.JoinImport{Refused: []model.RefusedImport{{Kind: "silence", Summary: "a"}}}}, f.err
 }
 
 func (f *fakeTrust) Security(context.Context) model.Security {

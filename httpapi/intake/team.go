@@ -71,6 +71,10 @@ func madeByTeam(ctx context.Context, team string) error {
 	return nil
 }
 
+// MayWriteSilence returns an *access.Refusal if the caller in ctx belongs to a team and s is not
+// limited to that team's alerts.
+func MayWriteSilence(ctx context.Context, s *model.Silence) error { return ownSilence(ctx, s) }
+
 // ownSilence refuses a silence that lacks the team's matchers in one of its sets; s may be nil.
 func ownSilence(ctx context.Context, s *model.Silence) error {
 	t := access.TeamOf(ctx)

@@ -52,6 +52,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		GossipAdvertise: c.AdvertiseAddress,
 		Peers:           c.Peers,
 		BootstrapExpect: s.Raft.BootstrapExpect,
+		Join:            n.join.pendingRecord(),
 		RaftBind:        s.Raft.ListenAddress,
 		RaftAdvertise:   s.Raft.AdvertiseAddress,
 		APIAddress:      n.apiAddress(),

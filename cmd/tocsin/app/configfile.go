@@ -154,6 +154,14 @@ func (c *configs) standIn() {
 	if c.running.Load() != nil || c.opts.Machine.View().Config() != nil {
 		return
 	}
+	if c.opts.Previous != nil {
+		previous := *c.opts.Previous
+		previous.Rev = 0
+		if c.runFile(&previous) == nil {
+			c.opts.Logger.Info("Running the previous configuration until the join completes")
+			return
+		}
+	}
 	file, err := c.file()
 	if err == nil {
 		err = c.runFile(file)

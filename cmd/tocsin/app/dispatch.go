@@ -121,10 +121,10 @@ func (n *Node) openExchange() {
 		Self:       string(n.cluster.ID()),
 		Store:      port,
 		Peers:      n.exchangePeers,
-		Expected:   len(n.opts.Settings.Cluster.Peers) > 0,
+		Expected:   len(n.opts.Settings.Cluster.Peers) > 0 || n.join.pending(),
 		Before:     n.swapOverlays,
-		Dial:       n.cluster.DialExchange,
-		Listener:   n.cluster.ExchangeListener(),
+		Dial:       n.join.alerts.dial(n.cluster.DialExchange),
+		Listener:   n.join.alerts.listen(n.cluster.ExchangeListener()),
 		Now:        n.cluster.Now,
 		Logger:     n.cluster.Named(n.opts.Logger),
 		Registerer: n.opts.Registerer,
@@ -161,6 +161,7 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 // inStep waits until this node has the others' alerts, as far as possible, and then enables
 // sending. It is false if ctx ended before.
 func (n *Node) inStep(ctx context.Context) bool {
+	n.join.await(ctx, holdNotifications)
 	select {
 	case <-n.exchange.Synced():
 		n.cluster.EnableSending()

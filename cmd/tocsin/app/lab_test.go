@@ -127,11 +127,20 @@ func (l *lab) start(n *labNode) {
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.host.Dial(ctx, address) }
 	n.opts.Replace.NoWeb = true
-	n.opts.Replace.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.host.Dial, Resolve: n.host.Resolve}
+	n.opts.Replace.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.dialByName, Resolve: n.host.Resolve}
 	n.opts.Replace.ReceiverHTTP = []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}
 	if n.Node, err = app.Open(l.t.Context(), n.opts); err != nil {
 		l.t.Fatalf("open %s: %v", n.ip, err)
 	}
+}
+
+// dialByName resolves host names, as a real dialer does.
+func (n *labNode) dialByName(ctx context.Context, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address)
+	if ips, err := n.host.Resolve(ctx, host); err == nil && len(ips) > 0 {
+		address = net.JoinHostPort(ips[0], port)
+	}
+	return n.host.Dial(ctx, address)
 }
 
 func (l *lab) stop() {

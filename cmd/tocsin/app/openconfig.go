@@ -26,7 +26,7 @@ import (
 func (n *Node) checkFirst() error {
 	s := &n.opts.Settings
 	n.load = n.loadOptions()
-	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) {
+	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.join.previousConfig() != nil {
 		return nil
 	}
 	if _, err := readNewConfig(s.ConfigFile, nil, n.load, n.opts.Logger); err != nil {
@@ -73,6 +73,7 @@ func (n *Node) openConfigs() error {
 		Apply:    n.applyConfig,
 		Renumber: n.dispatch.Renumber,
 		Announce: n.cluster.ConfigLoaded,
+		Previous: n.join.previousConfig(),
 		Said:     n.local,
 		Load:     n.load,
 		Author:   "file of " + n.cluster.Name(),

@@ -24,6 +24,9 @@ import (
 // propose has the cluster make changes in the name of the caller in ctx: each has a row in the
 // audit, unless the program acts by itself.
 func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error) {
+	if err := n.join.refuseWrites(); err != nil && access.Actor(ctx).Name != "" {
+		return nil, err
+	}
 	for _, c := range cmds {
 		_, target, _ := command.Describe(c)
 		n.cluster.Writes().Settle(ctx, target)
@@ -104,7 +107,7 @@ func silenceText(s *model.Silence) string {
 // keys are the cluster's API tokens.
 func (n *Node) keys() *access.Keys {
 	return access.NewKeys(access.KeysOptions{
-		Records: func() access.Records { return n.machine.View() },
+		Records: n.join.accessRecords,
 		Writer:  records{propose: n.propose},
 		Now:     n.cluster.Now,
 		Logger:  n.opts.Logger,
@@ -213,7 +216,7 @@ var denials = []struct {
 		offline.ErrRejected, offline.ErrNoMember,
 		cluster.ErrTooLarge, cluster.ErrRefused, cluster.ErrAmbiguous, cluster.ErrTooNew, cluster.ErrNotMember, cluster.ErrAutopilot,
 		cluster.ErrOwnCertificates, cluster.ErrKeyKind, cluster.ErrRequirement, cluster.ErrAdmitAddress, cluster.ErrAdmitPolicy, cluster.ErrClusterInSight,
-		cluster.ErrJoinSelf, cluster.ErrIsMemberOf, cluster.ErrWasRemoved, pki.ErrNotToken, pki.ErrNewerToken, pki.ErrMistyped,
+		cluster.ErrJoinSelf, cluster.ErrClusteringOff, cluster.ErrIsMemberOf, cluster.ErrWasRemoved, pki.ErrNotToken, pki.ErrNewerToken, pki.ErrMistyped,
 	}},
 }
 

@@ -203,6 +203,9 @@ type Options struct {
 	Features featurecontrol.Flagger
 
 	Replace Replace
+
+	// web holds the HTTP listeners across restarts of the node; nil if the node owns them.
+	web *sharedListeners
 }
 
 // Replace are the things that tests put in the place of the real ones. The

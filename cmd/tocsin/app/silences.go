@@ -197,6 +197,9 @@ func (s *silences) keep(ctx context.Context, silence model.Silence, action strin
 // proposeLater has a change count on this node and on those it reaches now, and in the cluster
 // once there is a quorum.
 func (n *Node) proposeLater(ctx context.Context, c command.Signed) error {
+	if err := n.join.refuseWrites(); err != nil {
+		return err
+	}
 	signed := command.SignedBy(access.Actor(ctx), n.cluster.ID(), newToken(), c)
 	return n.cluster.Writes().Put(ctx, signed, model.MillisOf(n.cluster.Now()))
 }

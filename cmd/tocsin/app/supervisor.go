@@ -77,6 +77,16 @@ func (s *supervisor) reload(do func() error) {
 // stopping says that the node ends, and ends what ready began.
 func (s *supervisor) stopping() {
 	s.notify(daemon.SdNotifyStopping + "\nSTATUS=hands its work over to the other nodes")
+	s.endReports()
+}
+
+// restarting reports that the node is closed and opened again within this process.
+func (s *supervisor) restarting() {
+	s.endReports()
+	s.notify(daemon.SdNotifyWatchdog + "\nSTATUS=joins another cluster")
+}
+
+func (s *supervisor) endReports() {
 	if s.end != nil {
 		s.end()
 	}

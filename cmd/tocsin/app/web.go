@@ -35,7 +35,7 @@ func (n *Node) openListeners() error {
 	s := &n.opts.Settings
 	n.listeners = n.opts.Replace.Listeners
 	if n.listeners == nil && !n.opts.Replace.NoWeb {
-		ls, err := listenWeb(s.Web)
+		ls, err := n.opts.web.open(s.Web)
 		if err != nil {
 			return err
 		}
@@ -92,8 +92,8 @@ func (n *Node) webOptions() httpapi.Options {
 		Versions:        &versions{machine: n.machine, configs: n.configs, load: n.load},
 		Planner:         &planner{n},
 		Members:         members{n.cluster, n.opts.Logger, n.stopSoon},
-		Joining:         n.cluster,
 		CatchUp:         n.catchUp,
+		Joining:         joiningAPI{n.cluster, n.join},
 		Refused:         refused,
 		Ledger:          ledger{n.machine, n.cluster},
 		Revision:        func() uint64 { return n.dispatch.Changes() + n.machine.View().Index() },
@@ -238,6 +238,25 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	}
 	systemd := newSupervisor(o.Logger)
 	systemd.notify("STATUS=opens its files")
+	o.web = new(sharedListeners)
+	defer o.web.close()
+	for {
+		if err := serveOnce(ctx, o, reload, systemd); !errors.Is(err, errRestart) {
+			return err
+		}
+	}
+}
+
+// errRestart reports that the node must be opened again.
+var errRestart = errors.New("restart the node")
+
+// serveOnce opens a node, runs it and closes it.
+func serveOnce(ctx context.Context, o Options, reload <-chan os.Signal, systemd *supervisor) error {
+	if o.Registerer != nil && o.Gatherer != nil {
+		// A node's collectors stay registered when it closes, so each node gets its own registry.
+		own := prometheus.NewRegistry()
+		o.Registerer, o.Gatherer = own, prometheus.Gatherers{o.Gatherer, own}
+	}
 	n, err := Open(ctx, o)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
 		return nil // asked to stop while it was starting
@@ -251,15 +270,19 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	})
 	systemd.ready(n)
 	err = n.wait(ctx, reload, systemd)
-	systemd.stopping()
+	if errors.Is(err, errRestart) {
+		systemd.restarting()
+	} else {
+		systemd.stopping()
+	}
 	if cerr := n.Close(context.WithoutCancel(ctx)); cerr != nil {
 		o.Logger.Warn("the node did not stop cleanly", "err", cerr)
 	}
 	return err
 }
 
-// wait returns when ctx ends, when the node has left its cluster, or with the error that
-// ends it.
+// wait returns when ctx ends, when the node has left its cluster, with errRestart, or with the
+// error that ends the node.
 func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *supervisor) error {
 	for {
 		select {
@@ -270,6 +293,8 @@ func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *super
 		case <-n.left:
 			n.opts.Logger.Info("This node has left its cluster, and stops")
 			return nil
+		case <-n.Restart():
+			return errRestart
 		case <-reload:
 			asked := access.WithActor(ctx, model.Actor{Name: access.Local})
 			systemd.reload(func() error { return n.Reload(asked) }) // logged there

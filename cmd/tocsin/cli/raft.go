@@ -55,37 +55,6 @@ func (r *remote) peers(cmd *cobra.Command, do func(context.Context, *client.Clie
 	})
 }
 
-func newJoinAt(r *remote) *cobra.Command {
-	var file string
-	cmd := &cobra.Command{
-		Use:   "join ADDRESS",
-		Short: "Have a running node that waits for a cluster join one",
-		Long: "Have a running node that waits for a cluster join the one of the node whose port\n" +
-			"between nodes is at ADDRESS (host, or host:port; 9094 unless it was changed). Run\n" +
-			"it on the node that is to join. It may be repeated, and says what it did.\n\n" +
-			"A node that is started with --cluster.peer and, where the cluster wants one,\n" +
-			"--cluster.join-token-file joins by itself. A member that the others do not trust\n" +
-			"any more, because its certificate ended or the authority was replaced while it\n" +
-			"was away, gets a new certificate this way.",
-		Args: between(1, 1, "the address of a member's port between nodes; `raft add-peer ID ADDRESS` adds another node by hand"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			token, err := readJoinToken(file, r.In)
-			if err != nil {
-				return err
-			}
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				did, err := c.Join(ctx, withPort(args[0]), token)
-				if err != nil {
-					return err
-				}
-				return r.print(map[string]string{"did": did}, func(t *table) { t.row(did) })
-			})
-		},
-	}
-	cmd.Flags().StringVar(&file, "token-file", "", "File with the join token that 'tocsin raft token create' made, - for standard input. (For the API's own token set TOCSIN_TOKEN_FILE.)")
-	return cmd
-}
-
 // defaultNodePort is that of the port between nodes.
 const defaultNodePort = "9094"
 

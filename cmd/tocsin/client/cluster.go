@@ -117,14 +117,10 @@ func (c *Client) Admit(ctx context.Context, address string) (did string, err err
 	return out.Did, err
 }
 
-// Join has the node join the cluster of the one at address, and says what it did.
-func (c *Client) Join(ctx context.Context, address, token string) (did string, err error) {
-	var out struct {
-		Did string `json:"did"`
-	}
-	body := map[string]string{"address": address, "token": token}
-	err = c.do(ctx, request{method: http.MethodPost, path: raftPath("join"), body: body, one: true}, &out)
-	return out.Did, err
+// Join asks the node to join a cluster. Repeat the call while the result is pending.
+func (c *Client) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
+	var out model.JoinResult
+	return out, c.do(ctx, request{method: http.MethodPost, path: raftPath("join"), body: r, one: true}, &out)
 }
 
 // Security is how the nodes know each other.

@@ -88,10 +88,10 @@ func OtherCluster(o *model.OtherClusterNode) (finding, fix string) {
 			"to join that cluster, start this node with an empty data folder and --cluster.join-token-file; `tocsin raft keys show` on both compares keys"
 	case o.Peer:
 		return fmt.Sprintf("peer %s is of another cluster (%s)", name, o.Cluster),
-			"to join it, start this node with an empty data folder; until then both clusters notify people"
+			"to join it, start this node with an empty data folder, or run `tocsin raft join` on it if it is a single node; until then both clusters notify people"
 	default:
 		return fmt.Sprintf("node %s is of another cluster (%s) and calls this one", name, o.Cluster),
-			"to have it join this cluster, start it with an empty data folder; to keep both, give each its own --cluster.peer"
+			"to have it join this cluster, start it with an empty data folder, or run `tocsin raft join` on it if it is a single node; to keep both, give each its own --cluster.peer"
 	}
 }
 

@@ -121,7 +121,7 @@ func flagsFor(o Options, f Facts) (flags, notes []string) {
 	}
 	if f.Data && len(peersOf(clusterFlags(f.Env))) == 0 {
 		notes = append(notes, fmt.Sprintf("%s holds data already: this node stays in the cluster that it is in. "+
-			"To have it join another one, stop it, move the folder away, and run this again", DataDir))
+			"If it is that cluster's only member, `tocsin raft join ADDRESS` moves it into another one", DataDir))
 	}
 	return flags, notes
 }

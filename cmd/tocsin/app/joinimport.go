@@ -1,0 +1,281 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tocsin/cluster/datadir"
+	"tocsin/fsm"
+	"tocsin/fsm/backup"
+	"tocsin/fsm/command"
+	rules "tocsin/fsm/ledger"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/intake"
+)
+
+// A joining node imports three things: silences, acknowledgements and the ledger. It never imports
+// tokens, access settings, claims, members or the configuration.
+//
+// Admission to a cluster grants no role in its API, and anyone may have been able to create
+// silences on the single node. Silences and acknowledgements are therefore imported with the
+// permissions of an API token of the new cluster, or else of an anonymous request.
+
+// The values of model.RefusedImport.Kind.
+const (
+	kindSilence      = "silence"
+	kindAck          = "acknowledgement"
+	kindNotification = "notification"
+	kindData         = "data"
+)
+
+const (
+	// importTime is the timeout of one attempt to import.
+	importTime = time.Minute
+	// claimPatience is how long the import waits for claims on its keys to end, a little longer
+	// than a claim lives. claimPoll is how often it checks.
+	claimPatience = 12 * time.Second
+	claimPoll     = 100 * time.Millisecond
+)
+
+// joinImport is one attempt to import the data of a previous cluster. Attempts are idempotent.
+type joinImport struct {
+	n      *Node
+	from   *previousCluster
+	report model.JoinImport
+}
+
+// importAll imports the previous cluster's data and records the join as done.
+func (j *joiner) importAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, importTime)
+	defer cancel()
+	n, from := j.n, j.previous.Load()
+	// Ready also closes without a leader, but the access policy must be the current one.
+	if err := n.cluster.CatchUp(ctx); err != nil {
+		return err
+	}
+	v := n.machine.View()
+	if err := n.configs.waitLoaded(ctx, max(1, revOf(v.Config()))); err != nil && ctx.Err() != nil {
+		return err
+	}
+	active, old := n.machine.View().Config(), j.previousConfig()
+	im := joinImport{n: n, from: from, report: model.JoinImport{
+		Cluster: v.Cluster(), KeptIn: from.dir,
+		ConfigVersion: revOf(active), ConfigChanged: old != nil && active != nil && old.Sum() != active.Sum(),
+	}}
+	if from.err != nil {
+		im.refuse(model.RefusedImport{Kind: kindData, ID: from.dir}, from.err)
+	}
+	if err := im.writes(ctx, j.current().ImportToken, func(string) bool { return true }); err != nil {
+		return err
+	}
+	if err := im.ledger(ctx); err != nil {
+		return err
+	}
+	if err := j.recordImport(im.report); err != nil {
+		return err
+	}
+	r := &im.report
+	n.opts.Logger.Info("Joined cluster", "cluster", r.Cluster, "silences", r.Silences, "acknowledgements", r.Acks, "notifications", r.Notifications,
+		"refused", len(r.Refused), "config_version", r.ConfigVersion, "config_changed", r.ConfigChanged, "kept_in", r.KeptIn)
+	return nil
+}
+
+// importRefused retries the silences and acknowledgements that the last import refused.
+func (j *joiner) importRefused(ctx context.Context, last model.JoinImport, token string) error {
+	ctx, cancel := context.WithTimeout(ctx, importTime)
+	defer cancel()
+	im := joinImport{n: j.n, from: j.readPrevious(), report: last}
+	if im.from.err != nil {
+		return im.from.err
+	}
+	if err := j.n.catchUp(ctx); err != nil {
+		return err
+	}
+	retry := make(map[string]bool)
+	im.report.Refused = slices.DeleteFunc(slices.Clone(last.Refused), func(r model.RefusedImport) bool {
+		retry[r.ID] = r.Kind == kindSilence || r.Kind == kindAck
+		return retry[r.ID]
+	})
+	if err := im.writes(ctx, token, func(id string) bool { return retry[id] }); err != nil {
+		return err
+	}
+	return j.recordImport(im.report)
+}
+
+func (j *joiner) recordImport(report model.JoinImport) error {
+	for _, r := range report.Refused[:min(len(report.Refused), maxLeftOut)] {
+		j.n.opts.Logger.Warn("Import refused", "kind", r.Kind, "id", r.ID, "summary", r.Summary, "reason", r.Reason)
+	}
+	return j.update(func(to *datadir.Join) { to.Phase, to.ImportToken, to.Import = datadir.JoinDone, "", &report })
+}
+
+func (im *joinImport) refuse(item model.RefusedImport, reason error) {
+	item.Reason = reason.Error()
+	im.report.Refused = append(im.report.Refused, item)
+}
+
+// importWrite is a silence or acknowledgement that the cluster lacks.
+type importWrite struct {
+	item    model.RefusedImport
+	command command.Signed
+	// count is incremented if the cluster accepts the write.
+	count *int
+	// check returns an error if the caller in ctx, an operator, may not make the write.
+	check func(ctx context.Context) error
+}
+
+// writes imports the selected silences and acknowledgements with the permissions of token.
+func (im *joinImport) writes(ctx context.Context, token string, selected func(id string) bool) error {
+	n := im.n
+	caller, denied := n.keys().Authorize(ctx, token, access.Operator, n.configs.teams())
+	v, now := n.machine.View(), model.MillisOf(n.cluster.Now())
+	var allowed []importWrite
+	for _, w := range slices.Concat(im.silences(v, now, selected), im.acks(v, now, selected)) {
+		err := denied
+		if err == nil {
+			err = errors.Join(w.check(caller), fits(w.command.Command))
+		}
+		if err != nil {
+			im.refuse(w.item, err)
+			continue
+		}
+		allowed = append(allowed, w)
+	}
+	cmds := make([]command.Command, len(allowed))
+	for i, w := range allowed {
+		cmds[i] = w.command
+	}
+	for _, batch := range backup.Batches(cmds) {
+		results, err := n.cluster.ProposeAs(ctx, access.Actor(caller), batch...)
+		if err != nil {
+			return err
+		}
+		for i, r := range results {
+			switch w := allowed[i]; r.Code {
+			case command.CodeOK:
+				*w.count++
+			case command.CodeConflict, command.CodeNotFound:
+				return fmt.Errorf("%s %s changed during the import: %w", w.item.Kind, w.item.ID, errConflict)
+			default:
+				im.refuse(w.item, resultError(r))
+			}
+		}
+		allowed = allowed[len(batch):]
+	}
+	return nil
+}
+
+// silences plans the import of silences. Both clusters have a silence with the same ID if they
+// imported the same Alertmanager; the later change wins.
+func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []importWrite) {
+	for _, s := range im.from.silences {
+		have, exists := v.Silence(s.ID)
+		if !selected(s.ID) || s.Over(now) && (!exists || have.Over(now)) {
+			continue
+		}
+		count := &im.report.Silences
+		if s.Over(now) {
+			count = new(int) // the import expires the cluster's copy
+		}
+		if exists && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, s)) {
+			*count++
+			continue
+		}
+		put := command.PutSilence{Silence: *s, MaxSilences: uint32(max(0, im.n.opts.Settings.Silences.Max))}
+		put.Silence.Rev = 0
+		if exists {
+			put.BaseRev = have.Rev
+		}
+		writes = append(writes, importWrite{
+			item:    model.RefusedImport{Kind: kindSilence, ID: s.ID, Summary: s.MatcherText()},
+			command: command.As(put, "silence.import", s.ID, silenceText(s)),
+			count:   count,
+			check: func(ctx context.Context) error {
+				if err := intake.MayWriteSilence(ctx, s); err != nil {
+					return err
+				}
+				return intake.MayWriteSilence(ctx, have)
+			},
+		})
+	}
+	return writes
+}
+
+// acks plans the import of acknowledgements.
+func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []importWrite) {
+	for _, r := range im.from.acks {
+		ack, err := model.AckOf(r)
+		if err != nil || !selected(r.Name) || ack.Until <= now {
+			continue
+		}
+		if _, exists := v.Record(model.RecordAck, r.Name); exists {
+			im.report.Acks++
+			continue
+		}
+		writes = append(writes, importWrite{
+			item:    model.RefusedImport{Kind: kindAck, ID: r.Name, Summary: "by " + ack.By},
+			command: command.As(command.PutRecord{Record: model.RecordAck, Name: r.Name, Body: r.Body}, "ack.import", r.Name, "by "+ack.By),
+			count:   &im.report.Acks,
+			check: func(ctx context.Context) error {
+				if team := access.TeamOf(ctx); team != nil {
+					// An acknowledgement holds hashes, so its alerts cannot be matched with the team's.
+					return access.NotTheTeams(team, "a team's token cannot import acknowledgements")
+				}
+				return nil
+			},
+		})
+	}
+	return writes
+}
+
+// ledger imports the notification log. It plans again after each round, until nothing is left to
+// do: another node may be importing the same keys.
+func (im *joinImport) ledger(ctx context.Context) error {
+	began := time.Now()
+	tooLarge := make(map[model.DeliveryKey]bool)
+	for {
+		var cmds []command.Command
+		claimed := false
+		v, now := im.n.machine.View(), model.MillisOf(im.n.cluster.Now())
+		for _, old := range im.from.entries {
+			var e model.Entry
+			if have, ok := v.Entry(old.Key); ok {
+				e = *have
+			}
+			old.Stamp = min(old.Stamp, now) // a clock that ran ahead must not delay repeats
+			overlay, due := rules.Import(e, old, im.from.state.Cluster())
+			if !due || tooLarge[old.Key] {
+				continue
+			}
+			if e.Claim != nil && time.Since(began) < claimPatience {
+				claimed = true // merging now would put the notification in flight in doubt
+				continue
+			}
+			merge := command.MergeOverlay{Overlay: overlay}
+			if err := fits(merge); err != nil {
+				tooLarge[old.Key] = true
+				im.refuse(model.RefusedImport{Kind: kindNotification, ID: old.Key.String()}, err)
+				continue
+			}
+			cmds = append(cmds, merge)
+		}
+		if len(cmds) == 0 && !claimed {
+			im.report.Notifications = len(im.from.entries) - len(tooLarge)
+			return nil
+		}
+		if err := im.n.importer().put(ctx, cmds); err != nil {
+			return err
+		}
+		if claimed {
+			select {
+			case <-time.After(claimPoll):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+}

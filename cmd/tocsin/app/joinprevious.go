@@ -1,0 +1,110 @@
+package app
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/offline"
+	"tocsin/fsm"
+	rules "tocsin/fsm/ledger"
+	"tocsin/fsm/model"
+	"tocsin/store"
+)
+
+// previousCluster is the data of the single-node cluster that a node has left. It is immutable.
+type previousCluster struct {
+	dir string
+	// err is set, and the other fields are empty, if the data cannot be read.
+	err error
+
+	state    *fsm.View
+	silences []*model.Silence
+	acks     []model.Record
+	entries  []model.Entry
+}
+
+// readPrevious reads the data that the join moved aside. Unreadable data does not stop the join,
+// because the node must keep notifying.
+func (j *joiner) readPrevious() *previousCluster {
+	o := &j.n.opts
+	p := &previousCluster{dir: filepath.Join(o.Settings.DataDir, j.current().KeptIn)}
+	if abs, err := filepath.Abs(p.dir); err == nil {
+		p.dir = abs
+	}
+	if err := p.read(o); err != nil {
+		o.Logger.Error("Failed to read data of the previous cluster", "dir", p.dir, "err", err)
+		return &previousCluster{dir: p.dir, err: err}
+	}
+	return p
+}
+
+// read loads the replicated state, and adds the writes and notifications that only the local file has.
+func (p *previousCluster) read(o *Options) (err error) {
+	if p.state, err = (datadir.Folder{Dir: p.dir, Now: o.Now, Logger: o.Logger}).FinalState(); err != nil {
+		return err
+	}
+	local, err := store.OpenLocal(filepath.Join(p.dir, localFile), store.Options{Now: o.Now, Logger: o.Logger})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, local.Close()) }()
+	unmerged, err := offline.Open(offline.Options{File: local, Logger: o.Logger})
+	if err != nil {
+		return err
+	}
+	writes := unmerged.Writes.Changes()
+	p.silences = slices.Collect(silenceView{View: p.state, writes: writes}.Silences())
+	p.acks = slices.Collect(ackView{p.state, writes}.Records(model.RecordAck))
+	sends, err := local.Sends()
+	if err != nil {
+		return err
+	}
+	overlays, err := local.Overlays()
+	p.entries = finalEntries(p.state, sends, overlays)
+	return err
+}
+
+// finalEntries returns the ledger of a stopped cluster, ordered by key, with its claims ended and
+// its overlays merged. It omits entries that record no notification.
+func finalEntries(v *fsm.View, sends []model.Send, overlays []model.Overlay) []model.Entry {
+	byKey := make(map[model.DeliveryKey]model.Entry)
+	for e := range v.Entries() {
+		byKey[e.Key] = *e
+	}
+	for _, s := range sends {
+		if e := byKey[s.Key]; e.Claim != nil && e.Claim.Token == s.Token && s.Phase == model.SendDone {
+			byKey[s.Key] = rules.WithSettlement(e, s.Settlement)
+		}
+	}
+	for _, o := range overlays {
+		e := byKey[o.Key]
+		e.Key = o.Key
+		byKey[o.Key], _ = rules.Merge(e, o, 0)
+	}
+	var out []model.Entry
+	for _, key := range slices.SortedFunc(maps.Keys(byKey), model.DeliveryKey.Compare) {
+		e := byKey[key]
+		if e.Claim != nil {
+			e, _ = rules.Expire(e, model.Expiry{Key: key, Token: e.Claim.Token})
+		}
+		if e.Open() || len(e.Resolved) > 0 {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// inherited returns the silences and notifications that count on this node until they are imported.
+func (p *previousCluster) inherited() *inherited {
+	in := inherit(nil)
+	for _, s := range p.silences {
+		in.silences[s.ID] = s
+	}
+	for _, e := range p.entries {
+		in.sent[e.Key], _ = rules.Import(model.Entry{}, e, p.state.Cluster())
+	}
+	return in
+}
