@@ -52,6 +52,7 @@ var worksWithoutQuorum = map[string]bool{
 
 	// These also serve a node that is in no cluster, and check for themselves.
 	"/-/reload":                true,
+	admin.Path + "/raft/admit": true,
 	admin.Path + "/raft/join":  true,
 	admin.Path + "/raft/leave": true,
 
