@@ -161,7 +161,6 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 // inStep waits until this node has the others' alerts, as far as possible, and then enables
 // sending. It is false if ctx ended before.
 func (n *Node) inStep(ctx context.Context) bool {
-	n.join.await(ctx, holdNotifications)
 	select {
 	case <-n.exchange.Synced():
 		n.cluster.EnableSending()

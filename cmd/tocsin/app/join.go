@@ -30,11 +30,9 @@ import (
 // correctly even if it never reaches the new cluster. Each start resumes an unfinished join.
 
 const (
-	// holdNotifications is how long a starting node waits for its import before it notifies. A node
-	// without a quorum waits longer anyway (I10).
-	holdNotifications = 10 * time.Second
 	// holdAlerts is how long a node that sees the new cluster keeps its alerts from the other
-	// members, which would notify about them until they have its silences and ledger.
+	// members, which would notify about them until they have its silences and ledger. The
+	// node's own dispatcher waits too, as it does at every start until alerts are exchanged.
 	holdAlerts = 30 * time.Second
 	// joinPoll is how long Join waits for a pending join.
 	joinPoll = 2 * time.Second
