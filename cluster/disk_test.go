@@ -94,6 +94,28 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 	})
 }
 
+// I18. Raft drops the proposals that are still queued when it shuts down. The bubble fails if a
+// goroutine is left waiting for one.
+func TestProposalsQueuedBehindAHangingWriteAreAnswered(t *testing.T) {
+	bubble(t, func(r *rig) {
+		nodes, disks := r.disked()
+		for range 8 { // it is chance whether Raft takes the queue or the shutdown first
+			leader := leaderOf(nodes...)
+			d, hang := disks[leader], make(chan struct{})
+			d.set(func() { d.hang = hang })
+			for _, id := range []string{"stuck", "queued"} {
+				go func() { _, _ = leader.Propose(r.Context(), silence(id)) }()
+				time.Sleep(100 * time.Millisecond)
+			}
+			time.Sleep(20 * time.Second)
+			d.set(func() { d.hang = nil })
+			close(hang)
+			r.until(20*time.Second, "it comes back by itself", func() bool { return leader.Quorum().Held })
+		}
+		stopAll(nodes...)
+	})
+}
+
 func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
