@@ -27,6 +27,8 @@ type retryState struct {
 	// read.
 	otherClaim     model.Token
 	otherClaimSeen time.Time
+	// claimWaitEnd is until when this node has waited, without a quorum, for a claim's lease to end.
+	claimWaitEnd time.Time
 	// unmergedSince is since when there has been a quorum while overlays of the key were not
 	// merged yet.
 	unmergedSince time.Time
