@@ -1,7 +1,7 @@
 // Package clustertest is a network in memory, for tests of whole nodes inside a
 // testing/synctest bubble: packets and streams between hosts that can be cut,
 // healed, slowed down and made lossy per direction, and hosts that can be killed
-// or stand still.
+// or stand still. A single stream can be late.
 //
 // It owns what happens to bytes on their way. It must not know what they mean, nor
 // what a node is: it gives out listeners, dialers and ports for packets.

@@ -29,6 +29,7 @@ type Network struct {
 	lives     map[string]int // how often a host was killed
 	resets    map[string]bool
 	frozen    map[string]bool
+	holds     []*hold
 	changed   chan struct{} // closed when a link changes
 	lost      int
 }

@@ -99,7 +99,7 @@ func (h *half) wakeLocked() {
 }
 
 func (h *half) finish() {
-	f, _ := h.net.state(h.link)
+	f, _ := h.net.streamState(h)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.finished = true
@@ -119,7 +119,7 @@ func (h *half) abandon() {
 
 func (h *half) read(p []byte, d *deadline) (int, error) {
 	for {
-		f, linkChanged := h.net.state(h.link)
+		f, linkChanged := h.net.streamState(h)
 		n, wait, changed, err := h.take(p, f.cut)
 		if n > 0 || err != nil || len(p) == 0 {
 			return n, err
@@ -160,9 +160,10 @@ func (h *half) take(p []byte, cut bool) (n int, wait time.Duration, changed <-ch
 }
 
 func (h *half) write(p []byte, d *deadline) (int, error) {
+	h.net.countWrite(h)
 	written := 0
 	for {
-		f, linkChanged := h.net.state(h.link)
+		f, linkChanged := h.net.streamState(h)
 		n, changed, err := h.put(p[written:], f)
 		written += n
 		if err != nil || written == len(p) {
