@@ -21,7 +21,7 @@ func (w *world) doAck(x step, a, _ *member, s *source) {
 	w.tasks.Go(func() {
 		time.Sleep(time.Duration(x.N) * groupWait / 2)
 		w.with(a, func(node *app.Node) {
-			answer := ask(node, http.MethodPost, "/api/tocsin/v1/acks", fmt.Sprintf(`{"by":"sim","matchers":["alertname=%s"]}`, s.name))
+			answer := a.request(node, http.MethodPost, "/api/tocsin/v1/acks", fmt.Sprintf(`{"by":"sim","matchers":["alertname=%s"]}`, s.name))
 			var made struct{ ID string }
 			_ = json.Unmarshal(answer.Body.Bytes(), &made)
 			w.note("%s acknowledges %s: %d %s", a.name, s.name, answer.Code, made.ID)

@@ -88,8 +88,21 @@ type checker struct {
 	stray map[string]bool
 	// cutOffAt is when each member was cut off from all others.
 	cutOffAt map[*member]time.Time
+	// afflicted is when each trouble of afflict ends, or has ended.
+	afflicted map[affliction]time.Time
+	// appliedRev is the newest revision of the configuration that the API has acknowledged.
+	appliedRev uint64
+	// restores is how many requests to restore a backup are open, restored when the last one ended.
+	restores int
+	restored time.Time
 	// fall is when all nodes were last killed, at a calm moment or not.
 	fall *fall
+}
+
+// affliction is a member's trouble.
+type affliction struct {
+	m    *member
+	what trouble
 }
 
 // event is something that puts in doubt what a receiver knows.
@@ -109,7 +122,7 @@ type configRecord struct {
 // silenceRecord is a silence that was acknowledged.
 type silenceRecord struct {
 	id, alert string
-	at        time.Time
+	asked, at time.Time
 	index     uint64
 	// emergency: it was made without a quorum, and the state does not have it yet.
 	emergency bool
@@ -134,6 +147,7 @@ func (c *checker) open(w *world) {
 	c.excused = make(map[string]bool)
 	c.echoes = make(map[string]bool)
 	c.stray = make(map[string]bool)
+	c.afflicted = make(map[affliction]time.Time)
 	c.cutOffAt = make(map[*member]time.Time)
 	c.silences = make(map[string]*silenceRecord)
 	c.ended, c.disturbed, c.quorum = time.Now(), time.Now(), time.Now()
@@ -257,18 +271,37 @@ func (c *checker) suffers(m *member) bool {
 	return len(c.suffering[m]) > 0
 }
 
+// has reports whether a member has one of these troubles.
+func (c *checker) has(m *member, troubles ...trouble) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(troubles, func(what trouble) bool { return c.suffering[m][what] })
+}
+
+// stalledWithin reports whether a goroutine of the member stalls, or did less than d ago.
+func (c *checker) stalledWithin(m *member, d time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.afflicted[affliction{m, troubleStall}]) < d
+}
+
 // died is called before a process ends.
 func (c *checker) died(m *member, node *app.Node) {
 	c.suffer(troubleDown, m)
 	status := node.Cluster().Status()
 	pending := status.Node.PendingOverlays > 0
+	// A notification waits for its overlay for a second at most (I15), so the overlay may be in memory only.
+	unsaved := pending && c.has(m, troubleDisk, troubleStall)
+	if unsaved {
+		defer c.w.excuseLost(m)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leaves[m], c.voters[m] = pending, status.Cluster.Quorum.Voters
 	// It may not have heard that its last messages were taken, or not have written it.
 	c.alone = slices.DeleteFunc(c.alone, func(rec receipt) bool { return rec.from == m && time.Since(rec.at) < time.Second })
 	if pending {
-		c.lost = c.lost || c.wiped
+		c.lost = c.lost || c.wiped || unsaved
 	}
 }
 
@@ -300,7 +333,12 @@ func (c *checker) left(m *member) bool {
 // watch follows the state of a process.
 func (c *checker) watch(m *member, node *app.Node) {
 	c.ids.Store(node.Cluster().ID(), m.name)
-	node.Machine().Observe(func(fsm.Change) { c.observe(m, node.Machine().View()) })
+	node.Machine().Observe(func(change fsm.Change) {
+		if change.Restored {
+			c.w.happened("snapshot install", "%s has installed a snapshot of index %d", m.name, change.Index)
+		}
+		c.observe(m, node.Machine().View())
+	})
 	c.observe(m, node.Machine().View())
 }
 
@@ -418,12 +456,12 @@ func (w *world) nameOf(id model.NodeID) string {
 }
 
 // silenced takes the answer to a silence.
-func (c *checker) silenced(m *member, node *app.Node, s *source, code int, body []byte) {
+func (c *checker) silenced(m *member, node *app.Node, alert string, asked time.Time, code int, body []byte) {
 	var answer struct {
 		SilenceID string `json:"silenceID"`
 	}
 	_ = json.Unmarshal(body, &answer)
-	c.w.note("%s silences %s: %d %s", m.name, s.name, code, answer.SilenceID)
+	c.w.note("%s silences %s: %d %s", m.name, alert, code, answer.SilenceID)
 	if code != http.StatusOK {
 		return
 	}
@@ -435,7 +473,7 @@ func (c *checker) silenced(m *member, node *app.Node, s *source, code int, body 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.silences[answer.SilenceID] = &silenceRecord{id: answer.SilenceID, alert: s.name, at: time.Now(), index: v.Index(), emergency: !agreed}
+	c.silences[answer.SilenceID] = &silenceRecord{id: answer.SilenceID, alert: alert, asked: asked, at: time.Now(), index: v.Index(), emergency: !agreed}
 }
 
 // silencesOf are the silences of an alert that were acknowledged; they count as
@@ -529,6 +567,9 @@ func (w *world) watchdog() {
 			for _, s := range w.alerts {
 				w.excuse(s)
 				w.checkI1Now(s)
+			}
+			for _, m := range w.members {
+				w.checkI15(m)
 			}
 			w.checkI20()
 			w.checkI8()

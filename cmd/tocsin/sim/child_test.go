@@ -24,6 +24,7 @@ const childLimit = 3 * time.Minute
 // account is what a child says of its run, after its transcript.
 type account struct {
 	Violations []violation
+	Counts     map[string]int
 }
 
 // accountMark begins the line with the account.
@@ -33,7 +34,7 @@ const accountMark = "\x01account "
 // same each time: its arguments, environment, folder and input.
 func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	broken := func(err error, out []byte) outcome {
-		return outcome{[]violation{{Rule: "child", Text: err.Error()}}, string(out)}
+		return outcome{[]violation{{Rule: "child", Text: err.Error()}}, string(out), nil}
 	}
 	dir, err := filepath.Abs(fmt.Sprintf("w%03d", worker))
 	if err == nil {
@@ -46,7 +47,13 @@ func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), childLimit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", append([]string{"-test.run=^TestSimulation$", "-sim.child"}, flags...)...)
+	self := "/proc/self/exe" // the same name wherever the binary is
+	if !exact {
+		if self, err = os.Executable(); err != nil {
+			return broken(err, nil)
+		}
+	}
+	cmd := exec.CommandContext(ctx, self, append([]string{"-test.run=^TestSimulation$", "-sim.child"}, flags...)...)
 	cmd.Dir, cmd.Stdin = dir, bytes.NewReader(input)
 	cmd.Env = []string{"GOMAXPROCS=1", "GOGC=off", "PWD=/"}
 	out, err := cmd.CombinedOutput()
@@ -58,7 +65,7 @@ func inChild(t *testing.T, worker int, s schedule, flags ...string) outcome {
 	if err := json.NewDecoder(bytes.NewReader(rest)).Decode(&a); err != nil {
 		return broken(fmt.Errorf("read the account of a run: %w", err), out)
 	}
-	return outcome{a.Violations, string(text)}
+	return outcome{a.Violations, string(text), a.Counts}
 }
 
 // beChild runs the schedule on standard input.
@@ -69,7 +76,7 @@ func beChild(t *testing.T) {
 	}
 	shift(*simShift)
 	out := run(t, s, *simLog)
-	b, err := json.Marshal(account{out.violations})
+	b, err := json.Marshal(account{out.violations, out.counts})
 	if err != nil {
 		t.Fatal(err)
 	}

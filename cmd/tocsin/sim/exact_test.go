@@ -10,3 +10,9 @@ const exact = true
 
 //go:linkname seedRuntime runtime.simSeed
 func seedRuntime(seed uint64)
+
+// enter makes the calling goroutine one of the process with these hooks, or of none, and returns the
+// hooks that it had.
+//
+//go:linkname enter runtime.simEnter
+func enter(*hooks) *hooks

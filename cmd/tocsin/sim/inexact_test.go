@@ -6,3 +6,5 @@ package sim_test
 const exact = false
 
 func seedRuntime(uint64) {}
+
+func enter(*hooks) *hooks { return nil }

@@ -8,6 +8,7 @@ import (
 	"tocsin/cluster/founding"
 	"tocsin/cmd/tocsin/app"
 	"tocsin/fsm"
+	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
@@ -107,7 +108,7 @@ func (w *world) checkI1Now(s *source) {
 	for _, m := range w.members {
 		since := s.toldSince(m)
 		node, up := m.up()
-		if since.IsZero() || !up || w.hinders(m) {
+		if since.IsZero() || !up || w.hinders(m) || w.missedResolution(m, node, s, b.from) {
 			continue
 		}
 		for _, c := range []time.Time{stable, t.changed} {
@@ -131,11 +132,27 @@ func (w *world) checkI1Now(s *source) {
 	}
 }
 
+// missedResolution reports whether a node cannot know that an alert needs another notification: by
+// its ledger the receiver knows that the alert fires, and the node that has notified it as resolved
+// since is out of its reach. I1 applies again when the two reach each other.
+func (w *world) missedResolution(m *member, node *app.Node, s *source, resolver *member) bool {
+	if resolver == nil || resolver == m {
+		return false
+	}
+	w.mu.Lock()
+	apart := w.apart[pairOf(m, resolver)] || w.suffering[resolver][troubleDown]
+	w.mu.Unlock()
+	for e := range node.Machine().View().Entries() {
+		if w.isOf(s, e.Key) {
+			return apart && ledger.WithOverlays(*e, node.Cluster().Overlays(e.Key)).Must.Has(s.hash)
+		}
+	}
+	return false
+}
+
 // hinders reports whether a node has a trouble that excuses it from telling.
 func (w *world) hinders(m *member) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.suffering[m][troubleReach] || w.suffering[m][troublePause] || w.suffering[m][troubleDown]
+	return w.has(m, troubleReach, troublePause, troubleDown, troubleStall)
 }
 
 // checkI1End: after all faults are over the receivers believe what is true (I1).
@@ -148,7 +165,7 @@ func (w *world) checkI1End() {
 		w.mu.Unlock()
 		switch {
 		case t.fires() && !b.firing && !w.muted(s.name):
-			w.violate("I1", "%s fires and %s was not told (it believes: %v, known %v)", s.name, s.receiver(), b, known)
+			w.violate("I1", "%s fires and %s was not told (it believes #%d, known %v)", s.name, s.receiver(), b.seq, known)
 		case !t.fires() && b.firing && !excused && !w.muted(s.name):
 			w.violate("I1", "%s is over and %s was not told", s.name, s.receiver())
 		}
@@ -287,7 +304,7 @@ func (c *checker) checkI7(rec receipt) {
 			continue
 		}
 		for _, s := range c.silences {
-			if s.alert != t.alert || s.ending || s.emergency {
+			if s.alert != t.alert || s.ending || s.emergency || c.mayBeUndone(s) {
 				continue
 			}
 			if rec.claim != nil && rec.claim.GrantedIndex > s.index {
@@ -323,15 +340,15 @@ func (c *checker) checkI13(rec receipt) {
 	if rec.claim == nil {
 		return
 	}
-	number := 0
-	for _, r := range c.configs {
+	atGrant := 0
+	for i, r := range c.configs {
 		if r.index < rec.claim.GrantedIndex {
-			number = r.number
+			atGrant = i
 		}
 	}
-	at := func(r configRecord) int { return r.number }
-	if i := slices.IndexFunc(c.configs, func(r configRecord) bool { return r.number == rec.version }); i < slices.IndexFunc(c.configs, func(r configRecord) bool { return at(r) == number }) {
-		c.w.violate("I13", "a message of configuration %d was sent under a claim that was granted at configuration %d: %s", rec.version, number, rec)
+	// A rollback or a restore brings a number back as a later revision.
+	if since := c.configs[atGrant:]; len(since) > 0 && !slices.ContainsFunc(since, func(r configRecord) bool { return r.number == rec.version }) {
+		c.w.violate("I13", "a message of configuration %d was sent under a claim that was granted at configuration %d: %s", rec.version, since[0].number, rec)
 	}
 }
 

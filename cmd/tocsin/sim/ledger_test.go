@@ -112,7 +112,7 @@ func (w *world) compareStep(s *source, x ledgerStep) {
 	}
 	switch {
 	case must && !b.firing:
-		w.violateOnce("I8", "at rev %d the ledger says that it must have been told that %s fires, and it was not (%+v, known: %v)", e.Rev, s.name, b, known)
+		w.violateOnce("I8", "at rev %d the ledger says that it must have been told that %s fires, and it was not (#%d, known: %v)", e.Rev, s.name, b.seq, known)
 	case b.firing && !must && !maybe && !e.Must.Has(s.hash):
 		w.violateOnce("I8", "at rev %d the ledger does not know that it was told that %s fires", e.Rev, s.name)
 	case resolved && (b.firing || !known):

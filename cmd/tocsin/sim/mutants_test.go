@@ -22,23 +22,23 @@ var (
 // and is run from inside of the tree.
 func TestMutants(t *testing.T) {
 	for _, line := range strings.Split(strings.TrimSpace(inTree(t, "-list")), "\n") {
-		fields := strings.Fields(line)
-		name, menu, nodes := fields[0], fields[1], fields[2]
+		fields := append(strings.Fields(line), "")
+		name, menu, nodes, rule := fields[0], fields[1], fields[2], fields[3]
 		if *mutantName != "" && *mutantName != name {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			binary := filepath.Join(t.TempDir(), "mutant.test")
 			inTree(t, "-o", binary, "-mutant", name)
-			cmd := exec.Command(binary, "-test.run=^TestSimulation$", "-sim.menu="+menu, "-sim.nodes="+nodes, fmt.Sprintf("-sim.runs=%d", *mutantRuns), fmt.Sprintf("-sim.procs=%d", *simProcs))
+			cmd := exec.Command(binary, "-test.run=^TestSimulation$", "-sim.menu="+menu, "-sim.nodes="+nodes, "-sim.rule="+rule,
+				fmt.Sprintf("-sim.runs=%d", *mutantRuns), fmt.Sprintf("-sim.procs=%d", *simProcs))
 			cmd.Dir = tree
 			out, err := cmd.CombinedOutput()
 			if err == nil {
 				t.Fatalf("nothing was noticed in %d seeds with %s", *mutantRuns, menu)
 			}
-			verdict := "VIOLATION"
-			at := strings.Index(string(out), verdict)
-			if at < 0 {
+			at := strings.Index(string(out), "FAIL: seed")
+			if at < 0 || !strings.Contains(string(out), "VIOLATION") {
 				t.Fatalf("it failed without a violation:\n%s", out)
 			}
 			first, _, _ := strings.Cut(string(out[at:]), "\n")

@@ -24,6 +24,7 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/tocsin/app"
+	"tocsin/fsm/model"
 )
 
 // clusterPort is the port between nodes.
@@ -86,10 +87,17 @@ type member struct {
 	w    *world
 	i    int
 	name string
+	// id is that of the node on the disk; "" while the disk is empty. Only steps change it.
+	id model.NodeID
 
 	mu sync.Mutex // guards the rest
 	// node is the process; nil while there is none.
 	node *app.Node
+	// proc is the newest process, also after it has ended; nil before the first.
+	proc *process
+	// stopping: the node is taken, and its process has not ended yet.
+	stopping bool
+	removal  removal
 	// paused until then, by the world's clock.
 	paused time.Time
 	// lived is when the process started.
@@ -113,18 +121,24 @@ var logLimits = []int64{1, 1, 1 << 10, 0}
 func (m *member) start() {
 	s := app.DefaultSettings()
 	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
-	for _, peer := range m.w.members {
+	for _, peer := range m.w.members[:max(m.i+1, m.w.s.founders())] {
 		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
 	}
 	limit := logLimits[m.w.s.Seed%uint64(len(logLimits))]
-	node, err := m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Replace: app.Replace{LogLimit: limit}})
+	var node *app.Node
+	var err error
+	p := m.newProcess()
+	p.run(func() {
+		node, err = m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Replace: app.Replace{LogLimit: limit}})
+	})
 	if err != nil {
 		m.w.violate("start", "%s did not start: %v", m.name, err)
 		return
 	}
 	m.mu.Lock()
-	m.node, m.lived = node, time.Now()
+	m.node, m.proc, m.lived = node, p, time.Now()
 	m.mu.Unlock()
+	m.id = node.Cluster().ID()
 	m.w.watch(m, node)
 }
 
@@ -145,6 +159,13 @@ func (m *member) process() (node *app.Node, started time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.node, m.lived
+}
+
+// current returns the newest process, or nil if there has been none.
+func (m *member) current() *process {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.proc
 }
 
 // up is the process, if it runs and does not stand still.
@@ -169,31 +190,65 @@ func (m *member) kill() {
 	if dead := m.take(); dead != nil {
 		m.w.died(m, dead)
 		m.crash(dead, &m.w.graves)
+		m.current().end()
 	}
 }
 
-// wipe is kill, and the disk is gone too.
-func (m *member) wipe() {
-	m.kill()
+// discardDisk empties the data directory of a member that does not run.
+func (m *member) discardDisk() {
 	m.life++
+	m.id = ""
+	m.w.excuseLost(m)
 }
 
 // stop ends the process in order, and waits until it has ended.
 func (m *member) stop() {
-	old := m.take()
+	old, p := m.take(), m.current()
 	if old == nil {
 		return
 	}
+	m.setStopping(true)
+	defer m.setStopping(false)
 	m.w.died(m, old)
 	began := time.Now()
-	err := old.Close(context.Background())
+	var err error
+	p.run(func() { err = old.Close(context.Background()) })
 	m.w.note("%s stopped in %v: %v", m.name, time.Since(began), err)
-	m.w.net.Kill(m.ip)
+	if err != nil || m.w.has(m, troubleDisk, troubleStall) {
+		m.crash(old, &m.w.graves) // the exit ends the goroutines that were left behind
+	} else {
+		m.w.net.Kill(m.ip)
+	}
+	p.end()
 }
 
-// ask makes a request to a node's API.
+func (m *member) setStopping(is bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopping = is
+}
+
+func (m *member) isStopping() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.stopping
+}
+
+// request is ask for a request that may take time. Its status is 0 if the process has ended meanwhile,
+// because no client gets that response.
+func (m *member) request(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
+	p := m.current()
+	answer := ask(node, method, path, body)
+	if p.hasEnded() {
+		answer.Code = 0
+	}
+	return answer
+}
+
+// ask makes a request to a node's API, from the node's own machine.
 func ask(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
+	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
 	r.Header.Set("Content-Type", "application/json")
 	answer := httptest.NewRecorder()
 	node.Handler().ServeHTTP(answer, r)

@@ -49,6 +49,7 @@ type belief struct {
 	firing bool
 	seq    int
 	at     time.Time
+	from   *member
 }
 
 // receipt is a message that was taken.
@@ -248,7 +249,7 @@ func (r *receiver) take(rec receipt) {
 		r.w.checkOrder(r, rec, s, b)
 	}
 	for _, s := range rec.states {
-		r.believes[s.alert] = belief{s.firing, s.seq, rec.at}
+		r.believes[s.alert] = belief{s.firing, s.seq, rec.at, rec.from}
 		r.w.reports.set(s.alert, r.believes[s.alert])
 	}
 	r.w.note("%s is told %s", r.name, rec)

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +19,23 @@ type schedule struct {
 	// Nodes is how many nodes the cluster has, 3 to 5.
 	Nodes int
 	// New: the machines are off at first and their disks empty. The steps start them.
-	New   bool
+	New bool
+	// Spare: the last machine is off at first, and on no other node's list of peers.
+	Spare bool
 	Steps []step
+}
+
+// founders is how many machines bootstrap the cluster.
+func (s schedule) founders() int {
+	if s.Spare {
+		return s.Nodes - 1
+	}
+	return s.Nodes
+}
+
+// has reports whether the schedule has a step of that op.
+func (s schedule) has(what op) bool {
+	return slices.ContainsFunc(s.Steps, func(x step) bool { return x.Op == what })
 }
 
 // step is one thing that happens. What its fields mean is said by its op; those
@@ -71,6 +87,20 @@ const (
 	opUnreach   op = "unreach"    // A does not reach the receivers
 	opHeal      op = "heal"       // the network is whole again
 	opPause     op = "pause"      // A stands still for N+1 times 4 s
+	opStall     op = "stall"      // one goroutine of A, or of the leader, stalls at a drawn line for stallTimes[N]
+	opSuspend   op = "suspend"    // the same, and the whole process stops at that moment
+	opLateConn  op = "late-conn"  // one connection from A to B delivers nothing for lateTimes[N]
+	opDiskSlow  op = "disk-slow"  // each sync of A takes syncTimes[N]
+	opDiskHang  op = "disk-hang"  // no write or sync of A returns
+	opDiskFail  op = "disk-fail"  // all writes and syncs of A fail
+	opDiskWell  op = "disk-ok"    // all disks are well
+	opPowerCut  op = "power-cut"  // A is killed and loses unsynced writes (N=3: all nodes)
+	opJoin      op = "join"       // the spare machine is started
+	opLeave     op = "leave"      // A is asked to leave the cluster
+	opRemove    op = "remove"     // B is asked to remove A from the cluster
+	opAbsent    op = "absent"     // A is cut off (N odd: killed), and misses so much that it needs a snapshot
+	opApply     op = "apply"      // A is asked to apply a new configuration (N odd: an earlier one)
+	opRestore   op = "restore"    // A saves a backup, and B restores it N+1 times 2 s later
 	opCrash     op = "crash"      // A is killed
 	opKillAll   op = "kill-all"   // every node is killed
 	opStart     op = "start"      // A is started, if it was killed
@@ -90,22 +120,19 @@ const (
 
 // faults are the ops that a schedule picks a few of: runs with few kinds of
 // faults reach states that runs with all kinds rarely do.
-//
-// Those of scenes are drawn only where -sim.menu names them, as make test does with each
-// by itself: they make a run long. Two of them in one run bring, once in some hundred
-// seeds, a second message for which the checker finds no cause.
 var faults = []op{
 	opFlap, opMute, opReach, opSilence, opHush, opRecast, opConfig, opReload, opTransfer, opCut, opCutLeader, opSplit, opPart, opOneWay, opAlone, opFlutter,
 	opFound, opBlock, opLoss, opDelay, opUnreach, opPause, opCrash, opKillAll, opStop, opWipe, opClock, opRefuse, opBusy, opNoAnswer, opSlow, opLate,
+	opStall, opSuspend, opLateConn, opDiskSlow, opDiskHang, opDiskFail, opPowerCut, opJoin, opLeave, opRemove, opAbsent, opApply, opRestore,
+	opFell, opSchism, opHermit, opEmergency, opAck, opFoundCut,
 }
-
-var scenes = []op{opFell, opSchism, opHermit, opEmergency, opAck, opFoundCut}
 
 // undo are the ops that end a fault; they come with it.
 var undo = map[op]op{
 	opMute: opUnmute, opReach: opUnmute, opSilence: opUnsilence, opHush: opUnsilence, opCut: opHeal, opCutLeader: opHeal, opSplit: opHeal, opPart: opHeal, opOneWay: opHeal,
 	opAlone: opHeal, opBlock: opHeal, opLoss: opHeal, opDelay: opHeal, opUnreach: opHeal, opCrash: opStart, opFell: opStart, opSchism: opHeal, opHermit: opHeal, opEmergency: opHeal, opAck: opUnack,
 	opKillAll: opStart, opStop: opStart, opWipe: opStart, opRefuse: opWell, opBusy: opWell, opNoAnswer: opWell, opSlow: opWell, opLate: opWell,
+	opDiskSlow: opDiskWell, opDiskHang: opDiskWell, opDiskFail: opDiskWell, opPowerCut: opStart, opLeave: opStart, opRemove: opStart, opAbsent: opHeal,
 }
 
 // drawSchedule draws a schedule with some of the faults for that many nodes; 0
@@ -131,6 +158,8 @@ func drawSchedule(t *rapid.T, nodes int, faults []op) schedule {
 	}
 	if s.New {
 		s.Steps = first(t, s.Nodes)
+	} else if slices.Contains(menu, opJoin) {
+		s.Nodes, s.Spare = min(s.Nodes+1, 5), true
 	}
 	for range 5 + draw(t, 12) {
 		s.Steps = append(s.Steps, step{
@@ -211,7 +240,7 @@ var pauses = []int{0, 10, 60, 300, 700, 1000, 1500, 2100, 3000, 4200, 5000, 5600
 
 func (s schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v\n", s.Nodes, s.Seed, s.New)
+	fmt.Fprintf(&b, "%d nodes, seed %#x, new: %v, spare: %v\n", s.Nodes, s.Seed, s.New, s.Spare)
 	at := time.Duration(0)
 	for _, x := range s.Steps {
 		at += x.After
@@ -227,7 +256,7 @@ func (x step) String() string {
 // GoString is the schedule as a Go value.
 func (s schedule) GoString() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Steps: []step{\n", s.Seed, s.Nodes, s.New)
+	fmt.Fprintf(&b, "schedule{Seed: %#x, Nodes: %d, New: %v, Spare: %v, Steps: []step{\n", s.Seed, s.Nodes, s.New, s.Spare)
 	for _, x := range s.Steps {
 		fmt.Fprintf(&b, "\t{%d * time.Millisecond, %q, %d, %d, %d, %d},\n", x.After.Milliseconds(), x.Op, x.A, x.B, x.Alert, x.N)
 	}
@@ -269,11 +298,7 @@ func (s schedule) smaller(fails func(schedule) bool, tries int) schedule {
 func TestEveryFaultIsDrawn(t *testing.T) {
 	drawn := make(map[op]bool)
 	for seed := range 1000 {
-		menu := faults
-		if seed%10 == 0 {
-			menu = scenes
-		}
-		for _, x := range rapid.Custom(func(t *rapid.T) schedule { return drawSchedule(t, 0, menu) }).Example(seed).Steps {
+		for _, x := range rapid.Custom(func(t *rapid.T) schedule { return drawSchedule(t, 0, faults) }).Example(seed).Steps {
 			drawn[x.Op] = true
 		}
 	}

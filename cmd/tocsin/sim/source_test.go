@@ -138,7 +138,7 @@ func (s *source) tell() {
 		}
 		s.mu.Unlock()
 		if reached {
-			s.post(m, node, body)
+			m.current().run(func() { s.post(m, node, body) })
 		}
 	}
 }

@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -20,6 +19,11 @@ const (
 	troubleDown  trouble = "down"
 	troubleReach trouble = "receivers out of reach"
 	troubleClock trouble = "clock"
+	troubleStall trouble = "stall"
+	troubleLate  trouble = "late connection"
+	troubleDisk  trouble = "disk"
+	// troubleRemoved lasts from the request to remove a node until it starts as a new one.
+	troubleRemoved trouble = "removed"
 )
 
 // perform does a step.
@@ -109,9 +113,23 @@ func (w *world) steps() map[op]action {
 			}
 			w.suffer(troubleReach, a)
 		},
-		opHeal:  func(step, *member, *member, *source) { w.heal() },
-		opPause: w.doPause,
-		opCrash: func(_ step, a, _ *member, _ *source) { a.kill() },
+		opHeal:     func(step, *member, *member, *source) { w.heal() },
+		opPause:    func(x step, a, _ *member, _ *source) { w.pause(a, time.Duration(x.N+1)*4*time.Second) },
+		opStall:    w.doStall,
+		opSuspend:  w.doStall,
+		opLateConn: w.doLateConn,
+		opDiskSlow: w.doDisk,
+		opDiskHang: w.doDisk,
+		opDiskFail: w.doDisk,
+		opDiskWell: w.doDisksWell,
+		opPowerCut: w.doPowerCut,
+		opJoin:     w.doJoin,
+		opLeave:    w.doLeave,
+		opRemove:   w.doRemove,
+		opAbsent:   w.doAbsent,
+		opApply:    w.doApply,
+		opRestore:  w.doRestore,
+		opCrash:    func(_ step, a, _ *member, _ *source) { a.kill() },
 		opKillAll: func(step, *member, *member, *source) {
 			w.falls()
 			for _, m := range w.members {
@@ -128,10 +146,10 @@ func (w *world) steps() map[op]action {
 		opPromised:  w.doPromised,
 		opStop:      func(_ step, a, _ *member, _ *source) { a.stop() },
 		opWipe: func(_ step, a, _ *member, _ *source) {
-			if !w.wiped && !w.isNeeded() {
+			if !w.wiped && !w.isNeeded() && !w.isRemoving() {
 				w.wiped = true
-				a.wipe()
-				w.excuseLost(a)
+				a.kill()
+				a.discardDisk()
 			}
 		},
 		opClock:  w.doClock,
@@ -147,8 +165,14 @@ func (w *world) steps() map[op]action {
 }
 
 // doStart starts A, if it does not run. Its name resolves N seconds later, if it did not
-// before.
+// before. A node that was removed from the cluster starts again as a new one.
 func (w *world) doStart(x step, a, _ *member, _ *source) {
+	if a.isStopping() {
+		return
+	}
+	if a.removalState() == removed {
+		w.renew(a)
+	}
 	if node, _ := a.process(); node != nil {
 		return
 	}
@@ -250,14 +274,16 @@ func (w *world) doBlock(x step, a, b *member, _ *source) {
 	w.suffer(troubleNet, a, b)
 }
 
-func (w *world) doPause(x step, a, _ *member, _ *source) {
-	d := time.Duration(x.N+1) * 4 * time.Second
+// pause takes a member off the network for d, and out of the reach of sources and operators.
+func (w *world) pause(a *member, d time.Duration) {
 	a.mu.Lock()
-	a.paused = time.Now().Add(d)
+	if end := time.Now().Add(d); end.After(a.paused) {
+		a.paused = end
+	}
 	a.mu.Unlock()
 	w.suffer(troublePause, a)
 	w.net.Freeze(a.ip)
-	w.tasks.Go(func() {
+	w.timers.Go(func() {
 		time.Sleep(d)
 		a.mu.Lock()
 		over := !time.Now().Before(a.paused)
@@ -268,6 +294,28 @@ func (w *world) doPause(x step, a, _ *member, _ *source) {
 			w.note("%s goes on", a.name)
 		}
 	})
+}
+
+// afflict makes members suffer from a trouble for d, or until a later one of its kind ends.
+func (w *world) afflict(what trouble, d time.Duration, who ...*member) {
+	w.suffer(what, who...)
+	for _, m := range who {
+		key := affliction{m, what}
+		w.mu.Lock()
+		if end := time.Now().Add(d); end.After(w.afflicted[key]) {
+			w.afflicted[key] = end
+		}
+		w.mu.Unlock()
+		w.timers.Go(func() {
+			time.Sleep(d)
+			w.mu.Lock()
+			over := !time.Now().Before(w.afflicted[key])
+			w.mu.Unlock()
+			if over {
+				w.relieve(what, m)
+			}
+		})
+	}
 }
 
 // doClock sets a clock; only a minority of the clocks is ever wrong.
@@ -293,7 +341,11 @@ func (w *world) with(m *member, f func(node *app.Node)) {
 	if !up {
 		return
 	}
-	w.tasks.Go(func() { f(node); w.disturb() })
+	p := m.current()
+	w.tasks.Go(func() {
+		p.run(func() { f(node) })
+		w.disturb()
+	})
 }
 
 func (w *world) reload(m *member) {
@@ -308,7 +360,11 @@ func (w *world) doTransfer(_ step, a, _ *member, _ *source) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		err := node.Cluster().TransferLeadership(ctx, "")
-		w.note("%s asked for another leader: %v", a.name, err)
+		if err != nil {
+			w.note("%s got no other leader: %v", a.name, err)
+			return
+		}
+		w.happened("transfer-leadership", "%s got another leader", a.name)
 	})
 }
 
@@ -386,13 +442,7 @@ func (w *world) whenTold(x step, s *source, do func()) {
 }
 
 func (w *world) doSilence(_ step, a, _ *member, s *source) {
-	w.with(a, func(node *app.Node) {
-		now := time.Now()
-		body := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"sim","comment":"sim"}`,
-			s.name, now.Add(-2*time.Hour).Format(time.RFC3339Nano), now.Add(48*time.Hour).Format(time.RFC3339Nano))
-		answer := ask(node, http.MethodPost, "/api/v2/silences", body)
-		w.silenced(a, node, s, answer.Code, answer.Body.Bytes())
-	})
+	w.with(a, func(node *app.Node) { w.silence(a, node, s.name) })
 }
 
 func (w *world) doUnsilence(_ step, a, _ *member, s *source) {

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,12 +46,33 @@ type world struct {
 	receivers []*receiver
 	alerts    []*source
 	// graves are processes that were killed, tasks what steps began.
-	graves, tasks sync.WaitGroup
-	quit          chan struct{}
-	reports       reports
+	// timers end faults after their time; unlike tasks, a node's goroutine may start one.
+	graves, tasks, timers sync.WaitGroup
+	quit                  chan struct{}
+	reports               reports
 	// foundings are the attempts to found a cluster that doPromised has seen.
 	foundings map[model.ClusterID]bool
 	checker
+
+	drawMu sync.Mutex // guards the rest
+	rng    *rand.Rand
+	// counts is how often each fault has really happened.
+	counts map[string]int
+}
+
+// draw returns one of n numbers, drawn from the seed while the schedule runs.
+func (w *world) draw(n int) int {
+	w.drawMu.Lock()
+	defer w.drawMu.Unlock()
+	return w.rng.IntN(n)
+}
+
+// happened notes a fault that has struck, and counts it. Its step alone does not show that.
+func (w *world) happened(what, format string, args ...any) {
+	w.note(format, args...)
+	w.drawMu.Lock()
+	defer w.drawMu.Unlock()
+	w.counts[what]++
 }
 
 // violation is a rule that did not hold.
@@ -82,6 +104,7 @@ const disks = "disks"
 type outcome struct {
 	violations []violation
 	transcript string
+	counts     map[string]int
 }
 
 // run runs a schedule in a bubble of virtual time.
@@ -91,6 +114,7 @@ func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 		t.Fatal(err)
 	}
 	w := &world{s: s, dir: disks, verbose: verbose, foundings: make(map[model.ClusterID]bool)}
+	w.rng, w.counts = rand.New(rand.NewPCG(s.Seed, 0)), make(map[string]int)
 	cryptotest.SetGlobalRandom(t, s.Seed)
 	seedRuntime(s.Seed | 1)
 	defer seedRuntime(0)
@@ -101,7 +125,7 @@ func run(t *testing.T, s schedule, verbose bool) (out outcome) {
 			w.play()
 		})
 	}()
-	return outcome{w.violations, w.log.String()}
+	return outcome{w.violations, w.log.String(), w.counts}
 }
 
 // leaks notes the goroutines that do not end (I18), which synctest has found.
@@ -159,7 +183,8 @@ func (w *world) play() {
 
 // form starts all nodes, and waits until they are a cluster.
 func (w *world) form() {
-	for _, m := range w.members {
+	w.suffer(troubleDown, w.members[w.s.founders():]...)
+	for _, m := range w.members[:w.s.founders()] {
 		w.net.Name(m.name, m.ip)
 		m.start()
 	}
@@ -183,7 +208,7 @@ func (w *world) spread() {
 }
 
 func (w *world) ready() bool {
-	for _, m := range w.members {
+	for _, m := range w.members[:w.s.founders()] {
 		node, _ := m.process()
 		if node == nil {
 			return false
@@ -213,7 +238,14 @@ func (w *world) await(limit time.Duration, holds func() bool) bool {
 // calm ends all faults and waits until the product had the time that it may
 // take for what is left to do.
 func (w *world) calm() {
+	for _, m := range w.members {
+		if p := m.current(); p != nil {
+			p.cancelStall()
+		}
+	}
+	w.perform(step{Op: opDiskWell}) // first, because a task may wait for a disk
 	w.tasks.Wait()
+	w.timers.Wait()
 	w.perform(step{Op: opHeal})
 	w.perform(step{Op: opWell})
 	for i := range w.members {
@@ -222,6 +254,9 @@ func (w *world) calm() {
 	for i := range w.alerts {
 		w.alerts[i].reachAll()
 		w.alerts[i].setOn(true)
+	}
+	for _, m := range w.members {
+		w.finishRemoval(m)
 	}
 	w.note("calm")
 	w.disturb()

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"bytes"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// On a version of Go that the patches do not fit, the seeds still run, several at a time as in
+// make test, and both the builder and the binary say what is missing.
+func TestSeedsRunWithoutPatches(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the simulation")
+	}
+	binary := filepath.Join(t.TempDir(), "sim.test")
+	var warning bytes.Buffer
+	gone := []change{{"go/runtime/proc.go", "text that no version of Go has", ""}}
+	if err := build(options{out: binary, runtime: gone, tags: "exact"}, &warning); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(warning.String(), "without exact replay") {
+		t.Errorf("the builder printed %q, want a warning", &warning)
+	}
+	out, err := exec.Command(binary, "-test.run=TestRepeats|TestSimulation", "-sim.runs=4", "-sim.procs=2", "-sim.menu=/stall,disk-hang").CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("without exact replay")) || !bytes.Contains(out, []byte("4 runs")) {
+		t.Errorf("want 4 runs and a notice, got %v:\n%s", err, out)
+	}
+}
+
+func TestPatchThatDoesNotCompileDoesNotFit(t *testing.T) {
+	o := options{runtime: []change{{"go/context/context.go", "\npackage context\n", "\npackage context\nnot Go\n"}}}
+	if err := o.checkRuntime(t.TempDir()); err == nil || !strings.Contains(err.Error(), "go build") {
+		t.Errorf("got %v, want the compiler's error", err)
+	}
+}

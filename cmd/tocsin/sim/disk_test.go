@@ -1,0 +1,218 @@
+package sim_test
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// syncTimes are how long each sync of a slow disk takes. An entry of the Raft log takes two.
+var syncTimes = []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond, time.Second}
+
+// leaveRaftTime is how long a node with a broken disk may take to leave Raft (I15).
+const leaveRaftTime = 10 * time.Second
+
+// diskFault is what is wrong with a disk. It applies to all files of a process, and ends with it.
+type diskFault struct {
+	syncTime time.Duration
+	hangs    bool  // no write or sync returns
+	err      error // of each write and sync
+}
+
+// storage is the disk of a process.
+type storage struct {
+	fault diskFault
+	// changed is closed when the fault changes. struck: it has met a call.
+	changed chan struct{}
+	struck  bool
+	// broken is when the fault first hung or failed a write to the Raft log or the state file.
+	broken time.Time
+	// unsynced are the writes that a power cut may lose, by inode; nil if the run has none.
+	unsynced map[uint64][]overwrite
+}
+
+// overwrite is what a write has replaced: data at an offset, in a file of that size.
+type overwrite struct {
+	data         []byte
+	offset, size int64
+}
+
+func (s *storage) open(powerCuts bool) {
+	s.changed = make(chan struct{})
+	if powerCuts {
+		s.unsynced = make(map[uint64][]overwrite)
+	}
+}
+
+// doDisk breaks the disk of A.
+func (w *world) doDisk(x step, a, _ *member, _ *source) {
+	if p := a.faultyProcess(); p != nil {
+		p.setDisk(map[op]diskFault{
+			opDiskSlow: {syncTime: syncTimes[x.N]},
+			opDiskHang: {hangs: true},
+			opDiskFail: {err: []error{syscall.ENOSPC, syscall.EIO}[x.N%2]},
+		}[x.Op])
+	}
+}
+
+// doDisksWell repairs all disks.
+func (w *world) doDisksWell(step, *member, *member, *source) {
+	for _, m := range w.members {
+		if p := m.current(); p != nil {
+			p.setDisk(diskFault{})
+		}
+	}
+}
+
+func (p *process) setDisk(f diskFault) {
+	if f == (diskFault{}) {
+		p.m.w.relieve(troubleDisk, p.m)
+	} else {
+		p.m.w.suffer(troubleDisk, p.m)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.storage.changed)
+	p.storage = storage{fault: f, changed: make(chan struct{}), unsynced: p.storage.unsynced}
+}
+
+// beforeDisk is hooks.disk.
+func (p *process) beforeDisk(fd int, offset int64, size int) error {
+	isSync := size < 0
+	f, changed := p.meetFault(fd, isSync)
+	for f.hangs {
+		<-changed
+		f, changed = p.meetFault(fd, isSync)
+	}
+	if f.err != nil {
+		return f.err
+	}
+	if isSync && f.syncTime > 0 {
+		p.sleep(f.syncTime)
+	}
+	p.trackUnsynced(fd, offset, size)
+	return nil
+}
+
+// meetFault returns the disk's fault, and records that a call has met it.
+func (p *process) meetFault(fd int, isSync bool) (diskFault, <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s, kind := &p.storage, "slow disk"
+	switch {
+	case s.fault.hangs:
+		kind = "hung disk"
+	case s.fault.err != nil:
+		kind = "failing disk"
+	case s.fault.syncTime == 0 || !isSync:
+		return s.fault, s.changed
+	}
+	name, _ := os.Readlink(fdPath(fd))
+	name = filepath.Base(name)
+	if !s.struck {
+		s.struck = true
+		p.m.w.happened(kind, "%s meets its %s", p.m.name, kind)
+	}
+	if s.fault.syncTime == 0 && s.broken.IsZero() && (name == "raft.db" || name == "state.db") {
+		s.broken = time.Now()
+	}
+	return s.fault, s.changed
+}
+
+func fdPath(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
+
+// checkI15: a node whose disk fails or hangs leaves Raft within 10 s (I15). That it still notifies
+// is checkI1Now, for which a broken disk is no excuse.
+func (w *world) checkI15(m *member) {
+	node, up := m.up()
+	if !up || w.stalledWithin(m, leaveRaftTime) {
+		return
+	}
+	p := m.current()
+	p.mu.Lock()
+	broken := p.storage.broken
+	p.mu.Unlock()
+	if !broken.IsZero() && time.Since(broken) > leaveRaftTime && node.Cluster().Quorum().Held {
+		w.violateOnce("I15", "%s takes part in Raft, and its disk has been broken since %v", m.name, broken.Sub(w.zero))
+	}
+}
+
+// trackUnsynced records what a write is about to replace. A sync forgets the file's writes.
+func (p *process) trackUnsynced(fd int, offset int64, size int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var stat syscall.Stat_t
+	if p.storage.unsynced == nil || p.hasEnded() || syscall.Fstat(fd, &stat) != nil {
+		return
+	}
+	if size < 0 {
+		delete(p.storage.unsynced, stat.Ino)
+		return
+	}
+	if offset < 0 {
+		offset, _ = syscall.Seek(fd, 0, io.SeekCurrent)
+	}
+	f, err := os.Open(fdPath(fd)) // fd may be open for writing only
+	if err != nil {
+		panic(err)
+	}
+	defer f.Close()
+	old := make([]byte, size)
+	n, _ := f.ReadAt(old, offset) // the file may end before
+	p.storage.unsynced[stat.Ino] = append(p.storage.unsynced[stat.Ino], overwrite{old[:n], offset, stat.Size})
+}
+
+// doPowerCut kills A, or with N = 3 all nodes. Each file loses a drawn tail of its unsynced writes.
+func (w *world) doPowerCut(x step, a, _ *member, _ *source) {
+	victims := []*member{a}
+	if x.N == 3 {
+		w.falls()
+		victims = w.members
+	}
+	for _, m := range victims {
+		p, from := m.current(), m.folder()
+		if m.kill(); m.folder() != from {
+			p.loseUnsynced(from, m.folder())
+		}
+	}
+}
+
+// loseUnsynced takes back writes of the process, whose directory has just been copied.
+func (p *process) loseUnsynced(from, to string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := filepath.Walk(from, func(path string, info fs.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		writes := p.storage.unsynced[info.Sys().(*syscall.Stat_t).Ino]
+		if len(writes) == 0 {
+			return nil
+		}
+		lost, name := writes[p.m.w.draw(len(writes)):], path[len(from):]
+		p.m.w.happened("lost writes", "%s loses %d of %d unsynced writes to %s", p.m.name, len(lost), len(writes), name)
+		return undoWrites(to+name, lost)
+	})
+	if err != nil {
+		panic(err)
+	}
+}
+
+func undoWrites(path string, writes []overwrite) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for _, x := range slices.Backward(writes) {
+		if _, err := f.WriteAt(x.data, x.offset); err != nil {
+			return err
+		}
+	}
+	return f.Truncate(writes[0].size)
+}
