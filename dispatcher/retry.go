@@ -44,6 +44,10 @@ type retryState struct {
 	// node.
 	claimRefused    bool
 	ineligibleSince time.Time
+	// firstTimeout is the start of this node's first claim for the due notification that timed out
+	// under a quorum. starvedFrom is set when such claims have timed out for a whole grace period:
+	// from then on the notification is sent without a claim.
+	firstTimeout, starvedFrom time.Time
 	// waitingSince is since when what is due has waited for a quorum; zero while it does
 	// not.
 	waitingSince time.Time
@@ -87,6 +91,7 @@ func (r *retryState) observe(v *view, e *model.Entry, now time.Time) {
 	}
 	if r.gen != e.Gen {
 		r.gen, r.degradedSent, r.lastOverlay, r.localOnly, r.waitingSince = e.Gen, 0, nil, false, time.Time{}
+		r.forgetTimeouts()
 	}
 }
 
@@ -95,7 +100,26 @@ func (r *retryState) reset() {
 	r.dueSince, r.turnsFrom, r.unmergedSince = time.Time{}, time.Time{}, time.Time{}
 	r.degradedFailures, r.nextTry, r.queued, r.leftSince = 0, time.Time{}, false, time.Time{}
 	r.claimRefused, r.ineligibleSince, r.waitingSince, r.turn = false, time.Time{}, time.Time{}, degradedTurn{}
+	r.forgetTimeouts()
 }
+
+// claimTimedOut records that a claim proposed at began timed out under a quorum, and ends the wait for
+// a claim after gracePeriod. quorumState cannot do that: it starts over with each claim that is answered,
+// and on a slow disk some are answered in time while others time out again and again.
+func (r *retryState) claimTimedOut(began, now time.Time, gracePeriod time.Duration) {
+	if r.firstTimeout.IsZero() {
+		r.firstTimeout = began
+	}
+	if end := r.firstTimeout.Add(gracePeriod); !now.Before(end) {
+		r.starvedFrom = end
+	}
+}
+
+// skipsClaim reports whether the due notification is sent without a claim even if there is a quorum.
+func (r *retryState) skipsClaim() bool { return r.claimRefused || !r.starvedFrom.IsZero() }
+
+// forgetTimeouts undoes claimTimedOut.
+func (r *retryState) forgetTimeouts() { r.firstTimeout, r.starvedFrom = time.Time{}, time.Time{} }
 
 // limitWait makes sure that a notification waits for the quorum only once. A flapping
 // quorum starts a new grace period with each loss, and could delay it for ever otherwise.
