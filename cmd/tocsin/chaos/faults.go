@@ -84,11 +84,10 @@ func diskFaults() []diskFault {
 		},
 		{
 			"failing fsync",
-			func(_ context.Context, w *World) (err error) {
-				w.syncs, err = fault.FailSync(w.Victim.PID(), fault.Sync{Errno: syscall.EIO})
-				return err
+			func(_ context.Context, w *World) error {
+				return w.breakSyncs(fault.Sync{Errno: syscall.EIO}, w.Victim)
 			},
-			func(_ context.Context, w *World) error { return w.syncs.Stop() },
+			func(_ context.Context, w *World) error { return w.restoreSyncs() },
 		},
 	}
 }
@@ -192,4 +191,4 @@ func frozenBefore(pause float64, story func(Plan) Story) Scenario {
 }
 
 // broken are the scenarios that need faults of a process or its disk.
-func broken() []Scenario { return slices.Concat(disks(), clocks()) }
+func broken() []Scenario { return slices.Concat(disks(), slowDisks(), clocks()) }

@@ -42,8 +42,8 @@ type World struct {
 	pace     pace // of the run, once it is over
 	zero     time.Time
 	timing   Timing
-	disk     *fault.Disk      // of the first node, if it has one of its own
-	syncs    *fault.SyncFault // of the victim, if there is one
+	disk     *fault.Disk        // of the first node, if it has one of its own
+	syncs    []*fault.SyncFault // those that are in effect
 	clocks   map[*Node]*fault.Clock
 	trapped  atomic.Bool
 
@@ -91,9 +91,7 @@ func (w *World) close() {
 	if w.disk != nil {
 		_ = w.disk.Thaw() // nothing on it ends before; Close says what is wrong
 	}
-	if w.syncs != nil {
-		_ = w.syncs.Stop() // it ends with the process anyway
-	}
+	_ = w.restoreSyncs() // the faults end with the processes anyway
 	for _, n := range w.Nodes {
 		n.close()
 	}
