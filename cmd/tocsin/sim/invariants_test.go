@@ -217,10 +217,10 @@ func (c *checker) checkI4(was, is *model.Entry) {
 // checkI5: equal applied index, equal state (I5). c.mu is held.
 func (c *checker) checkI5(m *member, v *fsm.View) {
 	hash, known := c.hashes[v.Index()]
-	if known && hash != v.StateHash() {
-		c.w.violate("I5", "%s has state %x at index %d, others have %x", m.name, v.StateHash(), v.Index(), hash)
+	if known && hash != v.Checksum() {
+		c.w.violate("I5", "%s has state %x at index %d, others have %x", m.name, v.Checksum(), v.Index(), hash)
 	}
-	c.hashes[v.Index()] = v.StateHash()
+	c.hashes[v.Index()] = v.Checksum()
 }
 
 // checkI19: nodes that name each other found one cluster (I19). c.mu is held.
@@ -549,7 +549,7 @@ func (w *world) unsettled() string {
 			return m.name + " has live claims"
 		case status.Node.PendingOverlays > 0:
 			return m.name + " has overlays that wait"
-		case v.Index() != f.Index() || v.StateHash() != f.StateHash():
+		case v.Index() != f.Index() || v.Checksum() != f.Checksum():
 			return m.name + " has another state than n1"
 		}
 	}
