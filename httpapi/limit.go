@@ -194,6 +194,7 @@ type connLimit struct {
 // connState is what a connection does, and since when.
 type connState struct {
 	busy  bool
+	idle  bool // between two requests; a new connection is neither busy nor idle
 	since uint64
 }
 
@@ -227,9 +228,21 @@ func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn
 	case state == http.StateClosed || state == http.StateHijacked:
 		delete(c.open, conn)
 	case known: // else it is leaving
-		c.open[conn] = connState{busy: state == http.StateActive, since: c.clock}
+		c.open[conn] = connState{busy: state == http.StateActive, idle: state == http.StateIdle, since: c.clock}
 	}
 	return leaves
+}
+
+// allIdle reports whether every open connection is between two requests.
+func (c *connLimit) allIdle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.open {
+		if !s.idle {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *connLimit) longest() (found net.Conn) {

@@ -89,6 +89,10 @@ func (s *Server) serveOne(l net.Listener, srv *http.Server) error {
 	return fmt.Errorf("serve HTTP on %s: %w", l.Addr(), err)
 }
 
+// Idle reports whether no connection from the network has a request in progress or has yet to send
+// its first one.
+func (s *Server) Idle() bool { return s.connLimit.allIdle() }
+
 // Shutdown stops taking requests and waits for those under way until ctx ends;
 // then it cuts them off and returns ctx's error.
 func (s *Server) Shutdown(ctx context.Context) error {

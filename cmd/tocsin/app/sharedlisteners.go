@@ -1,9 +1,13 @@
 package app
 
 import (
+	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"tocsin/cluster/clock"
 )
 
 // sharedListeners keeps the HTTP listeners open while Serve restarts its node. Connections wait in
@@ -26,7 +30,7 @@ func (s *sharedListeners) open(w WebSettings) (_ []net.Listener, err error) {
 	for _, l := range s.all {
 		// TCP, Unix and vsock listeners all have deadlines.
 		if socket, ok := l.(deadlineListener); ok && socket.SetDeadline(time.Time{}) == nil {
-			l = &borrowedListener{deadlineListener: socket}
+			l = &borrowedListener{deadlineListener: socket, parked: make(chan struct{}), closed: make(chan struct{})}
 		}
 		out = append(out, l)
 	}
@@ -40,28 +44,57 @@ type deadlineListener interface {
 	SetDeadline(time.Time) error
 }
 
-// borrowedListener is a listener whose Close only interrupts Accept.
+// borrowedListener is a listener whose Close only interrupts Accept. One goroutine calls Accept.
 type borrowedListener struct {
 	deadlineListener
-	closed atomic.Bool
+	paused atomic.Bool
+	// parked is closed when Accept has seen paused, and closed by Close.
+	parked, closed  chan struct{}
+	park, closeOnce sync.Once
 }
 
 // Accept implements net.Listener.
 func (l *borrowedListener) Accept() (net.Conn, error) {
-	if l.closed.Load() {
-		return nil, net.ErrClosed
+	if !l.paused.Load() {
+		if c, err := l.deadlineListener.Accept(); err == nil || !l.paused.Load() {
+			return c, err
+		}
 	}
-	c, err := l.deadlineListener.Accept()
-	if err != nil && l.closed.Load() {
-		return nil, net.ErrClosed
+	l.park.Do(func() { close(l.parked) })
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+// pause makes Accept block until Close, so that new connections stay in the backlog.
+func (l *borrowedListener) pause() error {
+	if l.paused.Swap(true) {
+		return nil
 	}
-	return c, err
+	return l.SetDeadline(time.Unix(1, 0))
 }
 
 // Close implements net.Listener.
 func (l *borrowedListener) Close() error {
-	if l.closed.Swap(true) {
-		return nil
+	l.closeOnce.Do(func() { close(l.closed) })
+	return l.pause()
+}
+
+// quiesceTime bounds quiesceWeb.
+const quiesceTime = time.Second
+
+// quiesceWeb stops accepting connections and waits until the accepted ones are served. Without it,
+// http.Server.Shutdown would drop a connection whose request it has not read yet.
+func (n *Node) quiesceWeb(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, quiesceTime)
+	defer cancel()
+	for _, l := range n.listeners {
+		if b, ok := l.(*borrowedListener); ok && b.pause() == nil {
+			select {
+			case <-b.parked:
+			case <-ctx.Done():
+			}
+		}
 	}
-	return l.SetDeadline(time.Unix(1, 0))
+	for !n.web.Idle() && clock.Sleep(ctx, 5*time.Millisecond) {
+	}
 }

@@ -272,6 +272,7 @@ func serveOnce(ctx context.Context, o Options, reload <-chan os.Signal, systemd 
 	err = n.wait(ctx, reload, systemd)
 	if errors.Is(err, errRestart) {
 		systemd.restarting()
+		n.quiesceWeb(ctx)
 	} else {
 		systemd.stopping()
 	}

@@ -91,7 +91,7 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 			select {
 			case <-stop:
 				return
-			case <-time.After(20 * time.Millisecond):
+			case <-time.After(time.Millisecond):
 				s.post("During", node2.node)
 				node2.node.Client.Close()
 			}
