@@ -69,8 +69,13 @@ func (t *Tx) set(c *change) error {
 	if !t.writable {
 		return fmt.Errorf("write to %s: the transaction is read-only", c.bucket.name())
 	}
-	t.checksumDelta += hashRecord(c.bucket, c.key, c.value) - hashRecord(c.bucket, c.key, t.get(c.bucket, c.key))
-	t.unsynced.Set(c)
+	var old []byte
+	if prev, replaced := t.unsynced.Set(c); replaced {
+		old = prev.value
+	} else {
+		old = c.bucket.in(t.file).Get(c.key)
+	}
+	t.checksumDelta += hashRecord(c.bucket, c.key, c.value) - hashRecord(c.bucket, c.key, old)
 	return nil
 }
 
