@@ -64,7 +64,11 @@ func TestMetrics(t *testing.T) {
 	t.Run("read by rules and dashboard", func(t *testing.T) { readMetrics(t, families) })
 	t.Run("bounded", func(t *testing.T) {
 		for name, f := range families {
-			if n := len(f.GetMetric()); n > 150 {
+			limit := 150
+			if name == "alertmanager_notifications_failed_total" {
+				limit = 18 * 13 // as in Alertmanager 0.35: every integration with every reason
+			}
+			if n := len(f.GetMetric()); n > limit {
 				t.Errorf("%s has %d series on a node that has done next to nothing", name, n)
 			}
 		}
