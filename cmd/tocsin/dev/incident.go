@@ -39,7 +39,8 @@ const (
 
 // startIncident plays the incident.
 func (d *demonstration) startIncident(ctx context.Context) {
-	d.screen.print("\nAn incident begins: a disk runs full. Look at " + d.nodes[0].url() + "\n")
+	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).runs))]
+	d.screen.print("\nAn incident begins: a disk runs full. Look at " + running.url() + "\n")
 	d.incidents.Go(func() {
 		tick := time.NewTicker(resendEvery)
 		defer tick.Stop()
