@@ -344,6 +344,14 @@ func (c *checker) watch(m *member, node *app.Node) {
 
 var versionIn = regexp.MustCompile(`X-Version: \{values: \["(\d+)"\]\}`)
 
+// numberOf returns the number that configText has put into a configuration.
+func numberOf(cfg *model.ConfigVersion) (number int) {
+	if found := versionIn.FindSubmatch(cfg.YAML); found != nil {
+		number, _ = strconv.Atoi(string(found[1]))
+	}
+	return number
+}
+
 // observe looks at a state that a node has come to.
 func (c *checker) observe(m *member, v *fsm.View) {
 	c.mu.Lock()
@@ -356,11 +364,7 @@ func (c *checker) observe(m *member, v *fsm.View) {
 	before := c.latest
 	c.latest = v
 	if cfg := v.Config(); cfg != nil && (len(c.configs) == 0 || c.configs[len(c.configs)-1].rev != cfg.Rev) {
-		r := configRecord{rev: cfg.Rev, index: v.Index()}
-		if found := versionIn.FindSubmatch(cfg.YAML); found != nil {
-			r.number, _ = strconv.Atoi(string(found[1]))
-		}
-		c.configs = append(c.configs, r)
+		c.configs = append(c.configs, configRecord{rev: cfg.Rev, number: numberOf(cfg), index: v.Index()})
 	}
 	for id, s := range c.silences {
 		if _, ok := v.Silence(id); ok && s.emergency {

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -164,13 +165,35 @@ func (w *world) doAbsent(x step, a, _ *member, _ *source) {
 	time.Sleep(slack)
 }
 
-// doApply has A apply a configuration through the API: a new one, or with an odd N an earlier one.
+// furthestBehind returns the running member that has applied the fewest entries; a, if none has fewer.
+func (w *world) furthestBehind(a *member) *member {
+	applied := func(m *member) uint64 {
+		if node, up := m.up(); up {
+			return node.Machine().View().Index()
+		}
+		return math.MaxUint64
+	}
+	for _, m := range w.members {
+		if applied(m) < applied(a) {
+			a = m
+		}
+	}
+	return a
+}
+
+// doApply has A apply a new configuration through the API. With an odd N it is a rollback, on the
+// node that is furthest behind: to the configuration that this node has (N = 1), or to the first.
 func (w *world) doApply(x step, a, _ *member, _ *source) {
-	number := max(1, int(w.versions.Load())-1-x.N/2)
-	if x.N%2 == 0 {
-		number = int(w.versions.Add(1))
+	if x.N%2 == 1 {
+		a = w.furthestBehind(a)
 	}
 	w.with(a, func(node *app.Node) {
+		number := 1
+		if has := node.Machine().View().Config(); x.N == 1 && has != nil {
+			number = numberOf(has)
+		} else if x.N%2 == 0 {
+			number = int(w.versions.Add(1))
+		}
 		body, _ := json.Marshal(map[string]string{"yaml": configText(number)})
 		w.mu.Lock()
 		newest := w.appliedRev
