@@ -13,6 +13,7 @@ import (
 func (c *checker) checkI3(r *receiver, rec receipt) {
 	for _, s := range rec.states {
 		delete(c.excused, s.alert)
+		delete(c.lostResolutions, s.alert)
 	}
 	again := slices.ContainsFunc(r.got, func(g receipt) bool { return g.id == rec.id })
 	if well := c.wellLocked(); (again || !rec.novel) && well > recovery {

@@ -73,6 +73,9 @@ type checker struct {
 	// excused are alerts that were over while they were silenced, or whose telling was lost
 	// with a disk: nobody needs to tell their end.
 	excused map[string]bool
+	// lostResolutions are alerts whose last notification resolved them, and was recorded only on a
+	// disk that is lost.
+	lostResolutions map[string]bool
 	// echoes are the keys and nodes of which checkEcho has excused a second message.
 	echoes map[string]bool
 	// leaves are the members that had overlays when their process ended, voters how
@@ -145,6 +148,7 @@ func (c *checker) open(w *world) {
 	c.leaves = make(map[*member]bool)
 	c.voters = make(map[*member]int)
 	c.excused = make(map[string]bool)
+	c.lostResolutions = make(map[string]bool)
 	c.echoes = make(map[string]bool)
 	c.stray = make(map[string]bool)
 	c.afflicted = make(map[affliction]time.Time)

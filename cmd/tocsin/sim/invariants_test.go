@@ -77,18 +77,38 @@ func (w *world) excuse(s *source) {
 }
 
 // excuseLost: what a node told alone, and told no other node of, is lost with its disk. Nobody
-// knows then that the receivers wait for the end of an alert.
+// knows then that the receivers wait for the end of an alert, or that they have had it.
 func (w *world) excuseLost(m *member) {
 	if !w.left(m) {
 		return
 	}
 	for _, s := range w.alerts {
-		if b, _ := w.receiverOf(s).believe(s.name); b.firing {
-			w.mu.Lock()
+		b, _ := w.receiverOf(s).believe(s.name)
+		w.mu.Lock()
+		if b.firing {
 			w.excused[s.name] = true
-			w.mu.Unlock()
+		} else if b.from == m && b.degraded {
+			w.lostResolutions[s.name] = true
+		}
+		w.mu.Unlock()
+	}
+}
+
+// lostResolution reports whether the ledger takes an alert for notified as firing, because the only
+// record of its resolved notification was lost with a disk. If the alert fires again before a node
+// sees it resolved, its next notification is the repeat.
+func (w *world) lostResolution(s *source) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.lostResolutions[s.name] || w.latest == nil {
+		return false
+	}
+	for e := range w.latest.Entries() {
+		if w.isOf(s, e.Key) {
+			return e.Must.Has(s.hash)
 		}
 	}
+	return false
 }
 
 // checkI1Now: with stable views the receiver is told what fires, within the
@@ -96,7 +116,7 @@ func (w *world) excuseLost(m *member) {
 func (w *world) checkI1Now(s *source) {
 	t := s.truth()
 	b, _ := w.receiverOf(s).believe(s.name)
-	if !t.firing || !t.on || b.firing || w.muted(s.name) {
+	if !t.firing || !t.on || b.firing || w.muted(s.name) || w.lostResolution(s) {
 		return
 	}
 	w.mu.Lock()
@@ -164,7 +184,7 @@ func (w *world) checkI1End() {
 		excused := w.excused[s.name]
 		w.mu.Unlock()
 		switch {
-		case t.fires() && !b.firing && !w.muted(s.name):
+		case t.fires() && !b.firing && !w.muted(s.name) && !w.lostResolution(s):
 			w.violate("I1", "%s fires and %s was not told (it believes #%d, known %v)", s.name, s.receiver(), b.seq, known)
 		case !t.fires() && b.firing && !excused && !w.muted(s.name):
 			w.violate("I1", "%s is over and %s was not told", s.name, s.receiver())

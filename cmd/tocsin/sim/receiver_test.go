@@ -50,6 +50,8 @@ type belief struct {
 	seq    int
 	at     time.Time
 	from   *member
+	// degraded: that message was sent without a quorum.
+	degraded bool
 }
 
 // receipt is a message that was taken.
@@ -243,13 +245,13 @@ func (r *receiver) take(rec receipt) {
 	for _, s := range rec.states {
 		b, known := r.believes[s.alert]
 		silenced, again := r.w.wasSilenced(s.alert), b.seq != s.seq
-		if !known || b.firing != s.firing || silenced && again || !r.lastHas(rec, s.alert) && (again || silenced) {
+		if !known || b.firing != s.firing || silenced && again || !r.lastHas(rec, s.alert) && (again || silenced) || s.firing && r.leftOutAlone(rec, s.alert) {
 			rec.novel = true
 		}
 		r.w.checkOrder(r, rec, s, b)
 	}
 	for _, s := range rec.states {
-		r.believes[s.alert] = belief{s.firing, s.seq, rec.at, rec.from}
+		r.believes[s.alert] = belief{s.firing, s.seq, rec.at, rec.from, rec.degraded}
 		r.w.reports.set(s.alert, r.believes[s.alert])
 	}
 	r.w.note("%s is told %s", r.name, rec)
@@ -263,6 +265,23 @@ func (r *receiver) lastHas(rec receipt, alert string) bool {
 	for i := len(r.got) - 1; i >= 0; i-- {
 		if r.got[i].key.Group == rec.key.Group {
 			return slices.ContainsFunc(r.got[i].states, func(s told) bool { return s.alert == alert })
+		}
+	}
+	return false
+}
+
+// leftOutAlone reports whether a message without a quorum has left an alert out, and no message has had
+// it since. A node that is cut off leaves out alerts that it never got, or that timed out there (I17).
+// The receiver then shows the group without the alert, so the next message with it adds an alert and
+// is no duplicate. The caller must hold r.mu.
+func (r *receiver) leftOutAlone(rec receipt, alert string) bool {
+	for _, g := range slices.Backward(r.got) {
+		switch {
+		case g.key.Group != rec.key.Group:
+		case slices.ContainsFunc(g.states, func(s told) bool { return s.alert == alert }):
+			return false
+		case g.degraded:
+			return true
 		}
 	}
 	return false
