@@ -146,6 +146,8 @@ type NoQuorumError struct {
 	LeaderAPI string
 	// Outside: this node is in no cluster, so trying again here is of no use before it is.
 	Outside bool
+	// DiskFailed is set if this node is out of Raft because of its disk. The others may have a quorum.
+	DiskFailed bool
 	// RetryAfter is when trying again makes sense, at least a second.
 	RetryAfter time.Duration
 	// Cause is the last error met, may be nil.

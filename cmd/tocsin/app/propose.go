@@ -180,6 +180,8 @@ func refused(err error) error {
 			Why:        "nothing was written: this node is in no cluster, which silences and the configuration need; alerts are still taken and notified",
 			RetryAfter: none.RetryAfter, Cause: err,
 		}
+	case errors.As(err, &none) && none.DiskFailed:
+		return &answer.Refusal{Why: "nothing was written: this node's disk has failed; use another node", RetryAfter: none.RetryAfter, Cause: err}
 	case errors.As(err, &none):
 		leader := none.LeaderAPI
 		if leader == "" {
