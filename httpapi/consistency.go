@@ -48,7 +48,6 @@ var worksWithoutQuorum = map[string]bool{
 	admin.Path + "/heartbeats/:name":        true,
 	admin.Path + "/heartbeats/:name/forget": true,
 	admin.Path + "/config/check":            true,
-	admin.Path + "/config/plan":             true,
 
 	// These also serve a node that is in no cluster, and check for themselves.
 	"/-/reload":                true,

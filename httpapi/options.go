@@ -80,7 +80,7 @@ type Options struct {
 	// Heartbeats serves the admin API and the Cluster page. Needed.
 	Heartbeats admin.Heartbeats
 	// CatchUp waits until this node's state includes every acknowledged write. Its error
-	// is an *answer.Refusal. Needed.
+	// is an *answer.Refusal, or that of access.Reauthorize, which it calls afterwards. Needed.
 	CatchUp func(context.Context) error
 	// Refused is for admin.Options.
 	Refused func(error) error

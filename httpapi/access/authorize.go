@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"fmt"
+	"net/http"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -30,4 +31,28 @@ func (k *Keys) Authorize(ctx context.Context, secret string, need Role, teams co
 		return nil, fmt.Errorf("requires the %s role, but %s the %s role", need, subject, who.role)
 	}
 	return who.in(ctx), nil
+}
+
+// admission is the question that the gate answered for a request.
+type admission struct {
+	gate    *Gate
+	request *http.Request
+	need    need
+}
+
+type admissionKey struct{}
+
+// Reauthorize checks the request of ctx again, against the current tokens and policy. Call it
+// before a write if these may have changed since the request arrived: the node may have been
+// behind, or the client may have held back the body. It returns a *Refusal, or nil if the
+// request is still allowed or ctx belongs to no request.
+func Reauthorize(ctx context.Context) error {
+	a, ok := ctx.Value(admissionKey{}).(admission)
+	if !ok {
+		return nil
+	}
+	if _, refusal := a.gate.admit(a.request, a.need); refusal != nil {
+		return refusal
+	}
+	return nil
 }

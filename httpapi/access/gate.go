@@ -1,6 +1,7 @@
 package access
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -120,7 +121,11 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 			return next(c)
 		}
 		who, err := g.admit(c.Request(), need)
-		c.SetRequest(c.Request().WithContext(who.in(c.Request().Context())))
+		ctx := who.in(c.Request().Context())
+		if need.role != Ingest { // posting alerts writes no replicated state, and must stay cheap
+			ctx = context.WithValue(ctx, admissionKey{}, admission{g, c.Request(), need})
+		}
+		c.SetRequest(c.Request().WithContext(ctx))
 		if err != nil {
 			err.Page = need.page && strings.Contains(c.Request().Header.Get("Accept"), "text/html")
 			g.refuse(c, who, err)

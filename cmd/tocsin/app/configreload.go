@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 )
 
 // reloadWithin bounds a reload.
@@ -59,6 +60,8 @@ func (c *configs) reload(ctx context.Context) error {
 		active := c.opts.Machine.View().Config()
 		next, err := c.edited(active, file)
 		switch {
+		case errors.As(stale, new(*access.Refusal)):
+			return fmt.Errorf("%w: %w", errUnconfirmed, stale)
 		case stale != nil && (next == active || errors.Is(err, errConflict)):
 			return fmt.Errorf("%w: %w", errUnconfirmed, stale)
 		case err != nil:

@@ -34,9 +34,15 @@ func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.
 	return n.cluster.ProposeAs(ctx, access.Actor(ctx), cmds...)
 }
 
-// catchUp waits until this node's state includes every acknowledged write. The error is an
-// *answer.Refusal.
-func (n *Node) catchUp(ctx context.Context) error { return refused(n.cluster.CatchUp(ctx)) }
+// catchUp waits until this node's state includes every acknowledged write, and then checks
+// that this state still permits the request of ctx. The error is an *answer.Refusal or an
+// *access.Refusal.
+func (n *Node) catchUp(ctx context.Context) error {
+	if err := n.cluster.CatchUp(ctx); err != nil {
+		return refused(err)
+	}
+	return access.Reauthorize(ctx)
+}
 
 // audit is what people changed, for the API.
 type audit struct{ machine *fsm.Machine }
@@ -132,6 +138,9 @@ func (r records) DropRecord(ctx context.Context, rec model.Record, words access.
 }
 
 func (r records) do(ctx context.Context, rec model.Record, words access.Words, c command.Command) error {
+	if err := access.Reauthorize(ctx); err != nil {
+		return err
+	}
 	signed := command.As(c, words.Action, rec.Name, words.Detail)
 	results, err := r.propose(ctx, signed)
 	if none := (*cluster.NoQuorumError)(nil); rec.Kind == model.RecordAck && r.alone != nil && errors.As(err, &none) {

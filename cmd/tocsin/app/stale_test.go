@@ -54,6 +54,7 @@ func fallBehind(s *story) (behind *labNode, writes []write) {
 		{"apply on the newer version", http.MethodPost, api + "/config", proposal(labConfig+"  - name: worse\n", 2), 200},
 		{"roll back", http.MethodPost, api + "/config", proposal(labConfig, 0), 200},
 		{"roll back to an unseen version", http.MethodPost, "/config-rollback?version=2", "", 303},
+		{"plan a rollback", http.MethodPost, api + "/config/plan", proposal(labConfig, 0), 200},
 		{"revoke a token", http.MethodDelete, api + "/tokens/leaked", "", 200},
 		{"remove a note", http.MethodDelete, api + "/notes/" + note, "", 204},
 		{"remove a note in the web UI", http.MethodPost, "/note-remove?note=" + uiNote, "", 303},
@@ -65,6 +66,20 @@ func fallBehind(s *story) (behind *labNode, writes []write) {
 		{"extend in the web UI", http.MethodPost, "/silence-extend?by=1h&id=" + silences[3], "", 303},
 		{"consistent read", http.MethodGet, "/api/v2/silence/" + silences[3] + "?consistent=true", "", 200},
 		{"reload an overruled file", http.MethodPost, "/-/reload", "", 409},
+	}
+}
+
+// reconnect heals the partition, and returns when the node has a leader but not yet its entries.
+func reconnect(s *story, behind *labNode) {
+	leader, _ := s.leader()
+	s.net.Heal()
+	// The delay separates the first heartbeat from the entries that follow it.
+	s.net.Delay(leader.ip, behind.ip, 200*time.Millisecond)
+	for !behind.Cluster().Quorum().Held {
+		time.Sleep(time.Millisecond)
+	}
+	if behind.Cluster().Status().Node.Applied == leader.Cluster().Status().Node.Applied {
+		s.t.Fatal("the node is not behind")
 	}
 }
 
@@ -88,16 +103,7 @@ func TestWritesWaitForTheNodeToCatchUp(t *testing.T) {
 			behind, writes := fallBehind(s)
 			w := writes[i]
 			n = len(writes)
-			leader, _ := s.leader()
-			s.net.Heal()
-			// The delay separates the first heartbeat from the entries that follow it.
-			s.net.Delay(leader.ip, behind.ip, 200*time.Millisecond)
-			for !behind.Cluster().Quorum().Held {
-				time.Sleep(time.Millisecond)
-			}
-			if behind.Cluster().Status().Node.Applied == leader.Cluster().Status().Node.Applied {
-				t.Fatal("the node is not behind")
-			}
+			reconnect(s, behind)
 			got := behind.do(w.method, w.path, w.body)
 			if got.Code != w.want || strings.Contains(got.Body.String(), `"unchanged":true`) {
 				t.Errorf("%s: status %d, want %d: %.200s", w.name, got.Code, w.want, got.Body)
@@ -121,6 +127,23 @@ func TestReloadWithoutQuorum(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		if err := n.Reload(t.Context()); err != nil {
 			t.Errorf("reload with a quorum: %v", err)
+		}
+	})
+}
+
+func TestRevokedTokenOnANodeThatIsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStory(newLabOf(t, 3, secured))
+		leader, followers := s.leader()
+		behind := followers[0]
+		leaked := behind.createToken(t, "tokens", `{"name":"leaked","role":"admin"}`)
+		behind.createToken(t, "tokens", `{"name":"other","role":"admin"}`)
+		s.cutOff(behind, []*labNode{leader, followers[1]})
+		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/leaked", "")
+		time.Sleep(30 * time.Second)
+		reconnect(s, behind)
+		if got := behind.remote(http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, leaked); got != http.StatusUnauthorized {
+			t.Errorf("status %d, want 401", got)
 		}
 	})
 }
