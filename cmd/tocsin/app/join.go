@@ -279,7 +279,15 @@ func (j *joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 			return model.JoinResult{}, err
 		}
 	}
-	if !j.await(ctx, joinPoll) {
+	if !j.await(ctx, joinPoll) && j.n.machine.View().Cluster() == "" {
+		// The node at the address may have been reinstalled, and needs to admit this one again.
+		again, cancel := context.WithTimeout(ctx, joinPoll)
+		defer cancel()
+		if _, err := j.n.cluster.JoinAt(again, r.Address, r.Token); err != nil {
+			j.n.opts.Logger.Warn("Failed to repeat the request to join", "address", r.Address, "err", err)
+		}
+	}
+	if j.pending() {
 		waits := cmp.Or(j.n.cluster.Status().Node.Waiting, "the import of its data")
 		return model.JoinResult{Pending: true, Did: "this node is waiting for " + waits}, nil
 	}

@@ -533,3 +533,112 @@ func TestLoneNodeReplacesDeadMember(t *testing.T) {
 		l.awaitOneCluster(l.nodes...)
 	})
 }
+
+// TestJoinImportsNoNotificationsOfAnotherDestination joins two nodes whose receivers differ only in a secret.
+func TestJoinImportsNoNotificationsOfAnotherDestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLoneNodes(t, 2, func(n *labNode) {
+			n.writeConfig(t, labConfig+"        http_config: {authorization: {credentials: key-of-"+n.ip+"}}\n")
+		})
+		target, n := l.nodes[0], l.nodes[1]
+		n.fire(t, "Disk", "a")
+		time.Sleep(10 * time.Second)
+		request := at("node1")
+		request.Token = target.createToken(t, "raft/tokens", `{"ttl_seconds":600,"uses":1}`)
+		if im := l.mustJoin(n, request); im.Notifications != 0 {
+			t.Errorf("imported %d notification records", im.Notifications)
+		}
+		time.Sleep(2 * time.Minute)
+		var keys []string
+		for _, a := range l.inbox.Arrivals() {
+			keys = append(keys, a.Header.Get("Authorization"))
+		}
+		if want := []string{"Bearer key-of-" + n.ip, "Bearer key-of-" + target.ip}; !slices.Equal(keys, want) {
+			t.Errorf("notified with %q, want %q", keys, want)
+		}
+	})
+}
+
+// TestOldPermissionsEndWithTheJoin starts requests that the node's previous cluster allows, and
+// lets them finish after the join.
+func TestOldPermissionsEndWithTheJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLoneNodes(t, 2)
+		target, n := l.nodes[0], l.nodes[1]
+		target.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
+		old := n.createToken(t, "tokens", `{"name":"old","role":"admin"}`)
+		n.askToJoin(at("node1"))
+		l.net.Split([]string{target.ip}, []string{n.ip})
+		l.reopen(n)
+		time.Sleep(time.Second)
+
+		var wg sync.WaitGroup
+		joined := make(chan struct{})
+		for _, c := range []struct{ method, path, body, token string }{
+			{http.MethodGet, "/api/tocsin/v1/snapshot?consistent=true&stale=true", "", old},
+			{http.MethodGet, "/api/tocsin/v1/snapshot", "", old},
+			{http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, old},
+			{http.MethodPost, "/api/tocsin/v1/tokens", `{"name":"new","role":"admin"}`, old},
+			{http.MethodPost, "/api/v2/silences", silenceJSON(), ""},
+		} {
+			wg.Go(func() {
+				r := httptest.NewRequest(c.method, c.path, heldBody{strings.NewReader(c.body), joined})
+				r.Header.Set("Content-Type", "application/json")
+				if c.token != "" {
+					r.Header.Set("Authorization", "Bearer "+c.token)
+				}
+				w := httptest.NewRecorder()
+				if n.Handler().ServeHTTP(w, r); w.Code < 400 {
+					t.Errorf("%s %s: status %d", c.method, c.path, w.Code)
+				}
+			})
+		}
+		synctest.Wait()
+		l.net.Heal()
+		l.mustJoin(n, at("node1"))
+		close(joined)
+		wg.Wait()
+	})
+}
+
+// heldBody is a request body that cannot be read until release is closed.
+type heldBody struct {
+	body    *strings.Reader
+	release <-chan struct{}
+}
+
+func (h heldBody) Read(p []byte) (int, error) {
+	<-h.release
+	return h.body.Read(p)
+}
+
+func TestAcknowledgementsHoldDuringAStalledJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLoneNodes(t, 2, func(n *labNode) { n.writeConfig(t, strings.Replace(labConfig, "12h", "1m", 1)) })
+		n := l.nodes[1]
+		n.fire(t, "Disk", "a")
+		time.Sleep(10 * time.Second)
+		n.ack(t, "Disk")
+		n.askToJoin(at("node1"))
+		l.closeNode(l.nodes[0])
+		l.reopen(n)
+		time.Sleep(5 * time.Minute)
+		l.wantNotifications("while the join is stalled", map[string]int{"Disk": 1})
+	})
+}
+
+func TestStalledJoinFollowsAReinstalledNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLoneNodes(t, 2)
+		target, n := l.nodes[0], l.nodes[1]
+		n.mute(t, "alertname", "Muted")
+		n.askToJoin(at("node1"))
+		target.opts.Settings.DataDir = t.TempDir()
+		l.reopen(target)
+		l.reopen(n)
+		if im := l.mustJoin(n, at("node1")); im.Silences != 1 {
+			t.Errorf("result: %+v", im)
+		}
+		l.awaitOneCluster(l.nodes...)
+	})
+}

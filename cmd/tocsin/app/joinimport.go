@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cluster/datadir"
+	"tocsin/dispatcher/config"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
@@ -72,7 +73,7 @@ func (j *joiner) importAll(ctx context.Context) error {
 	if err := im.writes(ctx, j.current().ImportToken, func(string) bool { return true }); err != nil {
 		return err
 	}
-	if err := im.ledger(ctx); err != nil {
+	if err := im.ledger(ctx, config.SameReceivers(old, active)); err != nil {
 		return err
 	}
 	if err := j.recordImport(im.report); err != nil {
@@ -232,16 +233,19 @@ func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id strin
 	return writes
 }
 
-// ledger imports the notification log. It plans again after each round, until nothing is left to
-// do: another node may be importing the same keys.
-func (im *joinImport) ledger(ctx context.Context) error {
+// ledger imports the notification log of the given receivers. Any other receiver may lead
+// somewhere else in this cluster, and a record would suppress a notification that never got there.
+// It plans again after each round, until nothing is left to do: another node may be importing the
+// same keys.
+func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) error {
+	entries := slices.DeleteFunc(slices.Clone(im.from.entries), func(e model.Entry) bool { return !receivers[e.Key.Receiver] })
 	began := time.Now()
 	tooLarge := make(map[model.DeliveryKey]bool)
 	for {
 		var cmds []command.Command
 		claimed := false
 		v, now := im.n.machine.View(), model.MillisOf(im.n.cluster.Now())
-		for _, old := range im.from.entries {
+		for _, old := range entries {
 			var e model.Entry
 			if have, ok := v.Entry(old.Key); ok {
 				e = *have
@@ -264,7 +268,7 @@ func (im *joinImport) ledger(ctx context.Context) error {
 			cmds = append(cmds, merge)
 		}
 		if len(cmds) == 0 && !claimed {
-			im.report.Notifications = len(im.from.entries) - len(tooLarge)
+			im.report.Notifications = len(entries) - len(tooLarge)
 			return nil
 		}
 		if err := im.n.importer().put(ctx, cmds); err != nil {

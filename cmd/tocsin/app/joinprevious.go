@@ -57,7 +57,7 @@ func (p *previousCluster) read(o *Options) (err error) {
 	}
 	writes := unmerged.Writes.Changes()
 	p.silences = slices.Collect(silenceView{View: p.state, writes: writes}.Silences())
-	p.acks = slices.Collect(ackView{p.state, writes}.Records(model.RecordAck))
+	p.acks = slices.Collect(ackView{View: p.state, writes: writes}.Records(model.RecordAck))
 	sends, err := local.Sends()
 	if err != nil {
 		return err
@@ -97,9 +97,10 @@ func finalEntries(v *fsm.View, sends []model.Send, overlays []model.Overlay) []m
 	return out
 }
 
-// inherited returns the silences and notifications that count on this node until they are imported.
+// inherited returns the silences, acknowledgements and notifications that count on this node until they are imported.
 func (p *previousCluster) inherited() *inherited {
 	in := inherit(nil)
+	in.acks = p.acks
 	for _, s := range p.silences {
 		in.silences[s.ID] = s
 	}

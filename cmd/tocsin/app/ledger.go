@@ -227,11 +227,12 @@ func (m members) note(ctx context.Context, note command.Signed) error {
 type inherited struct {
 	silences map[string]*model.Silence
 	sent     map[model.DeliveryKey]model.Overlay
+	acks     []model.Record
 }
 
 // inherit is what the commands would bring into the cluster.
 func inherit(cmds []command.Command) *inherited {
-	in := &inherited{make(map[string]*model.Silence), make(map[model.DeliveryKey]model.Overlay)}
+	in := &inherited{silences: make(map[string]*model.Silence), sent: make(map[model.DeliveryKey]model.Overlay)}
 	for _, c := range cmds {
 		switch c := c.(type) {
 		case command.PutSilence:

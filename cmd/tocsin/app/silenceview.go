@@ -113,14 +113,21 @@ func (v silenceView) SilenceRev() uint64 {
 type ackView struct {
 	*fsm.View
 	writes *offline.Changes
+	in     *inherited
 }
 
 func (n *Node) ackView() mute.RecordView {
-	return ackView{n.machine.View(), n.cluster.Writes().Changes()}
+	return ackView{n.machine.View(), n.cluster.Writes().Changes(), n.inherited.Load()}
 }
 
 // RecordRev implements mute.RecordView.
-func (v ackView) RecordRev() uint64 { return withWrites(v.View.RecordRev(), v.writes) }
+func (v ackView) RecordRev() uint64 {
+	rev := withWrites(v.View.RecordRev(), v.writes)
+	if v.in != nil {
+		rev |= withInherited
+	}
+	return rev
+}
 
 // Records implements mute.RecordView.
 func (v ackView) Records(kind model.RecordKind) iter.Seq[model.Record] {
@@ -132,6 +139,14 @@ func (v ackView) Records(kind model.RecordKind) iter.Seq[model.Record] {
 		}
 		for _, r := range v.writes.Acks {
 			if r.Kind == kind && r.Body != nil && !yield(r) {
+				return
+			}
+		}
+		if v.in == nil {
+			return
+		}
+		for _, r := range v.in.acks {
+			if _, imported := v.Record(r.Kind, r.Name); r.Kind == kind && !imported && !yield(r) {
 				return
 			}
 		}
