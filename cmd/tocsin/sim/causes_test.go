@@ -49,7 +49,6 @@ func (c *checker) checkI3(r *receiver, rec receipt) {
 		}
 	}
 	if rec.apart {
-		c.w.violate("APART", "%s", rec)    // TMP
 		c.seconds = append(c.seconds, rec) // the history must show that
 		return
 	}

@@ -372,11 +372,12 @@ func (c *checker) checkI13(rec receipt) {
 	}
 }
 
-// checkHold: a node that may be cut off from a majority holds its tongue for the
-// first peer timeout of the cut (I10). One that has no cluster yet has waited before.
-// c.mu is held.
+// checkHold checks that a node which may be cut off from a majority sends nothing during the
+// hold (I10). A leader dates the loss of its quorum one lease back, so its hold may end that much
+// earlier. A node without a cluster has waited before. The caller must hold c.mu.
 func (c *checker) checkHold(rec receipt) {
-	if since := time.Since(c.began); !rec.waits && c.wellLocked() == 0 && c.wellBefore > peerTimeout+election && since < peerTimeout-500*time.Millisecond {
+	const lease, margin = time.Second, 100 * time.Millisecond
+	if since := time.Since(c.began); !rec.waits && c.wellLocked() == 0 && c.wellBefore > peerTimeout+election && since < peerTimeout+healTime-lease-margin {
 		c.w.violate("I10", "%s sent without a quorum %v after the trouble began: %s", rec.from.name, since, rec)
 	}
 }
