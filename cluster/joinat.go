@@ -208,12 +208,7 @@ func (ms *membership) Leave(ctx context.Context, force bool) (did string, err er
 			return "", fmt.Errorf("have another node lead: %w", err)
 		}
 	}
-	did, err = ms.ChangeMember(ctx, MemberChange{Op: OpRemove, Node: ms.self, Force: force})
-	if err != nil && ms.WasRemoved() {
-		// The others close the connections of a removed node, perhaps before the answer has come.
-		return fmt.Sprintf("removed %s", ms.nameAndID(ms.self)), nil
-	}
-	return did, err
+	return ms.ChangeMember(ctx, MemberChange{Op: OpRemove, Node: ms.self, Force: force})
 }
 
 // finish waits until this node has no claim any more, and nothing to merge.

@@ -46,6 +46,10 @@ func (ms *membership) ChangeMember(ctx context.Context, t MemberChange) (did str
 		return "", err
 	}
 	b, err := ms.raft.AskLeader(ctx, transport.KindChangeMember, body, ms.takeChange)
+	if err != nil && t.Op == OpRemove && t.Node == ms.self && ms.WasRemoved() {
+		// The others close the connections of a removed node, perhaps before the response has arrived.
+		return "removed " + ms.nameAndID(ms.self), nil
+	}
 	return string(b), err
 }
 
