@@ -44,6 +44,9 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 				r.Errorf("node %d has caught up; has the write: %v", n.i, n.has("acknowledged"))
 			}
 		}
+		// A leader cannot stop before it has stepped down, and this one's lease outlasts the timeout for that.
+		r.net.Heal()
+		r.until(time.Minute, "the old leader steps down", func() bool { return leaderOf(old) == nil })
 	})
 }
 
