@@ -126,7 +126,9 @@ type configRecord struct {
 type silenceRecord struct {
 	id, alert string
 	asked, at time.Time
-	index     uint64
+	// unmergedAtWipe is set by excuseUnmergedSilences.
+	unmergedAtWipe bool
+	index          uint64
 	// emergency: it was made without a quorum, and the state does not have it yet.
 	emergency bool
 	// ending: it was asked to expire.

@@ -452,13 +452,26 @@ func (c *checker) checkI14(m *member, node *app.Node, id string) {
 	}
 }
 
+// excuseUnmergedSilences is called when a disk is wiped. That disk may have had the only copy of an
+// emergency silence that the cluster has not merged yet.
+func (w *world) excuseUnmergedSilences() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, s := range w.silences {
+		if s.emergency && w.latest != nil {
+			_, merged := w.latest.Silence(id)
+			s.unmergedAtWipe = !merged
+		}
+	}
+}
+
 // checkI14End: what was acknowledged has survived the loss of a minority (I14). What was made
 // without a quorum may be lost with a disk.
 func (w *world) checkI14End(v *fsm.View) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, s := range w.silences {
-		if _, ok := v.Silence(id); !ok && !(s.emergency && w.lost) {
+		if _, ok := v.Silence(id); !ok && !(s.emergency && w.lost) && !s.unmergedAtWipe {
 			w.violate("I14", "the silence %s of %s was acknowledged and is gone", id, s.alert)
 		}
 	}
