@@ -22,6 +22,9 @@ type checker struct {
 	w        *world
 	versions atomic.Int64
 	wiped    bool
+	// wipedMember lost its disk at wipedAt.
+	wipedMember *member
+	wipedAt     time.Time
 
 	// look has a token when the ledger has changed.
 	look chan struct{}
@@ -484,6 +487,8 @@ func (c *checker) silenced(m *member, node *app.Node, alert string, asked time.T
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.silences[answer.SilenceID] = &silenceRecord{id: answer.SilenceID, alert: alert, asked: asked, at: time.Now(), index: v.Index(), emergency: !agreed}
+	// The response may have been on its way when the disk was wiped.
+	c.silences[answer.SilenceID].unmergedAtWipe = !agreed && m == c.wipedMember && !asked.After(c.wipedAt)
 }
 
 // silencesOf are the silences of an alert that were acknowledged; they count as

@@ -454,9 +454,10 @@ func (c *checker) checkI14(m *member, node *app.Node, id string) {
 
 // excuseUnmergedSilences is called when a disk is wiped. That disk may have had the only copy of an
 // emergency silence that the cluster has not merged yet.
-func (w *world) excuseUnmergedSilences() {
+func (w *world) excuseUnmergedSilences(wiped *member) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.wipedMember, w.wipedAt = wiped, time.Now()
 	for id, s := range w.silences {
 		if s.emergency && w.latest != nil {
 			_, merged := w.latest.Silence(id)

@@ -148,7 +148,7 @@ func (w *world) steps() map[op]action {
 		opWipe: func(_ step, a, _ *member, _ *source) {
 			if !w.wiped && !w.isNeeded() && !w.isRemoving() {
 				w.wiped = true
-				w.excuseUnmergedSilences()
+				w.excuseUnmergedSilences(a)
 				a.kill()
 				a.discardDisk()
 			}
