@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tocsin/fsm"
 )
 
 // write is a request and the status that a node with current state responds with.
@@ -16,9 +18,9 @@ type write struct {
 	want                     int
 }
 
-// fallBehind partitions a follower and changes every kind of replicated state without it. It
+// fallBehind calls detach on a follower and changes every kind of replicated state without it. It
 // returns writes that the follower's own state would answer wrongly.
-func fallBehind(s *story) (behind *labNode, writes []write) {
+func fallBehind(s *story, detach func(*labNode)) (behind *labNode, writes []write) {
 	const api = "/api/tocsin/v1"
 	leader, followers := s.leader()
 	behind = followers[0]
@@ -34,9 +36,9 @@ func fallBehind(s *story) (behind *labNode, writes []write) {
 	}
 	proposal := func(yaml string, base int) string { return fmt.Sprintf(`{"yaml":%q,"base_rev":%d}`, yaml, base) }
 	s.fires("Disk")
-	extended := s.silenceFor(leader, "Extended", 20*time.Second)
+	extended := s.silenceFor(leader, "Extended", 7*time.Second)
 	time.Sleep(5 * time.Second)
-	s.cutOff(behind, []*labNode{leader, followers[1]})
+	detach(behind)
 
 	must(http.MethodPost, "/silence-extend?by=2h&id="+extended, "")
 	must(http.MethodPost, api+"/config", proposal(labConfig+"  - name: bad\n", 0))
@@ -49,7 +51,7 @@ func fallBehind(s *story) (behind *labNode, writes []write) {
 		silences[i] = s.silenceFor(leader, fmt.Sprint("Loud", i), 2*time.Hour)
 	}
 	update := strings.Replace(silenceJSON(), "{", fmt.Sprintf(`{"id":%q,`, silences[1]), 1)
-	time.Sleep(30 * time.Second)
+	time.Sleep(2 * time.Second) // the follower sees the extended silence end
 	return behind, []write{
 		{"apply on the newer version", http.MethodPost, api + "/config", proposal(labConfig+"  - name: worse\n", 2), 200},
 		{"roll back", http.MethodPost, api + "/config", proposal(labConfig, 0), 200},
@@ -69,24 +71,22 @@ func fallBehind(s *story) (behind *labNode, writes []write) {
 	}
 }
 
-// reconnect heals the partition, and returns when the node has a leader but not yet its entries.
-func reconnect(s *story, behind *labNode) {
+// stallState keeps a follower in Raft, but stops it from applying entries until resume is called.
+func stallState(s *story, n *labNode) (resume func()) {
+	resumed := make(chan struct{})
+	stop := n.Machine().Observe(func(fsm.Change) { <-resumed })
 	leader, _ := s.leader()
-	s.net.Heal()
-	// The delay separates the first heartbeat from the entries that follow it.
-	s.net.Delay(leader.ip, behind.ip, 200*time.Millisecond)
-	for !behind.Cluster().Quorum().Held {
-		time.Sleep(time.Millisecond)
-	}
-	if behind.Cluster().Status().Node.Applied == leader.Cluster().Status().Node.Applied {
-		s.t.Fatal("the node is not behind")
-	}
+	s.silenceFor(leader, "Stall", time.Hour)
+	time.Sleep(200 * time.Millisecond) // until the follower learns of the commit
+	return func() { close(resumed); stop() }
 }
 
 // TestWritesOnANodeThatIsBehind checks I14: without a quorum, no write is answered from stale state.
 func TestWritesOnANodeThatIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		behind, writes := fallBehind(newStory(newLab(t, 3)))
+		s := newStory(newLab(t, 3))
+		behind, writes := fallBehind(s, func(n *labNode) { s.cutOff(n, s.nodes) })
+		time.Sleep(30 * time.Second)
 		for _, w := range writes {
 			if got := behind.do(w.method, w.path, w.body); got.Code != http.StatusServiceUnavailable {
 				t.Errorf("%s: status %d, want 503: %.200s", w.name, got.Code, got.Body)
@@ -95,15 +95,16 @@ func TestWritesOnANodeThatIsBehind(t *testing.T) {
 	})
 }
 
-// TestWritesWaitForTheNodeToCatchUp sends each write at the moment when the partition heals.
+// TestWritesWaitForTheNodeToCatchUp sends each write a second before the node applies what it missed.
 func TestWritesWaitForTheNodeToCatchUp(t *testing.T) {
 	for i, n := 0, 1; i < n; i++ {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStory(newLab(t, 3))
-			behind, writes := fallBehind(s)
+			var resume func()
+			behind, writes := fallBehind(s, func(n *labNode) { resume = stallState(s, n) })
 			w := writes[i]
 			n = len(writes)
-			reconnect(s, behind)
+			time.AfterFunc(time.Second, resume)
 			got := behind.do(w.method, w.path, w.body)
 			if got.Code != w.want || strings.Contains(got.Body.String(), `"unchanged":true`) {
 				t.Errorf("%s: status %d, want %d: %.200s", w.name, got.Code, w.want, got.Body)
@@ -138,10 +139,9 @@ func TestRevokedTokenOnANodeThatIsBehind(t *testing.T) {
 		behind := followers[0]
 		leaked := behind.createToken(t, "tokens", `{"name":"leaked","role":"admin"}`)
 		behind.createToken(t, "tokens", `{"name":"other","role":"admin"}`)
-		s.cutOff(behind, []*labNode{leader, followers[1]})
+		resume := stallState(s, behind)
 		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/leaked", "")
-		time.Sleep(30 * time.Second)
-		reconnect(s, behind)
+		time.AfterFunc(time.Second, resume)
 		if got := behind.remote(http.MethodPost, "/api/tocsin/v1/raft/tokens", `{"ttl_seconds":600,"uses":1}`, leaked); got != http.StatusUnauthorized {
 			t.Errorf("status %d, want 401", got)
 		}
