@@ -69,10 +69,11 @@
 //	I24  Partner clusters miss nothing: I1 holds for what reaches either of them, later
 //	     by partner.after and a group_interval at most. While they reach each other, or
 //	     one is dead, they repeat only what the other has sent since the last exchange.
-//	I25  The only member of a cluster that joins another one loses nothing. If it is
-//	     refused, it is unchanged. Once admitted, it completes the join across restarts,
-//	     and the cluster gets its ledger and each silence that the access policy allows.
-//	     Until then both count on the node, and it notifies without a quorum (I10).
+//	I25  The only member of a cluster that joins another one keeps its old data. If it is
+//	     refused, it is unchanged. Once admitted, it completes the join across restarts.
+//	     The cluster gets each silence that its access policy allows, and the ledger of
+//	     each receiver that both configurations define identically. Until then the old
+//	     silences and ledger count on the node, and it notifies without a quorum (I10).
 package main
 
 import (
