@@ -47,6 +47,8 @@ type mode struct {
 	sendFrom time.Time
 	// gracePeriod is how long a delivery waits for the quorum at most.
 	gracePeriod time.Duration
+	// returned: the node is still degraded, but it has a quorum again under which no claim has timed out.
+	returned bool
 	// stable: there has been a quorum for long enough to answer a claim.
 	stable bool
 	// othersSend: this node has no quorum, but other nodes have, and they have this node's
@@ -82,7 +84,7 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 		// There is a leader that has not answered yet: keep claiming during the grace period.
 		return m
 	}
-	m.degraded = true
+	m.degraded, m.returned = true, q.Held && s.lastTimeout.Before(s.heldSince)
 	if !now.Before(m.sendFrom) {
 		s.setSending(true, q)
 	}

@@ -48,6 +48,9 @@ type retryState struct {
 	// under a quorum. starvedFrom is set when such claims have timed out for a whole grace period:
 	// from then on the notification is sent without a claim.
 	firstTimeout, starvedFrom time.Time
+	// failedOnReturn: a claim got no answer after the quorum had returned. The notification does not
+	// wait for a second one, because a flapping quorum could delay it indefinitely.
+	failedOnReturn bool
 	// waitingSince is since when what is due has waited for a quorum; zero while it does
 	// not.
 	waitingSince time.Time
@@ -64,10 +67,8 @@ type retryState struct {
 	// restFailedAt is the tick at which a message to the recipients that the one before had
 	// missed failed, too. They are tried again at the next tick.
 	restFailedAt time.Time
-	// lastOverlay is this node's last overlay of the key, basedOn the overlays that it
-	// includes.
+	// lastOverlay is this node's last overlay of the key.
 	lastOverlay *model.Overlay
-	basedOn     []model.OverlayMark
 	// localOnly: lastOverlay is about a message that could not be sent. The other nodes do
 	// not get it.
 	localOnly bool
@@ -100,6 +101,7 @@ func (r *retryState) reset() {
 	r.dueSince, r.turnsFrom, r.unmergedSince = time.Time{}, time.Time{}, time.Time{}
 	r.degradedFailures, r.nextTry, r.queued, r.leftSince = 0, time.Time{}, false, time.Time{}
 	r.claimRefused, r.ineligibleSince, r.waitingSince, r.turn = false, time.Time{}, time.Time{}, degradedTurn{}
+	r.failedOnReturn = false
 	r.forgetTimeouts()
 }
 
@@ -196,10 +198,8 @@ func (r *retryState) claimSeen(t model.Token, now time.Time) time.Time {
 	return r.otherClaimSeen
 }
 
-// keepOverlay remembers the newest overlay of this node, which includes those in basedOn.
-func (r *retryState) keepOverlay(o model.Overlay, basedOn []model.Overlay) {
-	r.lastOverlay, r.basedOn, r.localOnly = &o, marksOf(basedOn), false
-}
+// keepOverlay remembers the newest overlay of this node.
+func (r *retryState) keepOverlay(o model.Overlay) { r.lastOverlay, r.localOnly = &o, false }
 
 // keepUnsent remembers a message that could not be sent. Its alerts stay in doubt on this
 // node only, so that one which resolves before it was ever notified still gets its
@@ -222,13 +222,16 @@ func (r *retryState) settled(knowing []model.Overlay) { r.settledWith = marksOf(
 // that its own overlay is based on, while that exists, and those known at its last
 // settlement. They may not be merged yet, and would make the node notify the same again
 // and again.
-func (r *retryState) withoutSuperseded(overlays []model.Overlay) []model.Overlay {
+func (r *retryState) withoutSuperseded(overlays []model.Overlay, self model.NodeID) []model.Overlay {
 	if len(overlays) == 0 {
 		return nil
 	}
-	own := r.lastOverlay != nil && slices.ContainsFunc(overlays, func(o model.Overlay) bool { return o.Origin == r.lastOverlay.Origin })
+	var included []model.OverlayMark
+	if i := slices.IndexFunc(overlays, func(o model.Overlay) bool { return o.Origin == self }); i >= 0 {
+		included = overlays[i].Includes
+	}
 	return slices.DeleteFunc(slices.Clone(overlays), func(o model.Overlay) bool {
-		return covered(o, r.settledWith) || own && o.Origin != r.lastOverlay.Origin && covered(o, r.basedOn)
+		return covered(o, r.settledWith) || covered(o, included)
 	})
 }
 
