@@ -382,6 +382,11 @@ func (c *checker) checkHold(rec receipt) {
 	}
 }
 
+// retryOverlap is the time that a response and the announcement after it need to reach another node.
+// Nodes that have failed in their turn retry independently, because the receiver may be refusing only
+// one of them, so two retries that are closer than this cannot know of each other.
+const retryOverlap = 250 * time.Millisecond
+
 // checkIsland: without a quorum those who see each other tell once (I10): nobody
 // tells what another has told whom he has seen all the time, and who has had the
 // receiver's answer in time to say so. c.mu is held.
@@ -393,6 +398,9 @@ func (c *checker) checkIsland(r *receiver, rec receipt) {
 		g := r.got[i]
 		if g.key.Group != rec.key.Group {
 			continue
+		}
+		if g.retry && rec.retry && time.Since(g.at) < retryOverlap {
+			return
 		}
 		if g.degraded && !g.late && !g.waits && !rec.waits && g.from != rec.from && g.id == rec.id && c.togetherLocked(g.from, rec.from) > recovery {
 			c.w.violate("I10", "%s told without a quorum what %s had told %v before, whom it sees: %s", rec.from.name, g.from.name, time.Since(g.at), rec)

@@ -32,6 +32,8 @@ type receiver struct {
 	trap chan *member
 	// open are the requests that are with the receiver now.
 	open map[*request]struct{}
+	// refused has the sender and delivery ID of each request that got an error status.
+	refused map[string]bool
 }
 
 // mode is how a receiver answers.
@@ -72,6 +74,8 @@ type receipt struct {
 	// late: it is not answered, or so late that others who could send, and cannot
 	// know of it, do not wait for that.
 	late bool
+	// retry: the receiver has refused the same message from the same node before.
+	retry bool
 	// unanswered: its sender was killed before it had the answer.
 	unanswered bool
 	// apart: its sender had an overlay of the key that was not merged yet, or a merge had put in
@@ -99,7 +103,7 @@ type request struct {
 }
 
 func (w *world) newReceiver(name, ip string) *receiver {
-	r := &receiver{w: w, name: name, ip: ip, believes: make(map[string]belief), open: make(map[*request]struct{})}
+	r := &receiver{w: w, name: name, ip: ip, believes: make(map[string]belief), open: make(map[*request]struct{}), refused: make(map[string]bool)}
 	listener, err := w.net.Host(ip).Listen(80)
 	if err != nil {
 		panic(err)
@@ -146,6 +150,9 @@ func (r *receiver) ServeHTTP(answer http.ResponseWriter, q *http.Request) {
 		x.token = rec.claim.Token
 	}
 	r.w.checkI9(r, x)
+	attempt := rec.from.name + " " + rec.id
+	rec.retry = r.refused[attempt]
+	r.refused[attempt] = rec.retry || m.status != 0
 	r.open[x] = struct{}{}
 	r.mu.Unlock()
 	defer func() {
