@@ -51,6 +51,8 @@ func TestNeedsUpdate(t *testing.T) {
 		{"all resolved, told", told(model.Entry{Resolved: set(1)}), dispatcher.Situation{Resolved: set(1), SendResolved: true}, model.ReasonNone},
 		{"resolved beside what is muted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonNone},
 		{"told one resolved, the other muted", told(model.Entry{Must: set(1, 2)}), dispatcher.Situation{Resolved: set(2), Muted: set(1), SendResolved: true}, model.ReasonAllResolved},
+		{"resolved while muted, beside one told as resolved", told(model.Entry{Must: set(1), Resolved: set(2)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonNone},
+		{"resolved while muted, beside a new resolution", told(model.Entry{Must: set(1)}), dispatcher.Situation{Resolved: set(2), EndedMuted: set(1), SendResolved: true}, model.ReasonAllResolved},
 		{"only muted", told(model.Entry{Must: set(1)}), dispatcher.Situation{Muted: set(1), SendResolved: true}, model.ReasonNone},
 		{"in doubt, fires", told(model.Entry{Maybe: set(1)}), dispatcher.Situation{Firing: set(1)}, model.ReasonFirst},
 		{"in doubt, fires beside another", told(model.Entry{Must: set(2), Maybe: set(1)}), dispatcher.Situation{Firing: set(1, 2)}, model.ReasonNewAlerts},

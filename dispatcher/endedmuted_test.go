@@ -1,0 +1,34 @@
+package dispatcher_test
+
+import (
+	"testing"
+	"time"
+)
+
+// I2: an alert that resolves while it is silenced does not cause a second resolved
+// notification for another alert of its group.
+func TestEndedMutedRepeatsNoResolution(t *testing.T) {
+	for _, when := range []string{"before the tick", "at the grant"} {
+		t.Run(when, func(t *testing.T) {
+			inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+				r.fire("a", "b")
+				r.until(5 * sec)
+				r.resolve("a")
+				r.until(15 * sec)
+				r.fire("a") // between two ticks, so the receiver is not notified
+				r.until(16 * sec)
+				silence := func() { r.sils.put("s", "b", r.zero, r.zero.Add(time.Minute)) }
+				if when == "at the grant" {
+					r.ledger.onGrant = silence
+				} else {
+					silence()
+				}
+				r.resolve("a", "b")
+				r.until(2 * time.Minute)
+				r.fire("b")
+				r.until(3 * time.Minute)
+				r.wants("1s hook firing a,b", "11s hook firing b resolved a", "2m1s hook firing b")
+			})
+		})
+	}
+}
