@@ -255,6 +255,10 @@ func (r *receiver) take(rec receipt) {
 		if !known || b.firing != s.firing || silenced && again || !r.lastHas(rec, s.alert) && (again || silenced) || s.firing && r.leftOutAlone(rec, s.alert) {
 			rec.novel = true
 		}
+		// A silence hides the end of an alert, also if that end is a timeout.
+		if silenced && s.firing && r.w.firesAnew(s.alert, b.at) {
+			rec.novel = true
+		}
 		r.w.checkOrder(r, rec, s, b)
 	}
 	for _, s := range rec.states {
@@ -280,15 +284,19 @@ func (r *receiver) lastHas(rec receipt, alert string) bool {
 // leftOutAlone reports whether a message without a quorum has left an alert out, and no message has had
 // it since. A node that is cut off leaves out alerts that it never got, or that timed out there (I17).
 // The receiver then shows the group without the alert, so the next message with it adds an alert and
-// is no duplicate. The caller must hold r.mu.
+// is no duplicate. The same holds for the other side of the partition: the alert was last notified
+// without a quorum, and the next message, by another node, left it out. The caller must hold r.mu.
 func (r *receiver) leftOutAlone(rec receipt, alert string) bool {
+	var leftOutBy *member
 	for _, g := range slices.Backward(r.got) {
 		switch {
 		case g.key.Group != rec.key.Group:
 		case slices.ContainsFunc(g.states, func(s told) bool { return s.alert == alert }):
-			return false
+			return g.degraded && leftOutBy != nil && leftOutBy != g.from
 		case g.degraded:
 			return true
+		default:
+			leftOutBy = g.from
 		}
 	}
 	return false

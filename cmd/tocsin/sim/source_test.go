@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,6 +40,8 @@ type source struct {
 	since map[int]time.Time
 	// until is when the last that anybody was told is not valid any more.
 	until time.Time
+	// lapsed is when the alert last timed out on all nodes before it was posted as firing again.
+	lapsed time.Time
 }
 
 func (w *world) newSource(i int, name string) *source {
@@ -134,6 +137,9 @@ func (s *source) tell() {
 			s.since[m.i] = now
 		}
 		if reached && firing {
+			if now.After(s.until) {
+				s.lapsed = s.until
+			}
 			s.until = ends
 		}
 		s.mu.Unlock()
@@ -174,6 +180,16 @@ func (s *source) truth() truth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return truth{s.firing, s.seq, s.changed, s.on, s.until}
+}
+
+// firesAnew reports whether an alert timed out on all nodes after since, and was then posted as
+// firing again. The nodes see a new occurrence, although the source's state has the same number.
+func (w *world) firesAnew(alert string, since time.Time) bool {
+	return slices.ContainsFunc(w.alerts, func(s *source) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.name == alert && s.lapsed.After(since)
+	})
 }
 
 // toldSince is since when the source has told the node without a break; zero if
