@@ -32,3 +32,24 @@ func TestEndedMutedRepeatsNoResolution(t *testing.T) {
 		})
 	}
 }
+
+// I17: a silenced alert that only times out on an isolated node has not ended. The ledger
+// keeps it, so it is not notified again when the silence expires.
+func TestIsolatedNodeKeepsMutedTimeouts(t *testing.T) {
+	inBubble(t, 1, simple("1s", "10s", "4h"), func(r *rig) {
+		n := r.nodes[0]
+		n.post(20*sec, "a")
+		r.until(2 * sec)
+		r.wants("1s hook firing a")
+		r.sils.put("s", "a", r.zero, r.zero.Add(time.Minute))
+		island(3, n)
+		r.until(30 * sec)
+		n.fire("other job=x") // a source still reaches the node
+		r.until(50 * sec)
+		n.find()
+		n.fire("a")
+		r.forget()
+		r.until(2 * time.Minute)
+		r.wants()
+	})
+}
