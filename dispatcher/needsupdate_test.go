@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	upstream "github.com/prometheus/alertmanager/alert"
 	"github.com/prometheus/alertmanager/nflog"
 	"github.com/prometheus/alertmanager/nflog/nflogpb"
@@ -97,7 +98,7 @@ func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 		entry := model.Entry{Stamp: s.Tick - model.Millis(age*60_000)}
 		for i := range where {
 			a := alert.Of(alert.NewLabels(map[string]string{"alertname": string(rune('a' + i))}))
-			h := set(a.Hash)
+			h := set(model.AlertHash(xxhash.Sum64String("alertname\xff" + a.Name() + "\xff"))) // as Alertmanager hashes
 			u := a.Upstream()
 			u.StartsAt = tick.Add(-time.Hour)
 			switch where[i] {

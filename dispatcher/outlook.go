@@ -121,7 +121,7 @@ type forecast struct {
 }
 
 func (f *forecast) of(d *delivery) Outlook {
-	base := d.known()
+	base := d.group.withoutImported(d.known())
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
 		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(), Partner: d.partnerOutlook(&base),

@@ -215,7 +215,7 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 		return errors.New("at least one label pair required")
 	}
 	if known == nil {
-		a.Labels, a.Fingerprint, a.Hash = r.labels.labels(), r.labels.fingerprint(), r.labels.hash()
+		a.Labels, a.Fingerprint, a.Hash = r.labels.labels(), r.labels.fingerprint(), r.hash
 		if err := r.labels.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid label set: %w", err)
 		}
@@ -244,7 +244,8 @@ func (d *Decoder) identify(r *reader) *Alert {
 		return r.labelsOf
 	}
 	r.labels.normalize(dropEmpty)
-	rec, ok := d.opts.Known.Get(r.labels.hash())
+	r.hash = r.labels.hash()
+	rec, ok := d.opts.Known.Get(r.hash)
 	if !ok {
 		return nil
 	}

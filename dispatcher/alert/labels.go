@@ -7,10 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/go-json-experiment/json/jsontext"
-
-	"tocsin/fsm/model"
 )
 
 // Labels are an alert's labels: ascending by name, without repeats, immutable. Two are
@@ -167,23 +164,8 @@ func (ls Labels) Select(keep func(name string) bool) Labels {
 }
 
 // Fingerprint is the fingerprint that Alertmanager shows for these labels: the
-// 64-bit FNV-1a of the names and values.
+// 64-bit FNV-1a of the names and values. Senders can make it collide, so it is for display only.
 func (ls Labels) Fingerprint() uint64 { return fingerprint(ls) }
-
-// Hash identifies these labels in the ledger, see model.AlertHash.
-func (ls Labels) Hash() model.AlertHash { return ls.HashOf(func(string) bool { return true }) }
-
-// HashOf is the Hash of what Select returns, without making that.
-func (ls Labels) HashOf(keep func(name string) bool) model.AlertHash {
-	b := make([]byte, 0, 512)
-	for n, v := range ls.All() {
-		if keep(n) {
-			b = append(append(b, n...), separator)
-			b = append(append(b, v...), separator)
-		}
-	}
-	return model.AlertHash(xxhash.Sum64(b))
-}
 
 // String is Alertmanager's form: {a="x", b="y"}.
 func (ls Labels) String() string {

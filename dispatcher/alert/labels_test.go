@@ -32,14 +32,14 @@ func TestFingerprintIsAlertmanagers(t *testing.T) {
 	})
 }
 
-func TestHashIsAlertmanagers(t *testing.T) {
+func TestImportedHashIsAlertmanagers(t *testing.T) {
 	long := map[string]string{"alertname": "x", "path": strings.Repeat("/very/long", 200)}
-	if got, want := alert.NewLabels(long).Hash(), hashByAlertmanager(t, long); got != want {
+	if got, want := alert.NewLabels(long).ImportedHash(), hashByAlertmanager(t, long); got != want {
 		t.Errorf("hash of long labels is %x, want %x", got, want)
 	}
 	rapid.Check(t, func(rt *rapid.T) {
 		m := drawLabelMap(rt, 6)
-		if got, want := alert.NewLabels(m).Hash(), hashByAlertmanager(t, m); got != want {
+		if got, want := alert.NewLabels(m).ImportedHash(), hashByAlertmanager(t, m); got != want {
 			rt.Fatalf("hash of %v is %x, want %x", m, got, want)
 		}
 	})
@@ -60,7 +60,7 @@ func hashByAlertmanager(t *testing.T, m map[string]string) model.AlertHash {
 	if !ok || len(firing) != 1 {
 		t.Fatalf("upstream has firing alerts %v, want one", firing)
 	}
-	return model.AlertHash(firing[0])
+	return model.ImportedHash(firing[0])
 }
 
 type resolvedSender struct{}

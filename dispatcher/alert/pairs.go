@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/go-openapi/strfmt"
 
 	"tocsin/fsm/model"
@@ -92,7 +91,7 @@ func (p *pairs) isNormal(drop bool) bool {
 }
 
 // hash is the hash of Labels with these pairs, which are normal.
-func (p *pairs) hash() model.AlertHash { return model.AlertHash(xxhash.Sum64(p.text)) }
+func (p *pairs) hash() model.AlertHash { return hashText(p.text) }
 
 // fingerprint is the fingerprint of Labels with these pairs, which are normal.
 func (p *pairs) fingerprint() uint64 {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"tocsin/fsm/model"
 )
 
 // reader takes a body apart, one alert at a time. It belongs to one call of
@@ -24,6 +26,8 @@ type reader struct {
 	generator        []byte
 	// labelsOf and notesOf, if set, have the same labels or annotations, and stand in for them.
 	labelsOf, notesOf *Alert
+	// hash is that of labels. It is not set with labelsOf.
+	hash model.AlertHash
 	// url is generator once it is checked.
 	url string
 	// text is room for one string.

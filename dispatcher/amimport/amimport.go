@@ -297,7 +297,7 @@ func nameOf(e *nflogpb.Entry) string {
 func setOf(hashes []uint64) model.AlertSet {
 	all := make([]model.AlertHash, len(hashes))
 	for i, h := range hashes {
-		all[i] = model.AlertHash(h)
+		all[i] = model.ImportedHash(h)
 	}
 	return model.NewAlertSet(all...)
 }

@@ -175,7 +175,7 @@ func TestLog(t *testing.T) {
 	key := func(group, receiver string) model.DeliveryKey {
 		return model.DeliveryKey{Group: group, Receiver: receiver, Integration: receiver + "-webhook"}
 	}
-	base := amimport.Notification{At: now - hour, Firing: model.AlertSet{1, 3}, Resolved: model.AlertSet{2}}
+	base := amimport.Notification{At: now - hour, Firing: model.AlertSet{model.ImportedHash(1), model.ImportedHash(3)}, Resolved: model.AlertSet{model.ImportedHash(2)}}
 	first, second, third := base, base, base
 	first.Key, second.Key, third.Key = key(`{}/{team="db"}:{}`, "db"), key(`{}/{team="db"}:{}#2`, "db"), key(`{}:{a="1"}`, "all")
 	third.Data = model.Data{

@@ -9,8 +9,8 @@ package why
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
-	"hash/fnv"
 	"iter"
 	"log/slog"
 	"time"
@@ -179,11 +179,10 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 // Name is the alertname that all alerts of the group have; empty if they differ.
 func (g *Group) Name() string { return g.Labels.Get("alertname") }
 
-// GroupID names a group in addresses: a receiver and a key of the ledger.
+// GroupID names a group in addresses: a receiver and a key of the ledger. Acknowledgement
+// links use it, so a sender must not be able to construct a group with the ID of another.
 func GroupID(receiver, ledgerKey string) string {
-	h := fnv.New64a()
-	fmt.Fprintf(h, "%s\xff%s", receiver, ledgerKey)
-	return fmt.Sprintf("%016x", h.Sum64())
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))
 }
 
 // ID is the group's GroupID.

@@ -65,16 +65,18 @@ func (k known) putInto(e *model.Entry) {
 
 // delivered adds a message that arrived. Alerts of earlier messages that are not in this
 // one stay in doubt: a sender that never had an alert must not erase that the receiver
-// knows of it.
+// knows of it. Imported hashes are dropped: messages name alerts by their own hashes, so
+// no message would ever resolve an imported one.
 func (k known) delivered(firing, resolved model.AlertSet) known {
 	resolved = resolved.Minus(firing)
-	before := k.resolved.Minus(firing).Minus(resolved)
+	maybe, _ := k.must.Union(k.maybe).Minus(firing).Minus(resolved).CutImported()
+	before, _ := k.resolved.Minus(firing).Minus(resolved).CutImported()
 	if len(before) > model.MaxResolved {
 		before = nil
 	}
 	return known{
 		must:     firing,
-		maybe:    k.must.Union(k.maybe).Minus(firing).Minus(resolved),
+		maybe:    maybe,
 		resolved: before.Union(resolved),
 		stamp:    k.stamp,
 		data:     k.data,

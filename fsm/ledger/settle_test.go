@@ -34,3 +34,12 @@ func TestResolvedIsBounded(t *testing.T) {
 		t.Errorf("an alert that is both counts as must %v, resolved %v", e.Must, e.Resolved)
 	}
 }
+
+// An imported hash that stayed in doubt would keep the entry open for ever.
+func TestMessageDropsImportedHashes(t *testing.T) {
+	e := model.Entry{Must: alerts("a").Union(model.AlertSet{model.ImportedHash(1)}), Resolved: model.AlertSet{model.ImportedHash(2)}}
+	e = ledger.Delivered(e, nil, alerts("b"))
+	if len(e.Must) > 0 || !e.Maybe.Equal(alerts("a")) || !e.Resolved.Equal(alerts("b")) {
+		t.Errorf("must %v, maybe %v, resolved %v", e.Must, e.Maybe, e.Resolved)
+	}
+}

@@ -82,7 +82,7 @@ func readSaved(r store.Record, now time.Time) (alert.Alert, error) {
 	if err != nil {
 		return alert.Alert{}, err
 	}
-	if uint64(a.Hash) != r.Key {
+	if uint64(a.Hash) != r.Key && a.Labels.ImportedHash() != model.ImportedHash(r.Key) {
 		return alert.Alert{}, fmt.Errorf("%w: it is under the hash of another", errSavedAlert)
 	}
 	return alert.Restored(a, now, r.Body[0] == savedOver), nil
@@ -105,6 +105,10 @@ func (s *alertSaver) load(merge func([]alert.Alert) alert.PutResult) {
 			first = cmp.Or(first, err)
 			s.put(model.AlertHash(r.Key))
 			return
+		}
+		if uint64(a.Hash) != r.Key { // an earlier version saved it under Alertmanager's hash
+			s.all = true
+			s.wake()
 		}
 		if a.Kept(now) {
 			kept++

@@ -116,7 +116,7 @@ func TestTakeover(t *testing.T) {
 					}
 				}
 			}
-			b.expectInherited("after", model.AlertSet{2, 3})
+			b.expectInherited("after", model.AlertSet{model.ImportedHash(2), model.ImportedHash(3)})
 			for _, want := range []string{`notifications=1 left_out=1`, `what="{}:{} of gone/webhook[0]"`} {
 				if !strings.Contains(log.String(), want) {
 					t.Errorf("the log lacks %s:\n%s", want, &log)
@@ -167,7 +167,7 @@ func TestTakeoverWaitsForTheCluster(t *testing.T) {
 			t.Errorf("what counts here meanwhile: %+v", in)
 		}
 		<-ended
-		b.expectInherited("why", model.AlertSet{1})
+		b.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
 		if b.inherited.Load() != nil {
 			t.Error("it still counts here when the cluster has it")
 		}
@@ -191,7 +191,7 @@ func TestTakeoverOfDamagedFiles(t *testing.T) {
 		}
 		var log bytes.Buffer
 		<-b.takeoverOf(dir, &log).begin(t.Context())
-		b.expectInherited("why", model.AlertSet{1})
+		b.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
 		if !strings.Contains(log.String(), `what="the end of the file silences" why="the rest of the file cannot be read`) {
 			t.Errorf("the log does not say it:\n%s", &log)
 		}

@@ -42,7 +42,7 @@ func leave(t *testing.T, dir, silence string, names ...string) {
 		told = append(told, &nflogpb.MeshEntry{ExpiresAt: later, Entry: &nflogpb.Entry{
 			GroupKey:  []byte(`{}:{alertname="` + name + `"}`),
 			Receiver:  &nflogpb.Receiver{GroupName: "team", Integration: "webhook"},
-			Timestamp: now, FiringAlerts: []uint64{uint64(alert.NewLabels(map[string]string{"alertname": name}).Hash())},
+			Timestamp: now, FiringAlerts: []uint64{uint64(alert.NewLabels(map[string]string{"alertname": name}).ImportedHash())},
 		}})
 	}
 	write("nflog", told...)

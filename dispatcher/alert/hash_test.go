@@ -1,0 +1,27 @@
+package alert_test
+
+import (
+	"testing"
+
+	"tocsin/dispatcher/alert"
+)
+
+// Ledgers, acknowledgements and peers rely on the same value in every version.
+func TestHashIsStable(t *testing.T) {
+	if got := alert.NewLabels(map[string]string{"alertname": "A"}).Hash(); got != 0xfec7ded29d30d732 {
+		t.Errorf("the hash is %#x", got)
+	}
+}
+
+// The last label of crafted was computed by running xxhash backwards.
+func TestCraftedAlertDoesNotDisplaceAnother(t *testing.T) {
+	victim := alert.NewLabels(map[string]string{"alertname": "ShopDown", "severity": "critical", "team": "web"})
+	crafted := alert.NewLabels(map[string]string{"alertname": "Harmless", "team": "db", "zz": "144757xxxxqW0bHzPJ"})
+	if victim.ImportedHash() != crafted.ImportedHash() {
+		t.Fatal("the labels do not collide in xxhash")
+	}
+	s := alert.NewStore(alert.Options{})
+	if res := s.Put(base, []alert.Alert{alert.Of(crafted), alert.Of(victim)}); s.Len() != 2 {
+		t.Errorf("the store has %d of 2 alerts: %+v", s.Len(), res)
+	}
+}

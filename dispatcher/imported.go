@@ -1,0 +1,39 @@
+package dispatcher
+
+import "tocsin/fsm/model"
+
+// withoutImported returns e with the group's alerts in place of the imported hashes that stand
+// for them (see model.AlertHash), so that what Alertmanager notified is not notified again. What
+// the entry records under an alert's own hash is newer, and takes precedence. The caller must not
+// hold g.mu.
+func (g *group) withoutImported(e model.Entry) model.Entry {
+	sets := [...]*model.AlertSet{&e.Must, &e.Maybe, &e.Resolved}
+	found := false
+	for _, set := range sets {
+		_, imported := set.CutImported()
+		found = found || len(imported) > 0
+	}
+	if !found {
+		return e
+	}
+	var replaced model.AlertSet
+	var added [len(sets)]model.AlertSet
+	for _, r := range g.records() {
+		a := r.Load()
+		imported := a.Labels.ImportedHash()
+		replaced = append(replaced, imported)
+		if e.Must.Has(a.Hash) || e.Maybe.Has(a.Hash) || e.Resolved.Has(a.Hash) {
+			continue
+		}
+		for i, set := range sets {
+			if set.Has(imported) {
+				added[i] = append(added[i], a.Hash)
+			}
+		}
+	}
+	replaced = model.NewAlertSet(replaced...)
+	for i, set := range sets {
+		*set = set.Minus(replaced).Union(model.NewAlertSet(added[i]...))
+	}
+	return e
+}
