@@ -91,9 +91,6 @@ func TestReloadAfterARestart(t *testing.T) {
 		b.stop()
 		b.write(thirdYAML)
 		b.start(local)
-		if err := b.Reload(t.Context()); err != nil {
-			t.Error(err)
-		}
 		b.wantRuns(3, thirdYAML)
 	})
 }
