@@ -108,6 +108,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 // NotifyConflict says that two nodes use one ID.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.g.metrics.conflicts.Inc()
+	d.g.noteConflict(model.NodeID(existing.Name), hostPort(existing), hostPort(other))
 	d.g.opts.Logger.Error("two nodes have the same ID; was a data folder copied?",
 		"node", existing.Name, "address", hostPort(existing), "other_address", hostPort(other))
 }

@@ -20,7 +20,7 @@ func (ps *Peers) Show(s *model.Status) {
 	s.Cluster.Quorum.Reachable = ps.CountFollowers(s.Cluster.Quorum.Reachable, s.Peers)
 	s.Cluster.Generation, s.Cluster.SplitClusterNodes = ps.shownGeneration(), ps.SplitClusterNodes()
 	if ps.gossip != nil {
-		s.OtherClusterNodes = ps.gossip.OtherClusterNodes()
+		s.OtherClusterNodes, s.DuplicateNodes = ps.gossip.OtherClusterNodes(), ps.gossip.Duplicates()
 	}
 	showPeers(s)
 }

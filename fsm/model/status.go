@@ -22,7 +22,9 @@ type Status struct {
 	Peers []Peer `json:"peers"`
 	// OtherClusterNodes are nodes of other clusters that gossip meets.
 	OtherClusterNodes []OtherClusterNode `json:"other_cluster_nodes,omitempty"`
-	Build             Build              `json:"build"`
+	// DuplicateNodes are members whose ID a second process uses.
+	DuplicateNodes []DuplicateNode `json:"duplicate_nodes,omitempty"`
+	Build          Build           `json:"build"`
 	// RefusedNodes want to join the cluster, and may not. AbsentPeers say of peers that
 	// this node was given that no node was found there.
 	RefusedNodes []RefusedNode `json:"-"`
@@ -213,6 +215,16 @@ type OtherClusterNode struct {
 	Address string    `json:"address"` // of its gossip
 	// Peer: it is one of the peers that this node was given.
 	Peer bool `json:"peer"`
+}
+
+// DuplicateNode is a member whose ID a second process uses, usually on a copy of its data directory.
+type DuplicateNode struct {
+	ID   NodeID `json:"id"`
+	Name string `json:"name"`
+	// Address is the member's gossip address as the reporting node knows it, and OtherAddress that
+	// of the second process.
+	Address      string `json:"address"`
+	OtherAddress string `json:"other_address"`
 }
 
 // RefusedNode is a node that wants to join the cluster, and may not.

@@ -67,6 +67,11 @@ func statusText(st *model.Status, verbose bool) string {
 		line("WRONG", "%s", finding)
 		line("Next", "%s", fix)
 	}
+	for _, d := range st.DuplicateNodes {
+		finding, fix := doctor.Duplicate(d)
+		line("DUPLICATE", "%s", finding)
+		line("Next", "%s", fix)
+	}
 	if d := st.Cluster.Divergence; d != nil {
 		line("DIVERGED", "%s", d.Problem)
 		line("Next", "%s", d.Repair)

@@ -81,6 +81,7 @@ func Diagnose(answers []Answer) []Check {
 		paused(&f, n, silent)
 		joinPolicy(&f, n)
 		foreign(&f, n)
+		duplicates(&f, n)
 		given(&f, n)
 		address(&f, n, nodes)
 		clocks(&f, n)
@@ -126,7 +127,7 @@ func standing(f *found, n *Facts) {
 	case n.Waiting != "":
 		f.fail(CheckMember, me, "it waits to become a member: "+n.Waiting, next)
 	default:
-		if len(n.OtherClusterNodes) == 0 {
+		if len(n.OtherClusterNodes) == 0 && len(n.DuplicateNodes) == 0 {
 			f.ok(CheckMember, me, string(n.State))
 		}
 	}

@@ -59,7 +59,9 @@ type Facts struct {
 	AbsentPeers []string `json:"absent_peers,omitempty"`
 	// OtherClusterNodes are nodes of other clusters that it meets.
 	OtherClusterNodes []model.OtherClusterNode `json:"other_cluster_nodes,omitempty"`
-	Receivers         []Target                 `json:"receivers,omitempty"`
+	// DuplicateNodes are members whose ID a second process uses.
+	DuplicateNodes []model.DuplicateNode `json:"duplicate_nodes,omitempty"`
+	Receivers      []Target              `json:"receivers,omitempty"`
 	// Forwards are the addresses that it forwards alerts to. Looped counts the forwarded alerts
 	// that it has dropped.
 	Forwards []Forward `json:"forwards,omitempty"`

@@ -1,0 +1,61 @@
+package gossip
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+const (
+	// moveTime is how long gossip may take to give up on a node's old address. A node that restarts
+	// at another address conflicts with itself until then.
+	moveTime = 30 * time.Second
+	// duplicateMemory is how long a duplicate is reported after it was last seen. Conflicts show in
+	// full state exchanges, which a node has once a minute with a random peer.
+	duplicateMemory = 5 * time.Minute
+)
+
+// conflict records that a member's ID was announced from another address.
+type conflict struct {
+	address, otherAddress string
+	first, last           time.Time
+}
+
+// noteConflict records a conflict. There is at most one for each member.
+func (g *Gossip) noteConflict(id model.NodeID, address, otherAddress string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	m := g.members[id]
+	if m == nil {
+		return
+	}
+	now, c := time.Now(), g.conflicts[id]
+	if c.address != address || c.otherAddress != otherAddress || now.Sub(c.last) > duplicateMemory {
+		c = conflict{address: address, otherAddress: otherAddress, first: now}
+	}
+	c.last = now
+	if g.conflicts == nil {
+		g.conflicts = make(map[model.NodeID]conflict)
+	}
+	g.conflicts[id] = c
+}
+
+// Duplicates returns the members that are alive at their address, and whose ID a process at another
+// address has used within the last five minutes, ordered by ID.
+func (g *Gossip) Duplicates() []model.DuplicateNode {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var out []model.DuplicateNode
+	for id, c := range g.conflicts {
+		switch m := g.members[id]; {
+		case m == nil || !m.Alive || m.Address != c.address || time.Since(c.last) > duplicateMemory:
+			delete(g.conflicts, id)
+		case time.Since(c.first) > moveTime && m.Since.Before(c.first) && (m.Self || m.Acked.After(c.first)):
+			out = append(out, model.DuplicateNode{ID: id, Name: m.Name, Address: c.address, OtherAddress: c.otherAddress})
+		}
+	}
+	slices.SortFunc(out, func(a, b model.DuplicateNode) int { return cmp.Compare(a.ID, b.ID) })
+	return out
+}
