@@ -17,6 +17,7 @@ func TestAdvice(t *testing.T) {
 		around + "    webhook_configs:\n      - url: localhost:9/x\n":                                                                        "5:14: url: needs http:// or",
 		around + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '22:00', end_time: '06:00'}\n": "8:13: a window over midnight takes two entries, 22:00 to 24:00 and 00:00 to 06:00",
 		around + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '06:00', end_time: '06:00'}\n": "8:13: start time cannot be equal or greater than end time",
+		around + "time_intervals:\n  - name: n\n    time_intervals:\n      - times:\n          - {start_time: '18:00', end_time: '00:00'}\n": "8:13: a window that ends at midnight has the end_time 24:00",
 		around + "time_intervals:\n  - {name: n, time_intervals: [{months: ['november:february']}]}\n":                                       "5:42: november:february goes on beyond the last one; write two entries, november:december and january:february",
 		around + "time_intervals:\n  - {name: n, time_intervals: [{days_of_month: ['28:3']}]}\n":                                             "5:49: 28:3 goes on beyond the last one; write two entries, 28:-1 and 1:3",
 		around + "    slack_configs:\n      - title: {{ .Status }}\n":                                                                        "5:16: title: a text that begins with {{ needs quotes",

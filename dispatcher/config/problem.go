@@ -141,6 +141,9 @@ func advice(at *yaml.Node, text string, p place) string {
 		return "needs http:// or https:// at its beginning"
 	case strings.Contains(text, "start time cannot be equal or greater than end time"):
 		from, to := lookup(at, "start_time"), lookup(at, "end_time")
+		if to != nil && to.Value == "00:00" {
+			return "a window that ends at midnight has the end_time 24:00"
+		}
 		if from != nil && to != nil && from.Value > to.Value {
 			return fmt.Sprintf("a window over midnight takes two entries, %s to 24:00 and 00:00 to %s", from.Value, to.Value)
 		}
