@@ -93,7 +93,7 @@ type Options struct {
 
 	Security   Security
 	Transports Transports
-	Disk       DiskFaults // for tests; default none
+	Disk       DiskFaults // fails or delays Raft's writes; default none
 	LogLimit   int64      // for tests: the Raft log is cut above so many bytes
 }
 

@@ -44,7 +44,8 @@
 //	I14  A write that was acknowledged is seen on that node at once, and survives
 //	     the loss of any minority of disks. A node that is behind never answers a write
 //	     with "nothing to change", "already expired", 404 or 409 from its own state.
-//	I15  A node whose disk fails or hangs leaves Raft within 10 s and still pages.
+//	I15  A node whose disk fails or hangs leaves Raft within 10 s and still pages. One
+//	     that cannot write its data directory at the start never enters Raft, and pages.
 //	I16  A clock that is an hour wrong on any node changes nothing of I1 and I2
 //	     beyond a delay of one group_interval.
 //	I17  Nothing is notified as resolved while a source that reaches any connected node

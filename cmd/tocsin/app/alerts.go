@@ -35,7 +35,7 @@ func (n *Node) keepAlerts() (*alertSaver, error) {
 	path := filepath.Join(n.opts.Settings.DataDir, alertsFile)
 	file, err := recovered(n, path, func() (*store.AlertLog, error) { return store.OpenAlertLog(path, store.Options{}) })
 	if err != nil {
-		return nil, err
+		return nil, asDataError(err)
 	}
 	s := newAlertSaver(file, n.alerts, n.cluster.Now, n.opts.Logger, n.opts.Registerer)
 	s.load(n.dispatch.Merge)

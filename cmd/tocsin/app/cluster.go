@@ -2,14 +2,18 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"strings"
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/gossip"
+	"tocsin/store"
 )
 
 // leaveCluster bounds handing leadership over, saying good-bye and closing the
@@ -24,7 +28,13 @@ func (n *Node) openCluster() error {
 	if opts.Security, err = n.security(); err != nil {
 		return err
 	}
+	if n.opts.temp != nil {
+		opts.Disk = n.opts.temp
+	}
 	node, err := cluster.Open(opts)
+	if _, inFile := errors.AsType[*fs.PathError](err); (inFile || errors.Is(err, store.ErrDiskFull)) && datadir.IsUnwritable(err) {
+		return dataError{err}
+	}
 	if err != nil {
 		return n.opts.explainCluster(err)
 	}

@@ -151,7 +151,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	defer cancel()
 	f := e.standing()
 	var wg sync.WaitGroup
-	wg.Go(func() { f.Machine = doctor.Examine(ctx, e.opts.Settings.DataDir) })
+	wg.Go(func() { f.Machine = doctor.Examine(ctx, e.opts.storagePath()) })
 	wg.Go(func() {
 		for _, r := range e.cluster.ReachPeers(ctx) {
 			f.Peers = append(f.Peers, reachOf(&r))
@@ -201,7 +201,7 @@ func (e examiner) standing() *doctor.Facts {
 	f := &doctor.Facts{
 		ID: string(s.Node.ID), Name: s.Node.Name, Version: Version(), Time: e.opts.Now(), Started: e.opts.Started,
 		State: s.Node.State, Waiting: s.Node.Waiting, Next: s.Node.Next, Clustered: s.Cluster.Enabled,
-		Storage: s.Node.Storage, Newcomers: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes,
+		Storage: s.Node.Storage, Newcomers: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes,
 		AbsentPeers: s.AbsentPeers, SplitClusterNodes: s.Cluster.SplitClusterNodes, Divergence: s.Cluster.Divergence,
 		Quorum: s.Cluster.Quorum.Held, Voters: s.Cluster.Quorum.Voters, Reachable: s.Cluster.Quorum.Reachable,
 		Applied: s.Node.Applied, ConfigRev: s.Node.ConfigRev,

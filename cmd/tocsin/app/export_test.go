@@ -12,3 +12,9 @@ func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
 	_, err := n.configs.propose(ctx, command.PutConfig{Token: newToken(), Version: *v.Texts()})
 	return err
 }
+
+// OpenOrCopy opens a node as Serve does.
+func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
+	o.fill()
+	return openOrCopy(ctx, o, probeInterval)
+}

@@ -41,8 +41,8 @@ const (
 // joiner moves a node from its single-node cluster into another cluster.
 type joiner struct {
 	n *Node
-	// restart is closed after step 1, and done when no import is pending.
-	restart, done chan struct{}
+	// done is closed when no import is pending.
+	done chan struct{}
 	// previous is nil when no import is pending.
 	previous atomic.Pointer[previousCluster]
 	alerts   alertGate
@@ -61,7 +61,7 @@ func (n *Node) resumeJoin() error {
 	if err != nil {
 		return err
 	}
-	j := &joiner{n: n, restart: make(chan struct{}), done: make(chan struct{}), busy: make(chan struct{}, 1), record: record}
+	j := &joiner{n: n, done: make(chan struct{}), busy: make(chan struct{}, 1), record: record}
 	n.join = j
 	if !record.Pending() {
 		close(j.done)
@@ -256,7 +256,7 @@ func (j *joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 	j.record = record
 	j.mu.Unlock()
 	j.n.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node)
-	close(j.restart)
+	j.n.restartSoon()
 	return admitted(record), nil
 }
 

@@ -129,7 +129,7 @@ func (l *lab) start(n *labNode) {
 	n.opts.Replace.NoWeb = true
 	n.opts.Replace.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.dialByName, Resolve: n.host.Resolve}
 	n.opts.Replace.ReceiverHTTP = []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}
-	if n.Node, err = app.Open(l.t.Context(), n.opts); err != nil {
+	if n.Node, err = app.OpenOrCopy(l.t.Context(), n.opts); err != nil {
 		l.t.Fatalf("open %s: %v", n.ip, err)
 	}
 }

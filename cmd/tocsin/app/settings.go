@@ -9,11 +9,12 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/alertmanager/featurecontrol"
-	"github.com/prometheus/alertmanager/matcher/compat"
 	"github.com/prometheus/client_golang/prometheus"
 	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/cluster"
+	"tocsin/cluster/datadir"
+	"tocsin/dispatcher/config"
 )
 
 // Settings are what the operator chose for one node: the flags of
@@ -206,6 +207,8 @@ type Options struct {
 
 	// web holds the HTTP listeners across restarts of the node; nil if the node owns them.
 	web *sharedListeners
+	// temp is set if Settings.DataDir is a temporary copy of --storage.path.
+	temp *datadir.TempCopy
 }
 
 // Replace are the things that tests put in the place of the real ones. The
@@ -251,7 +254,7 @@ func UseFeatures(names string, logger *slog.Logger) (featurecontrol.Flagger, err
 	if features.EnableMutedAlertsInNflog() {
 		logger.Warn("Feature has no effect in Tocsin", "feature", featurecontrol.FeatureMutedAlertsInNflog)
 	}
-	compat.InitFromFlags(logger, features)
+	config.UseMatcherSyntax(features, logger)
 	return features, nil
 }
 

@@ -83,7 +83,7 @@ func (s *supervisor) stopping() {
 // restarting reports that the node is closed and opened again within this process.
 func (s *supervisor) restarting() {
 	s.endReports()
-	s.notify(daemon.SdNotifyWatchdog + "\nSTATUS=joins another cluster")
+	s.notify(daemon.SdNotifyWatchdog + "\nSTATUS=restarts")
 }
 
 func (s *supervisor) endReports() {

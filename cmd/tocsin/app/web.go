@@ -240,9 +240,13 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	systemd.notify("STATUS=opens its files")
 	o.web = new(sharedListeners)
 	defer o.web.close()
-	for {
-		if err := serveOnce(ctx, o, reload, systemd); !errors.Is(err, errRestart) {
+	for wait := probeInterval; ; {
+		onCopy, err := serveOnce(ctx, o, wait, reload, systemd)
+		if !errors.Is(err, errRestart) {
 			return err
+		}
+		if wait = probeInterval; onCopy {
+			wait = probeBackoff
 		}
 	}
 }
@@ -250,19 +254,25 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 // errRestart reports that the node must be opened again.
 var errRestart = errors.New("restart the node")
 
-// serveOnce opens a node, runs it and closes it.
-func serveOnce(ctx context.Context, o Options, reload <-chan os.Signal, systemd *supervisor) error {
+// withOwnRegistry returns o with a new registry for one node. A node's collectors stay registered
+// when it closes.
+func (o Options) withOwnRegistry() Options {
 	if o.Registerer != nil && o.Gatherer != nil {
-		// A node's collectors stay registered when it closes, so each node gets its own registry.
 		own := prometheus.NewRegistry()
 		o.Registerer, o.Gatherer = own, prometheus.Gatherers{o.Gatherer, own}
 	}
-	n, err := Open(ctx, o)
+	return o
+}
+
+// serveOnce opens a node, runs it and closes it. onCopy reports whether the node ran on a temporary
+// copy of its data directory.
+func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload <-chan os.Signal, systemd *supervisor) (onCopy bool, err error) {
+	n, err := openOrCopy(ctx, o, firstProbe)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
-		return nil // asked to stop while it was starting
+		return false, nil // asked to stop while it was starting
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	n.background("pace of the garbage collector", closeFile, func(ctx context.Context) error {
 		paceCollector(ctx, n.alerts.Len)
@@ -279,7 +289,7 @@ func serveOnce(ctx context.Context, o Options, reload <-chan os.Signal, systemd 
 	if cerr := n.Close(context.WithoutCancel(ctx)); cerr != nil {
 		o.Logger.Warn("the node did not stop cleanly", "err", cerr)
 	}
-	return err
+	return n.opts.temp != nil, err
 }
 
 // wait returns when ctx ends, when the node has left its cluster, with errRestart, or with the
@@ -318,7 +328,9 @@ func registerBuildInfo(r prometheus.Registerer) error {
 // openSocket opens the admin socket. A node that cannot have the one that nobody
 // asked for goes without: a path may be too long for a socket.
 func (n *Node) openSocket() (net.Listener, error) {
-	path := n.opts.Settings.AdminSocket()
+	settings := n.opts.Settings
+	settings.DataDir = n.opts.storagePath() // where clients look for the socket
+	path := settings.AdminSocket()
 	if path == "" || n.opts.Replace.Listeners != nil {
 		return nil, nil
 	}

@@ -1,0 +1,166 @@
+package datadir
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/google/renameio/v2"
+
+	"tocsin/store"
+)
+
+// IsUnwritable reports whether err says that a file could not be written because its file system is
+// full, read-only or failing, or because permission is denied.
+func IsUnwritable(err error) bool {
+	causes := []error{store.ErrDiskFull, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, fs.ErrPermission}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// TempCopy is a temporary copy of a data directory that cannot be written. A node that runs on it
+// has its identity, configuration and silences, so it can notify. It must stay out of Raft: a vote
+// or a log entry in the copy would be lost, and the node could contradict it later.
+//
+// TempCopy is a consensus.DiskFaults that fails every write, which keeps the node out.
+type TempCopy struct {
+	// Dir is the copy, and Original the data directory.
+	Dir, Original string
+
+	cause error
+	// copied describes the original files at the time of the copy, by name.
+	copied map[string]fs.FileInfo
+}
+
+// NewTempCopy copies the files and the Raft directory of original into a new directory with mode 0700,
+// below the first of parents that has room. cause is the error that made the copy necessary. Copies
+// that earlier processes left behind are removed.
+//
+// It fails if original cannot be read, or if it does not exist and permission to create it was denied:
+// both are mistakes in the installation, and not faults of a disk.
+func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, error) {
+	original, err := filepath.Abs(original)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(original); err != nil && errors.Is(cause, fs.ErrPermission) {
+		return nil, err
+	}
+	sum := sha256.Sum256([]byte(original))
+	pattern := fmt.Sprintf("tocsin-%x-*", sum[:6])
+	var errs []error
+	for _, parent := range parents {
+		old, _ := filepath.Glob(filepath.Join(parent, pattern))
+		for _, dir := range old {
+			_ = os.RemoveAll(dir) // It may be another user's.
+		}
+		c := &TempCopy{Original: original, cause: cause, copied: make(map[string]fs.FileInfo)}
+		if c.Dir, err = os.MkdirTemp(parent, pattern); err == nil {
+			if err = c.copyDir("."); err == nil {
+				return c, nil
+			}
+			err = errors.Join(err, os.RemoveAll(c.Dir))
+		}
+		errs = append(errs, err)
+	}
+	return nil, errors.Join(errs...)
+}
+
+// copyDir copies the regular files in the original's subdirectory dir, and the Raft directory with
+// all that is in it. Other directories hold backups and old data, which a node does not need.
+func (c *TempCopy) copyDir(dir string) error {
+	entries, err := os.ReadDir(filepath.Join(c.Original, dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(c.Dir, dir), 0o700); err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		name := filepath.Join(dir, entry.Name())
+		info, err := os.Stat(filepath.Join(c.Original, name)) // The Raft directory may be a link to another disk.
+		switch {
+		case err != nil:
+		case info.Mode().IsRegular():
+			c.copied[name] = info
+			err = copyFile(filepath.Join(c.Dir, name), filepath.Join(c.Original, name))
+		case info.IsDir() && (name == Raft || dir != "."):
+			err = c.copyDir(name)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceWithCopy replaces the file at to atomically with a copy of from, with mode 0600.
+func replaceWithCopy(to, from string) error {
+	src, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := renameio.NewPendingFile(to, renameio.WithTempDir(filepath.Dir(to)), renameio.WithStaticPermissions(0o600))
+	if err != nil {
+		return err
+	}
+	defer dst.Cleanup()
+	if _, err := io.Copy(dst, src); err != nil {
+		return err
+	}
+	return dst.CloseAtomicallyReplace()
+}
+
+// BeforeWrite returns the error that made the copy necessary.
+func (c *TempCopy) BeforeWrite() error { return c.cause }
+
+// BeforeApply returns the error that made the copy necessary.
+func (c *TempCopy) BeforeApply() error { return c.cause }
+
+// probeBytes is how much Probe writes: enough to create the files of a new node.
+const probeBytes = 4 << 20
+
+// Probe returns nil if the original directory has room, and the named files can be written.
+// Files that do not exist are skipped.
+func (c *TempCopy) Probe(names ...string) error {
+	if err := os.MkdirAll(c.Original, 0o700); err != nil {
+		return err
+	}
+	for _, name := range names {
+		f, err := os.OpenFile(filepath.Join(c.Original, name), os.O_WRONLY, 0)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	f, err := os.CreateTemp(c.Original, ".probe-*")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(make([]byte, probeBytes))
+	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
+}
+
+// Close copies the named files back to the original directory, and removes the copy. It leaves an
+// original alone if that has changed since the copy was made. The files must be closed.
+func (c *TempCopy) Close(names ...string) error {
+	var errs []error
+	for _, name := range names {
+		path := filepath.Join(c.Original, name)
+		was := c.copied[name]
+		if is, err := os.Stat(path); err == nil && (was == nil || !is.ModTime().Equal(was.ModTime())) {
+			errs = append(errs, fmt.Errorf("%s was changed by another process", path))
+			continue
+		}
+		errs = append(errs, replaceWithCopy(path, filepath.Join(c.Dir, name)))
+	}
+	return errors.Join(append(errs, os.RemoveAll(c.Dir))...)
+}

@@ -1,0 +1,82 @@
+package app_test
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// I15: a member that cannot write its data directory starts, stays out of Raft and notifies. When
+// the directory is repaired it restarts, and does not repeat the notification.
+func TestStartOnAFullDisk(t *testing.T) {
+	if _, err := os.Stat("/dev/full"); err != nil {
+		t.Skip("needs /dev/full")
+	}
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	copies := func() []string {
+		found, _ := filepath.Glob(filepath.Join(temp, "tocsin-*"))
+		return found
+	}
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 3)
+		n := l.nodes[2]
+		id, local := n.Cluster().ID(), filepath.Join(n.opts.Settings.DataDir, "local.db")
+		within(t, time.Minute, "the node has the configuration", func() bool { return n.Machine().View().Config() != nil })
+		closeAll := func(nodes ...*labNode) {
+			for _, n := range nodes {
+				if err := n.Close(context.Background()); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		closeAll(n)
+		if err := os.Remove(local); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Symlink("/dev/full", local); err != nil {
+			t.Fatal(err)
+		}
+		l.start(n)
+		time.Sleep(30 * time.Second)
+		if s := n.Cluster().Status(); s.Node.ID != id || s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, "no space left") || s.Cluster.Quorum.Held {
+			t.Errorf("status is %+v, want the same node with a failed disk and no quorum", s.Node)
+		}
+		if len(copies()) != 1 {
+			t.Errorf("temporary copies: %v", copies())
+		}
+
+		closeAll(l.nodes[:2]...)
+		if w := n.do(http.MethodPost, "/api/v2/alerts", `[{"labels":{"alertname":"A"},"endsAt":"2100-01-01T00:00:00Z"}]`); w.Code != http.StatusOK {
+			t.Fatal(w.Body)
+		}
+		within(t, time.Minute, "the node notifies", func() bool { return len(l.inbox.about("A", "firing")) == 1 })
+		if isClosed(n.Restart()) {
+			t.Fatal("the node restarts although the disk is still full")
+		}
+
+		if err := os.Remove(local); err != nil {
+			t.Fatal(err)
+		}
+		within(t, 11*time.Second, "the node asks for a restart", func() bool { return isClosed(n.Restart()) })
+		closeAll(n)
+		if len(copies()) != 0 {
+			t.Errorf("temporary copies are left: %v", copies())
+		}
+		for _, n := range l.nodes {
+			l.start(n)
+		}
+		within(t, time.Minute, "the node is in Raft", func() bool { return n.Cluster().Quorum().Held })
+		time.Sleep(2 * time.Minute)
+		if got := len(l.inbox.about("A", "firing")); got != 1 || n.Cluster().ID() != id {
+			t.Errorf("%d notifications and node ID %s, want 1 and %s", got, n.Cluster().ID(), id)
+		}
+	})
+}
