@@ -17,6 +17,8 @@ type Metrics struct {
 	requestsFailed *prometheus.CounterVec
 	latency        *prometheus.HistogramVec
 	forwarded      *prometheus.GaugeVec
+	// prepared has the series that the last call of Prepare created.
+	prepared map[seriesKey]bool
 }
 
 // MetricsOptions are what NewMetrics needs.
@@ -91,23 +93,35 @@ func NewMetrics(o MetricsOptions) *Metrics {
 	return m
 }
 
-// Prepare makes the series of these receivers, so that they read 0 before
-// anything is sent, and forgets those of receivers that are gone. Without
-// receiver names all series are there from the start.
+// Prepare creates the series of these receivers, so that they read 0 before anything is
+// sent, and deletes those of integrations that are gone. Other series keep their values.
+// Without receiver names all series are there from the start. Calls must not overlap.
 func (m *Metrics) Prepare(receivers []*Receiver) {
 	if m == nil || !m.perReceiver {
 		return
 	}
-	for _, v := range []*prometheus.CounterVec{m.notifications, m.failed, m.requests, m.requestsFailed} {
-		v.Reset()
-	}
-	m.latency.Reset()
+	current := make(map[seriesKey]bool)
 	for _, r := range receivers {
 		for _, i := range r.Integrations {
+			current[seriesKey{i.Name(), r.Name}] = true
 			m.prepare(i.Name(), r.Name)
 		}
 	}
+	for key := range m.prepared {
+		if current[key] {
+			continue
+		}
+		labels := prometheus.Labels{"integration": key.integration, "receiver_name": key.receiver}
+		for _, v := range []*prometheus.CounterVec{m.notifications, m.failed, m.requests, m.requestsFailed} {
+			v.DeletePartialMatch(labels)
+		}
+		m.latency.DeletePartialMatch(labels)
+	}
+	m.prepared = current
 }
+
+// seriesKey has the label values of one integration type of one receiver.
+type seriesKey struct{ integration, receiver string }
 
 func (m *Metrics) prepare(values ...string) {
 	m.notifications.WithLabelValues(values...)

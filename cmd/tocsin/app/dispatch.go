@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/prometheus/common/version"
@@ -234,6 +236,7 @@ func (n *Node) openTracing() error {
 // exported is no reason not to page.
 func (n *Node) applyConfig(c *config.Config) error {
 	n.partner.Use(partnerOf(c)) // first, because groups ask it
+	n.load.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
 	if err := n.dispatch.Apply(c, n.load.Metrics); err != nil {
 		return err
 	}
