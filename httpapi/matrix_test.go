@@ -150,7 +150,7 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 		need, _ := access.Need(route.Method, route.Path)
 		for _, c := range callers {
 			may := c.may
-			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) {
+			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) || route.Path == "/receiver-test" {
 				may = c.own
 			}
 			status := n.ask(route.Method, route.Path, c.from)

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"net/http"
+	"net/url"
 	"testing"
 
 	"tocsin/httpapi"
@@ -62,5 +63,27 @@ func TestOriginsThatAreAllowed(t *testing.T) {
 	w := n.do("POST", "/api/tocsin/v1/config", "{}", "Origin", "https://a.example.com", "Sec-Fetch-Site", "same-site")
 	if w.Code != http.StatusForbidden {
 		t.Errorf("outside of API v2: got %d", w.Code)
+	}
+}
+
+// Over plain HTTP, browsers send no Sec-Fetch-Site, and a proxy may rewrite Host.
+func TestOwnFormsBehindAProxy(t *testing.T) {
+	n := newNode(t, func(o *httpapi.Options) { o.Web.ExternalURL = &url.URL{Scheme: "http", Host: "alerts.test:8080"} })
+	for _, c := range []struct {
+		want    int
+		headers []string
+	}{
+		{http.StatusOK, []string{"Origin", "http://alerts.test:8080"}},
+		{http.StatusOK, []string{"Origin", "http://other.test", "X-Forwarded-Host", "other.test, inner.test"}},
+		{http.StatusForbidden, []string{"Origin", "http://alerts.test:9090"}},
+		{http.StatusForbidden, []string{"Origin", "http://evil.test", "X-Forwarded-Host", "alerts.test:8080"}},
+		{http.StatusForbidden, []string{"Origin", "null"}},
+	} {
+		if w := n.do("POST", "/-/reload", "", c.headers...); w.Code != c.want {
+			t.Errorf("%v: got %d %q, want %d", c.headers, w.Code, w.Body, c.want)
+		}
+	}
+	if got := n.do("GET", "/sign-in", "").Header().Get("Referrer-Policy"); got != "same-origin" {
+		t.Errorf("Referrer-Policy is %q, but forms need their Origin", got)
 	}
 }

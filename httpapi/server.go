@@ -31,6 +31,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 
@@ -228,11 +229,28 @@ func (s *Server) inV2(r *http.Request) bool {
 func (s *Server) refuseForeign(next echo.HandlerFunc) echo.HandlerFunc {
 	guard := http.NewCrossOriginProtection()
 	return func(c echo.Context) error {
-		if r := c.Request(); !s.inV2(r) && guard.Check(r) != nil {
-			return echo.NewHTTPError(http.StatusForbidden, "a web page of another origin may not do this")
+		if r := c.Request(); !s.inV2(r) && guard.Check(r) != nil && !s.ownOriginBehindProxy(r) {
+			return &access.Refusal{
+				Status: http.StatusForbidden, Text: "a web page of another origin may not do this",
+				Hint: "behind a reverse proxy, pass the Host header on, or set --web.external-url to the URL that browsers use",
+			}
 		}
 		return next(c)
 	}
+}
+
+// ownOriginBehindProxy reports whether a request comes from this node's web UI through a proxy that
+// rewrites Host. Over plain HTTP, browsers send no Sec-Fetch-Site, so only Origin can tell. Another
+// site cannot forge X-Forwarded-Host: that would need a preflight.
+func (s *Server) ownOriginBehindProxy(r *http.Request) bool {
+	origin, err := url.Parse(r.Header.Get("Origin"))
+	if err != nil || origin.Host == "" || r.Header.Get("Sec-Fetch-Site") != "" {
+		return false
+	}
+	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
+	external := s.opts.Web.ExternalURL
+	return strings.EqualFold(origin.Host, forwarded) ||
+		external != nil && origin.Scheme == external.Scheme && strings.EqualFold(origin.Host, strings.TrimSuffix(external.Host, ":80"))
 }
 
 // below is path without prefix, or "" if it does not lie below it.

@@ -53,15 +53,6 @@ type Gate struct {
 	needs map[string]need
 }
 
-// need is what one route needs.
-type need struct {
-	role Role
-	// own: it is of Tocsin's own API, and no acknowledgement or note. page: it is a page, or beside them.
-	own, page bool
-	// teams: it is one of teamRoutes.
-	teams bool
-}
-
 // NewGate makes a gate.
 func NewGate(o Options) *Gate {
 	if o.Registerer != nil {
@@ -88,9 +79,7 @@ func NewGate(o Options) *Gate {
 // Bind gives the gate the routes. Call it before the first request.
 func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
-		path := strings.TrimPrefix(r.Path, g.prefix)
-		role, _ := Need(r.Method, path)
-		g.needs[r.Method+" "+r.Path] = need{role, strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath), strings.Count(path, "/") == 1, forTeams(r.Method, path)}
+		g.needs[r.Method+" "+r.Path] = needOf(r.Method, strings.TrimPrefix(r.Path, g.prefix))
 	}
 }
 
@@ -149,12 +138,7 @@ func (g *Gate) admit(r *http.Request, need need) (caller, *Refusal) {
 	if err != nil {
 		return who, err
 	}
-	role := who.role
-	if who.stranger && need.own && need.role != Ingest {
-		// Alertmanager lets everybody silence; what is ours lets nobody in
-		// particular do more than read, or call a heartbeat.
-		role = min(role, Viewer)
-	}
+	role := need.limit(who.role, who.stranger)
 	switch {
 	case role.Allows(need.role):
 		refusal := g.bind(&who, need)
@@ -180,7 +164,7 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *Refusal)
 	if len(n.byID) == 0 {
 		return who, nil
 	}
-	t, err := g.tokenOf(r, n, given.secret)
+	t, err := g.tokenOf(r, n, need, given.secret)
 	if t == nil && err == nil {
 		return who, nil
 	}
@@ -207,13 +191,17 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *Refusal)
 	return who, refusal
 }
 
-// tokenOf is the token of a secret, or else of the browser's session; nil if there is
+// tokenOf returns the token of a secret or, in the web UI, of the browser's session; nil if there is
 // neither. An old session is not refused: its browser is not signed in any more.
-func (g *Gate) tokenOf(r *http.Request, n *known, secret string) (*Token, error) {
-	if secret == "" {
+func (g *Gate) tokenOf(r *http.Request, n *known, need need, secret string) (*Token, error) {
+	switch {
+	case secret != "":
+		return g.keys.find(n, secret)
+	case need.page:
 		return g.keys.resume(n, r, g.cookie(r).Name), nil
+	default:
+		return nil, nil
 	}
-	return g.keys.find(n, secret)
 }
 
 func (g *Gate) refuse(c echo.Context, who caller, r *Refusal) {

@@ -69,6 +69,8 @@ func newDoor(t *testing.T, webConfig string) *door {
 	d.echo.POST("/api/v2/silences", pass)
 	d.echo.GET("/api/tocsin/v1/audit", pass)
 	d.echo.POST("/api/tocsin/v1/config", pass)
+	d.echo.GET("/silences", pass)
+	d.echo.POST("/receiver-test", pass)
 	d.echo.GET("/nobody/listed/this", pass)
 	g.Bind(d.echo.Routes())
 	return d
@@ -91,6 +93,7 @@ const (
 	silences = "POST /api/v2/silences"
 	audits   = "GET /api/tocsin/v1/audit"
 	applies  = "POST /api/tocsin/v1/config"
+	tests    = "POST /receiver-test"
 	unlisted = "GET /nobody/listed/this"
 )
 

@@ -31,28 +31,31 @@ func TestSession(t *testing.T) {
 		t.Error("the secret is in the cookie")
 	}
 	cookie := c.Name + "=" + c.Value
-	d.expect(http.StatusOK, "token:ann", "GET /api/tocsin/v1/audit", "Cookie", cookie)
-	d.expect(http.StatusUnauthorized, "", "GET /api/tocsin/v1/audit", "Authorization", "Bearer "+c.Value)
+	d.expect(http.StatusOK, "token:ann", tests, "Cookie", cookie)
+	d.expect(http.StatusUnauthorized, "", tests)
+	d.expect(http.StatusUnauthorized, "", audits, "Cookie", cookie)
+	d.expect(http.StatusOK, access.Anonymous, silences, "Cookie", cookie)
+	d.expect(http.StatusUnauthorized, "", tests, "Authorization", "Bearer "+c.Value)
 
 	for name, other := range map[string]string{
 		"changed": c.Value[:len(c.Value)-8] + "AAAAAAAA", "later": strings.Replace(c.Value, ".17", ".18", 1), "empty": "", "dots": "..", "half": c.Value[:20],
 	} {
-		if d.ask("GET /api/tocsin/v1/audit", "Cookie", c.Name+"="+other).Code == http.StatusOK {
+		if d.ask(tests, "Cookie", c.Name+"="+other).Code == http.StatusOK {
 			t.Errorf("%s: a cookie that nobody got is taken", name)
 		}
 	}
 	// It is as if there were none, so what needs no token goes on.
-	d.expect(http.StatusOK, access.Anonymous, "GET /api/v2/alerts", "Cookie", c.Name+"=old")
+	d.expect(http.StatusOK, access.Anonymous, "GET /silences", "Cookie", c.Name+"=old")
 
 	d.now = d.now.Add(31 * 24 * time.Hour)
-	d.expect(http.StatusUnauthorized, "", "GET /api/tocsin/v1/audit", "Cookie", cookie)
+	d.expect(http.StatusUnauthorized, "", tests, "Cookie", cookie)
 	cookie = c.Name + "=" + d.signIn(secret).Value
-	d.expect(http.StatusOK, "token:ann", "GET /api/tocsin/v1/audit", "Cookie", cookie)
+	d.expect(http.StatusOK, "token:ann", tests, "Cookie", cookie)
 	if _, err := d.keys.Revoke(t.Context(), "ann"); err != nil {
 		t.Fatal(err)
 	}
 	d.token("bob", access.Operator, 0)
-	d.expect(http.StatusUnauthorized, "", "GET /api/tocsin/v1/audit", "Cookie", cookie)
+	d.expect(http.StatusUnauthorized, "", tests, "Cookie", cookie)
 }
 
 func TestSignInIsThrottled(t *testing.T) {

@@ -163,8 +163,8 @@ func (e expiries) Collect(ch chan<- prometheus.Metric) {
 // without a quorum, and nothing is stored.
 //
 //   - Revoking the token ends its sessions.
-//   - Who steals the cookie has no token for the API from it: opening the seal takes the
-//     hash, which only the nodes have.
+//   - The cookie counts in the web UI only, and yields no token for the API: opening the seal
+//     takes the hash, which only the nodes have.
 //   - Who steals a backup, and so the hashes, can make no cookie: that takes the secret.
 
 const (

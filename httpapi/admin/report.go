@@ -53,7 +53,7 @@ func (a *reportAPI) getReport(c echo.Context) error {
 		return badRequest("since must be before until", "")
 	}
 	from := ReportSources{Deliveries: a.ledger.Deliveries, Silences: a.silences()}
-	if access.May(c.Request().Context(), access.Operator) {
+	if access.MayCall(c.Request().Context(), access.ReadAudit) {
 		from.Audit = a.audit.Audit
 	}
 	r, err := NewReport(from, since.Time(), until.Time())

@@ -167,7 +167,7 @@ func (p *Pages) getReport(c echo.Context) error {
 		b.Hours = n
 	}
 	from := admin.ReportSources{Deliveries: p.opts.History, Silences: p.opts.Silences.Silences()}
-	if access.May(c.Request().Context(), access.Operator) {
+	if access.MayCall(c.Request().Context(), access.ReadAudit) {
 		from.Audit = p.opts.Audit
 	}
 	now := p.opts.Now()

@@ -25,6 +25,8 @@ type list struct {
 	all  []dispatcher.GroupView
 	// may: the caller may silence.
 	may bool
+	// mayTest: the caller may test receivers.
+	mayTest bool
 	// foldLines is how many groups each fold shows.
 	foldLines int
 	// recent is read when the first row needs it.
@@ -32,7 +34,7 @@ type list struct {
 }
 
 func (p *Pages) listOf(ctx context.Context, of *snapshot) *list {
-	return &list{page: p, now: p.opts.Now(), all: of.groups, recent: sync.OnceValue(p.opts.Why.Recent), may: access.May(ctx, access.Operator)}
+	return &list{page: p, now: p.opts.Now(), all: of.groups, recent: sync.OnceValue(p.opts.Why.Recent), may: access.May(ctx, access.Operator), mayTest: access.MayCall(ctx, access.TestReceiver)}
 }
 
 func (p *Pages) newList(ctx context.Context) *list {

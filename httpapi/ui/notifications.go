@@ -209,7 +209,7 @@ func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 	offered := make(map[string]bool)
 	for i := range b.Integrations {
 		r := &b.Integrations[i]
-		if !l.may || offered[r.Test] {
+		if !l.mayTest || offered[r.Test] {
 			r.Test = ""
 		}
 		offered[r.Test] = true

@@ -250,7 +250,9 @@ func (p *Pages) answer(c echo.Context, status int, page *made) error {
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", policyFor(otherNodes(&now)))
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
+	// With no-referrer, browsers send "Origin: null" with a form. Over plain HTTP that header is
+	// the only sign that the form is from this page.
+	h.Set("Referrer-Policy", "same-origin")
 	if status != 0 {
 		return c.HTMLBlob(status, page.body)
 	}

@@ -12,7 +12,7 @@ import (
 func TestAcknowledge(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	p := open(t, c.Nodes[0].Base+"/")
+	p := open(t, site(t, c.Nodes[0])+"/")
 	for _, name := range []string{"DiskFull", "Slow", "Down"} {
 		c.Post(t, testkit.A("alertname", name, "severity", "critical").Note("summary", name+" it is").API(time.Now()))
 		p.awaitText("#sec-crit", name+" it is")
@@ -32,7 +32,7 @@ func TestAcknowledge(t *testing.T) {
 
 	p.click("#toast button")
 	p.await("one calm row", `document.querySelectorAll(".row.calm").length === 1`)
-	other := open(t, c.Nodes[2].Base+"/")
+	other := open(t, site(t, c.Nodes[2])+"/")
 	other.awaitText("#sec-crit .calm", "ann is on it")
 	other.awaitText("#sec-crit .calm", "calling the bank")
 

@@ -26,7 +26,7 @@ func startCluster(t *testing.T) *testkit.Cluster {
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	p := open(t, c.Nodes[1].Base+"/")
+	p := open(t, site(t, c.Nodes[1])+"/")
 	p.awaitText("#groups", "Nothing is firing")
 
 	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
@@ -69,7 +69,7 @@ func TestSeveral(t *testing.T) {
 	for _, at := range []string{"db1", "db2", "db3"} {
 		n.PostAlerts(testkit.A("alertname", "Down"+at, "severity", "warning", "cluster", "eu-1").Note("summary", at+" is down").API(time.Now()))
 	}
-	p := open(t, n.Base+"/")
+	p := open(t, site(t, n)+"/")
 	p.awaitText("#groups", "db1 is down")
 	p.awaitText("#groups", "db2 is down")
 	p.awaitText("#groups", "db3 is down")

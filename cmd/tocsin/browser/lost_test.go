@@ -13,20 +13,21 @@ import (
 func TestNodeDies(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
+	advertiseSites(t, c)
 	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
-	p := open(t, c.Nodes[0].Base+"/?q=disk")
+	p := open(t, site(t, c.Nodes[0])+"/?q=disk")
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.click("#sec-crit .what")
 	p.awaitText("#pane", "Who was notified")
 
 	c.Nodes[0].Kill()
-	p.await("it goes on at another node", `!location.href.startsWith("`+c.Nodes[0].Base+`") && location.search == "?q=disk"`)
+	p.await("it goes on at another node", `!location.href.startsWith("`+site(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
 	p.awaitText("#sec-crit", "The disk of db1 is full")
 	p.awaitText("#pane", "Who was notified")
 	p.awaitText("#banner", "Down: n1")
 
 	shown, other := c.Nodes[1], c.Nodes[2]
-	if p.text("location.origin") != shown.Base {
+	if p.text("location.origin") != site(t, shown) {
 		shown, other = other, shown
 	}
 	other.Kill()

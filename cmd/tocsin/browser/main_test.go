@@ -53,6 +53,7 @@ func start(program string) (context.Context, error) {
 		return running, nil
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(program), chromedp.DisableGPU,
+		chromedp.Flag("host-resolver-rules", "MAP *."+domain+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true)) // it is to speak to the nodes only
 	if os.Geteuid() == 0 {
 		opts = append(opts, chromedp.NoSandbox) // it does not start as root otherwise

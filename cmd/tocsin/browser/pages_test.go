@@ -32,14 +32,15 @@ func TestPages(t *testing.T) {
 	c.Post(t, incident()...)
 	n.MustSilence(t, testkit.Mute("alertname", "Muted", time.Hour))
 
-	p := open(t, n.Base+"/")
+	p := open(t, site(t, n)+"/")
+	p.signInAsAdmin(n)
 	p.awaitText("#groups", hostile[:20])
 	group := p.text(`document.querySelector(".row .what").getAttribute("href")`)
 	for _, page := range []string{
 		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
 		"config", "cluster", "wall", "report", "sign-in", "ack?q=disk",
 	} {
-		p.do(chromedp.Navigate(n.Base + "/" + page))
+		p.do(chromedp.Navigate(site(t, n) + "/" + page))
 		p.text(string(checker) + "; ''")
 		for _, s := range []struct {
 			width, height int64
@@ -108,7 +109,8 @@ func TestOtherActions(t *testing.T) {
 	if n.WriteConfig(t, strings.Replace(first, "100ms", "200ms", 1)); !n.Reload(t) {
 		t.Fatal("the second version was not loaded")
 	}
-	p := open(t, n.Base+"/")
+	p := open(t, site(t, n)+"/")
+	p.signInAsAdmin(n)
 	p.text(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
 	p.awaitText("#silence .chips", `job="db"`)
 
@@ -116,7 +118,7 @@ func TestOtherActions(t *testing.T) {
 	p.click(`[formaction^="receiver-test"]`)
 	p.awaitText("#toast", "Webhook took the test message")
 
-	p.do(chromedp.Navigate(n.Base + "/config?version=1"))
+	p.do(chromedp.Navigate(site(t, n) + "/config?version=1"))
 	p.click(`[action^="config-rollback"] button`)
 	p.awaitText("#toast", "Version 1 is in use again")
 }

@@ -3,10 +3,6 @@ package browser_test
 import (
 	"context"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
-	"strings"
 	"testing"
 	"time"
 
@@ -33,15 +29,18 @@ func TestSignIn(t *testing.T) {
 	ask("POST", "tokens", map[string]string{"name": "ann", "role": "admin"}, &made)
 	ask("PUT", "access", map[string]any{"anonymous": "none", "loopback": false}, nil)
 
-	p := open(t, node.Base+"/silences?by=ann")
+	p := open(t, site(t, node)+"/silences?by=ann")
 	p.awaitText("h1", "Sign in")
+	if p.is("isSecureContext") {
+		t.Fatal("the browser trusts this origin, so the tests miss what happens over plain HTTP")
+	}
 	p.write("[name=token]", "tocsin_wrong\r")
 	p.awaitText("[role=alert]", "Not signed in")
 	p.write("[name=token]", made.Secret+"\r")
 	p.await("the page that was asked for", `location.pathname == "/silences" && location.search == "?by=ann"`)
 	p.awaitText("footer", "signed in as ann")
 
-	p.do(chromedp.Navigate(node.Base + "/"))
+	p.do(chromedp.Navigate(site(t, node) + "/"))
 	p.press("j")
 	p.press("s")
 	p.awaitText("dialog", "1 critical alert would be silenced now")
@@ -54,6 +53,9 @@ func TestSignIn(t *testing.T) {
 	cookie := p.cookie()
 	if r := other.Do(http.MethodGet, "/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusOK {
 		t.Errorf("another node does not take the cookie: %v", r)
+	}
+	if r := other.Do(http.MethodGet, "/api/v2/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusUnauthorized {
+		t.Errorf("the API accepts the cookie: %v", r)
 	}
 	p.click("footer button")
 	p.awaitText("h1", "Sign in")
@@ -71,27 +73,14 @@ func TestOneSignIn(t *testing.T) {
 	if err := c.Nodes[0].Ask(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &made); err != nil {
 		t.Fatal(err)
 	}
-	var proxies []*httptest.Server
-	var names []string
-	for _, n := range c.Nodes[:2] { // Chromium finds all names below localhost at 127.0.0.1
-		proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(n.Base, "http://")}))
-		t.Cleanup(proxy.Close)
-		name := strings.Replace(proxy.URL, "http://127.0.0.1", n.Name+".tocsin.localhost", 1)
-		proxies, names = append(proxies, proxy), append(names, name)
-		n.Terminate(t, patience)
-		n.Restart(t, "--web.advertise-address="+name, "--web.cookie-domain=tocsin.localhost")
-	}
-	c.AwaitAgreement(t, patience)
-	if !testkit.Eventually(patience, 50*time.Millisecond, func() bool { return strings.Contains(c.Nodes[0].Get("/").Body, names[1]) }) {
-		t.Fatal("the page does not know the other node by its name")
-	}
+	advertiseSites(t, c, "--web.cookie-domain="+domain)
 	c.Nodes[2].Kill()
 
-	p := open(t, "http://"+names[0]+"/sign-in")
+	p := open(t, site(t, c.Nodes[0])+"/sign-in")
 	p.write("[name=token]", made.Secret+"\r")
 	p.awaitText("footer", "n1, signed in as ann")
 	p.awaitElement("footer")
-	proxies[0].Close()
+	c.Nodes[0].Kill()
 	p.awaitText("footer", "n2, signed in as ann")
 	p.click("footer button")
 	p.await("signed out", `document.querySelector("footer a[href=sign-in]")`)

@@ -1,0 +1,36 @@
+package access
+
+import (
+	"strings"
+	"testing"
+
+	"tocsin/fsm/model"
+)
+
+func TestFormsNeedWhatTheAPINeeds(t *testing.T) {
+	for _, r := range table {
+		form := needOf(r.method, r.path)
+		if !form.page || r.method == "GET" || r.need == None {
+			continue
+		}
+		method, path, ok := strings.Cut(apiOf[r.method+" "+r.path], " ")
+		if !ok {
+			t.Errorf("%s %s is missing in apiOf", r.method, r.path)
+			continue
+		}
+		if api := needOf(method, path); form.role != api.role || form.own != api.own || form.teams && !api.teams {
+			t.Errorf("%s %s needs %+v, but %s %s needs %+v", r.method, r.path, form, method, path, api)
+		}
+	}
+}
+
+func TestMayCall(t *testing.T) {
+	for name, want := range map[string]bool{Anonymous: false, "token:ann": true} {
+		ctx := WithRole(WithActor(t.Context(), model.Actor{Name: name}), Operator)
+		for _, route := range []string{ReadAudit, TestReceiver} {
+			if got := MayCall(ctx, route); got != want {
+				t.Errorf("%s, %s: got %v, want %v", name, route, got, want)
+			}
+		}
+	}
+}
