@@ -69,7 +69,7 @@ func (l *loader) prepare() error {
 	if c.Template.ExternalURL = l.options.ExternalURL; c.Template.ExternalURL == nil {
 		c.Template.ExternalURL = &url.URL{}
 	}
-	c.masked = maskedText(c.Upstream, l.check.walker.doc)
+	c.masked = maskedText(c.Upstream, l.check.walker)
 	c.Extensions = l.check.extensions
 	c.setDirectory(l.options.BaseDir)
 	c.Receivers = make(map[string]*notify.Receiver)

@@ -21,7 +21,7 @@ type walker struct {
 	// without them.
 	failed, spent map[*yaml.Node]bool
 	// secrets are texts that no problem may show.
-	secrets []string
+	secrets []secret
 	// templates are the texts that are templates, unfilled those with a placeholder.
 	templates, unfilled []place
 	// forbids says why a known key at p is refused, or ""; may be nil.
@@ -61,15 +61,10 @@ func (w *walker) visit(p place) {
 	if other, ok := w.writtenAs[p.typ]; ok {
 		p.typ = other
 	}
-	if isSecret(p.typ) && p.node.Kind == yaml.ScalarNode && p.node.Value != "" {
-		if p.node.Value == secretMark {
-			// Alertmanager takes it for a secret, and then reaches nobody.
-			w.complain(p.node, "%s: replace the placeholder %s by the real value", p.key, secretMark)
-		}
-		if placeholder.FindString(p.node.Value) != p.node.Value {
-			w.secrets = append(w.secrets, p.node.Value)
-		}
+	if p.node == w.doc.root {
+		_, w.secrets = mask(p.node, p.typ)
 	}
+	w.maskedByMistake(p)
 	if isNull(p.node) || w.costly(p) {
 		return
 	}

@@ -31,6 +31,8 @@ type exchange struct {
 	// connect bounds the time to get a connection for a request, and for each
 	// that the transport repeats by itself; 0 is no bound.
 	connect time.Duration
+	// proxySecrets are the integration's; only read.
+	proxySecrets secrets
 	// only are those of the receiver who are to get it; none are all.
 	only []string
 	// rendered ends the message's turn among the Renderers; nil without a message.

@@ -65,6 +65,7 @@ func BuildForward(receiver string, f Forward, o Options) (*Integration, error) {
 		logger:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("receiver", receiver, "integration", forwardType),
 		forward: &forwarder{f, client},
 	}
+	i.proxySecrets = proxySecretsOf(&f.HTTP)
 	i.upstream = upstream.NewIntegration(nil, i.forward, forwardType, 0, receiver)
 	record(client, &i.current)
 	return i, nil
@@ -214,7 +215,7 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []Probe {
 	var posts sync.WaitGroup
 	for n, to := range i.forward.To {
 		posts.Go(func() {
-			x, p := &exchange{}, Probe{Host: to.Host}
+			x, p := &exchange{proxySecrets: i.proxySecrets}, Probe{Host: to.Host}
 			date, _, err := i.forward.post(x.with(ctx), to, []postableAlert{})
 			if p.Status, _ = x.answered(); err != nil {
 				p.Err = newFailure(err, x)

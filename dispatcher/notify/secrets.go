@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -27,6 +28,7 @@ func (x *exchange) masked(text string, err error) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	found := make(secrets)
+	maps.Copy(found, x.proxySecrets)
 	for _, a := range x.answers {
 		found.request(a.Request)
 	}

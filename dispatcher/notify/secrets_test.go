@@ -292,3 +292,21 @@ func TestEncodings(t *testing.T) {
 		}
 	}
 }
+
+// The transport adds a proxy's credentials, so they are not in the recorded request.
+func TestProxyRepeatsItsCredentials(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, "who is "+r.Header.Get("Proxy-Authorization"), http.StatusProxyAuthRequired)
+	}))
+	defer proxy.Close()
+	for _, user := range []string{"me:hush-proxy", "hush-token", "me:abc"} {
+		via := "proxy_url: '" + strings.Replace(proxy.URL, "//", "//"+user+"@", 1) + "'"
+		text := "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://hook.test/', http_config: {" + via + "}}, " +
+			"{url: 'http://hook.test/', http_config: {oauth2: {client_id: a, client_secret: b, token_url: 'http://idp.test/', " + via + "}}}]}]"
+		for _, i := range build(t, text, config.Options{}) {
+			if shown := fmt.Sprint(i.Send(t.Context(), message()).Err); !strings.Contains(shown, "who is Basic <secret>") {
+				t.Errorf("%s, webhook %d: %s", user, i.Index(), shown)
+			}
+		}
+	}
+}

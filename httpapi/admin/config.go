@@ -142,18 +142,16 @@ func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differ
 	}
 	out := a.meta(v)
 	out.YAML, out.DifferingFile = masked, differingFile
-	for _, t := range v.Templates {
-		out.Templates = append(out.Templates, Template{Name: t.Name, Text: string(t.Text)})
+	shown, err := config.Shown(v)
+	if err != nil {
+		return err
 	}
-	if len(v.Tocsin) > 0 {
-		shown, err := config.Shown(v)
-		if err != nil {
-			return err
-		}
-		out.Tocsin = shown[config.ExtensionsFile]
-		for _, f := range v.Teams {
-			out.Teams = append(out.Teams, Template{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
-		}
+	for _, t := range v.Templates {
+		out.Templates = append(out.Templates, Template{Name: t.Name, Text: shown[t.Name]})
+	}
+	out.Tocsin = shown[config.ExtensionsFile]
+	for _, f := range v.Teams {
+		out.Teams = append(out.Teams, Template{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
 	answer.JSON(c.Response(), http.StatusOK, out)

@@ -1,0 +1,25 @@
+package config
+
+import (
+	"cmp"
+	"strings"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	"gopkg.in/yaml.v3"
+)
+
+// reservedPrefix starts the names of the route labels that Tocsin itself passes to templates.
+const reservedPrefix = "tocsin_"
+
+// reservedLabels refuses route labels with a reserved name, at r and below. at is r's node.
+func (w *walker) reservedLabels(r *amconfig.Route, at *yaml.Node) {
+	for name := range r.Labels {
+		if strings.HasPrefix(string(name), reservedPrefix) {
+			key, _ := pair(lookup(at, "labels"), string(name))
+			w.complain(cmp.Or(key, at), "route labels that start with %s are reserved; rename %s", reservedPrefix, name)
+		}
+	}
+	for i, child := range r.Routes {
+		w.reservedLabels(child, entry(at, "routes", i))
+	}
+}

@@ -1,0 +1,239 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	"gopkg.in/yaml.v3"
+)
+
+// The function mask alone decides what is secret in a configuration file. The status, config show,
+// diffs, error messages and the rules for joining all use its result.
+
+const (
+	// secretMark is what Alertmanager shows in place of a secret.
+	secretMark = "<secret>"
+	// urlMark stands for a secret inside a URL, where secretMark would not parse. It is the mark
+	// of url.URL.Redacted.
+	urlMark = "xxxxx"
+)
+
+// secret is one masked text.
+type secret struct {
+	// place is the path of keys to its value. List elements go by their name if they have one, so
+	// that a new receiver does not make all later ones look changed.
+	place string
+	text  string
+	// typed: Alertmanager masks it too, because of its type. isURL: that type is a URL.
+	typed, isURL bool
+}
+
+// mask returns a copy of a tree without its secrets, and those secrets. They are:
+//
+//   - values of Alertmanager's secret types;
+//   - credentials in any URL, such as that of a proxy;
+//   - in the URL of a service, query parameters with names like token or api_key;
+//   - in a receiver or in HTTP settings, headers and parameters with such names.
+func mask(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
+	var m masker
+	return m.node(root, typ, maskPlace{}), m.found
+}
+
+type masker struct{ found []secret }
+
+// maskPlace is what the keys above a node say about it.
+type maskPlace struct {
+	path, key string
+	// sent: the values here are sent to a service. named: a user-chosen key marks them as secret.
+	sent, named bool
+}
+
+// maxPlace limits the length of a path in bytes, so that long names and deep nesting stay cheap.
+const maxPlace = 256
+
+// extend returns the path with more parts, as far as they fit.
+func (p maskPlace) extend(parts ...string) string {
+	path := p.path
+	for _, part := range parts {
+		path += part[:min(len(part), maxPlace-len(path))]
+	}
+	return strings.TrimPrefix(path, ".")
+}
+
+var anyType = reflect.TypeFor[any]()
+
+func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
+	if n.Kind == yaml.ScalarNode {
+		if shown := m.scalar(n, typ, at); shown != n.Value {
+			return textNode(n, shown)
+		}
+		return n
+	}
+	c, t := *n, base(typ)
+	c.Content = slices.Clone(n.Content)
+	elem := anyType
+	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
+		elem = t.Elem()
+	}
+	for i, e := range elements(n) {
+		inner, name := at, strconv.Itoa(i)
+		if named := lookup(e, "name"); named != nil {
+			name = cmp.Or(named.Value, name)
+		}
+		inner.path = at.extend("[", name, "]")
+		c.Content[i] = m.node(e, elem, inner)
+	}
+	if n.Kind != yaml.MappingNode {
+		return &c
+	}
+	s := cmp.Or(shapeOf(t), &shape{rest: elem})
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key := n.Content[i].Value
+		_, integration := integrationKey(key)
+		inner := maskPlace{path: at.extend(".", key), key: key, sent: at.sent || integration || key == "http_config"}
+		if s.keys[key] == nil {
+			inner.named = at.named || at.sent && secretName.MatchString(key)
+		} else {
+			inner.named = at.named && key == "values" // of a header; the paths under files are not secret
+		}
+		c.Content[i+1] = m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner)
+	}
+	return &c
+}
+
+// scalar returns a value as it may be shown.
+func (m *masker) scalar(n *yaml.Node, typ reflect.Type, at maskPlace) string {
+	note := func(text string) { m.found = append(m.found, secret{place: at.path, text: text}) }
+	switch {
+	case n.Value == "" || isNull(n):
+		return n.Value
+	case isSecret(typ):
+		m.found = append(m.found, secret{place: at.path, text: n.Value, typed: true, isURL: isSecretURL(typ)})
+		return secretMark
+	case at.named && !strings.Contains(n.Value, "{{"):
+		note(n.Value)
+		return secretMark
+	case isURL(typ) || at.key == "token_url" || at.key == "api_url" || at.key == "to" && strings.Contains(n.Value, "://"):
+		return maskServiceURL(n.Value, note)
+	default:
+		return maskURLs(n.Value, note)
+	}
+}
+
+var (
+	// secretName matches the names of headers and parameters that carry credentials.
+	secretName = regexp.MustCompile(`(?i)(password|passwd|secret|token|credentials?|authorization|cookie|assertion|signature|` +
+		`(api|access|private|routing|service|integration|subscription)[-_]?key|^x-.*(key|auth))$`)
+	// secretParameter matches further names that carry credentials in a query.
+	secretParameter = regexp.MustCompile(`(?i)^(key|sig|code|auth|pass|pwd)$`)
+	parameter       = regexp.MustCompile(`([?&])([^=&#]+)=([^&#]+)`)
+	// credentialsInText matches the start of a URL with credentials, somewhere in a text.
+	credentialsInText = regexp.MustCompile(`(?i)\b((?:https?|socks5h?)://)([^\s/?#"<>|{}]+)@`)
+	// credentialsInURL matches those of a whole URL. They may hold characters that should have been
+	// escaped, and the scheme may be missing.
+	credentialsInURL = regexp.MustCompile(`(?s)^(\w+://|)(.+)@`)
+)
+
+// maskURLs masks the credentials of all URLs in a text, and passes each to note.
+func maskURLs(text string, note func(string)) string {
+	if !strings.Contains(text, "@") {
+		return text
+	}
+	return maskCredentials(credentialsInText, text, note)
+}
+
+// maskServiceURL masks the credentials and the secret parameters of a URL, which may be invalid.
+func maskServiceURL(text string, note func(string)) string {
+	if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil {
+		text = maskCredentials(credentialsInURL, text, note)
+	}
+	return parameter.ReplaceAllStringFunc(text, func(found string) string {
+		m := parameter.FindStringSubmatch(found)
+		if m[3] == urlMark || !secretName.MatchString(m[2]) && !secretParameter.MatchString(m[2]) {
+			return found
+		}
+		note(m[3])
+		return m[1] + m[2] + "=" + urlMark
+	})
+}
+
+// maskCredentials masks the password wherever pattern matches a scheme and credentials. A user name
+// without a password is a token, so it is masked instead.
+func maskCredentials(pattern *regexp.Regexp, text string, note func(string)) string {
+	return pattern.ReplaceAllStringFunc(text, func(found string) string {
+		m := pattern.FindStringSubmatch(found)
+		shown, hidden := "", strings.TrimSuffix(m[2], ":")
+		if user, password, _ := strings.Cut(m[2], ":"); password != "" {
+			shown, hidden = user+":", password
+		}
+		if hidden == urlMark || hidden == secretMark {
+			return found
+		}
+		note(hidden)
+		if end := strings.IndexAny(hidden, "/?#"); end > 0 {
+			note(hidden[:end]) // the URL parser's error quotes this part as a port
+		}
+		return m[1] + shown + urlMark + "@"
+	})
+}
+
+// shortestSecret is the length from which a secret is taken out of messages:
+// shorter ones would garble more than they hide.
+const shortestSecret = 4
+
+// masked returns a text without the secrets of the walker's document, and without credentials in URLs.
+func (w *walker) masked(text string) string {
+	text = maskURLs(text, func(string) {})
+	for _, s := range w.secrets {
+		if placeholder.FindString(s.text) == s.text {
+			continue
+		}
+		for _, form := range []string{s.text, strings.Trim(fmt.Sprintf("%q", s.text), `"`)} {
+			if len(form) >= shortestSecret {
+				text = strings.ReplaceAll(text, form, secretMark)
+			}
+		}
+	}
+	return text
+}
+
+// maskedByMistake reports a value that was copied from a masked view of the configuration.
+func (w *walker) maskedByMistake(p place) {
+	switch {
+	case p.node.Kind != yaml.ScalarNode:
+	case isSecret(p.typ) && p.node.Value == secretMark:
+		// Alertmanager takes it for a secret, and then reaches nobody.
+		w.complain(p.node, "%s: replace the placeholder %s by the real value", p.key, secretMark)
+	case isURL(p.typ) && strings.Contains(p.node.Value, ":"+urlMark+"@"):
+		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" by the real password"))
+	}
+}
+
+// maskedText is the configuration as Alertmanager shows it, but without the secrets that
+// Alertmanager overlooks. Where its own parser does not read that back (filling in a Slack token
+// leaves settings that it forbids), it is the text as it was written, with the secrets masked.
+func maskedText(c *amconfig.Config, w *walker) string {
+	text, root := c.String(), w.doc.root
+	if _, err := load([]byte(text)); err == nil {
+		if !slices.ContainsFunc(w.secrets, func(s secret) bool { return !s.typed }) {
+			return text
+		}
+		var filledIn yaml.Node
+		if yaml.Unmarshal([]byte(text), &filledIn) == nil {
+			root = filledIn.Content[0]
+		}
+	}
+	root, _ = mask(root, configType)
+	written, err := encode(root)
+	if err != nil {
+		return "# not shown: its secrets cannot be masked\n"
+	}
+	return string(written)
+}

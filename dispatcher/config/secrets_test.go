@@ -1,0 +1,117 @@
+package config_test
+
+import (
+	"strings"
+	"testing"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// views returns everything that shows the text of a version.
+func views(t *testing.T, v *model.ConfigVersion) string {
+	t.Helper()
+	d, err := config.Compare(nil, v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := d.Text
+	for _, p := range append(config.CheckVersion("f", v, config.Options{}), config.Warnings("f", v)...) {
+		all += p.String()
+	}
+	if c, err := config.Load(v, config.Options{}); err == nil {
+		if _, err := amconfig.Load(c.Masked()); err != nil {
+			t.Errorf("Alertmanager cannot read the status: %v", err)
+		}
+		all += c.Masked()
+	}
+	return all
+}
+
+func TestSecretsInsideOtherValues(t *testing.T) {
+	const teams = "teams: {db: {matchers: [team=db]}}\n"
+	file := func(receiver string) string {
+		return "route: {receiver: r}\nreceivers: [{name: r, " + receiver + "}]\n"
+	}
+	versions := map[string]*model.ConfigVersion{}
+	receivers := []string{
+		"pagerduty_configs: [{routing_key: k, url: 'https://me:Hunter2@pd.example/'}]",
+		"opsgenie_configs: [{api_key: k, api_url: 'https://og.example/?region=eu&apiKey=Hunter2'}]",
+		"slack_configs: [{api_url: 'https://s.example/', text: 'see https://me:Hunter2@grafana.example/ now'}]",
+		"webhook_configs: [{url: 'http://h/', payload: {auth: {api_key: Hunter2}}}]",
+		"email_configs: [{to: a@b.example, from: a@b.example, smarthost: 'm:25', headers: {X-Api-Key: Hunter2}}]",
+	}
+	for _, http := range []string{
+		"proxy_url: 'http://me:Hunter2@proxy:3128'",
+		"proxy_url: 'socks5://Hunter2@proxy'",
+		"proxy_url: 'me:Hunter2@proxy:3128'",
+		"proxy_url: 'http://me:a@Hunter2@proxy'",
+		"proxy_url: 'http://me:%zz/Hunter2@proxy'",
+		"proxy_url: 'http://me:Hunter2#x@proxy'",
+		"proxy_url: 'http://proxy', proxy_connect_header: {Proxy-Authorization: [Basic Hunter2]}",
+		"http_headers: {X-Api-Key: {values: [Hunter2]}}",
+		"oauth2: {client_id: a, client_secret: b, token_url: 'https://me:Hunter2@idp/'}",
+		"oauth2: {client_id: a, client_secret: b, token_url: 'https://idp/', endpoint_params: {password: Hunter2}}",
+		"oauth2: {client_id: a, client_secret: b, token_url: 'https://idp/', proxy_url: 'http://me:Hunter2@proxy'}",
+	} {
+		receivers = append(receivers, "webhook_configs: [{url: 'http://h/', http_config: {"+http+"}}]")
+		versions["global "+http] = versionOf(1, "global: {http_config: {"+http+"}}\n"+file("webhook_configs: [{url: 'http://h/'}]"))
+		versions["tocsin.yml "+http] = &model.ConfigVersion{YAML: []byte(file("")), Tocsin: []byte("receivers: {r: {forward: {to: ['http://b'], http_config: {" + http + "}}}}")}
+	}
+	for _, r := range receivers {
+		versions["main "+r] = versionOf(1, file(r))
+		versions["team "+r] = &model.ConfigVersion{YAML: []byte(file("")), Tocsin: []byte(teams), Teams: []model.ConfigFile{{Name: "db", Text: []byte(file(r))}}}
+	}
+	versions["forward"] = &model.ConfigVersion{YAML: []byte(file("")), Tocsin: []byte("receivers: {r: {forward: {to: ['http://me:Hunter2@b']}}}")}
+	versions["template"] = versionOf(1, file(""), model.ConfigFile{Name: "t", Text: []byte("https://me:Hunter2@grafana/")})
+	for name, v := range versions {
+		for line := range strings.Lines(views(t, v)) {
+			if strings.Contains(line, "Hunter2") {
+				t.Errorf("%s: shown in %q", name, line)
+			}
+		}
+	}
+}
+
+func TestAChangedProxyPasswordIsADifference(t *testing.T) {
+	with := func(password string) *model.ConfigVersion {
+		return versionOf(1, "global: {http_config: {proxy_url: 'http://me:"+password+"@proxy'}}\nroute: {receiver: r}\nreceivers: [{name: r}]\n")
+	}
+	d, err := config.Compare(with("one"), with("two"))
+	if err != nil || d.Text != "" || len(d.Secrets) != 1 || d.Secrets[0] != "global.http_config.proxy_url" {
+		t.Errorf("got %+v, %v", d, err)
+	}
+	if got := config.Warnings("f", with("xxxxx")); len(got) != 1 {
+		t.Errorf("a masked password gives the warnings %v", got)
+	}
+}
+
+func TestOrdinaryValuesAreShown(t *testing.T) {
+	got := views(t, versionOf(1, `
+route: {receiver: r, match: {}, routes: [{match: {token: visible1}}]}
+receivers:
+- name: r
+  pagerduty_configs: [{routing_key: k, url: 'https://pd.example/a@visible2?region=visible3', details: {token: '{{ .Status }}'}}]
+`))
+	for _, want := range []string{"visible1", "a@visible2", "visible3", "{{ .Status }}"} {
+		if strings.Count(got, want) < 2 {
+			t.Errorf("%s is masked in\n%s", want, got)
+		}
+	}
+}
+
+func TestRouteLabelsOfTocsinAreReserved(t *testing.T) {
+	for _, route := range []string{
+		"{receiver: r, labels: {tocsin_degraded: 'true'}}",
+		"{receiver: r, routes: [{routes: [{labels: {a: b, tocsin_plain: 'true'}}]}]}",
+	} {
+		text := []byte("route: " + route + "\nreceivers: [{name: r}]\n")
+		for _, got := range []config.Problems{config.Check("f", text), config.CheckTeam("f", text)} {
+			if len(got) != 1 || !strings.Contains(got[0].Message, "reserved") {
+				t.Errorf("%s: got %v", route, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package notify
+
+import (
+	"net/url"
+	"os"
+	"reflect"
+	"strings"
+
+	commoncfg "github.com/prometheus/common/config"
+)
+
+// proxySecrets returns the credentials that an integration sends to proxies. The transport adds
+// them below the recorder, so they are not in the recorded requests. conf points to a struct with
+// the field HTTPConfig; for any other value the result is empty.
+func proxySecrets(conf any) secrets {
+	v := reflect.Indirect(reflect.ValueOf(conf))
+	if v.Kind() != reflect.Struct || !v.FieldByName("HTTPConfig").IsValid() {
+		return nil
+	}
+	c, _ := v.FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
+	return proxySecretsOf(c)
+}
+
+func proxySecretsOf(c *commoncfg.HTTPClientConfig) secrets {
+	if c == nil {
+		return nil
+	}
+	s := make(secrets)
+	s.proxy(&c.ProxyConfig)
+	if c.OAuth2 != nil {
+		s.proxy(&c.OAuth2.ProxyConfig)
+	}
+	return s
+}
+
+func (s secrets) proxy(c *commoncfg.ProxyConfig) {
+	if c.ProxyURL.URL != nil {
+		s.user(c.ProxyURL.User)
+	}
+	for _, values := range c.ProxyConnectHeader {
+		for _, v := range values {
+			s.header(string(v))
+		}
+	}
+	if !c.ProxyFromEnvironment {
+		return
+	}
+	for _, name := range []string{"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy"} {
+		address := os.Getenv(name)
+		if !strings.Contains(address, "://") {
+			address = "http://" + address
+		}
+		if u, err := url.Parse(address); err == nil {
+			s.user(u.User)
+		}
+	}
+}
+
+// user adds credentials as basic authentication sends them. The pair hides even a short password.
+func (s secrets) user(u *url.Userinfo) {
+	if u == nil {
+		return
+	}
+	password, _ := u.Password()
+	s.add(u.Username() + ":" + password)
+	if password == "" {
+		password = u.Username()
+	}
+	s.add(password)
+}
