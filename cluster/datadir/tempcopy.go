@@ -51,16 +51,15 @@ func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, er
 	if _, err := os.Stat(original); err != nil && errors.Is(cause, fs.ErrPermission) {
 		return nil, err
 	}
-	sum := sha256.Sum256([]byte(original))
-	pattern := fmt.Sprintf("tocsin-%x-*", sum[:6])
+	if errno, ok := errors.AsType[syscall.Errno](cause); ok {
+		cause = errno // without the path, which each layer has repeated
+	}
+	cause = fmt.Errorf("cannot write to %s: %w", original, cause)
+	RemoveTempCopies(original, parents...)
 	var errs []error
 	for _, parent := range parents {
-		old, _ := filepath.Glob(filepath.Join(parent, pattern))
-		for _, dir := range old {
-			_ = os.RemoveAll(dir) // It may be another user's.
-		}
 		c := &TempCopy{Original: original, cause: cause, copied: make(map[string]fs.FileInfo)}
-		if c.Dir, err = os.MkdirTemp(parent, pattern); err == nil {
+		if c.Dir, err = os.MkdirTemp(parent, tempPattern(original)); err == nil {
 			if err = c.copyDir("."); err == nil {
 				return c, nil
 			}
@@ -69,6 +68,25 @@ func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, er
 		errs = append(errs, err)
 	}
 	return nil, errors.Join(errs...)
+}
+
+// RemoveTempCopies removes the copies of original that killed processes have left below parents.
+func RemoveTempCopies(original string, parents ...string) {
+	for _, parent := range parents {
+		old, _ := filepath.Glob(filepath.Join(parent, tempPattern(original)))
+		for _, dir := range old {
+			_ = os.RemoveAll(dir) // It may be another user's.
+		}
+	}
+}
+
+// tempPattern matches the names of the copies of original.
+func tempPattern(original string) string {
+	if abs, err := filepath.Abs(original); err == nil {
+		original = abs
+	}
+	sum := sha256.Sum256([]byte(original))
+	return fmt.Sprintf("tocsin-%x-*", sum[:6])
 }
 
 // copyDir copies the regular files in the original's subdirectory dir, and the Raft directory with

@@ -26,11 +26,15 @@ const (
 // openOrCopy opens a node on its data directory, or on a temporary copy if the directory cannot be
 // written. It waits for firstProbe before it tests the directory again.
 func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node, error) {
+	parents := []string{os.TempDir(), "/dev/shm"}
 	n, cause := Open(ctx, o.withOwnRegistry())
+	if cause == nil {
+		datadir.RemoveTempCopies(o.Settings.DataDir, parents...)
+	}
 	if !errors.As(cause, new(dataError)) {
 		return n, cause
 	}
-	temp, err := datadir.NewTempCopy(o.Settings.DataDir, cause, os.TempDir(), "/dev/shm")
+	temp, err := datadir.NewTempCopy(o.Settings.DataDir, cause, parents...)
 	if err != nil {
 		return nil, fmt.Errorf("%w\nthe node cannot run on a temporary copy of --storage.path either: %w", cause, err)
 	}
