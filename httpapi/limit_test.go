@@ -142,13 +142,10 @@ func TestSlowSendersMakeRoom(t *testing.T) {
 		resp.Body.Close()
 		return resp.StatusCode
 	}
-	connLimit(t, func() int {
+	for i := range 32 {
 		dial(t, address, head+"["+strings.Repeat(" ", 997))
-		return post()
-	})
-	for began := time.Now(); post() != http.StatusOK; {
-		if time.Since(began) > 20*time.Second {
-			t.Fatal("alerts are still refused")
+		if status := post(); status != http.StatusOK {
+			t.Fatalf("got %d beside %d slow senders", status, i+1)
 		}
 	}
 }

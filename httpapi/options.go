@@ -86,6 +86,8 @@ type Options struct {
 	Refused func(error) error
 	// Keys are the API tokens, and what those without one may do. Needed.
 	Keys *access.Keys
+	// Losses counts the posted alerts that are dropped or repaired; it may be nil.
+	Losses *intake.Losses
 	// Posts remembers who posts alerts without a token; nil: nobody does.
 	Posts *access.Posts
 	// Changes remembers what changed about alerts; nil: nobody does.

@@ -60,6 +60,7 @@ type Server struct {
 	connLimit *connLimit
 	faults    []faultOf
 	gate      *access.Gate
+	door      *intake.Door
 	pages     *ui.Pages
 	serving   serving
 }
@@ -96,14 +97,14 @@ func New(opts Options) (*Server, error) {
 func (s *Server) Handler() http.Handler { return s.handler }
 
 // chain puts what every request meets around the router, outermost first: slashes,
-// metrics, recovery, time, connLimit, bodies, queries.
+// metrics, recovery, bodies, time, GETs, queries.
 func (s *Server) chain(limit *getLimit) http.Handler {
 	h := boundQuery(s.echo)
-	h = newBodies(s.opts.Web.MaxBodyBytes).wrap(h)
 	h = limit.wrap(h)
 	if d := s.opts.Web.Timeout; d > 0 {
 		h = http.TimeoutHandler(h, d, fmt.Sprintf("Exceeded configured timeout of %v.\n", d))
 	}
+	h = newBodyLimits(s.opts.Web.MaxBodyBytes, s.prefix, s.door.Refused).wrap(h)
 	return withoutSlashes(s.prefix, s.metrics.wrap(s.recover(h)))
 }
 
@@ -138,12 +139,12 @@ func (s *Server) route() error {
 }
 
 func (s *Server) routeAPIs(root *echo.Group) error {
-	door := intake.New(intake.Options{
+	s.door = intake.New(intake.Options{
 		Decoder: s.opts.Decoder, Dispatcher: s.opts.Dispatcher, Changes: s.opts.Changes, Config: s.opts.Config,
-		Registerer: s.opts.Registerer, Logger: s.opts.Logger, Now: s.opts.Now,
+		Losses: s.opts.Losses, Registerer: s.opts.Registerer, Logger: s.opts.Logger, Now: s.opts.Now,
 	})
-	two := v2.New(s.opts.v2(door))
-	one := &apiV1{door: door, status: s.opts.Status, config: s.opts.Config, logger: s.opts.Logger}
+	two := v2.New(s.opts.v2(s.door))
+	one := &apiV1{door: s.door, status: s.opts.Status, config: s.opts.Config, logger: s.opts.Logger}
 	own := admin.New(s.opts.admin())
 	page, err := ui.New(s.opts.ui(s.gate))
 	if err != nil {

@@ -3,6 +3,7 @@ package alert
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -54,12 +55,39 @@ type Arrival struct {
 type Batch struct {
 	// Alerts are the valid ones, in the body's order.
 	Alerts []Alert
-	// Invalid says what is wrong with each of the others, in the body's order.
-	Invalid []error
+	// Invalid says what is wrong with each of the others, in the body's order. An alert that
+	// violates the API's schema has a *BodyError. Unlisted counts those beyond MaxInvalid.
+	Invalid  []error
+	Unlisted int
+	// Repaired counts the alerts that were taken without their invalid generator URL, or with
+	// a corrected start. Repair describes the first repair.
+	Repaired int
+	Repair   string
 	// Firing and Resolved count all alerts of the body, invalid ones too.
 	Firing, Resolved int
 	// Shed counts the refreshes that were left out.
 	Shed int
+}
+
+// MaxInvalid bounds Batch.Invalid.
+const MaxInvalid = 1000
+
+// Refuse records an invalid alert.
+func (b *Batch) Refuse(err error) {
+	if len(b.Invalid) < MaxInvalid {
+		b.Invalid = append(b.Invalid, err)
+	} else {
+		b.Unlisted++
+	}
+}
+
+// Refused counts the invalid alerts.
+func (b *Batch) Refused() int { return len(b.Invalid) + b.Unlisted }
+
+func (b *Batch) noteRepair(a *Alert, repair string) {
+	if b.Repaired++; b.Repaired == 1 {
+		b.Repair = fmt.Sprintf("alert %.100q: %s", a.Name(), repair)
+	}
 }
 
 // Err is all that is wrong with the invalid alerts, one a line, or nil.
@@ -81,10 +109,10 @@ func NewDecoder(opts DecoderOptions) *Decoder {
 	return d
 }
 
-// Decode reads a body. Its error is a *BodyError: the body was refused as a
-// whole. Otherwise the valid alerts are in the batch even if others are not.
-// Nothing in the batch refers to body's memory. As in Alertmanager, what stands
-// behind the array is not looked at.
+// Decode reads a body. Its error is a *BodyError: the body is too large or not a JSON
+// array, and was refused as a whole. Otherwise the valid alerts are in the batch,
+// whatever is wrong with the others. Nothing in the batch refers to body's memory.
+// As in Alertmanager, what stands behind the array is not looked at.
 func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 	if len(body) > d.opts.MaxBytes {
 		return Batch{}, &BodyError{
@@ -121,11 +149,7 @@ func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
 		if s.alert(r, r.guesses[i%ahead]); s.gaveUp {
 			return false
 		}
-		known := d.identify(r)
-		if r.check(0, known) != nil {
-			return false
-		}
-		d.take(r, known, at, b)
+		d.take(r, i, at, b)
 	}
 	return !s.gaveUp
 }
@@ -136,38 +160,38 @@ func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 	case jsontext.KindNull:
 		return r.skip()
 	default:
-		return r.unexpected("an array of alerts")
+		r.reset()
+		r.quiet = false
+		if err := r.skipUnexpected("an array of alerts"); err != nil {
+			return err
+		}
+		return r.flaw
 	}
 	if err := r.next(); err != nil {
 		return err
 	}
-	// A text that is no JSON is reported before a field that is not as the API
-	// wants it, wherever in the body they are.
-	var refused *BodyError
 	for i := 0; r.json.PeekKind() != jsontext.KindEndArray; i++ {
+		r.quiet = len(b.Invalid) == MaxInvalid
 		if err := r.readAlert(); err != nil {
 			return err
 		}
-		known := d.identify(r)
-		if err := r.check(i, known); err != nil && refused == nil {
-			refused = err
-		}
-		if refused == nil {
-			d.take(r, known, at, b)
-		}
+		d.take(r, i, at, b)
 	}
-	if err := r.next(); err != nil {
-		return err
-	}
-	if refused != nil {
-		return refused
-	}
-	return nil
+	return r.next()
 }
 
-// take makes the alert that r has read valid, or finds out what is wrong with
-// it.
-func (d *Decoder) take(r *reader, known *Alert, at Arrival, b *Batch) {
+// take adds the alert that r has read, number i of the body, to the batch, or records what is
+// wrong with it.
+func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
+	switch {
+	case r.unreadable:
+		b.Refuse(r.flaw)
+		return
+	case !r.hasLabels:
+		b.Refuse(requiredError(strconv.Itoa(i) + ".labels"))
+		return
+	}
+	known := d.identify(r)
 	a := Alert{StartsAt: r.startsAt, EndsAt: r.endsAt, UpdatedAt: at.Now.UnixNano()}
 	if a.StartsAt == 0 {
 		a.StartsAt = a.EndsAt
@@ -184,9 +208,15 @@ func (d *Decoder) take(r *reader, known *Alert, at Arrival, b *Batch) {
 	} else {
 		b.Firing++
 	}
-	if err := d.complete(r, known, &a); err != nil {
-		b.Invalid = append(b.Invalid, err)
+	moved, linked := a.correctStart(), r.checkURL(known)
+	switch err := d.complete(r, known, &a); {
+	case err != nil:
+		b.Refuse(err)
 		return
+	case !linked:
+		b.noteRepair(&a, "generatorURL is not an absolute URL, and was removed")
+	case moved:
+		b.noteRepair(&a, "startsAt is after the end of the alert, and was moved back")
 	}
 	// The first alert always stays: it shows that its source is alive.
 	if at.Overloaded && len(b.Alerts) > 0 && known != nil && d.canWait(known, &a) {
@@ -194,6 +224,23 @@ func (d *Decoder) take(r *reader, known *Alert, at Arrival, b *Batch) {
 		return
 	}
 	b.Alerts = append(b.Alerts, a)
+}
+
+// maxSkew is how far a sender's clock may be off for its times to be read as they are meant.
+const maxSkew = time.Minute
+
+// correctStart moves a start that is after the end, and reports whether it did. That happens if
+// a sender's clock is ahead, or if it resolves an alert with a start of "now". Times that are both
+// in the past and far apart have no such explanation, and stay invalid.
+func (a *Alert) correctStart() bool {
+	if a.StartsAt <= a.EndsAt {
+		return false
+	}
+	if start := Time(a.StartsAt); start.Sub(Time(a.EndsAt)) > maxSkew && Time(a.UpdatedAt).Sub(start) > maxSkew {
+		return false
+	}
+	a.StartsAt = min(a.EndsAt, a.UpdatedAt)
+	return true
 }
 
 // canWait reports whether upd only moves the end of old, and old lasts until the next refresh
@@ -265,9 +312,6 @@ const (
 	CodeParse Code = 400
 	// CodeTooLarge: the body is larger than the limit.
 	CodeTooLarge Code = 413
-	// CodeFormat: a text is not of its format, such as a generatorURL that is
-	// no URI.
-	CodeFormat Code = 601
 	// CodeRequired: the body, or the labels of an alert, are missing.
 	CodeRequired Code = 602
 )
@@ -280,8 +324,8 @@ func (c Code) Status() int {
 	return int(c)
 }
 
-// BodyError says that a body was refused as a whole: nothing of it was taken
-// in. Error is the message for the client, in Alertmanager's words.
+// BodyError says that a body, or one alert in it, is not what the API's schema asks
+// for. Error is the message for the client, in Alertmanager's words.
 type BodyError struct {
 	Code Code
 	// Offset is the position in the body, in bytes, or -1 if it is not known.

@@ -18,7 +18,8 @@ import (
 )
 
 // FuzzDecode compares with what Alertmanager does with a body: encoding/json
-// into its models, their validation, its defaults, and its own Validate.
+// into its models, their validation, its defaults, and its own Validate. Here each alert is
+// judged alone, and links and starts are repaired first.
 func FuzzDecode(f *testing.F) {
 	for _, body := range []string{
 		`[{"labels":{"a":"1"},"endsAt":"2026-03-01T12:04:00.000Z"},{"labels":{"a":"2"},"endsAt":"2026-03-01T23:59:59.999Z"}]`,
@@ -73,25 +74,30 @@ type expected struct {
 }
 
 func decodeByAlertmanager(body []byte) expected {
-	var posted models.PostableAlerts
-	err := json.NewDecoder(bytes.NewReader(body)).Decode(&posted)
+	var elements []json.RawMessage
+	err := json.NewDecoder(bytes.NewReader(body)).Decode(&elements)
 	switch {
 	case errors.Is(err, io.EOF):
 		return expected{code: alert.CodeRequired, refused: err}
 	case err != nil:
 		return expected{code: alert.CodeParse, refused: err}
-	case slices.Contains(posted, nil):
-		return expected{code: alert.CodeParse, refused: errors.New("it would panic")}
-	}
-	if err := posted.Validate(strfmt.Default); err != nil {
-		var coded interface{ Code() int32 }
-		if !errors.As(err, &coded) {
-			return expected{code: -1, refused: err}
-		}
-		return expected{code: alert.Code(coded.Code()), refused: err}
 	}
 	var x expected
-	for _, p := range posted {
+	for _, raw := range elements {
+		var fields struct {
+			Labels, Annotations models.LabelSet
+			StartsAt, EndsAt    strfmt.DateTime
+			GeneratorURL        any
+		}
+		if json.Unmarshal(raw, &fields) != nil || fields.Labels == nil {
+			x.invalid = append(x.invalid, errSchema)
+			continue
+		}
+		link, _ := fields.GeneratorURL.(string)
+		p := &models.PostableAlert{Annotations: fields.Annotations, StartsAt: fields.StartsAt, EndsAt: fields.EndsAt}
+		if p.Labels, p.GeneratorURL = fields.Labels, strfmt.URI(link); p.Validate(strfmt.Default) != nil {
+			p.GeneratorURL = ""
+		}
 		a := convert(p)
 		if err := a.Validate(); err != nil {
 			x.invalid = append(x.invalid, err)
@@ -101,6 +107,8 @@ func decodeByAlertmanager(body []byte) expected {
 	}
 	return x
 }
+
+var errSchema = errors.New("violates the schema")
 
 func convert(p *models.PostableAlert) *upstream.Alert {
 	a := upstream.New(prommodel.Alert{Labels: labelSet(p.Labels), Annotations: labelSet(p.Annotations)}, base, false)
@@ -115,6 +123,9 @@ func convert(p *models.PostableAlert) *upstream.Alert {
 	if a.EndsAt.IsZero() {
 		a.Timeout, a.EndsAt = true, base.Add(5*time.Minute)
 	}
+	if late := a.StartsAt.Sub(a.EndsAt); late > 0 && (late <= time.Minute || base.Sub(a.StartsAt) <= time.Minute) {
+		a.StartsAt = slices.MinFunc([]time.Time{a.EndsAt, base}, time.Time.Compare)
+	}
 	for n, v := range a.Labels {
 		if v == "" {
 			delete(a.Labels, n)
@@ -128,7 +139,7 @@ func representable(d strfmt.DateTime) time.Time { return alert.Time(alert.Nanos(
 
 func (x expected) compare(t *testing.T, got alert.Batch) {
 	t.Helper()
-	if len(got.Alerts) != len(x.alerts) || len(got.Invalid) != len(x.invalid) {
+	if len(got.Alerts) != len(x.alerts) || got.Refused() != len(x.invalid) {
 		t.Fatalf("%d alerts and %v invalid, want %d and %v", len(got.Alerts), got.Invalid, len(x.alerts), x.invalid)
 	}
 	for i := range x.alerts {
@@ -145,7 +156,10 @@ func (x expected) compare(t *testing.T, got alert.Batch) {
 			t.Fatalf("alert %d has fingerprint %x and hash %x", i, got.Alerts[i].Fingerprint, got.Alerts[i].Hash)
 		}
 	}
-	for i := range x.invalid {
+	for i := range got.Invalid {
+		if _, schema := errors.AsType[*alert.BodyError](got.Invalid[i]); schema && x.invalid[i] == errSchema {
+			continue
+		}
 		// Of several invalid names Alertmanager tells any one.
 		if g, w := got.Invalid[i].Error(), x.invalid[i].Error(); g != w && !bothNames(g, w) {
 			t.Fatalf("invalid %d: %q, want %q", i, g, w)

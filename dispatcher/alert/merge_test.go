@@ -21,7 +21,12 @@ func (m *mem) put(in *upstream.Alert) {
 	if old := m.alert; old != nil {
 		if (in.EndsAt.After(old.StartsAt) && in.EndsAt.Before(old.EndsAt)) ||
 			(in.StartsAt.After(old.StartsAt) && in.StartsAt.Before(old.EndsAt)) {
+			posted := in
 			in = old.Merge(in)
+			// The one difference: a sender whose clock is ahead can resolve. No end here is a minute away.
+			if left := time.Until(posted.EndsAt); !posted.Timeout && left > 0 && left < time.Until(old.EndsAt)/4 {
+				in.EndsAt = posted.EndsAt
+			}
 		}
 	}
 	m.alert = in

@@ -126,7 +126,7 @@ func (p *pairs) validate(valid func(string) bool) error {
 		}
 		text := string(name)
 		if !valid(text) {
-			return fmt.Errorf("invalid name %q", text)
+			return fmt.Errorf("invalid name %.200q", text)
 		}
 		*last = text
 	}

@@ -25,7 +25,7 @@ func (s *Store) Merge(now time.Time, batch []Alert) PutResult {
 }
 
 // Raise is Put for an alert that this node has made itself. It is always the newest, also if
-// the clock went back, and PerAlertnameLimit does not drop it.
+// the clock went back, and no limit drops it.
 func (s *Store) Raise(now time.Time, a Alert) PutResult { return s.apply(now, []Alert{a}, Raised) }
 
 // intake is one batch on its way into the store.
@@ -72,6 +72,7 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 	old := r.Load()
 	if !old.Labels.Equal(in.Labels) || old.IsMarker() && !in.IsMarker() {
 		b.res.Collided++
+		b.res.Dropped = append(b.res.Dropped, Drop{Labels: in.Labels, Collided: true})
 		return
 	}
 	unconfirmed := r.arrived == 0
@@ -84,13 +85,26 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 		b.res.Refreshed++
 		return
 	}
-	if !s.quotas.move(r, old, upd, b.now, b.from) {
-		b.res.Limited++
-		s.metrics.limit(in)
+	if !s.admit(r, old, upd, b) {
 		return
 	}
 	r.alert.Store(upd)
 	b.note(Change{Record: r, Old: old, New: upd, Kind: kind}, s.opts.TellRefreshed)
+}
+
+// admit reports whether the limits have room for r's change from old to upd, and records the drop
+// if they do not.
+func (s *Store) admit(r *Record, old, upd *Alert, b *intake) bool {
+	team, ok := s.quotas.move(r, old, upd, b.now, b.from)
+	if ok {
+		return true
+	}
+	b.res.Limited++
+	b.res.Dropped = append(b.res.Dropped, Drop{Labels: upd.Labels, Team: team})
+	if team == "" {
+		s.metrics.limit(upd)
+	}
+	return false
 }
 
 // note puts a change where it is wanted.
@@ -115,9 +129,7 @@ func (s *Store) insert(in *Alert, b *intake) {
 		r.arrived = a.UpdatedAt
 	}
 	r.alert.Store(&a)
-	if !s.quotas.move(r, nil, &a, b.now, b.from) {
-		b.res.Limited++
-		s.metrics.limit(in)
+	if !s.admit(r, nil, &a, b) {
 		return
 	}
 	s.shard(a.Hash).put(uint64(a.Hash), r)
@@ -228,17 +240,26 @@ func overlaps(old, in *Alert) bool {
 // Its end is its own, except that a later end counts where both are resolved,
 // or where the newer still fires and the later end was given by the source and
 // not derived from a timeout. Whether they are resolved is judged at the
-// arrival of the newer one.
+// arrival of the newer one. Unlike in Alertmanager, a sender whose clock is ahead
+// can end an alert; see endsSoon.
 func mergePosts(older, newer *Alert, arrival int64) Alert {
 	res := mergeStates(older, newer)
 	if older.EndsAt <= newer.EndsAt {
 		return res
 	}
 	over := newer.resolvedAt(arrival)
-	if over && older.resolvedAt(arrival) || !over && !older.Timeout {
+	if over && older.resolvedAt(arrival) || !over && !older.Timeout && !endsSoon(older, newer, arrival) {
 		res.EndsAt = older.EndsAt
 	}
 	return res
+}
+
+// endsSoon reports whether newer is meant to resolve older although its end has not come yet:
+// the end is no further away than a sender's clock may be ahead, and it takes more than three
+// quarters off the time that older has left, which a delayed refresh does not.
+func endsSoon(older, newer *Alert, arrival int64) bool {
+	left := newer.EndsAt - arrival
+	return !newer.Timeout && left <= int64(maxSkew) && left < (older.EndsAt-arrival)/4
 }
 
 // mergeStates is the alert that results where another node's newer state meets

@@ -4,95 +4,162 @@ import (
 	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// quotas keeps the number of firing alerts of each alertname at a limit. A nil
-// quotas lets everything in. Its lock is taken inside a shard's, never around
-// it.
+// quotas limits the number of firing alerts of each alertname and of each team.
 type quotas struct {
-	limit int
-	mu    sync.Mutex
+	// perName is the limit of each alertname; there is none unless it is positive.
+	perName int
+	// hasTeams is whether teams has any, for reading without the lock.
+	hasTeams atomic.Bool
+
+	mu    sync.Mutex // guards what follows; taken inside a shard's lock, never around it
 	names map[string]*quota
+	teams []*teamQuota
 }
 
-// quota is the firing alerts of one alertname. Alerts that resolved by time are
+// TeamLimit limits the firing alerts of a team.
+type TeamLimit struct {
+	Name string
+	// Owns reports whether an alert is the team's. It must be safe for concurrent use.
+	Owns func(Labels) bool
+	// Max must be positive.
+	Max int
+}
+
+type teamQuota struct {
+	TeamLimit
+	*quota
+}
+
+// quota is the firing alerts of one alertname or team. Alerts that resolved by time are
 // still among them until they are swept out.
 type quota struct {
+	// firing has a time at or before the end of each alert: refreshes do not move it.
 	firing map[*Record]int64
 	// nextEnd is no later than the earliest end among firing.
 	nextEnd int64
 }
 
-func newQuotas(limit int) *quotas {
-	if limit <= 0 {
-		return nil
+func newQuota() *quota { return &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64} }
+
+// LimitTeams replaces the limits of teams. No alert may belong to two of them. Alerts that fire
+// at now are kept and counted, even if they exceed a limit.
+func (s *Store) LimitTeams(now time.Time, limits []TeamLimit) {
+	q := &s.quotas
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.teams = nil
+	if q.hasTeams.Store(len(limits) > 0); len(limits) == 0 {
+		return
 	}
-	return &quotas{limit: limit, names: make(map[string]*quota)}
+	for _, l := range limits {
+		q.teams = append(q.teams, &teamQuota{l, newQuota()})
+	}
+	for r := range s.All() {
+		a := r.Load()
+		if t := q.teamOf(a); t != nil && !a.Resolved(now) {
+			t.put(r, a)
+		}
+	}
 }
 
-// move tells of r's change from old (nil if it is new) to upd, and reports
-// whether there is room for it. An alert that fires already always has room, and so
-// has one that this node raises.
-func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) bool {
-	if q == nil {
-		return true
+func (q *quotas) limiting() bool { return q.perName > 0 || q.hasTeams.Load() }
+
+// teamOf returns nil if the alert belongs to no team with a limit.
+func (q *quotas) teamOf(a *Alert) *teamQuota {
+	for _, t := range q.teams {
+		if t.Owns(a.Labels) {
+			return t
+		}
+	}
+	return nil
+}
+
+// move records r's change from old (nil if it is new) to upd, and reports whether there is room
+// for it. If there is not, team is the team that is at its limit, or empty if the alertname is.
+// An alert that fires already always has room, and so has one that this node raises.
+func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
+	if !q.limiting() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() {
+		return "", true
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	name := upd.Name()
+	over := upd.resolvedAt(now)
+	if old != nil && over {
+		q.remove(r, upd)
+		return "", true
+	}
+	name, t := upd.Name(), q.teamOf(upd)
 	n := q.names[name]
-	if n == nil {
-		n = &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64}
-		q.names[strings.Clone(name)] = n
+	switch {
+	case from == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
+	case n != nil && !n.room(r, q.perName, now):
+		return "", false
+	case t != nil && !t.room(r, t.Max, now):
+		return t.Name, false
 	}
-	defer q.tidy(name, n)
-	if old != nil && upd.resolvedAt(now) {
-		delete(n.firing, r)
-		return true
+	if over {
+		return "", true
 	}
-	if _, in := n.firing[r]; !in && from != Raised && !n.room(q.limit, now) {
-		return false
+	if t != nil {
+		t.put(r, upd)
 	}
-	if !upd.resolvedAt(now) {
+	if q.perName > 0 {
+		if n == nil {
+			n = newQuota()
+			q.names[strings.Clone(name)] = n
+		}
 		n.put(r, upd)
 	}
-	return true
+	return "", true
 }
 
-// leave tells that r left the store.
+// leave records that r left the store.
 func (q *quotas) leave(r *Record, last *Alert) {
-	if q == nil {
+	if !q.limiting() {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	name := last.Name()
-	if n := q.names[name]; n != nil {
-		delete(n.firing, r)
-		q.tidy(name, n)
+	q.remove(r, last)
+}
+
+// remove takes r out of its quotas. The caller must hold q.mu.
+func (q *quotas) remove(r *Record, a *Alert) {
+	if t := q.teamOf(a); t != nil {
+		delete(t.firing, r)
+	}
+	if n := q.names[a.Name()]; n != nil {
+		if delete(n.firing, r); len(n.firing) == 0 {
+			delete(q.names, a.Name())
+		}
 	}
 }
 
-func (q *quotas) tidy(name string, n *quota) {
-	if len(n.firing) == 0 {
-		delete(q.names, name)
+// end is when the alert will be over if it is not updated.
+func (a *Alert) end() int64 {
+	if a.EndsAt == 0 {
+		return math.MaxInt64
 	}
+	return max(a.EndsAt, a.keptUntil)
 }
 
 func (n *quota) put(r *Record, a *Alert) {
-	end := a.EndsAt
-	if end == 0 {
-		end = math.MaxInt64
-	}
-	n.firing[r] = end
-	n.nextEnd = min(n.nextEnd, end)
+	n.firing[r] = a.end()
+	n.nextEnd = min(n.nextEnd, a.end())
 }
 
-// room reports whether fewer than limit alerts fire. It looks through them only
-// if one may have resolved by time since it last did.
-func (n *quota) room(limit int, now int64) bool {
+// room reports whether r is counted already, or fewer than limit alerts fire. It looks through
+// them only if one may have resolved by time since it last did.
+func (n *quota) room(r *Record, limit int, now int64) bool {
+	if _, in := n.firing[r]; in {
+		return true
+	}
 	if len(n.firing) >= limit && n.nextEnd <= now {
 		n.sweep(now)
 	}
@@ -103,8 +170,11 @@ func (n *quota) sweep(now int64) {
 	n.nextEnd = math.MaxInt64
 	for r, end := range n.firing {
 		if end <= now {
-			delete(n.firing, r)
-			continue
+			if end = r.Load().end(); end <= now {
+				delete(n.firing, r)
+				continue
+			}
+			n.firing[r] = end
 		}
 		n.nextEnd = min(n.nextEnd, end)
 	}

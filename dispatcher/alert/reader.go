@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -24,6 +23,10 @@ type reader struct {
 	hasLabels        bool
 	startsAt, endsAt int64
 	generator        []byte
+	// unreadable says that a value has the wrong type or format. flaw describes the first such
+	// value, unless quiet is set.
+	unreadable, quiet bool
+	flaw              error
 	// labelsOf and notesOf, if set, have the same labels or annotations, and stand in for them.
 	labelsOf, notesOf *Alert
 	// hash is that of labels. It is not set with labelsOf.
@@ -67,15 +70,17 @@ func (r *reader) reset() {
 	r.notes.reset()
 	r.labelsOf, r.notesOf, r.url = nil, nil, ""
 	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
+	r.unreadable, r.flaw = false, nil
 }
 
 // readAlert reads the next element of the array. As with Go's encoding/json,
 // names match in any case, unknown ones are skipped, and of a name that repeats
-// the last counts, except that the contents of objects add up.
+// the last counts, except that the contents of objects add up. Only invalid JSON
+// is an error: a value of the wrong type sets r.unreadable, and reading continues.
 func (r *reader) readAlert() error {
 	r.reset()
 	if r.json.PeekKind() != jsontext.KindBeginObject {
-		return r.unexpected("an alert")
+		return r.skipUnexpected("an alert")
 	}
 	if err := r.next(); err != nil {
 		return err
@@ -104,11 +109,26 @@ func (r *reader) readField() error {
 	case fieldEndsAt:
 		return r.readTime(&r.endsAt)
 	case fieldGenerator:
-		r.generator, err = r.readString(r.generator[:0], "a URL")
-		return err
+		return r.readURL()
 	default:
 		return r.skip()
 	}
+}
+
+// readURL reads the generator URL. A value of another type is kept as its JSON, which is no URL.
+func (r *reader) readURL() error {
+	raw, err := r.json.ReadValue()
+	if err != nil {
+		return r.failed(err)
+	}
+	switch r.generator = r.generator[:0]; raw.Kind() {
+	case jsontext.KindNull:
+	case jsontext.KindString:
+		r.generator = unquote(r.generator, raw)
+	default:
+		r.generator = append(r.generator, raw...)
+	}
+	return nil
 }
 
 func (r *reader) readPairs(p *pairs) error {
@@ -118,7 +138,7 @@ func (r *reader) readPairs(p *pairs) error {
 		p.reset()
 		return r.skip()
 	default:
-		return r.unexpected("an object of strings")
+		return r.skipUnexpected("an object of strings")
 	}
 	if err := r.next(); err != nil {
 		return err
@@ -151,8 +171,8 @@ func (r *reader) readTime(t *int64) error {
 	}
 	r.text = text
 	ns, err := parseTime(text)
-	if err != nil {
-		return parseError(offset, err)
+	if err != nil && r.markUnreadable() {
+		r.flaw = parseError(offset, fmt.Errorf("%.300s", err))
 	}
 	*t = ns
 	return nil
@@ -166,7 +186,7 @@ func (r *reader) readString(dst []byte, want string) ([]byte, error) {
 	case jsontext.KindNull:
 		return dst, r.skip()
 	default:
-		return dst, r.unexpected(want)
+		return dst, r.skipUnexpected(want)
 	}
 	raw, err := r.json.ReadValue()
 	if err != nil {
@@ -209,9 +229,19 @@ func (r *reader) skip() error {
 	return nil
 }
 
-// unexpected is the error for a value of the wrong type; if there is none that
-// is whole, the syntax error.
-func (r *reader) unexpected(want string) error {
+// markUnreadable marks the alert as unreadable, and reports whether the caller should set r.flaw.
+func (r *reader) markUnreadable() bool {
+	first := !r.unreadable
+	r.unreadable = true
+	return first && !r.quiet
+}
+
+// skipUnexpected skips a value of the wrong type, and marks the alert as unreadable. It returns an
+// error if the value is not valid JSON.
+func (r *reader) skipUnexpected(want string) error {
+	if !r.markUnreadable() {
+		return r.skip()
+	}
 	offset, where, kind := r.json.InputOffset(), r.json.StackPointer(), r.json.PeekKind()
 	if err := r.json.SkipValue(); err != nil {
 		return r.failed(err)
@@ -219,7 +249,8 @@ func (r *reader) unexpected(want string) error {
 	if p := r.json.StackPointer(); p != "" {
 		where = p
 	}
-	return parseError(offset, fmt.Errorf("%s at %q after offset %d is not %s", kindName(kind), where, offset, want))
+	r.flaw = parseError(offset, fmt.Errorf("%s at %.200q after offset %d is not %s", kindName(kind), where, offset, want))
+	return nil
 }
 
 // failed is the refusal for an error of the JSON decoder. A body without any
@@ -233,20 +264,6 @@ func (r *reader) failed(err error) error {
 		return parseError(syntax.ByteOffset, err)
 	}
 	return parseError(r.json.InputOffset(), err)
-}
-
-// check finds what the API's schema does not allow in alert number i.
-func (r *reader) check(i int, known *Alert) *BodyError {
-	if !r.checkURL(known) {
-		return &BodyError{
-			Code: CodeFormat, Offset: -1,
-			message: fmt.Sprintf("%d.generatorURL in body must be of type uri: %q", i, r.generator),
-		}
-	}
-	if !r.hasLabels {
-		return requiredError(strconv.Itoa(i) + ".labels")
-	}
-	return nil
 }
 
 // isURI is the test of the API's format "uri": a request URI once the fragment

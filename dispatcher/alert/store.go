@@ -22,7 +22,7 @@ type Store struct {
 	table   table
 	byJSON  byJSON
 	size    atomic.Int64
-	quotas  *quotas
+	quotas  quotas
 	subs    subscribers
 	metrics *metrics
 }
@@ -95,10 +95,21 @@ type PutResult struct {
 	// that were posted to it for the first time.
 	Confirmed []*Record
 	// Refreshed counts alerts of which only the end or the time of update
-	// moved, Limited those that were dropped because their alertname is at its
-	// limit, Collided those that were dropped because another label set with
+	// moved, Limited those that were dropped because their alertname or team is at
+	// its limit, Collided those that were dropped because another label set with
 	// the same hash is in the store.
 	Refreshed, Limited, Collided int
+	// Dropped are the alerts that Limited and Collided count.
+	Dropped []Drop
+}
+
+// Drop is a valid alert that the store did not take.
+type Drop struct {
+	Labels Labels
+	// Collided says that another alert has the same hash. Otherwise Team is at its limit or,
+	// if that is empty, the alertname is.
+	Collided bool
+	Team     string
 }
 
 // NewStore makes an empty store.
@@ -109,7 +120,7 @@ func NewStore(opts Options) *Store {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	return &Store{opts: opts, metrics: newMetrics(opts), quotas: newQuotas(opts.PerAlertnameLimit)}
+	return &Store{opts: opts, metrics: newMetrics(opts), quotas: quotas{perName: opts.PerAlertnameLimit, names: make(map[string]*quota)}}
 }
 
 // Run collects resolved alerts every GCInterval until ctx is over, and tells

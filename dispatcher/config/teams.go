@@ -34,6 +34,8 @@ type Team struct {
 	Matchers Matchers `yaml:"matchers"`
 	// LocalReceivers lets its receivers connect to the node's own machine.
 	LocalReceivers bool `yaml:"local_receivers"`
+	// MaxAlerts is how many of its alerts may fire at once; 0 is without limit.
+	MaxAlerts int `yaml:"max_alerts"`
 	// Problem is why its file is left out; empty if that runs, or if there is none.
 	Problem string
 }
@@ -52,6 +54,17 @@ func (ts Teams) Of(ls alert.Labels) *Team {
 		}
 	}
 	return nil
+}
+
+// Limits returns the limits of the teams that have one, ordered by name.
+func (ts Teams) Limits() []alert.TeamLimit {
+	var all []alert.TeamLimit
+	for _, name := range slices.Sorted(maps.Keys(ts)) {
+		if t := ts[name]; t.MaxAlerts > 0 {
+			all = append(all, alert.TeamLimit{Name: name, Owns: t.Matchers.Match, Max: t.MaxAlerts})
+		}
+	}
+	return all
 }
 
 // owner is the team whose prefix a name has; nil if there is none.
@@ -85,6 +98,11 @@ func (r *reader) readTeams(root *yaml.Node) Teams {
 		t := &Team{
 			Name: r.name(name), Matchers: r.someMatchers(n, "matchers", `[team="db"]`),
 			LocalReceivers: valueOf[bool](r.given(n, "local_receivers")),
+		}
+		if limit := r.given(n, "max_alerts"); limit != nil {
+			if t.MaxAlerts = valueOf[int](limit); t.MaxAlerts < 1 {
+				r.complain(limit, "max_alerts must be at least 1; remove it for no limit")
+			}
 		}
 		all[t.Name] = t
 		r.prefixIsFree(t, name)

@@ -144,6 +144,15 @@ func TestTeamsShareNoAlert(t *testing.T) {
 	}
 }
 
+func TestMaxAlertsOfATeam(t *testing.T) {
+	for value, want := range map[string]string{"0": "max_alerts must be at least 1", "-1": "max_alerts must be at least 1", "many": "needs a whole number"} {
+		problems := config.CheckExtensions("tocsin.yml", []byte("teams: {db: {matchers: [team=db], max_alerts: "+value+"}}"))
+		if len(problems) != 1 || !strings.Contains(problems[0].String(), want) {
+			t.Errorf("%s: %v, want %q", value, problems, want)
+		}
+	}
+}
+
 func TestStepsOfATeamsReceiver(t *testing.T) {
 	v := withTeam(teamFile + "- {name: leads, webhook_configs: [{url: 'http://x/leads'}]}")
 	v.Tocsin = []byte(threeTeams + "receivers: {b/r: {escalate: [{after: 1m, to: b/leads}, {after: 2m, to: central}]}}")

@@ -21,7 +21,6 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -32,6 +31,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tcptime"
+	"tocsin/fsm/model"
 )
 
 // Decoder reads a body of posted alerts. *alert.Decoder is one.
@@ -51,6 +51,8 @@ type Options struct {
 	Dispatcher Dispatcher
 	// Changes remembers where alerts came from; nil: nobody does.
 	Changes *event.History
+	// Losses counts the alerts that are dropped or repaired; it may be nil.
+	Losses *Losses
 	// Config is the active configuration; nil before the first.
 	Config     func() *Config
 	Registerer prometheus.Registerer
@@ -97,26 +99,68 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	defer span.End()
 	room := rooms.Get().(*room)
 	defer room.release()
+	defer r.Body.Close() // the body does not count against the server's limit while the response is written
 	body, err := read(r, room.body)
 	if err != nil {
+		d.Refused(r, err)
 		return alert.Batch{}, fmt.Errorf("read the posted alerts: %w", err)
 	}
 	room.body = body
 	batch, err := d.post(r, room)
 	if err != nil {
+		d.Refused(r, err)
 		return alert.Batch{}, err
 	}
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
-	d.invalid.WithLabelValues(version).Add(float64(len(batch.Invalid)))
+	d.invalid.WithLabelValues(version).Add(float64(batch.Refused()))
 	span.Number(event.AttrAlerts, len(batch.Alerts))
-	span.Number(event.AttrInvalid, len(batch.Invalid))
+	span.Number(event.AttrInvalid, batch.Refused())
 	if len(batch.Invalid) > 0 {
-		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", len(batch.Invalid),
+		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", batch.Refused(),
 			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
+		d.opts.Losses.note(model.LossInvalid, batch.Refused(), host(r.RemoteAddr), batch.Invalid[0].Error())
 	}
+	d.lose(r, model.LossRepaired, batch.Repaired, batch.Repair)
 	batch.Alerts = nil
 	return batch, nil
+}
+
+// Refused records that a POST of alerts was refused as a whole. Take calls it for its own errors.
+func (d *Door) Refused(r *http.Request, err error) {
+	d.lose(r, model.LossRequest, 1, err.Error())
+}
+
+// lose counts n losses, and logs them unless that was done for the same reason a moment ago.
+func (d *Door) lose(r *http.Request, reason model.LossReason, n int, example string) {
+	if n > 0 && d.opts.Losses.note(reason, n, host(r.RemoteAddr), example) {
+		d.opts.Logger.Warn("Posted alerts were dropped or repaired", "reason", reason, "count", n, "from", r.RemoteAddr, "example", fmt.Sprintf("%.*s", maxExample, example))
+	}
+}
+
+// dropped accounts for the valid alerts that the store did not take. An alert over a limit does
+// not fail the request, as in Alertmanager.
+func (d *Door) dropped(r *http.Request, drops []alert.Drop, b *alert.Batch) {
+	var byName, byTeam struct {
+		count int
+		last  alert.Drop
+	}
+	for _, drop := range drops {
+		switch {
+		case drop.Collided:
+			b.Refuse(fmt.Errorf("alert %.100q has the identity of another alert; change one of its labels", drop.Labels.Get("alertname")))
+		case drop.Team != "":
+			byTeam.count, byTeam.last = byTeam.count+1, drop
+		default:
+			byName.count, byName.last = byName.count+1, drop
+		}
+	}
+	if byName.count > 0 {
+		d.lose(r, model.LossAlertnameLimit, byName.count, fmt.Sprintf("alert %.100q", byName.last.Labels.Get("alertname")))
+	}
+	if byTeam.count > 0 {
+		d.lose(r, model.LossTeamLimit, byTeam.count, fmt.Sprintf("alert %.100q of team %s", byTeam.last.Labels.Get("alertname"), byTeam.last.Team))
+	}
 }
 
 // post decodes the body and hands its alerts on, when it is its turn.
@@ -133,6 +177,7 @@ func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 	if len(batch.Alerts) > 0 {
 		res := d.opts.Dispatcher.Post(batch.Alerts)
 		d.opts.Changes.Posted(host(r.RemoteAddr), &res)
+		d.dropped(r, res.Dropped, &batch)
 	}
 	return batch, err
 }
@@ -190,24 +235,17 @@ func read(r *http.Request, body []byte) ([]byte, error) {
 	}
 }
 
-// maxComplaints bounds how many of the refused alerts an answer speaks of.
-const maxComplaints = 1000
-
 // Complaint is what is wrong with the batch's invalid alerts, one a line, for
 // the answer; empty if there are none.
 func Complaint(b *alert.Batch) string {
-	var out strings.Builder
-	for i, err := range b.Invalid {
-		if i == maxComplaints {
-			fmt.Fprintf(&out, "\nand %d more", len(b.Invalid)-i)
-			break
-		}
-		if i > 0 {
-			out.WriteByte('\n')
-		}
-		out.WriteString(err.Error())
+	switch {
+	case len(b.Invalid) == 0:
+		return ""
+	case b.Unlisted > 0:
+		return fmt.Sprintf("%v\nand %d more", b.Err(), b.Unlisted)
+	default:
+		return b.Err().Error()
 	}
-	return out.String()
 }
 
 // A process that stood still finds in its sockets what its sources have said

@@ -27,9 +27,9 @@ func refuseForeign(ctx context.Context, b *alert.Batch) {
 	b.Alerts = slices.DeleteFunc(b.Alerts, func(a alert.Alert) bool {
 		switch {
 		case !t.Matchers.Match(a.Labels):
-			b.Invalid = append(b.Invalid, access.NotTheTeams(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
+			b.Refuse(access.NotTheTeams(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
 		case route.IsStorm(a.Labels): // it would go to any receiver, past the routes
-			b.Invalid = append(b.Invalid, access.NotTheTeams(t, "only Tocsin raises "+route.StormName))
+			b.Refuse(access.NotTheTeams(t, "only Tocsin raises "+route.StormName))
 		default:
 			return false
 		}

@@ -81,14 +81,23 @@ func (a *API) gone(c echo.Context, err error) {
 }
 
 func (a *API) postAlerts(c echo.Context) error {
+	c.Response().Header().Set("Cache-Control", "no-store")
+	if err := jsonBody(c.Request()); err != nil {
+		a.opts.Intake.Refused(c.Request(), err)
+		return err
+	}
 	batch, err := a.opts.Intake.Take(c.Request(), "v2")
 	if err != nil {
 		return a.bodyRefused(c, err)
 	}
-	if complaint := intake.Complaint(&batch); complaint != "" {
-		return refusef(http.StatusBadRequest, "%s", complaint)
+	if len(batch.Invalid) == 0 {
+		return c.NoContent(http.StatusOK)
 	}
-	return c.NoContent(http.StatusOK)
+	// The response is Alertmanager's, but the valid alerts were taken.
+	if schema, ok := errors.AsType[*alert.BodyError](batch.Err()); ok {
+		return &fault{Code: int(schema.Code), Message: intake.Complaint(&batch)}
+	}
+	return refusef(http.StatusBadRequest, "%s", intake.Complaint(&batch))
 }
 
 // bodyRefused says why a body of alerts was not taken at all.

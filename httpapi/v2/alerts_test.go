@@ -125,7 +125,7 @@ func names(t *testing.T, body string) string {
 }
 
 // Statuses and bodies are those that Alertmanager 0.34 answers, but for null
-// in the list, on which it drops the connection.
+// in the list, on which it drops the connection, and for an invalid link, which it refuses.
 func TestPostAlerts(t *testing.T) {
 	for _, tc := range []struct {
 		body   string
@@ -141,7 +141,7 @@ func TestPostAlerts(t *testing.T) {
 		{`[{"labels":null}]`, 422, `{"code":602,"message":"0.labels in body is required"}`},
 		{`[{"labels":{}}]`, 400, `"at least one label pair required"` + "\n"},
 		{`[{"labels":{"a":null}}]`, 400, `"at least one label pair required"` + "\n"},
-		{`[{"labels":{"a":"b"},"generatorURL":"foo bar"}]`, 422, `{"code":601,"message":"0.generatorURL in body must be of type uri: \"foo bar\""}`},
+		{`[{"labels":{"a":"b"},"generatorURL":"foo bar"}]`, 200, ``},
 		{`[{"labels":{"a":"b"},"generatorURL":""}]`, 200, ``},
 		{`[{"labels":{"a":"b"}}] x`, 200, ``},
 		{`[{"labels":{"a":"b"},"endsAt":"2020-01-01T00:00:00Z","startsAt":"2021-01-01T00:00:00Z"},{"labels":{"a":""}}]`, 400, `"start time must be before end time\nat least one label pair required"` + "\n"},

@@ -71,7 +71,7 @@ func (a *API) Register(g *echo.Group) {
 	g.GET("/status", a.read(a.getStatus))
 	g.GET("/receivers", a.read(a.getReceivers))
 	g.GET("/alerts", a.read(a.getAlerts))
-	g.POST("/alerts", a.write(a.postAlerts))
+	g.POST("/alerts", a.postAlerts)
 	g.GET("/alerts/groups", a.read(a.getGroups))
 	g.GET("/silences", a.read(a.getSilences))
 	g.POST("/silences", a.write(a.postSilence))
@@ -90,8 +90,8 @@ func (a *API) read(h echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// write is what calls with a body meet first. As in Alertmanager they are answered in
-// JSON whatever the client accepts: an alert is not lost for that.
+// write is what a post of a silence meets first. As in Alertmanager, calls with a body
+// are answered in JSON whatever the client accepts.
 func (a *API) write(h echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		c.Response().Header().Set("Cache-Control", "no-store")
@@ -131,6 +131,8 @@ type Silences interface {
 // Intake takes posted alerts in. *intake.Door is one.
 type Intake interface {
 	Take(r *http.Request, version string) (alert.Batch, error)
+	// Refused records a post that is refused before Take.
+	Refused(r *http.Request, err error)
 }
 
 // The answers of GET /status, with their fields in Alertmanager's order.

@@ -38,7 +38,6 @@ var badRequests = []badRequest{
 	{name: "only an empty label", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":""}}]`, code: 400, says: "at least one label pair required"},
 	{name: "start after end", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"2026-01-02T00:00:00Z","endsAt":"2026-01-01T00:00:00Z"}]`, code: 400, says: "start time must be before end time"},
 	{name: "no time", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"startsAt":"yesterday"}]`, code: 400},
-	{name: "bad URL", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x"},"generatorURL":"not a URL"}]`, code: 422, says: "generatorURL"},
 	{name: "name without letters", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","":"y"}}]`, code: 400, says: "invalid label set"},
 	{name: "classic name in classic mode", method: "POST", path: alertsPath, body: `[{"labels":{"alertname":"x","a-b":"y"}}]`, code: 400, says: "invalid label set"},
 	{name: "empty body", method: "POST", path: alertsPath, header: http.Header{"Content-Type": {"application/json"}}, code: 422, says: "alerts in body is required"},

@@ -17,6 +17,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/intake"
 )
 
 const (
@@ -60,6 +61,7 @@ func (e *factsCache) take(ctx context.Context) error {
 func (n *Node) hearSources() {
 	n.sources = doctor.NewSources()
 	n.posts = access.NewPosts(n.cluster.Now)
+	n.losses = intake.NewLosses(n.cluster.Now, n.opts.Registerer)
 	cancel := n.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from == alert.Posted && len(changes) > 0 {
 			n.sources.Posted(changes[0].New, n.cluster.Now())
@@ -163,6 +165,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	f.Partner = partnership(e).facts()
 	f.Sources = e.sources.List()
 	f.Refused = e.refusedPosts()
+	f.Losses = e.losses.Recent()
 	f.Own = doctor.OwnAddresses()
 	f.Config = e.configs.lookAtFile()
 	f.Failing = e.failing()

@@ -104,6 +104,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Heartbeats:      heartbeats{n.dispatch, members{n.cluster, n.opts.Logger, n.stopSoon}},
 		Keys:            n.keys(),
 		Posts:           n.posts,
+		Losses:          n.losses,
 		Changes:         n.changes,
 		Backups:         backups{n},
 		Reload:          n.Reload,

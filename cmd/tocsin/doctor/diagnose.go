@@ -36,6 +36,7 @@ const (
 	CheckJoinPolicy   = "who may join"
 	CheckSources      = "sources"
 	CheckRefused      = "posts of alerts"
+	CheckDropped      = "dropped alerts"
 	CheckReplicas     = "replica labels"
 	CheckDisk         = "disk space"
 	CheckSync         = "disk speed"
@@ -90,6 +91,7 @@ func Diagnose(answers []Answer) []Check {
 		machine(&f, n.label(), &n.Machine)
 		applying(&f, n)
 		refusals(&f, n)
+		checkLosses(&f, n)
 		forwards(&f, n)
 		partner(&f, n)
 	}

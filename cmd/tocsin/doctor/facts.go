@@ -74,9 +74,11 @@ type Facts struct {
 	Sources []Source    `json:"sources,omitempty"`
 	// Refused are whose posts of alerts it refused within the last minutes.
 	Refused []Refused `json:"posts_refused,omitempty"`
-	Twins   []Twin    `json:"twins,omitempty"`
-	Machine Machine   `json:"machine"`
-	Config  File      `json:"config_file"`
+	// Losses are the posted alerts that it dropped or repaired within model.LossWindow.
+	Losses  []model.Loss `json:"alerts_dropped,omitempty"`
+	Twins   []Twin       `json:"twins,omitempty"`
+	Machine Machine      `json:"machine"`
+	Config  File         `json:"config_file"`
 	// Failing are the integrations that nothing gets through to.
 	Failing []Failing `json:"failing,omitempty"`
 	// Applying is how long the slowest hundredth of changes took to be on disk,

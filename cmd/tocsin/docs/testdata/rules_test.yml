@@ -229,6 +229,18 @@ tests:
     - { labels: '{alertname="TocsinAlertPostsRefused",instance="a"}', value: 1 }
   - { eval_time: 45m, expr: 'ALERTS{alertstate="firing"}', exp_samples: [] }
 
+- name: a team at its limit
+  interval: 1m
+  input_series:
+  - { series: 'tocsin_alerts_dropped_total{job="tocsin",instance="a",reason="team_limit"}', values: '0x10 0+1x20 20x20' }
+  - { series: 'tocsin_alerts_dropped_total{job="tocsin",instance="b",reason="invalid"}', values: '3x50' }
+  promql_expr_test:
+  - eval_time: 20m
+    expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    exp_samples:
+    - { labels: '{alertname="TocsinAlertsDropped",instance="a"}', value: 1 }
+  - { eval_time: 45m, expr: 'ALERTS{alertstate="firing"}', exp_samples: [] }
+
 - name: partner
   interval: 1m
   input_series:

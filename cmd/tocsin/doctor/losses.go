@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// stillLosing is how long after the last dropped alert the check fails rather than warns.
+const stillLosing = 5 * time.Minute
+
+// checkLosses reports the posted alerts that a node dropped or repaired.
+func checkLosses(f *found, n *Facts) {
+	if len(n.Losses) == 0 {
+		f.ok(CheckDropped, n.label(), "none was dropped in the last hour")
+	}
+	for _, l := range n.Losses {
+		what, fix := lossWords(l.Reason)
+		finding := fmt.Sprintf("%s: %d since %s, the last at %s from %s (%s)", what, l.Count,
+			l.First.UTC().Format(time.DateTime+" UTC"), l.Last.UTC().Format(time.TimeOnly+" UTC"), l.From, l.Example)
+		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last) < stillLosing {
+			f.fail(CheckDropped, n.label(), finding, fix)
+		} else {
+			f.warn(CheckDropped, n.label(), finding, fix)
+		}
+	}
+}
+
+func lossWords(reason model.LossReason) (what, fix string) {
+	switch reason {
+	case model.LossRequest:
+		return "requests with alerts that were dropped as unreadable", "make the sender post a JSON array with Content-Type: application/json, within --web.max-body-bytes"
+	case model.LossAlertnameLimit:
+		return "alerts dropped because their alertname is at its limit", "fix the alerting rule, or raise --alerts.per-alertname-limit"
+	case model.LossTeamLimit:
+		return "alerts dropped because their team is at its limit", "fix the team's alerting rules, or raise its max_alerts in tocsin.yml"
+	case model.LossRepaired:
+		return "alerts accepted with an invalid field dropped or corrected", "fix the sender, or its clock"
+	default:
+		return "invalid alerts dropped", "fix the sender; the response to its request lists each invalid alert"
+	}
+}

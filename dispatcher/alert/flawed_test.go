@@ -1,0 +1,94 @@
+package alert_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/alert"
+)
+
+func decodeBetweenGoodAlerts(t *testing.T, flawed string) alert.Batch {
+	t.Helper()
+	body := `[{"labels":{"n":"first"}},` + flawed + `,{"labels":{"n":"last"}}]`
+	b, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)
+	if n := len(b.Alerts); err != nil || n < 2 || b.Alerts[0].Labels.Get("n") != "first" || b.Alerts[n-1].Labels.Get("n") != "last" {
+		t.Fatalf("%.100s costs the other alerts: %v, %+v", flawed, err, b.Alerts)
+	}
+	return b
+}
+
+func TestUnreadableAlertIsRefusedAlone(t *testing.T) {
+	for flawed, want := range map[string]string{
+		`{}`:                         "1.labels in body is required",
+		`{"labels":null}`:            "1.labels in body is required",
+		`null`:                       `null at "/1" after offset 25 is not an alert`,
+		`7`:                          "a number",
+		`[{"labels":{"a":"b"}}]`:     "an array",
+		`{"labels":{"a":1,"b":"c"}}`: `a number at "/1/labels/a"`,
+		`{"labels":{"a":{"b":[]}}}`:  "an object",
+		`{"labels":[true]}`:          "is not an object of strings",
+		`{"annotations":true,"labels":{"a":"b"}}`:     "a boolean",
+		`{"labels":{"a":"b"},"annotations":{"a":[]}}`: "an array",
+		`{"startsAt":1,"labels":{"a":"b"}}`:           "is not a time",
+		`{"endsAt":"soon","labels":{"a":"b"}}`:        `"soon"`,
+	} {
+		b := decodeBetweenGoodAlerts(t, flawed)
+		if _, schema := errors.AsType[*alert.BodyError](b.Err()); len(b.Alerts) != 2 || b.Refused() != 1 || !schema || !strings.Contains(b.Err().Error(), want) {
+			t.Errorf("%s: %d alerts and %v, want 2 and %q", flawed, len(b.Alerts), b.Invalid, want)
+		}
+	}
+}
+
+func TestInvalidAlertsTakeBoundedMemory(t *testing.T) {
+	huge := strings.Repeat("x", 1<<20)
+	b := decodeBetweenGoodAlerts(t, `{"endsAt":"`+huge+`"},{"labels":{"`+huge+`":1}},`+strings.Repeat("1,", 2*alert.MaxInvalid)+"{}")
+	if len(b.Invalid) != alert.MaxInvalid || b.Refused() != 2*alert.MaxInvalid+3 || len(b.Err().Error()) > 300*alert.MaxInvalid {
+		t.Errorf("%d refused, %d listed in %d bytes", b.Refused(), len(b.Invalid), len(b.Err().Error()))
+	}
+}
+
+func stamp(d time.Duration) string { return base.Add(d).Format(time.RFC3339Nano) }
+
+func TestSmallFlawsAreRepaired(t *testing.T) {
+	span := func(start, end time.Duration) string {
+		return fmt.Sprintf(`"startsAt":%q,"endsAt":%q`, stamp(start), stamp(end))
+	}
+	for fields, want := range map[string]times{
+		`"generatorURL":"grafana.example.org/explore"`: {end: 5 * time.Minute},
+		`"generatorURL":"http://a b/"`:                 {end: 5 * time.Minute},
+		`"generatorURL":{"url":"http://a/"}`:           {end: 5 * time.Minute},
+		`"startsAt":"` + stamp(2*time.Hour) + `"`:      {end: 5 * time.Minute},
+		span(0, -time.Second):                          {start: -time.Second, end: -time.Second},
+		span(0, -time.Hour):                            {start: -time.Hour, end: -time.Hour},
+		span(-time.Hour+time.Second, -time.Hour):       {start: -time.Hour, end: -time.Hour},
+		span(3*time.Second, 2*time.Second):             {end: 2 * time.Second},
+	} {
+		b := decodeBetweenGoodAlerts(t, `{"labels":{"alertname":"A"},`+fields+`}`)
+		if len(b.Alerts) != 3 || b.Repaired != 1 || !strings.HasPrefix(b.Repair, `alert "A": `) {
+			t.Errorf("%s: %d alerts, %d repaired (%s), invalid: %v", fields, len(b.Alerts), b.Repaired, b.Repair, b.Err())
+		} else if a := &b.Alerts[1]; a.StartsAt != at(want.start) || a.EndsAt != at(want.end) || a.GeneratorURL != "" {
+			t.Errorf("%s: %s from %q", fields, show(a), a.GeneratorURL)
+		}
+	}
+}
+
+func TestSenderWithClockAheadCanResolve(t *testing.T) {
+	for _, c := range []struct{ old, posted, want time.Duration }{
+		{time.Hour, 2 * time.Second, 2 * time.Second},
+		{time.Hour, time.Minute, time.Minute},
+		{4 * time.Minute, 30 * time.Second, 30 * time.Second},
+		// These are refreshes, which never shorten an alert.
+		{time.Hour, 4 * time.Minute, time.Hour},
+		{20 * time.Second, 15 * time.Second, 20 * time.Second},
+	} {
+		s := alert.NewStore(alert.Options{})
+		s.Put(base.Add(-time.Second), []alert.Alert{member("x", "1", times{start: -time.Hour, end: c.old, updated: -time.Second})})
+		s.Put(base, []alert.Alert{member("x", "1", times{start: -time.Hour, end: c.posted})})
+		if a := only(s); a.EndsAt != at(c.want) {
+			t.Errorf("an end in %v after one in %v: %s", c.posted, c.old, show(a))
+		}
+	}
+}

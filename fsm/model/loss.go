@@ -1,0 +1,33 @@
+package model
+
+import "time"
+
+// LossReason is why a node dropped a posted alert, or a part of it.
+type LossReason string
+
+// The reasons. They are the values of the label reason in tocsin_alerts_dropped_total.
+const (
+	// LossInvalid: the alert is invalid, or the sender may not post it.
+	LossInvalid LossReason = "invalid"
+	// LossRequest: a whole request was unreadable. It counts as one, whatever it contained.
+	LossRequest LossReason = "unreadable_request"
+	// LossAlertnameLimit and LossTeamLimit: too many alerts of the name or team are firing.
+	LossAlertnameLimit LossReason = "alertname_limit"
+	LossTeamLimit      LossReason = "team_limit"
+	// LossRepaired: the alert was taken without an invalid field. It has a metric of its own.
+	LossRepaired LossReason = "repaired"
+)
+
+// LossWindow is how long a node reports a Loss after its last occurrence.
+const LossWindow = time.Hour
+
+// Loss is a series of dropped alerts with the same reason, each within LossWindow of the last.
+type Loss struct {
+	Reason LossReason `json:"reason"`
+	Count  int        `json:"count"`
+	First  time.Time  `json:"first"`
+	Last   time.Time  `json:"last"`
+	// From is the address of the last sender, and Example describes its alert.
+	From    string `json:"from"`
+	Example string `json:"example"`
+}

@@ -1,0 +1,178 @@
+package httpapi
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/answer"
+)
+
+const (
+	// alertBodies and otherBodies are the sizes of the two rooms, in bodies of the maximum size.
+	alertBodies, otherBodies = 8, 2
+	// smallFraction defines a small body as a fraction of the maximum size: 1 MiB by default.
+	smallFraction = 32
+	// maxSignInBytes bounds the only form that callers without any role can post.
+	maxSignInBytes = 16 << 10
+)
+
+// bodyLimits bounds each request body, and the bodies that are in memory together. Posts of
+// alerts have a room of their own, so no other request can keep them out.
+type bodyLimits struct {
+	maxBytes       int64
+	prefix         string
+	alerts, others *bodyRoom
+	// alertsRefused is called for a post of alerts that declares too large a body.
+	alertsRefused func(*http.Request, error)
+}
+
+func newBodyLimits(maxBytes int64, prefix string, alertsRefused func(*http.Request, error)) *bodyLimits {
+	return &bodyLimits{maxBytes, prefix, newBodyRoom(alertBodies, maxBytes), newBodyRoom(otherBodies, maxBytes), alertsRefused}
+}
+
+func (l *bodyLimits) wrap(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		path := below(l.prefix, r.URL.Path)
+		if r.Body == nil || r.Body == http.NoBody || path == admin.Path+admin.RestorePath {
+			next.ServeHTTP(w, r)
+			return
+		}
+		limit, room := l.maxBytes, l.others
+		switch path {
+		case "/api/v2/alerts", "/api/v1/alerts":
+			room = l.alerts
+		case "/sign-in":
+			limit = min(limit, maxSignInBytes)
+		}
+		if r.ContentLength > limit {
+			if room == l.alerts {
+				l.alertsRefused(r, fmt.Errorf("the body has %d bytes; the limit is %d", r.ContentLength, limit))
+			}
+			w.Header().Set("Connection", "close")
+			http.Error(w, fmt.Sprintf("The request's body has %d bytes; the limit is %d.", r.ContentLength, limit),
+				http.StatusRequestEntityTooLarge)
+			return
+		}
+		body := room.enter(w, r, limit)
+		defer body.Close()
+		r.Body = body
+		next.ServeHTTP(w, r)
+	})
+}
+
+// bodyRoom bounds the bytes that have been read of all bodies in it. When it is full, bodies that
+// are still arriving are evicted: those of the address that holds the most bytes, and of these the
+// one with the largest product of size and age. So a caller that fills the room displaces its own
+// requests, however it paces them, and behind a proxy slow and large requests go first.
+//
+// A body that has arrived cannot be evicted. If such bodies fill the room, small ones may still
+// use a reserve.
+type bodyRoom struct {
+	size, reserve, small int64
+
+	mu       sync.Mutex // guards what follows, and the state of the bodies
+	held     int64
+	byCaller map[string]int64
+	arriving map[*boundedBody]struct{}
+}
+
+func newBodyRoom(bodies, maxBytes int64) *bodyRoom {
+	return &bodyRoom{
+		size: bodies * maxBytes, reserve: maxBytes, small: maxBytes / smallFraction,
+		byCaller: make(map[string]int64), arriving: make(map[*boundedBody]struct{}),
+	}
+}
+
+// boundedBody is a request body that counts against a room until it is closed. Read returns
+// answer.ErrBusy once the body has lost its place.
+type boundedBody struct {
+	reader   io.Reader
+	room     *bodyRoom
+	response http.ResponseWriter
+	caller   string
+	began    time.Time
+	// read is how many bytes it holds in the room. gone is set once it is evicted or closed.
+	read int64
+	gone bool
+}
+
+func (m *bodyRoom) enter(w http.ResponseWriter, r *http.Request, limit int64) *boundedBody {
+	caller, _, _ := net.SplitHostPort(r.RemoteAddr) // empty on the admin socket
+	return &boundedBody{reader: http.MaxBytesReader(w, r.Body, limit), room: m, response: w, caller: caller, began: time.Now()}
+}
+
+func (b *boundedBody) Read(p []byte) (int, error) {
+	n, err := b.reader.Read(p)
+	if !b.room.hold(b, int64(n), err == nil) {
+		return 0, answer.ErrBusy
+	}
+	return n, err
+}
+
+// Close gives up the body's place. The HTTP server closes the underlying body.
+func (b *boundedBody) Close() error {
+	b.room.mu.Lock()
+	defer b.room.mu.Unlock()
+	b.room.release(b)
+	return nil
+}
+
+// hold counts n more bytes of b, and reports whether b still has a place. more says whether more
+// of it may arrive.
+func (m *bodyRoom) hold(b *boundedBody, n int64, more bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if b.gone {
+		return false
+	}
+	b.read += n
+	m.held += n
+	m.byCaller[b.caller] += n
+	m.arriving[b] = struct{}{}
+	for n > 0 && m.held > m.size {
+		victim := m.victim()
+		if victim == b {
+			if b.read > m.small || m.held > m.size+m.reserve {
+				m.release(b)
+			}
+			break
+		}
+		// The deadline ends a Read that is waiting. Without it, the memory would stay in use.
+		if delete(m.arriving, victim); http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
+			m.release(victim)
+		}
+	}
+	if !more {
+		delete(m.arriving, b)
+	}
+	return !b.gone
+}
+
+// victim returns the arriving body to evict first. The caller must hold m.mu.
+func (m *bodyRoom) victim() (worst *boundedBody) {
+	now := time.Now()
+	var mostHeld int64
+	var mostCost float64
+	for b := range m.arriving {
+		held, cost := m.byCaller[b.caller], float64(b.read)*now.Sub(b.began).Seconds()
+		if worst == nil || held > mostHeld || held == mostHeld && cost > mostCost {
+			worst, mostHeld, mostCost = b, held, cost
+		}
+	}
+	return worst
+}
+
+// release takes b out of the room. The caller must hold m.mu.
+func (m *bodyRoom) release(b *boundedBody) {
+	m.held -= b.read
+	if m.byCaller[b.caller] -= b.read; m.byCaller[b.caller] == 0 {
+		delete(m.byCaller, b.caller)
+	}
+	delete(m.arriving, b)
+	b.read, b.gone = 0, true
+}

@@ -1,0 +1,87 @@
+package intake
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"tocsin/fsm/model"
+)
+
+const (
+	// maxExample bounds the description of a loss, in characters.
+	maxExample = 300
+	// logLossEvery is the shortest time between two log lines about losses with one reason.
+	logLossEvery = time.Minute
+)
+
+// Losses counts the posted alerts that a node dropped or repaired, and remembers the recent ones,
+// because most senders ignore the response. It is safe for concurrent use. A nil Losses does nothing.
+type Losses struct {
+	now      func() time.Time
+	counters map[model.LossReason]prometheus.Counter
+
+	mu     sync.Mutex // guards what follows
+	recent map[model.LossReason]model.Loss
+	logged map[model.LossReason]time.Time
+}
+
+// NewLosses returns an empty Losses, and registers its metrics unless reg is nil.
+func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
+	f := promauto.With(reg)
+	l := &Losses{now: now, recent: make(map[model.LossReason]model.Loss), logged: make(map[model.LossReason]time.Time)}
+	l.counters = map[model.LossReason]prometheus.Counter{model.LossRepaired: f.NewCounter(prometheus.CounterOpts{
+		Name: "tocsin_alerts_repaired_total", Help: "Posted alerts that were accepted without their invalid generatorURL, or with a corrected start.",
+	})}
+	dropped := f.NewCounterVec(prometheus.CounterOpts{
+		Name: "tocsin_alerts_dropped_total", Help: "Posted alerts that were dropped, by reason. An unreadable request counts as one.",
+	}, []string{"reason"})
+	for _, reason := range []model.LossReason{model.LossInvalid, model.LossRequest, model.LossAlertnameLimit, model.LossTeamLimit} {
+		l.counters[reason] = dropped.WithLabelValues(string(reason))
+	}
+	return l
+}
+
+// note records n losses, and reports whether it is time to log them.
+func (l *Losses) note(reason model.LossReason, n int, from, example string) (log bool) {
+	if l == nil {
+		return false
+	}
+	l.counters[reason].Add(float64(n))
+	now := l.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	loss := l.recent[reason]
+	if now.Sub(loss.Last) >= model.LossWindow {
+		loss = model.Loss{Reason: reason, First: now}
+	}
+	loss.Count, loss.Last, loss.From, loss.Example = loss.Count+n, now, from, fmt.Sprintf("%.*s", maxExample, example)
+	l.recent[reason] = loss
+	if log = now.Sub(l.logged[reason]).Abs() >= logLossEvery; log {
+		l.logged[reason] = now
+	}
+	return log
+}
+
+// Recent returns the losses within model.LossWindow, ordered by reason.
+func (l *Losses) Recent() []model.Loss {
+	if l == nil {
+		return nil
+	}
+	now := l.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []model.Loss
+	for _, loss := range l.recent {
+		if now.Sub(loss.Last) < model.LossWindow {
+			all = append(all, loss)
+		}
+	}
+	slices.SortFunc(all, func(a, b model.Loss) int { return cmp.Compare(a.Reason, b.Reason) })
+	return all
+}

@@ -1,0 +1,64 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+	"tocsin/httpapi"
+	"tocsin/httpapi/intake"
+)
+
+func TestEveryLossIsRecorded(t *testing.T) {
+	const good = `{"labels":{"alertname":"good"}}`
+	for _, path := range []string{"/api/v1/alerts", "/api/v2/alerts"} {
+		for _, c := range []struct {
+			body   string
+			status int
+			taken  int
+			reason model.LossReason
+		}{
+			{`[{"labels":{"a":1}},` + good + `]`, 400, 1, model.LossInvalid},
+			{`[{"labels":{"a":"b"},"generatorURL":"x"},` + good + `]`, 200, 2, model.LossRepaired},
+			{`[{"labels":{"team":"db"}},{"labels":{"team":"db","a":"b"}},` + good + `]`, 200, 2, model.LossTeamLimit},
+			{`[` + good, 400, 0, model.LossRequest},
+			{`[` + good + strings.Repeat(" ", 1000) + `]`, 413, 0, model.LossRequest},
+		} {
+			now := time.Now()
+			losses := intake.NewLosses(func() time.Time { return now }, nil)
+			n := newNode(t, func(o *httpapi.Options) { o.Losses, o.Web.MaxBodyBytes = losses, 1000 })
+			store := n.opts.Alerts.(*alert.Store)
+			store.LimitTeams(now, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(ls alert.Labels) bool { return ls.Get("team") == "db" }}})
+			what := fmt.Sprintf("%s %.60s", path, c.body)
+			if w := n.do("POST", path, c.body); w.Code != c.status || store.Len() != c.taken {
+				t.Errorf("%s: got %d %s, and %d alerts were taken", what, w.Code, w.Body, store.Len())
+			}
+			if got := losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
+				t.Errorf("%s: losses are %+v", what, got)
+			}
+			if now = now.Add(model.LossWindow); len(losses.Recent()) > 0 {
+				t.Errorf("%s: the loss is never forgotten", what)
+			}
+		}
+	}
+}
+
+func TestWrongContentTypeIsRecorded(t *testing.T) {
+	losses := intake.NewLosses(time.Now, nil)
+	n := newNode(t, func(o *httpapi.Options) { o.Losses = losses })
+	n.server.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/api/v2/alerts", strings.NewReader("[]")))
+	if got := losses.Recent(); len(got) != 1 || !strings.Contains(got[0].Example, "unsupported media type") {
+		t.Errorf("losses are %+v", got)
+	}
+}
+
+func TestSignInTakesASmallBody(t *testing.T) {
+	if w := newNode(t, nil).do("POST", "/sign-in", strings.Repeat("x", 20<<10)); w.Code != http.StatusRequestEntityTooLarge {
+		t.Errorf("got %d", w.Code)
+	}
+}
