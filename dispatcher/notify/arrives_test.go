@@ -187,13 +187,14 @@ func TestRefusedForItsMarkup(t *testing.T) {
 	}
 }
 
-// TestRefusedForGood: where nothing helps the receiver is asked twice, and not again.
+// TestRefusedForGood: where nothing helps the receiver is asked once for each form of
+// the message, and not again.
 func TestRefusedForGood(t *testing.T) {
 	for name := range services {
 		i, s := oneOf(t, name)
 		s.service.wrong = func(*posted) string { return "chat not found" }
 		r := i.Send(t.Context(), kubernetes(3))
-		if r.Err == nil || r.Retryable || len(s.refused) > 2*requestsOf(name) {
+		if r.Err == nil || r.Retryable || len(s.refused) > 3*requestsOf(name) {
 			t.Errorf("%s: %+v after %d requests", name, r, len(s.refused))
 		}
 	}

@@ -122,7 +122,8 @@ var limits = map[string]map[string]field{
 	"opsgenie": {
 		"Message": title(130, runes), "Description": text(15000, runes), "Note": aside(25000, runes),
 		"Source": extra(100, runes), "Entity": extra(512, runes), "Tags": extra(1000, runes), "Actions": extra(500, runes),
-		"Details": extra(4000, runes), "Priority": extra(2, runes).with(opsgeniePriority),
+		"Responders.Name": data(4000, runes),
+		"Details":         extra(4000, runes), "Priority": extra(2, runes).with(opsgeniePriority),
 	},
 	"pagerduty": {
 		"Description": title(1024, runes), "Details": data(100_000, jsonSize), "Source": title(1024, runes),

@@ -1,0 +1,178 @@
+package notify
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	upstream "github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/alertmanager/template"
+	commoncfg "github.com/prometheus/common/config"
+
+	"tocsin/fsm/model"
+)
+
+// PagerDuty, Opsgenie and VictorOps file an incident under a key from the configuration, and
+// only a request with that key resolves it. A key that is a template can change while the
+// incident is open, so the keys that were used stay in the ledger until the group resolves.
+// They are secrets, and are encrypted with the template's text.
+const (
+	// openPrefix begins the data about what is open at the service.
+	openPrefix = "tocsin.open."
+	// keysDatum holds the encrypted keys, one per line, at most maxKeys.
+	keysDatum = openPrefix + "keys"
+	maxKeys   = 32
+	// labelKey is the route label that replaces the configured key.
+	labelKey = "tocsin_key"
+)
+
+// Lasting returns the part of an integration's data that a first notification keeps.
+func Lasting(data model.Data) model.Data {
+	var out model.Data
+	for _, d := range data {
+		if strings.HasPrefix(d.Key, openPrefix) {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// incidentKey is the configured key of one integration.
+type incidentKey struct {
+	text    string
+	options Options
+}
+
+// replaceKeys lets labelKey replace the keys in rc, which must be a copy. It returns the
+// configured keys by their integration's configuration.
+func replaceKeys(rc amconfig.Receiver, o Options) map[any]*incidentKey {
+	keys := make(map[any]*incidentKey)
+	replace := func(conf any, text string) string {
+		if text == "" || strings.Contains(text, "define") { // a definition cannot be nested
+			return text
+		}
+		if keys[conf] = (&incidentKey{text, o}); !strings.Contains(text, "{{") {
+			return text
+		}
+		return fmt.Sprintf("{{ with index .RouteLabels %q }}{{ . }}{{ else }}%s{{ end }}", labelKey, text)
+	}
+	for _, c := range rc.PagerdutyConfigs {
+		c.RoutingKey = commoncfg.Secret(replace(c, string(c.RoutingKey)))
+		c.ServiceKey = commoncfg.Secret(replace(c, string(c.ServiceKey)))
+	}
+	for _, c := range rc.OpsGenieConfigs {
+		c.APIKey = commoncfg.Secret(replace(c, string(c.APIKey)))
+	}
+	for _, c := range rc.VictorOpsConfigs {
+		c.RoutingKey = replace(c, c.RoutingKey)
+	}
+	return keys
+}
+
+// render returns the key for m; empty if the template fails.
+func (k *incidentKey) render(ctx context.Context, m *Message) string {
+	key, err := k.options.Template.ExecuteTextString(k.text, k.data(ctx, m))
+	if err != nil {
+		return ""
+	}
+	return key
+}
+
+// SameKey reports whether both integrations are configured with the same key for incidents.
+// Keys in files are not compared.
+func (i *Integration) SameKey(o *Integration) bool {
+	return i.key == nil || o.key == nil || i.key.text == o.key.text
+}
+
+func (k *incidentKey) cipher() cipher.AEAD {
+	secret := sha256.Sum256([]byte(keysDatum + k.text))
+	block, _ := aes.NewCipher(secret[:])           // the length is valid
+	aead, _ := cipher.NewGCMWithRandomNonce(block) // the block is AES
+	return aead
+}
+
+// seal returns the value of keysDatum.
+func (k *incidentKey) seal(keys []string) string {
+	return base64.RawStdEncoding.EncodeToString(k.cipher().Seal(nil, nil, []byte(strings.Join(keys, "\n")), nil))
+}
+
+// open is the reverse of seal. It returns nil if the template was edited since.
+func (k *incidentKey) open(sealed string) []string {
+	raw, err := base64.RawStdEncoding.DecodeString(sealed)
+	if err == nil {
+		raw, err = k.cipher().Open(nil, nil, raw, nil)
+	}
+	if err != nil {
+		return nil
+	}
+	return strings.Split(string(raw), "\n")
+}
+
+func (k *incidentKey) data(ctx context.Context, m *Message) *template.Data {
+	return upstream.GetTemplateData(m.context(ctx, nil, false), k.options.Template, m.upstreamAlerts(true, time.Now()), k.options.Logger)
+}
+
+// sendKeyed sends m through an integration whose key is a template. A firing notification goes
+// to the current key. A resolved notification also goes to every key that was used before.
+func (i *Integration) sendKeyed(ctx context.Context, m *Message) Result {
+	to := func(key string) Result {
+		keyed := *m
+		keyed.key = key
+		return i.sendOrSimplify(ctx, &keyed)
+	}
+	current := i.key.render(ctx, m)
+	earlier := slices.DeleteFunc(i.key.open(datum(m.Data, keysDatum)), func(k string) bool { return k == "" || k == current })
+	r := to(current)
+	if slices.ContainsFunc(m.Alerts, func(a MessageAlert) bool { return !a.Resolved }) {
+		if r.Err == nil {
+			keys := append(earlier[max(0, len(earlier)+1-maxKeys):], current)
+			r.Data = withDatum(r.Data, keysDatum, i.key.seal(keys))
+		}
+		return r
+	}
+	// A key that the service refuses was probably revoked, and must not fail the others.
+	for _, key := range earlier {
+		next := to(key)
+		if r.Err != nil && !r.Retryable || next.Retryable {
+			r, next = next, r
+		}
+		if r.Err == nil && next.Err != nil {
+			r.Warning = "not resolved under one of the keys that were used: " + next.Err.Error()
+		}
+		r.Unsent = r.Unsent && next.Unsent
+	}
+	if r.Err == nil {
+		r.Data = withDatum(r.Data, keysDatum, "")
+	}
+	return r
+}
+
+func datum(data model.Data, key string) string {
+	for _, d := range data {
+		if d.Key == key {
+			return d.Str
+		}
+	}
+	return ""
+}
+
+// withDatum returns data with a new value for key, or without the key if value is empty.
+// A value that does not fit changes nothing.
+func withDatum(data model.Data, key, value string) model.Data {
+	out := slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == key })
+	if value != "" {
+		out = append(out, model.Datum{Key: key, Kind: model.DatumStr, Str: value})
+	}
+	if dataSize(out) > model.MaxDataBytes {
+		return data
+	}
+	slices.SortFunc(out, func(a, b model.Datum) int { return strings.Compare(a.Key, b.Key) })
+	return out
+}

@@ -1,0 +1,349 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	amalert "github.com/prometheus/alertmanager/alert"
+	"github.com/prometheus/alertmanager/nflog"
+	upstream "github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/alertmanager/notify/jira"
+)
+
+// jiraNotifier keeps one Jira issue for each group. It creates the same issues as Alertmanager,
+// but finds them by the key in the ledger, because Jira's search lags behind its writes. The
+// search is only for groups without a key, such as those imported from Alertmanager.
+type jiraNotifier struct {
+	conf    *jira.JiraConfig
+	client  *http.Client
+	options Options
+}
+
+const (
+	// issuesDatum holds the keys of the group's issues, separated by spaces, the current one
+	// last. There are several only if Jira refused to edit an open issue.
+	issuesDatum = openPrefix + "issues"
+	maxIssues   = 32
+	// maxJiraResponse bounds the part of a response that is read.
+	maxJiraResponse = 1 << 20
+)
+
+// jiraIssue is an issue as Jira returns it.
+type jiraIssue struct {
+	Key    string
+	Fields struct {
+		Status         struct{ StatusCategory struct{ Key string } }
+		Resolution     struct{ Name string }
+		ResolutionDate string
+	}
+}
+
+func (i *jiraIssue) done() bool { return i.Fields.Status.StatusCategory.Key == "done" }
+
+// jiraError is a response that is not a success.
+type jiraError struct {
+	status int
+	body   []byte
+}
+
+func (e *jiraError) Error() string {
+	return fmt.Sprintf("unexpected status code %d: %s", e.status, e.body)
+}
+
+// errNoTransition means that an issue does not offer the configured transition.
+var errNoTransition = errors.New("the issue does not have this transition")
+
+// jiraRefuses reports whether repeating the request would fail again, while another request
+// may succeed.
+func jiraRefuses(err error) bool {
+	e, ok := errors.AsType[*jiraError](err)
+	return ok && final(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
+}
+
+// jiraSend is one notification.
+type jiraSend struct {
+	*jiraNotifier
+	store  *nflog.Store
+	render func(string) (string, error)
+	// label marks the issues of the group.
+	label string
+	// plain: the whole notification was refused, so optional steps may fail.
+	plain bool
+	// news: the notification has alerts that the issue does not show yet.
+	news bool
+}
+
+// Notify implements upstream.Notifier.
+func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
+	group, err := upstream.ExtractGroupKey(ctx)
+	if err != nil {
+		return upstream.Unrecoverable(err, upstream.DefaultReason)
+	}
+	data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
+	store, _ := upstream.NflogStore(ctx)
+	reason, _ := upstream.NotificationReason(ctx)
+	s := &jiraSend{
+		jiraNotifier: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[LabelPlain] != "",
+		news:   reason == upstream.ReasonFirstNotification || reason == upstream.ReasonNewAlertsInGroup,
+		render: func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
+	}
+	if len(data.Alerts.Firing()) > 0 {
+		err = s.fire(ctx)
+	} else {
+		err = s.resolve(ctx)
+	}
+	if jiraRefuses(err) {
+		err = textRefused{err}
+	}
+	// Integration.failed decides by the last response whether to retry.
+	return verdictOf(errors.As(err, new(jiraUnanswered)), err, upstream.DefaultReason)
+}
+
+// jiraUnanswered is a request that got no complete response.
+type jiraUnanswered struct{ error }
+
+func (u jiraUnanswered) Unwrap() error { return u.error }
+
+// fire updates the group's issue, reopens it, or creates one.
+func (s *jiraSend) fire(ctx context.Context) error {
+	issue, err := s.find(ctx, true)
+	if err != nil && !(s.plain && jiraRefuses(err)) {
+		return err
+	}
+	if issue == nil || issue.done() && !s.reopens(issue) {
+		return s.create(ctx, nil)
+	}
+	// The transition comes first, because many workflows do not let closed issues be edited.
+	if issue.done() {
+		if err := s.transition(ctx, issue.Key, s.conf.ReopenTransition); jiraRefuses(err) {
+			return s.create(ctx, nil)
+		} else if err != nil {
+			return err
+		}
+	}
+	if !slices.Contains(s.issues(), issue.Key) {
+		s.store.SetStr(issuesDatum, issue.Key)
+	}
+	switch err := s.edit(ctx, issue.Key); {
+	case !jiraRefuses(err):
+		return err
+	case issue.done():
+		s.options.Logger.Warn("Reopened a Jira issue, but failed to edit it", "issue", issue.Key)
+		return nil
+	case !s.plain:
+		return err
+	case s.news:
+		return s.create(ctx, s.issues())
+	default:
+		return nil // the issue is open, and Result.Warning has the refusal
+	}
+}
+
+// resolve closes the group's issues.
+func (s *jiraSend) resolve(ctx context.Context) error {
+	keys := s.issues()
+	for _, key := range keys[:max(0, len(keys)-1)] {
+		if err := s.transition(ctx, key, s.conf.ResolveTransition); err != nil && !jiraRefuses(err) {
+			return err
+		}
+	}
+	issue, err := s.find(ctx, false)
+	if err != nil || issue == nil {
+		return err
+	}
+	s.store.SetStr(issuesDatum, issue.Key)
+	if issue.done() {
+		return nil
+	}
+	if !s.plain {
+		if err := s.edit(ctx, issue.Key); err != nil {
+			return err
+		}
+	}
+	return s.transition(ctx, issue.Key, s.conf.ResolveTransition)
+}
+
+func (s *jiraSend) issues() []string {
+	keys, _ := s.store.GetStr(issuesDatum)
+	return strings.Fields(keys)
+}
+
+// find returns the group's current issue; nil if it has none.
+func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
+	keys := s.issues()
+	if len(keys) == 0 {
+		return s.search(ctx, firing)
+	}
+	url := s.conf.APIURL.JoinPath("issue", keys[len(keys)-1])
+	url.RawQuery = "fields=status,resolution,resolutiondate"
+	var issue jiraIssue
+	err := s.call(ctx, http.MethodGet, url.String(), nil, &issue)
+	if err == nil && issue.Key != "" {
+		return &issue, nil
+	}
+	if err != nil && !jiraRefuses(err) {
+		return nil, fmt.Errorf("read issue: %w", err)
+	}
+	// The issue was probably deleted, and the search may still list it.
+	found, err := s.search(ctx, firing)
+	if found != nil && s.plain && firing && slices.Contains(keys, found.Key) {
+		return nil, nil
+	}
+	return found, err
+}
+
+// search finds the issue by its label, with the same query as Alertmanager.
+func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) {
+	project, err := s.render(s.conf.Project)
+	if err != nil {
+		return nil, fmt.Errorf("render project: %w", err)
+	}
+	var terms []string
+	if name := s.conf.WontFixResolution; name != "" {
+		terms = append(terms, fmt.Sprintf("(resolution is EMPTY or resolution != %q)", name))
+	}
+	if window := s.reopenWindow(); firing && window > 0 {
+		terms = append(terms, fmt.Sprintf("(resolutiondate is EMPTY OR resolutiondate >= -%dm)", window/time.Minute))
+	} else {
+		terms = append(terms, "statusCategory != Done")
+	}
+	terms = append(terms, fmt.Sprintf("project=%q", project), fmt.Sprintf("labels=%q", s.label))
+	query := map[string]any{
+		"jql": strings.Join(terms, " and ") + " order by status ASC,resolutiondate DESC", "maxResults": 2, "fields": []string{"status"},
+	}
+	url := s.url("search")
+	if s.conf.APIType == "cloud" || s.conf.APIType == "auto" && strings.HasSuffix(s.conf.APIURL.Host, "atlassian.net") {
+		url = strings.Replace(url, "/rest/api/2/", "/rest/api/3/", 1) + "/jql"
+	}
+	var found struct{ Issues []jiraIssue }
+	if err := s.call(ctx, http.MethodPost, url, query, &found); err != nil {
+		return nil, fmt.Errorf("search for the issue: %w", err)
+	}
+	if len(found.Issues) == 0 {
+		return nil, nil
+	}
+	return &found.Issues[0], nil
+}
+
+// reopenWindow returns for how long a closed issue is reopened; 0 if it never is.
+func (n *jiraNotifier) reopenWindow() time.Duration {
+	if n.conf.ReopenTransition == "" {
+		return 0
+	}
+	return time.Duration(n.conf.ReopenDuration).Truncate(time.Minute)
+}
+
+// reopens reports whether a closed issue is to be reopened rather than replaced.
+func (n *jiraNotifier) reopens(issue *jiraIssue) bool {
+	if name := n.conf.WontFixResolution; n.reopenWindow() == 0 || name != "" && strings.EqualFold(name, issue.Fields.Resolution.Name) {
+		return false
+	}
+	closed, err := time.Parse("2006-01-02T15:04:05.999-0700", issue.Fields.ResolutionDate)
+	return err != nil || time.Since(closed) <= n.reopenWindow()
+}
+
+// create creates an issue, and keeps its key after those of the issues that stay open.
+func (s *jiraSend) create(ctx context.Context, open []string) error {
+	fields, err := s.fields()
+	if err != nil {
+		return err
+	}
+	var created jiraIssue
+	post := func() error {
+		return s.call(ctx, http.MethodPost, s.url("issue"), map[string]any{"fields": fields}, &created)
+	}
+	if err = post(); s.plain && dropRefused(fields, err) {
+		err = post()
+	}
+	if err != nil && !errors.Is(err, errNotJSON) {
+		return fmt.Errorf("create issue: %w", err)
+	}
+	s.store.SetStr(issuesDatum, strings.Join(append(open[max(0, len(open)+1-maxIssues):], created.Key), " "))
+	s.remember(fields)
+	return nil
+}
+
+// edit updates the parts of an issue that are Tocsin's.
+func (s *jiraSend) edit(ctx context.Context, key string) error {
+	fields, err := s.fields()
+	if err != nil {
+		return err
+	}
+	if err := s.call(ctx, http.MethodPut, s.url("issue", key), s.changes(fields), nil); err != nil {
+		return fmt.Errorf("edit issue %s: %w", key, err)
+	}
+	if !s.plain {
+		s.remember(fields)
+	}
+	return nil
+}
+
+// transition applies the named transition. An empty name does nothing.
+func (s *jiraSend) transition(ctx context.Context, key, name string) error {
+	if name == "" {
+		return nil
+	}
+	url := s.url("issue", key, "transitions")
+	var offered struct{ Transitions []struct{ ID, Name string } }
+	err := s.call(ctx, http.MethodGet, url, nil, &offered)
+	if err == nil {
+		err = errNoTransition
+		for _, t := range offered.Transitions {
+			if t.Name == name {
+				err = s.call(ctx, http.MethodPost, url, map[string]any{"transition": map[string]string{"id": t.ID}}, nil)
+				break
+			}
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("apply transition %q to issue %s: %w", name, key, err)
+	}
+	return nil
+}
+
+func (n *jiraNotifier) url(path ...string) string { return n.conf.APIURL.JoinPath(path...).String() }
+
+// errNotJSON means that a request succeeded, but its response cannot be decoded.
+var errNotJSON = errors.New("the response is not the expected JSON")
+
+// call makes one request. in and out are JSON bodies, and may be nil.
+func (n *jiraNotifier) call(ctx context.Context, method, url string, in, out any) error {
+	var body bytes.Buffer
+	if in != nil {
+		if err := json.NewEncoder(&body).Encode(in); err != nil {
+			return err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, method, url, &body)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Accept-Language", "en") // transitions are found by their English names
+	resp, err := n.client.Do(req)
+	if err != nil {
+		return jiraUnanswered{err}
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxJiraResponse))
+	switch {
+	case resp.StatusCode/100 != 2:
+		return &jiraError{resp.StatusCode, text}
+	case out == nil:
+		return nil
+	case err != nil:
+		return jiraUnanswered{err}
+	case json.Unmarshal(text, out) != nil:
+		return errNotJSON
+	default:
+		return nil
+	}
+}

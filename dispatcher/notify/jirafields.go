@@ -1,0 +1,154 @@
+package notify
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/alertmanager/template"
+)
+
+const (
+	// labelsDatum holds the labels that Tocsin last gave the issue, separated by spaces.
+	labelsDatum = openPrefix + "labels"
+	// fieldPrefix begins the data with a hash of the value that Tocsin last gave a field.
+	fieldPrefix = openPrefix + "field."
+)
+
+// fields renders the fields of a new issue.
+func (s *jiraSend) fields() (map[string]any, error) {
+	var failed error
+	render := func(key, text string) string {
+		out, err := s.render(text)
+		if err != nil && failed == nil {
+			failed = fmt.Errorf("render %s: %w", key, err)
+		}
+		return out
+	}
+	labels := []string{s.label}
+	if !s.plain {
+		for _, text := range s.conf.Labels {
+			labels = append(labels, render("labels", text))
+		}
+	}
+	slices.Sort(labels)
+	fields := map[string]any{
+		"project":   map[string]string{"key": render("project", s.conf.Project)},
+		"issuetype": map[string]string{"name": render("issue_type", s.conf.IssueType)},
+		"summary":   render("summary", s.conf.Summary.Template),
+		"labels":    labels,
+	}
+	if text := render("description", s.conf.Description.Template); strings.TrimSpace(text) != "" {
+		fields["description"] = s.description(text)
+	}
+	if name := render("priority", s.conf.Priority); name != "" {
+		fields["priority"] = map[string]string{"name": name}
+	}
+	for key, value := range s.conf.Fields {
+		rendered, err := template.DeepCopyWithTemplate(value, s.render)
+		if err != nil {
+			return nil, fmt.Errorf("render field %s: %w", key, err)
+		}
+		fields[key] = rendered
+	}
+	return fields, failed
+}
+
+// description returns text in the form that the API takes. Version 3 takes only documents, so
+// text that is not one becomes a document with a paragraph for each line.
+func (n *jiraNotifier) description(text string) any {
+	if !strings.HasSuffix(strings.TrimRight(n.conf.APIURL.Path, "/"), "/3") {
+		return text
+	}
+	if isJSON(text) {
+		return json.RawMessage(strings.TrimSpace(text))
+	}
+	var paragraphs []any
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			content := []any{map[string]string{"type": "text", "text": line}}
+			paragraphs = append(paragraphs, map[string]any{"type": "paragraph", "content": content})
+		}
+	}
+	return map[string]any{"type": "doc", "version": 1, "content": paragraphs}
+}
+
+// changes returns the body of an edit. The summary and the description are Tocsin's, unless
+// enable_update is false. People may change all other fields, so the edit has only those whose
+// configured value has changed since the last notification. It adds and removes single labels.
+func (s *jiraSend) changes(fields map[string]any) map[string]any {
+	set := make(map[string]any)
+	for key, value := range fields {
+		var write bool
+		switch _, configured := s.conf.Fields[key]; {
+		case key == "summary":
+			write = s.conf.Summary.EnableUpdateValue()
+		case key == "description":
+			write = s.conf.Description.EnableUpdateValue()
+		case configured || key == "priority":
+			last, _ := s.store.GetStr(fieldPrefix + key)
+			write = !s.plain && last != valueHash(value)
+		}
+		if write {
+			set[key] = value
+		}
+	}
+	body := map[string]any{"fields": set}
+	labels, ok := fields["labels"].([]string)
+	if !ok || s.plain {
+		return body
+	}
+	text, _ := s.store.GetStr(labelsDatum)
+	last := strings.Fields(text)
+	var ops []map[string]string
+	for _, l := range labels {
+		if l != s.label && !slices.Contains(last, l) {
+			ops = append(ops, map[string]string{"add": l})
+		}
+	}
+	for _, l := range last {
+		if l != s.label && !slices.Contains(labels, l) {
+			ops = append(ops, map[string]string{"remove": l})
+		}
+	}
+	if len(ops) > 0 {
+		body["update"] = map[string]any{"labels": ops}
+	}
+	return body
+}
+
+// remember keeps what changes needs to know of the fields that were written.
+func (s *jiraSend) remember(fields map[string]any) {
+	labels, _ := fields["labels"].([]string)
+	s.store.SetStr(labelsDatum, strings.Join(labels, " "))
+	s.store.SetStr(fieldPrefix+"priority", valueHash(fields["priority"]))
+	for key := range s.conf.Fields {
+		s.store.SetStr(fieldPrefix+key, valueHash(fields[key]))
+	}
+}
+
+func valueHash(value any) string {
+	text, _ := json.Marshal(value) // a value that fails here fails in the request, too
+	sum := sha256.Sum256(text)
+	return fmt.Sprintf("%x", sum[:8])
+}
+
+// dropRefused removes the optional fields that Jira's error names, and reports whether there
+// were any.
+func dropRefused(fields map[string]any, err error) bool {
+	e, ok := errors.AsType[*jiraError](err)
+	var body struct{ Errors map[string]any }
+	if !ok || json.Unmarshal(e.body, &body) != nil {
+		return false
+	}
+	before := len(fields)
+	for key := range body.Errors {
+		if key != "project" && key != "issuetype" && key != "summary" {
+			delete(fields, key)
+		}
+	}
+	return len(fields) < before
+}

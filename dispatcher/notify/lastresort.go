@@ -1,0 +1,109 @@
+package notify
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"strings"
+	"sync"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+)
+
+// optional lists, by type, the configuration fields that a message can do without: lists,
+// links, appearance, and options that cause further requests. A service may refuse any of them.
+var optional = map[string][]string{
+	"discord":    {"Username", "AvatarURL"},
+	"mattermost": {"Fields", "Attachments", "Props", "Priority", "Type", "IconURL", "ImageURL", "ThumbURL"},
+	"opsgenie":   {"Responders", "Details", "UpdateAlerts"},
+	"pagerduty":  {"Images", "Links", "Details", "ClientURL"},
+	"pushover":   {"TTL"},
+	"rocketchat": {"Fields", "Actions", "IconURL", "Emoji"},
+	"slack":      {"Fields", "Actions", "IconURL", "MrkdwnIn"},
+	"sns":        {"Attributes"},
+	"victorops":  {"CustomFields"},
+}
+
+// withoutOptional returns a function that builds the integration without its optional fields,
+// once and on demand. That function returns nil if the integration has no such fields.
+func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) func() *Integration {
+	return sync.OnceValue(func() *Integration {
+		conf := reflect.ValueOf(configOf(rc, name, index)).Elem()
+		bare := reflect.New(conf.Type())
+		bare.Elem().Set(conf)
+		for _, field := range optional[name] {
+			bare.Elem().FieldByName(field).SetZero()
+		}
+		if !hasOptional(conf, name) {
+			return nil
+		}
+		alone := amconfig.Receiver{Name: rc.Name, Labels: rc.Labels}
+		v := reflect.ValueOf(&alone).Elem()
+		for f := range v.NumField() {
+			if yamlKey(v.Type().Field(f)) == name+"_configs" {
+				v.Field(f).Set(reflect.Append(v.Field(f), bare))
+			}
+		}
+		r, err := buildFitted(alone, o)
+		if err != nil {
+			o.Logger.Warn("Failed to build the integration without optional fields", "receiver", rc.Name, "type", name, "err", err)
+			return nil
+		}
+		return r.Integrations[0]
+	})
+}
+
+func hasOptional(conf reflect.Value, name string) bool {
+	for _, field := range optional[name] {
+		f := conf.FieldByName(field)
+		if k := f.Kind(); !f.IsZero() && (k != reflect.Slice && k != reflect.Map || f.Len() > 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// sendOrSimplify sends m. While the service refuses it, it sends simpler forms, each of which
+// depends on less than the one before:
+//
+//  1. a new message instead of an edit or a reply
+//  2. a short and plain message, without the configuration's texts
+//  3. the same without the fields in optional
+func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
+	first := i.send(ctx, m, false)
+	r, how := first, ""
+	retry := func(with *Integration, m *Message, plain bool, as string) {
+		took, unsent := r.Took, r.Unsent
+		r, how = with.send(ctx, m, plain), as
+		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
+	}
+	fresh := m
+	if i.Name() == "slack" && len(m.kept()) > 0 && (r.refused || denied(r)) {
+		fresh = new(*m)
+		fresh.Data = nil
+		retry(i, fresh, false, "sent as a new message, because the earlier one could not be used")
+	}
+	if r.refused {
+		retry(i, fresh, true, "sent short and plain, because the whole message failed")
+	}
+	if r.refused || i.Name() == "opsgenie" && denied(r) {
+		if bare := i.bare(); bare != nil {
+			retry(bare, fresh, true, "sent short and plain and without optional fields, because the whole message failed")
+		}
+	}
+	switch {
+	case how == "":
+	case r.Err == nil:
+		r.Warning = strings.TrimSuffix(how+": "+first.Err.Error()+"; "+r.Warning, "; ")
+	case r.Retryable:
+		r.Data = m.Data
+	default: // the first response says more about the message
+		r.Err, r.Reason, r.Status, r.Data = first.Err, first.Reason, first.Status, m.Data
+	}
+	return r
+}
+
+// denied reports whether the service rejected an operation, but not the credentials.
+func denied(r Result) bool {
+	return r.Err != nil && !r.Retryable && r.Status/100 == 4 && r.Status != http.StatusUnauthorized
+}
