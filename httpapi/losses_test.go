@@ -41,7 +41,7 @@ func TestEveryLossIsRecorded(t *testing.T) {
 			if got := losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
 				t.Errorf("%s: losses are %+v", what, got)
 			}
-			if now = now.Add(model.LossWindow); len(losses.Recent()) > 0 {
+			if now = now.Add(intake.LossWindow); len(losses.Recent()) > 0 {
 				t.Errorf("%s: the loss is never forgotten", what)
 			}
 		}

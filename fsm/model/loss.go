@@ -1,7 +1,5 @@
 package model
 
-import "time"
-
 // LossReason is why a node dropped a posted alert, or a part of it.
 type LossReason string
 
@@ -18,15 +16,12 @@ const (
 	LossRepaired LossReason = "repaired"
 )
 
-// LossWindow is how long a node reports a Loss after its last occurrence.
-const LossWindow = time.Hour
-
-// Loss is a series of dropped alerts with the same reason, each within LossWindow of the last.
+// Loss is a series of dropped alerts with the same reason, each within an hour of the last.
 type Loss struct {
 	Reason LossReason `json:"reason"`
 	Count  int        `json:"count"`
-	First  time.Time  `json:"first"`
-	Last   time.Time  `json:"last"`
+	First  Time       `json:"first"`
+	Last   Time       `json:"last"`
 	// From is the address of the last sender, and Example describes its alert.
 	From    string `json:"from"`
 	Example string `json:"example"`

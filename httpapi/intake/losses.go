@@ -13,6 +13,9 @@ import (
 	"tocsin/fsm/model"
 )
 
+// LossWindow is how long a node reports a loss after its last occurrence.
+const LossWindow = time.Hour
+
 const (
 	// maxExample bounds the description of a loss, in characters.
 	maxExample = 300
@@ -57,10 +60,10 @@ func (l *Losses) note(reason model.LossReason, n int, from, example string) (log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	loss := l.recent[reason]
-	if now.Sub(loss.Last) >= model.LossWindow {
-		loss = model.Loss{Reason: reason, First: now}
+	if now.Sub(loss.Last.Time) >= LossWindow {
+		loss = model.Loss{Reason: reason, First: model.At(now)}
 	}
-	loss.Count, loss.Last, loss.From, loss.Example = loss.Count+n, now, from, fmt.Sprintf("%.*s", maxExample, example)
+	loss.Count, loss.Last, loss.From, loss.Example = loss.Count+n, model.At(now), from, fmt.Sprintf("%.*s", maxExample, example)
 	l.recent[reason] = loss
 	if log = now.Sub(l.logged[reason]).Abs() >= logLossEvery; log {
 		l.logged[reason] = now
@@ -68,7 +71,7 @@ func (l *Losses) note(reason model.LossReason, n int, from, example string) (log
 	return log
 }
 
-// Recent returns the losses within model.LossWindow, ordered by reason.
+// Recent returns the losses within LossWindow, ordered by reason.
 func (l *Losses) Recent() []model.Loss {
 	if l == nil {
 		return nil
@@ -78,7 +81,7 @@ func (l *Losses) Recent() []model.Loss {
 	defer l.mu.Unlock()
 	var all []model.Loss
 	for _, loss := range l.recent {
-		if now.Sub(loss.Last) < model.LossWindow {
+		if now.Sub(loss.Last.Time) < LossWindow {
 			all = append(all, loss)
 		}
 	}

@@ -99,10 +99,10 @@ func TestTrouble(t *testing.T) {
 			}
 		}, doctor.CheckRefused, "a", doctor.Fail, "7 posts of alerts were refused in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (a token or user of another role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
 		"drops alerts": {func(a, _, _ *doctor.Facts) {
-			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: now, Last: now, From: "10.0.0.8", Example: `alert "A" of team db`}}
+			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: model.At(now), Last: model.At(now), From: "10.0.0.8", Example: `alert "A" of team db`}}
 		}, doctor.CheckDropped, "a", doctor.Fail, `08:00:00 UTC from 10.0.0.8 (alert "A" of team db)`, "max_alerts"},
 		"repairs alerts": {func(a, _, _ *doctor.Facts) {
-			a.Losses = []model.Loss{{Reason: model.LossRepaired, Count: 2, First: now, Last: now}}
+			a.Losses = []model.Loss{{Reason: model.LossRepaired, Count: 2, First: model.At(now), Last: model.At(now)}}
 		}, doctor.CheckDropped, "a", doctor.Warn, "an invalid field dropped or corrected: 2 since", "fix the sender"},
 		"refuses a role": {func(a, _, _ *doctor.Facts) {
 			a.Refused = []doctor.Refused{{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"}}

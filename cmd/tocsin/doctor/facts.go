@@ -74,7 +74,7 @@ type Facts struct {
 	Sources []Source    `json:"sources,omitempty"`
 	// Refused are whose posts of alerts it refused within the last minutes.
 	Refused []Refused `json:"posts_refused,omitempty"`
-	// Losses are the posted alerts that it dropped or repaired within model.LossWindow.
+	// Losses are the posted alerts that it dropped or repaired within the last hour.
 	Losses  []model.Loss `json:"alerts_dropped,omitempty"`
 	Twins   []Twin       `json:"twins,omitempty"`
 	Machine Machine      `json:"machine"`

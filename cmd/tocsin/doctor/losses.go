@@ -19,7 +19,7 @@ func checkLosses(f *found, n *Facts) {
 		what, fix := lossWords(l.Reason)
 		finding := fmt.Sprintf("%s: %d since %s, the last at %s from %s (%s)", what, l.Count,
 			l.First.UTC().Format(time.DateTime+" UTC"), l.Last.UTC().Format(time.TimeOnly+" UTC"), l.From, l.Example)
-		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last) < stillLosing {
+		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last.Time) < stillLosing {
 			f.fail(CheckDropped, n.label(), finding, fix)
 		} else {
 			f.warn(CheckDropped, n.label(), finding, fix)
