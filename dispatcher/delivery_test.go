@@ -574,7 +574,8 @@ func TestWaitForAnotherNode(t *testing.T) { // not parallel: it counts goroutine
 			r.fire(fmt.Sprintf("a job=j%d", i))
 		}
 		r.until(1100 * time.Millisecond)
-		if more := runtime.NumGoroutine() - quiet; more >= 2*groups || pending() != 3*groups {
+		// A send has two goroutines: that of the attempt, and its supervisor.
+		if more := runtime.NumGoroutine() - quiet; more >= 3*groups || pending() != 3*groups {
 			t.Errorf("%d goroutines for %d sends, %d pending deliveries", more, groups, pending())
 		}
 		r.until(1300 * time.Millisecond)

@@ -2,75 +2,152 @@ package dispatcher
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
 
-// sendLimiter limits how many deliveries claim and send at once, in all and for one
-// integration, so that a receiver that hangs does not delay the others. Those beyond the
-// limit queue, each delivery at most once.
+// sendLimiter limits how many deliveries claim and send at once, so that receivers that hang do
+// not delay the others. Deliveries beyond the limits queue, each at most once.
+//
+// Most permits come from a common pool. One integration or one team may hold a quarter of it.
+// One receiver, or all teams together, may hold half. Integrations whose last send was slow get
+// a permit only while half of the pool is free.
+//
+// Enough receivers can still fill the pool by hanging at the same time. So there are small
+// reserves beside it, for integrations with few sends in flight: one for each team and for
+// each type of integration in the main file, and separately for each pace.
 type sendLimiter struct {
-	total, perIntegration int
+	total int
 
-	mu     sync.Mutex
-	used   int
-	usedBy map[string]int
-	queue  []*permit
+	mu sync.Mutex
+	// used counts all permits, pooled those of the common pool, and teams those that teams
+	// hold of the common pool.
+	used, pooled, teams int
+	lanes               map[laneKey]*lane
+	// shares counts the pooled permits of each receiver and each team.
+	shares   map[shareKey]*int
+	reserves map[shareKey]*[paces]int
+	// waiting are the lanes with a queue, in the order in which they are served.
+	waiting []*lane
+}
+
+// laneKey names an integration. team is empty for a receiver of the main file.
+type laneKey struct{ team, receiver, integration string }
+
+// shareKey has one field set.
+type shareKey struct{ team, receiver, integrationType string }
+
+// pace is how an integration's last send went.
+type pace int
+
+const (
+	paceUnknown pace = iota
+	paceQuick
+	paceSlow
+	paces
+)
+
+// lane is the limiter's state for one integration.
+type lane struct {
+	// receiver, team and reserve point into the limiter's maps. team is nil for the main file.
+	receiver, team *int
+	reserve        *[paces]int
+	used           int
+	queue          []*permit
+	pace           pace
+	// deadline is what the last send showed the receiver to need; 0 if it was quick.
+	deadline time.Duration
 }
 
 // permit is the right of one delivery to claim and send, or its place in the queue.
 type permit struct {
-	integration string
+	key laneKey
 	// granted is called when the permit is granted. It must not block.
 	granted func()
 	// epoch is the one whose end drops the permit from the queue.
 	epoch *epoch
 	// dropped is called when that happens.
 	dropped func()
+
+	lane *lane
+	// reserve is the counter that the permit was taken from; nil for the common pool.
+	reserve *int
 }
 
 func newSendLimiter(total int) *sendLimiter {
-	return &sendLimiter{total: total, perIntegration: max(1, total/4), usedBy: make(map[string]int)}
+	return &sendLimiter{
+		total: total, lanes: make(map[laneKey]*lane),
+		shares: make(map[shareKey]*int), reserves: make(map[shareKey]*[paces]int),
+	}
 }
 
 // request grants p at once if the limits allow it, and queues it otherwise.
 func (l *sendLimiter) request(p *permit) {
 	l.mu.Lock()
-	fits := l.fits(p.integration)
-	if fits {
-		l.take(p)
-	} else {
-		l.queue = append(l.queue, p)
+	n := l.laneOf(p.key)
+	p.lane = n
+	granted := len(n.queue) == 0 && l.take(p)
+	if !granted {
+		if n.queue = append(n.queue, p); len(n.queue) == 1 {
+			l.waiting = append(l.waiting, n)
+		}
 	}
 	l.mu.Unlock()
-	if fits {
+	if granted {
 		p.granted()
 	}
 }
 
-// release returns a permit, and grants the next one in the queue.
+// release returns a permit, and grants those that it makes room for.
 func (l *sendLimiter) release(p *permit) {
+	var room [2]*permit
+	next := room[:0]
 	l.mu.Lock()
-	l.used--
-	if l.usedBy[p.integration]--; l.usedBy[p.integration] == 0 {
-		delete(l.usedBy, p.integration)
+	l.count(p, -1)
+	// The permit frees a place in the pool or in a reserve, and the new pace of its integration
+	// may open another.
+	for len(next) < cap(room) {
+		q := l.next()
+		if q == nil {
+			break
+		}
+		next = append(next, q)
 	}
-	next := l.next()
 	l.mu.Unlock()
-	if next != nil {
-		next.granted()
+	for _, q := range next {
+		q.granted()
 	}
 }
 
-// drop removes the permits of an ended epoch from the queue.
+// observe records the deadline that the send under p has shown to be needed: 0 if it was quick.
+func (l *sendLimiter) observe(p *permit, deadline time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.lane.deadline, p.lane.pace = deadline, paceQuick; deadline > 0 {
+		p.lane.pace = paceSlow
+	}
+}
+
+// deadline returns what observe has last recorded for the integration of p.
+func (l *sendLimiter) deadline(p *permit) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return p.lane.deadline
+}
+
+// drop removes the permits of an ended epoch from the queues.
 func (l *sendLimiter) drop(e *epoch) {
 	var out []*permit
 	l.mu.Lock()
-	l.queue = slices.DeleteFunc(l.queue, func(p *permit) bool {
-		if p.epoch == e {
-			out = append(out, p)
-		}
-		return p.epoch == e
+	l.waiting = slices.DeleteFunc(l.waiting, func(n *lane) bool {
+		n.queue = slices.DeleteFunc(n.queue, func(p *permit) bool {
+			if p.epoch == e {
+				out = append(out, p)
+			}
+			return p.epoch == e
+		})
+		return len(n.queue) == 0
 	})
 	l.mu.Unlock()
 	for _, p := range out {
@@ -78,29 +155,123 @@ func (l *sendLimiter) drop(e *epoch) {
 	}
 }
 
-func (l *sendLimiter) fits(name string) bool {
-	return l.used < l.total && l.usedBy[name] < l.perIntegration
-}
-
-func (l *sendLimiter) take(p *permit) {
-	l.used++
-	l.usedBy[p.integration]++
-}
-
-// next grants the first permit in the queue that the limits allow, and returns it. One was
-// released, so at most one is granted.
-func (l *sendLimiter) next() *permit {
-	for i, p := range l.queue {
-		if !l.fits(p.integration) {
+// prune forgets the idle integrations that s does not have.
+func (l *sendLimiter) prune(s *Setup) {
+	keep := make(map[laneKey]bool)
+	for receiver, integrations := range s.Receivers {
+		for _, i := range integrations {
+			keep[s.laneKey(receiver, i.Identity())] = true
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	shares, reserves := make(map[shareKey]*int), make(map[shareKey]*[paces]int)
+	for key, n := range l.lanes {
+		if !keep[key] && n.used == 0 && len(n.queue) == 0 {
+			delete(l.lanes, key)
 			continue
 		}
-		if i == 0 { // mostly, and the queue may be long
-			l.queue[0] = nil
-			l.queue = l.queue[1:]
-		} else {
-			l.queue = slices.Delete(l.queue, i, i+1)
+		shares[shareKey{receiver: key.receiver}], reserves[key.reserve()] = n.receiver, n.reserve
+		if n.team != nil {
+			shares[shareKey{team: key.team}] = n.team
 		}
-		l.take(p)
+	}
+	l.shares, l.reserves = shares, reserves
+}
+
+// laneKey returns the limiter's name for an integration.
+func (s *Setup) laneKey(receiver, identity string) laneKey {
+	key := laneKey{receiver: receiver, integration: identity}
+	if team, _, ok := strings.Cut(receiver, "/"); ok && s.Extensions.Teams[team] != nil {
+		key.team = team
+	}
+	return key
+}
+
+// reserve names the reserves that the integration may use.
+func (k laneKey) reserve() shareKey {
+	if k.team != "" {
+		return shareKey{team: k.team}
+	}
+	name, _, _ := strings.Cut(k.integration, "/")
+	return shareKey{integrationType: name}
+}
+
+// laneOf returns the lane of key, and creates it if needed. The caller must hold l.mu.
+func (l *sendLimiter) laneOf(key laneKey) *lane {
+	n := l.lanes[key]
+	if n == nil {
+		n = &lane{receiver: counter(l.shares, shareKey{receiver: key.receiver}), reserve: counter(l.reserves, key.reserve())}
+		if key.team != "" {
+			n.team = counter(l.shares, shareKey{team: key.team})
+		}
+		l.lanes[key] = n
+	}
+	return n
+}
+
+func counter[T any](all map[shareKey]*T, key shareKey) *T {
+	if all[key] == nil {
+		all[key] = new(T)
+	}
+	return all[key]
+}
+
+// part returns the nth part of the common pool, and at least 1.
+func (l *sendLimiter) part(n int) int { return max(1, l.total/n) }
+
+// take counts p as granted if the limits allow it. The caller must hold l.mu.
+func (l *sendLimiter) take(p *permit) bool {
+	n := p.lane
+	pool, fewSends := l.total, 1
+	switch n.pace {
+	case paceSlow:
+		pool = l.part(2)
+	case paceQuick:
+		fewSends = l.part(128)
+	}
+	switch {
+	case n.used >= l.part(4):
+		return false
+	case l.pooled < pool && *n.receiver < l.part(2) && (n.team == nil || *n.team < l.part(4) && l.teams < l.part(2)):
+	case n.used < fewSends && n.reserve[n.pace] < l.part(64):
+		p.reserve = &n.reserve[n.pace]
+	default:
+		return false
+	}
+	l.count(p, 1)
+	return true
+}
+
+// count adds delta to all counters that p belongs to. The caller must hold l.mu.
+func (l *sendLimiter) count(p *permit, delta int) {
+	n := p.lane
+	l.used += delta
+	n.used += delta
+	if p.reserve != nil {
+		*p.reserve += delta
+		return
+	}
+	l.pooled += delta
+	*n.receiver += delta
+	if n.team != nil {
+		*n.team += delta
+		l.teams += delta
+	}
+}
+
+// next grants the oldest permit of the first waiting lane that the limits allow, and returns
+// it. That lane moves to the end, so that integrations take turns. The caller must hold l.mu.
+func (l *sendLimiter) next() *permit {
+	for i, n := range l.waiting {
+		p := n.queue[0]
+		if !l.take(p) {
+			continue
+		}
+		n.queue[0], n.queue = nil, n.queue[1:]
+		if l.waiting = slices.Delete(l.waiting, i, i+1); len(n.queue) > 0 {
+			l.waiting = append(l.waiting, n)
+		}
 		return p
 	}
 	return nil
@@ -111,59 +282,4 @@ func (l *sendLimiter) inUse() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.used
-}
-
-// senders are the goroutines of the deliveries that have got a permit. One that is done takes
-// the next delivery, because a new one would have to grow its stack several times.
-type senders struct {
-	idle    chan func() // closed by stop
-	running sync.WaitGroup
-
-	mu      sync.Mutex // guards stopped, and is held to start something
-	stopped bool
-}
-
-// senderIdle is how long a sender waits for another delivery before it ends.
-const senderIdle = time.Second
-
-func newSenders() *senders { return &senders{idle: make(chan func())} }
-
-// start runs f on an idle sender or a new one. It returns false after stop.
-func (s *senders) start(f func()) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stopped {
-		return false
-	}
-	select {
-	case s.idle <- f:
-	default:
-		s.running.Go(func() { s.run(f) })
-	}
-	return true
-}
-
-func (s *senders) run(f func()) {
-	timer := time.NewTimer(senderIdle)
-	defer timer.Stop()
-	for f != nil {
-		f()
-		timer.Reset(senderIdle)
-		select {
-		case f = <-s.idle:
-		case <-timer.C:
-			return
-		}
-	}
-}
-
-// stop waits for all senders. It may be called more than once.
-func (s *senders) stop() {
-	s.mu.Lock()
-	if !s.stopped {
-		s.stopped = true
-		close(s.idle)
-	}
-	s.mu.Unlock()
-	s.running.Wait()
 }

@@ -1,8 +1,10 @@
 package dispatcher
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 )
 
 // TestLineOfAnEpochThatIsOver: what waits for room when its epoch ends leaves the line,
@@ -12,7 +14,7 @@ func TestLineOfAnEpochThatIsOver(t *testing.T) {
 	over, next := &epoch{}, &epoch{}
 	var got []string
 	line := func(of *epoch, what string) *permit {
-		n := &permit{integration: "hook", epoch: of}
+		n := &permit{key: laneKey{receiver: "hook"}, epoch: of}
 		n.granted = func() { got = append(got, what+" starts") }
 		n.dropped = func() { got = append(got, what+" quits") }
 		l.request(n)
@@ -30,8 +32,8 @@ func TestLineOfAnEpochThatIsOver(t *testing.T) {
 	if want := []string{"a starts", "b quits", "d quits", "c starts", "e starts"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if n := l.inUse(); n != 0 || len(l.queue) != 0 {
-		t.Errorf("%d are under way, %d in line", n, len(l.queue))
+	if n := l.inUse(); n != 0 || len(l.waiting) != 0 {
+		t.Errorf("%d are under way, %d in line", n, len(l.waiting))
 	}
 }
 
@@ -40,7 +42,7 @@ func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
 	l := newSendLimiter(8)
 	var granted []*permit
 	request := func(integration string) *permit {
-		p := &permit{integration: integration}
+		p := &permit{key: laneKey{receiver: integration}}
 		p.granted = func() { granted = append(granted, p) }
 		l.request(p)
 		return p
@@ -56,7 +58,64 @@ func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
 	}
 	l.release(second)
 	l.release(third)
-	if l.inUse() != 0 || len(l.queue) != 0 || len(l.usedBy) != 0 {
-		t.Errorf("left behind: %d in use, %d queued, %v", l.inUse(), len(l.queue), l.usedBy)
+	if l.inUse() != 0 || len(l.waiting) != 0 {
+		t.Errorf("left behind: %d in use, %d queued", l.inUse(), len(l.waiting))
+	}
+}
+
+// TestHungReceiversLeaveRoom: however the integrations that hang are spread over receivers and
+// teams, other integrations get permits at once, and the number in flight is bounded.
+func TestHungReceiversLeaveRoom(t *testing.T) {
+	t.Parallel()
+	for name, hung := range map[string]func(n int) laneKey{
+		"one integration":   func(int) laneKey { return laneKey{"", "r", "slack/1"} },
+		"five integrations": func(n int) laneKey { return laneKey{"", fmt.Sprint("r", n%5), "webhook/1"} },
+		"one receiver":      func(n int) laneKey { return laneKey{"", "r", fmt.Sprint("webhook/", n)} },
+		"one service":       func(n int) laneKey { return laneKey{"", fmt.Sprint("r", n), "slack/1"} },
+		"one team":          func(n int) laneKey { return laneKey{"db", fmt.Sprint("db/r", n), "webhook/1"} },
+		"ten teams":         func(n int) laneKey { return laneKey{fmt.Sprint("t", n%10), fmt.Sprint("t/r", n), "webhook/1"} },
+	} {
+		l := newSendLimiter(DefaultMaxSends)
+		var granted []*permit
+		request := func(key laneKey) *permit {
+			p := &permit{key: key}
+			p.granted = func() { granted = append(granted, p) }
+			l.request(p)
+			return p
+		}
+		const sends = 3000
+		for n := range sends {
+			request(hung(n))
+		}
+		if n := l.inUse(); n > DefaultMaxSends+8 {
+			t.Errorf("%s: %d sends are in flight", name, n)
+		}
+		others := []laneKey{{"", "oncall", "webhook/1"}, {"", "r", "pagerduty/1"}, {"web", "web/r", "webhook/1"}}
+		for _, key := range others {
+			if p := request(key); !slices.Contains(granted, p) {
+				t.Errorf("%s: %v has to wait", name, key)
+			}
+		}
+		l.prune(&Setup{})
+		for n := 0; n < len(granted); n++ {
+			l.observe(granted[n], time.Minute)
+			l.release(granted[n])
+		}
+		if l.prune(&Setup{}); len(granted) != sends+len(others) || l.used+l.pooled+l.teams+len(l.lanes)+len(l.shares) != 0 {
+			t.Errorf("%s: %d permits were granted, and the limiter ends as %+v", name, len(granted), l)
+		}
+	}
+}
+
+func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
+	t.Parallel()
+	l := newSendLimiter(DefaultMaxSends)
+	for n := range 1000 {
+		p := &permit{key: laneKey{receiver: fmt.Sprint(n % 10)}, granted: func() {}}
+		l.request(p)
+		l.observe(p, time.Minute)
+	}
+	if n := l.inUse(); n != DefaultMaxSends/2 {
+		t.Errorf("%d sends to slow integrations are in flight", n)
 	}
 }

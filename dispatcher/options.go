@@ -63,8 +63,8 @@ type Options struct {
 	// when there is no quorum. Alertmanager's --cluster.peer-timeout; 15s if
 	// not positive.
 	PeerTimeout time.Duration
-	// MaxSends bounds how many deliveries are under way at once, 512 if not
-	// positive; one integration takes at most a quarter of them.
+	// MaxSends is the size of the pool for deliveries in flight, 512 if not positive. See
+	// sendLimiter for how it is shared, and for the reserves beside it.
 	MaxSends int
 	// Events writes down what happens; nil nothing.
 	Events *event.Recorder
@@ -133,12 +133,13 @@ type Setup struct {
 	Extensions config.Extensions
 }
 
-// Integration is one way to notify a receiver.
+// Integration is one way to notify a receiver. Its values must be comparable.
 type Integration interface {
 	// Identity names it within its receiver.
 	Identity() string
 	SendResolved() bool
-	// Send makes one try and returns when it has ended.
+	// Send makes one try and returns when it has ended. It is abandoned if it does not return
+	// soon after ctx ends.
 	Send(ctx context.Context, m *notify.Message) notify.Result
 	// Begun counts a notification, once for all its tries; Failed counts one
 	// that was given up for one of notify.Reasons.

@@ -64,6 +64,8 @@ type retryState struct {
 	pausedUntil time.Time
 	// lastSend is when this node last sent for the key.
 	lastSend time.Time
+	// deadline is how long the next send may take at least, because the last one was slow.
+	deadline time.Duration
 	// restFailedAt is the tick at which a message to the recipients that the one before had
 	// missed failed, too. They are tried again at the next tick.
 	restFailedAt time.Time

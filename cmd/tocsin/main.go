@@ -19,9 +19,12 @@
 //	     the ranks, the time of a claim and its expiry (and an election), what the
 //	     receiver believes is the truth about alerts that are not muted.
 //	I2   One send under a quorum. Without a kill or a freeze between a send and its
-//	     settlement there is at most one delivery for a key and generation.
+//	     settlement there is at most one delivery for a key and generation. The exception
+//	     is a receiver that deduplicates and has not responded for 15 s: it gets a second
+//	     attempt under the same claim. Both have ended or been abandoned at the settlement.
 //	I3   Every duplicate has the same delivery ID, or a cause that is in the log:
-//	     an expiry, a degraded send, a late settlement, a receiver's timeout.
+//	     an expiry, a degraded send, a late settlement, a receiver's timeout. A second
+//	     attempt has the same delivery ID, and the history marks the delivery as in doubt.
 //	I4   A key has at most one live claim, and a token is granted at most once.
 //	I5   Nodes that have applied the same index have the same state hash, across
 //	     restarts, snapshots and upgrades.

@@ -243,7 +243,7 @@ func (l *loader) addPartner() error {
 	if p == nil || l.options.Elsewhere {
 		return nil
 	}
-	client, err := commoncfg.NewClientFromConfig(*p.HTTPConfig, "partner", l.options.HTTP...)
+	client, err := commoncfg.NewClientFromConfig(*p.HTTPConfig, "partner", commoncfg.WithDialContextFunc(l.options.Dial))
 	if err != nil {
 		return l.masked(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
 	}

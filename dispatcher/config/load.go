@@ -115,7 +115,7 @@ func (l *loader) buildOptions(receiver string) notify.Options {
 		Template:   l.config.Template,
 		Identities: ids.of,
 		Logger:     l.options.Logger,
-		HTTP:       l.options.HTTP,
+		Dial:       l.options.Dial,
 		Metrics:    l.options.Metrics,
 		Events:     l.options.Events,
 	}

@@ -2,19 +2,14 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"maps"
-	"net"
-	"net/netip"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	amcommon "github.com/prometheus/alertmanager/config/common"
 	"github.com/prometheus/alertmanager/pkg/labels"
-	commoncfg "github.com/prometheus/common/config"
 	prommodel "github.com/prometheus/common/model"
 	"gopkg.in/yaml.v3"
 
@@ -200,15 +195,14 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 		}
 	}
 	own := loader{options: l.options, check: c, config: l.config}
-	if !t.LocalReceivers {
-		own.options.HTTP = append([]commoncfg.HTTPClientOption{notLocal()}, own.options.HTTP...)
-	}
 	routed, built := c.routed(), make(map[string]*notify.Receiver)
 	t.adopt(c.upstream)
 	for _, rc := range c.upstream.Receivers {
 		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
 			var err error
-			if built[rc.Name], err = notify.Build(rc, own.buildOptions(name)); err != nil {
+			o := own.buildOptions(name)
+			o.Team, o.LocalAddresses = true, t.LocalReceivers
+			if built[rc.Name], err = notify.Build(rc, o); err != nil {
 				c.walker.complain(receiverNode(c.walker.doc.root, name), "%v", err)
 			}
 		}
@@ -317,7 +311,6 @@ func newTeamCheck(name string, text []byte) *check {
 	}
 	for _, r := range c.upstream.Receivers {
 		for _, sns := range r.SNSConfigs {
-			// The client of SNS may be one of its own, which notLocal does not reach.
 			if sns.Sigv4.AccessKey == "" || sns.Sigv4.Profile != "" || sns.APIUrl != "" {
 				w.complain(receiverNode(w.doc.root, r.Name), "a team cannot use the nodes' AWS identity; give sns_configs sigv4.access_key and secret_key, and neither profile nor api_url")
 			}
@@ -371,20 +364,4 @@ func (w *walker) staysWithin(t *Team, c *amconfig.Config) {
 		within(at, r.SourceMatchers, r.SourceMatch)
 		within(at, r.TargetMatchers, r.TargetMatch)
 	}
-}
-
-var errLocal = errors.New("a team's receiver cannot connect to the node's own machine; `tocsin help teams` says how to allow it")
-
-// notLocal keeps HTTP clients from loopback, where the node's API takes everybody for an admin,
-// and from link-local addresses, where clouds hand out credentials. It looks at the address that
-// is dialed, so names, redirects and proxies do not get around it.
-func notLocal() commoncfg.HTTPClientOption {
-	d := net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if ip := to.Addr().WithZone("").Unmap(); err != nil || !ip.IsGlobalUnicast() {
-			return errLocal
-		}
-		return nil
-	}}
-	return commoncfg.WithDialContextFunc(d.DialContext)
 }

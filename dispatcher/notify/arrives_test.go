@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	commoncfg "github.com/prometheus/common/config"
-
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
@@ -90,7 +88,7 @@ func oneOf(t testing.TB, name string) (*notify.Integration, *standIn) {
 			return new(net.Dialer).DialContext(ctx, network, s.Listener.Addr().String())
 		}
 		text := "route: {receiver: r}\nreceivers: [{name: r, pushover_configs: [{token: hush-token, user_key: hush-user, http_config: {tls_config: {insecure_skip_verify: true}}}]}]\n"
-		return build(t, text, config.Options{HTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}})[0], s
+		return build(t, text, config.Options{Dial: dial})[0], s
 	}
 	for _, i := range web(t, s.URL, config.Options{}) {
 		if i.Name() == name {

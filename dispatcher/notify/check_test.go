@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	commoncfg "github.com/prometheus/common/config"
 	"golang.org/x/net/dns/dnsmessage"
 
 	"tocsin/dispatcher/config"
@@ -163,29 +162,25 @@ func TestCheckOverHTTP2(t *testing.T) {
 	}
 }
 
-// TestConnectIsBounded: where no connection comes about, or a mail server does not
-// get to the message, somebody else should try; and nothing was sent.
+// TestConnectIsBounded: where no connection comes about, another node should try; and nothing
+// was sent.
 func TestConnectIsBounded(t *testing.T) {
 	const bound = 50 * time.Millisecond
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	// TLS never gets its first answer.
-	i := build(t, webhookYAML("{url: 'https://"+l.Addr().String()+"'}"), config.Options{})[0]
+	never := config.Options{Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		select {
+		case <-ctx.Done():
+		case <-t.Context().Done():
+		}
+		return nil, errLate
+	}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m := message()
 	m.Connect = bound
-	began := time.Now()
-	if r := i.Send(ctx, m); r.Err == nil || !r.Unsent || !r.Retryable || time.Since(began) < bound || ctx.Err() != nil {
-		t.Errorf("after %v: %+v", time.Since(began), r)
-	}
-	for _, silentAt := range []string{"greeting", "DATA"} {
-		r := build(t, silentMailYAML(t, silentAt), config.Options{})[0].Send(ctx, m)
-		if r.Err == nil || !r.Unsent || errors.Is(r.Err, context.DeadlineExceeded) {
-			t.Errorf("silent at %s: %+v", silentAt, r)
+	for _, text := range []string{webhookYAML("{url: 'https://hook.example'}"), silentMailYAML(t, "greeting")} {
+		began := time.Now()
+		if r := build(t, text, never)[0].Send(ctx, m); r.Err == nil || !r.Unsent || !r.Retryable || time.Since(began) < bound || ctx.Err() != nil {
+			t.Errorf("after %v: %+v", time.Since(began), r)
 		}
 	}
 }
@@ -278,7 +273,7 @@ func TestConnectAgainIsBounded(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	i := build(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{HTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}})[0]
+	i := build(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{Dial: dial})[0]
 	m := message()
 	m.DeliveryID = "first"
 	if r := i.Send(t.Context(), m); r.Err != nil {
@@ -318,10 +313,10 @@ func TestMailTriesTheNextAddress(t *testing.T) {
 	t.Parallel()
 	const connect = time.Minute
 	var left []time.Duration
-	d := notify.MailDialer(connect)
+	var d net.Dialer
 	d.Resolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		client, server := net.Pipe()
-		go answerWithTwoAddresses(server)
+		go answerDNS(server, dnsmessage.RCodeSuccess)
 		return client, nil
 	}}
 	d.ControlContext = func(ctx context.Context, _, _ string, _ syscall.RawConn) error {
@@ -330,25 +325,28 @@ func TestMailTriesTheNextAddress(t *testing.T) {
 		}
 		return errLate
 	}
-	if _, err := d.DialContext(t.Context(), "tcp4", "mail.example.:25"); len(left) != 2 || left[0] > connect*2/3 {
+	if _, err := notify.Dialer(d, connect)(t.Context(), "tcp4", "mail.example.:25"); len(left) != 2 || left[0] > connect*2/3 {
 		t.Errorf("the addresses have the timeouts %v of %v: %v", left, connect, err)
 	}
 }
 
-// answerWithTwoAddresses answers one DNS query over a stream.
-func answerWithTwoAddresses(c net.Conn) {
+// answerDNS answers one DNS query over a stream, with two addresses or with an error code.
+func answerDNS(c net.Conn, code dnsmessage.RCode) {
 	defer c.Close()
 	var m dnsmessage.Message
 	query := make([]byte, 512)
 	if n, err := c.Read(query); err != nil || m.Unpack(query[2:n]) != nil {
 		return
 	}
-	m.Response = true
+	m.Response, m.RCode, m.RecursionAvailable = true, code, true
 	for host := range byte(2) {
 		m.Answers = append(m.Answers, dnsmessage.Resource{
 			Header: dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET},
 			Body:   &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1 + host}},
 		})
+	}
+	if code != dnsmessage.RCodeSuccess {
+		m.Answers = nil
 	}
 	answer, _ := m.Pack() // after an error the lookup fails, and so does the test
 	_, _ = c.Write(append([]byte{0, byte(len(answer))}, answer...))

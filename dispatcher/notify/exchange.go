@@ -27,7 +27,9 @@ type exchange struct {
 	// asked for all that the integration sends.
 	check   func() error
 	watched bool
-	giveUp  context.CancelCauseFunc
+	// commit is Message.Commit.
+	commit func() error
+	giveUp context.CancelCauseFunc
 	// connect bounds the time to get a connection for a request, and for each
 	// that the transport repeats by itself; 0 is no bound.
 	connect time.Duration
@@ -37,6 +39,8 @@ type exchange struct {
 	only []string
 	// rendered ends the message's turn among the Renderers; nil without a message.
 	rendered func()
+	// notifier makes the requests.
+	notifier *notifier
 
 	mu sync.Mutex // guards what follows
 	// connecting ends the try when the time for a connection is over; nil while
@@ -51,7 +55,9 @@ type exchange struct {
 	written bool
 	refusal error
 	// conn is the connection of a request that is not answered yet.
-	conn       *net.TCPConn
+	conn *net.TCPConn
+	// watchdog checks the connection while the exchange waits for a response.
+	watchdog   *time.Timer
 	status     int
 	retryAfter time.Duration
 	answers    []*http.Response
@@ -81,6 +87,7 @@ func (x *exchange) note(resp *http.Response, now time.Time) {
 	x.status = resp.StatusCode
 	x.sent(now)
 	x.linger(nil)
+	x.watch(nil)
 	x.retryAfter = retryAfter(resp.Header.Get("Retry-After"), now)
 	x.answers = append(x.answers, resp)
 }
@@ -102,6 +109,9 @@ func (x *exchange) mayWrite() error {
 	var err error
 	if x.check != nil {
 		err = x.check()
+	}
+	if err == nil && x.commit != nil {
+		err = x.commit()
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -160,16 +170,20 @@ func (x *exchange) guard(req *http.Request) *http.Request {
 		WroteRequest: func(httptrace.WroteRequestInfo) { x.wroteRequest() },
 		GotConn: func(got httptrace.GotConnInfo) {
 			err := x.mayWrite()
+			tcp, shared := tcpOf(got.Conn), isHTTP2(got.Conn)
 			if err == nil {
 				x.mu.Lock()
-				x.linger(tcpOf(got.Conn))
-				x.mu.Unlock()
+				defer x.mu.Unlock()
+				if x.watch(tcp); shared {
+					tcp = nil
+				}
+				x.linger(tcp)
 				return
 			}
 			x.giveUp(err)
 			// A connection of HTTP/2 has other messages on it, and heeds the
 			// context before it writes.
-			if c, ok := got.Conn.(*tls.Conn); !ok || c.ConnectionState().NegotiatedProtocol != "h2" {
+			if !shared {
 				_ = got.Conn.Close() // the error that matters is err
 			}
 		},
@@ -192,6 +206,22 @@ func (x *exchange) connects() {
 		x.connecting.Stop()
 	}
 	x.connecting = time.AfterFunc(x.connect, x.giveUpConnecting)
+}
+
+// handshakeTime is how much longer than Message.Connect a peer that has accepted the connection
+// may take for the TLS handshake, or a proxy for its tunnel.
+const handshakeTime = 10 * time.Second
+
+// accepted extends the search, because the peer is alive.
+func (x *exchange) accepted() {
+	if x == nil {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.connecting != nil {
+		x.connecting.Reset(x.connect + handshakeTime)
+	}
 }
 
 // connected ends the search.
@@ -257,12 +287,40 @@ const quickAnswer = 50 * time.Millisecond
 // errNoConnection is why a try ended before anything was written.
 var errNoConnection = errors.New("no connection to the receiver in time")
 
-// unackedTime is how long the receiver's kernel may leave what was sent without
-// acknowledgement before the connection counts as broken. A connection that was
-// kept open between messages shows only so that the way to the receiver is cut;
-// another node may have one. A receiver that is slow to answer has acknowledged
-// the request and is not concerned.
-const unackedTime = 5 * time.Second
+// A connection is dead if the peer's kernel has acknowledged nothing for unackedTime, and still
+// has not after recheckTime. A kept connection shows only in this way that the path is cut. A
+// receiver that is slow to read or to respond keeps acknowledging, so it is not affected.
+const (
+	unackedTime = 4 * time.Second
+	recheckTime = time.Second
+)
+
+// watch closes c if it dies, until watch is called again. c may be nil. The caller must hold x.mu.
+func (x *exchange) watch(c *net.TCPConn) {
+	if x.watchdog != nil {
+		x.watchdog.Stop()
+	}
+	if x.watchdog = nil; c == nil {
+		return
+	}
+	var timer *time.Timer
+	suspect := false
+	timer = time.AfterFunc(unackedTime, func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		if x.watchdog != timer {
+			return
+		}
+		stalled := tcptime.Stalled(c, unackedTime)
+		if stalled && suspect {
+			_, _ = c.SetLinger(0), c.Close() // the request reports the error
+			return
+		}
+		suspect = stalled
+		timer.Reset(recheckTime)
+	})
+	x.watchdog = timer
+}
 
 // linger has the connection of a request, nil for none, dropped with all that is
 // in it if it is closed before the answer. Otherwise the kernel would go on
@@ -274,23 +332,25 @@ func (x *exchange) linger(c *net.TCPConn) {
 		_ = x.conn.SetLinger(deliver) // one that is closed needs none
 	}
 	if x.conn = c; c != nil {
-		tcptime.LimitUnacked(c, unackedTime)
 		_ = c.SetLinger(drop)
 	}
 }
 
-// tcpOf is what is below a connection that one request has for itself; nil if
-// there is no such thing. The library that makes the clients wraps connections to
-// count them, in a type that it does not export.
+func isHTTP2(c net.Conn) bool {
+	t, ok := c.(*tls.Conn)
+	return ok && t.ConnectionState().NegotiatedProtocol == "h2"
+}
+
+// tcpOf returns the TCP connection below c, or nil. The library that makes the clients wraps
+// connections to count them, in a type that it does not export.
 func tcpOf(c net.Conn) *net.TCPConn {
-	for range 4 {
+	for range 6 {
 		switch t := c.(type) {
+		case *keptConn:
+			c = t.Conn
 		case *net.TCPConn:
 			return t
 		case *tls.Conn:
-			if t.ConnectionState().NegotiatedProtocol == "h2" {
-				return nil
-			}
 			c = t.NetConn()
 		default:
 			v := reflect.Indirect(reflect.ValueOf(c))
@@ -311,6 +371,7 @@ func tcpOf(c net.Conn) *net.TCPConn {
 // body is open is never used again nor given back. Closing twice is harmless.
 func (x *exchange) close() error {
 	x.mu.Lock()
+	x.watch(nil)
 	answers := x.answers
 	x.mu.Unlock()
 	var errs error

@@ -46,6 +46,12 @@ func newFailure(err error, x *exchange) *failure {
 	return f
 }
 
+// Failure returns the result of an attempt that ended outside of Send and may be retried. err
+// must have no secrets. unsent says that nothing of the message has left.
+func Failure(err error, unsent bool) Result {
+	return Result{Err: err, Retryable: true, Unsent: unsent, Reason: reasonOf(context.Background(), outcome{err: err}, 0)}
+}
+
 // shortened is s cut to at most n bytes, at a character.
 func shortened(s string, n int) string {
 	if len(s) <= n {

@@ -43,7 +43,6 @@ type Forward struct {
 // forwarder posts alerts as Prometheus does.
 type forwarder struct {
 	Forward
-	client *http.Client
 }
 
 // SendResolved implements upstream.ResolvedSender.
@@ -53,21 +52,28 @@ func (*forwarder) SendResolved() bool { return true }
 // the labels alone: with other labels the target has other alerts, while a new address gets
 // all of them at the next refresh.
 func BuildForward(receiver string, f Forward, o Options) (*Integration, error) {
-	client, err := commoncfg.NewClientFromConfig(f.HTTP, forwardType, o.HTTP...)
-	if err != nil {
-		return nil, fmt.Errorf("build receiver %q: %w", receiver, err)
-	}
-	// After a redirect, to a sign-in page for instance, 200 would not mean that alerts arrived.
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
 		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, watched: true,
 		logger:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("receiver", receiver, "integration", forwardType),
-		forward: &forwarder{f, client},
+		forward: &forwarder{f},
 	}
 	i.proxySecrets = proxySecretsOf(&f.HTTP)
 	i.upstream = upstream.NewIntegration(nil, i.forward, forwardType, 0, receiver)
-	record(client, &i.current)
+	d := newDialer(o)
+	i.notifiers.build = func() (n *notifier, err error) {
+		n = &notifier{conns: connections{dialer: d}}
+		if n.client, err = commoncfg.NewClientFromConfig(f.HTTP, forwardType, commoncfg.WithDialContextFunc(n.conns.dial)); err != nil {
+			return nil, err
+		}
+		// Only the addresses in the configuration may get the alerts.
+		n.record(forwardType, &f.HTTP).redirects = false
+		return n, nil
+	}
+	var err error
+	if i.notifiers.current, err = i.notifiers.build(); err != nil {
+		return nil, fmt.Errorf("build receiver %q: %w", receiver, err)
+	}
 	return i, nil
 }
 
@@ -184,7 +190,7 @@ func (f *forwarder) post(ctx context.Context, to *url.URL, alerts []postableAler
 	if err != nil {
 		return date, false, fmt.Errorf("encode alerts: %w", err)
 	}
-	resp, err := upstream.PostJSON(ctx, f.client, to.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
+	resp, err := upstream.PostJSON(ctx, exchangeOf(ctx).notifier.client, to.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
 	if err != nil {
 		return date, true, err
 	}
@@ -215,11 +221,9 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []Probe {
 	var posts sync.WaitGroup
 	for n, to := range i.forward.To {
 		posts.Go(func() {
-			x, p := &exchange{proxySecrets: i.proxySecrets}, Probe{Host: to.Host}
-			date, _, err := i.forward.post(x.with(ctx), to, []postableAlert{})
-			if p.Status, _ = x.answered(); err != nil {
-				p.Err = newFailure(err, x)
-			}
+			p := Probe{Host: to.Host}
+			date, err := i.probe(ctx, to, &p)
+			p.Err = err
 			if !date.IsZero() {
 				p.Ahead = date.Sub(now()).Truncate(time.Second)
 			}
@@ -228,4 +232,23 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []Probe {
 	}
 	posts.Wait()
 	return out
+}
+
+// probe posts an empty list to one address, and sets p.Status. date is the target's clock.
+func (i *Integration) probe(ctx context.Context, to *url.URL, p *Probe) (date time.Time, err error) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	x := &exchange{proxySecrets: i.proxySecrets, giveUp: giveUp}
+	ctx = x.with(ctx)
+	// A probe has a notifier of its own, so that its failure costs no send its connection.
+	if x.notifier, err = i.notifiers.build(); err != nil {
+		return date, newFailure(err, x)
+	}
+	context.AfterFunc(ctx, x.notifier.conns.close)
+	date, _, err = i.forward.post(ctx, to, []postableAlert{})
+	_ = x.close() // the connection is closed anyway
+	if p.Status, _ = x.answered(); err != nil {
+		return date, newFailure(err, x)
+	}
+	return date, nil
 }

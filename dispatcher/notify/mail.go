@@ -32,14 +32,15 @@ import (
 type mail struct {
 	conf    *email.EmailConfig
 	tmpl    *template.Template
+	dialer  *dialer
 	logger  *slog.Logger
 	headers map[string]string
 	host    string
 }
 
 // newMail fills in the headers that the configuration leaves out.
-func newMail(conf *email.EmailConfig, tmpl *template.Template, logger *slog.Logger) *mail {
-	m := &mail{conf: conf, tmpl: tmpl, logger: logger, headers: map[string]string{
+func newMail(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger *slog.Logger) *mail {
+	m := &mail{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
 		"Subject": email.DefaultEmailSubject,
 		"To":      conf.To,
 		"From":    conf.From,

@@ -27,7 +27,8 @@ type talk struct {
 
 // connect begins a conversation as far as the first address: greeting, TLS,
 // authentication. The bool says whether a later try may do better. The time for a
-// connection begins here, after the message was made, and ends when the server wants it.
+// connection begins here, after the message was made, and ends when the server accepts the
+// connection: a server that is alive may take minutes to greet (RFC 5321, 4.5.3.2).
 func (m *mail) connect(ctx context.Context) (*talk, bool, error) {
 	tlsConfig, err := m.tlsConfig()
 	if err != nil {
@@ -90,21 +91,23 @@ func (m *mail) tlsConfig() (*tls.Config, error) {
 	return c, nil
 }
 
+// dial connects to the server. With implicit TLS, the first read performs the handshake.
 func (m *mail) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
+	raw, err := m.dialer.dial(ctx, "tcp", m.conf.Smarthost.String())
+	if err != nil {
+		return nil, err
+	}
+	if x := exchangeOf(ctx); x != nil {
+		x.connected()
+		x.mu.Lock()
+		x.watch(tcpOf(raw))
+		x.mu.Unlock()
+	}
+	conn := &limitedConn{Conn: raw}
 	if m.implicitTLS() {
-		d := tls.Dialer{NetDialer: exchangeOf(ctx).dialer(), Config: tlsConfig}
-		return d.DialContext(ctx, "tcp", m.conf.Smarthost.String())
+		return tls.Client(conn, tlsConfig), nil
 	}
-	return exchangeOf(ctx).dialer().DialContext(ctx, "tcp", m.conf.Smarthost.String())
-}
-
-// dialer has a timeout, because only then it goes on from an address that does not answer to the
-// server's next one. The timeout is a little longer than x.connect, so that x still ends the try.
-func (x *exchange) dialer() *net.Dialer {
-	if x == nil || x.connect <= 0 {
-		return &net.Dialer{}
-	}
-	return &net.Dialer{Timeout: x.connect + time.Second}
+	return conn, nil
 }
 
 // introduce says hello, changes to TLS where that is asked for, and logs in
@@ -188,6 +191,9 @@ func secretFrom(file, secret string) (string, error) {
 	return secret, nil
 }
 
+// quitTime is how long a server that has accepted the message may take to respond to QUIT.
+const quitTime = 500 * time.Millisecond
+
 // deliver hands over one message and ends the conversation.
 func (t *talk) deliver(from string, to []string, text []byte) error {
 	defer t.release()
@@ -201,6 +207,7 @@ func (t *talk) deliver(from string, to []string, text []byte) error {
 	if c := tcpOf(t.conn); c != nil {
 		_ = c.SetLinger(-1)
 	}
+	_ = t.conn.SetDeadline(time.Now().Add(quitTime))
 	if t.client.Quit() != nil {
 		_ = t.client.Close()
 	}
@@ -220,7 +227,6 @@ func (t *talk) send(from string, to []string, text []byte) error {
 	if err != nil {
 		return fmt.Errorf("begin the message: %w", err)
 	}
-	t.exchange.connected() // a long message takes its time
 	if _, err := w.Write(text); err != nil {
 		return fmt.Errorf("write the message: %w", err)
 	}

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"reflect"
@@ -11,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	commoncfg "github.com/prometheus/common/config"
+
 	"tocsin/dispatcher/event"
 )
 
@@ -18,7 +21,7 @@ import (
 const idempotencyKey = "Idempotency-Key"
 
 // recorder is the round tripper before all of an integration's requests. It adds
-// the delivery ID and notes the answers.
+// the delivery ID, notes and limits the responses, and refuses redirects that lose the message.
 type recorder struct {
 	// traced is next below Alertmanager's layer for tracing. That layer doubles the cost of a
 	// request even if nothing is traced, so it is used only while something is.
@@ -29,15 +32,27 @@ type recorder struct {
 	inBody bool
 	// form sends what is in the query of an address as a form.
 	form bool
+	// redirects allows those that keep the message.
+	redirects bool
+	// statusDecides is set if the notifier ignores the body of a 2xx response.
+	statusDecides bool
+	// oauth2 is set if a request may wait for a token, which ignores the request's context.
+	oauth2 bool
 	// current is the exchange of requests that come without one, because their
 	// notifier drops its context. It is set only while sends take turns.
 	current *atomic.Pointer[exchange]
 }
 
-// record puts a recorder before the requests of a client.
-func record(client *http.Client, current *atomic.Pointer[exchange]) *recorder {
-	r := &recorder{next: untraced(client.Transport), traced: client.Transport, current: current}
-	client.Transport = r
+// record puts a recorder before the requests of n.client. name is the integration's type.
+func (n *notifier) record(name string, settings *commoncfg.HTTPClientConfig) *recorder {
+	limitHeaders(n.client.Transport)
+	r := &recorder{
+		next: untraced(n.client.Transport), traced: n.client.Transport, current: &n.current,
+		inBody: name == "msteams", form: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
+	}
+	// The client would repeat a request to Pushover without its form.
+	r.redirects = settings.FollowRedirects && !r.form
+	n.client.Transport, n.keepsToken = r, r.oauth2 || name == "wechat"
 	return r
 }
 
@@ -76,14 +91,26 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	if r.form {
 		req = asForm(req)
 	}
-	resp, err := next.RoundTrip(req)
-	if err == nil {
-		if r.inBody {
-			statusInBody(resp)
-		}
-		x.note(resp, time.Now())
+	if ctx := req.Context(); r.oauth2 && x.giveUp != nil {
+		// Giving up closes the connections, which ends the token request at the configured timeout.
+		defer context.AfterFunc(ctx, func() { x.giveUp(context.Cause(ctx)) })()
 	}
-	return resp, err
+	resp, err := next.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	limitBody(resp, r.statusDecides)
+	if r.inBody {
+		if err := statusInBody(resp); err != nil {
+			_ = resp.Body.Close() // the error that matters is err
+			return nil, err
+		}
+	}
+	x.note(resp, time.Now())
+	if err := r.checkRedirect(req, resp); err != nil {
+		return nil, err // the exchange closes the body
+	}
+	return resp, nil
 }
 
 // asForm has the parameters of a request to Pushover in its body. An address has room for
@@ -108,9 +135,12 @@ func asForm(req *http.Request) *http.Request {
 var failedInTeams = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`)
 
 // statusInBody gives an answer the status that its body tells.
-func statusInBody(resp *http.Response) {
+func statusInBody(resp *http.Response) error {
 	const most = 4096
-	start, _ := io.ReadAll(io.LimitReader(resp.Body, most)) // who reads on gets the error
+	start, err := io.ReadAll(io.LimitReader(resp.Body, most))
+	if err != nil && resp.StatusCode/100 == 2 {
+		return err
+	}
 	resp.Body = struct {
 		io.Reader
 		io.Closer
@@ -118,4 +148,5 @@ func statusInBody(resp *http.Response) {
 	if found := failedInTeams.FindSubmatch(start); found != nil {
 		resp.StatusCode, _ = strconv.Atoi(string(found[1])) // three digits
 	}
+	return nil
 }

@@ -21,7 +21,6 @@ import (
 	"sync"
 	"testing"
 
-	commoncfg "github.com/prometheus/common/config"
 	"go.opentelemetry.io/otel"
 	tracesdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -211,7 +210,7 @@ func TestNothingSentIsShown(t *testing.T) {
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	o := config.Options{HTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+	o := config.Options{Dial: dial, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	if tells(dir) {
 		t.Fatal("the folder's name is like a secret")
 	}

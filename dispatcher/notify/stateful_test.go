@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	commoncfg "github.com/prometheus/common/config"
-
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -26,7 +24,7 @@ func toServer(s *httptest.Server) config.Options {
 		var d net.Dialer
 		return d.DialContext(ctx, network, s.Listener.Addr().String())
 	}
-	return config.Options{HTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}}
+	return config.Options{Dial: dial}
 }
 
 // newTLSSink is a sink that speaks TLS with a certificate that nobody trusts.

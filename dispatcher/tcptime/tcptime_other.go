@@ -13,5 +13,5 @@ func SinceSent(*net.TCPConn) (time.Duration, bool) { return 0, false }
 // SinceReceived is not known here.
 func SinceReceived(*net.TCPConn) (time.Duration, bool) { return 0, false }
 
-// LimitUnacked does nothing here.
-func LimitUnacked(*net.TCPConn, time.Duration) {}
+// Stalled is not known here.
+func Stalled(*net.TCPConn, time.Duration) bool { return false }

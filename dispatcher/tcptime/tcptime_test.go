@@ -59,3 +59,17 @@ func pair(t *testing.T) (a, b *net.TCPConn) {
 	t.Cleanup(func() { _, _ = c.Close(), s.Close() })
 	return c.(*net.TCPConn), s.(*net.TCPConn)
 }
+
+// A peer that does not read keeps its window closed, but it is alive.
+func TestClosedWindowIsNotStalled(t *testing.T) {
+	a, _ := pair(t)
+	_ = a.SetWriteDeadline(time.Now().Add(500 * time.Millisecond)) // real time is what is measured
+	for chunk := make([]byte, 1<<20); ; {
+		if _, err := a.Write(chunk); err != nil {
+			break
+		}
+	}
+	if tcptime.Stalled(a, 50*time.Millisecond) || tcptime.Stalled(nil, 0) {
+		t.Error("a connection with a closed window counts as stalled")
+	}
+}

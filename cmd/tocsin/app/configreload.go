@@ -97,15 +97,20 @@ func (c *configs) proposeFile(ctx context.Context, active, next, file *model.Con
 	return c.waitLoaded(ctx, rev)
 }
 
-// restart applies what runs already once more, which restarts the groups'
-// timers on this node, as Alertmanager's reload does.
+// restart loads the active version again. Like Alertmanager's reload, that rebuilds the
+// receivers and restarts the groups' timers on this node.
 func (c *configs) restart(ctx context.Context, rev uint64) error {
 	if err := c.waitLoaded(ctx, rev); err != nil {
 		return err
 	}
 	c.applying.Lock()
 	defer c.applying.Unlock()
-	return c.opts.Apply(c.running.Load())
+	running, active := c.running.Load(), c.opts.Machine.View().Config()
+	if active == nil || active.Rev != running.Rev {
+		return c.opts.Apply(running) // follow is about to load the newer version
+	}
+	_, err := c.load(active)
+	return err
 }
 
 // file reads the configuration file with its templates and checks it.

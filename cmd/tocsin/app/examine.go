@@ -169,6 +169,9 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	f.Own = doctor.OwnAddresses()
 	f.Config = e.configs.lookAtFile()
 	f.Failing = e.failing()
+	for _, s := range e.dispatch.SlowSends() {
+		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
+	}
 	e.measured(f)
 	wg.Wait()
 	return f

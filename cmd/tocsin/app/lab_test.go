@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	commoncfg "github.com/prometheus/common/config"
-
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/tocsin/app"
@@ -128,7 +126,7 @@ func (l *lab) start(n *labNode) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.host.Dial(ctx, address) }
 	n.opts.Replace.NoWeb = true
 	n.opts.Replace.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.dialByName, Resolve: n.host.Resolve}
-	n.opts.Replace.ReceiverHTTP = []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)}
+	n.opts.Replace.ReceiverDial = dial
 	if n.Node, err = app.OpenOrCopy(l.t.Context(), n.opts); err != nil {
 		l.t.Fatalf("open %s: %v", n.ip, err)
 	}

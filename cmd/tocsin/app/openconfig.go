@@ -112,7 +112,7 @@ func (n *Node) loadOptions() config.Options {
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
 		OwnURL:      ownURL(n.external, n.listeners),
 		Logger:      n.opts.Logger,
-		HTTP:        n.opts.Replace.ReceiverHTTP,
+		Dial:        n.opts.Replace.ReceiverDial,
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),
 	}
 }

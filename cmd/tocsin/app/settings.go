@@ -10,7 +10,6 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/alertmanager/featurecontrol"
 	"github.com/prometheus/client_golang/prometheus"
-	commoncfg "github.com/prometheus/common/config"
 
 	"tocsin/cluster"
 	"tocsin/cluster/datadir"
@@ -223,8 +222,8 @@ type Replace struct {
 	Timing     cluster.Timing
 	LogLimit   int64
 	Security   cluster.Security
-	// ReceiverHTTP goes to every HTTP client of the receivers.
-	ReceiverHTTP []commoncfg.HTTPClientOption
+	// ReceiverDial opens all connections to receivers.
+	ReceiverDial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func (o *Options) fill() {

@@ -81,6 +81,8 @@ type Facts struct {
 	Config  File         `json:"config_file"`
 	// Failing are the integrations that nothing gets through to.
 	Failing []Failing `json:"failing,omitempty"`
+	// SlowSends are the integrations whose response this node has long been waiting for.
+	SlowSends []SlowSend `json:"slow_sends,omitempty"`
 	// Applying is how long the slowest hundredth of changes took to be on disk,
 	// in seconds; 0 if there were few.
 	Applying float64 `json:"apply_p99_seconds,omitempty"`

@@ -269,6 +269,15 @@ type Failing struct {
 	Error string    `json:"error"`
 }
 
+// SlowSend describes the sends to one integration that have long been in flight on a node.
+type SlowSend struct {
+	Receiver    string `json:"receiver"`
+	Integration string `json:"integration"`
+	// Sends is their number, and Seconds is the age of the oldest.
+	Sends   int `json:"sends"`
+	Seconds int `json:"seconds"`
+}
+
 // failingFor is how old the newest failure may be: retries come every few
 // minutes at the most.
 const failingFor = 15 * time.Minute
@@ -326,6 +335,12 @@ func deliveries(f *found, nodes []*Facts) {
 			continue
 		}
 		f.fail(CheckDeliveries, "", "nothing gets through to "+since, "`tocsin deliveries --outcome failed` has every try; what is due goes on being tried")
+	}
+	for _, n := range nodes {
+		for _, s := range n.SlowSends {
+			f.warn(CheckDeliveries, n.label(), fmt.Sprintf("%s/%s has not responded for %d s (sends waiting: %d)", s.Receiver, s.Integration, s.Seconds, s.Sends),
+				"check the receiver; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
+		}
 	}
 	f.unlessSaidAnywhere(CheckDeliveries, "what was sent lately got through")
 }

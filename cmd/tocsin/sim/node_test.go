@@ -19,8 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	commoncfg "github.com/prometheus/common/config"
-
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
 	"tocsin/cmd/tocsin/app"
@@ -57,7 +55,7 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.folder(), on.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
 	o.Replace = app.Replace{
-		NoWeb: true, LogLimit: o.Replace.LogLimit, ReceiverHTTP: []commoncfg.HTTPClientOption{commoncfg.WithDialContextFunc(dial)},
+		NoWeb: true, LogLimit: o.Replace.LogLimit, ReceiverDial: dial,
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: on.Dial, Resolve: on.Resolve},
 	}
 	node, err := app.Open(context.Background(), o)

@@ -1,0 +1,227 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tocsin/dispatcher/notify"
+)
+
+// supervisor calls Integration.Send on other goroutines, so that an attempt ends with its context
+// whatever the notifier does. It abandons a call that does not return, and limits how many
+// abandoned calls may still be running.
+type supervisor struct {
+	workers *senders
+
+	mu sync.Mutex
+	// abandoned counts the abandoned calls that are still running, and total is their sum. A
+	// reload makes new integrations, which start at zero.
+	abandoned map[Integration]int
+	total     int
+}
+
+const (
+	// abandonAfter is how long a call may take to return after its context has ended.
+	abandonAfter = time.Second
+	// An integration gets no new attempt while maxAbandonedEach of its calls are still running.
+	// Once maxAbandoned are running in all, a single one is enough.
+	maxAbandonedEach = 32
+	maxAbandoned     = 1024
+)
+
+var (
+	errAbandoned = errors.New("the notifier did not return and was abandoned")
+	errStuck     = errors.New("not sent: earlier attempts have not returned; check the files that the receiver reads, then reload")
+	errStopped   = errors.New("not sent: the node is stopping")
+	errLostRace  = errors.New("another attempt has replaced this one")
+)
+
+func newSupervisor() *supervisor {
+	return &supervisor{workers: newSenders(), abandoned: make(map[Integration]int)}
+}
+
+// attempt is one call of Integration.Send.
+type attempt struct {
+	to     Integration
+	cancel context.CancelCauseFunc
+	// done receives the result.
+	done chan notify.Result
+	// ended is set by the return of the call or by its abandonment, whichever is first.
+	ended atomic.Bool
+}
+
+// start begins an attempt. The caller must receive from its done channel, or call stop.
+func (s *supervisor) start(ctx context.Context, to Integration, m *notify.Message) *attempt {
+	a := &attempt{to: to, done: make(chan notify.Result, 1)}
+	ctx, a.cancel = context.WithCancelCause(ctx)
+	finish := func(res notify.Result) {
+		a.cancel(nil)
+		if a.ended.Swap(true) {
+			s.count(to, -1)
+		}
+		a.done <- res
+	}
+	if s.stuck(to) {
+		finish(notify.Failure(errStuck, true))
+	} else if !s.workers.start(func() { finish(to.Send(ctx, m)) }) {
+		finish(notify.Failure(errStopped, true))
+	}
+	return a
+}
+
+// stop cancels an attempt and returns its result, after abandonAfter at the latest.
+func (s *supervisor) stop(a *attempt, cause error) notify.Result {
+	a.cancel(cause)
+	timer := time.NewTimer(abandonAfter)
+	defer timer.Stop()
+	select {
+	case res := <-a.done:
+		return res
+	case <-timer.C:
+	}
+	if a.ended.Swap(true) {
+		return <-a.done
+	}
+	s.count(a.to, 1)
+	return notify.Failure(fmt.Errorf("%w: %w", cause, errAbandoned), false)
+}
+
+func (s *supervisor) count(to Integration, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total += n
+	if s.abandoned[to] += n; s.abandoned[to] == 0 {
+		delete(s.abandoned, to)
+	}
+}
+
+func (s *supervisor) stuck(to Integration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total > 0 && (s.abandoned[to] >= maxAbandonedEach || s.abandoned[to] > 0 && s.total >= maxAbandoned)
+}
+
+// running returns how many abandoned calls have not returned.
+func (s *supervisor) running() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total
+}
+
+// secondAttempt says when a second attempt starts beside one that has no result yet. Nobody
+// can tell a slow receiver from a lost request, so the first attempt keeps running.
+type secondAttempt struct {
+	// after is zero if there is no second attempt.
+	after time.Duration
+	// every is how long a second attempt runs before a new one replaces it.
+	every time.Duration
+	// exclusive lets only one attempt deliver, for receivers that would show a duplicate.
+	exclusive bool
+}
+
+// raced is the outcome of supervisor.send.
+type raced struct {
+	notify.Result
+	// attempts counts those that were started.
+	attempts int
+	// twice is set if the message arrived, and another attempt may have delivered it too.
+	twice bool
+}
+
+// send delivers m with at most two concurrent attempts. The first success wins, and the other
+// attempt has ended or been abandoned when send returns. If all fail, the result is that of
+// the first attempt. send returns at most twice abandonAfter after ctx ends.
+func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message, plan secondAttempt) raced {
+	var writer atomic.Pointer[notify.Message]
+	start := func(fresh bool) *attempt {
+		if !fresh && !plan.exclusive {
+			return s.start(ctx, to, m)
+		}
+		own := *m
+		if own.Fresh = fresh; plan.exclusive {
+			own.Commit = func() error {
+				if writer.CompareAndSwap(nil, &own) || writer.Load() == &own {
+					return nil
+				}
+				return errLostRace
+			}
+		}
+		return s.start(ctx, to, &own)
+	}
+	r := race{supervisor: s, first: start(false), out: raced{attempts: 1}}
+	var due <-chan time.Time
+	if plan.after > 0 {
+		timer := time.NewTimer(plan.after)
+		defer timer.Stop()
+		due = timer.C
+	}
+	for !r.won && (r.first != nil || r.second != nil) {
+		select {
+		case res := <-r.first.result():
+			r.ended(&r.first, res)
+		case res := <-r.second.result():
+			r.ended(&r.second, res)
+		case <-ctx.Done():
+			r.stopAll(context.Cause(ctx))
+		case <-due:
+			if r.first == nil || writer.Load() != nil {
+				continue
+			}
+			if r.stop(&r.second, errLostRace); !r.won && ctx.Err() == nil {
+				r.second, due = start(true), time.After(plan.every)
+				r.out.attempts++
+			}
+		}
+	}
+	r.stopAll(errLostRace)
+	r.out.Unsent, r.out.twice = r.written == 0, r.won && r.written > 1
+	return r.out
+}
+
+// race is the state of supervisor.send.
+type race struct {
+	supervisor *supervisor
+	// first and second are nil unless they are running.
+	first, second *attempt
+	out           raced
+	won           bool
+	// written counts the attempts that may have delivered the message.
+	written int
+}
+
+// result returns a.done, or a channel that never receives if a is nil.
+func (a *attempt) result() <-chan notify.Result {
+	if a == nil {
+		return nil
+	}
+	return a.done
+}
+
+// ended records the result of r.first or r.second.
+func (r *race) ended(a **attempt, res notify.Result) {
+	if *a = nil; res.Err == nil || !res.Unsent {
+		r.written++
+	}
+	if !r.won && (res.Err == nil || a == &r.first) {
+		r.out.Result, r.won = res, res.Err == nil
+	}
+}
+
+// stop stops r.first or r.second if it is running.
+func (r *race) stop(a **attempt, cause error) {
+	if *a != nil {
+		r.ended(a, r.supervisor.stop(*a, cause))
+	}
+}
+
+func (r *race) stopAll(cause error) {
+	if r.second != nil {
+		r.second.cancel(cause)
+	}
+	r.stop(&r.first, cause)
+	r.stop(&r.second, cause)
+}

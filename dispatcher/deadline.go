@@ -1,0 +1,132 @@
+package dispatcher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// sendTimes are the time limits of a send to one kind of integration.
+type sendTimes struct {
+	// usual is the deadline, unless the group interval is shorter or the last send timed out.
+	// longest is the deadline after repeated timeouts.
+	usual, longest time.Duration
+	second         secondAttempt
+}
+
+// timesOf returns the limits for the integration with this identity.
+func timesOf(identity string) sendTimes {
+	switch {
+	case notify.Deduplicates(identity):
+		return sendTimes{2 * time.Minute, 5 * time.Minute, secondAttempt{after: 15 * time.Second}}
+	case notify.IsMail(identity):
+		// A server may take five minutes to greet (RFC 5321, 4.5.3.2).
+		return sendTimes{6 * time.Minute, 10 * time.Minute, secondAttempt{after: 40 * time.Second, exclusive: true}}
+	default:
+		return sendTimes{usual: 50 * time.Second, longest: 5 * time.Minute}
+	}
+}
+
+// deadlineGrowth multiplies the deadline after a timeout, so that a receiver that is always
+// slow gets its notification in the end.
+const deadlineGrowth = 3
+
+var (
+	errDeadline = fmt.Errorf("the receiver did not respond in time: %w", context.DeadlineExceeded)
+	errRemoved  = errors.New("the receiver was removed from the configuration")
+)
+
+// timeLimit returns how long the next send may take, and when it makes a second attempt.
+func (d *delivery) timeLimit() (time.Duration, secondAttempt) {
+	t := timesOf(d.key.Integration)
+	usual := min(t.usual, max(d.group.route.GroupInterval, maxSendTime))
+	t.second.every = max(usual, t.second.after)
+	limit := max(usual, d.retry.deadline, d.group.epoch.core.limiter.deadline(d.permit))
+	if limit <= t.second.after {
+		return limit, secondAttempt{}
+	}
+	return limit, t.second
+}
+
+// learn sets the deadline of later sends, for this group and for the integration's other
+// groups, from a send that had limit.
+func (d *delivery) learn(limit, took time.Duration, res notify.Result) {
+	var next time.Duration
+	switch {
+	case res.Err != nil && took >= limit:
+		next = min(deadlineGrowth*limit, timesOf(d.key.Integration).longest)
+	case took >= maxSendTime:
+		next = limit
+	}
+	d.retry.deadline = next
+	d.group.epoch.core.limiter.observe(d.permit, next)
+}
+
+// removed reports whether a reload has removed the delivery's integration.
+func (d *delivery) removed() bool {
+	e := d.group.epoch.core.current.Load()
+	return e != d.group.epoch && !e.setup.has(d.key.Receiver, d.key.Integration)
+}
+
+// has reports whether the receiver has an integration with this identity.
+func (s *Setup) has(receiver, identity string) bool {
+	return slices.ContainsFunc(s.Receivers[receiver], func(i Integration) bool { return i.Identity() == identity })
+}
+
+// SlowSend describes the sends to one integration that have been waiting for a long time.
+type SlowSend struct {
+	Receiver, Integration string
+	// Sends is their number, and Waiting is the age of the oldest.
+	Sends   int
+	Waiting time.Duration
+}
+
+// SlowSends returns the integrations for which this node has a send in flight that began at
+// least ten seconds ago, ordered by name.
+func (d *Dispatcher) SlowSends() []SlowSend {
+	byName := make(map[model.DeliveryKey]SlowSend)
+	for of, began := range d.lasting.all() {
+		if age := time.Since(began); age >= maxSendTime {
+			name := model.DeliveryKey{Receiver: of.key.Receiver, Integration: of.key.Integration}
+			byName[name] = SlowSend{name.Receiver, name.Integration, byName[name].Sends + 1, max(byName[name].Waiting, age)}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b SlowSend) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
+	})
+}
+
+// lastingSends has the start of each send that has lasted long enough to renew its lease.
+type lastingSends struct {
+	mu    sync.Mutex
+	began map[*delivery]time.Time
+}
+
+// add registers a send until the caller calls remove.
+func (l *lastingSends) add(d *delivery, began time.Time) (remove func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.began == nil {
+		l.began = make(map[*delivery]time.Time)
+	}
+	l.began[d] = began
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.began, d)
+	}
+}
+
+func (l *lastingSends) all() map[*delivery]time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.began)
+}

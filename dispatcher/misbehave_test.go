@@ -1,0 +1,312 @@
+package dispatcher_test
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// subject is an integration under test. FILE in its configuration is a file with its secret.
+type subject struct {
+	name, yaml string
+	// ok is the body with which the service accepts a message.
+	ok string
+	// url says that the secret is a whole URL.
+	url bool
+}
+
+func (s subject) kind() string {
+	kind, _, _ := strings.Cut(s.name, " ")
+	return kind
+}
+
+const (
+	snsTopic = "api_url: 'http://peer.example', topic_arn: 'arn:aws:sns:eu-central-1:1:x', sigv4: {region: eu-central-1, access_key: a, secret_key: b}"
+	snsOK    = "<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>"
+)
+
+var subjects = []subject{
+	{name: "discord", yaml: "webhook_url_file: FILE", url: true},
+	{name: "email", yaml: "to: a@example.org, from: b@example.org, smarthost: 'localhost:25', require_tls: false, auth_username: u, auth_password_file: FILE"},
+	{name: "incidentio", yaml: "url: 'http://peer.example', alert_source_token_file: FILE"},
+	{name: "jira", yaml: "api_url: 'http://peer.example', project: OPS, issue_type: Bug, api_type: datacenter, http_config: {authorization: {credentials_file: FILE}}", ok: `{"issues": [], "key": "OPS-1"}`},
+	{name: "mattermost", yaml: "webhook_url_file: FILE", url: true, ok: "ok"},
+	{name: "msteams", yaml: "webhook_url_file: FILE", url: true, ok: "1"},
+	{name: "msteamsv2", yaml: "webhook_url_file: FILE", url: true},
+	{name: "opsgenie", yaml: "api_url: 'http://peer.example/', api_key_file: FILE"},
+	{name: "pagerduty", yaml: "url: 'http://peer.example', routing_key_file: FILE"},
+	{name: "pushover", yaml: "user_key: u, token_file: FILE, http_config: {tls_config: {insecure_skip_verify: true}}"},
+	{name: "rocketchat", yaml: "api_url: 'http://peer.example', token_id: id, token_file: FILE", ok: `{"success": true}`},
+	{name: "slack", yaml: "api_url_file: FILE, channel: c", url: true, ok: "ok"},
+	{name: "sns", yaml: snsTopic + ", http_config: {http_headers: {X-Key: {files: [FILE]}}}", ok: snsOK},
+	{name: "sns with the AWS client", yaml: snsTopic + ", use_aws_http_client: true", ok: snsOK},
+	{name: "telegram", yaml: "api_url: 'http://peer.example', chat_id: 1, bot_token_file: FILE", ok: `{"ok": true, "result": {"message_id": 1, "chat": {"id": 1}}}`},
+	{name: "victorops", yaml: "api_url: 'http://peer.example/', routing_key: r, api_key_file: FILE"},
+	{name: "webex", yaml: "api_url: 'http://peer.example', room_id: r, http_config: {authorization: {credentials_file: FILE}}"},
+	{name: "webhook", yaml: "url_file: FILE", url: true},
+	// The token endpoint gets the first request, so it is the one that misbehaves.
+	{name: "webhook with OAuth2", yaml: "url: 'http://peer.example', http_config: {oauth2: {client_id: a, client_secret_file: FILE, token_url: 'http://peer.example/token'}}"},
+	{name: "wechat", yaml: "api_url: 'http://peer.example/', corp_id: c, agent_id: '1', api_secret_file: FILE", ok: `{"errcode": 0}`},
+}
+
+// misbehaviour is something that a receiver does wrong.
+type misbehaviour struct {
+	name string
+	// http and smtp handle a request and a connection. They return false to let the peer
+	// respond as usual. If one is nil, the misbehaviour does not apply to that protocol.
+	http func(p *peer, w http.ResponseWriter, r *http.Request) bool
+	smtp func(p *peer, c *smtpConn) bool
+	// once limits the misbehaviour to the first request or connection.
+	once bool
+	// change runs after a first notification has arrived. The second one is then judged.
+	change func(p *peer)
+	// only lists the subjects that it applies to, and skip those that it does not.
+	only, skip []string
+	// within is the time in which the notification must arrive or, if fails is set, be
+	// reported as failed. The default is the promise for a lost request.
+	within time.Duration
+	fails  bool
+	// firstAttempt forbids any failure before the notification arrives. says is a part of
+	// the error.
+	firstAttempt bool
+	says         string
+}
+
+func hangs(_ *peer, _ http.ResponseWriter, r *http.Request) bool {
+	_, _ = io.Copy(io.Discard, r.Body)
+	<-r.Context().Done()
+	return true
+}
+
+func hangsAfter(status int) func(*peer, http.ResponseWriter, *http.Request) bool {
+	return func(p *peer, w http.ResponseWriter, r *http.Request) bool {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.WriteHeader(status)
+		w.(http.Flusher).Flush()
+		return hangs(p, w, r)
+	}
+}
+
+// floods responds with head, and then repeats filler for as long as the client reads.
+func floods(head, filler string) func(*peer, http.ResponseWriter, *http.Request) bool {
+	return func(p *peer, w http.ResponseWriter, r *http.Request) bool {
+		_, _ = io.Copy(io.Discard, r.Body)
+		conn, _, _ := w.(http.Hijacker).Hijack()
+		defer conn.Close()
+		_, _ = io.WriteString(conn, head)
+		if strings.Contains(head, "gzip") && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+			p.flood(flushed{gzip.NewWriter(conn)}, filler, 2<<20)
+		} else if strings.HasSuffix(head, "\r\n\r\n") || strings.Contains(p.subject.name, "OAuth2") {
+			p.flood(conn, filler, 2<<20)
+		} else {
+			p.flood(conn, filler, 256<<10)
+		}
+		return true
+	}
+}
+
+type flushed struct{ *gzip.Writer }
+
+func (f flushed) Write(b []byte) (int, error) {
+	n, err := f.Writer.Write(b)
+	return n, cmp.Or(err, f.Flush())
+}
+
+func respondsAfter(d time.Duration) func(*peer, http.ResponseWriter, *http.Request) bool {
+	return func(p *peer, _ http.ResponseWriter, _ *http.Request) bool { return !p.pause(d) }
+}
+
+func redirects(status int) func(*peer, http.ResponseWriter, *http.Request) bool {
+	return func(_ *peer, w http.ResponseWriter, r *http.Request) bool {
+		if strings.HasPrefix(r.URL.Path, "/moved") || isTokenRequest(r) {
+			return false
+		}
+		http.Redirect(w, r, "/moved"+r.RequestURI, status)
+		return true
+	}
+}
+
+func silentAt(command string) func(*peer, *smtpConn) bool {
+	return func(_ *peer, c *smtpConn) bool {
+		c.silentAt = command
+		return false
+	}
+}
+
+func greetsAfter(d time.Duration) func(*peer, *smtpConn) bool {
+	return func(p *peer, _ *smtpConn) bool { return !p.pause(d) }
+}
+
+var cannotResend = []string{"pushover", "sns", "sns with the AWS client"}
+
+var misbehaviours = []misbehaviour{
+	{name: "hangs once before the headers", once: true, http: hangs, smtp: silentAt("greeting")},
+	{name: "hangs once after the headers", once: true, http: hangsAfter(200), smtp: silentAt("DATA")},
+	{name: "hangs once after an error status", once: true, http: hangsAfter(503)},
+	{name: "hangs after it has the message", once: true, smtp: silentAt("."), within: 5*minute + 5*sec},
+	{name: "hangs at the end", smtp: silentAt("QUIT"), within: 2 * sec, firstAttempt: true},
+	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: 5*minute + 5*sec, says: "did not respond in time"},
+	{name: "endless error", http: floods("HTTP/1.1 500 No\r\n\r\n", "x"), fails: true, within: minute, smtp: func(p *peer, c *smtpConn) bool {
+		p.flood(c, "421-busy\r\n", 2<<20)
+		return true
+	}},
+	{name: "endless headers", http: floods("HTTP/1.1 200 OK\r\n", "X-Filler: "+strings.Repeat("x", 100)+"\r\n"), fails: true, within: minute, smtp: func(p *peer, c *smtpConn) bool {
+		p.flood(c, "2", 2<<20)
+		return true
+	}},
+	{name: "endless success", once: true, http: floods("HTTP/1.1 200 OK\r\n\r\n", " "), within: 5*minute + 5*sec},
+	{name: "endless gzip", http: floods("HTTP/1.1 500 No\r\nContent-Encoding: gzip\r\n\r\n", "x"), fails: true, within: minute},
+	{name: "reads after 8 s", http: respondsAfter(8 * sec), smtp: greetsAfter(8 * sec), within: 30 * sec, firstAttempt: true},
+	{name: "always takes 25 s", http: respondsAfter(25 * sec), smtp: greetsAfter(25 * sec), within: 2 * minute},
+	{name: "always takes 90 s", http: respondsAfter(90 * sec), smtp: greetsAfter(90 * sec), within: 10 * minute},
+	{name: "greets after 4 min", smtp: greetsAfter(4 * minute), within: 4*minute + 2*sec, firstAttempt: true},
+	{name: "redirects to a sign-in page", http: redirects(302), fails: true, within: minute, says: "302"},
+	{name: "redirects the message", http: redirects(307), skip: cannotResend, within: 2 * sec, firstAttempt: true},
+	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, says: "307"},
+	{name: "rotated secret", change: (*peer).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
+	{name: "revoked token", change: (*peer).revoke, only: []string{"webhook with OAuth2", "wechat"}, within: 2 * sec, firstAttempt: true},
+	{name: "moved address", change: (*peer).move, within: 20 * sec},
+}
+
+func (m *misbehaviour) appliesTo(s subject) bool {
+	if slices.Contains(m.skip, s.name) || m.only != nil && !slices.Contains(m.only, s.name) {
+		return false
+	}
+	return m.change != nil || s.name == "email" && m.smtp != nil || s.name != "email" && m.http != nil
+}
+
+// TestMisbehavingReceivers runs each integration against each misbehaviour of its protocol, in
+// virtual time. The notification arrives or fails visibly in time, responses are read only up to
+// a limit, and another receiver is notified without delay. No goroutine outlives the bubble.
+func TestMisbehavingReceivers(t *testing.T) {
+	t.Setenv("AWS_CA_BUNDLE", "") // with a bundle, SNS always uses the AWS client
+	for _, kind := range notify.Types() {
+		if !slices.ContainsFunc(subjects, func(s subject) bool { return s.name == kind }) {
+			t.Errorf("%s is not tested", kind)
+		}
+	}
+	for _, s := range subjects {
+		for _, m := range misbehaviours {
+			if m.appliesTo(s) {
+				t.Run(s.name+"/"+m.name, func(t *testing.T) {
+					file := filepath.Join(t.TempDir(), "secret")
+					inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) { misbehave(r, s, &m, file) })
+				})
+			}
+		}
+	}
+}
+
+func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
+	t := r.t
+	p := newPeer(t, s, m, secretFile)
+	defer p.close()
+	yaml := "route: {receiver: r, group_by: [job], group_wait: 1s, routes: [{matchers: [job=other], receiver: other}]}\n" +
+		"receivers:\n- {name: other, webhook_configs: [{url: 'http://other.example'}]}\n" +
+		"- {name: r, " + s.kind() + "_configs: [{" + strings.ReplaceAll(s.yaml, "FILE", secretFile) + "}]}\n"
+	c, err := config.Load(&model.ConfigVersion{Rev: 1, YAML: []byte(yaml)}, config.Options{Dial: p.dial})
+	if err != nil {
+		t.Fatal(err)
+	}
+	setup := dispatcher.SetupOf(c, nil)
+	other := &timed{Integration: setup.Receivers["other"][0]}
+	setup.Receivers["other"][0] = other
+	if err := r.nodes[0].Use(setup); err != nil {
+		t.Fatal(err)
+	}
+	if m.change != nil {
+		r.fire("before job=before")
+		r.until(minute)
+		if rows := rowsOf(r, "r"); len(rows) != 1 || rows[0].Outcome != model.OutcomeSent {
+			t.Fatalf("before the change: %+v", rows)
+		}
+		m.change(p)
+	}
+	skip, began := len(rowsOf(r, "r")), time.Since(r.zero)
+	within := cmp.Or(m.within, minute)
+	if m.within == 0 && notify.Deduplicates(s.kind()) {
+		within = 20 * sec
+	}
+	r.fire("a job=a")
+	r.until(began + 1500*ms)
+	r.fire("b job=other")
+	r.until(began + 3*sec)
+	if got := other.arrivals(); len(got) != 1 || got[0].Sub(r.zero) != began+2500*ms {
+		t.Errorf("the other receiver was notified at %v, want after the group wait", got)
+	}
+	var rows []model.Delivery
+	sent := false
+	for at := began + 3*sec; at <= began+sec+within && !sent && (!m.fails || len(rows) == 0); at += sec {
+		r.until(at)
+		rows = rowsOf(r, "r")[skip:]
+		sent = slices.ContainsFunc(rows, func(d model.Delivery) bool { return d.Outcome == model.OutcomeSent })
+	}
+	switch {
+	case len(rows) == 0:
+		t.Errorf("the history shows nothing after %v", within)
+	case sent == m.fails, m.firstAttempt && (len(rows) > 1 || m.change != nil && rows[0].Tries > 1), !strings.Contains(rows[0].Error, m.says):
+		t.Errorf("after %v the history begins with %+v", within, rows[:min(3, len(rows))])
+	case sent && m.http == nil && p.messages() == 0:
+		t.Error("the notification counts as sent, but the receiver has not got it")
+	}
+	if s.name == "email" && m.name != "hangs after it has the message" && p.messages() > skip+1 {
+		t.Errorf("the server got %d mails", p.messages())
+	}
+	// Sends in flight are aborted.
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	_ = r.nodes[0].Stop(stopped)
+}
+
+func rowsOf(r *rig, receiver string) []model.Delivery {
+	return slices.DeleteFunc(r.ledger.tally().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
+}
+
+// timed records when the messages of an integration arrived.
+type timed struct {
+	dispatcher.Integration
+	mu sync.Mutex
+	at []time.Time
+}
+
+func (i *timed) Send(ctx context.Context, m *notify.Message) notify.Result {
+	res := i.Integration.Send(ctx, m)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if res.Err == nil {
+		i.at = append(i.at, time.Now())
+	}
+	return res
+}
+
+func (i *timed) arrivals() []time.Time {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return slices.Clone(i.at)
+}
+
+// writeSecret makes secret the only one that the peer accepts, and writes it to the subject's file.
+func (p *peer) writeSecret(secret string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.secret = secret; p.subject.url {
+		secret = "http://peer.example/" + secret
+	}
+	if err := os.WriteFile(p.secretFile, []byte(secret), 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+}

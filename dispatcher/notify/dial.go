@@ -1,0 +1,164 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// DialFunc opens a connection, like net.Dialer.DialContext.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// dialer opens all connections of an integration, in every protocol: to the receiver, to a
+// proxy and to an OAuth 2.0 token endpoint. It is safe for concurrent use.
+type dialer struct {
+	// base has the resolver and, for a team, the address check.
+	base net.Dialer
+	// replace opens the connections instead, if it is not nil.
+	replace DialFunc
+	known   *knownAddresses
+}
+
+func newDialer(o Options) *dialer {
+	d := &dialer{replace: o.Dial, known: &nodeAddresses}
+	if o.Team {
+		d.known = &knownAddresses{} // a team must not evict the addresses of others
+	}
+	if o.Team && !o.LocalAddresses {
+		d.base.Control = checkTeamAddress
+	}
+	return d
+}
+
+// defaultConnect limits a connection attempt that has no limit from a message.
+const defaultConnect = 30 * time.Second
+
+// dial connects to address, and tells the exchange of ctx when the peer has accepted.
+func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
+	x, limit := exchangeOf(ctx), defaultConnect
+	if x != nil {
+		limit = cmp.Or(x.connect, limit)
+	}
+	if d.replace != nil {
+		c, err = d.replace(ctx, network, address)
+	} else {
+		c, err = d.dialWithin(ctx, network, address, limit)
+	}
+	if err == nil {
+		x.accepted()
+	}
+	return c, err
+}
+
+// dialWithin resolves address and connects. If DNS fails, or takes more than half of limit, it
+// connects to the IP address that last worked. It does not if DNS says that the name is gone.
+func (d *dialer) dialWithin(ctx context.Context, network, address string, limit time.Duration) (net.Conn, error) {
+	// Only a dialer with a timeout moves on from an address that does not respond to the next
+	// one. The extra second lets the exchange end the attempt first.
+	base := d.base
+	base.Timeout = limit + time.Second
+	var resolved atomic.Bool
+	base.Control = func(network, address string, c syscall.RawConn) error {
+		if resolved.Store(true); d.base.Control == nil {
+			return nil
+		}
+		return d.base.Control(network, address, c)
+	}
+	byName, cancel := context.WithCancel(ctx)
+	defer cancel()
+	last := d.known.get(address)
+	if last != "" {
+		defer time.AfterFunc(limit/2, func() {
+			if !resolved.Load() {
+				cancel()
+			}
+		}).Stop()
+	}
+	c, err := base.DialContext(byName, network, address)
+	if err == nil {
+		d.known.set(address, c.RemoteAddr().String())
+		return c, nil
+	}
+	if dns, ok := errors.AsType[*net.DNSError](err); last == "" || resolved.Load() || ctx.Err() != nil || ok && dns.IsNotFound {
+		return nil, err
+	}
+	c, lastErr := base.DialContext(ctx, network, last)
+	if lastErr != nil {
+		return nil, fmt.Errorf("%w; at the last known address: %w", err, lastErr)
+	}
+	return c, nil
+}
+
+// knownAddresses maps host:port to the ip:port that last accepted a connection.
+type knownAddresses struct {
+	mu sync.Mutex
+	of map[string]string
+}
+
+// nodeAddresses serves all receivers of the main file, and outlives reloads.
+var nodeAddresses knownAddresses
+
+const maxKnownAddresses = 1024
+
+func (k *knownAddresses) get(name string) string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.of[name]
+}
+
+func (k *knownAddresses) set(name, ip string) {
+	if name == ip {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.of == nil {
+		k.of = make(map[string]string)
+	}
+	if k.of[name] == "" && len(k.of) >= maxKnownAddresses {
+		for other := range k.of {
+			delete(k.of, other)
+			break
+		}
+	}
+	k.of[name] = ip
+}
+
+var errLocal = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; `tocsin help teams` says how to allow it")
+
+// metadataServices are where clouds hand out credentials outside the link-local ranges.
+var metadataServices = []netip.Prefix{
+	netip.MustParsePrefix("fd00:ec2::/32"),          // AWS
+	netip.MustParsePrefix("fd20:ce::254/128"),       // Google Cloud
+	netip.MustParsePrefix("168.63.129.16/32"),       // Azure
+	netip.MustParsePrefix("100.100.100.200/32"),     // Alibaba Cloud
+	netip.MustParsePrefix("192.0.0.192/32"),         // Oracle Cloud
+	netip.MustParsePrefix("fd00:c1::a9fe:a9fe/128"), // Oracle Cloud
+	netip.MustParsePrefix("fd00:42::42/128"),        // Scaleway
+	netip.MustParsePrefix("fd00:a9fe:a9fe::1/128"),  // Akamai
+}
+
+// nat64 addresses end with the IPv4 address that they lead to (RFC 6052).
+var nat64 = netip.MustParsePrefix("64:ff9b::/96")
+
+// checkTeamAddress refuses loopback, where the node's API takes every caller for an admin, and
+// the addresses of metadata services. It runs after name resolution, for each address dialed.
+func checkTeamAddress(_, address string, _ syscall.RawConn) error {
+	to, err := netip.ParseAddrPort(address)
+	ip := to.Addr().WithZone("").Unmap()
+	if nat64.Contains(ip) {
+		ip = netip.AddrFrom4([4]byte(ip.AsSlice()[12:]))
+	}
+	if err != nil || !ip.IsGlobalUnicast() || slices.ContainsFunc(metadataServices, func(p netip.Prefix) bool { return p.Contains(ip) }) {
+		return errLocal
+	}
+	return nil
+}

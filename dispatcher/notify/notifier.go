@@ -1,0 +1,250 @@
+package notify
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	amconfig "github.com/prometheus/alertmanager/config"
+	"github.com/prometheus/alertmanager/config/receiver"
+	upstream "github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/alertmanager/notify/incidentio"
+	"github.com/prometheus/alertmanager/notify/jira"
+	"github.com/prometheus/alertmanager/notify/rocketchat"
+	"github.com/prometheus/alertmanager/notify/webhook"
+	commoncfg "github.com/prometheus/common/config"
+)
+
+// notifier holds all state that an integration carries from one attempt to the next:
+// connections, access tokens, and secrets that were read when it was built. Attempts share a
+// notifier until one of them fails. The next attempt builds a new one.
+type notifier struct {
+	upstream upstream.Integration
+	// client is nil for mail, and for the AWS SDK's own client.
+	client *http.Client
+	// hook sends in the place of upstream, if it is not nil.
+	hook  *hook
+	conns connections
+	// keepsToken is set if the notifier caches an access token. proven is set once it has
+	// delivered a message.
+	keepsToken bool
+	proven     atomic.Bool
+	// secretFiles were read when the notifier was built, and secretSum is their checksum then.
+	secretFiles []string
+	secretSum   [sha256.Size]byte
+	// turn is held by the attempt in current. It is nil if attempts may run concurrently.
+	turn    chan struct{}
+	current atomic.Pointer[exchange]
+
+	// users counts the attempts in flight. notifiers.mu guards it.
+	users int
+}
+
+// newNotifier builds the notifier of one integration, which is the only one in rc.
+func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*notifier, error) {
+	conf := configOf(rc, name, 0)
+	n := &notifier{conns: connections{dialer: d}, secretFiles: filesReadOnce(conf)}
+	n.secretSum = checksum(n.secretFiles)
+	built, err := receiver.BuildReceiverIntegrations(rc, o.Template, slog.New(withoutDebug{o.Logger.Handler()}), commoncfg.WithDialContextFunc(n.conns.dial))
+	if err != nil {
+		return nil, err
+	}
+	n.upstream = built[0]
+	if takesTurns(name) {
+		n.turn = make(chan struct{}, 1)
+	}
+	if n.client = clientOf(n.upstream); n.client == nil {
+		n.adoptAWSClient()
+		return n, nil
+	}
+	settings := httpConfigOf(conf)
+	rec := n.record(name, settings)
+	rec.redirects = rec.redirects && !o.Team
+	if _, ok := conf.(*webhook.WebhookConfig); ok {
+		rec.header = !setsHeader(settings, idempotencyKey)
+	}
+	if c, ok := conf.(*jira.JiraConfig); ok {
+		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
+	}
+	n.hook = newHook(conf, n.client, o)
+	return n, nil
+}
+
+// adoptAWSClient makes the AWS SDK's own client, if the notifier has one, use n's connections.
+// The SDK requires the client's concrete type, so no recorder can be put before it. Without
+// HTTP/2 and compression, the read limit of the connection also limits the response.
+func (n *notifier) adoptAWSClient() {
+	inner := readable(reflect.ValueOf(&n.upstream).Elem().FieldByName("notifier")).Elem()
+	field := reflect.Indirect(inner).FieldByName("client")
+	if !field.IsValid() {
+		return
+	}
+	client, ok := readable(field).Interface().(*awshttp.BuildableClient)
+	if !ok {
+		return
+	}
+	// With AWS_DEFAULTS_MODE set, the SDK goes back to its dialer, so that checks addresses too.
+	client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = n.conns.dialer.base.Control })
+	readable(field).Set(reflect.ValueOf(client.WithTransportOptions(func(t *http.Transport) {
+		t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.dial, maxHeaderBytes, true
+		t.Protocols, t.TLSNextProto, t.ForceAttemptHTTP2 = new(http.Protocols), nil, false
+		t.Protocols.SetHTTP1(true)
+	})))
+}
+
+// httpConfigOf returns the http_config of an integration that uses HTTP.
+func httpConfigOf(conf any) *commoncfg.HTTPClientConfig {
+	return reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
+}
+
+// filesReadOnce returns the secret files that Alertmanager's notifier reads only when it is
+// built. It reads all others for each message.
+func filesReadOnce(conf any) []string {
+	switch c := conf.(type) {
+	case *rocketchat.RocketchatConfig:
+		return []string{c.TokenFile, c.TokenIDFile}
+	case *incidentio.IncidentioConfig:
+		return []string{c.AlertSourceTokenFile}
+	}
+	return nil
+}
+
+// checksum hashes the content of files. It skips empty names.
+func checksum(files []string) (sum [sha256.Size]byte) {
+	for _, name := range files {
+		if name != "" {
+			content, _ := os.ReadFile(name) // building the notifier reports the error
+			sum = sha256.Sum256(append(sum[:], content...))
+		}
+	}
+	return sum
+}
+
+// notifiers hands out the current notifier of an integration. It is safe for concurrent use.
+type notifiers struct {
+	build func() (*notifier, error)
+
+	mu sync.Mutex
+	// current is nil after a failure.
+	current *notifier
+}
+
+// maxTurnDelay is how long an attempt waits for a notifier that takes turns. After that the
+// attempt ahead may be hung, and the waiting one builds a new notifier.
+const maxTurnDelay = 5 * time.Second
+
+// acquire returns the notifier for x, or a newly built one if fresh is set. The caller must
+// call release.
+func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
+	var waited <-chan time.Time
+	for {
+		n, built, err := ns.use(fresh)
+		switch {
+		case err != nil:
+			return nil, err
+		case !built && n.secretSum != checksum(n.secretFiles):
+			ns.retire(n)
+			ns.leave(n)
+			continue
+		case built || n.turn == nil:
+			n.takeTurn(x)
+			return n, nil
+		case waited == nil:
+			waited = time.After(maxTurnDelay)
+		}
+		select {
+		case n.turn <- struct{}{}:
+			if ns.isCurrent(n) {
+				n.takeTurn(x)
+				return n, nil
+			}
+			<-n.turn
+		case <-waited:
+			fresh = true
+		case <-x.ctx.Done():
+			err = fmt.Errorf("wait for the send before: %w", context.Cause(x.ctx))
+		}
+		if ns.leave(n); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// takeTurn makes x the exchange of requests that carry none. The caller must hold n.turn.
+func (n *notifier) takeTurn(x *exchange) {
+	if n.turn != nil {
+		n.current.Store(x)
+	}
+}
+
+// use counts a user of the current notifier. If it builds one, the caller holds its turn.
+func (ns *notifiers) use(fresh bool) (n *notifier, built bool, err error) {
+	ns.mu.Lock()
+	if n = ns.current; n != nil && !fresh {
+		n.users++
+		ns.mu.Unlock()
+		return n, false, nil
+	}
+	ns.mu.Unlock()
+	// Building reads files, which may block, so it runs without the lock.
+	if n, err = ns.build(); err != nil {
+		return nil, false, err
+	}
+	if n.users = 1; n.turn != nil {
+		n.turn <- struct{}{}
+	}
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if old := ns.current; old != nil && old.users == 0 {
+		old.conns.close()
+	}
+	ns.current = n
+	return n, true, nil
+}
+
+func (ns *notifiers) isCurrent(n *notifier) bool {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	return ns.current == n
+}
+
+// retire keeps later attempts from using n. The caller must be one of its users, or have been.
+func (ns *notifiers) retire(n *notifier) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if ns.current == n {
+		ns.current = nil
+	}
+}
+
+// release ends the use that acquire began.
+func (ns *notifiers) release(n *notifier, failed bool) {
+	if failed {
+		ns.retire(n)
+	} else {
+		n.proven.Store(true)
+	}
+	if n.turn != nil {
+		// current stays set: a notifier that is still running must find its ended context.
+		<-n.turn
+	}
+	ns.leave(n)
+}
+
+// leave closes the connections of a retired notifier when its last user leaves.
+func (ns *notifiers) leave(n *notifier) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if n.users--; n.users == 0 && ns.current != n {
+		n.conns.close()
+	}
+}

@@ -1,0 +1,113 @@
+package notify
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"time"
+)
+
+// The limits of an HTTP response.
+const (
+	maxHeaderBytes = 64 << 10
+	// maxBodyBytes applies to 2xx responses, some of which repeat the message.
+	maxBodyBytes = 512 << 10
+	// maxErrorBodyBytes applies to the others, which are only quoted in errors.
+	maxErrorBodyBytes = 32 << 10
+	// maxBodyWait is how long a body may take if the status has already decided the outcome.
+	maxBodyWait = 2 * time.Second
+)
+
+// limitedBody is a response body that ends with an error after a number of bytes.
+type limitedBody struct {
+	io.ReadCloser
+	left int
+	end  error
+	// timer closes the body when it takes too long. It may be nil.
+	timer *time.Timer
+}
+
+// limitBody limits the size of the body, and its time unless the outcome depends on it.
+func limitBody(resp *http.Response, statusDecides bool) {
+	if resp.Body == http.NoBody {
+		return
+	}
+	b := &limitedBody{ReadCloser: resp.Body, left: maxBodyBytes, end: errResponseTooLong}
+	if resp.StatusCode/100 != 2 {
+		b.left, b.end, statusDecides = maxErrorBodyBytes, io.EOF, true
+	}
+	if statusDecides {
+		b.timer = time.AfterFunc(maxBodyWait, func() { _ = b.ReadCloser.Close() })
+	}
+	resp.Body = b
+}
+
+// Read implements io.Reader.
+func (b *limitedBody) Read(p []byte) (int, error) {
+	if b.left == 0 {
+		return 0, b.end
+	}
+	n, err := b.ReadCloser.Read(p[:min(len(p), b.left)])
+	b.left -= n
+	return n, err
+}
+
+// Close implements io.Closer.
+func (b *limitedBody) Close() error {
+	if b.timer != nil {
+		b.timer.Stop()
+	}
+	return b.ReadCloser.Close()
+}
+
+// readsBody reports whether a type's notifier needs the body of a 2xx response.
+func readsBody(name string) bool {
+	switch name {
+	case "jira", "msteams", "rocketchat", "slack", "sns", "telegram", "wechat":
+		return true
+	}
+	return false
+}
+
+// limitHeaders sets the header limit of the transport below rt. Prometheus's client has no
+// option for it, so the transport is found by following the fields that hold a round tripper.
+func limitHeaders(rt http.RoundTripper) {
+	if t, ok := rt.(*http.Transport); ok {
+		t.MaxResponseHeaderBytes = maxHeaderBytes
+		return
+	}
+	v := reflect.ValueOf(rt)
+	if v.Kind() != reflect.Pointer || v.IsNil() || v.Elem().Kind() != reflect.Struct {
+		return
+	}
+	for n := range v.Elem().NumField() {
+		if f := v.Elem().Field(n); f.Type().Implements(reflect.TypeFor[http.RoundTripper]()) {
+			next, _ := readable(f).Interface().(http.RoundTripper)
+			limitHeaders(next)
+		}
+	}
+}
+
+// checkRedirect returns an error for a redirect that must not be followed. After 301, 302 and
+// 303 a client repeats a POST as a GET without the message, so a 200 would prove nothing.
+func (r *recorder) checkRedirect(req *http.Request, resp *http.Response) error {
+	status := resp.StatusCode
+	if status/100 != 3 {
+		return nil
+	}
+	to, err := resp.Location()
+	if err != nil {
+		return fmt.Errorf("the receiver responded with a redirect (%d) without a valid location", status)
+	}
+	why := "which would drop the message"
+	switch {
+	case !r.redirects:
+		why = "and this receiver follows no redirects"
+	case req.Method == http.MethodGet:
+		return nil
+	case (status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect) && req.GetBody != nil:
+		return nil
+	}
+	return fmt.Errorf("the receiver responded with a redirect (%d) to %s%s, %s; check the URL and the credentials", status, to.Host, to.EscapedPath(), why)
+}
