@@ -117,6 +117,22 @@ func TestDeadlineGrowsForASlowReceiver(t *testing.T) {
 	})
 }
 
+// A timeout does not extend the deadline of the next notification.
+func TestTimeoutIsForgottenAfterDelivery(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 2, simple("1s", "10s", "4h"), func(r *rig) {
+		r.nodes[0].answer = func(ctx context.Context, _ int, _ *notify.Message) notify.Result {
+			<-ctx.Done()
+			return notify.Result{Err: ctx.Err(), Retryable: true}
+		}
+		r.fire("a")
+		r.until(25 * sec)
+		r.fire("b")
+		r.until(2 * minute)
+		r.wants("11s hook firing a", "41s hook firing a,b")
+	})
+}
+
 func TestSendToARemovedReceiverEnds(t *testing.T) {
 	t.Parallel()
 	yaml := simple("1s", "5m", "4h")

@@ -56,18 +56,23 @@ func (d *delivery) timeLimit() (time.Duration, secondAttempt) {
 	return limit, t.second
 }
 
-// learn sets the deadline of later sends, for this group and for the integration's other
-// groups, from a send that had limit.
+// learn sets the deadline of later sends from a send that had limit. A timeout extends it only
+// for this notification. A slow success also extends it for the integration's other groups.
 func (d *delivery) learn(limit, took time.Duration, res notify.Result) {
-	var next time.Duration
+	limiter := d.group.epoch.core.limiter
+	d.retry.deadline = 0
 	switch {
-	case res.Err != nil && took >= limit:
-		next = min(deadlineGrowth*limit, timesOf(d.key.Integration).longest)
-	case took >= maxSendTime:
-		next = limit
+	case took < maxSendTime:
+		limiter.observe(d.permit, paceQuick, 0)
+	case res.Err == nil:
+		limiter.observe(d.permit, paceSlow, min(limit, deadlineGrowth*took))
+	case took < limit:
+		d.retry.deadline = limit
+		limiter.observe(d.permit, paceSlow, limiter.deadline(d.permit))
+	default:
+		d.retry.deadline = min(deadlineGrowth*limit, timesOf(d.key.Integration).longest)
+		limiter.observe(d.permit, paceSlow, 0)
 	}
-	d.retry.deadline = next
-	d.group.epoch.core.limiter.observe(d.permit, next)
 }
 
 // removed reports whether a reload has removed the delivery's integration.

@@ -56,7 +56,7 @@ type lane struct {
 	used           int
 	queue          []*permit
 	pace           pace
-	// deadline is what the last send showed the receiver to need; 0 if it was quick.
+	// deadline is the time that the next send gets at least, after a slow success.
 	deadline time.Duration
 }
 
@@ -120,13 +120,11 @@ func (l *sendLimiter) release(p *permit) {
 	}
 }
 
-// observe records the deadline that the send under p has shown to be needed: 0 if it was quick.
-func (l *sendLimiter) observe(p *permit, deadline time.Duration) {
+// observe records how the send under p went, and the deadline that the next one needs at least.
+func (l *sendLimiter) observe(p *permit, pace pace, deadline time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p.lane.deadline, p.lane.pace = deadline, paceQuick; deadline > 0 {
-		p.lane.pace = paceSlow
-	}
+	p.lane.pace, p.lane.deadline = pace, deadline
 }
 
 // deadline returns what observe has last recorded for the integration of p.

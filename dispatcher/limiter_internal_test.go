@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 )
 
 // TestLineOfAnEpochThatIsOver: what waits for room when its epoch ends leaves the line,
@@ -98,7 +97,7 @@ func TestHungReceiversLeaveRoom(t *testing.T) {
 		}
 		l.prune(&Setup{})
 		for n := 0; n < len(granted); n++ {
-			l.observe(granted[n], time.Minute)
+			l.observe(granted[n], paceSlow, 0)
 			l.release(granted[n])
 		}
 		if l.prune(&Setup{}); len(granted) != sends+len(others) || l.used+l.pooled+l.teams+len(l.lanes)+len(l.shares) != 0 {
@@ -113,7 +112,7 @@ func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 	for n := range 1000 {
 		p := &permit{key: laneKey{receiver: fmt.Sprint(n % 10)}, granted: func() {}}
 		l.request(p)
-		l.observe(p, time.Minute)
+		l.observe(p, paceSlow, 0)
 	}
 	if n := l.inUse(); n != DefaultMaxSends/2 {
 		t.Errorf("%d sends to slow integrations are in flight", n)

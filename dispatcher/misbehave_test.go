@@ -52,6 +52,10 @@ var subjects = []subject{
 	{name: "pushover", yaml: "user_key: u, token_file: FILE, http_config: {tls_config: {insecure_skip_verify: true}}"},
 	{name: "rocketchat", yaml: "api_url: 'http://peer.example', token_id: id, token_file: FILE", ok: `{"success": true}`},
 	{name: "slack", yaml: "api_url_file: FILE, channel: c", url: true, ok: "ok"},
+	{
+		name: "slack with updates", ok: `{"ok": true, "ts": "1", "channel": "C"}`,
+		yaml: "api_url: 'https://slack.com/api/chat.postMessage', update_message: true, http_config: {authorization: {credentials_file: FILE}, tls_config: {insecure_skip_verify: true}}",
+	},
 	{name: "sns", yaml: snsTopic + ", http_config: {http_headers: {X-Key: {files: [FILE]}}}", ok: snsOK},
 	{name: "sns with the AWS client", yaml: snsTopic + ", use_aws_http_client: true", ok: snsOK},
 	{name: "telegram", yaml: "api_url: 'http://peer.example', chat_id: 1, bot_token_file: FILE", ok: `{"ok": true, "result": {"message_id": 1, "chat": {"id": 1}}}`},
@@ -74,6 +78,8 @@ type misbehaviour struct {
 	once bool
 	// change runs after a first notification has arrived. The second one is then judged.
 	change func(p *peer)
+	// sameGroup makes the second notification an update of the first.
+	sameGroup bool
 	// only lists the subjects that it applies to, and skip those that it does not.
 	only, skip []string
 	// within is the time in which the notification must arrive or, if fails is set, be
@@ -140,6 +146,19 @@ func redirects(status int) func(*peer, http.ResponseWriter, *http.Request) bool 
 	}
 }
 
+func refusesEdits(_ *peer, w http.ResponseWriter, r *http.Request) bool {
+	switch {
+	case r.Method == http.MethodPut:
+		http.Error(w, "the issue cannot be edited", http.StatusBadRequest)
+	case strings.HasSuffix(r.URL.Path, "chat.update"):
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"ok": false, "error": "message_not_found"}`)
+	default:
+		return false
+	}
+	return true
+}
+
 func silentAt(command string) func(*peer, *smtpConn) bool {
 	return func(_ *peer, c *smtpConn) bool {
 		c.silentAt = command
@@ -179,6 +198,7 @@ var misbehaviours = []misbehaviour{
 	{name: "redirects a body that cannot be resent", http: redirects(307), only: cannotResend, fails: true, within: minute, says: "307"},
 	{name: "rotated secret", change: (*peer).rotate, skip: []string{"sns with the AWS client"}, within: 2 * sec, firstAttempt: true},
 	{name: "revoked token", change: (*peer).revoke, only: []string{"webhook with OAuth2", "wechat"}, within: 2 * sec, firstAttempt: true},
+	{name: "refused edit", http: refusesEdits, change: func(*peer) {}, sameGroup: true, only: []string{"jira", "slack with updates"}, within: 5 * minute, firstAttempt: true, says: "sent "},
 	{name: "moved address", change: (*peer).move, within: 20 * sec},
 }
 
@@ -241,7 +261,11 @@ func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
 	if m.within == 0 && notify.Deduplicates(s.kind()) {
 		within = 20 * sec
 	}
-	r.fire("a job=a")
+	if m.sameGroup {
+		r.fire("a job=before")
+	} else {
+		r.fire("a job=a")
+	}
 	r.until(began + 1500*ms)
 	r.fire("b job=other")
 	r.until(began + 3*sec)

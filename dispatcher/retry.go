@@ -103,7 +103,7 @@ func (r *retryState) reset() {
 	r.dueSince, r.turnsFrom, r.unmergedSince = time.Time{}, time.Time{}, time.Time{}
 	r.degradedFailures, r.nextTry, r.queued, r.leftSince = 0, time.Time{}, false, time.Time{}
 	r.claimRefused, r.ineligibleSince, r.waitingSince, r.turn = false, time.Time{}, time.Time{}, degradedTurn{}
-	r.failedOnReturn = false
+	r.failedOnReturn, r.deadline = false, 0
 	r.forgetTimeouts()
 }
 

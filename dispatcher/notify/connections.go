@@ -87,6 +87,11 @@ func (cs *connections) close() {
 	cs.open, cs.closed = nil, true
 	cs.mu.Unlock()
 	for c := range open {
+		// A reset drops requests that were given up. It also skips TIME_WAIT, in which a storm
+		// of failures would use up the local ports.
+		if tcp := tcpOf(c); tcp != nil {
+			_ = tcp.SetLinger(0)
+		}
 		_ = c.Conn.Close() // the transport may have been first
 	}
 }

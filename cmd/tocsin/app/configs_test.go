@@ -254,10 +254,15 @@ func TestFileThatDiffersChangesNothing(t *testing.T) {
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, firstYAML)
+		synctest.Wait()
+		before := b.running.Load()
 		if err := b.Reload(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		b.wantApplied(1, 1) // the same once more: timers restart
+		if before == nil || b.running.Load() == before {
+			t.Error("a reload of an unchanged file has not built the receivers again")
+		}
 		b.write(secondYAML)
 		if err := b.Reload(t.Context()); err != nil {
 			t.Fatal(err)

@@ -188,6 +188,9 @@ func TestTrouble(t *testing.T) {
 		"nothing through": {func(_, b, _ *doctor.Facts) {
 			b.Applied, b.Failing = b.Applied+1, []doctor.Failing{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
 		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times: status 403", "tocsin deliveries --outcome failed"},
+		"slow send": {func(_, b, _ *doctor.Facts) {
+			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
+		}, doctor.CheckDeliveries, "b", doctor.Warn, "ops/webhook[0] has not responded for 40 s", "check the receiver"},
 		"source of one": {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, and not to b, c", "alerting.alertmanagers"},
 		"source lost":   {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
 		"replicas": {func(a, _, _ *doctor.Facts) {
