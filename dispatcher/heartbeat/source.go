@@ -61,7 +61,7 @@ func (w *Watcher) Check() {
 	now := time.Now()
 	if gap := now.Sub(w.checked); gap > stalled && !w.checked.IsZero() {
 		for _, s := range w.sources {
-			s.since = s.since.Add(min(gap, now.Sub(s.since)))
+			s.resume(now, gap)
 		}
 	}
 	w.read(now)
@@ -83,6 +83,17 @@ func (w *Watcher) Check() {
 		}
 	}
 	w.resolveAllBut(lost)
+}
+
+// resume takes a time in which the process was suspended out of the source's silence. If the source
+// became overdue in that time, its beat may have been lost, so it gets as long as after a start.
+func (s *source) resume(now time.Time, gap time.Duration) {
+	silent := now.Sub(s.since)
+	left := s.of.After - max(0, silent-gap)
+	if left > 0 && silent >= s.of.After {
+		left = max(left, min(s.of.After, startGrace))
+	}
+	s.since = now.Add(left - s.of.After)
 }
 
 // read takes in the inbox.

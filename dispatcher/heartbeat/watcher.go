@@ -17,9 +17,11 @@
 // # No false loss
 //
 // A node counts by its monotonic clock, from when it learned of the last beat. It does not
-// count the time in which its process stood still. After a start it gives sources time to be
-// heard again. While it is cut off from the majority it waits three times as long: the beats may
-// go to the others, or it may be the only survivor.
+// count the time in which its process stood still. After a start, or if they became overdue in
+// that time, it gives sources time to be heard again.
+//
+// While it is cut off from the majority it waits three times as long: the beats may go to the
+// others, or it may be the only survivor.
 //
 // Invariants: I21.
 package heartbeat
