@@ -250,4 +250,7 @@ type Silences interface {
 	// Expires is the first moment at which the silence with this ID mutes nothing any
 	// more; the zero time if there is none.
 	Expires(id string) time.Time
+	// Changed returns the IDs of the silences that changed since its last call. If all is true,
+	// any silence may have changed or gone.
+	Changed() (ids []string, all bool)
 }

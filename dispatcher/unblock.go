@@ -153,8 +153,10 @@ func (d *Dispatcher) SilencesChanged() { d.schedule.push(&d.silences, time.Now()
 
 // freeSilenced inspects the groups whose silences have changed.
 func (d *Dispatcher) freeSilenced() {
+	// In this order: an epoch that begins later has never seen the old silences.
+	ids, all := d.opts.Silences.Changed()
 	if e := d.current.Load(); e != nil {
-		e.unblock(e.blockers.changed(d.opts.Silences.Expires))
+		e.unblock(e.blockers.changed(ids, all, d.opts.Silences.Expires))
 	}
 }
 

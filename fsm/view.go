@@ -56,8 +56,10 @@ type View struct {
 	entries  *btree.BTreeG[*model.Entry]
 	claimed  *btree.BTreeG[*model.Entry] // the entries with a live claim
 	silences *btree.BTreeG[*model.Silence]
-	nodes    *btree.BTreeG[model.Node]
-	records  *btree.BTreeG[*model.Record]
+	// silenceLog is not part of the replicated state: it begins when the view is loaded.
+	silenceLog *model.SilenceLog
+	nodes      *btree.BTreeG[model.Node]
+	records    *btree.BTreeG[*model.Record]
 	// recent are the newest rows of the audit, oldest first.
 	recent []auditRef
 }
@@ -66,11 +68,12 @@ func newView() *View {
 	o := btree.Options{NoLocks: true}
 	byKey := func(a, b *model.Entry) bool { return a.Key.Compare(b.Key) < 0 }
 	return &View{
-		entries:  btree.NewBTreeGOptions(byKey, o),
-		claimed:  btree.NewBTreeGOptions(byKey, o),
-		silences: btree.NewBTreeGOptions(func(a, b *model.Silence) bool { return a.ID < b.ID }, o),
-		nodes:    btree.NewBTreeGOptions(func(a, b model.Node) bool { return a.ID < b.ID }, o),
-		records:  btree.NewBTreeGOptions(recordLess, o),
+		entries:    btree.NewBTreeGOptions(byKey, o),
+		claimed:    btree.NewBTreeGOptions(byKey, o),
+		silences:   btree.NewBTreeGOptions(func(a, b *model.Silence) bool { return a.ID < b.ID }, o),
+		silenceLog: new(model.SilenceLog),
+		nodes:      btree.NewBTreeGOptions(func(a, b model.Node) bool { return a.ID < b.ID }, o),
+		records:    btree.NewBTreeGOptions(recordLess, o),
 	}
 }
 
@@ -162,6 +165,9 @@ func (v *View) SilenceCount() int { return v.silences.Len() }
 // SilenceRev is the log index of the last change of any silence: while it is
 // the same, so are all of them.
 func (v *View) SilenceRev() uint64 { return v.silenceRev }
+
+// SilenceLog lists the latest writes of silences.
+func (v *View) SilenceLog() *model.SilenceLog { return v.silenceLog }
 
 // Node is the record of a node.
 func (v *View) Node(id model.NodeID) (model.Node, bool) {

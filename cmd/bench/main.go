@@ -3,7 +3,7 @@
 //
 // All servers run on loopback addresses of this machine and share its processors with the load.
 // CPU seconds are those of the servers alone. The programs take turns, and a table has the
-// medians. The goals are ratios to Alertmanager in the same run, and bench fails if one is missed.
+// medians. Most goals are ratios to Alertmanager in the same run, and bench fails if one is missed.
 // bench ends by itself and stops what it started.
 package main
 

@@ -32,7 +32,7 @@ func (t table) line(cells ...any) {
 }
 
 // cells returns the row with the medians of Tocsin's values and of the other program's,
-// which may be absent, and reports whether the ratio misses the goal.
+// which may be absent, and reports whether it misses its goal.
 func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
 	var other, ratio, goal, reached any = "–", "–", "", ""
 	value := middle(ours)
@@ -46,6 +46,12 @@ func (r row) cells(ours, theirs []float64) (cells []any, missed bool) {
 			if missed = value/base > r.goal; missed {
 				reached = "NO"
 			}
+		}
+	}
+	if limit, ok := limits[r.title]; ok {
+		goal, reached = fmt.Sprint("≤ ", limit), "yes"
+		if missed = value > limit; missed {
+			reached = "NO"
 		}
 	}
 	return []any{r.title, other, value, ratio, goal, reached}, missed

@@ -17,6 +17,14 @@ type row struct {
 	goal float64
 }
 
+// limits are the goals of the rows that have an absolute one, by title.
+var limits = map[string]float64{changeCost: 2, listingAfterChanges: 2}
+
+const (
+	changeCost          = "changing one of 30k silences with 50k alerts, CPU-ms"
+	listingAfterChanges = "… CPU of the listing after 200 changes, to the usual"
+)
+
 // measurement is rows that come from one run of the servers.
 type measurement struct {
 	name  string
@@ -48,6 +56,7 @@ var measurements = []measurement{
 	{name: "burst3", nodes: 3, measure: burst, rows: burstRows("three nodes", 0)},
 	{name: "single", measure: single, rows: []row{{"one alert to its webhook, p50, ms", 2}}},
 	{name: "silence", measure: silence, rows: []row{{"making a silence, p50, ms", 3}}},
+	{name: "silences", alone: true, measure: silenceChanges, rows: []row{{changeCost, 0}, {listingAfterChanges, 0}}},
 	{name: "million", alone: true, measure: million, rows: []row{
 		{"1,000,000 alerts: resident, GiB", 0},
 		{"… refresh, CPU-s per 100k", 0},
@@ -109,6 +118,40 @@ func silence(r *rig) []float64 {
 		r.check(r.client.Post(r.ctx, r.node().URL+silencesPath, body))
 		return time.Since(began)
 	})}
+}
+
+// silenceChanges adds silences to many others. The groups have not ticked unless -notify is given.
+func silenceChanges(r *rig) []float64 {
+	const silences, changes, writers, rounds = 30_000, 200, 16, 5
+	add := func(c *load.Client, i int) { r.check(c.Post(r.ctx, r.node().URL+silencesPath, load.Silence(i))) }
+	r.post(load.Pods(0, usual, time.Now()), time.Hour)
+	many := load.NewClient(writers)
+	defer many.Close()
+	var wg sync.WaitGroup
+	for w := range writers {
+		wg.Go(func() {
+			for i := w; i < silences; i += writers {
+				add(many, i)
+			}
+		})
+	}
+	wg.Wait()
+	r.pause(settle)
+	list := func() float64 { return r.cpu(func() { r.get(alertsPath, 1, usual) }) }
+	list()
+	var cost float64
+	var before, after []float64
+	for round := range rounds {
+		before = append(before, list())
+		cost += r.cpu(func() {
+			for i := range changes {
+				add(r.client, silences+round*changes+i)
+				r.pause(5 * time.Millisecond) // so that changes are not handled together
+			}
+		})
+		after = append(after, list())
+	}
+	return []float64{cost * 1000 / (rounds * changes), middle(after) / middle(before)}
 }
 
 func million(r *rig) []float64 {

@@ -15,45 +15,57 @@ import (
 	"tocsin/fsm/model"
 )
 
-// library is all silences of one view, compiled. Immutable. What changed since
-// the index was built lies beside it, so that one change among thousands of
-// silences does not build the index again.
+// library is all silences of one view, compiled. Immutable. It consists of layers, so
+// that one change among thousands of silences indexes only a few of them again.
 type library struct {
 	rev uint64
+	log *model.SilenceLog
 	// age counts the times at which the revisions of silences went backwards,
 	// as after a restored backup; what was remembered before is void then.
 	age uint64
 	// top is the largest revision of a silence, count how many there are.
 	top   uint64
 	count int
-	// indexed are the silences in the index, also ascending by revision.
-	indexed map[string]*compiled
-	byRev   []*compiled
-	index   *match.Index[*compiled]
-	// changed are those that came or changed since, each in the place of the
-	// indexed one with its ID; recent are the same, ascending by revision.
-	changed     map[string]*compiled
-	recent      []*compiled
-	recentIndex *match.Index[*compiled]
+	// layers are ordered from the oldest, which is the largest, to the newest. A silence replaces
+	// those with its ID in older layers.
+	layers []layer
 }
 
-func newLibrary() *library { return (&library{}).build(nil) }
+// layer is some silences with their index. Immutable.
+type layer struct {
+	byID  map[string]*compiled
+	index *match.Index[*compiled]
+	// top is their largest revision.
+	top uint64
+}
+
+// layerRatio is how many times larger a layer is than the next, at least. So 30,000 silences are
+// in four layers at most, and a change indexes about 50 of them on average.
+const layerRatio = 32
+
+func newLibrary() *library { return &library{} }
 
 // get is the silence with this ID, as it is in this library; nil if none.
 func (l *library) get(id string) *compiled {
-	if c := l.changed[id]; c != nil {
-		return c
+	for _, layer := range slices.Backward(l.layers) {
+		if c := layer.byID[id]; c != nil {
+			return c
+		}
 	}
-	return l.indexed[id]
+	return nil
 }
 
-// next compiles what changed in v since l. Silences that do not compile mute
-// nothing; the error names them.
-func (l *library) next(v View) (*library, error) {
-	var changed []*compiled
+// next compiles what changed in v since l. If logged is set, that is only the written silences.
+// Silences that do not compile mute nothing; the error names them.
+func (l *library) next(v View, written []*model.Silence, logged bool) (*library, error) {
+	candidates := slices.Values(written)
+	if !logged {
+		candidates = v.Silences()
+	}
+	changed := make(map[string]*compiled)
 	var bad error
 	seen, added, rewound := 0, 0, v.SilenceRev() < l.rev
-	for s := range v.Silences() {
+	for s := range candidates {
 		seen++
 		c := l.get(s.ID)
 		if c != nil && c.Rev == s.Rev {
@@ -65,95 +77,76 @@ func (l *library) next(v View) (*library, error) {
 		rewound = rewound || s.Rev <= l.top
 		fresh, err := compile(s)
 		bad = errors.Join(bad, err)
-		changed = append(changed, fresh)
+		changed[s.ID] = fresh
 	}
-	var n *library
-	if gone := l.count + added - seen; gone != 0 || len(l.changed)+len(changed) > 64+seen/16 {
-		n = l.build(l.all(v, changed))
-	} else {
-		n = l.amend(changed)
-	}
-	n.rev, n.count, n.age = v.SilenceRev(), seen, l.age
+	n := &library{rev: v.SilenceRev(), log: v.SilenceLog(), age: l.age, count: l.count + added}
 	if rewound {
 		n.age++
+	}
+	older := l.layers
+	if gone := !logged && seen != n.count; gone {
+		for s := range v.Silences() {
+			changed[s.ID] = cmp.Or(changed[s.ID], l.get(s.ID))
+		}
+		older, n.count = nil, seen
+	}
+	n.layers = addLayer(older, changed)
+	for _, layer := range n.layers {
+		n.top = max(n.top, layer.top)
 	}
 	return n, bad
 }
 
-// all are the silences of v, which differ from those of l by the changed ones
-// and by what is gone.
-func (l *library) all(v View, changed []*compiled) []*compiled {
-	fresh := make(map[string]*compiled, len(changed))
-	for _, c := range changed {
-		fresh[c.ID] = c
+// addLayer returns the layers with a new one of the silences in byID, into which it merges the
+// layers that are not much larger. It takes over byID, and does not change layers.
+func addLayer(layers []layer, byID map[string]*compiled) []layer {
+	if len(byID) == 0 {
+		return layers
 	}
-	var out []*compiled
-	for s := range v.Silences() {
-		out = append(out, cmp.Or(fresh[s.ID], l.get(s.ID)))
+	n := len(layers)
+	for ; n > 0 && len(layers[n-1].byID) < layerRatio*len(byID); n-- {
+		merged := maps.Clone(layers[n-1].byID)
+		maps.Copy(merged, byID)
+		byID = merged
 	}
-	return out
-}
-
-// build is a library with all of these indexed.
-func (l *library) build(cs []*compiled) *library {
-	n := &library{indexed: make(map[string]*compiled, len(cs)), byRev: cs}
-	slices.SortFunc(n.byRev, byRevision)
-	for _, c := range cs {
-		n.indexed[c.ID] = c
-		n.top = max(n.top, c.Rev)
-	}
-	n.index, n.recentIndex = indexOf(cs), indexOf(nil)
-	return n
-}
-
-func indexOf(cs []*compiled) *match.Index[*compiled] {
-	var entries []match.Entry[*compiled]
-	for _, c := range cs {
+	var top uint64
+	entries := make([]match.Entry[*compiled], 0, len(byID))
+	for _, c := range byID {
+		top = max(top, c.Rev)
 		for _, set := range c.sets {
 			entries = append(entries, match.Entry[*compiled]{Set: set, Item: c})
 		}
 	}
-	return match.NewIndex(entries)
-}
-
-// amend is l with these in the place of what it had by their IDs.
-func (l *library) amend(changed []*compiled) *library {
-	n := &library{
-		top: l.top, indexed: l.indexed, byRev: l.byRev, index: l.index,
-		changed: make(map[string]*compiled, len(l.changed)+len(changed)),
-	}
-	maps.Copy(n.changed, l.changed)
-	for _, c := range changed {
-		n.changed[c.ID] = c
-		n.top = max(n.top, c.Rev)
-	}
-	n.recent = slices.SortedFunc(maps.Values(n.changed), byRevision)
-	n.recentIndex = indexOf(n.recent)
-	return n
+	return append(layers[:n:n], layer{byID, match.NewIndex(entries), top})
 }
 
 // touches reports whether a silence could match the labels.
-func (l *library) touches(ls alert.Labels) bool { return l.index.Any(ls) || l.recentIndex.Any(ls) }
+func (l *library) touches(ls alert.Labels) bool {
+	return slices.ContainsFunc(l.layers, func(x layer) bool { return x.index.Any(ls) })
+}
 
 // matching are all silences that match the labels and have not expired at t,
 // ascending by ID, and how many were looked at for that.
 func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, held int) {
-	var room [16]*compiled
-	return l.sorted(l.recentIndex.Append(l.index.Append(room[:0], ls), ls), ls, t)
+	cands := make([]*compiled, 0, 16)
+	for _, layer := range l.layers {
+		cands = layer.index.Append(cands, ls)
+	}
+	return l.sorted(cands, ls, t)
 }
 
 // since is what matching becomes after l replaced an older library of the same
 // age, whose largest revision was top and which found old.
 func (l *library) since(old []*compiled, top uint64, ls alert.Labels, t model.Millis) (found []*compiled, held int) {
-	return l.sorted(slices.Concat(old, after(l.byRev, top), after(l.recent, top)), ls, t)
+	cands := make([]*compiled, 0, 16)
+	for _, layer := range l.layers {
+		if layer.top > top {
+			cands = layer.index.Append(cands, ls)
+		}
+	}
+	cands = slices.DeleteFunc(cands, func(c *compiled) bool { return c.Rev <= top })
+	return l.sorted(append(cands, old...), ls, t)
 }
-
-func after(byRev []*compiled, top uint64) []*compiled {
-	first, _ := slices.BinarySearchFunc(byRev, top+1, func(c *compiled, rev uint64) int { return cmp.Compare(c.Rev, rev) })
-	return byRev[first:]
-}
-
-func byRevision(a, b *compiled) int { return cmp.Compare(a.Rev, b.Rev) }
 
 // sorted are those of the candidates that are current, have not expired at t, and
 // match, ascending by ID, without repeats.

@@ -204,6 +204,7 @@ type Keeper struct {
 	logger *slog.Logger
 	// ruled are the silences with a rule at revision rev.
 	rev   uint64
+	log   *model.SilenceLog
 	ruled []*model.Silence
 	// fired is when an alert of each silence until resolved last fired, as of scanned.
 	fired   map[string]time.Time
@@ -219,12 +220,7 @@ func NewKeeper(alerts iter.Seq[*alert.Alert], logger *slog.Logger) *Keeper {
 // that it loses against a person's change. What is not written is due again later.
 func (k *Keeper) Due(v View, now time.Time) []model.Silence {
 	if k.rev != v.SilenceRev() {
-		k.rev, k.ruled = v.SilenceRev(), nil
-		for s := range v.Silences() {
-			if s.Repeats() || UntilResolved(s) {
-				k.ruled = append(k.ruled, s)
-			}
-		}
+		k.read(v)
 	}
 	var due []model.Silence
 	for _, s := range k.ruled {
@@ -236,6 +232,25 @@ func (k *Keeper) Due(v View, now time.Time) []model.Silence {
 		due = append(due, k.resolved(now)...)
 	}
 	return due
+}
+
+// read finds the silences with a rule in v. It looks at all silences only if one with a rule may
+// have changed.
+func (k *Keeper) read(v View) {
+	hasRule := func(s *model.Silence) bool { return s.Repeats() || UntilResolved(s) }
+	written, logged := v.SilenceLog().Since(k.log)
+	k.rev, k.log = v.SilenceRev(), v.SilenceLog()
+	if logged && !slices.ContainsFunc(written, func(s *model.Silence) bool {
+		return hasRule(s) || slices.ContainsFunc(k.ruled, func(old *model.Silence) bool { return old.ID == s.ID })
+	}) {
+		return
+	}
+	k.ruled = nil
+	for s := range v.Silences() {
+		if hasRule(s) {
+			k.ruled = append(k.ruled, s)
+		}
+	}
 }
 
 // advance gives a silence its next window, or takes its rule away if there is none.

@@ -30,6 +30,7 @@ func repeating(at, rule, zone string, length time.Duration, more ...model.Pair) 
 type oneSilence struct{ s *model.Silence }
 
 func (v oneSilence) Silences() iter.Seq[*model.Silence] { return slices.Values([]*model.Silence{v.s}) }
+func (v oneSilence) SilenceLog() *model.SilenceLog      { return nil }
 func (v oneSilence) SilenceRev() uint64                 { return 1 }
 
 // dueAt is what a new leader writes.

@@ -70,6 +70,8 @@ type View interface {
 	Silences() iter.Seq[*model.Silence]
 	// SilenceRev changes whenever a silence does, or goes.
 	SilenceRev() uint64
+	// SilenceLog lists the latest changes. If it is nil, readers compare all silences.
+	SilenceLog() *model.SilenceLog
 }
 
 // Silencer says which silences mute an alert, by the newest view. All methods may
@@ -80,9 +82,13 @@ type Silencer struct {
 
 	library atomic.Pointer[library]
 	metrics *metrics
-	// mu is held while a library is built, so that it is built once.
-	mu     sync.Mutex
-	memory memory
+	memory  memory
+
+	// mu is held while a library is built, so that it is built once. It guards what follows.
+	mu sync.Mutex
+	// changed are the silences that Changed will return, unless anyChanged is set.
+	changed    []string
+	anyChanged bool
 }
 
 // NewSilencer makes a Silencer that asks view at each check, which must be cheap.
@@ -117,6 +123,20 @@ func (m *Silencer) Expires(id string) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(int64(c.EndsAt))
+}
+
+// maxChanged bounds the IDs that wait for a call of Changed.
+const maxChanged = 1024
+
+// Changed returns the IDs of the silences that were added or changed since its last call. If all
+// is true, any silence may have changed or gone. It is meant for a single caller.
+func (m *Silencer) Changed() (ids []string, all bool) {
+	m.current()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ids, all = m.changed, m.anyChanged
+	m.changed, m.anyChanged = nil, false
+	return ids, all
 }
 
 func (m *Silencer) matching(l *library, a *alert.Alert, t model.Millis) []*compiled {
@@ -154,7 +174,13 @@ func (m *Silencer) current() *library {
 	if l.rev == v.SilenceRev() {
 		return l
 	}
-	next, err := l.next(v)
+	written, logged := v.SilenceLog().Since(l.log)
+	if m.anyChanged = m.anyChanged || !logged || len(m.changed)+len(written) > maxChanged; !m.anyChanged {
+		for _, s := range written {
+			m.changed = append(m.changed, s.ID)
+		}
+	}
+	next, err := l.next(v, written, logged)
 	if err != nil {
 		m.metrics.uncompiled.WithLabelValues("index").Inc()
 		m.logger.Error("a silence mutes nothing because it does not compile", "err", err)

@@ -1,6 +1,7 @@
 package mute_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,11 +27,17 @@ import (
 type view struct {
 	rev  uint64
 	sils map[string]*model.Silence
+	log  *model.SilenceLog
+	// scans counts the calls of Silences.
+	scans atomic.Int32
 }
+
+func (v *view) SilenceLog() *model.SilenceLog { return v.log }
 
 func (v *view) SilenceRev() uint64 { return v.rev }
 
 func (v *view) Silences() iter.Seq[*model.Silence] {
+	v.scans.Add(1)
 	return func(yield func(*model.Silence) bool) {
 		for _, s := range v.sils {
 			if !yield(s) {
@@ -47,6 +55,7 @@ func (v *view) put(s model.Silence) *view {
 	}
 	s.Rev = n.rev
 	n.sils[s.ID] = &s
+	n.log = cmp.Or(v.log, new(model.SilenceLog)).Append(&s)
 	return n
 }
 
@@ -198,6 +207,50 @@ func TestMutesFromManyGoroutines(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+// The changes cross several merges of layers.
+func TestChangeCostsOnlyItsAlerts(t *testing.T) {
+	const n = 200
+	v := &view{}
+	m := mute.NewSilencer(func() mute.View { return v })
+	metrics := prometheus.NewRegistry()
+	m.Register(metrics)
+	silence := func(id string, i int) {
+		v = v.put(model.Silence{ID: fmt.Sprint(id, i), MatcherSets: eq("job", fmt.Sprint(i)), EndsAt: at(time.Hour)})
+	}
+	list := func(want int) float64 {
+		t.Helper()
+		const scanned = "alertmanager_silences_query_silences_scanned_total"
+		before := counter(t, metrics, scanned)
+		for i := range n {
+			a := alert.Of(alert.NewLabels(map[string]string{"job": fmt.Sprint(i)}))
+			if got := m.Mutes(&a, time.UnixMilli(int64(now))); len(got) != want {
+				t.Fatalf("alert %d is muted by %v", i, got)
+			}
+		}
+		return counter(t, metrics, scanned) - before
+	}
+	for i := range n {
+		silence("a", i)
+	}
+	list(1)
+	m.Changed()
+	scans := 0
+	for i := range n {
+		silence("b", i)
+		if ids, all := m.Changed(); all || !slices.Equal(ids, []string{fmt.Sprint("b", i)}) {
+			t.Fatalf("change %d is reported as %v, %v", i, ids, all)
+		}
+		scans += int(v.scans.Load())
+	}
+	if matched := list(2); matched > 2*n || scans > 0 {
+		t.Errorf("%d changes read all silences %d times, and a listing matched %v", n, scans, matched)
+	}
+	v = v.drop("a0")
+	if _, all := m.Changed(); !all {
+		t.Error("a silence that is gone is not reported")
+	}
 }
 
 func BenchmarkMutes(b *testing.B) {

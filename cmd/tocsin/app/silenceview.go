@@ -91,6 +91,14 @@ func (v silenceView) Silences() iter.Seq[*model.Silence] {
 	}
 }
 
+// SilenceLog implements mute.View. The state's log does not cover the extra silences.
+func (v silenceView) SilenceLog() *model.SilenceLog {
+	if len(v.extra()) > 0 {
+		return nil
+	}
+	return v.View.SilenceLog()
+}
+
 const withInherited = 1 << 63
 
 // withWrites is the revision of a state with changes beside it: each change of either gives

@@ -1,0 +1,36 @@
+package model
+
+// SilenceLog lists the latest writes of silences, newest first, so that readers of a state need
+// not compare all silences to find the changed ones. It is immutable, and exists only in memory.
+type SilenceLog struct {
+	silence *Silence
+	prev    *SilenceLog
+	length  int
+}
+
+// maxSilenceLog bounds a log. A longer one begins again.
+const maxSilenceLog = 1024
+
+// Append returns the log after s was written. Use a new, empty log after any other change.
+func (l *SilenceLog) Append(s *Silence) *SilenceLog {
+	if l.length == maxSilenceLog {
+		return new(SilenceLog)
+	}
+	return &SilenceLog{s, l, l.length + 1}
+}
+
+// Since returns the newest version of each silence that was written after old. It returns false
+// if l does not continue old, or if either is nil.
+func (l *SilenceLog) Since(old *SilenceLog) ([]*Silence, bool) {
+	var written []*Silence
+	seen := make(map[string]bool)
+	for ; l != nil; l = l.prev {
+		if l == old {
+			return written, true
+		}
+		if s := l.silence; s != nil && !seen[s.ID] {
+			seen[s.ID], written = true, append(written, s)
+		}
+	}
+	return nil, false
+}
