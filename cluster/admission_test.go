@@ -368,3 +368,22 @@ func TestAMistypedPeer(t *testing.T) {
 		stopAll(all...)
 	})
 }
+
+// A member that missed the replacement of the secrets must not admit a node that has the old ones.
+func TestNoAdmissionByAMemberThatIsCutOff(t *testing.T) {
+	bubble(t, func(r *rig) {
+		var all []*node
+		for i := 1; i <= 3; i++ {
+			all = append(all, r.start(i, having("a", "b"), peers(1, 2, 3)))
+		}
+		r.until(15*time.Second, "all are ready", func() bool { return all[0].isReady() && all[1].isReady() && all[2].isReady() })
+		stopAll(all[1:]...)
+		time.Sleep(10 * time.Second)
+		n := r.start(4, having("a", "b"), peers(1))
+		time.Sleep(20 * time.Second)
+		if !n.CA.HasNoCertificate() {
+			r.Errorf("a member without a quorum gave out a certificate")
+		}
+		stopAll(all[0], n)
+	})
+}

@@ -90,14 +90,11 @@ func (d *door) lacking(ctx context.Context, c newcomer, known bool, of int) erro
 // compare counts the secrets that a newcomer knows: of the active configuration, or of this node's own
 // file, which may be about to replace it. by proves the same secrets.
 func (d *door) compare(c newcomer) (by proving, known, of int) {
-	if key := c.conn.agreed; key != nil {
-		by = proving{key: key, passwords: true, guesses: d.guesses}
-		if by.demand(c.conn.knows(c.sealed, by)) == nil {
-			known = 1
-		} else {
-			d.opts.Logger.Info("the passwords do not match those of a node that wants to join", "address", c.conn.RemoteAddr())
-		}
-		return by, known, 1
+	switch {
+	case c.conn.agreed != nil:
+		return proving{key: c.conn.agreed, passwords: true}, 1, 1
+	case c.conn.wrongPasswords:
+		return proving{passwords: true}, 0, 1
 	}
 	active, file := d.proofs.get()
 	for _, p := range []*Proof{active, file} {

@@ -138,6 +138,9 @@ func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool,
 		return a, false, fmt.Errorf("ask for a certificate: %w", err)
 	}
 	s, err := e.hear(&a)
+	if known = err == nil && e.knows(s, by); known && by.matched != nil {
+		by.matched()
+	}
 	switch {
 	case err != nil:
 		return a, false, fmt.Errorf("hear the answer: %w", err)
@@ -148,7 +151,7 @@ func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool,
 	case a.Refused != "":
 		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", errEnrolRefused, a.Refused), a.Next)
 	}
-	return a, e.knows(s, by), nil
+	return a, known, nil
 }
 
 // checkGrant verifies a grant before this node uses any of it.

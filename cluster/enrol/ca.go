@@ -101,7 +101,7 @@ type CA struct {
 	// gossipKey is the key of this node's gossip while it has no cluster, and of the cluster that
 	// it may found.
 	gossipKey pki.Item
-	guesses   *rate.Limiter // of passwords
+	guesses   guessLimit    // of passwords
 	lookups   *rate.Limiter // of the peers' names, for nodes at unknown addresses
 	refused   refusedNodes
 	changed   chan struct{} // the state's records have changed
@@ -114,7 +114,7 @@ type CA struct {
 // New makes a CA. Nothing runs before Run.
 func New(opts Options) *CA {
 	return &CA{
-		records: records{opts.Machine, opts.Logger}, opts: opts, proofs: opts.Proofs, gossipKey: pki.NewGossipKey(opts.Now()), guesses: newGuesses(),
+		records: records{opts.Machine, opts.Logger}, opts: opts, proofs: opts.Proofs, gossipKey: pki.NewGossipKey(opts.Now()),
 		lookups: rate.NewLimiter(rate.Every(time.Second), 1), changed: make(chan struct{}, 1),
 	}
 }

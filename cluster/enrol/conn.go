@@ -89,6 +89,8 @@ type enrolConn struct {
 	// agreed is the key that both sides have if they know the same passwords; nil before
 	// they have tried.
 	agreed *pki.TokenKey
+	// wrongPasswords: the newcomer has tried, and has not proven that key.
+	wrongPasswords bool
 	// calledBack is whether the newcomer answers at its address; nil before it was asked.
 	calledBack *bool
 }

@@ -26,6 +26,7 @@ const maxEnrolling = 64
 
 var (
 	errNoAuthority = errors.New("this node does not hold the cluster's authority yet")
+	errBehind      = errors.New("this node has no quorum, or is behind the cluster")
 	errIsMember    = errors.New("a member has that ID already")
 	// errNoConfiguration says that this node cannot check a newcomer's proofs yet.
 	errNoConfiguration = errors.New("this node has loaded no configuration yet")
@@ -79,14 +80,15 @@ func (d *door) answerEnrol(ctx context.Context, c net.Conn, strangers *transport
 	if err == nil {
 		return
 	}
-	busy := errors.Is(err, errNoAuthority) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, founding.ErrNotYet)
+	busy := errors.Is(err, errNoAuthority) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, founding.ErrNotYet)
 	if !busy {
 		d.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", shorten(string(from.question.Node)), "name", shorten(from.question.Name))
 		if from.question.Kind == enrolJoin {
 			d.refused.add(from, err)
 		}
 	}
-	if e.say(refusalOf(err, busy), proving{}) == nil {
+	// A newcomer with the right passwords gets the proof, so that a refusal does not cost it a guess.
+	if e.say(refusalOf(err, busy), proving{key: e.agreed}) == nil {
 		transport.Linger(c)
 	}
 }
@@ -102,7 +104,9 @@ func (d *door) hearNewcomer(ctx context.Context, e *enrolConn) (from newcomer, e
 		return from, err
 	}
 	from.question = enrolQuestion{}
-	from.sealed, err = e.hear(&from.question)
+	if from.sealed, err = e.hear(&from.question); err == nil {
+		d.checkPasswords(from)
+	}
 	return from, err
 }
 
@@ -236,6 +240,11 @@ func (d *door) mayJoin(ctx context.Context, from newcomer, node model.NodeID) (p
 			by, _, _ := d.compare(from)
 			return by, "certificate of node " + string(name.Node), nil
 		}
+	}
+	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
+	// member that has lost its certificate cannot wait, because the quorum may depend on it.
+	if !d.opts.Raft.InStep(ctx) && (d.opts.Raft.HasQuorum() || !d.hasMember(node)) {
+		return proving{}, "", errBehind
 	}
 	by, how, err := d.admitWithoutToken(ctx, from)
 	if err == nil {

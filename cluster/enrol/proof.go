@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
-
-	"golang.org/x/time/rate"
+	"sync"
 
 	"tocsin/cluster/pki"
 )
@@ -64,9 +62,9 @@ type proving struct {
 	key    *pki.TokenKey
 	shared pki.SharedKeys
 	// passwords: both sides must prove the same passwords; key is nil if the exchange did not happen.
-	// guesses limits the failed attempts.
 	passwords bool
-	guesses   *rate.Limiter
+	// matched, if set, is called when the other side proves key. It gives the guess back.
+	matched func()
 }
 
 // show returns what this node proves: the token, else its secrets. Passwords need their own exchange:
@@ -89,9 +87,6 @@ func (p proving) demand(known bool) error {
 	case known:
 		return nil
 	case p.passwords:
-		if p.key != nil {
-			p.guesses.Allow()
-		}
 		return errNotKnownHere
 	case p.key != nil:
 		return fmt.Errorf("%w: the node there does not know its secret; is it of the right cluster?", pki.ErrWrongToken)
@@ -125,14 +120,6 @@ func (ca *CA) ProofWanted() (what, next string) {
 // guessing. A participant gets one guess per connection, so attempts are rate-limited and allowed only
 // from known addresses.
 
-// One attempt per guessInterval may fail, with a burst of maxGuesses.
-const (
-	guessInterval = time.Minute
-	maxGuesses    = 10
-)
-
-func newGuesses() *rate.Limiter { return rate.NewLimiter(rate.Every(guessInterval), maxGuesses) }
-
 // prove returns what this node proves on a connection that it has opened. With only passwords, that is
 // a key which both sides derive from them. There is no key if the other side declines, or after too
 // many failed attempts.
@@ -142,8 +129,8 @@ func (ca *CA) prove(e *enrolConn, token *pki.Token) (proving, error) {
 	if by.key != nil || len(by.shared) > 0 || active == nil || active.Passwords == "" {
 		return by, nil
 	}
-	by.passwords, by.guesses = true, ca.guesses
-	if ca.guesses.Tokens() < 1 {
+	by.passwords = true
+	if !ca.guesses.available() {
 		return by, nil
 	}
 	pace := pki.NewPace(active.Passwords, e.binding)
@@ -153,7 +140,10 @@ func (ca *CA) prove(e *enrolConn, token *pki.Token) (proving, error) {
 		return by, err
 	}
 	key, err := pace.Agree(pki.SideAsking, a.Share)
-	by.key = &key
+	// The next message lets the other side test its guess, even if it never responds.
+	if err == nil && ca.guesses.take() {
+		by.key, by.matched = &key, sync.OnceFunc(ca.guesses.giveBack)
+	}
 	return by, err
 }
 
@@ -162,7 +152,7 @@ func (ca *CA) prove(e *enrolConn, token *pki.Token) (proving, error) {
 func (d *door) agree(ctx context.Context, from newcomer) error {
 	a := enrolAnswer{Node: string(d.opts.Self)}
 	active, _ := d.proofs.get()
-	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && d.guesses.Tokens() >= 1 &&
+	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && d.guesses.available() &&
 		(!d.JoinPolicy().OpenUntil.IsZero() || d.isExpected(ctx, from)) {
 		pace := pki.NewPace(active.Passwords, from.conn.binding)
 		key, err := pace.Agree(pki.SideAnswering, from.question.Share)
@@ -172,4 +162,21 @@ func (d *door) agree(ctx context.Context, from newcomer) error {
 		from.conn.agreed, a.Share = &key, pace.Share()
 	}
 	return from.conn.say(a, proving{})
+}
+
+// checkPasswords verifies the proof that follows agree. Unless the proof is right, it forgets the
+// key, so that no response tells the newcomer anything about its guess.
+func (d *door) checkPasswords(from newcomer) {
+	c := from.conn
+	if c.agreed == nil {
+		return
+	}
+	if d.guesses.take() {
+		if c.proves(from.sealed, *c.agreed) {
+			d.guesses.giveBack()
+			return
+		}
+		d.opts.Logger.Info("the passwords do not match those of a node that wants to join", "address", c.RemoteAddr())
+	}
+	c.agreed, c.wrongPasswords = nil, true
 }
