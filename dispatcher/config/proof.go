@@ -43,7 +43,8 @@ const maxProofSecrets = 32
 // errUnparsed names no detail, because the parser's complaint may quote a secret.
 var errUnparsed = errors.New("the configuration cannot be parsed; `tocsin config check` says why")
 
-// ProofOf finds the proof in a version. It reads the files that hold secrets which
+// ProofOf finds the proof in the files that each node has: the main file and tocsin.yml. Secrets
+// in tocsin.yml and inside other values are passwords if there is nothing else to prove. It reads the files that hold secrets which
 // may count; relative paths in HTTP settings start from baseDir. If one of them
 // cannot be read, there is an error beside what the rest of the version has.
 func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
@@ -56,7 +57,45 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 		return Proof{}, errUnparsed
 	}
 	(&Config{Upstream: c}).setDirectory(baseDir)
-	return proofIn(c)
+	proof, err := proofIn(c)
+	others := sensitive(d, configType)
+	if second, _ := newDocument(ExtensionsFile, v.Tocsin); second != nil {
+		others = append(others, sensitive(second, extensionsType)...)
+	}
+	if len(others) > 0 {
+		proof.Guarded = true
+		if err == nil && len(proof.Secrets) == 0 && proof.Passwords == "" {
+			slices.Sort(others)
+			proof.Passwords = strings.Join(slices.Compact(others), "\x00")
+		}
+	}
+	return proof, err
+}
+
+// HasSecrets reports whether the text of a file has anything that is worth stealing, as
+// Proof.Guarded defines it. name is MainFile, ExtensionsFile or that of a team's file. A text that
+// cannot be parsed may have secrets. It reads no files.
+func HasSecrets(name string, text []byte) bool {
+	if isBlank(text) {
+		return false
+	}
+	typ := configType
+	if name == ExtensionsFile {
+		typ = extensionsType
+	}
+	d, _ := newDocument(name, text)
+	return d == nil || len(sensitive(d, typ)) > 0
+}
+
+// sensitive returns the secrets that are written in a document, except the URLs of internal webhooks.
+func sensitive(d *document, typ reflect.Type) (texts []string) {
+	_, all := mask(d.root, typ)
+	for _, s := range all {
+		if !s.isURL || !internal(s.text) {
+			texts = append(texts, s.text)
+		}
+	}
+	return texts
 }
 
 func proofIn(c *amconfig.Config) (Proof, error) {

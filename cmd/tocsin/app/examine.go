@@ -214,7 +214,12 @@ func (e examiner) standing() *doctor.Facts {
 	}
 	f.Paused, f.PausedUntil = reporter(e).paused(), reporter(e).pausedUntil()
 	if !e.cluster.OwnCertificates() {
-		f.JoinWarnings = joinWarnings(e.cluster.JoinPolicy(), e.cluster.Now())
+		policy := e.cluster.JoinPolicy()
+		f.JoinWarnings = joinWarnings(policy, e.cluster.Now())
+		if policy.Require == model.RequireConfiguration && s.Cluster.Enabled && e.proofs.unprovable() {
+			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need `tocsin raft admit ADDRESS` or a join token: "+
+				"the cluster holds secrets, but --config.file has none by which a node could prove itself")
+		}
 	}
 	if s.Node.State == model.StateWaiting {
 		f.NoCluster = reporter(e).withoutCluster(s.Node.Waiting)

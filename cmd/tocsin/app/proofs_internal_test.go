@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"tocsin/dispatcher/config"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
 )
 
 // TestProofsNeverShrinkByAnError breaks the file that a secret is in, in each way.
@@ -28,10 +30,10 @@ func TestProofsNeverShrinkByAnError(t *testing.T) {
 	const key = "7b1c92f04ad84e6fb3350d9ea8c6f217"
 	named := []byte("route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key_file: " + path + "}]}]\n")
 	var k proven
-	look := func(text []byte) { k.renew(text, "", slog.New(slog.DiscardHandler)) }
+	look := func(text []byte) { k.renew(&model.ConfigVersion{YAML: text}, "", slog.New(slog.DiscardHandler)) }
 
 	look(named)
-	if k.proof.Load() != nil {
+	if k.proof != nil {
 		t.Fatal("there is a proof without the file")
 	}
 	write(key)
@@ -43,22 +45,22 @@ func TestProofsNeverShrinkByAnError(t *testing.T) {
 	} {
 		destroy()
 		look(named)
-		if p := k.proof.Load(); p == nil || len(p.Secrets) != 1 || !p.Guarded {
+		if p := k.proof; p == nil || len(p.Secrets) != 1 || !p.Guarded {
 			t.Errorf("%s: %v", name, p)
 		}
 	}
 	look([]byte("route: {"))
-	if p := k.proof.Load(); len(p.Secrets) != 1 {
+	if p := k.proof; len(p.Secrets) != 1 {
 		t.Errorf("a broken text: %v", p)
 	}
 
 	open := []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")
 	look(open)
-	if p := k.proof.Load(); p.Guarded || len(p.Secrets) != 0 {
+	if p := k.proof; p.Guarded || len(p.Secrets) != 0 {
 		t.Errorf("a version without secrets: %v", p)
 	}
 	os.Remove(path)
-	if look(named); !k.proof.Load().Guarded {
+	if look(named); !k.proof.Guarded {
 		t.Error("a version whose secret cannot be read leaves the cluster open")
 	}
 }
@@ -95,4 +97,82 @@ func TestProofsFollow(t *testing.T) {
 		}
 		have("after a reload", second, second)
 	})
+}
+
+// applyElsewhere makes v the active version, as if another node had proposed it.
+func applyElsewhere(t *testing.T, c *configs, v model.ConfigVersion) {
+	t.Helper()
+	v.SHA256 = v.Sum()
+	if _, err := c.put(t.Context(), command.PutConfig{Token: newToken(), Version: v}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const old, current, next = "7b1c92f04ad84e6fb3350d9ea8c6f217", "c40d1ea97f3b42d58a6e20f7b91c5d38", "91e7d03bc5a84f62b7d1e9405ac3f826"
+		text := func(key string) string {
+			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
+		}
+		b := newLoneBench(t, text(old))
+		b.found()
+		start := func() *proofs { return &proofs{file: b.file, machine: b.machine, log: slog.New(slog.DiscardHandler)} }
+		want := func(when string, p *proofs, file ...string) {
+			t.Helper()
+			p.renew()
+			if _, f := p.both(); !slices.Equal(f.Secrets, file) {
+				t.Errorf("%s: the file proves %v, want %v", when, f.Secrets, file)
+			}
+		}
+		p := start()
+		want("at first", p, old)
+		applyElsewhere(t, b.configs, model.ConfigVersion{YAML: []byte(text(current))})
+		if a, f := p.both(); a != nil || f != nil {
+			t.Errorf("the old proofs outlive their version: %v, %v", a, f)
+		}
+		want("after the replacement", p)
+		want("after a restart", start())
+		b.write("# a comment\n" + text(old))
+		want("after an unrelated edit", p)
+		b.write(text(next))
+		want("before the next reload", p, next)
+	})
+}
+
+func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
+	const (
+		open   = "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://10.0.0.5/'}]}]\n"
+		secret = "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: k}]}]\n"
+		teams  = "teams: {db: {matchers: [team=db]}}\n"
+	)
+	team := func(text string) model.ConfigVersion {
+		return model.ConfigVersion{YAML: []byte(open), Tocsin: []byte(teams), Teams: []model.ConfigFile{{Name: "db", Text: []byte(text)}}}
+	}
+	forward := model.ConfigVersion{
+		YAML:   []byte("route: {receiver: r}\nreceivers: [{name: r}]\n"),
+		Tocsin: []byte("receivers: {r: {forward: {to: ['http://b'], http_config: {authorization: {credentials: c}}}}}"),
+	}
+	for name, c := range map[string]struct {
+		versions            []model.ConfigVersion
+		guarded, unprovable bool
+	}{
+		"no secret":      {[]model.ConfigVersion{team(open)}, false, false},
+		"a team's file":  {[]model.ConfigVersion{team(secret)}, true, true},
+		"an old version": {[]model.ConfigVersion{team(secret), team(open)}, true, true},
+		"tocsin.yml":     {[]model.ConfigVersion{forward}, true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newLoneBench(t, open)
+			b.found()
+			p := &proofs{file: b.file, machine: b.machine, log: slog.New(slog.DiscardHandler)}
+			p.renew()
+			for _, v := range c.versions {
+				applyElsewhere(t, b.configs, v)
+			}
+			p.renew()
+			if a, _ := p.both(); a.Guarded != c.guarded || p.unprovable() != c.unprovable {
+				t.Errorf("%s: got %+v", name, a)
+			}
+		})
+	}
 }
