@@ -92,6 +92,7 @@ func (o others) CanLead(id model.NodeID) bool {
 func (n *Node) openOffline() (err error) {
 	opts := offline.Options{
 		Self: n.self, Machine: n.opts.Machine, Ledger: offlineLedger{n.Raft, n.Peers}, Peers: offlinePeers{n.Peers, n.client}, Logger: n.log,
+		Authorize: n.opts.Authorize,
 	}
 	if n.opts.Local != nil {
 		opts.File = n.opts.Local

@@ -18,6 +18,7 @@ import (
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm"
+	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
@@ -78,6 +79,10 @@ type Options struct {
 	// Examine answers another node's Examine. Nil refuses. It must return soon
 	// after ctx ends.
 	Examine func(ctx context.Context, body []byte) ([]byte, error)
+
+	// Authorize returns an error if the state does not permit a silence or acknowledgement that who
+	// made without a quorum; the change is then dropped. Nil permits all. It must not block.
+	Authorize func(who model.Actor, made model.Millis) error
 
 	State   *store.State
 	Machine *fsm.Machine
@@ -153,6 +158,7 @@ func (o *Options) wantsTLS() bool {
 var (
 	ErrNoQuorum       = consensus.ErrNoQuorum
 	ErrOutcomeUnknown = consensus.ErrOutcomeUnknown
+	ErrLagging        = consensus.ErrLagging
 	ErrBehind         = consensus.ErrBehind
 	ErrBusy           = consensus.ErrBusy
 	ErrTooLarge       = consensus.ErrTooLarge

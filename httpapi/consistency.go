@@ -6,6 +6,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
 )
 
@@ -13,6 +14,7 @@ import (
 // Handlers read this node's state and may answer from it alone: "nothing to change",
 // 404 or 409. So the node first catches up with the leader, or else responds with 503.
 // A GET of the APIs does the same if it has the parameter consistent=true.
+// So does any request that a new node would otherwise judge by the default access policy.
 func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if s.needsCurrentState(c) {
@@ -29,6 +31,8 @@ func (s *Server) needsCurrentState(c echo.Context) bool {
 	switch {
 	case !s.gate.Routed(c):
 		return false
+	case access.Remote(c.Request().Context()) && s.opts.LacksState != nil && s.opts.LacksState():
+		return true
 	case method == http.MethodGet || method == http.MethodHead:
 		return strings.HasPrefix(route, "/api/") && c.QueryParam("consistent") == "true"
 	default:

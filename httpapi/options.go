@@ -82,6 +82,9 @@ type Options struct {
 	// CatchUp waits until this node's state includes every acknowledged write. Its error
 	// is an *answer.Refusal, or that of access.Reauthorize, which it calls afterwards. Needed.
 	CatchUp func(context.Context) error
+	// LacksState reports whether this node has joined a cluster but does not have its access policy
+	// yet. It must not block. Nil means never.
+	LacksState func() bool
 	// Refused is for admin.Options.
 	Refused func(error) error
 	// Keys are the API tokens, and what those without one may do. Needed.

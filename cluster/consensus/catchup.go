@@ -4,12 +4,16 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"tocsin/cluster/transport"
 )
+
+// ErrLagging is the cause of a CatchUp that reached the leader, but did not apply its entries in time.
+var ErrLagging = errors.New("this node is behind the leader")
 
 // CatchUp waits until this node's state includes every write that any node
 // acknowledged before the call, so that a local read after it is linearizable.
@@ -21,7 +25,9 @@ func (r *Raft) CatchUp(ctx context.Context) error {
 	for try := 0; ; try++ {
 		index, err := r.readIndex(ctx)
 		if err == nil {
-			err = r.opts.Machine.WaitApplied(ctx, index)
+			if err = r.opts.Machine.WaitApplied(ctx, index); err != nil {
+				err = fmt.Errorf("%w: %w", ErrLagging, err)
+			}
 		}
 		if err == nil {
 			return nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
+	"time"
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
@@ -27,10 +29,37 @@ func (k *Keys) Authorize(ctx context.Context, secret string, need Role, teams co
 			return nil, fmt.Errorf("%s has no team %s", config.ExtensionsFile, t.Team)
 		}
 	}
-	if !who.role.Allows(need) {
-		return nil, fmt.Errorf("requires the %s role, but %s the %s role", need, subject, who.role)
+	if err := requireRole(need, subject, who.role); err != nil {
+		return nil, err
 	}
 	return who.in(ctx), nil
+}
+
+// AuthorizeActor checks a write that some node accepted from who at a given time, against this
+// node's tokens and policy. It returns an error if the token has been revoked, or if the caller lacks
+// the role need. The accepting node has already checked the secret, the password or the team.
+func (k *Keys) AuthorizeActor(who model.Actor, at time.Time, need Role) error {
+	n := k.current()
+	if who.Name == Anonymous || who.Name == Local && n.policy.LoopbackOff {
+		return requireRole(need, "anonymous requests have", n.policy.Anonymous)
+	}
+	name, ok := strings.CutPrefix(who.Name, "token:")
+	if !ok {
+		return nil
+	}
+	for _, t := range n.byID {
+		if t.Name == name && !t.Expired(at) {
+			return requireRole(need, "the token has", t.Role)
+		}
+	}
+	return errUnknown
+}
+
+func requireRole(need Role, subject string, have Role) error {
+	if !have.Allows(need) {
+		return fmt.Errorf("requires the %s role, but %s the %s role", need, subject, have)
+	}
+	return nil
 }
 
 // admission is the question that the gate answered for a request.
@@ -56,3 +85,13 @@ func Reauthorize(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Revocable reports whether ctx belongs to a request that a change of tokens or policy could
+// forbid. That excludes the admin socket, posts of alerts, and routes that need no role.
+func Revocable(ctx context.Context) bool {
+	a, ok := ctx.Value(admissionKey{}).(admission)
+	return ok && a.need.role != None && !strings.HasPrefix(Actor(ctx).Name, "unix")
+}
+
+// Remote reports whether a request is Revocable and does not come from this node's own machine.
+func Remote(ctx context.Context) bool { return Revocable(ctx) && Actor(ctx).Name != Local }

@@ -81,6 +81,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Retention:  s.Retention,
 		Question:   ballots{n}.objectTo,
 		Examine:    examiner{n}.examineForOther,
+		Authorize:  n.authorizeWaiting(),
 		State:      n.state,
 		Machine:    n.machine,
 		Local:      n.local,

@@ -27,11 +27,41 @@ func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.
 	if err := n.join.refuseWrites(); err != nil && access.Actor(ctx).Name != "" {
 		return nil, err
 	}
+	if err := n.reauthorize(ctx); err != nil {
+		return nil, err
+	}
 	for _, c := range cmds {
 		_, target, _ := command.Describe(c)
 		n.cluster.Writes().Settle(ctx, target)
 	}
 	return n.cluster.ProposeAs(ctx, access.Actor(ctx), cmds...)
+}
+
+// reauthorize checks the request of ctx against the leader's tokens and access policy, so that a
+// node that is behind does not accept a revoked token. It usually costs one request to the leader
+// and no log entry. Errors: *access.Refusal, *answer.Refusal, *cluster.NoQuorumError.
+func (n *Node) reauthorize(ctx context.Context) error {
+	if !access.Revocable(ctx) {
+		return nil
+	}
+	if !n.cluster.InStep(ctx) {
+		err := n.cluster.CatchUp(ctx)
+		if errors.Is(err, cluster.ErrLagging) { // the cluster has a quorum, so this is no emergency
+			return &answer.Refusal{Why: "nothing was written: this node is behind the cluster; retry, or use another node", Cause: cluster.ErrLagging}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return access.Reauthorize(ctx)
+}
+
+// authorizeWaiting returns the check for changes that were made without a quorum.
+func (n *Node) authorizeWaiting() func(model.Actor, model.Millis) error {
+	keys := access.NewKeys(access.KeysOptions{Records: func() access.Records { return n.machine.View() }, Now: n.opts.Now})
+	return func(who model.Actor, made model.Millis) error {
+		return keys.AuthorizeActor(who, made.Time(), access.Operator)
+	}
 }
 
 // catchUp waits until this node's state includes every acknowledged write, and then checks
@@ -138,9 +168,6 @@ func (r records) DropRecord(ctx context.Context, rec model.Record, words access.
 }
 
 func (r records) do(ctx context.Context, rec model.Record, words access.Words, c command.Command) error {
-	if err := access.Reauthorize(ctx); err != nil {
-		return err
-	}
 	signed := command.As(c, words.Action, rec.Name, words.Detail)
 	results, err := r.propose(ctx, signed)
 	if none := (*cluster.NoQuorumError)(nil); rec.Kind == model.RecordAck && r.alone != nil && errors.As(err, &none) {

@@ -44,9 +44,6 @@ func (s *silences) Silences() iter.Seq[*model.Silence] { return s.view().Silence
 // WriteSilence has the cluster carry a plan out, in one step. Without a quorum this node and
 // those that it reaches do, as far as writeWithoutQuorum allows it.
 func (s *silences) WriteSilence(ctx context.Context, p mute.SilenceChange) error {
-	if err := access.Reauthorize(ctx); err != nil {
-		return err
-	}
 	var cmds []command.Command
 	if p.Expire != "" {
 		cmds = append(cmds, command.ExpireSilence{ID: p.Expire, At: p.At})
@@ -201,6 +198,9 @@ func (s *silences) keep(ctx context.Context, silence model.Silence, action strin
 // once there is a quorum.
 func (n *Node) proposeLater(ctx context.Context, c command.Signed) error {
 	if err := n.join.refuseWrites(); err != nil {
+		return err
+	}
+	if err := access.Reauthorize(ctx); err != nil {
 		return err
 	}
 	signed := command.SignedBy(access.Actor(ctx), n.cluster.ID(), newToken(), c)

@@ -93,6 +93,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Planner:         &planner{n},
 		Members:         members{n.cluster, n.opts.Logger, n.stopSoon},
 		CatchUp:         n.catchUp,
+		LacksState:      n.cluster.LacksState,
 		Joining:         joiningAPI{n.cluster, n.join},
 		Refused:         refused,
 		Ledger:          ledger{n.machine, n.cluster},

@@ -1,0 +1,112 @@
+package app_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// silenceBy returns a silence in JSON whose author identifies it.
+func silenceBy(author string) string {
+	return strings.Replace(silenceJSON(), `"createdBy":"t"`, `"createdBy":"`+author+`"`, 1)
+}
+
+// wantSilencesBy checks which of the authors have a silence on each node.
+func (l *lab) wantSilencesBy(authors map[string]bool) {
+	l.t.Helper()
+	for _, n := range l.nodes {
+		all := n.do(http.MethodGet, "/api/v2/silences", "").Body.String()
+		for author, want := range authors {
+			if got := strings.Contains(all, `"`+author+`"`); got != want {
+				l.t.Errorf("%s has a silence by %s: %v, want %v", n.ip, author, got, want)
+			}
+		}
+	}
+}
+
+func TestRevokedTokenCannotSilenceOnANodeThatIsBehind(t *testing.T) {
+	for stall, want := range map[time.Duration]int{time.Second / 2: 401, 2 * time.Second: 401, time.Minute: 503} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newStory(newLab(t, 3))
+			leader, followers := s.leader()
+			behind := followers[0]
+			leaked := s.token(behind, "leaked", "operator", 0)
+			s.token(behind, "other", "operator", 0)
+			resume := stallState(s, behind)
+			leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/leaked", "")
+			time.AfterFunc(stall, resume)
+			if got := behind.remote(http.MethodPost, "/api/v2/silences", silenceBy("thief"), leaked); got != want {
+				t.Errorf("stalled for %v: status %d, want %d", stall, got, want)
+			}
+			time.Sleep(stall + 10*time.Second)
+			s.wantSilencesBy(map[string]bool{"thief": false})
+		})
+	}
+}
+
+func TestChangesWithoutQuorumMeetTheCurrentPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStory(newLab(t, 3))
+		leader, followers := s.leader()
+		cut := followers[0]
+		tokens := map[string]string{
+			"stranger": "", "thief": s.token(cut, "thief", "operator", 0), "ann": s.token(cut, "ann", "operator", time.Minute),
+		}
+		s.cutOff(cut, s.nodes)
+		leader.mustDo(t, http.MethodDelete, "/api/tocsin/v1/tokens/thief", "")
+		leader.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"viewer"}`)
+		time.Sleep(30 * time.Second)
+		for author, token := range tokens {
+			if got := cut.remote(http.MethodPost, "/api/v2/silences", silenceBy(author), token); got != http.StatusOK {
+				t.Fatalf("%s: status %d", author, got)
+			}
+		}
+		time.Sleep(time.Minute) // ann's token expires, but it was valid when she used it
+		s.net.Heal()
+		time.Sleep(time.Minute)
+		s.wantSilencesBy(map[string]bool{"stranger": false, "thief": false, "ann": true})
+	})
+}
+
+// A new node must not apply the default policy to the cluster's data, and must not bring along
+// what the default policy allowed while it waited.
+func TestNewNodeAndTheAccessPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 3)
+		first := l.nodes[0]
+		l.silenceFor(first, "Private", time.Hour)
+		first.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
+		late := l.newNode(3, 3, first.opts.Settings.ConfigFile)
+		late.opts.Settings.Raft.BootstrapExpect = 0
+		l.nodes = append(l.nodes, late)
+		l.cutOff(late, l.nodes)
+		l.start(late)
+		time.Sleep(30 * time.Second)
+		if got := late.remote(http.MethodPost, "/api/v2/silences", silenceBy("stranger"), ""); got != http.StatusOK {
+			t.Fatalf("a node without a cluster: status %d", got)
+		}
+		l.silenceFor(late, "Local", time.Hour)
+
+		resumed := make(chan struct{})
+		stop := late.Machine().Observe(func(fsm.Change) { <-resumed })
+		l.net.Heal()
+		within(t, time.Minute, "the node is a member", late.Cluster().IsMember)
+		if _, has := late.Machine().View().Record(model.RecordPolicy, "access"); !has {
+			if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
+				t.Errorf("a read during the replay: status %d, want 503", got)
+			}
+		}
+		close(resumed)
+		stop()
+		time.Sleep(time.Minute)
+		if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {
+			t.Errorf("a read after the replay: status %d, want 403", got)
+		}
+		l.wantSilencesBy(map[string]bool{"stranger": false, "Local": true})
+	})
+}
