@@ -5,25 +5,56 @@ import (
 	"encoding/hex"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
 	"gopkg.in/yaml.v3"
 )
 
-// identities names the integrations of one receiver, so that the ledger knows
-// one again after the configuration has changed.
+// destinations lists, by type, the keys that say where notifications go. Only they make up an
+// integration's identity.
+var destinations = map[string][]string{
+	"discord":    {"webhook_url", "webhook_url_file"},
+	"email":      {"to"},
+	"incidentio": {"url", "url_file"},
+	"jira":       {"api_url", "project"},
+	"mattermost": {"webhook_url", "webhook_url_file", "channel"},
+	"msteams":    {"webhook_url", "webhook_url_file"},
+	"msteamsv2":  {"webhook_url", "webhook_url_file"},
+	"opsgenie":   {"api_url"},
+	"pagerduty":  {"url"},
+	"pushover":   {"user_key", "user_key_file", "device"},
+	"rocketchat": {"api_url", "channel"},
+	"slack":      {"api_url", "api_url_file", "channel"},
+	"sns":        {"topic_arn", "target_arn", "phone_number"},
+	"telegram":   {"chat_id", "chat_id_file", "message_thread_id"},
+	"victorops":  {"api_url", "routing_key"},
+	"webex":      {"room_id"},
+	"webhook":    {"url", "url_file"},
+	"wechat":     {"corp_id", "agent_id", "to_user", "to_party", "to_tag"},
+}
+
+// selectors lists the keys that can select an account, a service or a team at a destination.
+// Most are credentials, and rotating one must not notify again. So they only tell apart the
+// integrations of one receiver that have the same destination.
+var selectors = map[string][]string{
+	"email":      {"smarthost"},
+	"incidentio": {"alert_source_token", "alert_source_token_file", "http_config"},
+	"jira":       {"issue_type"},
+	"opsgenie":   {"api_key", "api_key_file", "responders"},
+	"pagerduty":  {"routing_key", "routing_key_file", "service_key", "service_key_file"},
+	"slack":      {"app_token", "app_token_file"},
+	"telegram":   {"bot_token", "bot_token_file"},
+	"victorops":  {"api_key", "api_key_file"},
+}
+
+// identities names the integrations of one receiver, so that the ledger recognizes them after
+// the configuration has changed.
 //
-// An identity is the type and a hash of what the entry in the file says about
-// where its messages go. Left out are: the place in the list, secrets (a new
-// password is the same receiver), texts that are templates (a new wording is the
-// same receiver), how to connect, and whether resolved alerts are notified.
-// Alertmanager's defaults and global settings do not count either, because they
-// may change with its version. A secret that is an address, such as that of a
-// webhook, does count, as a hash: a new address is a receiver that has not been notified.
-//
-// Where two integrations of a type are still the same, both get a hash of all
-// that their entries say, and where even that is equal a number.
+// An identity is the type and a hash of the entry's destinations. Defaults and global settings
+// do not count, because they may change with Alertmanager's version. Integrations with the same
+// destination also get a hash of their selectors, and a number if those are equal, too.
 type identities struct {
 	byPlace map[identityPlace]string
 }
@@ -63,14 +94,14 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 	bases := make([]string, len(entries))
 	count := make(map[string]int)
 	for i, e := range entries {
-		bases[i] = name + "/" + digest(e, typ, true)[:identityDigits]
+		bases[i] = name + "/" + digest(e, typ, destinations[name])[:identityDigits]
 		count[bases[i]]++
 	}
 	same := make(map[string]int)
 	for i, e := range entries {
 		id := bases[i]
-		if count[id] > 1 {
-			id += "-" + digest(e, typ, false)[:twinDigits]
+		if count[id] > 1 && selectors[name] != nil {
+			id += "-" + digest(e, typ, selectors[name])[:twinDigits]
 		}
 		if same[id]++; same[id] > 1 {
 			id += "#" + strconv.Itoa(same[id])
@@ -79,20 +110,26 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 	}
 }
 
-// digest is a hash of what an entry says: of where its messages go, or of all.
-func digest(n *yaml.Node, typ reflect.Type, address bool) string {
+// digest returns a hash of the values that an entry has for these keys.
+func digest(n *yaml.Node, typ reflect.Type, keys []string) string {
+	part := &yaml.Node{Kind: yaml.MappingNode}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		if value := n.Content[i+1]; slices.Contains(keys, n.Content[i].Value) && !isNull(value) && (value.Kind != yaml.ScalarNode || value.Value != "") {
+			part.Content = append(part.Content, n.Content[i], value)
+		}
+	}
 	var b strings.Builder
-	write(&b, n, typ, address)
+	write(&b, part, typ)
 	sum := sha256.Sum256([]byte(b.String()))
 	return hex.EncodeToString(sum[:])
 }
 
 // write writes an entry in a form that does not depend on the order of keys or
 // on how values are quoted.
-func write(b *strings.Builder, n *yaml.Node, typ reflect.Type, address bool) {
+func write(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 	switch n.Kind {
 	case yaml.MappingNode:
-		writeMapping(b, n, typ, address)
+		writeMapping(b, n, typ)
 	case yaml.SequenceNode:
 		elem := typ
 		if base(typ).Kind() == reflect.Slice {
@@ -100,7 +137,7 @@ func write(b *strings.Builder, n *yaml.Node, typ reflect.Type, address bool) {
 		}
 		b.WriteByte('[')
 		for _, e := range n.Content {
-			write(b, e, elem, address)
+			write(b, e, elem)
 			b.WriteByte(',')
 		}
 		b.WriteByte(']')
@@ -116,7 +153,7 @@ func write(b *strings.Builder, n *yaml.Node, typ reflect.Type, address bool) {
 	}
 }
 
-func writeMapping(b *strings.Builder, n *yaml.Node, typ reflect.Type, address bool) {
+func writeMapping(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 	t := base(typ)
 	s := shapeOf(t)
 	b.WriteByte('{')
@@ -129,26 +166,13 @@ func writeMapping(b *strings.Builder, n *yaml.Node, typ reflect.Type, address bo
 		case t.Kind() == reflect.Map:
 			inner = t.Elem()
 		}
-		if inner == nil || address && !isAddress(key.Value, value, inner) {
+		if inner == nil {
 			continue
 		}
 		b.WriteString(strconv.Quote(key.Value))
 		b.WriteByte(':')
-		write(b, value, inner, address)
+		write(b, value, inner)
 		b.WriteByte(',')
 	}
 	b.WriteByte('}')
-}
-
-// isAddress reports whether what is under a key says where messages go, as far
-// as can be seen without knowing what the keys mean.
-func isAddress(key string, value *yaml.Node, typ reflect.Type) bool {
-	switch {
-	case isNull(value), key == "send_resolved", key == "timeout", isTransport(typ):
-		return false
-	case isSecret(typ):
-		return isSecretURL(typ)
-	default:
-		return value.Kind != yaml.ScalarNode || !strings.Contains(value.Value, "{{")
-	}
 }

@@ -49,6 +49,8 @@ func TestIdentityIsNotThePlace(t *testing.T) {
 func TestIdentityStays(t *testing.T) {
 	base := ids(t, mails("{to: a@example.com, headers: {X: y}, auth_password: one}"))
 	for _, same := range []string{
+		"{to: a@example.com, headers: {X: z}}",
+		"{to: a@example.com, smarthost: 'other.example:25', headers: {X: y}}",
 		`{headers: {"X": 'y'}, to: "a@example.com", auth_password: one}`,
 		"{to: a@example.com, headers: {X: y}, auth_password: two}",
 		"{to: a@example.com, headers: {X: y}, send_resolved: true}",
@@ -65,8 +67,7 @@ func TestIdentityStays(t *testing.T) {
 	}
 	for _, other := range []string{
 		"{to: b@example.com, headers: {X: y}}",
-		"{to: a@example.com, headers: {X: z}}",
-		"{to: a@example.com, smarthost: 'other.example:25', headers: {X: y}}",
+		"{to: '{{ .CommonLabels.owner }}'}",
 	} {
 		if got := ids(t, mails(other)); got[0] == base[0] {
 			t.Errorf("%s has the same identity %s", other, got[0])

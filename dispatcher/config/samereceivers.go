@@ -12,7 +12,7 @@ import (
 // including secrets and inherited global settings. The contents of files are not compared.
 // The result is empty if either version is nil or invalid.
 //
-// An integration's identity is not enough to compare two clusters: it leaves out secrets,
+// An integration's identity is not enough to compare two clusters: it leaves out credentials,
 // so a PagerDuty test service and a production service have the same one.
 func SameReceivers(a, b *model.ConfigVersion) map[string]bool {
 	same := make(map[string]bool)
