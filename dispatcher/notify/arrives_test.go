@@ -2,6 +2,7 @@ package notify_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net"
@@ -290,6 +291,9 @@ func TestTopicTakesEachMessage(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		ids = append(ids, s.last(t).form.Get("MessageDeduplicationId"))
+		if got, want := s.last(t).form.Get("MessageGroupId"), fmt.Sprintf("%x", sha256.Sum256([]byte(m.GroupKey))); got != want {
+			t.Errorf("message group = %s, want %s", got, want)
+		}
 	}
 	if ids[0] == "" || ids[0] != ids[1] || ids[1] == ids[2] {
 		t.Errorf("the IDs are %q", ids)

@@ -2,6 +2,7 @@ package notify_test
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,6 +12,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/notify"
@@ -220,4 +225,24 @@ func TestJiraEditsOnlyItsOwn(t *testing.T) {
 			t.Errorf("%s: edit = %s", c.severity, p.last)
 		}
 	}
+}
+
+// The request to a FIFO topic is changed after the SDK has signed it.
+func TestFIFORequestIsSigned(t *testing.T) {
+	const config = "sns_configs: [{api_url: 'https://sns.example', topic_arn: 'arn:aws:sns:eu-west-1:1:t.fifo', sigv4: {region: eu-west-1, access_key: AK, secret_key: hush}"
+	newGroupSends(t, config, func(w http.ResponseWriter, r *http.Request, body string) {
+		got := r.Header.Get("Authorization")
+		same, _ := http.NewRequest(r.Method, "https://"+r.Host+r.URL.Path, strings.NewReader(body))
+		for name := range r.Header {
+			if strings.Contains(got, strings.ToLower(name)) {
+				same.Header[name] = r.Header[name]
+			}
+		}
+		at, _ := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
+		keys, sum := aws.Credentials{AccessKeyID: "AK", SecretAccessKey: "hush"}, fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
+		if err := signer.NewSigner().SignHTTP(r.Context(), keys, same, sum, "sns", "eu-west-1", at); err != nil || same.Header.Get("Authorization") != got {
+			t.Errorf("Authorization = %s, want %s (%v)", got, same.Header.Get("Authorization"), err)
+		}
+		fmt.Fprint(w, "<PublishResponse><PublishResult><MessageId>1</MessageId></PublishResult></PublishResponse>")
+	}).send(model.ReasonFirst, "critical")
 }

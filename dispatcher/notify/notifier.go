@@ -75,6 +75,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 	if c, ok := conf.(*jira.JiraConfig); ok {
 		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
 	}
+	keepSNSOrder(n.client, conf)
 	n.hook = newHook(conf, n.client, o)
 	return n, nil
 }
