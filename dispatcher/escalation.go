@@ -90,7 +90,7 @@ func (g *group) unackedAt(v *view) unacked {
 	before, counts := g.unacked.Load(), make(unacked)
 	entries, limited := make([]model.Entry, len(g.direct)), len(g.direct) > 0
 	for i, d := range g.direct {
-		entries[i], limited = g.withoutImported(d.known()), limited && d.limited.Load()
+		entries[i], limited = d.withInherited(v, g.withoutImported(d.known())), limited && d.limited.Load()
 	}
 	for _, h := range v.firing {
 		notified := FirstNotified(entries, v.find(h).alert)

@@ -16,12 +16,19 @@ import (
 func (d *destination) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
 	s := v.situation(d.to.SendResolved(), ignoreTimeouts, base)
 	s = d.withoutOutdated(v, s, base)
-	return d.gated(v, d.forwarded(v, s, base), base)
+	s = d.gated(v, d.forwarded(v, s, base), base)
+	if ends := d.mutedEnds(s, base); len(ends) > 0 {
+		s.Resolved, s.EndedMuted, s.exempt = s.Resolved.Union(ends), s.EndedMuted.Minus(ends), ends
+	}
+	return s
 }
 
 // gated applies the gate of a further receiver or of a ping. A closed gate holds back new
 // alerts and repeats. It never holds back the end of an alert that the receiver knows of.
 func (d *destination) gated(v *view, s Situation, base *model.Entry) Situation {
+	if d.group.closes != nil {
+		return d.closing(v, s, base)
+	}
 	if d.stage != nil {
 		s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
 	}

@@ -39,6 +39,9 @@ type Options struct {
 	// live claim, as far as this node's own state knows.
 	Outbox Outbox
 	Claims func() iter.Seq[*model.Entry]
+	// Entries are all entries of this node's own state; nil is none. Without them, route
+	// edits notify again and leave incidents open.
+	Entries func() iter.Seq[*model.Entry]
 	// Final reports whether an error of the Ledger is an answer, which no
 	// repetition would change: a refusal, not silence. Nil takes none as one.
 	Final func(error) bool
@@ -88,6 +91,9 @@ func (o *Options) fill() {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.Entries == nil {
+		o.Entries = func() iter.Seq[*model.Entry] { return func(func(*model.Entry) bool) {} }
+	}
 	if o.Final == nil {
 		o.Final = func(error) bool { return false }
 	}
@@ -129,6 +135,8 @@ type Setup struct {
 	Template *template.Template
 	// Receivers are the integrations of each receiver that a route names.
 	Receivers map[string][]Integration
+	// Unrouted returns the integrations of a receiver that is not in Receivers; it may be nil.
+	Unrouted func(receiver string) []Integration
 	// Extensions are what tocsin.yml says.
 	Extensions config.Extensions
 }
@@ -158,6 +166,12 @@ func SetupOf(c *config.Config, metrics *notify.Metrics) Setup {
 		for _, i := range r.Integrations {
 			s.Receivers[name] = append(s.Receivers[name], integration{i, metrics})
 		}
+	}
+	s.Unrouted = func(receiver string) (all []Integration) {
+		for _, i := range c.Integrations(receiver) {
+			all = append(all, integration{i, metrics})
+		}
+		return all
 	}
 	return s
 }

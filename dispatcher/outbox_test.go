@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -75,6 +77,12 @@ func (b *box) with(r *rig) (options, *slot) {
 		o.Outbox = s
 		o.Final = func(err error) bool { return errors.Is(err, errTooLarge) }
 	}, s
+}
+
+func (l *ledger) all() iter.Seq[*model.Entry] {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Values(slices.Collect(maps.Values(l.entries)))
 }
 
 func (l *ledger) claims() iter.Seq[*model.Entry] {

@@ -122,6 +122,9 @@ type forecast struct {
 
 func (f *forecast) of(d *delivery) Outlook {
 	base := d.group.withoutImported(d.known())
+	if len(d.group.formerKeys()) > 0 {
+		base = d.withInherited(f.viewAt(f.now), base)
+	}
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
 		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(), Partner: d.partnerOutlook(&base),

@@ -31,7 +31,8 @@
 //	I6   To apply a command again changes nothing, and overlays may be merged in
 //	     any order.
 //	I7   A silence that was answered before a grant is honoured by the message, and so
-//	     is an acknowledgement.
+//	     is an acknowledgement. The exception: a receiver that keeps incidents open gets
+//	     the resolved notification when nothing that it knows of fires any more.
 //	I8   must ⊆ notified ⊆ must ∪ maybe, at every step.
 //	I9   The times of two tokens of a key do not overlap in which they may send,
 //	     unless a process stood still for longer than its lease.

@@ -16,6 +16,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 // ExtensionsFile is the name of the file beside the main one that has what only Tocsin does.
@@ -42,6 +43,21 @@ type Policy struct {
 	Escalate []Step   `yaml:"escalate"`
 	Limit    *Limit   `yaml:"limit"`
 	Forward  *Forward `yaml:"forward"`
+	// ResolveMuted overrides the default of Extensions.ResolvesMuted.
+	ResolveMuted *bool `yaml:"resolve_muted"`
+}
+
+// incidentTypes keep an incident open until they get a resolved notification.
+var incidentTypes = []string{"pagerduty", "opsgenie", "victorops", "incidentio", "jira"}
+
+// ResolvesMuted reports whether the integration of key, if it has send_resolved, gets the
+// resolved notification for alerts that were muted or routed elsewhere after it was notified.
+func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
+	if set := e.Receivers[key.Receiver].ResolveMuted; set != nil {
+		return *set && !notify.Forwards(key.Integration)
+	}
+	kind, _, _ := strings.Cut(key.Integration, "/")
+	return slices.Contains(incidentTypes, kind)
 }
 
 // Step is a further receiver, and after how long it is notified.

@@ -100,6 +100,7 @@ func (l *loader) compile() error {
 			return l.masked(err)
 		}
 	}
+	l.keepUnrouted()
 	c.Routes = c.Routes.WithStorms(slices.Sorted(maps.Keys(c.Receivers)))
 	return nil
 }

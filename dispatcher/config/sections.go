@@ -100,6 +100,7 @@ func (r *reader) policy(name string, n *yaml.Node) Policy {
 		step := r.step(name, n)
 		p.Fallback = &step
 	}
+	p.ResolveMuted = valueOf[*bool](r.given(n, "resolve_muted"))
 	if n := r.given(n, "limit"); n != nil {
 		p.Limit = r.limit(n)
 	}

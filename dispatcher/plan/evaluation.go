@@ -25,6 +25,8 @@ type evaluation struct {
 	alerts map[model.AlertHash]*alert.Alert
 	places map[model.AlertHash][]Place
 	groups map[groupKey]*group
+	// audiences has the same groups by receiver and labels.
+	audiences map[dispatcher.Audience][]*group
 }
 
 // groupKey names a group within one configuration.
@@ -33,6 +35,8 @@ type groupKey struct{ receiver, ledger string }
 // group is the alerts that fire and go to one receiver together.
 type group struct {
 	route         *route.Route
+	ledgerKey     string
+	audience      dispatcher.Audience
 	firing, muted model.AlertSet
 	example       *alert.Alert // of those that fire
 	// unattended: nobody works on one of those that fire.
@@ -46,6 +50,8 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 		alerts: make(map[model.AlertHash]*alert.Alert),
 		places: make(map[model.AlertHash][]Place),
 		groups: make(map[groupKey]*group),
+
+		audiences: make(map[dispatcher.Audience][]*group),
 	}
 	if c == nil {
 		return p, nil
@@ -105,7 +111,8 @@ func (p *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Rout
 	key := groupKey{r.Receiver, r.LedgerKey(r.GroupLabels(a.Labels))}
 	g := p.groups[key]
 	if g == nil {
-		g = &group{route: r}
+		g = &group{route: r, ledgerKey: key.ledger, audience: dispatcher.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
+		p.audiences[g.audience] = append(p.audiences[g.audience], g)
 		p.groups[key] = g
 		sets[g] = &hashes{}
 	}
@@ -140,12 +147,18 @@ func byHours(c *config.Config, r *route.Route, now time.Time) string {
 // ascending by key.
 func notifications(in *Input, before, after *evaluation) []Notification {
 	var out []Notification
+	open := make(openEntries)
+	for e := range in.Entries {
+		if len(e.Must) > 0 {
+			to := dispatcher.AudienceOf(e.Key)
+			open[to] = append(open[to], e)
+		}
+	}
 	for key, g := range after.groups {
 		for _, i := range after.integrations(key.receiver) {
 			full := model.DeliveryKey{Group: key.ledger, Receiver: key.receiver, Integration: i.Identity()}
-			entry, _ := in.Entry(full)
-			reason := due(in, g, i, entry)
-			if reason == model.ReasonNone || before.dueAnyway(in, key, g, i, entry) {
+			reason := due(in, g, i, after.known(in, open, g, full))
+			if reason == model.ReasonNone || before.dueAnyway(in, open, g, full, i) {
 				continue
 			}
 			out = append(out, Notification{Key: full, Reason: reason, Firing: len(g.firing), Example: g.example.Labels})
@@ -167,14 +180,35 @@ func due(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.R
 	})
 }
 
+// openEntries are the ledger's entries with alerts that were certainly notified as firing.
+type openEntries map[dispatcher.Audience][]*model.Entry
+
+// known returns what the integration of key knows of a group, under any ledger key.
+func (p *evaluation) known(in *Input, open openEntries, g *group, key model.DeliveryKey) *model.Entry {
+	var known model.Entry
+	if e, ok := in.Entry(key); ok {
+		known = *e
+	}
+	for _, former := range open[g.audience] {
+		if former.Key == key || former.Key.Receiver != key.Receiver || former.Key.Integration != key.Integration {
+			continue
+		}
+		var alerts []*alert.Alert
+		for _, h := range g.firing.Intersect(former.Must) {
+			alerts = append(alerts, p.alerts[h])
+		}
+		known = dispatcher.Inherit(known, former, p.config.Routes, alerts)
+	}
+	return &known
+}
+
 // dueAnyway reports whether the same notification would be sent without the change. p is
 // the evaluation before it.
-func (p *evaluation) dueAnyway(in *Input, key groupKey, g *group, i *notify.Integration, entry *model.Entry) bool {
-	old := p.groups[key]
-	if old == nil || !p.has(key.receiver, i.Identity()) {
-		return false
-	}
-	return g.firing.SubsetOf(old.firing) && due(in, old, i, entry) != model.ReasonNone
+func (p *evaluation) dueAnyway(in *Input, open openEntries, g *group, key model.DeliveryKey, i *notify.Integration) bool {
+	return p.has(key.Receiver, key.Integration) && slices.ContainsFunc(p.audiences[g.audience], func(old *group) bool {
+		key.Group = old.ledgerKey
+		return g.firing.SubsetOf(old.firing) && due(in, old, i, p.known(in, open, old, key)) != model.ReasonNone
+	})
 }
 
 // missedResolved returns the receivers that were notified of alerts which still fire, and
@@ -182,18 +216,11 @@ func (p *evaluation) dueAnyway(in *Input, key groupKey, g *group, i *notify.Inte
 func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	var out []MissedResolved
 	for e := range in.Entries {
-		open := e.Must.Union(e.Maybe)
 		// Forwarded alerts expire at the target.
-		if len(open) == 0 || notify.Forwards(e.Key.Integration) || !before.getsResolved(e.Key) {
+		if !e.Open() || notify.Forwards(e.Key.Integration) {
 			continue
 		}
-		var key groupKey
-		key.receiver, key.ledger = e.Key.Routed()
-		lost := open.Intersect(before.members(key))
-		if after.getsResolved(e.Key) {
-			lost = lost.Minus(after.members(key))
-		}
-		if len(lost) > 0 {
+		if lost := before.resolves(e).Minus(after.resolves(e)); len(lost) > 0 {
 			out = append(out, MissedResolved{Key: e.Key, Alerts: len(lost), Example: before.alerts[lost[0]].Labels})
 		}
 	}
@@ -201,13 +228,20 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	return out
 }
 
-// members are the alerts of a group, muted ones included.
-func (p *evaluation) members(key groupKey) model.AlertSet {
-	g := p.groups[key]
-	if g == nil {
+// resolves returns the firing alerts of an entry whose end its receiver would be notified of.
+func (p *evaluation) resolves(e *model.Entry) model.AlertSet {
+	open := e.Must.Union(e.Maybe)
+	if p.config != nil && p.extensions().ResolvesMuted(e.Key) && sendsResolved(p.config.Integrations(e.Key.Receiver), e.Key) {
+		return slices.DeleteFunc(slices.Clone(open), func(h model.AlertHash) bool { return p.alerts[h] == nil })
+	}
+	if !p.getsResolved(e.Key) {
 		return nil
 	}
-	return g.firing.Union(g.muted)
+	var kept model.AlertSet
+	for _, g := range p.audiences[dispatcher.AudienceOf(e.Key)] {
+		kept = kept.Union(open.Intersect(g.firing.Union(g.muted)))
+	}
+	return kept
 }
 
 func (p *evaluation) integrations(receiver string) []*notify.Integration {
@@ -229,14 +263,35 @@ func (p *evaluation) getsResolved(key model.DeliveryKey) bool {
 			return false
 		}
 	}
-	return slices.ContainsFunc(p.integrations(key.Receiver), func(i *notify.Integration) bool {
+	return sendsResolved(p.integrations(key.Receiver), key)
+}
+
+func sendsResolved(all []*notify.Integration, key model.DeliveryKey) bool {
+	return slices.ContainsFunc(all, func(i *notify.Integration) bool {
 		return i.Identity() == key.Integration && i.SendResolved()
 	})
 }
 
-// warnings says what the changes to tocsin.yml would do.
+// warnings says what the changes to tocsin.yml and to keys would do.
 func warnings(in *Input, before, after *evaluation) []string {
-	return slices.Concat(escalations(in, before, after), heartbeats(before, after), limits(in, before, after))
+	return slices.Concat(escalations(in, before, after), heartbeats(before, after), limits(in, before, after), changedKeys(in, before, after))
+}
+
+// changedKeys warns of open incidents whose integration gets another routing key or API key.
+// Nothing tells a rotated key from the key of another service.
+func changedKeys(in *Input, before, after *evaluation) (all []string) {
+	open := make(map[string]int)
+	for e := range in.Entries {
+		is := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
+		old, now := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
+		if i, j := slices.IndexFunc(old, is), slices.IndexFunc(now, is); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameKey(now[j]) {
+			open[e.Key.Receiver]++
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		all = append(all, fmt.Sprintf("Incidents of %s that would stay open if its new key belongs to another service: %d", name, open[name]))
+	}
+	return all
 }
 
 func (p *evaluation) extensions() config.Extensions {

@@ -140,6 +140,7 @@ func TestPlans(t *testing.T) {
 			[]string{"    - {matchers: [team=db], receiver: db}\n", "    - {matchers: [team=web], receiver: db}\n"},
 			"move 2 Disk db > all\norphan db {}/{team=\"db\"}:{alertname=\"Disk\"} 2\ntell all {}:{alertname=\"Disk\"} first notification",
 		},
+		{"a matcher changes", "", []string{"team=db", `'team=~"db|web"'`}, "move 2 Disk db > db"},
 		{
 			"that is silenced", "Disk",
 			[]string{"    - {matchers: [team=db], receiver: db}\n", "    - {matchers: [team=web], receiver: db}\n"},
@@ -236,5 +237,27 @@ Messages to db that were beyond this limit in the last 24 hours: 1`
 	}
 	if m.old = m.load(with); len(m.plan(with).Warnings) > 0 {
 		t.Errorf("without a change: %q", m.plan(with).Warnings)
+	}
+}
+
+// An incident is resolved as long as its integration exists, even without a route.
+func TestPlansForIncidents(t *testing.T) {
+	pager := strings.Replace(base, `webhook_configs: [{url: "http://db.example/"}]`, "pagerduty_configs: [{routing_key: k, class: a}]", 1)
+	for _, c := range []struct {
+		old, new         string
+		missed, warnings int
+	}{
+		{"class: a", "class: b", 0, 0},
+		{"receiver: db", "receiver: all", 0, 0},
+		{"[alertname]", "[team]", 0, 0},
+		{"class: a", "send_resolved: false", 1, 0},
+		{"class: a", "url: 'http://other.example'", 1, 0},
+		{"routing_key: k", "routing_key: other", 0, 1},
+	} {
+		m := newMoment(t, pager)
+		m.fires(true, "alertname", "Disk", "team", "db")
+		if p := m.plan(strings.Replace(pager, c.old, c.new, 1)); len(p.MissedResolved) != c.missed || len(p.Warnings) != c.warnings {
+			t.Errorf("%s: missed = %v, warnings = %q", c.new, p.MissedResolved, p.Warnings)
+		}
 	}
 }

@@ -104,6 +104,9 @@ func (r *Route) GroupKey(group alert.Labels) string { return r.Key + ":" + group
 // tree have the same key and receiver. It is model.DeliveryKey's Group.
 func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) + r.sameness }
 
+// GroupKeyOf returns the GroupKey that a LedgerKey was made of.
+func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexByte(ledgerKey, '}')+1] }
+
 // append adds to dst the routes at and below r that labels take.
 func (r *Route) append(dst []*Route, ls alert.Labels) []*Route {
 	for i := range r.tests {

@@ -38,9 +38,11 @@ func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
 	type place struct{ receiver, group string }
 	at := make(map[place]int)
 	var out []Ended
-	for _, c := range t.lastChanges(takes) {
+	changes := t.lastChanges(takes)
+	keys := t.ledgerKeys(changes)
+	for _, c := range changes {
 		for _, rt := range routes.Match(c.Labels) {
-			key := place{rt.Receiver, rt.LedgerKey(rt.GroupLabels(c.Labels))}
+			key := place{rt.Receiver, keys.of(routes, rt, c)}
 			i, known := at[key]
 			if !known {
 				at[key] = len(out)
@@ -55,6 +57,41 @@ func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
 	}
 	slices.SortStableFunc(out, func(a, b Ended) int { return b.last.At.Compare(a.last.At) })
 	return out
+}
+
+// ledgerKeys has, for each alert, the ledger entries that mention it.
+type ledgerKeys map[model.AlertHash][]*model.Entry
+
+func (t *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
+	keys := make(ledgerKeys, len(changes))
+	for _, c := range changes {
+		keys[c.Hash] = nil
+	}
+	for e := range t.opts.Entries() {
+		for _, h := range slices.Concat(e.Must, e.Maybe, e.Resolved) {
+			if entries, wanted := keys[h]; wanted {
+				keys[h] = append(entries, e)
+			}
+		}
+	}
+	return keys
+}
+
+// of returns the ledger key of an alert's group on a route. That is a former key if the alert
+// was notified only before a route edit.
+func (k ledgerKeys) of(routes *route.Tree, rt *route.Route, c *event.Change) string {
+	own := rt.LedgerKey(rt.GroupLabels(c.Labels))
+	key, to := own, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
+	for _, e := range k[c.Hash] {
+		switch receiver, group := e.Key.Routed(); {
+		case receiver != rt.Receiver || e.Stamp < model.MillisOf(c.Began):
+		case group == own:
+			return own
+		case dispatcher.AudienceOf(e.Key) == to && dispatcher.HasLeft(routes, c.Labels, e.Key):
+			key = group
+		}
+	}
+	return key
 }
 
 // lastChanges are those by which alerts were over, in the order of time. Alerts that fire
@@ -97,10 +134,13 @@ func (t *Explainer) OverStory(e *Ended) Story {
 	q := &sendings{receiver: e.Receiver, group: e.Group, since: c.Began, holds: holds, names: make(map[string]string)}
 	for i, id := range ids {
 		q.names[id] = names[i]
+		if running.ResolvesMuted[e.Receiver+"/"+id] {
+			q.over = c.At
+		}
 	}
 	sent := t.sent(q)
 	s.Steps = append(s.Steps, sent...)
-	s.Notified = slices.ContainsFunc(sent, func(s Step) bool { return s.Kind == Sent })
+	s.Notified = slices.ContainsFunc(sent, func(s Step) bool { return s.Kind == Sent && (s.At.Before(c.At) || !heldAt(holds, c.At)) })
 	if len(ids) == 0 {
 		s.Steps = append(s.Steps, nobody(e.Receiver))
 	}
@@ -108,6 +148,11 @@ func (t *Explainer) OverStory(e *Ended) Story {
 	for i, id := range ids {
 		if s.Notified && running.NoResolved[e.Receiver+"/"+id] {
 			s.Steps = append(s.Steps, Step{At: model.At(c.At), Kind: Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
+		} else if s.Notified && heldAt(holds, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
+			s.Steps = append(s.Steps, Step{
+				At: model.At(c.At), Kind: Over, Text: names[i] + " gets no resolved notification",
+				Note: "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true.",
+			})
 		}
 	}
 	inOrder(s.Steps)

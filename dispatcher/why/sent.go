@@ -27,6 +27,9 @@ type sendings struct {
 	since           time.Time
 	// holds say when an alert was held back: a message that went out then was about others.
 	holds []Step
+	// over is when the alert resolved; a later resolved notification is shown although
+	// the alert was muted. It is zero unless the receiver gets such notifications.
+	over time.Time
 	// names are those of the integrations, by identity.
 	names map[string]string
 }
@@ -43,7 +46,8 @@ func (t *Explainer) sent(q *sendings) []Step {
 	failed := make(map[string]int) // the place of the step about them
 	for _, d := range slices.Backward(rows) {
 		at, id := model.AtMillis(d.At).Time, d.Key.Integration
-		if at.Before(q.since) || heldAt(q.holds, at) {
+		closes := !q.over.IsZero() && !at.Before(q.over) && d.Firing == 0
+		if at.Before(q.since) || heldAt(q.holds, at) && !closes {
 			continue
 		}
 		name := cmp.Or(q.names[id], IntegrationName(id))

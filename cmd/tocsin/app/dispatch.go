@@ -96,6 +96,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Node:              n.cluster.ID(),
 		Epoch:             n.cluster.Epoch(),
 		Outbox:            n.local,
+		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
 		Final:             final,
 		InStep:            func() bool { return n.exchange.InStep() },

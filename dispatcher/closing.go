@@ -1,0 +1,142 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// Some receivers keep an incident open until they get a resolved notification. They get one when
+// nothing that they know of in a group fires any more, even if the alerts are muted by then, or
+// a route edit has moved them away.
+
+// resolvesMuted reports whether the destination is such a receiver.
+func (d *destination) resolvesMuted() bool {
+	return d.to.SendResolved() && d.group.epoch.setup.Extensions.ResolvesMuted(d.key)
+}
+
+// mutedEnds returns the alerts that resolved while muted and are notified anyway: those that
+// the receiver knows of, once it knows of none that fires.
+func (d *destination) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
+	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.Behind || !d.resolvesMuted() {
+		return nil
+	}
+	if known := base.Must.Union(base.Maybe); !known.Meets(s.Muted) {
+		return known.Intersect(s.EndedMuted)
+	}
+	return nil
+}
+
+// closerName marks the route of a closer.
+//
+// A closer is a hidden group with one delivery, for a ledger entry whose alerts have left its
+// group. It holds these alerts, never notifies them as firing, and settles the entry when all
+// have resolved. Nothing mutes it.
+const closerName = "closer"
+
+// keepClosers makes sure that there is a closer with these records for each key, and no other.
+// The caller must hold Dispatcher.applying.
+func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
+	for key, g := range e.closers {
+		if wanted[key] == nil {
+			g.retire()
+			delete(e.closers, key)
+		}
+	}
+	if len(wanted) == 0 {
+		return
+	}
+	// The former route's interval is unknown, and a resolved notification wakes nobody.
+	interval := scanEvery
+	for rt := range e.setup.Routes.All() {
+		interval = min(interval, rt.GroupInterval)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(wanted), model.DeliveryKey.Compare) {
+		g := e.closers[key]
+		if g == nil {
+			if g = e.newCloser(key, interval); g == nil {
+				continue
+			}
+			e.closers[key] = g
+		}
+		g.hold(wanted[key])
+		e.core.schedule.pushEarlier(&g.slot, time.Now())
+	}
+}
+
+// newCloser returns nil if the entry needs a resolved notification that cannot be sent.
+func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group {
+	var to Integration = unnotified(key.Integration)
+	if e.setup.Extensions.ResolvesMuted(key) {
+		all := e.setup.Receivers[key.Receiver]
+		if all == nil && e.setup.Unrouted != nil {
+			all = e.setup.Unrouted(key.Receiver)
+		}
+		i := slices.IndexFunc(all, func(i Integration) bool { return i.Identity() == key.Integration })
+		if i < 0 {
+			return nil
+		}
+		to = all[i]
+	}
+	receiver, ledgerKey := key.Routed()
+	rt := route.Direct(closerName, receiver)
+	rt.GroupInterval = interval
+	g := emptyGroup(e, rt, alert.NewLabels(route.KeyLabels(ledgerKey)), ledgerKey)
+	g.closes = newDelivery(g, to, nil)
+	g.closes.key = key
+	g.deliveries = []*delivery{g.closes}
+	return g
+}
+
+// hold adds records to a closer.
+func (g *group) hold(records []*alert.Record) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range records {
+		if h := r.Load().Hash; g.members[h] == nil && r.Hold() {
+			g.members[h] = r
+		}
+	}
+}
+
+// closing is the gate of a closer. It lets only the end of all known alerts through.
+func (d *destination) closing(v *view, s Situation, base *model.Entry) Situation {
+	e, known := d.group.epoch, base.Must.Union(base.Maybe)
+	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
+	// A node that is out of sync with the others may lack an alert that still fires (I17).
+	unsure := !base.Must.SubsetOf(s.Resolved) && e.core.sources.ignoreTimeouts(e.core.mode(), time.Now())
+	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(e.core.stored(known), func(r *alert.Record) bool { return d.inUse(v, r) }) {
+		s.Resolved = nil
+	}
+	return s
+}
+
+// inUse reports whether a closer must wait for an alert: the view lacks it, or a group that may
+// continue the key or inherit from it has not finished with it.
+func (d *destination) inUse(v *view, r *alert.Record) bool {
+	g, a := d.group, r.Load()
+	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.epoch.setup.Routes, a), func(rt *route.Route) bool {
+		heir := g.epoch.find(rt, g.id.labels)
+		return heir != nil && len(heir.among(model.AlertSet{a.Hash})) > 0
+	})
+}
+
+// unnotified stands for an integration that keeps no incident open. Its closer sends nothing,
+// but the ledger must forget the alerts, or they would count as notified if they came back.
+type unnotified string
+
+func (u unnotified) Identity() string { return string(u) }
+func (unnotified) SendResolved() bool { return false }
+func (unnotified) Begun()             {}
+func (unnotified) Failed(string)      {}
+
+func (unnotified) Send(context.Context, *notify.Message) notify.Result {
+	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
+}

@@ -1,0 +1,226 @@
+package dispatcher_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// incidents returns a configuration with these child routes. Its receiver pager keeps incidents
+// open, chat does not.
+func incidents(routes string) string {
+	return `
+route: {receiver: none, group_by: [job], group_wait: 10s, group_interval: 1m, repeat_interval: 30m, routes: [` + routes + `]}
+inhibit_rules: [{source_matchers: [alertname=down], target_matchers: [team=~".+"]}]
+time_intervals: [{name: night, time_intervals: [{times: [{start_time: "00:03", end_time: "01:00"}]}]}]
+receivers:
+- {name: none}
+- {name: pager, webhook_configs: [{url: "http://localhost/"}]}
+- {name: chat, webhook_configs: [{url: "http://localhost/"}]}
+` + secondFile + "receivers: {pager: {resolve_muted: true}}"
+}
+
+// routeTo returns a route for the teams that match.
+func routeTo(receiver, teams, more string) string {
+	return fmt.Sprintf(`{receiver: %s, matchers: ['team=~"%s"'], %s},`, receiver, teams, more)
+}
+
+// edit applies new routes on all nodes.
+func (r *rig) edit(routes string) {
+	r.ledger.mu.Lock()
+	r.ledger.config++
+	rev := r.ledger.config
+	r.ledger.mu.Unlock()
+	for _, n := range r.nodes {
+		n.use(rev, incidents(routes))
+	}
+}
+
+// wantsByKey compares the notifications without their times. Group keys are numbered in the
+// order of their first use.
+func (r *rig) wantsByKey(want string) {
+	r.t.Helper()
+	var got []string
+	keys := make(map[string]int)
+	for _, t := range r.tellings() {
+		if keys[t.groupKey] == 0 {
+			keys[t.groupKey] = len(keys) + 1
+		}
+		_, text, _ := strings.Cut(t.String(), " "+t.receiver)
+		got = append(got, fmt.Sprint(keys[t.groupKey], text))
+	}
+	if text := strings.Join(got, "; "); text != want {
+		r.t.Errorf("notifications:\n\t%s\nwant:\n\t%s\n%v", text, want, r.tellings())
+	}
+}
+
+const inDB, inWeb = "a team=db", "b team=web"
+
+func TestMutedAlertsCloseIncidents(t *testing.T) {
+	mutes := map[string]func(*rig){
+		"silence": func(r *rig) {
+			r.sils.put("s", "a", r.zero, r.zero.Add(time.Hour))
+			r.sils.put("t", "b", r.zero, r.zero.Add(time.Hour))
+		},
+		"inhibition":    func(r *rig) { r.fire("down") },
+		"time interval": func(*rig) {},
+	}
+	for name, c := range map[string]struct {
+		receiver string
+		happens  func(*rig)
+		want     string
+	}{
+		"as Alertmanager": {"chat", func(r *rig) { r.resolve(inDB, inWeb) }, ""},
+		"all end":         {"pager", func(r *rig) { r.resolve(inDB, inWeb) }, "; 1 resolved a,b"},
+		"one still fires": {"pager", func(r *rig) { r.resolve(inDB) }, ""},
+		"one by one":      {"pager", func(r *rig) { r.resolve(inDB); r.until(9 * minute); r.resolve(inWeb) }, "; 1 resolved b"},
+		"the sender dies": {"pager", func(r *rig) { r.nodes[0].stop(); r.resolve(inDB, inWeb) }, "; 1 resolved a,b"},
+		"no quorum":       {"pager", func(r *rig) { island(3, r.nodes...); r.resolve(inDB, inWeb) }, "; 1 resolved a,b"},
+		"it flaps": {"pager", func(r *rig) {
+			r.resolve(inDB, inWeb)
+			r.until(9 * minute)
+			r.fire(inDB)
+			r.until(13 * minute)
+			r.resolve(inDB)
+		}, "; 1 resolved a,b"},
+	} {
+		for by, mute := range mutes {
+			t.Run(name+"/"+by, func(t *testing.T) {
+				more := ""
+				if by == "time interval" {
+					more = "mute_time_intervals: [night]"
+				}
+				inBubble(t, 3, incidents(routeTo(c.receiver, ".+", more)), func(r *rig) {
+					r.fire(inDB, inWeb)
+					r.until(5 * minute)
+					mute(r)
+					c.happens(r)
+					r.until(25 * minute)
+					r.wantsByKey("1 firing a,b" + c.want)
+				})
+			})
+		}
+	}
+}
+
+func TestRouteEdits(t *testing.T) {
+	const first = "1 firing a,b; "
+	end := func(r *rig) { r.resolve(inDB, inWeb) }
+	inTurn := func(r *rig) { r.resolve(inDB); r.until(15 * minute); r.resolve(inWeb) }
+	for name, c := range map[string]struct {
+		// routes are those after the edit, with R for the receiver.
+		routes  string
+		happens func(*rig)
+		// chat is empty if it is the same as pager.
+		pager, chat string
+	}{
+		"matcher":           {routeTo("R", "db|web|x", ""), inTurn, "1 firing b resolved a; 1 resolved b", ""},
+		"moved route":       {"{routes: [" + routeTo("R", "db|web", "") + "]}", end, "1 resolved a,b", ""},
+		"without a quorum":  {routeTo("R", ".+", ""), func(r *rig) { island(3, r.nodes...); end(r) }, "1 resolved a,b", ""},
+		"new alert":         {routeTo("R", ".+", ""), func(r *rig) { r.fire("c team=x"); r.until(15 * minute); end(r) }, "1 firing a,b,c; 1 firing c resolved a,b", ""},
+		"repeat":            {routeTo("R", ".+", ""), func(r *rig) { r.until(35 * minute); end(r) }, "1 firing a,b; 1 resolved a,b", ""},
+		"the next incident": {routeTo("R", ".+", ""), func(r *rig) { end(r); r.until(15 * minute); r.fire(inDB) }, "1 resolved a,b; 2 firing a", ""},
+		"two edits":         {routeTo("R", ".+", ""), func(r *rig) { r.edit(""); r.until(15 * minute); end(r) }, "1 resolved a,b", "-"},
+		"deleted route":     {"", inTurn, "1 resolved a,b", "-"},
+		"split":             {routeTo("R", "db", "") + routeTo("R", "web", ""), inTurn, "1 resolved a,b", "2 resolved a; 3 resolved b"},
+		"narrowed":          {routeTo("R", "db", ""), func(r *rig) { r.resolve(inDB) }, "1 resolved a", ""},
+		"regrouped": {
+			routeTo("R", "db", "group_by: [team]"), inTurn,
+			"2 firing a; 2 resolved a; 1 resolved a,b", "2 firing a; 2 resolved a",
+		},
+	} {
+		for receiver, want := range map[string]string{"pager": c.pager, "chat": c.chat} {
+			t.Run(name+"/"+receiver, func(t *testing.T) {
+				inBubble(t, 3, incidents(routeTo(receiver, "db|web", "")), func(r *rig) {
+					r.fire(inDB, inWeb)
+					r.until(5 * minute)
+					r.edit(strings.ReplaceAll(c.routes, "R", receiver))
+					r.until(10 * minute)
+					c.happens(r)
+					r.until(max(25*minute, time.Since(r.zero)+3*minute))
+					if want == "" {
+						want = c.pager
+					}
+					r.wantsByKey(strings.TrimSuffix(first+want, "; -"))
+				})
+			})
+		}
+	}
+}
+
+// A node that starts after an edit, without alerts, finds the former key in the ledger.
+func TestRouteEditAcrossRestart(t *testing.T) {
+	for name, routes := range map[string]string{"matcher": routeTo("pager", ".+", ""), "deleted": ""} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, incidents(routeTo("pager", "db", "")), func(r *rig) {
+				r.fire(inDB)
+				r.until(5 * minute)
+				r.nodes[0].stop()
+				r.nodes = nil
+				r.add(0, 1).use(1, incidents(routes))
+				r.fire(inDB)
+				r.until(10 * minute)
+				r.resolve(inDB)
+				r.until(15 * minute)
+				r.wantsByKey("1 firing a; 1 resolved a")
+			})
+		})
+	}
+}
+
+// I1: an alert that resolved and fired again while its route was gone is notified again.
+func TestRestoredRouteNotifiesAgain(t *testing.T) {
+	inBubble(t, 3, incidents(routeTo("chat", "db", "")), func(r *rig) {
+		r.fire(inDB)
+		r.until(5 * minute)
+		r.edit("")
+		r.resolve(inDB)
+		r.until(10 * minute)
+		r.fire(inDB)
+		r.edit(routeTo("chat", "db", ""))
+		r.until(15 * minute)
+		r.wantsByKey("1 firing a; 1 firing a")
+	})
+}
+
+func TestWhyExplainsTheEnd(t *testing.T) {
+	silence := func(r *rig) { r.sils.put("s", "a", time.Now(), r.zero.Add(time.Hour)) }
+	for name, c := range map[string]struct {
+		receiver string
+		happens  func(*rig)
+		want     string
+	}{
+		"muted, not notified": {"chat", silence, "resolve_muted"},
+		"muted, notified":     {"pager", silence, "1 resolved"},
+		"matcher edited":      {"chat", func(r *rig) { r.edit(routeTo("chat", ".+", "")) }, "1 resolved"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, incidents(routeTo(c.receiver, "db", "")), func(r *rig) {
+				r.fire(inDB)
+				r.until(5 * minute)
+				c.happens(r)
+				r.until(10 * minute)
+				r.resolve(inDB)
+				r.until(15 * minute)
+				if got := r.nodes[0].why(&acks{}, "alertname=a"); !strings.Contains(got, c.want) {
+					t.Errorf("the explanation lacks %q:\n%s", c.want, got)
+				}
+			}, remembers)
+		})
+	}
+}
+
+// Removing an escalation does not leave its incident open.
+func TestRemovedEscalationIsResolved(t *testing.T) {
+	routes := routeTo("chat", "db", "")
+	inBubble(t, 3, strings.Replace(incidents(routes), "{pager:", "{chat: {escalate: [{after: 2m, to: pager}]}, pager:", 1), func(r *rig) {
+		r.fire(inDB)
+		r.until(5 * minute)
+		r.edit(routes)
+		r.forget()
+		r.resolve(inDB)
+		r.until(10 * minute)
+		r.wantsByKey("1 resolved a; 1 resolved a")
+	})
+}

@@ -1,0 +1,33 @@
+package config
+
+import (
+	"sync"
+
+	"tocsin/dispatcher/notify"
+)
+
+// keepUnrouted prepares the receivers that nothing leads to. Like Alertmanager, Load neither
+// builds them nor fails because of them. But one may still have an incident to resolve.
+func (l *loader) keepUnrouted() {
+	c := l.config
+	c.unrouted = make(map[string]func() (*notify.Receiver, error))
+	for _, rc := range c.Upstream.Receivers {
+		if c.Receivers[rc.Name] == nil {
+			o := l.buildOptions(rc.Name)
+			c.unrouted[rc.Name] = sync.OnceValues(func() (*notify.Receiver, error) { return notify.Build(rc, o) })
+		}
+	}
+}
+
+// Integrations returns the integrations of a receiver, even if nothing leads to it. It returns
+// nil if the receiver does not exist or cannot be built. It is safe for concurrent use.
+func (c *Config) Integrations(receiver string) []*notify.Integration {
+	r := c.Receivers[receiver]
+	if build := c.unrouted[receiver]; r == nil && build != nil {
+		r, _ = build()
+	}
+	if r == nil {
+		return nil
+	}
+	return r.Integrations
+}
