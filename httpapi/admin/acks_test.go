@@ -70,6 +70,15 @@ func TestAcks(t *testing.T) {
 	n.expect(t, "GET", "/acks", "", 200, `{"acks":[]}`) // it has ended with its alerts
 }
 
+func TestAckOfAnAmbiguousFingerprint(t *testing.T) {
+	n := newNode(t)
+	victim, crafted := n.fires("ShopDown", "web1", dispatcher.StateActive), n.fires("Harmless", "db1", dispatcher.StateActive)
+	crafted.Fingerprint = victim.Fingerprint
+	if w := n.do("POST", "/acks", `{"by":"ann","fingerprints":["`+fingerprint(crafted)+`"]}`); w.Code != http.StatusBadRequest {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}
+
 func TestRefusedAcks(t *testing.T) {
 	n := newNode(t)
 	n.fires("DiskFull", "db1", dispatcher.StateActive)

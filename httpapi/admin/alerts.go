@@ -142,6 +142,9 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	}
 	ctx := c.Request().Context()
 	alerts := notifying(a.groups(dispatcher.GroupFilter{}), chosen)
+	if len(n.Fingerprints) > 0 && shareFingerprint(alerts) {
+		return badRequest("two different alerts have one of these fingerprints", "choose the alert with matchers")
+	}
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
 	made, err := a.acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
@@ -160,6 +163,16 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	}
 	answer.JSON(c.Response(), http.StatusCreated, out)
 	return nil
+}
+
+// shareFingerprint reports whether two of the alerts have the same fingerprint. A sender can
+// construct that, so that whoever acknowledges its alert would stop the escalation of another.
+func shareFingerprint(alerts []*alert.Alert) bool {
+	seen := make(map[uint64]struct{}, len(alerts))
+	for _, a := range alerts {
+		seen[a.Fingerprint] = struct{}{}
+	}
+	return len(seen) < len(alerts)
 }
 
 // chooses selects the alerts to acknowledge.

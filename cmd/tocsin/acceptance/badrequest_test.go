@@ -115,6 +115,22 @@ func TestPartialSuccess(t *testing.T) {
 	}
 }
 
+func TestFlawedAlertsCostNoOthers(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "judging each alert alone")
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
+	r := n.Do("POST", alertsPath, `[{},{"labels":{"a":"b"},"generatorURL":"not a URL"},{"labels":{"alertname":"good"}}]`, nil)
+	if list, err := n.Alerts(); r.Code != 422 || err != nil || len(list) != 2 {
+		t.Errorf("got %v, and the alerts are %v, %v", r, list, err)
+	}
+	facts := n.Get("/api/tocsin/v1/doctor").Body
+	for _, want := range []string{"0.labels in body is required", "generatorURL is not an absolute URL"} {
+		if !strings.Contains(facts, want) {
+			t.Errorf("doctor does not learn %q: %s", want, facts)
+		}
+	}
+}
+
 // TestHugeBody is not parallel: so much text would make the tests beside it late.
 func TestHugeBody(t *testing.T) {
 	testkit.SkipOracle(t, 0, "a limit for bodies")
