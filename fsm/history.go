@@ -82,15 +82,6 @@ func (m *Machine) ConfigVersion(rev uint64) (*model.ConfigVersion, error) {
 	return c, nil
 }
 
-// MaxConfigVersions is how many versions of the configuration are kept.
-const MaxConfigVersions = 100
-
-// configRef is what is remembered in memory of a version that is kept.
-type configRef struct {
-	rev   uint64
-	token model.Token
-}
-
 // putConfig makes a version the active one. A proposal that is repeated gets the
 // answer it got the first time.
 func (s *stage) putConfig(c command.PutConfig) command.Result {
@@ -120,10 +111,11 @@ func (s *stage) putConfig(c command.PutConfig) command.Result {
 	s.mixValue('k', &v)
 	s.fail(s.tx.PutConfig(&v))
 	s.v.config = &v
-	s.v.configs = append(slices.Clip(s.v.configs), configRef{v.Rev, v.Token})
+	s.v.configs = append(slices.Clip(s.v.configs), refToConfig(&v))
 	if len(s.v.configs) > MaxConfigVersions {
-		s.fail(s.tx.DeleteConfig(s.v.configs[0].rev))
-		s.v.configs = s.v.configs[1:]
+		i := expendableConfig(s.v.configs)
+		s.fail(s.tx.DeleteConfig(s.v.configs[i].rev))
+		s.v.configs = slices.Delete(s.v.configs, i, i+1) // append has copied the slice
 	}
 	s.change.Config = true
 	return command.Result{Code: command.CodeOK, Rev: v.Rev}

@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"math"
+
+	"tocsin/fsm/model"
+)
+
+// MaxConfigVersions is how many versions of the configuration are kept: the newest
+// recentConfigVersions, and those around the last changes of each file. So a team that applies
+// its file all day does not push the other files' versions out of the history.
+const MaxConfigVersions = 100
+
+const recentConfigVersions = 20
+
+// configRef is what is remembered in memory of a version that is kept.
+type configRef struct {
+	rev   uint64
+	token model.Token
+	// files are the checksums of the version's files, by a name that is unique among them.
+	files map[string][32]byte
+}
+
+func refToConfig(v *model.ConfigVersion) configRef {
+	main := model.ConfigVersion{YAML: v.YAML, Templates: v.Templates}
+	files := map[string][32]byte{"main": main.Sum(), "tocsin": sha256.Sum256(v.Tocsin)}
+	for _, f := range v.Teams {
+		files["teams/"+f.Name] = sha256.Sum256(f.Text)
+	}
+	return configRef{v.Rev, v.Token, files}
+}
+
+// expendableConfig returns the index of the version to delete from kept, which is ordered oldest
+// first and has more than recentConfigVersions.
+//
+// A version is useful for a rollback if it directly precedes or follows a change of some file.
+// Its age is the number of later changes of that file. The version with the highest age goes,
+// and of equal ones the oldest. The result depends only on kept, so a node that starts from a
+// snapshot decides as the others do.
+func expendableConfig(kept []configRef) int {
+	age := make([]int, len(kept))
+	for i := range age {
+		age[i] = math.MaxInt
+	}
+	later := make(map[string]int)
+	for i := len(kept) - 1; i > 0; i-- {
+		changed := func(name string) {
+			age[i], age[i-1] = min(age[i], later[name]), min(age[i-1], later[name])
+			later[name]++
+		}
+		for name, sum := range kept[i].files {
+			if kept[i-1].files[name] != sum {
+				changed(name)
+			}
+		}
+		for name := range kept[i-1].files {
+			if _, stays := kept[i].files[name]; !stays {
+				changed(name)
+			}
+		}
+	}
+	oldest := 0
+	for i := range len(kept) - recentConfigVersions {
+		if age[i] > age[oldest] {
+			oldest = i
+		}
+	}
+	return oldest
+}
