@@ -1,0 +1,168 @@
+package sandbox
+
+import (
+	"reflect"
+	"strings"
+
+	"github.com/prometheus/alertmanager/template"
+	"gopkg.in/yaml.v3"
+)
+
+// extent is the size of a value when it is printed. A list that contains another list twice
+// takes little memory, but has twice the extent.
+type extent struct {
+	bytes int
+	// values counts the strings and numbers, each of which printf can pad.
+	values int
+}
+
+// valueBytes is charged for each value, so that empty strings are not free.
+const valueBytes = 16
+
+func (e *extent) add(o extent) {
+	e.bytes += o.bytes
+	e.values += o.values
+}
+
+func (e *extent) addStrings(all ...string) {
+	for _, s := range all {
+		e.add(extent{valueBytes + len(s), 1})
+	}
+}
+
+func (e *extent) addPairs(all ...template.KV) {
+	for _, kv := range all {
+		for name, value := range kv {
+			e.addStrings(name, value)
+		}
+	}
+}
+
+func (e *extent) addAlerts(all ...template.Alert) {
+	for i := range all {
+		a := &all[i]
+		e.addStrings(a.Status, a.GeneratorURL, a.Fingerprint)
+		e.addPairs(a.Labels, a.Annotations)
+		e.add(extent{128, 8}) // two times
+	}
+}
+
+func dataExtent(d *template.Data) (e extent) {
+	e.addStrings(d.Receiver, d.Status, d.NotificationReason, d.ExternalURL)
+	e.addPairs(d.GroupLabels, d.CommonLabels, d.CommonAnnotations, d.RouteLabels)
+	e.addAlerts(d.Alerts...)
+	return e
+}
+
+// measure adds the extent of v to e. It fails as soon as e is too large to be printed.
+func (x *execution) measure(e *extent, v any) error {
+	const valuesPerStep = 8
+	before := e.values
+	switch v := v.(type) {
+	case string:
+		e.addStrings(v)
+	case []string:
+		e.addStrings(v...)
+	case template.Strings:
+		e.addStrings(v...)
+	case template.KV:
+		e.addPairs(v)
+	case template.Pair:
+		e.addStrings(v.Name, v.Value)
+	case template.Pairs:
+		for _, p := range v {
+			e.addStrings(p.Name, p.Value)
+		}
+	case template.Alert:
+		e.addAlerts(v)
+	case []template.Alert:
+		e.addAlerts(v...)
+	case template.Alerts:
+		e.addAlerts(v...)
+	case *template.Data:
+		e.add(x.dataSize)
+		before = e.values // it was measured once
+	case []any:
+		e.addStrings("")
+		for _, item := range v {
+			if err := x.measure(e, item); err != nil {
+				return err
+			}
+		}
+		before = e.values // the items have paid
+	case map[string]any:
+		e.addStrings("")
+		for key, item := range v {
+			e.addStrings(key)
+			if err := x.measure(e, item); err != nil {
+				return err
+			}
+		}
+		before = e.values
+	default:
+		size := ownSize(reflect.ValueOf(v))
+		e.add(extent{4*valueBytes + size, 1 + size/valueBytes})
+	}
+	if e.bytes > x.memoryLimit {
+		return x.fits(e.bytes)
+	}
+	return x.step(1 + (e.values-before)/valuesPerStep)
+}
+
+// ownSize is the memory of v in bytes, without the values that v only refers to.
+func ownSize(v reflect.Value) int {
+	switch v.Kind() {
+	case reflect.String:
+		return v.Len()
+	case reflect.Slice:
+		return v.Len() * int(v.Type().Elem().Size())
+	case reflect.Map:
+		return v.Len() * 4 * valueBytes
+	case reflect.Interface:
+		return ownSize(v.Elem())
+	default:
+		return 0
+	}
+}
+
+// checkAliases charges for the YAML aliases in an output that Alertmanager parses as YAML and
+// then sends as JSON, where each alias is written out.
+func (x *execution) checkAliases(out string) error {
+	if !mayHaveAliases(out) {
+		return nil
+	}
+	if err := x.step(len(out) / 4); err != nil {
+		return err
+	}
+	var root yaml.Node
+	if yaml.Unmarshal([]byte(out), &root) != nil {
+		return nil // it is sent as a string
+	}
+	sizes := make(map[*yaml.Node]int) // of the anchors
+	added := 0
+	var size func(n *yaml.Node) int
+	size = func(n *yaml.Node) int {
+		if n.Kind == yaml.AliasNode {
+			added = min(added+sizes[n.Alias], maxOutput+1)
+			return sizes[n.Alias]
+		}
+		total := valueBytes + len(n.Value)
+		for _, child := range n.Content {
+			total = min(total+size(child), maxOutput+1)
+		}
+		if n.Anchor != "" {
+			sizes[n] = total
+		}
+		return total
+	}
+	size(&root)
+	if added > x.outputLimit-x.output {
+		return x.fail("writes YAML aliases that expand to more than %d bytes", x.outputLimit)
+	}
+	x.output += added
+	return nil
+}
+
+func mayHaveAliases(text string) bool {
+	return strings.Contains(text, "&") && strings.Contains(text, "*")
+}

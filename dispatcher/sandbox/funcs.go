@@ -1,0 +1,156 @@
+package sandbox
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	texttemplate "text/template"
+
+	"github.com/prometheus/alertmanager/template"
+)
+
+// growth is how many times larger than its arguments the result of an ordinary function can
+// be: JSON and JavaScript escape one byte as six.
+const growth = 6
+
+// builtins are the functions of package template that allocate.
+var builtins = texttemplate.FuncMap{
+	"print": fmt.Sprint, "println": fmt.Sprintln, "printf": fmt.Sprintf,
+	"html": texttemplate.HTMLEscaper, "js": texttemplate.JSEscaper, "urlquery": texttemplate.URLQueryEscaper,
+}
+
+// funcs returns the used functions, bound to the execution that p serves.
+//
+// The functions report an exceeded budget by panicking with the error, so that they keep their
+// signatures. Package template turns such a panic into an error.
+func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemplate.FuncMap {
+	funcs := texttemplate.FuncMap{
+		enterFunc: func(steps, depth int) bool {
+			if p.x.depth += depth; p.x.depth > maxDepth {
+				panic(p.x.fail("nests actions and template calls more than %d deep", maxDepth))
+			}
+			must(p.x.step(steps))
+			return true
+		},
+		resultFunc: func(v reflect.Value) reflect.Value {
+			must(p.x.allocate(ownSize(v)))
+			return v
+		},
+		joinFunc: func(v any) any {
+			if list, ok := v.(template.Strings); ok {
+				return joiner{list, p.x}
+			}
+			return v
+		},
+		"routeLabels":  func(name string) (string, error) { return p.x.routeLabel(name) },
+		"match":        func(pattern, text string) (bool, error) { return p.x.match(pattern, text) },
+		"reReplaceAll": func(pattern, with, text string) (string, error) { return p.x.replaceAll(pattern, with, text) },
+	}
+	for name := range used {
+		switch {
+		case funcs[name] != nil:
+		case name == "append":
+			// Alertmanager's may write into its argument, and so make a list that contains itself.
+			funcs[name] = p.charged(name, func(list []any, items ...any) []any { return slices.Concat(list, items) })
+		case all[name] != nil:
+			funcs[name] = p.charged(name, all[name])
+		case builtins[name] != nil:
+			funcs[name] = p.charged(name, builtins[name])
+		}
+	}
+	return funcs
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// charged returns a function like f. It calls f only if the largest possible result fits into
+// the budget, and then charges for the actual result.
+func (p *program) charged(name string, f any) any {
+	fn := reflect.ValueOf(f)
+	invoke := fn.Call
+	if fn.Type().IsVariadic() {
+		invoke = fn.CallSlice
+	}
+	return reflect.MakeFunc(fn.Type(), func(args []reflect.Value) []reflect.Value {
+		var size extent
+		for _, arg := range args {
+			must(p.x.measure(&size, arg.Interface()))
+		}
+		must(p.x.fits(int(min(largestResult(name, args, size), maxMemory+1))))
+		results := invoke(args)
+		must(p.x.allocate(ownSize(results[0])))
+		return results
+	}).Interface()
+}
+
+// largestResult is an upper bound in bytes for the result of a function whose arguments have
+// the given extent. It is a float so that it cannot overflow.
+func largestResult(name string, args []reflect.Value, size extent) float64 {
+	bytes, values := float64(size.bytes), float64(size.values)
+	switch name {
+	case "list", "append", "dict", "stringSlice":
+		return 0 // they copy nothing, and measure has checked that the result can be printed
+	case "join":
+		return bytes + values*float64(args[0].Len())
+	case "printf":
+		width, uses := padding(args[0].String())
+		values -= 2 // the format and the list of arguments are not padded
+		return uses * (growth*bytes + values*width)
+	default:
+		return growth * bytes
+	}
+}
+
+// padding returns the most bytes that a printf format adds to one value, and how often the
+// format can print the same argument.
+func padding(format string) (width, uses float64) {
+	const maxStar = 1e6 // package fmt ignores a larger width from an argument
+	uses = 1
+	for {
+		_, rest, ok := strings.Cut(format, "%")
+		if !ok {
+			return width, uses
+		}
+		format = strings.TrimLeft(rest, "+-# .*[]0123456789")
+		var sum, number float64
+		for _, c := range rest[:len(rest)-len(format)] {
+			if '0' <= c && c <= '9' {
+				number = 10*number + float64(c-'0')
+				continue
+			}
+			sum, number = sum+number, 0
+			switch c {
+			case '*':
+				sum += maxStar
+			case '[':
+				uses++
+			}
+		}
+		width = max(width, sum+number)
+		format = strings.TrimPrefix(format, "%")
+	}
+}
+
+// joiner stands in for template.Strings where a template calls Join, whose result can be much
+// larger than the list and the separator together.
+type joiner struct {
+	list template.Strings
+	x    *execution
+}
+
+// Join is template.Strings.Join under the budget.
+func (j joiner) Join(separator string) (string, error) {
+	size := len(j.list) * len(separator)
+	for _, s := range j.list {
+		size += len(s)
+	}
+	if err := j.x.allocate(size); err != nil {
+		return "", err
+	}
+	return j.list.Join(separator), nil
+}

@@ -1,0 +1,249 @@
+package sandbox
+
+import (
+	"cmp"
+	"fmt"
+	htmltemplate "html/template"
+	"io"
+	"slices"
+	"strconv"
+	texttemplate "text/template"
+	"text/template/parse"
+)
+
+// program is a text and the templates that it calls, with charges added. Its functions are
+// bound to it, so it serves one execution at a time.
+type program struct {
+	template interface {
+		Execute(w io.Writer, data any) error
+	}
+	x *execution
+}
+
+// The functions that the compiler inserts. A text cannot call them, because parse does not
+// know them.
+const (
+	enterFunc  = "tocsin_enter"
+	resultFunc = "tocsin_result"
+	joinFunc   = "tocsin_joiner"
+)
+
+// allocating are the methods of a message's data that allocate without taking an argument.
+var allocating = []string{"Firing", "Resolved", "SortedPairs", "Names", "Values", "String", "GoString"}
+
+// maxEscapeWork limits the nodes that html/template visits before the first execution, where
+// nothing can interrupt it.
+const maxEscapeWork = 1 << 20
+
+func (s *Sandbox) parse(text string) (*texttemplate.Template, error) {
+	return texttemplate.New("").Funcs(s.funcs).Parse(text)
+}
+
+// compile makes the program that runs the template of parsed with the given name.
+func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool) (*program, error) {
+	c := compiler{
+		own: parsed, shared: s.defined,
+		trees: make(map[string]*parse.Tree), escapeWork: make(map[string]int), used: make(map[string]bool),
+	}
+	if work := c.template(name); html && work > maxEscapeWork {
+		return nil, fmt.Errorf("%w: its loops and template calls are nested too deeply for HTML", ErrBudget)
+	}
+	p := new(program)
+	funcs := p.funcs(s.funcs, c.used)
+	if html {
+		set := htmltemplate.New("").Option("missingkey=zero").Funcs(funcs)
+		for name, tree := range c.trees {
+			if _, err := set.AddParseTree(name, tree); err != nil {
+				return nil, err
+			}
+		}
+		p.template = cmp.Or(set.Lookup(name), set)
+		return p, nil
+	}
+	set := texttemplate.New("").Option("missingkey=zero").Funcs(funcs)
+	for name, tree := range c.trees {
+		if _, err := set.AddParseTree(name, tree); err != nil {
+			return nil, err
+		}
+	}
+	p.template = cmp.Or(set.Lookup(name), set)
+	return p, nil
+}
+
+// compiler copies templates and inserts charges into the copies.
+type compiler struct {
+	// own has the text and its definitions, shared the templates of the set.
+	own, shared *texttemplate.Template
+	trees       map[string]*parse.Tree
+	escapeWork  map[string]int
+	// used are the names of the functions that are called.
+	used map[string]bool
+}
+
+// cost describes a part of a template.
+type cost struct {
+	// steps are the nodes of all branches, without loop bodies, which pay for themselves.
+	steps int
+	// depth is the deepest nesting of actions and parentheses.
+	depth int
+	// escapeWork is how many nodes html/template may visit. It visits the body of each loop
+	// twice, and each template up to twice.
+	escapeWork int
+}
+
+func (c *cost) add(o cost) {
+	c.steps += o.steps
+	c.depth = max(c.depth, o.depth)
+	c.escapeWork = min(c.escapeWork+o.escapeWork, maxEscapeWork+1)
+}
+
+// template compiles a template and those that it calls, and returns its escapeWork.
+func (c *compiler) template(name string) int {
+	if c.trees[name] != nil {
+		return c.escapeWork[name]
+	}
+	t := c.own.Lookup(name)
+	// As in package template, an empty definition replaces no other.
+	if shared := c.shared.Lookup(name); name != "" && shared != nil && (t == nil || parse.IsEmptyTree(t.Root)) {
+		t = shared
+	}
+	if t == nil || t.Tree == nil {
+		return 0
+	}
+	tree := t.Copy()
+	c.trees[name] = tree
+	body := c.list(tree.Root)
+	tree.Root.Nodes = slices.Concat(enter(body.steps, body.depth), tree.Root.Nodes, enter(0, -body.depth))
+	c.escapeWork[name] = 2 * body.escapeWork
+	return c.escapeWork[name]
+}
+
+func (c *compiler) list(l *parse.ListNode) (total cost) {
+	if l == nil {
+		return total
+	}
+	for _, n := range l.Nodes {
+		total.add(cost{steps: 1, escapeWork: 1})
+		switch n := n.(type) {
+		case *parse.TextNode:
+			total.add(cost{escapeWork: len(n.Text) / 64})
+		case *parse.ActionNode:
+			total.add(c.pipe(n.Pipe))
+		case *parse.TemplateNode:
+			total.add(c.pipe(n.Pipe))
+			total.add(cost{escapeWork: c.template(n.Name)})
+		case *parse.IfNode:
+			total.add(c.branch(&n.BranchNode))
+		case *parse.WithNode:
+			total.add(c.branch(&n.BranchNode))
+		case *parse.RangeNode:
+			total.add(c.branch(&n.BranchNode))
+		}
+	}
+	total.depth++
+	return total
+}
+
+func (c *compiler) branch(n *parse.BranchNode) cost {
+	total := c.list(n.List)
+	if n.NodeType == parse.NodeRange {
+		n.List.Nodes = append(enter(total.steps, 0), n.List.Nodes...)
+		total.steps, total.escapeWork = 0, 2*total.escapeWork+1
+	}
+	total.add(c.pipe(n.Pipe))
+	total.add(c.list(n.ElseList))
+	return total
+}
+
+// pipe charges for the results of methods. Functions charge for themselves.
+func (c *compiler) pipe(p *parse.PipeNode) (total cost) {
+	if p == nil {
+		return total
+	}
+	var commands []*parse.CommandNode
+	for i, cmd := range p.Cmds {
+		for j, arg := range cmd.Args {
+			total.add(c.operand(arg))
+			if _, name := splitField(arg); j > 0 && slices.Contains(allocating, name) {
+				cmd.Args[j] = pipeline(command(arg), call(resultFunc))
+			}
+		}
+		commands = append(commands, cmd)
+		receiver, name := splitField(cmd.Args[0])
+		hasArgs := i > 0 || len(cmd.Args) > 1
+		if name == "Join" && hasArgs {
+			cmd.Args[0] = &parse.ChainNode{NodeType: parse.NodeChain, Node: pipeline(call(joinFunc, receiver)), Field: []string{name}}
+		} else if name != "" && hasArgs || slices.Contains(allocating, name) {
+			commands = append(commands, call(resultFunc))
+		}
+	}
+	p.Cmds = commands
+	total.depth++
+	return total
+}
+
+func (c *compiler) operand(n parse.Node) cost {
+	switch n := n.(type) {
+	case *parse.IdentifierNode:
+		c.used[n.Ident] = true
+	case *parse.PipeNode:
+		return c.pipe(n)
+	case *parse.ChainNode:
+		total := c.operand(n.Node)
+		total.steps += len(n.Field)
+		return total
+	case *parse.FieldNode:
+		return cost{steps: len(n.Ident)}
+	case *parse.VariableNode:
+		return cost{steps: len(n.Ident)}
+	}
+	return cost{steps: 1}
+}
+
+// splitField splits an operand such as .Labels.Names before its last field or method. The name
+// is empty for other operands.
+func splitField(n parse.Node) (receiver parse.Node, name string) {
+	switch n := n.(type) {
+	case *parse.FieldNode:
+		last := len(n.Ident) - 1
+		if last == 0 {
+			return &parse.DotNode{NodeType: parse.NodeDot}, n.Ident[0]
+		}
+		return &parse.FieldNode{NodeType: parse.NodeField, Ident: n.Ident[:last]}, n.Ident[last]
+	case *parse.VariableNode:
+		if last := len(n.Ident) - 1; last > 0 {
+			return &parse.VariableNode{NodeType: parse.NodeVariable, Ident: n.Ident[:last]}, n.Ident[last]
+		}
+	case *parse.ChainNode:
+		last := len(n.Field) - 1
+		if last == 0 {
+			return n.Node, n.Field[0]
+		}
+		return &parse.ChainNode{NodeType: parse.NodeChain, Node: n.Node, Field: n.Field[:last]}, n.Field[last]
+	}
+	return nil, ""
+}
+
+// enter returns an action that charges steps and changes the depth. It declares a variable that
+// no text can name, because a declaration writes nothing and html/template leaves it alone.
+func enter(steps, depth int) []parse.Node {
+	p := pipeline(call(enterFunc, number(steps+1), number(depth)))
+	p.Decl = []*parse.VariableNode{{NodeType: parse.NodeVariable, Ident: []string{"$-"}}}
+	return []parse.Node{&parse.ActionNode{NodeType: parse.NodeAction, Pipe: p}}
+}
+
+func pipeline(commands ...*parse.CommandNode) *parse.PipeNode {
+	return &parse.PipeNode{NodeType: parse.NodePipe, Cmds: commands}
+}
+
+func command(args ...parse.Node) *parse.CommandNode {
+	return &parse.CommandNode{NodeType: parse.NodeCommand, Args: args}
+}
+
+func call(function string, args ...parse.Node) *parse.CommandNode {
+	return command(append([]parse.Node{parse.NewIdentifier(function)}, args...)...)
+}
+
+func number(n int) *parse.NumberNode {
+	return &parse.NumberNode{NodeType: parse.NodeNumber, IsInt: true, Int64: int64(n), Text: strconv.Itoa(n)}
+}

@@ -1,0 +1,187 @@
+package sandbox
+
+import (
+	"io"
+	"regexp"
+	"regexp/syntax"
+	"strings"
+	"unicode/utf8"
+)
+
+// A search takes up to the size of the expression times the length of the text, and replacing
+// all matches can take that long for each match. Package regexp cannot be interrupted, except
+// through a reader. So long searches read their text from a reader that charges the budget.
+
+const (
+	// maxPatternBytes limits the work of parsing an expression.
+	maxPatternBytes = 32 << 10
+	// maxDirectWork limits a search that cannot be interrupted, in instructions: about 0.1 s.
+	maxDirectWork = 1 << 23
+	// instructionsPerStep assumes that few instructions are active at each character. The
+	// time limit covers the other expressions.
+	instructionsPerStep = 128
+)
+
+// expression is a compiled regular expression.
+type expression struct {
+	*regexp.Regexp
+	tree *syntax.Regexp
+	// size is about the number of instructions.
+	size int
+	// resumed skips one character, and then has the next match as its first group. It lets a
+	// reader continue after a match, with that character as the context for ^ and \b.
+	resumed *regexp.Regexp
+}
+
+// expression compiles a pattern, once for each execution.
+func (x *execution) expression(pattern string) (*expression, error) {
+	if e := x.expressions[pattern]; e != nil {
+		return e, nil
+	}
+	if len(pattern) > maxPatternBytes {
+		return nil, x.fail("has a regular expression of more than %d bytes", maxPatternBytes)
+	}
+	tree, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	e := &expression{tree: tree, size: instructions(tree)}
+	// A search has up to two threads for each instruction, each with the positions of all groups.
+	if err := x.allocate(e.size * (64 + 32*tree.MaxCap())); err != nil {
+		return nil, err
+	}
+	if err := x.step(len(pattern) + e.size); err != nil {
+		return nil, err
+	}
+	if e.Regexp, err = regexp.Compile(pattern); err != nil {
+		return nil, err
+	}
+	if x.expressions == nil {
+		x.expressions = make(map[string]*expression)
+	}
+	x.expressions[pattern] = e
+	return e, nil
+}
+
+func instructions(re *syntax.Regexp) int {
+	n := 1 + len(re.Rune)
+	if re.Op == syntax.OpCharClass {
+		n = 1 + len(re.Rune)/16
+	}
+	for _, sub := range re.Sub {
+		n += instructions(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		n *= max(1, re.Min, re.Max)
+	}
+	return n
+}
+
+// match implements the template function match.
+func (x *execution) match(pattern, text string) (bool, error) {
+	e, err := x.expression(pattern)
+	if err != nil {
+		return false, err
+	}
+	if work := e.size * (len(text) + 1); work <= maxDirectWork {
+		return e.MatchString(text), x.step(1 + work/instructionsPerStep)
+	}
+	r := &chargingReader{text: strings.NewReader(text), x: x, size: e.size}
+	matched := e.MatchReader(r)
+	return matched, r.err
+}
+
+// replaceAll implements the template function reReplaceAll.
+func (x *execution) replaceAll(pattern, with, text string) (string, error) {
+	e, err := x.expression(pattern)
+	if err != nil {
+		return "", err
+	}
+	n := float64(len(text) + 1)
+	if n*n*float64(e.size) > maxDirectWork || n*float64(len(with)+1) > cheapMemory {
+		return x.replaceEach(e, with, text)
+	}
+	if err := x.step(1 + (len(text)+1)*e.size/instructionsPerStep); err != nil {
+		return "", err
+	}
+	out := e.ReplaceAllString(text, with)
+	return out, x.allocate(len(out))
+}
+
+// replaceEach is Regexp.ReplaceAllString, with a charge for each character and each match.
+func (x *execution) replaceEach(e *expression, with, text string) (string, error) {
+	var out []byte
+	references, copied := strings.Count(with, "$"), 0
+	for from := 0; from <= len(text); {
+		at, err := x.find(e, text, from)
+		if err != nil {
+			return "", err
+		}
+		if at == nil {
+			break
+		}
+		if err := x.fits(len(with) + references*(at[1]-at[0])); err != nil {
+			return "", err
+		}
+		before := len(out)
+		out = append(out, text[copied:at[0]]...)
+		if at[1] > copied || at[0] == 0 { // not an empty match directly after another match
+			out = e.ExpandString(out, with, text, at)
+		}
+		if err := x.allocate(len(out) - before + references); err != nil {
+			return "", err
+		}
+		_, width := utf8.DecodeRuneInString(text[from:])
+		copied, from = at[1], max(at[1], from+max(1, width))
+	}
+	return string(out) + text[copied:], x.allocate(len(text) - copied)
+}
+
+// find returns the positions of the first match at or after from, and those of its groups.
+func (x *execution) find(e *expression, text string, from int) ([]int, error) {
+	_, width := utf8.DecodeLastRuneInString(text[:from])
+	start := from - width
+	r := &chargingReader{text: strings.NewReader(text[start:]), x: x, size: e.size}
+	if from == 0 {
+		at := e.FindReaderSubmatchIndex(r)
+		return at, r.err
+	}
+	if e.resumed == nil {
+		var err error
+		if e.resumed, err = regexp.Compile(`\A(?s:..*?)(` + e.tree.String() + `)`); err != nil {
+			return nil, err
+		}
+	}
+	at := e.resumed.FindReaderSubmatchIndex(r)
+	if at == nil {
+		return nil, r.err
+	}
+	for i := range at {
+		if at[i] >= 0 {
+			at[i] += start
+		}
+	}
+	return at[2:], r.err
+}
+
+// chargingReader ends its text early, and sets err, when the budget is exceeded.
+type chargingReader struct {
+	text *strings.Reader
+	x    *execution
+	// size is charged for each character. owed are the instructions not yet charged.
+	size, owed int
+	err        error
+}
+
+// ReadRune implements io.RuneReader.
+func (r *chargingReader) ReadRune() (rune, int, error) {
+	const perCharacter = 16 // the cost of reading, in instructions
+	if r.owed += perCharacter + r.size; r.owed >= instructionsPerStep && r.err == nil {
+		r.err = r.x.step(r.owed / instructionsPerStep)
+		r.owed %= instructionsPerStep
+	}
+	if r.err != nil {
+		return 0, 0, io.EOF
+	}
+	return r.text.ReadRune()
+}

@@ -1,0 +1,254 @@
+// Package sandbox runs notification templates under a budget of memory, steps and time.
+//
+// Go cannot stop a running template from outside, and a template that takes all memory would
+// end each node in turn as it becomes the sender. So the sandbox executes its own copy of each
+// template, in which every loop iteration, template call, function call and write is charged
+// to a budget. A template that exceeds the budget fails with ErrBudget. Any other template
+// writes exactly what it writes in Alertmanager.
+//
+// Alertmanager's notifiers execute the strings of their configuration themselves. Wrap and
+// WrapAll replace such a string by one call of a function that hands it to the sandbox.
+//
+// All templates that are executed with the same *template.Data, that is for one message, share
+// one budget. The budget grows with the size of the data.
+//
+// The package must not know receivers, routes or configurations.
+package sandbox
+
+import (
+	"context"
+	"fmt"
+	htmltemplate "html/template"
+	"maps"
+	"runtime"
+	"strings"
+	"sync"
+	texttemplate "text/template"
+	"time"
+	"weak"
+
+	"github.com/prometheus/alertmanager/template"
+)
+
+// Sandbox runs texts that may call the templates of one set. It is safe for concurrent use.
+type Sandbox struct {
+	// defined has the named templates. It is only read.
+	defined *texttemplate.Template
+	funcs   texttemplate.FuncMap
+
+	mu sync.Mutex // guards the maps
+	// programs has idle programs for each text of the configuration.
+	programs map[source]*sync.Pool
+	// budgets has an entry until its message is garbage.
+	budgets map[weak.Pointer[template.Data]]*budget
+	// lanes limit the expensive executions of each team. See execution.enterLane.
+	lanes map[string]chan struct{}
+}
+
+// source is a text and the way in which its output is escaped.
+type source struct {
+	text string
+	html bool
+}
+
+// New returns the sandbox for the two halves of an Alertmanager template set, and adds the
+// functions that wrapped texts call. Templates may be added to the set until the first
+// execution. They can call Alertmanager's functions and those in extra.
+func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttemplate.FuncMap) *Sandbox {
+	s := &Sandbox{
+		defined: text, funcs: maps.Clone(texttemplate.FuncMap(template.DefaultFuncs)),
+		programs: make(map[source]*sync.Pool),
+		budgets:  make(map[weak.Pointer[template.Data]]*budget),
+		lanes:    make(map[string]chan struct{}),
+	}
+	maps.Copy(s.funcs, extra)
+	asText := func(text string, data *template.Data) (string, error) { return s.Render(text, false, data, nil) }
+	text.Funcs(extra).Funcs(texttemplate.FuncMap{
+		textFunc:  asText,
+		valueFunc: func(text string, data *template.Data) (string, error) { return asText(wrap(valueFunc, text), data) },
+		labelFunc: s.routeLabel,
+	})
+	html.Funcs(extra).Funcs(htmltemplate.FuncMap{textFunc: func(text string, data *template.Data) (htmltemplate.HTML, error) {
+		page, err := s.Render(text, true, data, nil)
+		return htmltemplate.HTML(page), err
+	}})
+	return s
+}
+
+// Renderer executes one text with the given data.
+type Renderer = func(*template.Data) (string, error)
+
+// Render executes text, which may be wrapped, under the budget of the message that data
+// describes. If choose is not nil, Render returns its result instead: choose may execute the
+// text several times, with parts of the data, to find an output that fits.
+func (s *Sandbox) Render(text string, html bool, data *template.Data, choose func(Renderer) (string, error)) (string, error) {
+	x := s.begin(context.Background(), data)
+	defer x.end()
+	text, isValue := unwrap(text)
+	render := func(data *template.Data) (string, error) {
+		out, err := x.execute(source{text, html}, data)
+		if err == nil && isValue {
+			err = x.checkAliases(out)
+		}
+		return out, err
+	}
+	if choose == nil {
+		return x.keep(render(data))
+	}
+	return x.keep(choose(render))
+}
+
+// routeLabel renders one of data's route labels, whose values are templates.
+func (s *Sandbox) routeLabel(name string, data *template.Data) (string, error) {
+	x := s.begin(context.Background(), data)
+	defer x.end()
+	if x.labels == nil {
+		x.labels = make(map[string]*string)
+	}
+	return x.routeLabel(name)
+}
+
+// Check executes text, and each template that text defines, once under the budget of data.
+// It returns an error that wraps ErrBudget, or the error of ctx. Other failures depend on the
+// data, so Check ignores them.
+func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) error {
+	x := s.begin(ctx, data)
+	defer x.end()
+	parsed, err := s.parse(text)
+	if err != nil {
+		return nil
+	}
+	for _, t := range parsed.Templates() {
+		if p, err := s.compile(parsed, t.Name(), false); err == nil {
+			_, _ = x.keep(x.run(p, data)) // x.exceeded has the error that counts
+		}
+		if x.exceeded != nil {
+			return x.exceeded
+		}
+	}
+	return ctx.Err()
+}
+
+// begin starts an execution. The caller must call its end method.
+func (s *Sandbox) begin(ctx context.Context, data *template.Data) *execution {
+	key := weak.Make(data)
+	s.mu.Lock()
+	b := s.budgets[key]
+	s.mu.Unlock()
+	if b == nil {
+		b = newBudget(data)
+		s.mu.Lock()
+		s.budgets[key] = b
+		s.mu.Unlock()
+		runtime.AddCleanup(data, s.forget, key)
+	}
+	return &execution{budget: b, sandbox: s, ctx: ctx, data: data, began: time.Now()}
+}
+
+func (s *Sandbox) forget(key weak.Pointer[template.Data]) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.budgets, key)
+}
+
+// lane returns the lane of the team that owns a receiver. The names of a team's receivers
+// begin with the team's name and a slash.
+func (s *Sandbox) lane(receiver string) chan struct{} {
+	team, _, ok := strings.Cut(receiver, "/")
+	width := 1
+	if !ok {
+		team, width = "", max(2, runtime.GOMAXPROCS(0))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lanes[team] == nil {
+		s.lanes[team] = make(chan struct{}, width)
+	}
+	return s.lanes[team]
+}
+
+func (s *Sandbox) pool(src source) *sync.Pool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.programs[src] == nil {
+		s.programs[src] = new(sync.Pool)
+	}
+	return s.programs[src]
+}
+
+// execute runs a text with an idle program, or with a new one.
+func (x *execution) execute(src source, data *template.Data) (string, error) {
+	if err := x.step(1); err != nil {
+		return "", err
+	}
+	pool := x.sandbox.pool(src)
+	p, _ := pool.Get().(*program)
+	if p == nil {
+		parsed, err := x.sandbox.parse(src.text)
+		if err != nil {
+			return "", err
+		}
+		if p, err = x.sandbox.compile(parsed, "", src.html); err != nil {
+			return "", err
+		}
+	}
+	defer pool.Put(p)
+	return x.run(p, data)
+}
+
+// maxErrorBytes limits an error message, which may quote a value of any size.
+const maxErrorBytes = 1000
+
+// run executes p. The memory that p was charged for is garbage afterwards, except for the output.
+func (x *execution) run(p *program, data *template.Data) (string, error) {
+	held, depth := x.held, x.depth
+	p.x = x
+	defer func() { p.x, x.held, x.depth = nil, held, depth }()
+	out := output{x: x}
+	err := p.template.Execute(&out, data)
+	switch {
+	case err == nil:
+		return out.text.String(), nil
+	case x.exceeded != nil:
+		return "", x.exceeded // without the position, which may be that of a generated call
+	case len(err.Error()) > maxErrorBytes:
+		return "", fmt.Errorf("%.*s...", maxErrorBytes, err.Error())
+	default:
+		return "", err
+	}
+}
+
+// routeLabel implements the template function routeLabels.
+func (x *execution) routeLabel(name string) (string, error) {
+	text := x.data.RouteLabels[name]
+	if x.labels == nil || !strings.Contains(text, "{{") {
+		return text, nil
+	}
+	if value, seen := x.labels[name]; seen && value == nil {
+		return "", fmt.Errorf("route label cycle detected at %s", name)
+	} else if seen {
+		return *value, nil
+	}
+	x.labels[name] = nil
+	value, err := x.keep(x.execute(source{text: text}, x.data))
+	if err != nil {
+		delete(x.labels, name)
+		return "", err
+	}
+	x.labels[name] = &value
+	return value, nil
+}
+
+// output collects what a template writes.
+type output struct {
+	x    *execution
+	text strings.Builder
+}
+
+// Write implements io.Writer.
+func (o *output) Write(b []byte) (int, error) {
+	if err := o.x.allocate(len(b)); err != nil {
+		return 0, err
+	}
+	return o.text.Write(b)
+}

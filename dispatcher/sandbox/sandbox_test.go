@@ -1,0 +1,222 @@
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	htmltemplate "html/template"
+	"reflect"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	texttemplate "text/template"
+	"time"
+
+	"github.com/prometheus/alertmanager/template"
+)
+
+func newSet(t testing.TB) (set *template.Template, s *Sandbox) {
+	t.Helper()
+	set, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { s = New(text, html, nil) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set, s
+}
+
+func message(alerts int) *template.Data {
+	d := &template.Data{
+		Receiver: "db/r", Status: "firing", ExternalURL: "http://x",
+		GroupLabels: template.KV{"alertname": "A"}, CommonLabels: template.KV{"alertname": "A", "job": "<j>", "Join": "j"},
+		RouteLabels: template.KV{"raw": "{{ 1 }}"},
+	}
+	template.MarkRouteLabelsRendered(d)
+	for i := range alerts {
+		d.Alerts = append(d.Alerts, template.Alert{
+			Status: "firing", StartsAt: time.Unix(1e9, 0).UTC(), Annotations: template.KV{"summary": "a & b"},
+			Labels: template.KV{"alertname": "A", "job": "<j>", "instance": fmt.Sprintf("host%d:9100", i)},
+		})
+	}
+	return d
+}
+
+func TestOutputIsAlertmanagers(t *testing.T) {
+	set, _ := newSet(t)
+	for _, text := range []string{
+		`{{ template "email.default.html" . }}`,
+		`{{ template "slack.default.title" . }} {{ template "opsgenie.default.description" . }} {{ .Alerts.Firing | toJson }}`,
+		`{{ .CommonLabels.Values.Join "," }} {{ "-" | (.CommonLabels.Remove .GroupLabels.Names).Names.Join }} {{ .CommonLabels.Join }}`,
+		`{{ with .GroupLabels.Names }}{{ .Join "," }}{{ $n := . }}{{ $n.Join "+" }}{{ end }} {{ len .Alerts.Resolved }} {{ .CommonLabels.Names }}`,
+		`{{ $l := list }}{{ range $i, $a := .Alerts }}{{ if eq $i 1 }}{{ continue }}{{ end }}{{ $l = append $l $a.Labels.instance }}{{ end }}{{ join "," $l }}`,
+		`{{ define "n" }}{{ if . }}{{ slice . 0 1 }}.{{ template "n" (slice . 1) }}{{ end }}{{ end }}{{ template "n" "abc" }}`,
+		`{{ define "__subject" }}{{ end }}{{ define "__alertmanager" }}mine{{ end }}{{ template "__subject" . }}{{ template "__alertmanager" }}`,
+		`{{ range .Alerts }}{{ (dict "a" . "root" $).a.StartsAt.Format "15:04" }} {{ .Labels.instance | reReplaceAll "(.*):.*" "$1" }}{{ else }}none{{ end }}`,
+		`<a href="/?q={{ .CommonLabels.job | urlquery }}" onclick="f({{ .GroupLabels.Names }})">{{ printf "%-8s|%*d|100%%" .Status 3 1 }}{{ .CommonLabels.job | safeHtml }}</a>`,
+		`{{ routeLabels "raw" }} {{ .CommonLabels.none }} {{ print nil }} {{ match "^f" .Status }} {{ .Status | title | js }}`,
+	} {
+		for _, execute := range []func(string, any) (string, error){set.ExecuteTextString, set.ExecuteHTMLString} {
+			want, err := execute(text, message(3))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range 2 { // the second time with a program that has run before
+				if got, err := execute(Wrap(text), message(3)); got != want || err != nil {
+					t.Errorf("%s\nwrites %q, %v\nwant   %q", text, got, err, want)
+				}
+			}
+		}
+	}
+}
+
+func TestBudgetGrowsWithTheMessage(t *testing.T) {
+	set, _ := newSet(t)
+	synctest.Test(t, func(t *testing.T) {
+		for _, text := range []string{`{{ template "email.default.html" . }}`, `{{ .Alerts.Firing | toJson }}`} {
+			if _, err := set.ExecuteHTMLString(Wrap(text), message(3000)); err != nil {
+				t.Errorf("%s: %v", text, err)
+			}
+		}
+	})
+}
+
+func TestExpensiveTemplatesFail(t *testing.T) {
+	const big = `{{ $big := printf "%99999s" "" }}`
+	nested := func(open string, n int, body string) string {
+		return strings.Repeat(open, n) + body + strings.Repeat("{{ end }}", n)
+	}
+	for name, text := range map[string]string{
+		"silent loop":      `{{ range 99999999999 }}{{ end }}`,
+		"continue":         `{{ range 99999999999 }}{{ continue }}{{ end }}`,
+		"writing loop":     big + `{{ range 9999 }}{{ $big }}{{ end }}`,
+		"recursion":        `{{ template "" }}`,
+		"deep recursion":   nested("{{ if 1 }}", 500, `{{ template "" }}`),
+		"branching calls":  `{{ define "a" }}{{ if . }}{{ template "a" slice . 1 }}{{ template "a" slice . 1 }}{{ end }}{{ end }}{{ template "a" printf "%60s" "" }}`,
+		"doubling string":  `{{ $a := "x" }}{{ range 99 }}{{ $a = print $a $a }}{{ end }}`,
+		"doubling list":    `{{ $a := list }}{{ range 99 }}{{ $a = list $a $a }}{{ end }}{{ $a }}`,
+		"doubling dict":    `{{ $a := dict }}{{ range 99 }}{{ $a = dict "a" $a "b" $a }}{{ end }}{{ $a }}`,
+		"growing layout":   `{{ $a := "2" }}{{ $t := toDate "2" "22" }}{{ range 99 }}{{ $a = $t.Format $a }}{{ end }}`,
+		"repeated escapes": `{{ .Status` + strings.Repeat(" | toJson", 60) + ` }}`,
+		"wide verb":        `{{ printf "%9999999s" "" }}`,
+		"padded list":      `{{ stringSlice` + strings.Repeat(` ""`, 1500) + ` | printf "%999999s" }}`,
+		"star":             `{{ printf "%*s" 999999 (list` + strings.Repeat(` ""`, 1500) + `) }}`,
+		"reused argument":  big + `{{ printf "` + strings.Repeat("%[1]s", 9999) + `" $big }}`,
+		"replacement":      big + `{{ reReplaceAll "" $big $big }}`,
+		"references":       big + `{{ reReplaceAll ".+" "` + strings.Repeat("$0", 9999) + `" $big }}`,
+		"quadratic search": big + `{{ reReplaceAll " *x| " "" $big }}`,
+		"long search":      big + `{{ match " {1000}x" $big }}`,
+		"large expression": `{{ match "` + strings.Repeat("a{1000}", 3000) + `" "" }}`,
+		"many groups":      `{{ match "` + strings.Repeat("(a?)", 5000) + `" "a" }}`,
+		"separator":        big + `{{ join $big (list` + strings.Repeat(" 1", 9999) + `) }}`,
+		"Join method":      `{{ $a := "x" }}{{ range 99 }}{{ $a = $.CommonLabels.Names.Join $a }}{{ end }}`,
+		"aliases":          `{{ "[&a" }} {{ printf "%099999d" 1 }}x` + strings.Repeat(",*a", 9999) + "]",
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { // time stands still, so the other limits must do it
+				_, s := newSet(t)
+				var before, after runtime.MemStats
+				runtime.ReadMemStats(&before)
+				if _, err := s.Render(wrap(valueFunc, text), false, message(1), nil); !errors.Is(err, ErrBudget) {
+					t.Errorf("error is %v, want ErrBudget", err)
+				}
+				runtime.ReadMemStats(&after)
+				if took := after.TotalAlloc - before.TotalAlloc; took > 200<<20 {
+					t.Errorf("allocated %d bytes", took)
+				}
+			})
+		})
+	}
+	set, s := newSet(t)
+	if _, err := s.Render(nested("{{ range 0 }}", 60, ""), true, message(1), nil); !errors.Is(err, ErrBudget) {
+		t.Errorf("nested loops in HTML: error is %v, want ErrBudget", err)
+	}
+	const cycle = `{{ $a := append (list 1 2) 3 }}{{ append $a (append $a 0) }}`
+	if got, err := set.ExecuteTextString(Wrap(cycle), message(1)); got != "[1 2 3 [1 2 3 0]]" {
+		t.Errorf("a list that would contain itself is %q, %v", got, err)
+	}
+	for _, function := range []string{enterFunc + " -1 -1", textFunc + ` "" .`} {
+		if _, err := set.ExecuteTextString(Wrap(" {{ "+function+" }}"), message(1)); err == nil {
+			t.Errorf("a template can call %s", function)
+		}
+	}
+}
+
+func TestTextsOfAMessageShareTheBudget(t *testing.T) {
+	set, _ := newSet(t)
+	for _, text := range []string{`{{ printf "%600000s" "" }}`, `{{ range 300000 }}{{ end }}`} {
+		data := message(1)
+		if _, err := set.ExecuteTextString(Wrap(text), data); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+		if _, err := set.ExecuteTextString(Wrap(text), data); !errors.Is(err, ErrBudget) {
+			t.Errorf("%s, second time: error is %v, want ErrBudget", text, err)
+		}
+	}
+}
+
+func TestOnlyTheSameTeamWaitsForAnExpensiveTemplate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, s := newSet(t)
+		const expensive = `{{ printf "%600000s" "" }}`
+		running := s.begin(t.Context(), message(1))
+		must(running.enterLane())
+		defer running.end()
+		other, began := message(1), time.Now()
+		other.Receiver = "web/r"
+		_, otherErr := s.Render(expensive, false, other, nil)
+		_, cheapErr := s.Render(`{{ .Status }}`, false, message(1), nil)
+		if otherErr != nil || cheapErr != nil || time.Since(began) > 0 {
+			t.Errorf("another team: %v; a cheap template: %v; after %s", otherErr, cheapErr, time.Since(began))
+		}
+		if _, err := s.Render(expensive, false, message(1), nil); !errors.Is(err, ErrBudget) || time.Since(began) != maxTime {
+			t.Errorf("the same team: %v after %s", err, time.Since(began))
+		}
+	})
+}
+
+func TestCheckEndsWithItsContext(t *testing.T) {
+	_, s := newSet(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := s.Check(ctx, `{{ range 99999999999 }}{{ end }}`, message(1)); !errors.Is(err, context.Canceled) {
+		t.Errorf("error is %v", err)
+	}
+}
+
+func TestReplaceEachIsReplaceAll(t *testing.T) {
+	_, s := newSet(t)
+	for _, pattern := range []string{``, `a*`, `^a`, `(?m)^.`, `\b`, `\Ba`, `$`, `(?P<x>a)|(b)`, `(?i)A+?`, `é|`, `\Qa.`, `(?U)a.*`, `(?s).`, `\pL{2}`} {
+		for _, text := range []string{"", "a", "baaac", "aa ab\néa.\n\xffa"} {
+			x := s.begin(t.Context(), message(1))
+			e, err := x.expression(pattern)
+			must(err)
+			const with = "<$0|${x}|$2>"
+			want := regexp.MustCompile(pattern).ReplaceAllString(text, with)
+			if got, err := x.replaceEach(e, with, text); got != want || err != nil {
+				t.Errorf("%q in %q: %q, %v; want %q", pattern, text, got, err, want)
+			}
+			x.end()
+		}
+	}
+}
+
+func TestWrapAll(t *testing.T) {
+	type conf struct {
+		Text, Skipped string
+		Payload       any
+		More          []*conf
+	}
+	const text = "{{ 1 }}"
+	build := func(text, key, value, aliases string) *conf {
+		return &conf{Skipped: "{{ 1 }}", More: []*conf{{Text: text, Payload: map[string]any{key: []any{value, aliases, 1}}}}}
+	}
+	original := build(text, text, text, "[&a x, *a]")
+	got := WrapAll(original, func(f reflect.StructField) bool { return f.Name == "Skipped" })
+	if want := build(Wrap(text), wrap(valueFunc, text), wrap(valueFunc, text), wrap(valueFunc, "[&a x, *a]")); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got.More[0], want.More[0])
+	}
+	if !reflect.DeepEqual(original, build(text, text, text, "[&a x, *a]")) {
+		t.Error("the original has changed")
+	}
+}

@@ -1,0 +1,114 @@
+package sandbox
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+)
+
+// The functions that wrapped texts call.
+const (
+	textFunc = "tocsin_text"
+	// valueFunc is textFunc for an output that Alertmanager parses as YAML.
+	valueFunc = "tocsin_value"
+	labelFunc = "tocsin_label"
+)
+
+// Wrap returns a template that runs text in the sandbox of the set that executes it. A string
+// without actions is returned as it is. A string that does not parse is wrapped too, because it
+// could parse as a part of a longer text.
+func Wrap(text string) string {
+	if !strings.Contains(text, "{{") {
+		return text
+	}
+	return wrap(textFunc, text)
+}
+
+// RouteLabel returns a template that renders the named route label of its data in the sandbox.
+// All route labels of that data count as templates, and each is rendered at most once.
+func RouteLabel(name string) string { return wrap(labelFunc, name) }
+
+func wrap(function, text string) string {
+	return "{{ " + function + " " + strconv.Quote(text) + " . }}"
+}
+
+// unwrap returns the text inside a wrapped text, and any other text as it is.
+func unwrap(text string) (inner string, isValue bool) {
+	for _, function := range []string{textFunc, valueFunc} {
+		if rest, ok := strings.CutPrefix(text, "{{ "+function+" "); ok {
+			if inner, err := strconv.Unquote(strings.TrimSuffix(rest, " . }}")); err == nil {
+				return inner, function == valueFunc
+			}
+		}
+	}
+	return text, false
+}
+
+// WrapAll returns a copy of v in which Wrap has replaced every string in exported fields, slices
+// and maps, keys included. It leaves out the fields for which skip reports true. Parts without
+// templates are shared with v.
+func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
+	wrapped, _ := wrapper{skip: skip}.value(reflect.ValueOf(v))
+	out, _ := wrapped.Interface().(T)
+	return out
+}
+
+type wrapper struct {
+	skip func(reflect.StructField) bool
+	// freeForm is set inside a value of type any. Alertmanager parses the output of templates
+	// there as YAML.
+	freeForm bool
+}
+
+func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
+	out := reflect.New(v.Type()).Elem()
+	out.Set(v)
+	set := func(to, from reflect.Value) {
+		if wrapped, ok := w.value(from); ok {
+			to.Set(wrapped)
+			changed = true
+		}
+	}
+	switch v.Kind() {
+	case reflect.String:
+		text := Wrap(v.String())
+		if w.freeForm && (text != v.String() || mayHaveAliases(text)) {
+			text = wrap(valueFunc, v.String())
+		}
+		out.SetString(text)
+		changed = text != v.String()
+	case reflect.Interface:
+		if w.freeForm = true; !v.IsNil() {
+			set(out, v.Elem())
+		}
+	case reflect.Pointer:
+		if !v.IsNil() {
+			out.Set(reflect.New(v.Type().Elem()))
+			set(out.Elem(), v.Elem())
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Type().Field(i); f.IsExported() && !w.skip(f) {
+				set(out.Field(i), v.Field(i))
+			}
+		}
+	case reflect.Slice:
+		out.Set(reflect.MakeSlice(v.Type(), v.Len(), v.Len()))
+		reflect.Copy(out, v)
+		for i := range v.Len() {
+			set(out.Index(i), v.Index(i))
+		}
+	case reflect.Map:
+		out.Set(reflect.MakeMap(v.Type()))
+		for key, item := range v.Seq2() {
+			key, newKey := w.value(key)
+			item, newItem := w.value(item)
+			out.SetMapIndex(key, item)
+			changed = changed || newKey || newItem
+		}
+	}
+	if !changed {
+		return v, false
+	}
+	return out, true
+}
