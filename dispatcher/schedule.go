@@ -24,6 +24,8 @@ type slot struct {
 	fire func()
 	// epoch is the one whose end drops the slot; nil for none.
 	epoch *epoch
+	// owner chooses the team's queue from which the slot fires; nil for the shared workers.
+	owner *ownership
 
 	at time.Time
 	// index is the place in the heap plus one, 0 for a slot that is not in it.

@@ -82,19 +82,31 @@ type Filter struct {
 	needs signature
 }
 
-type term struct{ matcher *labels.Matcher }
+type term struct {
+	matcher *labels.Matcher
+	matches func(*labels.Matcher, string) bool
+}
 
 // NewFilter compiles the matchers.
 func NewFilter(matchers []*labels.Matcher) Filter {
 	var terms []term
 	var needs signature
 	for _, m := range matchers {
-		terms = append(terms, term{m})
+		terms = append(terms, term{m, (*labels.Matcher).Matches})
 		if m.Type == labels.MatchEqual && m.Value != "" {
 			needs.add(m.Value)
 		}
 	}
 	return Filter{terms, needs}
+}
+
+// MatchingBy returns a filter that calls matches to apply a matcher to a value.
+func (f Filter) MatchingBy(matches func(*labels.Matcher, string) bool) Filter {
+	terms := make([]term, len(f.terms))
+	for i, t := range f.terms {
+		terms[i] = term{t.matcher, matches}
+	}
+	return Filter{terms, f.needs}
 }
 
 // Empty reports whether everything passes.
@@ -129,5 +141,5 @@ func (t term) matchText(v string, present bool) bool {
 	if t.matcher.Value == "" && negative == present {
 		return true
 	}
-	return t.matcher.Matches(v)
+	return t.matches(t.matcher, v)
 }

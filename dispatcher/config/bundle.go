@@ -150,7 +150,7 @@ func (w *walker) pieces() {
 			return
 		}
 		if err := judgePiece(global, "", nil); err != nil {
-			at := blameFor(global, func(n *yaml.Node) error { return judgePiece(n, "", nil) })
+			at := blameFor(w.ctx, global, func(n *yaml.Node) error { return judgePiece(n, "", nil) })
 			if at == global {
 				at = key
 			}
@@ -167,7 +167,7 @@ func (w *walker) pieces() {
 		if err == nil {
 			return
 		}
-		at := blameFor(entry, func(n *yaml.Node) error { return judgePiece(global, list, n) })
+		at := blameFor(w.ctx, entry, func(n *yaml.Node) error { return judgePiece(global, list, n) })
 		w.complain(at, "%s", explain(err, place{}))
 		w.give(entry)
 	})

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -25,7 +26,7 @@ func (w *walker) decodes(p place, whole bool) {
 	if err == nil || !w.descends(p) && w.entries(n, p, judge) {
 		return
 	}
-	at := blameFor(n, judge)
+	at := blameFor(w.ctx, n, judge)
 	if at == n && !whole {
 		return
 	}
@@ -46,6 +47,9 @@ func (w *walker) blamed(at *yaml.Node, err error, p place) {
 func (w *walker) entries(n *yaml.Node, p place, judge func(*yaml.Node) error) bool {
 	found := false
 	for _, e := range elements(n) {
+		if w.stopped() {
+			return true
+		}
 		if err := judge(listNode(e, e)); err != nil && judge(listNode(e)) == nil {
 			w.blamed(e, err, p)
 			found = true
@@ -112,6 +116,7 @@ func decode(n *yaml.Node, t reflect.Type) (err error) {
 
 // blame finds the smallest part of a text that is to blame for an error.
 type blame struct {
+	ctx   context.Context
 	judge func(*yaml.Node) error
 	// cost is how many nodes one judgement reads, and left how many may still
 	// be read in all: to try every part of a large text takes time that grows
@@ -122,17 +127,29 @@ type blame struct {
 // blameEffort is how many nodes a blame may read in all.
 const blameEffort = 1 << 17
 
+// bytesPerNode is how many bytes of text take as long to read as one node.
+const bytesPerNode = 64
+
+// textBytes adds up the lengths of the scalars in a tree.
+func textBytes(n *yaml.Node) int {
+	total := len(n.Value)
+	for _, c := range n.Content {
+		total += textBytes(c)
+	}
+	return total
+}
+
 // blameFor finds the part of n that is to blame for its failing judge, as part
 // says.
-func blameFor(n *yaml.Node, judge func(*yaml.Node) error) *yaml.Node {
-	return (&blame{judge: judge, cost: size(n), left: blameEffort}).part(n)
+func blameFor(ctx context.Context, n *yaml.Node, judge func(*yaml.Node) error) *yaml.Node {
+	return (&blame{ctx: ctx, judge: judge, cost: size(n) + textBytes(n)/bytesPerNode, left: blameEffort}).part(n)
 }
 
 // gone reports whether the error is gone from n, as far as there is effort left
 // to find out.
 func (b *blame) gone(n *yaml.Node) bool {
 	b.left -= b.cost
-	return b.left >= 0 && b.judge(n) == nil
+	return b.left >= 0 && b.ctx.Err() == nil && b.judge(n) == nil
 }
 
 // part is the smallest part of n without which the error is gone: the last such
@@ -144,7 +161,7 @@ func (b *blame) part(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.MappingNode {
 		width = 2
 	}
-	for i := len(n.Content) - width; i >= 0; i -= width {
+	for i := len(n.Content) - width; i >= 0 && b.left >= 0; i -= width {
 		if !b.gone(without(n, i)) {
 			continue
 		}

@@ -224,6 +224,10 @@ func nearest(word string, candidates []string) (string, bool) {
 
 // didYouMean is a sentence's end that names the nearest candidate, or empty.
 func didYouMean(word string, candidates []string) string {
+	const longestWord = 100 // the search takes time that grows with the length
+	if len(word) > longestWord {
+		return ""
+	}
 	if c, ok := nearest(word, candidates); ok {
 		return "; did you mean " + c + "?"
 	}

@@ -98,7 +98,7 @@ func (w *walker) route(r *yaml.Node, receivers, intervals []string) {
 }
 
 func (w *walker) known(name *yaml.Node, defined []string, kind string) {
-	if name.Kind != yaml.ScalarNode || isNull(name) || name.Value == "" {
+	if name.Kind != yaml.ScalarNode || isNull(name) || name.Value == "" || w.stopped() {
 		return
 	}
 	for _, d := range defined {
@@ -223,6 +223,12 @@ func (w *walker) costly(p place) bool {
 			w.complain(n, "%v", err)
 			w.give(n)
 			found = true
+		} else if w.work += *work; w.maxWork > 0 && w.work > w.maxWork {
+			w.complain(n, "the matchers of this file are too costly to match together; use fewer regular expressions, and .* in place of counted repetitions")
+			w.gaveUp = true
+		}
+		if w.stopped() {
+			return true
 		}
 	}
 	if found {

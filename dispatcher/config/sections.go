@@ -54,7 +54,7 @@ func (c *check) extend(text []byte) {
 	if d == nil {
 		return
 	}
-	r := reader{walker: newWalker(d), steps: make(map[string][]*yaml.Node)}
+	r := reader{walker: newWalker(c.ctx, d), steps: make(map[string][]*yaml.Node)}
 	if c.walker != nil {
 		r.main = c.walker.doc.root
 	}

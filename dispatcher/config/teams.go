@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -137,6 +138,11 @@ func (l *loader) addTeams() (all Problems) {
 			all = append(all, Problem{File: TeamFile(f.Name), Message: ExtensionsFile + " has no such team; add it under teams, or remove the team's file by applying an empty one"})
 			continue
 		}
+		if l.options.LeaveOut != nil {
+			if t.Problem = l.options.LeaveOut(f); t.Problem != "" {
+				continue
+			}
+		}
 		part, problems := l.loadTeam(t, f.Text)
 		if len(problems) > 0 {
 			t.Problem, all = problems[0].String(), append(all, problems...)
@@ -163,11 +169,11 @@ func (l *loader) addTeams() (all Problems) {
 
 // newProblems are those of teams' files, but for files that the active version leaves out already.
 func (l *loader) newProblems(all Problems) Problems {
-	if len(all) == 0 || l.options.Active == nil {
+	if len(all) == 0 || l.options.Active == nil || l.check.ctx.Err() != nil {
 		return all
 	}
 	active := cmp.Or(l.options.Active(), &model.ConfigVersion{})
-	was, err := Load(active, Options{Elsewhere: true})
+	was, err := Load(active, Options{Elsewhere: true, LeaveOut: l.options.LeaveOut})
 	if err != nil {
 		return all
 	}
@@ -179,13 +185,23 @@ func (l *loader) newProblems(all Problems) Problems {
 	return all
 }
 
+// isActive reports whether the active version has this team's file already.
+func (l *loader) isActive(f model.ConfigFile) bool {
+	if l.options.Active == nil {
+		return false
+	}
+	active := l.options.Active()
+	return active != nil && slices.ContainsFunc(active.Teams, f.Equal)
+}
+
 // loadTeam is a team's file with its names and matchers added. If it has no problems its
 // receivers are in the configuration.
 func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
-	c := newTeamCheck(TeamFile(t.Name), text)
+	c := newTeamCheck(l.check.ctx, TeamFile(t.Name), text)
 	if c.upstream == nil {
 		return nil, c.result()
 	}
+	c.renders = l.check.renders && !l.isActive(model.ConfigFile{Name: t.Name, Text: text})
 	c.serves(t, &l.config.Extensions)
 	c.walker.staysWithin(t, c.upstream)
 	c.texts(l.version.Templates, true)
@@ -285,16 +301,16 @@ var teamSections = []string{"route", "receivers", "inhibit_rules", "time_interva
 
 // CheckTeam is Check for a team's file, without the team's matchers and the cluster's templates.
 func CheckTeam(name string, text []byte) Problems {
-	c := newTeamCheck(name, text)
-	if c.walker != nil {
+	c := newTeamCheck(context.Background(), name, text)
+	if c.renders = true; c.walker != nil {
 		c.texts(nil, false)
 	}
 	return c.result()
 }
 
 // newTeamCheck is newCheck for a team's file.
-func newTeamCheck(name string, text []byte) *check {
-	c := &check{name: name}
+func newTeamCheck(ctx context.Context, name string, text []byte) *check {
+	c := &check{ctx: ctx, name: name, team: true}
 	if len(text) > maxTeamBytes {
 		c.early = Problems{tooLarge(name, len(text), maxTeamBytes)}
 		return c
@@ -305,7 +321,7 @@ func newTeamCheck(name string, text []byte) *check {
 	// Two parsers have read the text. What would run decides.
 	w := c.walker
 	w.ignored(text)
-	w.boundTemplates(c.upstream)
+	w.limitRoutes(c.upstream)
 	if len(namedFiles(c.upstream)) > 0 {
 		w.complain(w.doc.root, "a team's file cannot name files of the nodes; write the values here")
 	}

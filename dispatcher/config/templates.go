@@ -19,6 +19,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/sandbox"
 	"tocsin/fsm/model"
 )
 
@@ -27,6 +28,8 @@ type templates struct {
 	set  *template.Template
 	text *texttemplate.Template
 	html *htmltemplate.Template
+	// sandbox runs texts that call the set.
+	sandbox *sandbox.Sandbox
 }
 
 // defaultTemplates are Alertmanager's own, parsed once: that costs more than the rest of a small
@@ -52,7 +55,7 @@ func newTemplates() (*templates, error) {
 		return nil, fmt.Errorf("read Alertmanager's templates: %w", err)
 	}
 	t.set = set
-	notify.AddFuncs(set, t.text, t.html)
+	t.sandbox = notify.AddFuncs(t.text, t.html)
 	if err := t.markSubject(); err != nil {
 		return nil, fmt.Errorf("mark Alertmanager's subject: %w", err)
 	}
@@ -178,7 +181,7 @@ func (t *templates) noTemplate(name string) string {
 func (w *walker) checkTexts(t *templates, texts []place, complete bool) (lacking bool) {
 	for _, p := range texts {
 		n := p.node
-		if w.failed[n] {
+		if w.failed[n] || w.stopped() {
 			continue
 		}
 		missing, err := t.undefined("", n.Value)
@@ -190,7 +193,7 @@ func (w *walker) checkTexts(t *templates, texts []place, complete bool) (lacking
 		if !complete {
 			continue
 		}
-		for _, c := range missing {
+		for _, c := range missing[:min(len(missing), maxProblems)] {
 			w.inText(n, c.line, t.noTemplate(c.name))
 			lacking = true
 		}

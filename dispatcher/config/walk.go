@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"reflect"
@@ -9,11 +10,18 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/match"
 )
 
 // walker goes through a document along the tree of known keys.
 type walker struct {
+	ctx context.Context
 	doc *document
+	// gaveUp is set once stopped has reported true.
+	gaveUp bool
+	// work is that of the regular expressions so far, and maxWork its limit, or zero for none.
+	work, maxWork match.Work
 	// problems are what it found.
 	problems Problems
 	// failed are the nodes at or below which there is a problem. Of those,
@@ -44,8 +52,8 @@ type place struct {
 	inFile bool
 }
 
-func newWalker(d *document) *walker {
-	return &walker{doc: d, failed: make(map[*yaml.Node]bool), spent: make(map[*yaml.Node]bool)}
+func newWalker(ctx context.Context, d *document) *walker {
+	return &walker{ctx: ctx, doc: d, failed: make(map[*yaml.Node]bool), spent: make(map[*yaml.Node]bool)}
 }
 
 // give marks a node that is wrong and of no further use.
@@ -53,7 +61,9 @@ func (w *walker) give(n *yaml.Node) { w.failed[n], w.spent[n] = true, true }
 
 // complain notes a problem at a node.
 func (w *walker) complain(at *yaml.Node, format string, args ...any) {
-	w.problems = append(w.problems, w.doc.problem(at, fmt.Sprintf(format, args...)))
+	if !w.gaveUp {
+		w.problems = append(w.problems, w.doc.problem(at, fmt.Sprintf(format, args...)))
+	}
 }
 
 // visit checks what is at p and below.
@@ -65,7 +75,7 @@ func (w *walker) visit(p place) {
 		_, w.secrets = mask(p.node, p.typ)
 	}
 	w.maskedByMistake(p)
-	if isNull(p.node) || w.costly(p) {
+	if isNull(p.node) || !w.stopped() && w.costly(p) {
 		return
 	}
 	if base(p.typ) == receiverType {
@@ -82,7 +92,7 @@ func (w *walker) visit(p place) {
 	w.scalar(p)
 	// What Alertmanager reads in its own way is given to it, without what was
 	// found wrong below.
-	if w.judged(p) {
+	if w.judged(p) && !w.stopped() {
 		w.decodes(p, len(w.problems) == before)
 	}
 	if len(w.problems) > before {
@@ -168,6 +178,9 @@ func templatedBelow(p place, key string, typ reflect.Type) bool {
 }
 
 func (w *walker) unknown(key *yaml.Node, typ reflect.Type) {
+	if w.stopped() {
+		return
+	}
 	known := slices.Collect(maps.Keys(shapeOf(base(typ)).keys))
 	advice := didYouMean(key.Value, append(known, ours(typ)...))
 	switch has := func(t reflect.Type) bool { return shapeOf(t).typeOf(key.Value) != nil }; {

@@ -8,12 +8,14 @@
 //
 // It also bounds regular expressions (Work): silences, filters and configurations
 // with one that takes too long to match are refused, everywhere by the same measure.
+// Budget bounds what the others cost on long label values.
 //
 // A label that is missing matches as the empty string, as everywhere in
 // Alertmanager but in the API's filters; those are alert.Filter.
 package match
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,15 +30,33 @@ import (
 
 // Set is a list of matchers that must all match. The zero Set matches
 // everything. Immutable and safe for concurrent use.
-type Set struct{ matchers []*labels.Matcher }
+type Set struct {
+	// matchers are ordered by their work, so that a cheap one spares the costly ones.
+	matchers []costed
+}
+
+type costed struct {
+	*labels.Matcher
+	work Work
+}
 
 // NewSet makes a set of matchers. They must not change afterwards.
-func NewSet(ms []*labels.Matcher) Set { return Set{ms} }
+func NewSet(ms []*labels.Matcher) Set {
+	all := make([]costed, len(ms))
+	for i, m := range ms {
+		all[i] = costed{m, WorkOf(m)}
+	}
+	slices.SortStableFunc(all, func(a, b costed) int { return cmp.Compare(a.work, b.work) })
+	return Set{all}
+}
 
-// Match reports whether all matchers match the labels.
-func (s Set) Match(ls alert.Labels) bool {
+// Match reports whether all matchers match the labels, with a Budget of its own.
+func (s Set) Match(ls alert.Labels) bool { return s.MatchWithin(new(Budget), ls) }
+
+// MatchWithin is Match with a budget that several sets share.
+func (s Set) MatchWithin(b *Budget, ls alert.Labels) bool {
 	for _, m := range s.matchers {
-		if !m.Matches(ls.Get(m.Name)) {
+		if value := ls.Get(m.Name); !b.Allows(m.work, value) || !m.Matches(value) {
 			return false
 		}
 	}

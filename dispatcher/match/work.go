@@ -69,6 +69,7 @@ func (w *Work) walk(re *syntax.Regexp, from places) places {
 		*w += min(from.count()*Work(len(re.Rune)), anywhere.count()*overlap(re.Rune))
 		return from.after(len(re.Rune))
 	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		*w += Work(len(re.Rune) / 16) // a class such as \pL takes kilobytes
 		return from.after(1)
 	case syntax.OpCapture:
 		return w.walk(re.Sub[0], from)

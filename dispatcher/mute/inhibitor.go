@@ -53,9 +53,10 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 	ls := r.Load().Labels
 	var room [16]int
 	var text [128]byte
+	var budget match.Budget
 	for _, i := range ih.sources.Append(room[:0], ls) {
-		if rule := ih.rules[i]; rule.source.Match(ls) {
-			rule.sources.add(rule.key(text[:0], ls), r, rule.target.Match(ls))
+		if rule := ih.rules[i]; rule.source.MatchWithin(&budget, ls) {
+			rule.sources.add(rule.key(text[:0], ls), r, rule.target.MatchWithin(&budget, ls) || budget.Refused())
 		}
 	}
 }
@@ -63,7 +64,8 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 // Targets reports whether a rule could ever inhibit an alert with these labels.
 func (ih *Inhibitor) Targets(ls alert.Labels) bool {
 	var room [16]int
-	return slices.ContainsFunc(ih.targets.Append(room[:0], ls), func(i int) bool { return ih.rules[i].target.Match(ls) })
+	var budget match.Budget
+	return slices.ContainsFunc(ih.targets.Append(room[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Refused()
 }
 
 // Inhibits is an alert that inhibits a at now, by the first rule that has one.
@@ -81,12 +83,15 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, numbe
 	var text [128]byte
 	candidates := ih.targets.Append(room[:0], a.Labels)
 	slices.Sort(candidates)
+	var budget match.Budget
 	for _, i := range candidates {
 		rule := ih.rules[i]
-		if rule.sources.empty() || !rule.target.Match(a.Labels) {
+		if rule.sources.empty() || !rule.target.MatchWithin(&budget, a.Labels) {
 			continue
 		}
-		if by, ok := rule.sources.find(rule.key(text[:0], a.Labels), now, rule.source.Match(a.Labels)); ok {
+		// In doubt the alert is on both sides, so that it cannot inhibit itself.
+		both := rule.source.MatchWithin(&budget, a.Labels) || budget.Refused()
+		if by, ok := rule.sources.find(rule.key(text[:0], a.Labels), now, both); ok {
 			return by, i, true
 		}
 	}

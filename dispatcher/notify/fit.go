@@ -9,6 +9,8 @@ import (
 	texttemplate "text/template"
 
 	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/sandbox"
 )
 
 // LabelPlain is the route label that templates have, as "true", where a message is
@@ -27,19 +29,20 @@ const WorstFunc = "tocsin_worst"
 // limit, whether known or not, is likely to be in the way.
 const plainMax = 1000
 
-// AddFuncs gives a set of templates, by its two halves, what Build needs of it.
-func AddFuncs(set *template.Template, text *texttemplate.Template, html *htmltemplate.Template) {
-	texts, pages := textRenderers(set, text), pageRenderers(set, html)
-	worst := func(service string, data *template.Data) string {
+// AddFuncs gives a set of templates, by its two halves, what Build needs of it. It returns the
+// sandbox in which the set's templates run.
+func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox.Sandbox {
+	box := sandbox.New(text, html, texttemplate.FuncMap{WorstFunc: func(service string, data *template.Data) string {
 		return limits[service]["Text"].escaped(newDigest(data).worst())
-	}
-	text.Funcs(texttemplate.FuncMap{WorstFunc: worst, fitFunc: func(service, path, text string, data *template.Data) (string, error) {
-		return limits[service][path].fit(data, texts.of(text))
 	}})
-	html.Funcs(htmltemplate.FuncMap{WorstFunc: worst, fitFunc: func(service, path, text string, data *template.Data) (htmltemplate.HTML, error) {
-		page, err := limits[service][path].inHTML().fit(data, pages.of(text))
+	text.Funcs(texttemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (string, error) {
+		return box.Render(text, false, data, func(render renderer) (string, error) { return limits[service][path].fit(data, render) })
+	}})
+	html.Funcs(htmltemplate.FuncMap{fitFunc: func(service, path, text string, data *template.Data) (htmltemplate.HTML, error) {
+		page, err := box.Render(text, true, data, func(render renderer) (string, error) { return limits[service][path].inHTML().fit(data, render) })
 		return htmltemplate.HTML(page), err
 	}})
+	return box
 }
 
 // fit is what render makes of data, if need be of fewer alerts and shorter values.

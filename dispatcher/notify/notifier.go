@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/alertmanager/notify/incidentio"
 	"github.com/prometheus/alertmanager/notify/jira"
 	"github.com/prometheus/alertmanager/notify/rocketchat"
+	"github.com/prometheus/alertmanager/notify/slack"
 	"github.com/prometheus/alertmanager/notify/webhook"
 	commoncfg "github.com/prometheus/common/config"
 )
@@ -76,6 +77,9 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
 	}
 	keepSNSOrder(n.client, conf)
+	if c, ok := conf.(*slack.SlackConfig); ok {
+		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, templatesIn(reflect.ValueOf(c)), o}, c, name, 0, rc.Name)
+	}
 	n.hook = newHook(conf, n.client, o)
 	return n, nil
 }

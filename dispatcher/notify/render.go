@@ -2,95 +2,35 @@ package notify
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	htmltemplate "html/template"
-	"io"
 	"reflect"
 	"strings"
-	"sync"
-	texttemplate "text/template"
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/notify/sns"
 	"github.com/prometheus/alertmanager/notify/telegram"
-	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/sandbox"
 )
 
 // renderer writes a text about the alerts of data.
-type renderer func(data *template.Data) (string, error)
+type renderer = sandbox.Renderer
 
-// renderers parse each text once. Alertmanager's templates do that on each use, after
-// copying all of their set. Safe for concurrent use.
-type renderers struct {
-	parse func(text string) (executor, error)
-	// whole parses and executes at once, as Alertmanager does.
-	whole func(text string, data any) (string, error)
-
-	mu     sync.Mutex
-	parsed map[string]executor
-}
-
-// executor is a parsed template, for text or for HTML.
-type executor interface {
-	Execute(w io.Writer, data any) error
-}
-
-// errRouteLabels ends a text that asks for routeLabels: that function knows the data
-// that it is about, so it is another one each time.
-var errRouteLabels = errors.New("routeLabels is used")
-
-func noRouteLabels(string) (string, error) { return "", errRouteLabels }
-
-func textRenderers(set *template.Template, all *texttemplate.Template) *renderers {
-	return &renderers{whole: set.ExecuteTextString, parsed: make(map[string]executor), parse: func(text string) (executor, error) {
-		t, err := all.Clone()
-		if err != nil {
-			return nil, err
-		}
-		return t.New("").Funcs(texttemplate.FuncMap{"routeLabels": noRouteLabels}).Parse(text)
-	}}
-}
-
-func pageRenderers(set *template.Template, all *htmltemplate.Template) *renderers {
-	return &renderers{whole: set.ExecuteHTMLString, parsed: make(map[string]executor), parse: func(text string) (executor, error) {
-		t, err := all.Clone()
-		if err != nil {
-			return nil, err
-		}
-		return t.New("").Funcs(htmltemplate.FuncMap{"routeLabels": noRouteLabels}).Parse(text)
-	}}
-}
-
-func (r *renderers) of(text string) renderer {
-	return func(data *template.Data) (string, error) {
-		t, err := r.get(text)
-		if err != nil {
-			return "", err
-		}
-		var b strings.Builder
-		if err = t.Execute(&b, data); errors.Is(err, errRouteLabels) {
-			return r.whole(text, data)
-		}
-		return b.String(), err
+// notTemplated reports whether Alertmanager never executes a field of a receiver's
+// configuration, although the field may look like a template.
+func notTemplated(f reflect.StructField) bool {
+	t := f.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
 	}
+	key := yamlKey(f)
+	return t.Kind() == reflect.Struct && (strings.HasSuffix(t.PkgPath(), "prometheus/common/config") || strings.HasSuffix(t.PkgPath(), "prometheus/sigv4")) ||
+		strings.HasSuffix(key, "_file") || strings.HasPrefix(key, "auth_") || strings.HasSuffix(key, "_token")
 }
 
-func (r *renderers) get(text string) (executor, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t, ok := r.parsed[text]; ok {
-		return t, nil
-	}
-	t, err := r.parse(text)
-	if err == nil {
-		r.parsed[text] = t
-	}
-	return t, err
-}
-
-// withLimits is a receiver whose texts fit what their services take.
+// withLimits is a receiver whose templates run in the sandbox, and whose texts fit what their
+// services take.
 func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for i := range v.NumField() {
@@ -98,13 +38,13 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 		if !ok {
 			continue
 		}
-		list := v.Field(i)
+		list := reflect.ValueOf(sandbox.WrapAll(v.Field(i).Interface(), notTemplated))
 		fits := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for at := range list.Len() {
 			c := list.Index(at)
 			fits.Index(at).Set(fitting(c, variant(service, c.Interface()), ""))
 		}
-		list.Set(fits)
+		v.Field(i).Set(fits)
 	}
 	return rc
 }

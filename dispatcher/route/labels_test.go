@@ -1,10 +1,12 @@
 package route_test
 
 import (
+	htmltemplate "html/template"
 	"maps"
 	"net/url"
 	"strings"
 	"testing"
+	texttemplate "text/template"
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/template"
@@ -12,10 +14,11 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/sandbox"
 )
 
 func TestRenderLabels(t *testing.T) {
-	tmpl, err := template.FromGlobs(nil)
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { sandbox.New(text, html, nil) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,9 +27,10 @@ func TestRenderLabels(t *testing.T) {
 		Receiver: "a.b",
 		Labels:   prommodel.LabelSet{"team": "{{ .GroupLabels.team }}", "static": "x"},
 		Routes: []*amconfig.Route{{Labels: prommodel.LabelSet{
-			"both":  `{{ routeLabels "team" }}/{{ len .Alerts }}`,
-			"bad":   "{{ .Nothing.Here }}",
-			"round": `{{ routeLabels "round" }}`,
+			"both":        `{{ routeLabels "team" }}/{{ len .Alerts }}`,
+			"bad":         "{{ .Nothing.Here }}",
+			"round":       `{{ routeLabels "round" }}`,
+			"without_end": `{{ range 99999999999 }}{{ end }}`,
 		}}},
 	})
 	if err != nil {
@@ -39,7 +43,7 @@ func TestRenderLabels(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("labels are %v, want %v", got, want)
 	}
-	for _, name := range []string{"bad", "round"} {
+	for _, name := range []string{"bad", "round", "without_end"} {
 		if err == nil || !strings.Contains(err.Error(), "route label "+name) {
 			t.Errorf("error %v does not name %s", err, name)
 		}

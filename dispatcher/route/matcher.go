@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 )
 
 // test is one matcher in the form that is quickest to ask. Exactly one of its
@@ -24,6 +25,7 @@ type test struct {
 	literals map[string]struct{}
 	prefix   string
 	regexp   *regexp.Regexp
+	work     match.Work
 	// empty says whether a label that is not there matches, before negate.
 	empty bool
 }
@@ -51,7 +53,7 @@ func compile(m *labels.Matcher) test {
 	// NewMatcher has compiled the same text, so neither call can fail.
 	t.regexp = regexp.MustCompile(anchored)
 	t.empty = t.regexp.MatchString("")
-	t.how = howRegexp
+	t.how, t.work = howRegexp, match.WorkOf(m)
 	tree, err := syntax.Parse(m.Value, syntax.Perl)
 	if err != nil {
 		return t
@@ -67,7 +69,7 @@ func compile(m *labels.Matcher) test {
 	return t
 }
 
-func (t *test) matches(ls alert.Labels) bool {
+func (t *test) matches(ls alert.Labels, b *match.Budget) bool {
 	v, ok := ls.Find(t.name)
 	if !ok {
 		return t.empty != t.negate
@@ -81,6 +83,9 @@ func (t *test) matches(ls alert.Labels) bool {
 	case howPrefix:
 		hit = strings.HasPrefix(v, t.prefix) && strings.IndexByte(v[len(t.prefix):], '\n') < 0
 	default:
+		if !b.Allows(t.work, v) {
+			return false
+		}
 		hit = t.regexp.MatchString(v)
 	}
 	return hit != t.negate

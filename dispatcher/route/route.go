@@ -18,6 +18,7 @@
 //
 // Matching skips the routes that need a label which the alert lacks, and a regular
 // expression that only lists literals or only asks for a prefix is not run.
+// An expression that is too costly for a very long value does not match (match.Budget).
 // Routes with the same key and receiver share a group key in Alertmanager, so
 // their groups take each other's place in its log; LedgerKey keeps them apart.
 //
@@ -40,6 +41,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/sandbox"
 	"tocsin/fsm/model"
 )
 
@@ -108,9 +110,9 @@ func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) 
 func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexByte(ledgerKey, '}')+1] }
 
 // append adds to dst the routes at and below r that labels take.
-func (r *Route) append(dst []*Route, ls alert.Labels) []*Route {
+func (r *Route) append(dst []*Route, ls alert.Labels, b *match.Budget) []*Route {
 	for i := range r.tests {
-		if !r.tests[i].matches(ls) {
+		if !r.tests[i].matches(ls, b) {
 			return dst
 		}
 	}
@@ -122,7 +124,7 @@ func (r *Route) append(dst []*Route, ls alert.Labels) []*Route {
 	slices.Sort(places)
 	for _, i := range places {
 		child, was := r.Routes[i], len(dst)
-		if dst = child.append(dst, ls); len(dst) > was && !child.Continue {
+		if dst = child.append(dst, ls, b); len(dst) > was && !child.Continue {
 			break
 		}
 	}
@@ -152,6 +154,7 @@ const unknownReason = "unknown"
 // RenderLabels is the route labels with their templates executed against a
 // group and its alerts, as Alertmanager shows and sends them. A label whose
 // template fails is left out, and said in the error beside the others' result.
+// tmpl must have a sandbox; the labels share one budget in it.
 func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
 	if len(r.Labels) == 0 {
 		return nil, nil
@@ -165,11 +168,14 @@ func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts
 		sent[i] = a.Upstream()
 	}
 	data := tmpl.Data(r.Receiver, LabelSet(group), raw, unknownReason, sent...)
-	render := tmpl.RouteLabelRenderer(data)
 	out := make(map[string]string, len(r.Labels))
 	var errs error
 	for _, p := range r.Labels {
-		value, err := render(p.Name)
+		if !strings.Contains(p.Value, "{{") {
+			out[p.Name] = p.Value
+			continue
+		}
+		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name), data)
 		if err != nil {
 			errs = errors.Join(errs, fmt.Errorf("render route label %s: %w", p.Name, err))
 			continue

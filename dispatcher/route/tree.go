@@ -32,9 +32,12 @@ type Tree struct {
 	storms map[string]*Route // by receiver
 }
 
-// New compiles a routing tree. The error says which matcher is not valid; a
-// configuration that was checked has none.
+// New compiles a routing tree. The error says which matcher is not valid, or that the tree
+// is larger than MaxSize; a configuration that was checked causes neither.
 func New(cr *amconfig.Route) (*Tree, error) {
+	if size := Size(cr); size > MaxSize {
+		return nil, fmt.Errorf("the routes need %d bytes, and may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, MaxSize)
+	}
 	b := builder{same: make(map[sameKey]int)}
 	root, err := b.build(cr, nil, 0)
 	if err != nil {
@@ -83,7 +86,7 @@ func (t *Tree) AppendMatch(dst []*Route, ls alert.Labels) []*Route {
 	if r := t.storm(ls); r != nil {
 		return append(dst, r)
 	}
-	return t.root.append(dst, ls)
+	return t.root.append(dst, ls, new(match.Budget))
 }
 
 // LedgerKeys are the ledger keys of all groups whose key Alertmanager writes like

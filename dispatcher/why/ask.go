@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/fsm/model"
 )
 
@@ -37,7 +38,7 @@ const MaxStories = 3
 // Ask explains the alerts that all matchers match, the worst group first. What fires comes
 // before what is over; that is included only if nothing fires.
 func (t *Explainer) Ask(ms []*labels.Matcher) Answer {
-	filter := alert.NewFilter(ms)
+	filter := match.NewFilter(ms)
 	takes := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }
 	answer := Answer{Now: model.At(t.opts.Now()), Stories: []Explanation{}}
 	firing := t.opts.Dispatcher.Groups(dispatcher.GroupFilter{Alert: takes})
@@ -170,7 +171,7 @@ func (t *Explainer) near(ms []*labels.Matcher) string {
 func onlyMiss(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
 	miss := -1
 	for i, m := range ms {
-		if m.Matches(ls.Get(m.Name)) {
+		if match.Value(m, ls.Get(m.Name)) {
 			continue
 		}
 		if miss >= 0 {

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -255,7 +256,7 @@ func mayHold(of map[string]string, ms []*labels.Matcher) bool {
 	some := false
 	for _, m := range ms {
 		if value, has := of[m.Name]; has {
-			if !m.Matches(value) {
+			if !match.Value(m, value) {
 				return false
 			}
 			some = true

@@ -184,7 +184,7 @@ func (n *NewAck) chooses() (func(*dispatcher.GroupView, *alert.Alert) bool, erro
 	if len(ms) == 0 && n.Group == "" && len(n.Fingerprints) == 0 {
 		return nil, badRequest("no alert is chosen", "give matchers, group or fingerprints")
 	}
-	filter := alert.NewFilter(ms)
+	filter := match.NewFilter(ms)
 	return func(g *dispatcher.GroupView, x *alert.Alert) bool {
 		return filter.Match(x.Labels) && (n.Group == "" || n.Group == g.LedgerKey || n.Group == g.Key) &&
 			(len(n.Fingerprints) == 0 || slices.Contains(n.Fingerprints, fmt.Sprintf("%016x", x.Fingerprint)))

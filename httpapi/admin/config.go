@@ -27,7 +27,7 @@ type Versions interface {
 	// something else than the version in force; else empty.
 	DifferingFile() string
 	// Check finds what is wrong with a version of which only texts are set.
-	Check(*model.ConfigVersion) config.Problems
+	Check(context.Context, *model.ConfigVersion) config.Problems
 	// Apply makes v the active version, if the active one is baseRev (0: any),
 	// and returns its number once this node runs it. Errors: *Invalid, a
 	// *answer.Refusal, or one that wraps a sentinel of package answer.

@@ -88,7 +88,7 @@ func (a *configAPI) planConfig(c echo.Context) error {
 		return err
 	}
 	out := ConfigPlan{Base: revOf(active), Moves: []Move{}, Notifications: []PlannedNotification{}, LeftOpen: []LeftOpen{}}
-	if out.Problems = a.versions.Check(v); len(out.Problems) > 0 {
+	if out.Problems = a.versions.Check(c.Request().Context(), v); len(out.Problems) > 0 {
 		answer.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}

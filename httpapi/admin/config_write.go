@@ -70,7 +70,7 @@ func (a *configAPI) checkConfig(c echo.Context) error {
 	}
 	out := struct {
 		Problems config.Problems `json:"problems"`
-	}{a.versions.Check(v)}
+	}{a.versions.Check(c.Request().Context(), v)}
 	if out.Problems == nil {
 		out.Problems = config.Problems{}
 	}

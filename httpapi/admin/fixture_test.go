@@ -207,7 +207,7 @@ func (f *fake) Masked(v *model.ConfigVersion) (string, error) {
 	return strings.ReplaceAll(string(v.YAML), "hunter2", "<secret>"), f.refuse
 }
 
-func (f *fake) Check(*model.ConfigVersion) config.Problems { return f.problems }
+func (f *fake) Check(context.Context, *model.ConfigVersion) config.Problems { return f.problems }
 
 func (f *fake) Apply(_ context.Context, v *model.ConfigVersion, base uint64) (uint64, error) {
 	f.applied, f.base = v, base

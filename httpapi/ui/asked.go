@@ -52,7 +52,7 @@ func askedOf(q url.Values) *asked {
 	if err != nil {
 		a.Problem = fmt.Sprintf("This cannot be read: %v", err)
 	}
-	a.words, a.matchers = words, alert.NewFilter(ms)
+	a.words, a.matchers = words, match.NewFilter(ms)
 	if len(words) == 0 && len(ms) > 0 {
 		a.Matchers = matchersText(ms)
 	}

@@ -160,7 +160,7 @@ const maxEffects = 5
 // planRollback looks at the alerts of this moment.
 func (p *Pages) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
 	again := textsOf(v)
-	if problems := p.opts.Versions.Check(again); len(problems) > 0 {
+	if problems := p.opts.Versions.Check(ctx, again); len(problems) > 0 {
 		return rollback{Effect: "It cannot be used any more: " + clip(fmt.Sprint(problems[0]))}
 	}
 	found, err := p.opts.Planner.Plan(ctx, again)

@@ -98,7 +98,7 @@ func (n *node) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 	return nil, false, nil
 }
 
-func (n *node) Check(*model.ConfigVersion) config.Problems { return nil }
+func (n *node) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
 
 func (n *node) Apply(_ context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error) {
 	if n.refused != nil {

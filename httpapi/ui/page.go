@@ -51,7 +51,7 @@ type Versions interface {
 	History(limit int) ([]*model.ConfigVersion, error)
 	// Check finds what is wrong with a version of which only texts are set, Apply has all
 	// nodes run it if version baseRev is active (0: any).
-	Check(*model.ConfigVersion) config.Problems
+	Check(context.Context, *model.ConfigVersion) config.Problems
 	Apply(ctx context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error)
 }
 

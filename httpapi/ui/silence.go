@@ -117,7 +117,7 @@ func (l *list) counted(ms []*labels.Matcher) []choice {
 	}
 	l.each(func(a *dispatcher.GroupedAlert) {
 		for i, m := range ms {
-			out[i].N += btoi(m.Matches(a.Labels.Get(m.Name)))
+			out[i].N += btoi(match.Value(m, a.Labels.Get(m.Name)))
 		}
 	})
 	return out

@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
 	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
 )
@@ -176,7 +177,7 @@ func (a *API) getReceivers(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted := alert.NewFilter(ms)
+	wanted := match.NewFilter(ms)
 	out := []receiver{}
 	for _, r := range a.config().Receivers {
 		if wanted.MatchMap(r.Labels) {

@@ -56,7 +56,7 @@ func filterOf(q url.Values) (alert.Filter, error) {
 	if err != nil {
 		return alert.Filter{}, refusef(http.StatusBadRequest, "%v", err)
 	}
-	return alert.NewFilter(ms), nil
+	return match.NewFilter(ms), nil
 }
 
 // receiverFilter is what the parameters receiver and receiver_matchers ask of
@@ -83,7 +83,7 @@ func receiverFilterOf(q url.Values, c *intake.Config) (*receiverFilter, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.matchers, f.labels = ms, alert.NewFilter(ms)
+	f.matchers, f.labels = ms, match.NewFilter(ms)
 	return f, nil
 }
 

@@ -157,7 +157,7 @@ func (b backups) restore(ctx context.Context, saved *fsm.Machine, out *admin.Res
 	out.Changes = len(plan.Commands)
 	if plan.Config != nil {
 		out.Changes++
-		if problems := (&versions{machine: b.n.machine, configs: b.n.configs, load: b.n.load}).Check(&plan.Config.Version); len(problems) > 0 {
+		if problems := (&versions{machine: b.n.machine, configs: b.n.configs, load: b.n.load}).Check(ctx, &plan.Config.Version); len(problems) > 0 {
 			return &admin.Invalid{Problems: problems}
 		}
 		if err := (ballots{b.n}).ballot(ctx, &plan.Config.Version); err != nil {

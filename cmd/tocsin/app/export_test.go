@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"log/slog"
 
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -17,4 +18,11 @@ func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
 func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
 	o.fill()
 	return openOrCopy(ctx, o, probeInterval)
+}
+
+// CrashWhileLoading leaves in dir what processes leave that keep crashing while they load v.
+func CrashWhileLoading(dir string, v *model.ConfigVersion) {
+	for range maxLoadCrashes {
+		openLoadGuard(dir, slog.New(slog.DiscardHandler)).begin(v)
+	}
 }

@@ -25,6 +25,7 @@ import (
 // that was a member gets the cluster's version back from its log or from the others.
 func (n *Node) checkFirst() error {
 	s := &n.opts.Settings
+	n.loadGuard = openLoadGuard(s.DataDir, n.opts.Logger)
 	n.load = n.loadOptions()
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.join.previousConfig() != nil {
 		return nil
@@ -76,6 +77,7 @@ func (n *Node) openConfigs() error {
 		Previous: n.join.previousConfig(),
 		Said:     n.local,
 		Load:     n.load,
+		Guard:    n.loadGuard,
 		Author:   "file of " + n.cluster.Name(),
 		Logger:   n.opts.Logger,
 	}, newConfigMetrics(n.opts.Registerer))
@@ -110,6 +112,7 @@ func (n *Node) loadOptions() config.Options {
 		BaseDir:     filepath.Dir(n.opts.Settings.ConfigFile),
 		ExternalURL: n.external,
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
+		LeaveOut:    n.loadGuard.leaveOut,
 		OwnURL:      ownURL(n.external, n.listeners),
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Replace.ReceiverDial,
@@ -123,12 +126,12 @@ type ballots struct{ *Node }
 // objectTo is this node's answer to another one that is about to propose a
 // version of the configuration: an error if this node could not load it, for
 // want of a file that only others have, say. Nothing is kept of it (I13).
-func (b ballots) objectTo(_ context.Context, body []byte) error {
+func (b ballots) objectTo(ctx context.Context, body []byte) error {
 	var v model.ConfigVersion
 	if err := wire.Decode(body, &v); err != nil {
 		return errors.New("the version cannot be read; do the nodes run the same program?")
 	}
-	problems := config.CheckVersion(proposedName, &v, withFiles(b.load))
+	problems := config.CheckVersionContext(ctx, proposedName, &v, withFiles(b.load))
 	if len(problems) == 0 {
 		return nil
 	}

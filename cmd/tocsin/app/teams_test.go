@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"tocsin/cmd/tocsin/app"
 	"tocsin/fsm/model"
 )
 
@@ -49,6 +50,37 @@ func TestTeamFileThatStoppedLoading(t *testing.T) {
 			if says("/metrics", `tocsin_team_config_ok{team="db"} 0`) != leftOut || !says("/metrics", `tocsin_team_config_ok{team="web"} 1`) {
 				t.Errorf("after the apply of %s, the metric is wrong", team)
 			}
+		}
+	})
+}
+
+func TestTeamFileThatCrashedTheNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1)
+		n := l.nodes[0]
+		const file = "route: {receiver: r}\nreceivers: [{name: r}]"
+		apply := func(body string) {
+			t.Helper()
+			within(t, time.Minute, body, func() bool { return n.do(http.MethodPost, "/api/tocsin/v1/config", body).Code == http.StatusOK })
+		}
+		apply(`{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
+		apply(fmt.Sprintf(`{"team":"db","yaml":%q}`, file))
+		if err := n.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		app.CrashWhileLoading(n.opts.Settings.DataDir, &model.ConfigVersion{Rev: 3, Teams: []model.ConfigFile{{Name: "db", Text: []byte(file)}}})
+		l.start(n)
+		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
+		within(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		for _, leftOut := range []bool{true, false} {
+			for _, path := range []string{"status", "doctor"} {
+				if body := n.do(http.MethodGet, "/api/tocsin/v1/"+path, "").Body.String(); strings.Contains(body, "crashed while loading") != leftOut {
+					t.Errorf("left out: %v, but %s is %s", leftOut, path, body)
+				}
+			}
+			apply(`{"team":"db","from_rev":2}`)
+			time.Sleep(5 * time.Second) // the doctor keeps its facts for three
 		}
 	})
 }

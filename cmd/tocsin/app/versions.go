@@ -77,14 +77,14 @@ func (v *versions) Masked(c *model.ConfigVersion) (string, error) {
 }
 
 // Check finds what is wrong with a version of which only texts are set.
-func (v *versions) Check(c *model.ConfigVersion) config.Problems {
-	return config.CheckVersion(proposedName, c, withFiles(v.load))
+func (v *versions) Check(ctx context.Context, c *model.ConfigVersion) config.Problems {
+	return config.CheckVersionContext(ctx, proposedName, c, withFiles(v.load))
 }
 
 // Apply makes c the active version and returns its number once this node runs
 // it.
 func (v *versions) Apply(ctx context.Context, c *model.ConfigVersion, baseRev uint64) (uint64, error) {
-	if problems := v.Check(c); len(problems) > 0 {
+	if problems := v.Check(ctx, c); len(problems) > 0 {
 		return 0, &admin.Invalid{Problems: problems}
 	}
 	if active := v.machine.View().Config(); active != nil && active.Rev == baseRev {

@@ -1,0 +1,172 @@
+package app
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+const (
+	// loadGuardFile is in the data directory. Removing it makes the node try all files again.
+	loadGuardFile = "config-load.json"
+	// maxLoadCrashes is how many loads in a row must end with the process before files are left
+	// out. A single one is more likely a power cut or a kill than the fault of a file.
+	maxLoadCrashes = 2
+	// loadGuardWait is how long a load waits for the disk.
+	loadGuardWait = time.Second
+)
+
+// loadGuard is the last defence against a team's file that crashes the node while it is loaded.
+// It records each load on disk. If loads keep ending with the process, the node leaves out the
+// team files that have changed since the last successful load, until they change again.
+//
+// The file is not synced: it must outlive the process, not the machine. Without a usable disk,
+// the node loads every file. A nil loadGuard guards nothing.
+type loadGuard struct {
+	path   string
+	logger *slog.Logger
+
+	mu    sync.Mutex
+	state loadState
+	// written is closed when the last write has ended.
+	written chan struct{}
+}
+
+// loadState is the content of loadGuardFile. The maps have the checksums of files by team.
+type loadState struct {
+	// Loaded are the files of the last successful load, Loading those of an unfinished one.
+	Loaded  map[string]string `json:"loaded,omitempty"`
+	Loading map[string]string `json:"loading,omitempty"`
+	// Rev is the version that Loading, or else LeftOut, is from. A node that starts may first
+	// load older versions, which must not erase the record.
+	Rev uint64 `json:"rev,omitempty"`
+	// Unfinished counts the loads that began and never ended.
+	Unfinished int               `json:"unfinished,omitempty"`
+	LeftOut    map[string]string `json:"left_out,omitempty"`
+}
+
+// openLoadGuard reads what earlier processes recorded in the data directory.
+func openLoadGuard(dir string, logger *slog.Logger) *loadGuard {
+	g := &loadGuard{path: filepath.Join(dir, loadGuardFile), logger: logger, written: make(chan struct{})}
+	close(g.written)
+	text, err := os.ReadFile(g.path)
+	if err == nil {
+		err = json.Unmarshal(text, &g.state)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		logger.Warn("Failed to read the record of configuration loads", "err", err)
+		g.state = loadState{}
+	}
+	if s := &g.state; s.Unfinished >= maxLoadCrashes {
+		suspects := maps.Clone(s.Loading)
+		maps.DeleteFunc(suspects, func(team, sum string) bool { return s.Loaded[team] == sum || s.LeftOut[team] == sum })
+		if len(suspects) == 0 { // an unchanged file can crash a new release, or with other alerts
+			suspects = maps.Clone(s.Loading)
+		}
+		logger.Error("Node crashed while loading the configuration; leaving out team files", "teams", slices.Sorted(maps.Keys(suspects)))
+		if s.LeftOut == nil {
+			s.LeftOut = make(map[string]string)
+		}
+		maps.Copy(s.LeftOut, suspects)
+		s.Unfinished = 0
+	}
+	return g
+}
+
+// leaveOut implements config.Options.LeaveOut.
+func (g *loadGuard) leaveOut(f model.ConfigFile) string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if sum, ok := g.state.LeftOut[f.Name]; !ok || sum != checksumOf(f) {
+		return ""
+	}
+	return fmt.Sprintf("this node crashed while loading it; apply another file or roll it back with `tocsin config rollback REV --team %s`", f.Name)
+}
+
+// begin records that v is being loaded. The caller must call end when the load has ended, but
+// not in a deferred call: a panic has to count as a crash.
+func (g *loadGuard) begin(v *model.ConfigVersion) (end func(loaded bool)) {
+	if g == nil || len(v.Teams) == 0 && g.unused() {
+		return func(bool) {}
+	}
+	files := make(map[string]string, len(v.Teams))
+	for _, f := range v.Teams {
+		files[f.Name] = checksumOf(f)
+	}
+	g.update(func(s *loadState) {
+		if s.Unfinished++; v.Rev >= s.Rev {
+			s.Rev, s.Loading = v.Rev, files
+		}
+	})
+	return func(loaded bool) {
+		g.update(func(s *loadState) {
+			if s.Unfinished--; loaded {
+				s.Loaded = files
+			}
+			if v.Rev < s.Rev {
+				return
+			}
+			s.Loading, s.Unfinished = nil, 0
+			if maps.DeleteFunc(s.LeftOut, func(team, sum string) bool { return files[team] != sum }); len(s.LeftOut) == 0 {
+				s.Rev = 0
+			}
+		})
+	}
+}
+
+// unused reports whether there is no record of any team's file.
+func (g *loadGuard) unused() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.state.Loaded)+len(g.state.Loading)+len(g.state.LeftOut) == 0
+}
+
+// update changes the state and writes it, unless the previous write still hangs.
+func (g *loadGuard) update(change func(*loadState)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	change(&g.state)
+	select {
+	case <-g.written:
+	default:
+		return
+	}
+	text, err := json.Marshal(g.state)
+	written := make(chan struct{})
+	g.written = written
+	go func() {
+		defer close(written)
+		if err == nil {
+			err = os.WriteFile(g.path+".tmp", text, 0o600)
+		}
+		if err == nil {
+			err = os.Rename(g.path+".tmp", g.path)
+		}
+		if err != nil {
+			g.logger.Warn("Failed to record a configuration load", "err", err)
+		}
+	}()
+	timeout := time.NewTimer(loadGuardWait)
+	defer timeout.Stop()
+	select {
+	case <-written:
+	case <-timeout.C:
+	}
+}
+
+func checksumOf(f model.ConfigFile) string {
+	sum := sha256.Sum256(f.Text)
+	return hex.EncodeToString(sum[:])
+}

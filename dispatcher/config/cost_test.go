@@ -1,0 +1,100 @@
+package config_test
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+func withPayload(entry string) []byte {
+	return []byte(teamHead + "  webhook_configs: [{url: 'http://x', payload: {" + entry + "}}]")
+}
+
+func TestTheCheckRendersTemplates(t *testing.T) {
+	t.Parallel()
+	const text = `{{ printf "%9999999s" "" }}`
+	for _, file := range []string{
+		string(withPayload(fmt.Sprintf("a: %q", text))),
+		string(withPayload(fmt.Sprintf("? %q : a", text))),
+		string(withPayload("a: !!binary " + base64.StdEncoding.EncodeToString([]byte(text)))),
+		string(withPayload(`a: '{{ define "a" }}{{ template "a" }}{{ end }}'`)),
+		teamHead + fmt.Sprintf("  pagerduty_configs: [{routing_key: %q}]", text),
+		strings.Replace(teamFile, "]}", fmt.Sprintf("], labels: {a: %q}}", text), 1),
+	} {
+		for name, got := range map[string]config.Problems{
+			"the main file":  config.CheckVersion("a.yml", &model.ConfigVersion{YAML: []byte(file)}, config.Options{}),
+			"a team's file":  config.CheckVersion("a.yml", withTeam(file), config.Options{}),
+			"the file alone": config.CheckTeam("b.yml", []byte(file)),
+		} {
+			if len(got) != 1 || !strings.Contains(got.Error(), "too expensive") {
+				t.Errorf("as %s,\n%s\nhas the problems %v", name, file, got)
+			}
+		}
+	}
+}
+
+func TestATeamCanWriteUsualTemplates(t *testing.T) {
+	t.Parallel()
+	const text = `[{{ .Status | toUpper }}] {{ template "__subject" . }} {{ routeLabels "a" }} {{ index .Alerts 7 }}
+{{ define "one" }}{{ .a.Labels.instance | reReplaceAll "(.*):.*" "$1" }}{{ end }}
+{{ $n := 0 }}{{ range .Alerts.Firing }}{{ $n = 1 }}{{ template "one" dict "a" . }}{{ end }}`
+	const defaults = "\n  slack_configs: [{api_url: 'http://x'}]\n  pagerduty_configs: [{routing_key: 'a{{b'}]"
+	refused(t, config.CheckTeam("b.yml", append(withPayload(fmt.Sprintf("a: %q", text)), defaults...)))
+}
+
+func TestWhatATeamsFileBecomesIsLimited(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 50_000)
+	routes := func(more string) string { return "route: {receiver: r, " + more + "}\nreceivers: [{name: r}]" }
+	list := func(entry string, n int) string { return "[" + strings.Repeat(entry+",", n) + "]" }
+	for name, c := range map[string]struct{ file, want string }{
+		"long keys":       {routes("routes: [{matchers: [a=" + long + "], routes: " + list("{}", 100) + "}]"), "these routes need"},
+		"long labels":     {routes("labels: {a: " + long + "}, routes: " + list("{}", 100)), "these routes need"},
+		"many routes":     {routes("routes: " + list("{}", 30_000)), "keys and values"},
+		"long aliases":    {routes("group_by: [&a " + long + strings.Repeat(",*a", 1000) + "]"), "too large"},
+		"many groups":     {routes("routes: " + list("{continue: true}", 300)), "can cause 300 notifications"},
+		"many webhooks":   {teamHead + "  webhook_configs: " + list("{url: 'http://x'}", 300), "can cause 300 notifications"},
+		"many patterns":   {routes("routes: " + list(`{matchers: ['a=~".*[ab]{500}"']}`, 100)), "too costly to match together"},
+		"many mistakes":   {routes("routes: " + list("{receiver: s}", 500)), "stopped after 100 problems"},
+		"large classes":   {routes(`routes: [{match_re: {a: '` + strings.Repeat(`\pL`, 2000) + `'}}]`), "too costly"},
+		"many exclusives": {routes("routes: " + list("{matchers: [a=b]}", 500)), ""},
+	} {
+		got := config.CheckTeam("b.yml", []byte(c.file))
+		if (len(got) == 0) != (c.want == "") || len(got) > 0 && !strings.Contains(got.Error(), c.want) {
+			t.Errorf("%s: the problems are %.300v, want %q", name, got, c.want)
+		}
+	}
+	main := routes("routes: [{matchers: [a=" + long + "], routes: " + list("{}", 3000) + "}]")
+	if got := config.CheckVersion("a.yml", &model.ConfigVersion{YAML: []byte(main)}, config.Options{}); len(got) != 1 || !strings.Contains(got.Error(), "the routes need") {
+		t.Errorf("the main file has the problems %.300v", got)
+	}
+}
+
+func TestAMergeHidesNothing(t *testing.T) {
+	t.Parallel()
+	const file = "route: {receiver: r, group_interval: 1ms}\nreceivers: [{name: r}]\n<<: {route: {receiver: r}}\n"
+	refused(t, config.CheckTeam("b.yml", []byte(file)), "b.yml:1:1: a later << also sets route")
+	c := loadVersion(t, withTeam("<<: {route: {receiver: r, group_interval: 1ms}}\nroute: {receiver: r}\nreceivers: [{name: r}]"))
+	if r := c.Routes.Match(alertOf("b"))[1]; r.Receiver != "b/r" || r.GroupInterval != 5*time.Minute {
+		t.Errorf("%s runs with a group_interval of %s, which was not checked", r.Receiver, r.GroupInterval)
+	}
+	// The main file must run as it does in Alertmanager.
+	refused(t, config.Warnings("a.yml", &model.ConfigVersion{YAML: []byte(file)}), "a.yml:1:1: a later << also sets route")
+}
+
+func TestACheckEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	o := config.Options{LeaveOut: func(model.ConfigFile) string { cancel(); return "" }}
+	got := config.CheckVersionContext(ctx, "a.yml", withTeam(teamFile), o)
+	if len(got) == 0 || !strings.Contains(got.Error(), "teams/b.yml:1:1: the check was interrupted") {
+		t.Errorf("the problems are %v", got)
+	}
+}

@@ -1,0 +1,47 @@
+package match_test
+
+import (
+	"strings"
+	"testing"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/match"
+)
+
+func TestLongValues(t *testing.T) {
+	costly := ".*" + strings.Repeat("[ab]{1000}", 7)
+	for _, c := range []struct {
+		matcher string
+		length  int
+		want    bool
+	}{
+		{`x=~"` + costly + `"`, 900_000, false},
+		{`x!~"` + costly + `z"`, 900_000, false},
+		{`x!~"` + costly + `z"`, match.ShortValue, true},
+		{`x!~"` + costly + `z"`, 1000, true},
+		{`x=~".*aa.*"`, 900_000, true},
+		{`x!="b"`, 900_000, true},
+	} {
+		ms, err := match.Parse([]string{c.matcher})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ls := alert.NewLabels(map[string]string{"x": strings.Repeat("a", c.length)})
+		if set, filter := match.NewSet(ms).Match(ls), match.NewFilter(ms).Match(ls); set != c.want || filter != c.want {
+			t.Errorf("%.30s on %d bytes: the set says %v, the filter %v, want %v", c.matcher, c.length, set, filter, c.want)
+		}
+	}
+}
+
+// A team's matchers come last in its silences and rules, and must keep them from other alerts.
+func TestCheapMatchersAreAskedFirst(t *testing.T) {
+	ms, err := match.Parse([]string{`x=~".*a.*"`, `team=~"db|storage"`})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b match.Budget
+	ls := alert.NewLabels(map[string]string{"team": "web", "x": strings.Repeat("a", 1000)})
+	if match.NewSet(ms).MatchWithin(&b, ls) || b != (match.Budget{}) {
+		t.Errorf("another team's alert has cost %v", b)
+	}
+}

@@ -1,0 +1,53 @@
+package notify
+
+import (
+	"context"
+	"reflect"
+	"strings"
+
+	amalert "github.com/prometheus/alertmanager/alert"
+	upstream "github.com/prometheus/alertmanager/notify"
+)
+
+// slackNotifier fails when a template does. Alertmanager's notifier for Slack ignores the error,
+// and sends a message in which that field and all later ones are empty.
+type slackNotifier struct {
+	next upstream.Integration
+	// templates are all wrapped templates of the configuration, in one text.
+	templates string
+	options   Options
+}
+
+// Notify implements upstream.Notifier. It leaves a plain message to next, because an incomplete
+// last resort is better than none.
+func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
+	if labels, _ := upstream.RouteLabels(ctx); labels[LabelPlain] == "" {
+		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
+		if _, err := n.options.Template.ExecuteTextString(n.templates, data); err != nil {
+			return upstream.Unrecoverable(err, upstream.DefaultReason)
+		}
+	}
+	return n.next.Notify(ctx, alerts...)
+}
+
+// templatesIn joins the templates in a configuration that has gone through withLimits.
+func templatesIn(v reflect.Value) string {
+	var all strings.Builder
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.String:
+		if strings.Contains(v.String(), "{{") {
+			return v.String()
+		}
+	case reflect.Slice:
+		for _, item := range v.Seq2() {
+			all.WriteString(templatesIn(item))
+		}
+	case reflect.Struct:
+		for f, field := range v.Fields() {
+			if f.IsExported() && !notTemplated(f) {
+				all.WriteString(templatesIn(field))
+			}
+		}
+	}
+	return all.String()
+}

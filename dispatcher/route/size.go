@@ -1,0 +1,33 @@
+package route
+
+import amconfig "github.com/prometheus/alertmanager/config"
+
+// MaxSize is the largest Size of a tree that New builds.
+const MaxSize = 256 << 20
+
+// Size returns about how many bytes the tree of cr needs, together with one group on each route.
+// That can be far more than the text has, because every route repeats the matchers and labels of
+// its parents. Size builds nothing.
+func Size(cr *amconfig.Route) int { return sizeBelow(cr, 0) }
+
+func sizeBelow(cr *amconfig.Route, inherited int) int {
+	const perItem, perRoute = 32, 512
+	own := inherited + perItem
+	for _, m := range cr.Matchers {
+		own += perItem + len(m.Name) + len(m.Value)
+	}
+	for name, value := range cr.Match {
+		own += perItem + len(name) + len(value)
+	}
+	for name, re := range cr.MatchRE {
+		own += perItem + len(name) + len(re.Original)
+	}
+	for name, value := range cr.Labels {
+		own += perItem + len(name) + len(value)
+	}
+	total := perRoute + 2*own // Key and ID
+	for _, child := range cr.Routes {
+		total += sizeBelow(child, own)
+	}
+	return total
+}
