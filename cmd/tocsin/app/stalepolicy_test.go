@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"tocsin/fsm"
-	"tocsin/fsm/model"
 )
 
 // silenceBy returns a silence in JSON whose author identifies it.
@@ -79,7 +78,9 @@ func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3)
 		first := l.nodes[0]
-		l.silenceFor(first, "Private", time.Hour)
+		for range 150 { // so that the policy is not in the first batch that the new node applies
+			l.silenceFor(first, "Private", time.Hour)
+		}
 		first.mustDo(t, http.MethodPut, "/api/tocsin/v1/access", `{"anonymous":"none"}`)
 		late := l.newNode(3, 3, first.opts.Settings.ConfigFile)
 		late.opts.Settings.Raft.BootstrapExpect = 0
@@ -96,10 +97,8 @@ func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 		stop := late.Machine().Observe(func(fsm.Change) { <-resumed })
 		l.net.Heal()
 		within(t, time.Minute, "the node is a member", late.Cluster().IsMember)
-		if _, has := late.Machine().View().Record(model.RecordPolicy, "access"); !has {
-			if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
-				t.Errorf("a read during the replay: status %d, want 503", got)
-			}
+		if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
+			t.Errorf("a read during the replay: status %d, want 503", got)
 		}
 		close(resumed)
 		stop()
