@@ -93,7 +93,7 @@ func scrapeApplies(t *testing.T, applies int) (hashes, revs series) {
 	var gatherers []prometheus.Gatherer
 	l := newLabOf(t, 3, func(n *labNode) {
 		r := prometheus.NewRegistry()
-		n.opts.Registerer, n.opts.Gatherer = r, r
+		n.opts.Registerer = r // with a Gatherer, the node would use a registry of its own
 		gatherers = append(gatherers, r)
 	})
 	chance := rand.New(rand.NewPCG(1, 2))
