@@ -170,6 +170,8 @@ func greetsAfter(d time.Duration) func(*peer, *smtpConn) bool {
 	return func(p *peer, _ *smtpConn) bool { return !p.pause(d) }
 }
 
+const timedOut = "did not respond in time"
+
 var cannotResend = []string{"pushover", "sns", "sns with the AWS client"}
 
 var misbehaviours = []misbehaviour{
@@ -178,7 +180,7 @@ var misbehaviours = []misbehaviour{
 	{name: "hangs once after an error status", once: true, http: hangsAfter(503)},
 	{name: "hangs after it has the message", once: true, smtp: silentAt("."), within: 5*minute + 5*sec},
 	{name: "hangs at the end", smtp: silentAt("QUIT"), within: 2 * sec, firstAttempt: true},
-	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: 5*minute + 5*sec, says: "did not respond in time"},
+	{name: "always hangs", http: hangs, smtp: silentAt("greeting"), fails: true, within: 5*minute + 5*sec, says: timedOut},
 	{name: "endless error", http: floods("HTTP/1.1 500 No\r\n\r\n", "x"), fails: true, within: minute, smtp: func(p *peer, c *smtpConn) bool {
 		p.flood(c, "421-busy\r\n", 2<<20)
 		return true
@@ -244,7 +246,8 @@ func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
 	}
 	setup := dispatcher.SetupOf(c, nil)
 	other := &timed{Integration: setup.Receivers["other"][0]}
-	setup.Receivers["other"][0] = other
+	subjectIntegration := &timed{Integration: setup.Receivers["r"][0]}
+	setup.Receivers["other"][0], setup.Receivers["r"][0] = other, subjectIntegration
 	if err := r.nodes[0].Use(setup); err != nil {
 		t.Fatal(err)
 	}
@@ -287,6 +290,9 @@ func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
 	case sent && m.http == nil && p.messages() == 0:
 		t.Error("the notification counts as sent, but the receiver has not got it")
 	}
+	if m.says == timedOut && !slices.Contains(subjectIntegration.reasons(), "contextDeadlineExceeded") {
+		t.Errorf("the timeout is counted as %v", subjectIntegration.reasons())
+	}
 	if s.name == "email" && m.name != "hangs after it has the message" && p.messages() > skip+1 {
 		t.Errorf("the server got %d mails", p.messages())
 	}
@@ -300,11 +306,12 @@ func rowsOf(r *rig, receiver string) []model.Delivery {
 	return slices.DeleteFunc(r.ledger.tally().history, func(d model.Delivery) bool { return d.Key.Receiver != receiver })
 }
 
-// timed records when the messages of an integration arrived.
+// timed records when the messages of an integration arrived, and why others failed.
 type timed struct {
 	dispatcher.Integration
-	mu sync.Mutex
-	at []time.Time
+	mu     sync.Mutex
+	at     []time.Time
+	failed []string
 }
 
 func (i *timed) Send(ctx context.Context, m *notify.Message) notify.Result {
@@ -315,6 +322,18 @@ func (i *timed) Send(ctx context.Context, m *notify.Message) notify.Result {
 		i.at = append(i.at, time.Now())
 	}
 	return res
+}
+
+func (i *timed) Failed(reason string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.failed = append(i.failed, reason)
+}
+
+func (i *timed) reasons() []string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return slices.Clone(i.failed)
 }
 
 func (i *timed) arrivals() []time.Time {

@@ -82,6 +82,8 @@ func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVer
 func reasonOf(ctx context.Context, o outcome, status int) string {
 	err := o.err
 	switch {
+	case o.reason == upstream.ContextCanceledReason && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
+		return upstream.ContextDeadlineExceededReason.String() // the caller cancels at its deadline
 	case o.reason != upstream.DefaultReason:
 		return o.reason.String()
 	case status/100 == 4 || status/100 == 5:
