@@ -109,6 +109,9 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 		"empty responder":   {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: '{{ .CommonLabels.no }}'}, {type: team, name: ops}]", `{"type":"team"}`, "ops"},
 		"unknown responder": {"opsgenie_configs: [{api_key: k, responders: [{type: team, name: gone}]", "gone", "alias"},
 		"second request":    {"opsgenie_configs: [{api_key: k, update_alerts: true", "/message", "alias"},
+		"broken footer":     {"slack_configs: [{api_url: 'https://slack.com/x', footer: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "title"},
+		"broken SNS text":   {"sns_configs: [{api_url: 'https://sns.example', topic_arn: t, sigv4: {region: r, access_key: a, secret_key: hush}, message: '{{ index .Alerts (len .CommonLabels.severity) }}'", "nothing", "Publish"},
+		"deleted topic":     {"telegram_configs: [{bot_token: '1:hush', chat_id: 1, message_thread_id: 777", "777", "chat_id"},
 		"link":              {"pagerduty_configs: [{routing_key: k, links: [{href: h}], client_url: broken", "broken", "trigger"},
 		"action":            {"slack_configs: [{api_url: 'https://slack.com/x', actions: [{type: button, text: b, url: broken}]", "broken", "title"},
 	} {
@@ -117,8 +120,10 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 			newGroupSends(t, c.config, func(w http.ResponseWriter, r *http.Request, body string) {
 				if last = body; strings.Contains(r.URL.Path+body, c.refused) {
 					w.WriteHeader(http.StatusBadRequest)
+					fmt.Fprint(w, `{"ok":false,"error_code":400,"description":"Bad Request"}`)
+				} else if r.Host != "sns.example" {
+					fmt.Fprint(w, `{"ok":true,"result":{"message_id":1,"chat":{"id":1}}}`)
 				}
-				fmt.Fprint(w, `{"ok":true}`)
 			}).send(model.ReasonFirst, "critical")
 			if !strings.Contains(last, c.kept) {
 				t.Errorf("the notification lacks %q: %s", c.kept, last)
@@ -127,7 +132,7 @@ func TestOptionalPartsDoNotStopNotification(t *testing.T) {
 	}
 }
 
-// jiraProject is a Jira whose search never finds anything.
+// jiraProject is a Jira whose search does not find new issues.
 type jiraProject struct {
 	// open has an element for each issue.
 	open []bool
@@ -135,6 +140,8 @@ type jiraProject struct {
 	refuses func(request, body string) string
 	// last is the body of the last accepted write to an issue.
 	last string
+	// found is what the search finds instead.
+	found string
 }
 
 func (p *jiraProject) serve(w http.ResponseWriter, r *http.Request, body string) {
@@ -148,7 +155,7 @@ func (p *jiraProject) serve(w http.ResponseWriter, r *http.Request, body string)
 	_, _ = fmt.Sscanf(path, "issue/OPS-%d", &n)
 	switch transitions := strings.HasSuffix(path, "transitions"); {
 	case path == "search":
-		fmt.Fprint(w, `{"issues":[]}`)
+		fmt.Fprintf(w, `{"issues":[%s]}`, p.found)
 	case path == "issue":
 		p.open, p.last = append(p.open, true), body
 		fmt.Fprintf(w, `{"key":"OPS-%d"}`, len(p.open)-1)
@@ -202,6 +209,17 @@ func TestJiraOpensAndCloses(t *testing.T) {
 				t.Errorf("open after firing again = %v, want %d issues", p.open, c.again)
 			}
 		})
+	}
+}
+
+func TestJiraClosesDuplicates(t *testing.T) {
+	p, s := jiraSends(t, 2, "", "")
+	s.send(model.ReasonFirst, "warning")
+	s.data = nil // the response was lost
+	s.send(model.ReasonFirst, "warning")
+	p.found = `{"key":"OPS-0"},{"key":"OPS-1"}`
+	if s.send(model.ReasonAllResolved, "warning"); !slices.Equal(p.open, []bool{false, false}) {
+		t.Errorf("open = %v, want two closed issues", p.open)
 	}
 }
 

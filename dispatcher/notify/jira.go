@@ -20,7 +20,7 @@ import (
 
 // jiraNotifier keeps one Jira issue for each group. It creates the same issues as Alertmanager,
 // but finds them by the key in the ledger, because Jira's search lags behind its writes. The
-// search is only for groups without a key, such as those imported from Alertmanager.
+// search is for groups without a key, such as those imported from Alertmanager, and for duplicates.
 type jiraNotifier struct {
 	conf    *jira.JiraConfig
 	client  *http.Client
@@ -34,6 +34,8 @@ const (
 	maxIssues   = 32
 	// maxJiraResponse bounds the part of a response that is read.
 	maxJiraResponse = 1 << 20
+	// duplicatesTimeout bounds closeDuplicates.
+	duplicatesTimeout = 5 * time.Second
 )
 
 // jiraIssue is an issue as Jira returns it.
@@ -168,7 +170,30 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.transition(ctx, issue.Key, s.conf.ResolveTransition)
+	if err := s.transition(ctx, issue.Key, s.conf.ResolveTransition); err != nil {
+		return err
+	}
+	s.closeDuplicates(ctx, issue.Key)
+	return nil
+}
+
+// closeDuplicates closes the group's other open issues. They exist if the response to a creation
+// was lost, or if both sides of a partition created one. A failure here fails no notification.
+func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
+	if s.conf.ResolveTransition == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, duplicatesTimeout)
+	defer cancel()
+	issues, err := s.searchAll(ctx, false)
+	for _, issue := range issues {
+		if issue.Key != closed {
+			err = errors.Join(err, s.transition(ctx, issue.Key, s.conf.ResolveTransition))
+		}
+	}
+	if err != nil {
+		s.options.Logger.Info("Failed to look for and close duplicates of a Jira issue", "issue", closed)
+	}
 }
 
 func (s *jiraSend) issues() []string {
@@ -202,6 +227,14 @@ func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
 
 // search finds the issue by its label, with the same query as Alertmanager.
 func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) {
+	issues, err := s.searchAll(ctx, firing)
+	if len(issues) == 0 {
+		return nil, err
+	}
+	return &issues[0], nil
+}
+
+func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, error) {
 	project, err := s.render(s.conf.Project)
 	if err != nil {
 		return nil, fmt.Errorf("render project: %w", err)
@@ -227,10 +260,7 @@ func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) 
 	if err := s.call(ctx, http.MethodPost, url, query, &found); err != nil {
 		return nil, fmt.Errorf("search for the issue: %w", err)
 	}
-	if len(found.Issues) == 0 {
-		return nil, nil
-	}
-	return &found.Issues[0], nil
+	return found.Issues, nil
 }
 
 // reopenWindow returns for how long a closed issue is reopened; 0 if it never is.

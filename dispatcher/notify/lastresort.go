@@ -13,15 +13,19 @@ import (
 // optional lists, by type, the configuration fields that a message can do without: lists,
 // links, appearance, and options that cause further requests. A service may refuse any of them.
 var optional = map[string][]string{
-	"discord":    {"Username", "AvatarURL"},
-	"mattermost": {"Fields", "Attachments", "Props", "Priority", "Type", "IconURL", "ImageURL", "ThumbURL"},
+	"discord": {"Username", "AvatarURL"},
+	"mattermost": {
+		"Fields", "Attachments", "Props", "Priority", "Type", "Username", "Color", "Fallback", "TitleLink", "Footer",
+		"FooterIcon", "AuthorName", "AuthorLink", "AuthorIcon", "IconURL", "IconEmoji", "ImageURL", "ThumbURL",
+	},
 	"opsgenie":   {"Responders", "Details", "UpdateAlerts"},
-	"pagerduty":  {"Images", "Links", "Details", "ClientURL"},
+	"pagerduty":  {"Images", "Links", "Details", "Client", "ClientURL"},
 	"pushover":   {"TTL"},
-	"rocketchat": {"Fields", "Actions", "IconURL", "Emoji"},
-	"slack":      {"Fields", "Actions", "IconURL", "MrkdwnIn"},
+	"rocketchat": {"Fields", "Actions", "Color", "TitleLink", "IconURL", "Emoji", "ImageURL", "ThumbURL"},
+	"slack":      {"Fields", "Actions", "Username", "Color", "TitleLink", "Footer", "CallbackID", "IconURL", "IconEmoji", "MrkdwnIn"},
 	"sns":        {"Attributes"},
-	"victorops":  {"CustomFields"},
+	"telegram":   {"MessageThreadID"},
+	"victorops":  {"CustomFields", "MonitoringTool"},
 }
 
 // withoutOptional returns a function that builds the integration without its optional fields,
@@ -29,13 +33,13 @@ var optional = map[string][]string{
 func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) func() *Integration {
 	return sync.OnceValue(func() *Integration {
 		conf := reflect.ValueOf(configOf(rc, name, index)).Elem()
+		if !hasOptional(conf, name) {
+			return nil
+		}
 		bare := reflect.New(conf.Type())
 		bare.Elem().Set(conf)
 		for _, field := range optional[name] {
 			bare.Elem().FieldByName(field).SetZero()
-		}
-		if !hasOptional(conf, name) {
-			return nil
 		}
 		alone := amconfig.Receiver{Name: rc.Name, Labels: rc.Labels}
 		v := reflect.ValueOf(&alone).Elem()

@@ -1,0 +1,22 @@
+package notify
+
+import (
+	"reflect"
+	"testing"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+)
+
+func TestOptionalFieldsExist(t *testing.T) {
+	types := make(map[string]reflect.Type)
+	for f := range reflect.TypeFor[amconfig.Receiver]().Fields() {
+		types[yamlKey(f)] = f.Type
+	}
+	for name, fields := range optional {
+		for _, field := range fields {
+			if _, ok := types[name+"_configs"].Elem().Elem().FieldByName(field); !ok {
+				t.Errorf("%s has no field %s", name, field)
+			}
+		}
+	}
+}
