@@ -41,6 +41,8 @@ const (
 	maxTeamRouteBytes = 4 << 20
 	// maxTeamDeliveries limits the notifications that a team's file causes for one alert.
 	maxTeamDeliveries = 256
+	// maxTeamInhibitRules limits the rules, each of which may file every alert of the team.
+	maxTeamInhibitRules = 100
 	// maxProblems ends the search for problems in a file, because each one takes time to explain.
 	maxProblems = 100
 )
@@ -60,8 +62,11 @@ func (w *walker) stopped() bool {
 	return w.gaveUp
 }
 
-// limitRoutes complains if a team's routes are too expensive to build or to follow.
-func (w *walker) limitRoutes(c *amconfig.Config) {
+// limitTeam complains if a team's routes or inhibition rules are too expensive to build or to follow.
+func (w *walker) limitTeam(c *amconfig.Config) {
+	if n := len(c.InhibitRules); n > maxTeamInhibitRules {
+		w.complain(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, and a team's file may have %d; combine some of them", n, maxTeamInhibitRules)
+	}
 	at := lookup(w.doc.root, "route")
 	if size := route.Size(c.Route); size > maxTeamRouteBytes {
 		w.complain(at, "these routes need %d bytes, and a team's may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)

@@ -61,6 +61,7 @@ func TestWhatATeamsFileBecomesIsLimited(t *testing.T) {
 		"many groups":     {routes("routes: " + list("{continue: true}", 300)), "can cause 300 notifications"},
 		"many webhooks":   {teamHead + "  webhook_configs: " + list("{url: 'http://x'}", 300), "can cause 300 notifications"},
 		"many patterns":   {routes("routes: " + list(`{matchers: ['a=~".*[ab]{500}"']}`, 100)), "too costly to match together"},
+		"many rules":      {teamFile + "inhibit_rules: " + list("{}", 101), "101 inhibition rules"},
 		"many mistakes":   {routes("routes: " + list("{receiver: s}", 500)), "stopped after 100 problems"},
 		"large classes":   {routes(`routes: [{match_re: {a: '` + strings.Repeat(`\pL`, 2000) + `'}}]`), "too costly"},
 		"many exclusives": {routes("routes: " + list("{matchers: [a=b]}", 500)), ""},

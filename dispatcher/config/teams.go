@@ -321,7 +321,7 @@ func newTeamCheck(ctx context.Context, name string, text []byte) *check {
 	// Two parsers have read the text. What would run decides.
 	w := c.walker
 	w.ignored(text)
-	w.limitRoutes(c.upstream)
+	w.limitTeam(c.upstream)
 	if len(namedFiles(c.upstream)) > 0 {
 		w.complain(w.doc.root, "a team's file cannot name files of the nodes; write the values here")
 	}

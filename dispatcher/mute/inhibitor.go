@@ -1,6 +1,7 @@
 package mute
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -148,10 +149,16 @@ func matchersOf(equal map[string]string, regexps amcommon.MatchRegexps, ms amcom
 }
 
 // key appends to b the values of the equal labels; nothing stands for a missing
-// one.
+// one. A long key is replaced by its hash, because each rule keeps a copy.
 func (r *rule) key(b []byte, ls alert.Labels) []byte {
+	const longestKey = 256
+	start := len(b)
 	for _, n := range r.equal {
 		b = append(append(b, ls.Get(n)...), 0xff)
+	}
+	if len(b)-start > longestKey {
+		sum := sha256.Sum256(b[start:])
+		return append(append(b[:start], sum[:]...), 0) // no other key ends with 0
 	}
 	return b
 }

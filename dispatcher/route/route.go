@@ -85,16 +85,21 @@ type Route struct {
 	sameness string
 }
 
-// GroupLabels are those of ls by which the route groups.
+// GroupLabels are those of ls by which the route groups, abbreviated if they are huge.
 func (r *Route) GroupLabels(ls alert.Labels) alert.Labels {
 	if r.GroupByAll {
-		return ls
+		return abbreviate(ls)
 	}
-	return ls.Select(r.groupsBy)
+	return abbreviate(ls.Select(r.groupsBy))
 }
 
 // GroupHash is the hash of the GroupLabels, without making them.
-func (r *Route) GroupHash(ls alert.Labels) model.AlertHash { return ls.HashOf(r.groupsBy) }
+func (r *Route) GroupHash(ls alert.Labels) model.AlertHash {
+	if ls.Size() > maxGroupBytes {
+		return r.GroupLabels(ls).Hash()
+	}
+	return ls.HashOf(r.groupsBy)
+}
 
 func (r *Route) groupsBy(name string) bool { return r.GroupByAll || slices.Contains(r.GroupBy, name) }
 

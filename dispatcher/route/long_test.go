@@ -1,0 +1,50 @@
+package route_test
+
+import (
+	"strings"
+	"testing"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+)
+
+func withLongValue(end string) alert.Labels {
+	return alert.NewLabels(map[string]string{"alertname": "A", "x": strings.Repeat("a", 900_000) + end})
+}
+
+func TestHugeGroupsHaveShortKeys(t *testing.T) {
+	tree, err := route.New(&amconfig.Route{Receiver: "r", GroupByAll: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := tree.Root()
+	one, two := r.GroupLabels(withLongValue("1")), r.GroupLabels(withLongValue("2"))
+	if key := r.LedgerKey(one); len(key) > 100 || key == r.LedgerKey(two) || one.Get("alertname") != "A" {
+		t.Errorf("the keys are %.200s and %.200s", key, r.LedgerKey(two))
+	}
+	if r.GroupHash(withLongValue("1")) != one.Hash() {
+		t.Error("GroupHash is not the hash of GroupLabels")
+	}
+}
+
+// Each of these routes is affordable alone, but they share the budget of the alert.
+func TestRoutesShareTheBudgetForLongValues(t *testing.T) {
+	m, err := labels.NewMatcher(labels.MatchRegexp, "x", "a*[ab]{5}.*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := &amconfig.Route{Receiver: "r"}
+	for range 20 {
+		root.Routes = append(root.Routes, &amconfig.Route{Matchers: []*labels.Matcher{m}, Continue: true})
+	}
+	tree, err := route.New(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := tree.Match(withLongValue("")); len(got) > 2 || got[0] != tree.Root().Routes[0] {
+		t.Errorf("the alert takes %d routes, first %s", len(got), got[0].ID)
+	}
+}
