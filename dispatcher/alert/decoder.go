@@ -63,7 +63,7 @@ type Batch struct {
 	// a corrected start. Repair describes the first repair.
 	Repaired int
 	Repair   string
-	// Firing and Resolved count all alerts of the body, invalid ones too.
+	// Firing and Resolved count the alerts of the body that fit the schema, invalid ones too.
 	Firing, Resolved int
 	// Shed counts the refreshes that were left out.
 	Shed int
