@@ -26,6 +26,8 @@ type library struct {
 	// top is the largest revision of a silence, count how many there are.
 	top   uint64
 	count int
+	// removed is the last rev at which a silence was gone.
+	removed uint64
 	// layers are ordered from the oldest, which is the largest, to the newest. A silence replaces
 	// those with its ID in older layers.
 	layers []layer
@@ -79,7 +81,7 @@ func (l *library) next(v View, written []*model.Silence, logged bool) (*library,
 		bad = errors.Join(bad, err)
 		changed[s.ID] = fresh
 	}
-	n := &library{rev: v.SilenceRev(), log: v.SilenceLog(), age: l.age, count: l.count + added}
+	n := &library{rev: v.SilenceRev(), log: v.SilenceLog(), age: l.age, removed: l.removed, count: l.count + added}
 	if rewound {
 		n.age++
 	}
@@ -88,7 +90,7 @@ func (l *library) next(v View, written []*model.Silence, logged bool) (*library,
 		for s := range v.Silences() {
 			changed[s.ID] = cmp.Or(changed[s.ID], l.get(s.ID))
 		}
-		older, n.count = nil, seen
+		older, n.count, n.removed = nil, seen, n.rev
 	}
 	n.layers = addLayer(older, changed)
 	for _, layer := range n.layers {
@@ -133,6 +135,17 @@ func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, 
 		cands = layer.index.Append(cands, ls)
 	}
 	return l.sorted(cands, ls, t)
+}
+
+// unaffected reports whether what was found for the labels in an older library of the same age
+// still holds. It reads only the layers that have changed since.
+func (l *library) unaffected(was memo, ls alert.Labels) bool {
+	replaced := func(x layer) bool {
+		return slices.ContainsFunc(was.found, func(c *compiled) bool { return x.byID[c.ID] != nil })
+	}
+	return was.rev >= l.removed && !slices.ContainsFunc(l.layers, func(x layer) bool {
+		return x.top > was.top && (x.index.Any(ls) || replaced(x))
+	})
 }
 
 // since is what matching becomes after l replaced an older library of the same

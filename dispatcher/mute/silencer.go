@@ -142,7 +142,7 @@ func (m *Silencer) Changed() (ids []string, all bool) {
 func (m *Silencer) matching(l *library, a *alert.Alert, t model.Millis) []*compiled {
 	was, known := m.memory.get(a.Hash)
 	known = known && was.at <= t // else a clock was set back, and what had expired may be active
-	if known && was.age == l.age && was.rev == l.rev {
+	if known && was.age == l.age && (was.rev == l.rev || was.rev < l.rev && l.unaffected(was, a.Labels)) {
 		return was.found
 	}
 	began := time.Now()
