@@ -48,3 +48,18 @@ func TestRoutesShareTheBudgetForLongValues(t *testing.T) {
 		t.Errorf("the alert takes %d routes, first %s", len(got), got[0].ID)
 	}
 }
+
+func TestHugeAlertsTakeFewRoutes(t *testing.T) {
+	root := &amconfig.Route{Receiver: "r"}
+	for range 250 {
+		root.Routes = append(root.Routes, &amconfig.Route{Continue: true})
+	}
+	tree, err := route.New(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	small := alert.NewLabels(map[string]string{"x": strings.Repeat("a", 10_000)})
+	if huge, small := len(tree.Match(withLongValue(""))), len(tree.Match(small)); huge != 10 || small != 250 {
+		t.Errorf("a huge alert takes %d routes, a small one %d", huge, small)
+	}
+}

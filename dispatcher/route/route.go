@@ -114,6 +114,10 @@ func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) 
 // GroupKeyOf returns the GroupKey that a LedgerKey was made of.
 func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexByte(ledgerKey, '}')+1] }
 
+// maxRoutedBytes limits the size of an alert's labels times the number of its routes. Beyond it,
+// continue has no effect. Each route causes a group and notifications that repeat the labels.
+const maxRoutedBytes = 8 << 20
+
 // append adds to dst the routes at and below r that labels take.
 func (r *Route) append(dst []*Route, ls alert.Labels, b *match.Budget) []*Route {
 	for i := range r.tests {
@@ -129,7 +133,7 @@ func (r *Route) append(dst []*Route, ls alert.Labels, b *match.Budget) []*Route 
 	slices.Sort(places)
 	for _, i := range places {
 		child, was := r.Routes[i], len(dst)
-		if dst = child.append(dst, ls, b); len(dst) > was && !child.Continue {
+		if dst = child.append(dst, ls, b); len(dst) > was && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
 			break
 		}
 	}
