@@ -161,6 +161,17 @@ func (c *configs) compare() {
 	c.opts.Logger.Warn("the configuration file is not what the cluster runs: `tocsin config apply FILE` has the cluster run it, `tocsin config show` shows what runs", facts...)
 }
 
+// examineFile is lookAtFile, and also checks a file that differs.
+func (c *configs) examineFile() doctor.File {
+	f := c.lookAtFile()
+	if f.Differs {
+		if _, err := readConfig(c.opts.File, c.opts.Machine.View().Config(), c.opts.Load); err != nil {
+			f.Path, f.Invalid = c.opts.File, true
+		}
+	}
+	return f
+}
+
 // lookAtFile compares the file with the active version, if there is one.
 func (c *configs) lookAtFile() doctor.File {
 	f := doctor.File{Path: c.opts.File, LeftOut: c.teams().LeftOut()}

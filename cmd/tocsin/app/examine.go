@@ -167,7 +167,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	f.Refused = e.refusedPosts()
 	f.Losses = e.losses.Recent()
 	f.Own = doctor.OwnAddresses()
-	f.Config = e.configs.lookAtFile()
+	f.Config = e.configs.examineFile()
 	f.Failing = e.failing()
 	for _, s := range e.dispatch.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})

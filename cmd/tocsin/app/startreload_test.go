@@ -22,12 +22,13 @@ func TestStartCountsAsAReload(t *testing.T) {
 		rev              uint64
 		yaml             string
 		successful       float64
+		invalid          bool
 	}{
 		{name: "edited", stopped: func(b *bench) { b.write(secondYAML) }, rev: 2, yaml: secondYAML, successful: 1},
 		{name: "unchanged", stopped: func(*bench) {}, rev: 1, yaml: firstYAML, successful: 1},
 		{name: "removed", stopped: func(b *bench) { os.Remove(b.file) }, rev: 1, yaml: firstYAML, successful: 1},
-		{name: "invalid", stopped: func(b *bench) { b.write("route: {receiver: none}\n") }, rev: 1, yaml: firstYAML},
-		{name: "not YAML", stopped: func(b *bench) { b.write("route: {") }, rev: 1, yaml: firstYAML},
+		{name: "invalid", stopped: func(b *bench) { b.write("route: {receiver: none}\n") }, rev: 1, yaml: firstYAML, invalid: true},
+		{name: "not YAML", stopped: func(b *bench) { b.write("route: {") }, rev: 1, yaml: firstYAML, invalid: true},
 		{name: "overruled", stopped: func(b *bench) { b.write(thirdYAML); b.put(secondYAML) }, rev: 2, yaml: secondYAML, successful: 1},
 		{
 			name:    "quorum comes later",
@@ -56,6 +57,9 @@ func TestStartCountsAsAReload(t *testing.T) {
 					synctest.Wait()
 				}
 				b.wantRuns(tc.rev, tc.yaml)
+				if got := b.examineFile().Invalid; got != tc.invalid {
+					t.Errorf("doctor reports an invalid file: %v, want %v", got, tc.invalid)
+				}
 				if got := testutil.ToFloat64(b.metrics.success); got != tc.successful {
 					t.Errorf("alertmanager_config_last_reload_successful is %v, want %v", got, tc.successful)
 				}

@@ -307,6 +307,8 @@ func file(f *found, n *Facts) {
 	case c.Path == "":
 	case c.Error != "":
 		f.warn(CheckFile, me, c.Path+" cannot be read: "+c.Error, "it changes nothing as long as the cluster has a configuration; correct it, or put your own copy back, and "+masked)
+	case c.Invalid:
+		f.warn(CheckFile, me, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
 	case c.Differs:
 		f.warn(CheckFile, me, c.Path+" is not what the cluster runs", "`tocsin config plan "+c.Path+"` shows the difference; then `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
 	default:

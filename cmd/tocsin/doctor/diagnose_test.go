@@ -180,6 +180,7 @@ func TestTrouble(t *testing.T) {
 		"clock off":         {func(a, _, _ *doctor.Facts) { a.Clock = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
 		"clock wrong":       {func(a, _, _ *doctor.Facts) { a.Clock, a.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
 		"clock unknown":     {func(a, _, _ *doctor.Facts) { a.Clock = nil }, doctor.CheckClock, "a", doctor.Unknown, "not compared", "ask again"},
+		"file is invalid":   {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
 		"file differs":      {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "not what the cluster runs", "tocsin config apply"},
 		"other program":     {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
 		"behind":            {func(a, _, _ *doctor.Facts) { a.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "lacks 8900 changes", "ports and disk"},

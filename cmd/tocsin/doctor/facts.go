@@ -182,7 +182,9 @@ type File struct {
 	// LeftOut says which teams' files of the version in force do not run, and why.
 	LeftOut []string `json:"teams_left_out,omitempty"`
 	// Differs: from the version in force.
-	Differs bool   `json:"differs"`
+	Differs bool `json:"differs"`
+	// Invalid: it differs, and a reload would refuse it.
+	Invalid bool   `json:"invalid,omitempty"`
 	Error   string `json:"error,omitempty"`
 }
 
