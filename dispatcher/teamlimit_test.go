@@ -12,3 +12,15 @@ func TestTeamAtItsLimitCostsNoOtherAlert(t *testing.T) {
 		}
 	})
 }
+
+func TestDroppedAlertIsNotNotifiedAsResolved(t *testing.T) {
+	inBubble(t, 1, extended("teams: {db: {matchers: [team=db], max_alerts: 2}}\n"), func(r *rig) {
+		r.fire("a team=db", "b team=db", "c team=db")
+		r.until(minute)
+		r.resolve("a team=db", "b team=db", "c team=db")
+		r.until(10 * minute)
+		if got := r.last().resolved; got != "a,b" {
+			t.Errorf("notified of %q as resolved: %v", got, r.tellings())
+		}
+	})
+}

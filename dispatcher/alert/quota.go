@@ -43,9 +43,13 @@ type quota struct {
 	firing map[*Record]int64
 	// nextEnd is no later than the earliest end among firing.
 	nextEnd int64
+	// stored has the alerts in the store, whether they fire or not.
+	stored map[*Record]struct{}
 }
 
-func newQuota() *quota { return &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64} }
+func newQuota() *quota {
+	return &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64, stored: make(map[*Record]struct{})}
+}
 
 // LimitTeams replaces the limits of teams. No alert may belong to two of them. Alerts that fire
 // at now are kept and counted, even if they exceed a limit.
@@ -62,8 +66,8 @@ func (s *Store) LimitTeams(now time.Time, limits []TeamLimit) {
 	}
 	for r := range s.All() {
 		a := r.Load()
-		if t := q.teamOf(a); t != nil && !a.Resolved(now) {
-			t.put(r, a)
+		if t := q.teamOf(a); t != nil {
+			t.put(r, a, a.Resolved(now))
 		}
 	}
 }
@@ -83,6 +87,10 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 // move records r's change from old (nil if it is new) to upd, and reports whether there is room
 // for it. If there is not, team is the team that is at its limit, or empty if the alertname is.
 // An alert that fires already always has room, and so has one that this node raises.
+//
+// A posted alert that is resolved and not in the store needs room among the stored alerts, too.
+// Otherwise a dropped alert would be notified as resolved as soon as the others resolve, and
+// nothing would limit a flood of resolved alerts.
 func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
 	if !q.limiting() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() {
 		return "", true
@@ -91,30 +99,28 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team 
 	defer q.mu.Unlock()
 	over := upd.resolvedAt(now)
 	if old != nil && over {
-		q.remove(r, upd)
+		q.resolve(r, upd)
 		return "", true
 	}
 	name, t := upd.Name(), q.teamOf(upd)
 	n := q.names[name]
+	unknown := over && from == Posted
 	switch {
 	case from == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
-	case n != nil && !n.room(r, q.perName, now):
+	case n != nil && (!n.room(r, q.perName, now) || unknown && len(n.stored) >= q.perName):
 		return "", false
-	case t != nil && !t.room(r, t.Max, now):
+	case t != nil && (!t.room(r, t.Max, now) || unknown && len(t.stored) >= t.Max):
 		return t.Name, false
 	}
-	if over {
-		return "", true
-	}
 	if t != nil {
-		t.put(r, upd)
+		t.put(r, upd, over)
 	}
 	if q.perName > 0 {
 		if n == nil {
 			n = newQuota()
 			q.names[strings.Clone(name)] = n
 		}
-		n.put(r, upd)
+		n.put(r, upd, over)
 	}
 	return "", true
 }
@@ -126,18 +132,24 @@ func (q *quotas) leave(r *Record, last *Alert) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.remove(r, last)
+	q.resolve(r, last)
+	if t := q.teamOf(last); t != nil {
+		delete(t.stored, r)
+	}
+	if n := q.names[last.Name()]; n != nil {
+		if delete(n.stored, r); len(n.stored) == 0 {
+			delete(q.names, last.Name())
+		}
+	}
 }
 
-// remove takes r out of its quotas. The caller must hold q.mu.
-func (q *quotas) remove(r *Record, a *Alert) {
+// resolve stops counting r as firing. The caller must hold q.mu.
+func (q *quotas) resolve(r *Record, a *Alert) {
 	if t := q.teamOf(a); t != nil {
 		delete(t.firing, r)
 	}
 	if n := q.names[a.Name()]; n != nil {
-		if delete(n.firing, r); len(n.firing) == 0 {
-			delete(q.names, a.Name())
-		}
+		delete(n.firing, r)
 	}
 }
 
@@ -149,7 +161,11 @@ func (a *Alert) end() int64 {
 	return max(a.EndsAt, a.keptUntil)
 }
 
-func (n *quota) put(r *Record, a *Alert) {
+func (n *quota) put(r *Record, a *Alert, resolved bool) {
+	n.stored[r] = struct{}{}
+	if resolved {
+		return
+	}
 	n.firing[r] = a.end()
 	n.nextEnd = min(n.nextEnd, a.end())
 }

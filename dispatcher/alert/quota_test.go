@@ -43,6 +43,9 @@ func TestQuotaCountsWhatFires(t *testing.T) {
 			fires := firingOf(s, a.Name(), now)
 			r, known := s.Get(a.Hash)
 			mayEnter := fires < limit || known && (!r.Load().Resolved(now) || a.Resolved(now))
+			if !known && a.Resolved(now) {
+				mayEnter = firingOf(s, a.Name(), base.Add(-time.Hour)) < limit // all that are stored
+			}
 			res := s.Put(now, []alert.Alert{a})
 			if (res.Limited == 0) != mayEnter {
 				t.Fatalf("%d of %s fire, limited = %d: %s", fires, a.Name(), res.Limited, show(&a))

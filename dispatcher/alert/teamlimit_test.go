@@ -37,3 +37,28 @@ func TestTeamLimit(t *testing.T) {
 	s.LimitTeams(base.Add(4*time.Minute), nil)
 	put("without limits", 4*time.Minute, "y", "2", time.Hour, false)
 }
+
+func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
+	s := alert.NewStore(alert.Options{})
+	s.LimitTeams(base, []alert.TeamLimit{{Name: "db", Max: 2, Owns: func(alert.Labels) bool { return true }}})
+	resolved := func(instances ...string) (all []alert.Alert) {
+		for _, i := range instances {
+			all = append(all, member("x", i, times{end: time.Second, updated: time.Second}))
+		}
+		return all
+	}
+	now := base.Add(time.Minute)
+	if s.Put(now, resolved("1", "2", "3", "4")); s.Len() != 2 {
+		t.Errorf("%d resolved alerts are stored, want 2", s.Len())
+	}
+	if s.Merge(now, resolved("5")).Limited > 0 {
+		t.Error("a resolved alert that another node had accepted was dropped")
+	}
+	if s.Put(now, []alert.Alert{member("x", "6", times{end: 48 * time.Hour})}).Limited > 0 {
+		t.Error("resolved alerts took the room of a firing one")
+	}
+	now = now.Add(24 * time.Hour)
+	if s.GC(now); s.Put(now, resolved("7")).Limited > 0 {
+		t.Error("collected alerts still count")
+	}
+}
