@@ -287,6 +287,8 @@ func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
 		t.Errorf("the history shows nothing after %v", within)
 	case sent == m.fails, m.firstAttempt && (len(rows) > 1 || m.change != nil && rows[0].Tries > 1), !strings.Contains(rows[0].Error, m.says):
 		t.Errorf("after %v the history begins with %+v", within, rows[:min(3, len(rows))])
+	case strings.Count(rows[0].Error, timedOut) > 1:
+		t.Errorf("the error repeats itself: %s", rows[0].Error)
 	case sent && m.http == nil && p.messages() == 0:
 		t.Error("the notification counts as sent, but the receiver has not got it")
 	}

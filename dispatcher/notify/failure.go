@@ -77,6 +77,31 @@ func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVer
 	}
 }
 
+// withCause returns err with exactly one mention of cause, the reason why its context ended.
+// net/http sometimes returns the cause itself, and some of upstream's notifiers append it anyway.
+func withCause(err, cause error) error {
+	if cause == nil {
+		return err
+	}
+	if !errors.Is(err, cause) {
+		return fmt.Errorf("%w: %w", err, cause)
+	}
+	if text, ok := strings.CutSuffix(err.Error(), ": "+cause.Error()); ok && strings.HasSuffix(text, cause.Error()) {
+		return &reworded{text, err}
+	}
+	return err
+}
+
+// reworded is an error with another text.
+type reworded struct {
+	text string
+	err  error
+}
+
+func (e *reworded) Error() string { return e.text }
+
+func (e *reworded) Unwrap() error { return e.err }
+
 // reasonOf returns the reason label of a failed attempt: the notifier's reason
 // if it gave one, or else one derived from the last response or the context.
 func reasonOf(ctx context.Context, o outcome, status int) string {

@@ -101,10 +101,7 @@ func ended(ctx context.Context, err error) error {
 		// The connection has its deadline from the context, and may notice first.
 		why = context.DeadlineExceeded
 	}
-	if why == nil {
-		return err
-	}
-	return fmt.Errorf("%w: %w", err, why)
+	return withCause(err, why)
 }
 
 // addresses are who sends and who is to receive.
