@@ -130,6 +130,14 @@ func (l *lastingSends) add(d *delivery, began time.Time) (remove func()) {
 	}
 }
 
+// of returns when the send of d began, if it is registered.
+func (l *lastingSends) of(d *delivery) (began time.Time, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	began, ok = l.began[d]
+	return began, ok
+}
+
 func (l *lastingSends) all() map[*delivery]time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

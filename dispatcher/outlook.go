@@ -26,10 +26,12 @@ type Outlook struct {
 	Partner PartnerOutlook
 	// Valid is how long forwarded alerts fire at the target; 0 unless it forwards.
 	Valid time.Duration
-	// Failures counts the failed tries since then. Sending: Node is sending now.
+	// Failures counts the failed tries since then. Sending: Node has been sending since Began,
+	// and has no result yet.
 	Failures int
 	Sending  bool
 	Node     model.NodeID
+	Began    time.Time
 	// Next is when the next message is due, Reason why; the zero time if none is to come.
 	Next   time.Time
 	Reason model.Reason
@@ -130,7 +132,9 @@ func (f *forecast) of(d *delivery) Outlook {
 		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(), Partner: d.partnerOutlook(&base),
 	}
 	if o.Sending {
-		o.Node = base.Claim.Node
+		o.Node, o.Began = base.Claim.Node, model.AtMillis(base.Claim.GrantedStamp).Time
+	} else if began, ok := d.group.epoch.core.lasting.of(d); ok { // without a quorum there is no claim
+		o.Sending, o.Node, o.Began = true, d.group.epoch.core.opts.Node, f.now.Add(began.Sub(f.began))
 	}
 	if base.Stamp > 0 {
 		o.Last = time.UnixMilli(int64(base.Stamp)).UTC()

@@ -1,8 +1,10 @@
 package dispatcher_test
 
 import (
+	"slices"
 	"time"
 
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
 	"tocsin/fsm/model"
 )
@@ -288,6 +290,61 @@ var whyCases = []whyCase{ // only read
 			r.nodes[1].seat.mu.Unlock()
 			r.fire("DiskFull severity=critical")
 			r.until(32 * sec)
+		},
+	},
+	{
+		name: "the receiver hangs", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) { r.answer = sleeps(42 * sec); r.fire("DiskFull"); r.until(69 * sec) },
+	},
+	{
+		name: "the receiver hangs again", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			r.answer = sleeps(time.Hour)
+			r.fire("DiskFull")
+			r.until(2 * minute)
+			r.breaks("team", 0, time.Hour, sleeps(35*sec))
+			r.until(3 * minute)
+		},
+	},
+	{
+		name: "the receiver hangs without a quorum", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			island(3, r.nodes[0])
+			r.answer = sleeps(42 * sec)
+			r.fire("DiskFull")
+			r.until(69 * sec)
+		},
+	},
+	{
+		name: "the error changes", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			r.breaks("team", 0, time.Hour, fails("503"))
+			r.fire("DiskFull")
+			r.until(40 * sec)
+			r.breaks("team", 0, time.Hour, fails("connection refused"))
+			r.until(2 * minute)
+		},
+	},
+	{
+		name: "received again after a restart", ask: []string{`alertname="DiskFull"`},
+		happens: func(r *rig) {
+			r.fire("DiskFull")
+			r.until(38 * sec)
+			n := r.nodes[0]
+			n.changes = event.NewHistory(n.now, nil)
+			n.changes.Posted("10.1.0.7", &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
+			r.until(2 * minute)
+		},
+	},
+	{
+		name: "dropped", ask: []string{`alertname="PgDown"`},
+		happens: func(r *rig) {
+			r.fire("Slow")
+			r.nodes[0].losses = []model.Loss{
+				{Reason: model.LossRepaired, Count: 1},
+				{Reason: model.LossTeamLimit, Count: 2, Last: model.At(r.zero), From: "10.1.0.7", Example: `alert "PgDown" of team db`},
+			}
+			r.until(minute)
 		},
 	},
 	{

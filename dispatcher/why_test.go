@@ -45,8 +45,9 @@ func (n *node) why(known *acks, matchers ...string) string {
 func (n *node) teller(known *acks) *why.Explainer {
 	book := mute.NewAcks(func() mute.RecordView { return known }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
-		Acks:  book.Of,
-		Notes: func(string) []*model.Note { return nil },
+		Acks:   book.Of,
+		Losses: func() []model.Loss { return n.losses },
+		Notes:  func(string) []*model.Note { return nil },
 		Entries: func() iter.Seq[*model.Entry] {
 			n.rig.ledger.mu.Lock()
 			defer n.rig.ledger.mu.Unlock()
@@ -68,7 +69,7 @@ func (n *node) teller(known *acks) *why.Explainer {
 					rows = append(rows, o.Delivery)
 				}
 			}
-			rows = slices.DeleteFunc(rows, func(d model.Delivery) bool { return !q.Picks(&d) })
+			rows = slices.DeleteFunc(rows, func(d model.Delivery) bool { return d.Outcome == 0 || !q.Picks(&d) })
 			slices.SortStableFunc(rows, func(a, b model.Delivery) int {
 				return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Key.Integration, a.Key.Integration))
 			})

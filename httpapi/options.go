@@ -247,7 +247,7 @@ func (o *Options) admin() admin.Options {
 func (o *Options) why() *why.Explainer {
 	return why.New(why.Options{
 		Dispatcher: o.Dispatcher, Silence: o.Silences.Silence, Acks: o.Acks.Of, History: o.Ledger.Deliveries, Entries: o.Ledger.Entries, Changes: o.Changes,
-		Notes: o.Notes.Of, Teams: o.teams, Status: o.Status, Logger: o.Logger, Now: o.Now,
+		Notes: o.Notes.Of, Teams: o.teams, Losses: o.Losses.Recent, Status: o.Status, Logger: o.Logger, Now: o.Now,
 	})
 }
 

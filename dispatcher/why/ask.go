@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
 
@@ -63,9 +64,7 @@ func (t *Explainer) Ask(ms []*labels.Matcher) Answer {
 		return answer
 	}
 	recorded := t.recorded(ms)
-	if answer.Nothing = t.nothing(ms); len(recorded) > 0 {
-		answer.Nothing = answer.Nothing[:1] // what else to look for is no matter then
-	}
+	answer.Nothing = t.nothing(ms, len(recorded) == 0)
 	answer.Stories = append(answer.Stories, recorded[:min(len(recorded), MaxStories)]...)
 	answer.More = len(recorded) - len(answer.Stories)
 	return answer
@@ -79,7 +78,7 @@ func (t *Explainer) explain(g *Group) Explanation {
 	case g.Held:
 		out.Verdict = t.heldBy(g)
 	default:
-		out.Verdict = t.withEscalation(g, verdictOf(g.Receiver, t.outlook(g)))
+		out.Verdict = t.withEscalation(g, verdictOf(g.Receiver, t.outlook(g), t.opts.Now()))
 	}
 	return out
 }
@@ -111,21 +110,54 @@ func (t *Explainer) ended(filter alert.Filter, takes func(*alert.Alert, dispatch
 }
 
 // nothing says what is known where no alert was like what somebody asks for: since when, what
-// is near, and whether alerts come at all.
-func (t *Explainer) nothing(ms []*labels.Matcher) []string {
+// was dropped and, with hints, what is near and whether alerts come at all.
+func (t *Explainer) nothing(ms []*labels.Matcher, hints bool) []string {
 	now := t.opts.Now()
 	if t.opts.Dispatcher.Running().Routes == nil {
 		return []string{"There is no configuration yet, so no one is notified."}
 	}
-	out := []string{"No node has heard of an alert like this since " + clock(t.opts.Changes.Since(), now) + " UTC."}
+	since, drops := clock(t.opts.Changes.Since(), now), t.drops(now)
+	out := []string{"No node has heard of an alert like this since " + since + " UTC."}
+	if len(drops) > 0 {
+		out = append([]string{"No alert like this was accepted since " + since + " UTC. It may be among the alerts that this node dropped; `tocsin doctor` says what to do."}, drops...)
+	}
+	if !hints {
+		return out
+	}
 	if near := t.near(ms); near != "" {
 		return append(out, near)
+	}
+	if len(drops) > 0 {
+		return out
 	}
 	switch at, from := t.opts.Changes.LastPost(); {
 	case at.IsZero():
 		out = append(out, "No Prometheus has sent alerts to this node since then. Is this node among its alertmanagers? `tocsin doctor` checks it.")
 	default:
 		out = append(out, fmt.Sprintf("Alerts do come in: the last ones %s ago, from %s. Does the rule fire? Prometheus shows it at /alerts.", Span(now.Sub(at)), from))
+	}
+	return out
+}
+
+// drops describes the alerts that this node dropped recently, a sentence for each reason.
+func (t *Explainer) drops(now time.Time) (out []string) {
+	if t.opts.Losses == nil {
+		return nil
+	}
+	for _, l := range t.opts.Losses() {
+		what := "Alerts dropped as invalid"
+		switch l.Reason {
+		case model.LossRepaired:
+			continue
+		case model.LossRequest:
+			what = "Requests dropped as unreadable"
+		case model.LossAlertnameLimit:
+			what = "Alerts dropped at --alerts.per-alertname-limit"
+		case model.LossTeamLimit:
+			what = "Alerts dropped at their team's max_alerts"
+		default:
+		}
+		out = append(out, fmt.Sprintf("%s: %d, the last at %s UTC from %s (%s).", what, l.Count, clock(l.Last.Time, now), l.From, l.Example))
 	}
 	return out
 }

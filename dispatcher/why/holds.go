@@ -204,23 +204,29 @@ func (t *Explainer) Verdict(g *Group) Verdict {
 	if g.Held {
 		return t.heldBy(g)
 	}
-	return t.withEscalation(g, verdictOf(g.Receiver, t.opts.Dispatcher.Outlook(g.GroupView)))
+	return t.withEscalation(g, verdictOf(g.Receiver, t.opts.Dispatcher.Outlook(g.GroupView), t.opts.Now()))
 }
 
 const noOneReached = "No one reached: "
 
 // verdictOf puts failures first, then who knows.
-func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
+func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) Verdict {
 	if len(all) == 0 {
 		return Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
 	}
 	names := IntegrationNames(all)
 	var known, failed []string
 	var last, next time.Time
+	var hangs, retryHangs time.Time // when a send without a response began
 	sending := false
 	for i := range all {
 		o := &all[i]
 		sending = sending || o.Sending
+		if o.Sending && waited(o.Began, now) {
+			if hangs = o.Began; o.Failures > 0 {
+				retryHangs = o.Began
+			}
+		}
 		switch {
 		case o.Failures > 0:
 			failed = append(failed, names[i])
@@ -233,11 +239,15 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 		}
 	}
 	to := receiver + ": " + strings.Join(names, ", ")
+	retry, retryAt := nextTry(next), model.At(next)
+	if !retryHangs.IsZero() {
+		retry, retryAt = "trying again, no response for", model.At(retryHangs)
+	}
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].Valid > 0: // people are reached by other routes
-		return Verdict{First: "Forwarding to " + receiver + " failed", Then: nextTry(next), At: model.At(next), Failed: true}
+		return Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0 && len(known) == 0:
-		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: nextTry(next), At: model.At(next), Failed: true}
+		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0:
 		return Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
 	case len(known) > 0 && all[0].Valid > 0 && all[0].Notified:
@@ -248,6 +258,8 @@ func verdictOf(receiver string, all []dispatcher.Outlook) Verdict {
 		return Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
 	case all[0].Partner.Due:
 		return Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
+	case !hangs.IsZero():
+		return Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangs)}
 	case sending:
 		return Verdict{First: to, Then: "is being notified"}
 	case next.IsZero():

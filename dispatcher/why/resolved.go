@@ -156,7 +156,7 @@ func (t *Explainer) OverStory(e *Ended) Story {
 			})
 		}
 	}
-	inOrder(s.Steps)
+	s.Steps = inOrder(s.Steps, c.Began)
 	t.addNotes(&s)
 	if e.view != nil {
 		s.Steps = append(s.Steps, t.coming(&Group{GroupView: e.view}, nil, t.opts.Dispatcher.Outlook(e.view))...)

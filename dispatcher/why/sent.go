@@ -42,8 +42,9 @@ func (t *Explainer) sent(q *sendings) []Step {
 		return []Step{{At: model.At(t.opts.Now()), Kind: Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
 	}
 	var out []Step
-	tries := make(map[string]int)  // of the failures
-	failed := make(map[string]int) // the place of the step about them
+	tries := make(map[string]int)    // of the failures
+	failed := make(map[string]int)   // the place of the step about them
+	first := make(map[string]string) // the error of the first of them
 	for _, d := range slices.Backward(rows) {
 		at, id := model.AtMillis(d.At).Time, d.Key.Integration
 		closes := !q.over.IsZero() && !at.Before(q.over) && d.Firing == 0
@@ -62,9 +63,13 @@ func (t *Explainer) sent(q *sendings) []Step {
 		}
 		if tries[id] == 0 {
 			failed[id], out = len(out), append(out, s)
+			first[id] = s.Note
 		}
 		step := &out[failed[id]]
 		step.Text, step.Note = s.Text, s.Note
+		if s.Note != first[id] { // the step has the time of the first failure
+			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", first[id], clock(at, t.opts.Now()), s.Note)
+		}
 		if tries[id] += max(1, int(d.Tries)); tries[id] > 1 {
 			step.Text += fmt.Sprintf(" %d times", tries[id])
 		}

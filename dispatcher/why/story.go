@@ -53,7 +53,7 @@ func (t *Explainer) Story(g *Group) Story {
 	if ack != nil {
 		s.Steps = append(s.Steps, acked(ack))
 	}
-	inOrder(s.Steps)
+	s.Steps = inOrder(s.Steps, began)
 	t.addNotes(&s)
 	coming := append(t.coming(g, ack, out), t.escalating(g)...)
 	slices.SortStableFunc(coming, byTime)
@@ -62,7 +62,15 @@ func (t *Explainer) Story(g *Group) Story {
 }
 
 // inOrder sorts steps by time. The route and what follows from it come after the alert.
-func inOrder(steps []Step) {
+// If a notification precedes the alert's arrival at this node, as after a restart, the story
+// starts at began, when the alert started firing.
+func inOrder(steps []Step, began time.Time) []Step {
+	if slices.ContainsFunc(steps, func(s Step) bool {
+		return (s.Kind == Sent || s.Kind == Failed || s.Kind == Attended) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
+	}) {
+		steps = slices.Insert(steps, 0, Step{At: model.At(began), Kind: Received, Text: "Started firing", Note: steps[0].Note})
+		steps[1].Note = ""
+	}
 	first := steps[0].At
 	for i := range steps {
 		if steps[i].At.IsZero() || steps[i].At.Before(first.Time) {
@@ -70,6 +78,7 @@ func inOrder(steps []Step) {
 		}
 	}
 	slices.SortStableFunc(steps, byTime)
+	return steps
 }
 
 func byTime(a, b Step) int { return a.At.Compare(b.At.Time) }
@@ -174,7 +183,7 @@ func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) [
 		case o.Limit != nil:
 			steps = append(steps, limited(names[i], o, t.opts.Now()))
 		case o.Sending:
-			steps = append(steps, Step{At: model.At(t.opts.Now()), Kind: Next, Text: names[i] + " is being notified", Note: sender(&status, o.Node)})
+			steps = append(steps, sending(names[i], sender(&status, o.Node), o.Began, t.opts.Now()))
 		case !o.Next.IsZero() && o.Valid > 0 && o.Failures == 0:
 			steps = append(steps, forwarding(o))
 		case !o.Next.IsZero():
@@ -188,14 +197,26 @@ func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) [
 	return steps
 }
 
+// sending is the step of a send that has no result yet.
+func sending(name, node string, began, now time.Time) Step {
+	s := Step{At: model.At(now), Kind: Sending, Text: name + " is being notified", Note: "By " + node + "."}
+	if waited(began, now) {
+		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, Span(now.Sub(began)))
+	}
+	return s
+}
+
+// waited reports whether a send began long enough ago to mention its duration.
+func waited(began, now time.Time) bool { return !began.IsZero() && now.Sub(began) >= time.Second }
+
 // sender names the node that sends.
 func sender(s *model.Status, id model.NodeID) string {
 	for i := range s.Peers {
 		if p := &s.Peers[i]; p.ID == id {
-			return "By node " + p.DisplayName() + "."
+			return "node " + p.DisplayName()
 		}
 	}
-	return ""
+	return "node " + string(id)
 }
 
 // next is the next message to an integration.

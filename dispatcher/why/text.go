@@ -72,7 +72,9 @@ func (v *Verdict) Text(now time.Time) string {
 	if v.Then != "" {
 		text += ". " + strings.ToUpper(v.Then[:1]) + v.Then[1:]
 	}
-	if !v.At.IsZero() {
+	if rest, coming := strings.CutSuffix(text, " in"); coming && !v.At.IsZero() {
+		text = rest + in(v.At.Sub(now))
+	} else if !v.At.IsZero() {
 		text += " " + Span(v.At.Sub(now))
 	}
 	if v.After != "" {
@@ -87,8 +89,8 @@ func (v *Verdict) Text(now time.Time) string {
 // Sentence is what the step says.
 func (s *Step) Sentence(now time.Time) string {
 	text := s.Text
-	if s.Kind == Next && s.At.After(now) {
-		text += " in " + Span(s.At.Sub(now))
+	if s.Kind == Next {
+		text += in(s.At.Sub(now))
 	}
 	if !s.Until.IsZero() {
 		text += " until " + day(s.Until.Time, now) + " UTC (" + Span(s.Until.Sub(now)) + ")"
@@ -100,6 +102,14 @@ func (s *Step) Sentence(now time.Time) string {
 		return text + ". " + s.Note
 	}
 	return text + ": " + s.Note
+}
+
+// in ends a sentence about an event that is due after d.
+func in(d time.Duration) string {
+	if d <= time.Second/2 {
+		return " now"
+	}
+	return " in " + Span(d)
 }
 
 // clock is a time for people, in UTC: with its day if that is another.

@@ -36,7 +36,7 @@ type Dispatcher interface {
 	Running() dispatcher.Running
 }
 
-// Options are what a Explainer is made of. All but Changes and Teams are needed.
+// Options are what a Explainer is made of. All but Changes, Losses and Teams are needed.
 type Options struct {
 	Dispatcher Dispatcher
 	// Silence finds a silence by its ID.
@@ -52,9 +52,11 @@ type Options struct {
 	// Entries are what the cluster knows of each receiver.
 	Entries func() iter.Seq[*model.Entry]
 	Changes *event.History
-	Status  func() model.Status
-	Logger  *slog.Logger
-	Now     func() time.Time
+	// Losses returns the posted alerts that this node recently dropped or repaired.
+	Losses func() []model.Loss
+	Status func() model.Status
+	Logger *slog.Logger
+	Now    func() time.Time
 }
 
 // Explainer builds the stories. It is safe for concurrent use.
@@ -105,14 +107,15 @@ type Kind string
 const (
 	Received Kind = "received"
 	Routed   Kind = "route"
-	Held     Kind = "held"   // silenced, inhibited or muted
-	Freed    Kind = "freed"  // and not any more
-	Attended Kind = "acked"  // somebody works on it
-	Noted    Kind = "noted"  // somebody wrote a note
-	Sent     Kind = "sent"   // an integration was notified
-	Failed   Kind = "failed" // it was not, and should have been
-	Paused   Kind = "paused" // nothing is sent now
-	Next     Kind = "next"   // what comes if nothing changes until then
+	Held     Kind = "held"    // silenced, inhibited or muted
+	Freed    Kind = "freed"   // and not any more
+	Attended Kind = "acked"   // somebody works on it
+	Noted    Kind = "noted"   // somebody wrote a note
+	Sending  Kind = "sending" // a send began, and has no result yet
+	Sent     Kind = "sent"    // an integration was notified
+	Failed   Kind = "failed"  // it was not, and should have been
+	Paused   Kind = "paused"  // nothing is sent now
+	Next     Kind = "next"    // what comes if nothing changes until then
 	Over     Kind = "over"
 )
 
