@@ -139,6 +139,10 @@ func (n *Node) awaitPeers(t testing.TB) {
 	ok := Eventually(startLimit, 50*time.Millisecond, func() bool {
 		var err error
 		st, err = n.Status()
+		if err != nil && n.opts.Hasty {
+			// A node that cannot complete its join responds with 503 to other machines.
+			return n.Get("/api/v2/status").Code == http.StatusServiceUnavailable
+		}
 		return err == nil && (st.Cluster.Status == "disabled" || len(st.Cluster.Peers) > 0)
 	})
 	switch {
