@@ -174,6 +174,20 @@ func TestRetryAfterIsHeeded(t *testing.T) {
 	})
 }
 
+func TestRetryAfterIsLimited(t *testing.T) {
+	inBubble(t, 1, simple("1s", "5m", "4h"), func(r *rig) {
+		r.answer = func(_ context.Context, n int, _ *notify.Message) notify.Result {
+			if n == 1 {
+				return notify.Result{Err: errRefused, Retryable: true, RetryAfter: time.Hour}
+			}
+			return notify.Result{}
+		}
+		r.fire("a")
+		r.until(10 * time.Minute)
+		r.wants("5m1s hook firing a")
+	})
+}
+
 // What cannot be taken is not tried again before the next interval, but each
 // node tries it once, because the fault may be its own.
 func TestRefusalForGood(t *testing.T) {

@@ -189,7 +189,7 @@ const minSendInterval = 500 * time.Millisecond
 // pause delays the next claim by at least d.
 func (r *retryState) pause(d time.Duration) { r.pausedUntil = later(r.pausedUntil, time.Now().Add(d)) }
 
-// maxBackoff limits the wait between two tries, unless the receiver asks for a longer one.
+// maxBackoff limits the wait between two tries, unless the group interval is longer.
 const maxBackoff = time.Minute
 
 // claimSeen returns when this node first saw the claim.
