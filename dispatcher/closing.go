@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -80,10 +81,13 @@ func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group 
 			all = e.setup.Unrouted(key.Receiver)
 		}
 		i := slices.IndexFunc(all, func(i Integration) bool { return i.Identity() == key.Integration })
-		if i < 0 {
+		if i >= 0 {
+			to = all[i]
+		} else if t := twinsOf(key.Integration, all); t != nil {
+			to = t
+		} else {
 			return nil
 		}
-		to = all[i]
 	}
 	receiver, ledgerKey := key.Routed()
 	rt := route.Direct(closerName, receiver)
@@ -139,4 +143,45 @@ func (unnotified) Failed(string)      {}
 
 func (unnotified) Send(context.Context, *notify.Message) notify.Result {
 	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
+}
+
+// twins stands for an identity that is no longer configured, while other integrations of the
+// receiver have its destination. Any of them may be the one that opened the incident, so all
+// get the resolved notification. A service ignores it if it has no such incident.
+type twins struct {
+	identity string
+	all      []Integration
+}
+
+// twinsOf returns nil if no integration with that destination wants resolved notifications.
+func twinsOf(identity string, configured []Integration) *twins {
+	t := &twins{identity: identity}
+	for _, i := range configured {
+		if i.SendResolved() && config.SameDestination(i.Identity(), identity) {
+			t.all = append(t.all, i)
+		}
+	}
+	if len(t.all) == 0 {
+		return nil
+	}
+	return t
+}
+
+func (t *twins) Identity() string     { return t.identity }
+func (t *twins) SendResolved() bool   { return true }
+func (t *twins) Begun()               { t.all[0].Begun() }
+func (t *twins) Failed(reason string) { t.all[0].Failed(reason) }
+
+// Send returns the first failure, after it has tried all twins.
+func (t *twins) Send(ctx context.Context, m *notify.Message) notify.Result {
+	var out notify.Result
+	unsent := true
+	for _, i := range t.all {
+		res := i.Send(ctx, m)
+		if unsent = unsent && res.Unsent; out.Err == nil {
+			out = res
+		}
+	}
+	out.Unsent = unsent
+	return out
 }

@@ -224,3 +224,28 @@ func TestRemovedEscalationIsResolved(t *testing.T) {
 		r.wantsByKey("1 resolved a; 1 resolved a")
 	})
 }
+
+// Adding or removing a twin changes an integration's identity. Its incident is resolved anyway.
+func TestIncidentSurvivesATwin(t *testing.T) {
+	single := incidents(routeTo("pager", "db", ""))
+	double := strings.Replace(single, `{url: "http://localhost/"}`, `{url: "`+twinURL+`"}, {url: "`+twinURL+`"}`, 1)
+	for name, c := range map[string]struct{ before, after, want string }{
+		"added":   {single, double, "1 resolved a; 1 resolved a"},
+		"removed": {double, single, "1 resolved a; 1 resolved a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, c.before, func(r *rig) {
+				r.fire(inDB)
+				r.until(20 * sec)
+				r.sils.put("s", "a", r.zero, r.zero.Add(time.Hour))
+				r.forget()
+				r.nodes[0].use(1, c.after)
+				r.until(3 * time.Minute)
+				r.wantsByKey("")
+				r.resolve(inDB)
+				r.until(10 * time.Minute)
+				r.wantsByKey(c.want)
+			})
+		})
+	}
+}

@@ -102,6 +102,9 @@ func (e *epoch) scan() {
 		// Removing an escalation or a fallback moves the alerts away from its receiver, too.
 		dropped := name.Receiver != entry.Key.Receiver &&
 			!slices.ContainsFunc(e.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
+		// So does a change of identity, when a twin of the integration is added or removed.
+		dropped = dropped || e.setup.Extensions.ResolvesMuted(entry.Key) && !e.setup.has(entry.Key.Receiver, entry.Key.Integration) &&
+			twinsOf(entry.Key.Integration, e.setup.Receivers[entry.Key.Receiver]) != nil
 		if g := live[name]; g != nil && !dropped && !g.continues && len(g.among(alerts)) == len(alerts) {
 			continue
 		}

@@ -110,6 +110,18 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 	}
 }
 
+// SameDestination reports whether two identities name the same type and destination. An identity
+// changes within its destination when a twin is added to the receiver or removed from it.
+func SameDestination(a, b string) bool {
+	destination := func(identity string) string {
+		if i := strings.IndexAny(identity, "-#"); i >= 0 {
+			return identity[:i]
+		}
+		return identity
+	}
+	return destination(a) == destination(b)
+}
+
 // digest returns a hash of the values that an entry has for these keys.
 func digest(n *yaml.Node, typ reflect.Type, keys []string) string {
 	part := &yaml.Node{Kind: yaml.MappingNode}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	prommodel "github.com/prometheus/common/model"
@@ -231,7 +232,7 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 // resolves returns the firing alerts of an entry whose end its receiver would be notified of.
 func (p *evaluation) resolves(e *model.Entry) model.AlertSet {
 	open := e.Must.Union(e.Maybe)
-	if p.config != nil && p.extensions().ResolvesMuted(e.Key) && sendsResolved(p.config.Integrations(e.Key.Receiver), e.Key) {
+	if p.config != nil && p.extensions().ResolvesMuted(e.Key) && closes(p.config.Integrations(e.Key.Receiver), e.Key) {
 		return slices.DeleteFunc(slices.Clone(open), func(h model.AlertHash) bool { return p.alerts[h] == nil })
 	}
 	if !p.getsResolved(e.Key) {
@@ -264,6 +265,14 @@ func (p *evaluation) getsResolved(key model.DeliveryKey) bool {
 		}
 	}
 	return sendsResolved(p.integrations(key.Receiver), key)
+}
+
+// closes reports whether an incident under key is certain to be resolved: by its integration, or
+// because that integration has only gained a twin, which extends its identity.
+func closes(all []*notify.Integration, key model.DeliveryKey) bool {
+	return sendsResolved(all, key) || slices.ContainsFunc(all, func(i *notify.Integration) bool {
+		return strings.HasPrefix(i.Identity(), key.Integration+"-") && i.SendResolved()
+	})
 }
 
 func sendsResolved(all []*notify.Integration, key model.DeliveryKey) bool {
