@@ -1,6 +1,7 @@
 package route_test
 
 import (
+	"errors"
 	htmltemplate "html/template"
 	"maps"
 	"net/url"
@@ -46,6 +47,31 @@ func TestRenderLabels(t *testing.T) {
 	for _, name := range []string{"bad", "round", "without_end"} {
 		if err == nil || !strings.Contains(err.Error(), "route label "+name) {
 			t.Errorf("error %v does not name %s", err, name)
+		}
+	}
+}
+
+func TestRouteLabelsHaveASmallBudget(t *testing.T) {
+	tmpl, err := template.FromGlobs(nil, func(text *texttemplate.Template, html *htmltemplate.Template) { sandbox.New(text, html, nil) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	tmpl.ExternalURL = &url.URL{}
+	for name, text := range map[string]string{
+		"output":          `{{ printf "%9000s" "" }}`,
+		"output together": `{{ printf "%500s" "" }}`,
+		"memory":          `{{ len (printf "%900000s" "") }}`,
+		"steps":           `{{ range 20000 }}{{ end }}`,
+	} {
+		tree, err := route.New(&amconfig.Route{Receiver: "r", Labels: prommodel.LabelSet{
+			"a": `{{ printf "%4000s" "" }}`, "b": prommodel.LabelValue(text), "c": "{{ 1 }}", "static": "x",
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := tree.Root().RenderLabels(tmpl, alert.Labels{}, nil)
+		if !errors.Is(err, sandbox.ErrBudget) || len(got) != 2 || len(got["a"]) != 4000 || got["static"] != "x" {
+			t.Errorf("%s: %d labels, error %v", name, len(got), err)
 		}
 	}
 }

@@ -163,7 +163,8 @@ const unknownReason = "unknown"
 // RenderLabels is the route labels with their templates executed against a
 // group and its alerts, as Alertmanager shows and sends them. A label whose
 // template fails is left out, and said in the error beside the others' result.
-// tmpl must have a sandbox; the labels share one budget in it.
+// tmpl must have a sandbox; the labels share one small budget in it, and the
+// templates after the one that exceeds it are left out too.
 func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
 	if len(r.Labels) == 0 {
 		return nil, nil
@@ -179,13 +180,18 @@ func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts
 	data := tmpl.Data(r.Receiver, LabelSet(group), raw, unknownReason, sent...)
 	out := make(map[string]string, len(r.Labels))
 	var errs error
+	exceeded := false
 	for _, p := range r.Labels {
 		if !strings.Contains(p.Value, "{{") {
 			out[p.Name] = p.Value
 			continue
 		}
+		if exceeded {
+			continue
+		}
 		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name), data)
 		if err != nil {
+			exceeded = errors.Is(err, sandbox.ErrBudget)
 			errs = errors.Join(errs, fmt.Errorf("render route label %s: %w", p.Name, err))
 			continue
 		}

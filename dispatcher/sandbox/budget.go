@@ -28,6 +28,18 @@ const (
 	cheapSteps, cheapMemory = 50_000, 512 << 10
 )
 
+// The route labels of a group have a much smaller budget, because a listing renders those of all
+// groups and holds the results together.
+const (
+	// MaxLabelOutput is how many bytes the templates of one group's route labels may write together.
+	MaxLabelOutput = 4 << 10
+
+	baseLabelSteps, labelStepsPerByte, maxLabelSteps = 5_000, 1, 500_000
+	baseLabelMemory, labelMemoryPerByte              = 128 << 10, 4
+	// stepsPerLabel is charged for starting the template of a label.
+	stepsPerLabel = 50
+)
+
 // budget is what the templates of one message may still use. It must not refer to the
 // message's data. A message is rendered by one goroutine at a time.
 type budget struct {
@@ -52,6 +64,14 @@ func newBudget(data *template.Data) *budget {
 		memoryLimit: min(baseMemory+memoryPerByte*size.bytes, maxMemory),
 		outputLimit: min(baseOutput+outputPerByte*size.bytes, maxOutput),
 	}
+}
+
+// limitToLabels turns a new budget into that of a group's route labels.
+func (b *budget) limitToLabels() {
+	b.labels = make(map[string]*string)
+	b.stepLimit = min(baseLabelSteps+labelStepsPerByte*b.dataSize.bytes, maxLabelSteps)
+	b.memoryLimit = min(baseLabelMemory+labelMemoryPerByte*b.dataSize.bytes, b.memoryLimit)
+	b.outputLimit = MaxLabelOutput
 }
 
 // execution is the rendering of one text of a message.

@@ -103,7 +103,10 @@ func (s *Sandbox) routeLabel(name string, data *template.Data) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
 	if x.labels == nil {
-		x.labels = make(map[string]*string)
+		x.limitToLabels()
+	}
+	if err := x.step(stepsPerLabel); err != nil {
+		return "", err
 	}
 	return x.routeLabel(name)
 }
