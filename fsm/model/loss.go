@@ -14,6 +14,9 @@ const (
 	LossTeamLimit      LossReason = "team_limit"
 	// LossRepaired: the alert was taken without an invalid field. It has a metric of its own.
 	LossRepaired LossReason = "repaired"
+	// LossTeamOverflow: the alert was taken, but into an overflow group, because its team has too
+	// many groups. It has a metric of its own.
+	LossTeamOverflow LossReason = "team_overflow"
 )
 
 // Loss is a series of dropped alerts with the same reason, each within an hour of the last.

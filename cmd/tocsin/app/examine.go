@@ -165,7 +165,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	f.Partner = partnership(e).facts()
 	f.Sources = e.sources.List()
 	f.Refused = e.refusedPosts()
-	f.Losses = e.losses.Recent()
+	f.Losses = append(e.losses.Recent(), e.dispatch.Overflows()...)
 	f.Own = doctor.OwnAddresses()
 	f.Config = e.configs.examineFile()
 	f.Failing = e.failing()

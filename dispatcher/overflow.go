@@ -1,0 +1,160 @@
+package dispatcher
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/sandbox"
+	"tocsin/fsm/model"
+)
+
+// A team's file multiplies its alerts by routes and integrations, so the groups of its routes
+// have an allowance of memory, which grows with the number of its alerts. Beyond it, an alert that
+// needs a new group joins its route's overflow group instead. When overflowReserve is used up too,
+// it joins only the overflow group of the team's top route. In both cases it stays there until it
+// resolves or the epoch ends.
+const (
+	baseAllowance, allowancePerAlert, maxAllowance = 32 << 20, 7 << 10, 256 << 20
+	overflowReserve                                = 16 << 20
+
+	// These are estimates, in bytes.
+	groupCost, deliveryCost, memberCost, routeLabelCost = 1536, 896, 128, 64
+)
+
+// overflowLabels are the labels of every overflow group. They are only read.
+var overflowLabels = alert.NewLabels(map[string]string{"tocsin_overflow": "true"})
+
+// allowance accounts for the groups of one team's routes in one epoch.
+type allowance struct {
+	team string
+	top  *route.Route
+	// overflowed counts the entries into overflow groups; first and last are their times.
+	overflowed  atomic.Int64
+	first, last atomic.Pointer[time.Time]
+
+	mu sync.Mutex // guards what follows; no other lock is taken inside it
+	// used is in bytes. groupsOf counts the groups that each alert is in.
+	used     int
+	groupsOf map[model.AlertHash]int
+}
+
+// left returns the unused bytes, which are negative beyond the allowance.
+func (a *allowance) left() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return min(baseAllowance+allowancePerAlert*len(a.groupsOf), maxAllowance) - a.used
+}
+
+// newAllowances returns the allowance of each route that comes from a team's file.
+func newAllowances(s *Setup) map[*route.Route]*allowance {
+	all := make(map[*route.Route]*allowance)
+	var assign func(*route.Route, *allowance)
+	assign = func(rt *route.Route, a *allowance) {
+		all[rt] = a
+		for _, child := range rt.Routes {
+			assign(child, a)
+		}
+	}
+	for _, top := range s.Routes.Root().Routes {
+		if team, _, ok := strings.Cut(top.Receiver, "/"); ok && s.Extensions.Teams[team] != nil {
+			assign(top, &allowance{team: team, top: top, groupsOf: make(map[model.AlertHash]int)})
+		}
+	}
+	return all
+}
+
+// charge adds bytes, which may be negative, to the allowance of the group's team, if it has one.
+func (g *group) charge(bytes int) {
+	if a := g.epoch.allowances[g.route]; a != nil {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.used += bytes
+	}
+}
+
+// chargeMember is charge for an alert that joins the group (n is 1) or leaves it (n is -1).
+func (g *group) chargeMember(h model.AlertHash, n int) {
+	if a := g.epoch.allowances[g.route]; a != nil {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.used += n * memberCost
+		if a.groupsOf[h] += n; a.groupsOf[h] == 0 {
+			delete(a.groupsOf, h)
+		}
+	}
+}
+
+// cost estimates the bytes that the group needs without its members. It includes the route
+// labels, which a listing holds for all groups at once.
+func (g *group) cost() int {
+	bytes, rendered := groupCost+g.labels.Size()+len(g.route.Key)+deliveryCost*len(g.deliveries), 0
+	for _, p := range g.route.Labels {
+		if bytes += routeLabelCost + len(p.Name) + len(p.Value); strings.Contains(p.Value, "{{") {
+			rendered = sandbox.MaxLabelOutput / 2
+		}
+	}
+	return bytes + rendered
+}
+
+// overflow returns the route whose overflow group must take a record that matches rt, or nil if
+// the record belongs in its usual group. a is the allowance of rt, or nil.
+func (e *epoch) overflow(a *allowance, rt *route.Route, r *alert.Record) *route.Route {
+	if a == nil {
+		return nil
+	}
+	left := a.left()
+	if left > 0 && a.overflowed.Load() == 0 {
+		return nil
+	}
+	has := func(g *group) bool { return g != nil && len(g.among(model.AlertSet{r.Load().Hash})) > 0 }
+	usual := e.find(rt, rt.GroupHash(r.Load().Labels))
+	switch {
+	case has(usual):
+		return nil
+	case has(e.find(rt, overflowLabels.Hash())):
+		return rt
+	case has(e.find(a.top, overflowLabels.Hash())):
+		return a.top
+	case left <= -overflowReserve:
+		rt = a.top
+	case left > 0 || usual != nil:
+		return nil
+	}
+	now := e.core.opts.Now()
+	a.last.Store(&now)
+	a.first.CompareAndSwap(nil, &now)
+	e.core.metrics.overflowed.Inc()
+	if a.overflowed.Add(1) == 1 {
+		e.core.opts.Logger.Warn("A team has too many groups; its further alerts share overflow groups", "team", a.team)
+	}
+	return rt
+}
+
+// Overflows describes the teams that have an overflow group now, ordered by name.
+func (d *Dispatcher) Overflows() []model.Loss {
+	e := d.current.Load()
+	if e == nil {
+		return nil
+	}
+	var teams []*allowance
+	for rt, a := range e.allowances {
+		if a.overflowed.Load() > 0 && e.find(rt, overflowLabels.Hash()) != nil && !slices.Contains(teams, a) {
+			teams = append(teams, a)
+		}
+	}
+	slices.SortFunc(teams, func(a, b *allowance) int { return cmp.Compare(a.team, b.team) })
+	var all []model.Loss
+	for _, a := range teams {
+		all = append(all, model.Loss{
+			Reason: model.LossTeamOverflow, Count: int(a.overflowed.Load()), First: model.At(*a.first.Load()), Last: model.At(*a.last.Load()),
+			From: "team " + a.team, Example: "group " + overflowLabels.String(),
+		})
+	}
+	return all
+}
