@@ -241,6 +241,14 @@ func (as Annotations) All() iter.Seq2[string, string] {
 // Len counts the annotations.
 func (as Annotations) Len() int { return len(as.list) }
 
+// Size is the bytes of all names and values.
+func (as Annotations) Size() (n int) {
+	for name, value := range as.All() {
+		n += len(name) + len(value)
+	}
+	return n
+}
+
 // Map is a new map of the annotations.
 func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
 

@@ -34,6 +34,32 @@ type TeamLimit struct {
 type teamQuota struct {
 	TeamLimit
 	*quota
+	// excessOf has the excess of each stored alert that has any; excess is their sum.
+	excessOf map[*Record]int
+	excess   int
+}
+
+// A count alone bounds no memory. So the bytes by which a team's alerts exceed ordinaryBytes
+// share a limit of baseExcess, and excessPerAlert for each alert that the team may have.
+const ordinaryBytes, baseExcess, excessPerAlert = 4 << 10, 32 << 20, 1 << 10
+
+// excess returns by how many bytes the alert is larger than an ordinary one.
+func (a *Alert) excess() int {
+	return max(0, a.Labels.Size()+a.Annotations.Size()+len(a.GeneratorURL)-ordinaryBytes)
+}
+
+// fits reports whether there is room for the bytes of a in place of those that r has now.
+func (t *teamQuota) fits(r *Record, a *Alert) bool {
+	growth := a.excess() - t.excessOf[r]
+	return growth <= 0 || (t.excess+growth-baseExcess)/excessPerAlert <= t.Max
+}
+
+// weigh records the excess of r.
+func (t *teamQuota) weigh(r *Record, excess int) {
+	t.excess += excess - t.excessOf[r]
+	if delete(t.excessOf, r); excess > 0 {
+		t.excessOf[r] = excess
+	}
 }
 
 // quota is the firing alerts of one alertname or team. Alerts that resolved by time are
@@ -62,12 +88,13 @@ func (s *Store) LimitTeams(now time.Time, limits []TeamLimit) {
 		return
 	}
 	for _, l := range limits {
-		q.teams = append(q.teams, &teamQuota{l, newQuota()})
+		q.teams = append(q.teams, &teamQuota{TeamLimit: l, quota: newQuota(), excessOf: make(map[*Record]int)})
 	}
 	for r := range s.All() {
 		a := r.Load()
 		if t := q.teamOf(a); t != nil {
 			t.put(r, a, a.Resolved(now))
+			t.weigh(r, a.excess())
 		}
 	}
 }
@@ -91,29 +118,39 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 // A posted alert that is resolved and not in the store needs room among the stored alerts, too.
 // Otherwise a dropped alert would be notified as resolved as soon as the others resolve, and
 // nothing would limit a flood of resolved alerts.
+//
+// If a stored alert grows beyond its team's bytes, move gives upd the annotations and URL of old.
+// Dropping the update instead would make the alert time out, or lose its resolve.
 func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
-	if !q.limiting() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() {
+	if !q.limiting() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
 		return "", true
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	over := upd.resolvedAt(now)
+	name, t := upd.Name(), q.teamOf(upd)
+	if t != nil && old != nil && !t.fits(r, upd) {
+		upd.Annotations, upd.GeneratorURL = old.Annotations, old.GeneratorURL
+	}
 	if old != nil && over {
+		if t != nil {
+			t.weigh(r, upd.excess())
+		}
 		q.resolve(r, upd)
 		return "", true
 	}
-	name, t := upd.Name(), q.teamOf(upd)
 	n := q.names[name]
 	unknown := over && from == Posted
 	switch {
 	case from == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
 	case n != nil && (!n.room(r, q.perName, now) || unknown && len(n.stored) >= q.perName):
 		return "", false
-	case t != nil && (!t.room(r, t.Max, now) || unknown && len(t.stored) >= t.Max):
+	case t != nil && (!t.room(r, t.Max, now) || !t.fits(r, upd) || unknown && len(t.stored) >= t.Max):
 		return t.Name, false
 	}
 	if t != nil {
 		t.put(r, upd, over)
+		t.weigh(r, upd.excess())
 	}
 	if q.perName > 0 {
 		if n == nil {
@@ -135,6 +172,7 @@ func (q *quotas) leave(r *Record, last *Alert) {
 	q.resolve(r, last)
 	if t := q.teamOf(last); t != nil {
 		delete(t.stored, r)
+		t.weigh(r, 0)
 	}
 	if n := q.names[last.Name()]; n != nil {
 		if delete(n.stored, r); len(n.stored) == 0 {

@@ -1,6 +1,8 @@
 package alert_test
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,5 +62,36 @@ func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 	now = now.Add(24 * time.Hour)
 	if s.GC(now); s.Put(now, resolved("7")).Limited > 0 {
 		t.Error("collected alerts still count")
+	}
+}
+
+func TestTeamLimitBoundsBytes(t *testing.T) {
+	s := alert.NewStore(alert.Options{})
+	s.LimitTeams(base, []alert.TeamLimit{{Name: "db", Max: 100, Owns: func(alert.Labels) bool { return true }}})
+	large := alert.NewAnnotations(map[string]string{"a": strings.Repeat("x", 1<<20)})
+	put := func(instance int, now time.Duration, annotations alert.Annotations) *alert.Alert {
+		a := member("x", strconv.Itoa(instance), times{end: now + time.Hour, updated: now})
+		a.Annotations = annotations
+		s.Put(base.Add(now), []alert.Alert{a})
+		if r, ok := s.Get(a.Hash); ok {
+			return r.Load()
+		}
+		return nil
+	}
+	for i := range 40 {
+		put(i, 0, large)
+	}
+	if s.Len() != 32 {
+		t.Errorf("%d alerts of 1 MiB are stored, want 32", s.Len())
+	}
+	if put(50, 0, alert.Annotations{}) == nil {
+		t.Fatal("large alerts took the room of a small one")
+	}
+	if a := put(50, time.Minute, large); a.Annotations.Size() > 0 || a.EndsAt != base.Add(time.Minute+time.Hour).UnixNano() {
+		t.Errorf("an alert that grew has %d bytes of annotations and ends at %v", a.Annotations.Size(), alert.Time(a.EndsAt))
+	}
+	put(0, time.Minute, alert.Annotations{})
+	if put(51, time.Minute, large) == nil {
+		t.Error("an alert that shrank made no room")
 	}
 }
