@@ -215,7 +215,7 @@ func (x *execution) run(p *program, data *template.Data) (string, error) {
 	case x.exceeded != nil:
 		return "", x.exceeded // without the position, which may be that of a generated call
 	case len(err.Error()) > maxErrorBytes:
-		return "", fmt.Errorf("%.*s...", maxErrorBytes, err.Error())
+		return "", fmt.Errorf("%.*s (truncated)", maxErrorBytes, err.Error())
 	default:
 		return "", err
 	}
