@@ -17,6 +17,10 @@ import (
 // Enough receivers can still fill the pool by hanging at the same time. So there are small
 // reserves beside it, for integrations with few sends in flight: one for each team and for
 // each type of integration in the main file, and separately for each pace.
+//
+// Receivers of one type can fill their reserve too. So each integration of the main file also
+// has one permit of its own, unless its last send was slow. The size of the main file bounds
+// their number, and a receiver that hangs loses its own permit after one send.
 type sendLimiter struct {
 	total int
 
@@ -53,9 +57,10 @@ type lane struct {
 	// receiver, team and reserve point into the limiter's maps. team is nil for the main file.
 	receiver, team *int
 	reserve        *[paces]int
-	used           int
-	queue          []*permit
-	pace           pace
+	// used counts the integration's permits, and own is 1 if its own permit is among them.
+	used, own int
+	queue     []*permit
+	pace      pace
 	// deadline is the time that the next send gets at least, after a slow success.
 	deadline time.Duration
 }
@@ -232,6 +237,8 @@ func (l *sendLimiter) take(p *permit) bool {
 	case n.used >= l.part(4):
 		return false
 	case l.pooled < pool && *n.receiver < l.part(2) && (n.team == nil || *n.team < l.part(4) && l.teams < l.part(2)):
+	case n.team == nil && n.pace != paceSlow && n.used == 0:
+		p.reserve = &n.own
 	case n.used < fewSends && n.reserve[n.pace] < l.part(64):
 		p.reserve = &n.reserve[n.pace]
 	default:

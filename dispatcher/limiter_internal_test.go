@@ -63,7 +63,8 @@ func TestOneIntegrationDoesNotTakeAllPermits(t *testing.T) {
 }
 
 // TestHungReceiversLeaveRoom: however the integrations that hang are spread over receivers and
-// teams, other integrations get permits at once, and the number in flight is bounded.
+// teams, other integrations get permits at once, and the number in flight is bounded by the pool,
+// the reserves and one for each integration of the main file.
 func TestHungReceiversLeaveRoom(t *testing.T) {
 	t.Parallel()
 	for name, hung := range map[string]func(n int) laneKey{
@@ -86,7 +87,13 @@ func TestHungReceiversLeaveRoom(t *testing.T) {
 		for n := range sends {
 			request(hung(n))
 		}
-		if n := l.inUse(); n > DefaultMaxSends+8 {
+		own := 0
+		for _, n := range l.lanes {
+			if n.team == nil {
+				own++
+			}
+		}
+		if n := l.inUse(); n > DefaultMaxSends+8+own {
 			t.Errorf("%s: %d sends are in flight", name, n)
 		}
 		others := []laneKey{{"", "oncall", "webhook/1"}, {"", "r", "pagerduty/1"}, {"web", "web/r", "webhook/1"}}
@@ -116,5 +123,45 @@ func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 	}
 	if n := l.inUse(); n != DefaultMaxSends/2 {
 		t.Errorf("%d sends to slow integrations are in flight", n)
+	}
+}
+
+// TestHungReceiversOfOneType do not delay another receiver of that type, whether they hang at
+// their first send or after quick ones.
+func TestHungReceiversOfOneType(t *testing.T) {
+	t.Parallel()
+	for _, before := range []pace{paceUnknown, paceQuick} {
+		l := newSendLimiter(DefaultMaxSends)
+		var granted []*permit
+		request := func(receiver string) *permit {
+			p := &permit{key: laneKey{"", receiver, "webhook/1"}}
+			p.granted = func() { granted = append(granted, p) }
+			l.laneOf(p.key).pace = before
+			l.request(p)
+			return p
+		}
+		for n := range 3000 {
+			request(fmt.Sprint("r", n%1000))
+		}
+		first, second := request("oncall"), request("oncall")
+		if !slices.Contains(granted, first) {
+			t.Fatalf("pace %d: the healthy receiver has to wait", before)
+		}
+		l.observe(first, paceQuick, 0)
+		if l.release(first); !slices.Contains(granted, second) {
+			t.Errorf("pace %d: its next send has to wait", before)
+		}
+		// Once they are known to be slow, they share half of the pool and one reserve.
+		l.release(second)
+		hung := slices.DeleteFunc(slices.Clone(granted), func(p *permit) bool { return p == first || p == second })
+		for _, p := range hung {
+			l.observe(p, paceSlow, 0)
+		}
+		for _, p := range hung {
+			l.release(p)
+		}
+		if n := l.inUse(); n != DefaultMaxSends/2+8 {
+			t.Errorf("pace %d: %d sends are in flight", before, n)
+		}
 	}
 }
