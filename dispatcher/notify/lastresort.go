@@ -26,6 +26,7 @@ var optional = map[string][]string{
 	"sns":        {"Attributes"},
 	"telegram":   {"MessageThreadID"},
 	"victorops":  {"CustomFields", "MonitoringTool"},
+	"webhook":    {"Payload"},
 }
 
 // withoutOptional returns a function that builds the integration without its optional fields,
@@ -70,9 +71,10 @@ func hasOptional(conf reflect.Value, name string) bool {
 // sendOrSimplify sends m. While the service refuses it, it sends simpler forms, each of which
 // depends on less than the one before:
 //
-//  1. a new message instead of an edit or a reply
+//  1. a new message instead of an edit or a reply, or a webhook's default JSON instead of a
+//     payload that cannot be rendered
 //  2. a short and plain message, without the configuration's texts
-//  3. the same without the fields in optional
+//  3. the same without the fields in optional, except for a webhook, which has none but its payload
 func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 	first := i.send(ctx, m, false)
 	r, how := first, ""
@@ -87,10 +89,17 @@ func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 		fresh.Data = nil
 		retry(i, fresh, false, "sent as a new message, because the earlier one could not be used")
 	}
+	if i.Name() == "webhook" && r.refused && r.Unsent && i.bare() != nil {
+		if retry(i.bare(), m, false, "sent as the default JSON, because the payload failed"); r.refused {
+			retry(i.bare(), m, true, "sent as the default JSON and shortened, because the payload failed")
+		}
+		// A receiver that knows only its own format may respond to another with any error.
+		r.refused = r.refused || r.Status == http.StatusInternalServerError || denied(r)
+	}
 	if r.refused {
 		retry(i, fresh, true, "sent short and plain, because the whole message failed")
 	}
-	if r.refused || i.Name() == "opsgenie" && denied(r) {
+	if r.refused && i.Name() != "webhook" || i.Name() == "opsgenie" && denied(r) {
 		if bare := i.bare(); bare != nil {
 			retry(bare, fresh, true, "sent short and plain and without optional fields, because the whole message failed")
 		}
