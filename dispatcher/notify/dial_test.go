@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -59,8 +60,25 @@ func TestTeamConnectionsAreChecked(t *testing.T) {
 			t.Errorf("%s: %v", integration, err)
 		}
 	}
-	if err := send(", local_receivers: true", webhook); err == nil || !strings.Contains(err.Error(), "follows no redirects") || len(s.take()) != 1 {
-		t.Errorf("after a redirect: %v", err)
+	t.Setenv("AWS_ENDPOINT_URL", s.URL)
+	const sns = "sns_configs: [{topic_arn: 'arn:aws:sns:us-east-1:1:t', sigv4: {region: us-east-1, access_key: a, secret_key: b"
+	for _, integration := range []string{
+		webhook,
+		"webhook_configs: [{url: 'http://192.0.2.1', http_config: {oauth2: {client_id: a, client_secret: b, token_url: '" + s.URL + "'}}}]",
+		"webhook_configs: [{url: 'http://192.0.2.1', http_config: {oauth2: {client_id: a, client_secret: b, token_url: 'http://192.0.2.1', proxy_url: '" + s.URL + "'}}}]",
+		sns + "}}]",
+		sns + "}, use_aws_http_client: true}]",
+		sns + ", role_arn: 'arn:aws:iam::1:role/r'}, use_aws_http_client: true}]",
+	} {
+		err := send(", local_receivers: true", integration)
+		followed := slices.ContainsFunc(s.take(), func(r request) bool { return r.path == "/elsewhere" })
+		want := "follows no redirects"
+		if strings.Contains(integration, "use_aws_http_client") {
+			want = "status code 307" // the SDK's requests cannot be repeated by its HTTP client
+		}
+		if err == nil || !strings.Contains(err.Error(), want) || followed {
+			t.Errorf("%s: redirect followed: %t, error: %v", integration, followed, err)
+		}
 	}
 }
 
