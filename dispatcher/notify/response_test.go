@@ -1,0 +1,60 @@
+package notify_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/dispatcher/config"
+)
+
+// A body has a limit of its own, below that of the connection, which any write restarts.
+func TestResponseBodyIsLimited(t *testing.T) {
+	t.Parallel()
+	s := newSink(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"ok": true}`+strings.Repeat(" ", 768<<10))
+	})
+	text := "route: {receiver: r}\nreceivers: [{name: r, slack_configs: [{api_url: '" + s.URL + "'}]}]\n"
+	r := build(t, text, config.Options{})[0].Send(t.Context(), message())
+	if r.Err == nil || !strings.Contains(r.Err.Error(), "the response is too long") {
+		t.Errorf("the send ended with %+v", r)
+	}
+}
+
+// The status has decided, so a body that never arrives does not hold the send.
+func TestErrorWithoutItsBody(t *testing.T) {
+	t.Parallel()
+	s := newSink(t, func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	r := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0].Send(ctx, message())
+	if ctx.Err() != nil || r.Status != http.StatusServiceUnavailable || !r.Retryable {
+		t.Errorf("the send ended with %+v; its context with %v", r, ctx.Err())
+	}
+}
+
+// The OAuth2 library requests its token without the context of the send.
+func TestTimeoutEndsATokenRequest(t *testing.T) {
+	t.Parallel()
+	patience, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	s := newSink(t, func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case <-r.Context().Done():
+		case <-patience.Done():
+		}
+	})
+	oauth2 := "{client_id: a, client_secret: b, token_url: '" + s.URL + "'}"
+	i := build(t, webhookYAML("{url: '"+s.URL+"', timeout: 300ms, http_config: {oauth2: "+oauth2+"}}"), config.Options{})[0]
+	if r := i.Send(t.Context(), message()); patience.Err() != nil || r.Err == nil || !r.Retryable {
+		t.Errorf("the send ended with %+v; the server's wait with %v", r, patience.Err())
+	}
+}

@@ -1,0 +1,76 @@
+package notify_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"tocsin/dispatcher/config"
+)
+
+// These tests depend on the kernel's view of a connection, so they run in real time.
+
+// A receiver that reads nothing for a while closes its TCP window, but it is alive.
+func TestBusyReceiverKeepsItsConnection(t *testing.T) {
+	t.Parallel()
+	const busy = 6 * time.Second // the watchdog closes a dead connection after 5 s
+	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		time.Sleep(busy)
+		_, _ = io.Copy(io.Discard, r.Body)
+	}))
+	defer s.Close()
+	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	if r := i.Send(t.Context(), kubernetes(1000)); r.Err != nil {
+		t.Error(r.Err)
+	}
+}
+
+// A kept connection whose peer acknowledges nothing is given up long before the deadline.
+func TestDeadConnectionIsGivenUp(t *testing.T) {
+	t.Parallel()
+	accepted := make(chan *net.TCPConn, 1)
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+	}))
+	s.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		select {
+		case accepted <- c.(*net.TCPConn):
+		default:
+		}
+		return ctx
+	}
+	s.Start()
+	defer s.Close()
+	i := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{})[0]
+	if r := i.Send(t.Context(), message()); r.Err != nil {
+		t.Fatal(r.Err)
+	}
+	dropIncoming(t, <-accepted)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	// The transport may or may not repeat the request by itself on a new connection.
+	if r := i.Send(ctx, message()); ctx.Err() != nil || r.Err != nil && !r.Retryable {
+		t.Errorf("the send ended with %+v; its context with %v", r, ctx.Err())
+	}
+}
+
+// dropIncoming makes the kernel discard every packet that arrives for c.
+func dropIncoming(t *testing.T, c *net.TCPConn) {
+	t.Helper()
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	if controlErr := raw.Control(func(fd uintptr) {
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll)
+	}); controlErr != nil || err != nil {
+		t.Fatal(controlErr, err)
+	}
+}
