@@ -78,6 +78,7 @@ func TestOwnFormsBehindAProxy(t *testing.T) {
 		{http.StatusForbidden, []string{"Origin", "http://alerts.test:9090"}},
 		{http.StatusForbidden, []string{"Origin", "http://evil.test", "X-Forwarded-Host", "alerts.test:8080"}},
 		{http.StatusForbidden, []string{"Origin", "null"}},
+		{http.StatusForbidden, []string{"Origin", "https://other.test", "X-Forwarded-Host", "other.test", "Sec-Fetch-Site", "cross-site"}},
 	} {
 		if w := n.do("POST", "/-/reload", "", c.headers...); w.Code != c.want {
 			t.Errorf("%v: got %d %q, want %d", c.headers, w.Code, w.Body, c.want)

@@ -34,3 +34,12 @@ func TestMayCall(t *testing.T) {
 		}
 	}
 }
+
+// The session cookie counts only on pages.
+func TestOnlyPagesTakeTheCookie(t *testing.T) {
+	for path, want := range map[string]bool{"/silences": true, "/metrics": false, "/api/v2/alerts": false, ownPath + "/snapshot": false} {
+		if got := needOf("GET", path).page; got != want {
+			t.Errorf("%s: page = %v, want %v", path, got, want)
+		}
+	}
+}

@@ -149,3 +149,19 @@ func TestAuthor(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryFileOfAVersionIsMasked(t *testing.T) {
+	const proxy = "http_config: {proxy_url: 'http://me:Hunter2@proxy'}"
+	v := plain(1, treeTwo)
+	v.Tocsin = []byte("teams: {db: {matchers: [team=db]}}\nreceivers: {pager: {forward: {to: ['http://b'], " + proxy + "}}}\n")
+	v.Teams = []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://h', " + proxy + "}]}]\n")}}
+	v.Templates = []model.ConfigFile{{Name: "t", Text: []byte("https://me:Hunter2@grafana/")}}
+	n := newNode(t)
+	n.fake.versions = []*model.ConfigVersion{v}
+	for _, target := range []string{"/config", "/config/diff"} {
+		body := n.do("GET", target, "").Body.String()
+		if strings.Contains(body, "Hunter2") || strings.Count(body, "me:xxxxx@") != 3 {
+			t.Errorf("%s does not show three masked passwords: %s", target, body)
+		}
+	}
+}
