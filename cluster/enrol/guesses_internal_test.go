@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"tocsin/cluster/pki"
+	"tocsin/fsm/model"
 )
 
 // Connections that all got a key before the first one failed still share the limit.
@@ -39,5 +42,38 @@ func TestParallelGuessesShareTheLimit(t *testing.T) {
 	}
 	if guess(right) {
 		t.Error("a guess beyond the limit was compared")
+	}
+}
+
+type noAddresses struct{ Others }
+
+func (noAddresses) Address(model.NodeID) string { return "" }
+
+// A peer can test a guess against each proof that it gets, without ever responding to it.
+func TestProofsOfPasswordsAreLimited(t *testing.T) {
+	ca := &CA{
+		opts:   Options{Others: noAddresses{}},
+		proofs: func() (active, file *Proof) { return &Proof{Passwords: "summer"}, nil },
+	}
+	proved := 0
+	for range 2 * maxGuesses {
+		asks, answers := enrolPair(t)
+		var peer sync.WaitGroup
+		peer.Go(func() {
+			if _, err := answers.hear(new(enrolQuestion)); err == nil {
+				_ = answers.say(enrolAnswer{Share: pki.NewPace("winter", answers.binding).Share()}, proving{})
+			}
+		})
+		by, err := ca.prove(asks, nil)
+		_ = answers.SetDeadline(time.Unix(1, 0)) // beyond the limit, the peer is not asked
+		if peer.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		if by.key != nil {
+			proved++
+		}
+	}
+	if proved != maxGuesses {
+		t.Errorf("the peer got %d proofs, want %d", proved, maxGuesses)
 	}
 }
