@@ -43,15 +43,21 @@ type teamQuota struct {
 // share a limit of baseExcess, and excessPerAlert for each alert that the team may have.
 const ordinaryBytes, baseExcess, excessPerAlert = 4 << 10, 32 << 20, 1 << 10
 
+// Nodes that reach a limit at the same time have accepted different alerts. Each must take the
+// others' alerts too, or it would drop their refreshes and resolves. So for merged alerts every
+// limit is mergedFactor times as high, which is enough for that many nodes.
+const mergedFactor = 5
+
 // excess returns by how many bytes the alert is larger than an ordinary one.
 func (a *Alert) excess() int {
 	return max(0, a.Labels.Size()+a.Annotations.Size()+len(a.GeneratorURL)-ordinaryBytes)
 }
 
-// fits reports whether there is room for the bytes of a in place of those that r has now.
-func (t *teamQuota) fits(r *Record, a *Alert) bool {
+// fits reports whether there is room for the bytes of a in place of those that r has now,
+// under factor times the limit.
+func (t *teamQuota) fits(r *Record, a *Alert, factor int) bool {
 	growth := a.excess() - t.excessOf[r]
-	return growth <= 0 || (t.excess+growth-baseExcess)/excessPerAlert <= t.Max
+	return growth <= 0 || ((t.excess+growth)/factor-baseExcess)/excessPerAlert <= t.Max
 }
 
 // weigh records the excess of r.
@@ -129,7 +135,11 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team 
 	defer q.mu.Unlock()
 	over := upd.resolvedAt(now)
 	name, t := upd.Name(), q.teamOf(upd)
-	if t != nil && old != nil && !t.fits(r, upd) {
+	factor := 1
+	if from == Merged {
+		factor = mergedFactor
+	}
+	if t != nil && old != nil && !t.fits(r, upd, factor) {
 		upd.Annotations, upd.GeneratorURL = old.Annotations, old.GeneratorURL
 	}
 	if old != nil && over {
@@ -143,9 +153,9 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team 
 	unknown := over && from == Posted
 	switch {
 	case from == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
-	case n != nil && (!n.room(r, q.perName, now) || unknown && len(n.stored) >= q.perName):
+	case n != nil && (!n.room(r, q.perName, factor, now) || unknown && len(n.stored) >= q.perName):
 		return "", false
-	case t != nil && (!t.room(r, t.Max, now) || !t.fits(r, upd) || unknown && len(t.stored) >= t.Max):
+	case t != nil && (!t.room(r, t.Max, factor, now) || !t.fits(r, upd, factor) || unknown && len(t.stored) >= t.Max):
 		return t.Name, false
 	}
 	if t != nil {
@@ -208,16 +218,16 @@ func (n *quota) put(r *Record, a *Alert, resolved bool) {
 	n.nextEnd = min(n.nextEnd, a.end())
 }
 
-// room reports whether r is counted already, or fewer than limit alerts fire. It looks through
-// them only if one may have resolved by time since it last did.
-func (n *quota) room(r *Record, limit int, now int64) bool {
+// room reports whether r is counted already, or fewer than factor times limit alerts fire. It looks
+// through them only if one may have resolved by time since it last did.
+func (n *quota) room(r *Record, limit, factor int, now int64) bool {
 	if _, in := n.firing[r]; in {
 		return true
 	}
-	if len(n.firing) >= limit && n.nextEnd <= now {
+	if len(n.firing)/factor >= limit && n.nextEnd <= now {
 		n.sweep(now)
 	}
-	return len(n.firing) < limit
+	return len(n.firing)/factor < limit
 }
 
 func (n *quota) sweep(now int64) {

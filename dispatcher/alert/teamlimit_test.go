@@ -95,3 +95,25 @@ func TestTeamLimitBoundsBytes(t *testing.T) {
 		t.Error("an alert that shrank made no room")
 	}
 }
+
+// Nodes that reach a limit at the same time have accepted different alerts.
+func TestLimitsLeaveRoomForAlertsOfOtherNodes(t *testing.T) {
+	team := alert.NewStore(alert.Options{})
+	team.LimitTeams(base, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(alert.Labels) bool { return true }}})
+	for name, s := range map[string]*alert.Store{"team": team, "alertname": alert.NewStore(alert.Options{PerAlertnameLimit: 1})} {
+		s.Put(base, []alert.Alert{member("x", "own", times{end: time.Hour})})
+		for i := range 100 {
+			s.Merge(base, []alert.Alert{member("x", strconv.Itoa(i), times{end: time.Hour})})
+		}
+		if s.Len() != 5 {
+			t.Errorf("%s: %d alerts are stored, want 5", name, s.Len())
+		}
+		res := s.Put(base.Add(time.Minute), []alert.Alert{member("x", "0", times{end: time.Minute, updated: time.Minute})})
+		if len(res.Changes) != 1 || res.Changes[0].Kind != alert.Resolved {
+			t.Errorf("%s: the resolve of another node's alert did %+v", name, res)
+		}
+		if s.Put(base.Add(time.Minute), []alert.Alert{member("x", "new", times{end: time.Hour})}).Limited != 1 {
+			t.Errorf("%s: a posted alert was accepted above the limit", name)
+		}
+	}
+}
