@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/sandbox"
 	"tocsin/fsm/model"
@@ -29,6 +31,32 @@ const (
 
 // overflowLabels are the labels of every overflow group. They are only read.
 var overflowLabels = alert.NewLabels(map[string]string{"tocsin_overflow": "true"})
+
+// messageLabels returns the group labels of a message about alerts. Keys and URLs may be made of
+// them, so an overflow group adds the group_by labels of one alert to its own. It prefers an alert
+// that fires, then one that has more of those labels, then the newest.
+func (g *group) messageLabels(alerts []notify.MessageAlert) alert.Labels {
+	if !g.labels.Equal(overflowLabels) || len(alerts) == 0 {
+		return g.labels
+	}
+	rank := func(a notify.MessageAlert) (n int) {
+		if !a.Resolved {
+			n = len(g.route.GroupBy) + 1
+		}
+		for name := range a.Alert.Labels.All() {
+			if _, ok := slices.BinarySearch(g.route.GroupBy, name); ok {
+				n++
+			}
+		}
+		return n
+	}
+	chosen := slices.MaxFunc(alerts, func(a, b notify.MessageAlert) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Alert.StartsAt, b.Alert.StartsAt), cmp.Compare(a.Alert.Hash, b.Alert.Hash))
+	})
+	labels := overflowLabels.Map()
+	maps.Insert(labels, g.route.GroupLabels(chosen.Alert.Labels).All())
+	return alert.NewLabels(labels)
+}
 
 // allowance accounts for the groups of one team's routes in one epoch.
 type allowance struct {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"tocsin/dispatcher"
 )
@@ -74,6 +75,32 @@ func TestTeamWithTooManyOverflowGroupsIsStillNotified(t *testing.T) {
 		r.until(11 * sec)
 		if got := r.last(); got.receiver != "db/top" || !strings.Contains(got.groupKey, "tocsin_overflow") {
 			t.Errorf("the last notification went to %s for %s", got.receiver, got.groupKey)
+		}
+	})
+}
+
+func TestOverflowGroupGivesTemplatesGroupLabels(t *testing.T) {
+	inBubble(t, 1, withTeamRoute("routes: [{matchers: [kind=fill], receiver: quiet}, {group_by: [job], group_interval: 1m}]"), func(r *rig) {
+		for _, spec := range teamAlerts(450) {
+			r.fire(spec + " kind=fill")
+		}
+		for i, job := range []string{"first", "second"} {
+			r.fire(job + " team=db job=" + job)
+			r.until(time.Duration(i)*minute + 30*sec)
+			if got, want := r.last().groupLabels.String(), `{job="`+job+`", tocsin_overflow="true"}`; got != want {
+				t.Errorf("the group labels are %s, want %s", got, want)
+			}
+		}
+	})
+}
+
+func TestLargeRouteLabelIsSent(t *testing.T) {
+	yaml := withTeamRoute("routes: [{labels: {a: '{{ .CommonLabels.text }}', b: '{{ .CommonLabels.team }}'}}]")
+	inBubble(t, 1, yaml, func(r *rig) {
+		r.fire("a team=db text=" + strings.Repeat("x", 50_000))
+		r.until(11 * sec)
+		if got := r.last().routeLabels; len(got["a"]) != 50_000 || got["b"] != "db" {
+			t.Errorf("a has %d bytes, and b is %q", len(got["a"]), got["b"])
 		}
 	})
 }

@@ -69,8 +69,8 @@ func TestRouteLabelsHaveASmallBudget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := tree.Root().RenderLabels(tmpl, alert.Labels{}, nil)
-		if !errors.Is(err, sandbox.ErrBudget) || len(got) != 2 || len(got["a"]) != 4000 || got["static"] != "x" {
+		got, err := tree.Root().ListLabels(tmpl, alert.Labels{}, nil)
+		if !errors.Is(err, sandbox.ErrBudget) || len(got) != 3 || got["c"] != "1" || len(got["a"]) != 4000 || got["static"] != "x" {
 			t.Errorf("%s: %d labels, error %v", name, len(got), err)
 		}
 	}

@@ -163,9 +163,20 @@ const unknownReason = "unknown"
 // RenderLabels is the route labels with their templates executed against a
 // group and its alerts, as Alertmanager shows and sends them. A label whose
 // template fails is left out, and said in the error beside the others' result.
-// tmpl must have a sandbox; the labels share one small budget in it, and the
-// templates after the one that exceeds it are left out too.
+// tmpl must have a sandbox; the labels share one budget in it.
 func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
+	return r.renderLabels(tmpl, group, alerts, false)
+}
+
+// ListLabels is RenderLabels under the much smaller budget of a listing.
+func (r *Route) ListLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
+	return r.renderLabels(tmpl, group, alerts, true)
+}
+
+// maxExceeded is how many labels may exceed the budget before the remaining templates are skipped.
+const maxExceeded = 8
+
+func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert, listing bool) (map[string]string, error) {
 	if len(r.Labels) == 0 {
 		return nil, nil
 	}
@@ -180,18 +191,20 @@ func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts
 	data := tmpl.Data(r.Receiver, LabelSet(group), raw, unknownReason, sent...)
 	out := make(map[string]string, len(r.Labels))
 	var errs error
-	exceeded := false
+	exceeded := 0
 	for _, p := range r.Labels {
 		if !strings.Contains(p.Value, "{{") {
 			out[p.Name] = p.Value
 			continue
 		}
-		if exceeded {
+		if exceeded == maxExceeded {
 			continue
 		}
-		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name), data)
+		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name, listing), data)
 		if err != nil {
-			exceeded = errors.Is(err, sandbox.ErrBudget)
+			if errors.Is(err, sandbox.ErrBudget) {
+				exceeded++
+			}
 			errs = errors.Join(errs, fmt.Errorf("render route label %s: %w", p.Name, err))
 			continue
 		}

@@ -28,14 +28,16 @@ const (
 	cheapSteps, cheapMemory = 50_000, 512 << 10
 )
 
-// The route labels of a group have a much smaller budget, because a listing renders those of all
-// groups and holds the results together.
+// In a listing, the route labels of a group have a much smaller budget, because it renders those of
+// all groups and holds the results together. For a message, only their output has a smaller limit.
 const (
-	// MaxLabelOutput is how many bytes the templates of one group's route labels may write together.
+	// MaxLabelOutput is how many bytes the templates of one group's route labels may write together
+	// in a listing.
 	MaxLabelOutput = 4 << 10
 
-	baseLabelSteps, labelStepsPerByte, maxLabelSteps = 5_000, 1, 500_000
+	baseLabelSteps, labelStepsPerByte, maxLabelSteps = 10_000, 2, 1_000_000
 	baseLabelMemory, labelMemoryPerByte              = 128 << 10, 4
+	baseSentLabelOutput, sentLabelOutputPerByte      = 2 * MaxLabelOutput, 8
 	// stepsPerLabel is charged for starting the template of a label.
 	stepsPerLabel = 50
 )
@@ -67,8 +69,12 @@ func newBudget(data *template.Data) *budget {
 }
 
 // limitToLabels turns a new budget into that of a group's route labels.
-func (b *budget) limitToLabels() {
+func (b *budget) limitToLabels(listing bool) {
 	b.labels = make(map[string]*string)
+	if !listing {
+		b.outputLimit = min(baseSentLabelOutput+sentLabelOutputPerByte*b.dataSize.bytes, b.outputLimit)
+		return
+	}
 	b.stepLimit = min(baseLabelSteps+labelStepsPerByte*b.dataSize.bytes, maxLabelSteps)
 	b.memoryLimit = min(baseLabelMemory+labelMemoryPerByte*b.dataSize.bytes, b.memoryLimit)
 	b.outputLimit = MaxLabelOutput

@@ -98,12 +98,19 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, choose fun
 	return x.keep(choose(render))
 }
 
-// routeLabel renders one of data's route labels, whose values are templates.
-func (s *Sandbox) routeLabel(name string, data *template.Data) (string, error) {
+// routeLabel renders one of data's route labels, whose values are templates. The label may use
+// half of the steps that are left, and for a message half of the output, so that an expensive label
+// does not fail the next one.
+func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
 	if x.labels == nil {
-		x.limitToLabels()
+		x.limitToLabels(listing)
+	}
+	defer func(steps, output int) { x.stepLimit, x.outputLimit = steps, output }(x.stepLimit, x.outputLimit)
+	x.stepLimit -= (x.stepLimit - x.steps) / 2
+	if !listing {
+		x.outputLimit -= (x.outputLimit - x.output) / 2
 	}
 	if err := x.step(stepsPerLabel); err != nil {
 		return "", err

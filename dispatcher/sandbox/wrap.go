@@ -26,7 +26,10 @@ func Wrap(text string) string {
 
 // RouteLabel returns a template that renders the named route label of its data in the sandbox.
 // All route labels of that data count as templates, and each is rendered at most once.
-func RouteLabel(name string) string { return wrap(labelFunc, name) }
+// listing selects the smaller budget of listings.
+func RouteLabel(name string, listing bool) string {
+	return wrap(labelFunc+" "+strconv.FormatBool(listing), name)
+}
 
 func wrap(function, text string) string {
 	return "{{ " + function + " " + strconv.Quote(text) + " . }}"
