@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -52,6 +53,7 @@ func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
 		}
 	}
 	if len(wanted) == 0 {
+		e.closersByGroupKey.Store(nil)
 		return
 	}
 	// The former route's interval is unknown, and a resolved notification wakes nobody.
@@ -59,6 +61,8 @@ func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
 	for rt := range e.setup.Routes.All() {
 		interval = min(interval, rt.GroupInterval)
 	}
+	var all []*group
+	byGroupKey := make(map[string][]*group)
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), model.DeliveryKey.Compare) {
 		g := e.closers[key]
 		if g == nil {
@@ -68,6 +72,11 @@ func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
 			e.closers[key] = g
 		}
 		g.hold(wanted[key])
+		all, byGroupKey[g.key] = append(all, g), append(byGroupKey[g.key], g)
+	}
+	// No closer may tick before it can find the others.
+	e.closersByGroupKey.Store(&byGroupKey)
+	for _, g := range all {
 		e.core.schedule.pushEarlier(&g.slot, time.Now())
 	}
 }
@@ -123,12 +132,12 @@ func (d *destination) closing(v *view, s Situation, base *model.Entry) Situation
 }
 
 // inUse reports whether a closer must wait for an alert: the view lacks it, or a group that may
-// continue the key or inherit from it has not finished with it.
+// continue the key or inherit from it has not finished with it for this integration.
 func (d *destination) inUse(v *view, r *alert.Record) bool {
 	g, a := d.group, r.Load()
 	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.epoch.setup.Routes, a), func(rt *route.Route) bool {
 		heir := g.epoch.find(rt, g.id.labels)
-		return heir != nil && len(heir.among(model.AlertSet{a.Hash})) > 0
+		return heir != nil && heir.owes(d.key, a.Hash)
 	})
 }
 
@@ -172,12 +181,18 @@ func (t *twins) SendResolved() bool   { return true }
 func (t *twins) Begun()               { t.all[0].Begun() }
 func (t *twins) Failed(reason string) { t.all[0].Failed(reason) }
 
-// Send returns the first failure, after it has tried all twins.
+// Send returns the first failure, after it has tried all twins. It tries them concurrently, so
+// that a twin that hangs does not use up the time of the others.
 func (t *twins) Send(ctx context.Context, m *notify.Message) notify.Result {
+	results := make([]notify.Result, len(t.all))
+	var wg sync.WaitGroup
+	for n, i := range t.all {
+		wg.Go(func() { results[n] = i.Send(ctx, new(*m)) })
+	}
+	wg.Wait()
 	var out notify.Result
 	unsent := true
-	for _, i := range t.all {
-		res := i.Send(ctx, m)
+	for _, res := range results {
 		if unsent = unsent && res.Unsent; out.Err == nil {
 			out = res
 		}

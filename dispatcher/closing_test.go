@@ -124,7 +124,7 @@ func TestRouteEdits(t *testing.T) {
 		"two edits":         {routeTo("R", ".+", ""), func(r *rig) { r.edit(""); r.until(15 * minute); end(r) }, "1 resolved a,b", "-"},
 		"deleted route":     {"", inTurn, "1 resolved a,b", "-"},
 		"split":             {routeTo("R", "db", "") + routeTo("R", "web", ""), inTurn, "1 resolved a,b", "2 resolved a; 3 resolved b"},
-		"narrowed":          {routeTo("R", "db", ""), func(r *rig) { r.resolve(inDB) }, "1 resolved a", ""},
+		"narrowed":          {routeTo("R", "db", ""), func(r *rig) { r.resolve(inDB) }, "-", "1 resolved a"},
 		"regrouped": {
 			routeTo("R", "db", "group_by: [team]"), inTurn,
 			"2 firing a; 2 resolved a; 1 resolved a,b", "2 firing a; 2 resolved a",

@@ -24,10 +24,11 @@ func (d *destination) situation(v *view, ignoreTimeouts bool, base *model.Entry)
 }
 
 // gated applies the gate of a further receiver or of a ping. A closed gate holds back new
-// alerts and repeats. It never holds back the end of an alert that the receiver knows of.
+// alerts and repeats. It never holds back the end of an alert that the receiver knows of; only
+// keptOpen does.
 func (d *destination) gated(v *view, s Situation, base *model.Entry) Situation {
 	if d.group.closes != nil {
-		return d.closing(v, s, base)
+		return d.keptOpen(v, d.closing(v, s, base))
 	}
 	if d.stage != nil {
 		s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
@@ -36,7 +37,7 @@ func (d *destination) gated(v *view, s Situation, base *model.Entry) Situation {
 		news := s.Firing.Minus(base.Must)
 		s.Firing, s.Muted, s.Acked = s.Firing.Minus(news), s.Muted.Union(news), true
 	}
-	return s
+	return d.keptOpen(v, s)
 }
 
 func (d *destination) gateOpen(v *view, firing model.AlertSet) bool {

@@ -113,7 +113,9 @@ func (e *epoch) scan() {
 			formers[to] = append(formers[to], name.Group)
 		}
 		records := e.core.stored(alerts)
-		if slices.ContainsFunc(records, func(r *alert.Record) bool { return dropped || HasLeft(e.setup.Routes, r.Load().Labels, entry.Key) }) {
+		if slices.ContainsFunc(records, func(r *alert.Record) bool {
+			return dropped || HasLeft(e.setup.Routes, r.Load().Labels, entry.Key) || e.displaced(r.Load(), entry.Key, live[name])
+		}) {
 			closing[entry.Key] = records
 		}
 	}
@@ -122,6 +124,20 @@ func (e *epoch) scan() {
 	}
 	e.formers.Store(&formers)
 	e.keepClosers(closing)
+}
+
+// displaced reports whether an alert of an incident went to an overflow group instead of usual,
+// the group of key, which may be nil. The caller must hold Dispatcher.applying.
+func (e *epoch) displaced(a *alert.Alert, key model.DeliveryKey, usual *group) bool {
+	has := func(g *group) bool { return g != nil && len(g.among(model.AlertSet{a.Hash})) > 0 }
+	if has(usual) || !e.setup.Extensions.ResolvesMuted(key) {
+		return false
+	}
+	// The overflow group may drop the resolved alert before the closer has succeeded.
+	return e.closers[key] != nil || slices.ContainsFunc(e.setup.Routes.Match(a.Labels), func(rt *route.Route) bool {
+		team := e.allowances[rt]
+		return team != nil && (has(e.find(rt, overflowLabels.Hash())) || has(e.find(team.top, overflowLabels.Hash())))
+	})
 }
 
 // scan has the current epoch scan the ledger, unless the epoch is being replaced.

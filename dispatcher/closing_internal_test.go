@@ -1,0 +1,38 @@
+package dispatcher
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/dispatcher/notify"
+)
+
+// slowTwin accepts a notification after a delay.
+type slowTwin struct {
+	unnotified
+	delay    time.Duration
+	accepted bool
+}
+
+func (s *slowTwin) Send(ctx context.Context, _ *notify.Message) notify.Result {
+	select {
+	case <-ctx.Done():
+	case <-time.After(s.delay):
+		s.accepted = true
+	}
+	return notify.Result{Err: ctx.Err()}
+}
+
+func TestHangingTwinDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		healthy := &slowTwin{delay: 8 * time.Second}
+		res := (&twins{all: []Integration{&slowTwin{delay: time.Hour}, healthy}}).Send(ctx, &notify.Message{})
+		if res.Err == nil || !healthy.accepted {
+			t.Errorf("the error is %v, and the healthy twin accepted: %t; want a timeout and true", res.Err, healthy.accepted)
+		}
+	})
+}

@@ -1,0 +1,86 @@
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// A service identifies an incident by the group key. The ledger's keys also contain the receiver,
+// the integration and the number of an identical route, so after an edit several entries can stand
+// for one incident: those of closers, and those of live groups. None of them may resolve the
+// incident while an alert of another fires. Integrations with the same destination are assumed to
+// share incidents, because their credentials may or may not select the same service.
+
+// keptOpen returns s without its resolved alerts if notifying them would resolve an incident
+// that is still in use. The group keeps these alerts and tries again at its next tick.
+func (d *destination) keptOpen(v *view, s Situation) Situation {
+	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.resolvesMuted() || !d.incidentInUse() {
+		return s
+	}
+	v.outdated.Store(true)
+	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
+	return s
+}
+
+// incidentInUse reports whether another group has a firing alert that belongs to the
+// destination's incident. Live groups wait only for closers, so that they behave as
+// Alertmanager's do until the configuration changes.
+func (d *destination) incidentInUse() bool {
+	g, e := d.group, d.group.epoch
+	shares := func(other *delivery) bool { return config.SameDestination(other.key.Integration, d.key.Integration) }
+	if all := e.closersByGroupKey.Load(); all != nil {
+		for _, c := range (*all)[g.key] {
+			if c == g || !shares(c.closes) {
+				continue
+			}
+			alerts := notified(new(e.core.known(c.closes.key)))
+			if g.closes == nil {
+				alerts = alerts.Minus(g.among(alerts)) // the view decides about these
+			}
+			if e.core.anyFires(e.core.stored(alerts)) {
+				return true
+			}
+		}
+	}
+	if g.closes == nil {
+		return false
+	}
+	for rt := range e.setup.Routes.All() {
+		live := e.find(rt, g.id.labels)
+		if live != nil && live.key == g.key && slices.ContainsFunc(live.deliveries, shares) && e.core.anyFires(live.records()) {
+			return true
+		}
+	}
+	return false
+}
+
+// anyFires reports whether one of the alerts fires, or has only timed out while this node
+// cannot trust timeouts.
+func (d *Dispatcher) anyFires(records []*alert.Record) bool {
+	now, ignoreTimeouts := d.opts.Now(), d.sources.ignoreTimeouts(d.mode(), time.Now())
+	return slices.ContainsFunc(records, func(r *alert.Record) bool {
+		a := r.Load()
+		return !a.Resolved(now) || ignoreTimeouts && a.EndsAt > a.UpdatedAt
+	})
+}
+
+// owes reports whether the group has an alert, and its delivery to the receiver and integration
+// of key has yet to conclude a view in which that alert is resolved. Other deliveries do not count.
+func (g *group) owes(key model.DeliveryKey, h model.AlertHash) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.members[h] != nil && slices.ContainsFunc(g.deliveries, func(d *delivery) bool {
+		if d.key.Receiver != key.Receiver || d.key.Integration != key.Integration {
+			return false
+		}
+		if g.view == nil || d.concluded.Load() < g.view.seq {
+			return true
+		}
+		a := g.view.find(h)
+		return a == nil || !a.resolved
+	})
+}
