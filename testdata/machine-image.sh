@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the root folder of the machines that cmd/tocsin/machines boots: the same
+# Makes the root folder of the machines that cmd/internal/test/machines boots: the same
 # Debian as this machine's, from the same mirrors. Does nothing if it is there.
 set -euo pipefail
 

@@ -84,7 +84,7 @@ package main
 import (
 	"os"
 
-	"tocsin/cmd/tocsin/cli"
+	"tocsin/cmd/internal/cli"
 )
 
 func main() {

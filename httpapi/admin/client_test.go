@@ -5,8 +5,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"tocsin/cmd/tocsin/client"
 	"tocsin/httpapi/answer"
+	"tocsin/httpapi/client"
 )
 
 // TestClientKnowsNoQuorum: by the words, since what else keeps a node from answering

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"tocsin/cmd/tocsin/testkit"
+	"tocsin/cmd/internal/test/testkit"
 )
 
 // Cluster is several servers that know each other.

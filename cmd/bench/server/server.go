@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"tocsin/cmd/tocsin/testkit"
+	"tocsin/cmd/internal/test/testkit"
 )
 
 // Program is a server program and how it is called.

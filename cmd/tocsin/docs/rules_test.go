@@ -11,8 +11,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"tocsin/cmd/internal/test/testkit"
 	"tocsin/cmd/tocsin/docs"
-	"tocsin/cmd/tocsin/testkit"
 )
 
 // rule is one alert of a file of rules.

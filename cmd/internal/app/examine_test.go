@@ -1,0 +1,63 @@
+package app_test
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/httpapi/doctor"
+)
+
+// TestExamineForgetsWhatWasCutShort: who asks right after somebody that gave up
+// is told what is so, not what could not be found out.
+func TestExamineForgetsWhatWasCutShort(t *testing.T) {
+	url, _ := hook(t)
+	n := open(t, alone(t, hookConfig(url)))
+	gone, giveUp := context.WithCancel(t.Context())
+	giveUp()
+	if r := receiverOf(gone, t, n); r.Error == "" {
+		t.Fatal("a receiver was reached without the time for it: the test shows nothing")
+	}
+	if r := receiverOf(t.Context(), t, n); r.Error != "" {
+		t.Errorf("the receiver is not reached: %s", r.Error)
+	}
+}
+
+// TestExamineMayBeGivenUp: who asks while the node looks at a network that does not
+// answer, for somebody else, waits no longer than it means to.
+func TestExamineMayBeGivenUp(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	n := open(t, alone(t, hookConfig("https://"+l.Addr().String())))
+	first, end := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() { n.Examine(first) })
+	defer wg.Wait()
+	defer end()
+	c, err := l.Accept() // from now on the first one waits for an answer of TLS
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	gone, giveUp := context.WithCancel(t.Context())
+	giveUp()
+	answers, ok := n.Examine(gone).([]doctor.Answer)
+	if !ok || len(answers) != 1 || answers[0].Facts != nil || !strings.Contains(answers[0].Error, "for somebody else") {
+		t.Errorf("%+v", answers)
+	}
+}
+
+func receiverOf(ctx context.Context, t *testing.T, n *app.Node) doctor.Target {
+	t.Helper()
+	answers, ok := n.Examine(ctx).([]doctor.Answer)
+	if !ok || len(answers) != 1 || answers[0].Facts == nil || len(answers[0].Facts.Receivers) != 1 {
+		t.Fatalf("%+v", answers)
+	}
+	return answers[0].Facts.Receivers[0]
+}

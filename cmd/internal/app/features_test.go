@@ -1,0 +1,63 @@
+package app_test
+
+import (
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/alertmanager/featurecontrol"
+	"github.com/prometheus/alertmanager/matcher/compat"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/cmd/internal/app"
+)
+
+func TestReceiverSeriesFollowTheConfiguration(t *testing.T) {
+	features, err := featurecontrol.NewFlags(slog.New(slog.DiscardHandler), featurecontrol.FeatureReceiverNameInMetrics)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		registry := prometheus.NewRegistry()
+		l := newLabOf(t, 1, func(n *labNode) { n.opts.Features, n.opts.Registerer, n.opts.Gatherer = features, registry, registry })
+		n := l.nodes[0]
+		has := func(text string) bool {
+			return strings.Contains(n.do(http.MethodGet, "/metrics", "").Body.String(), text)
+		}
+		reload := func(yaml string) {
+			put(t, n.opts.Settings.ConfigFile, yaml)
+			if err := n.Reload(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const series = `alertmanager_notifications_total{integration="webhook",receiver_name="team"} `
+		within(t, time.Minute, "the series reads 0", func() bool { return has(series + "0") })
+		l.post(`{"alertname":"A"}`, time.Now().Add(time.Hour))
+		within(t, time.Minute, "the series reads 1", func() bool { return has(series + "1") })
+		if reload(labConfig + "  - name: unused\n"); !has(series + "1") {
+			t.Error("a reload has reset the series")
+		}
+		if reload(strings.ReplaceAll(labConfig, "team", "other")); has(`receiver_name="team"`) {
+			t.Error("the series of a removed receiver remain")
+		}
+	})
+}
+
+// This test is not parallel, because the matcher syntax is global.
+func TestMatcherWarningIsLoggedOnce(t *testing.T) {
+	var log lines
+	if _, err := app.UseFeatures("", slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		if _, err := compat.Matchers("summary=disk is full", "config"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := strings.Count(log.String(), "level=WARN"); got != 1 {
+		t.Errorf("%d warnings, want 1:\n%s", got, log.String())
+	}
+}

@@ -1,0 +1,57 @@
+package app_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"tocsin/httpapi/doctor"
+)
+
+// TestDoctorFindsFilesThatDiffer: the address of a receiver is in a file that one node
+// has an old copy of. Nothing of the content is in the answer, in any form that stays
+// the same.
+func TestDoctorFindsFilesThatDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const config = `route: {receiver: team}
+receivers:
+  - name: team
+    webhook_configs: [{url: 'http://10.0.0.100:80/hook', http_config: {authorization: {credentials_file: token}}}]
+`
+		l := newLabOf(t, 3, func(n *labNode) {
+			dir := t.TempDir()
+			n.opts.Settings.ConfigFile = filepath.Join(dir, "alertmanager.yml")
+			token := map[bool]string{true: "old-token", false: "new-token\n"}[n.ip == "10.0.0.2"]
+			for name, text := range map[string]string{"alertmanager.yml": config, "token": token} {
+				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		var marks []string
+		for range 2 {
+			answers, ok := l.nodes[0].Examine(t.Context()).([]doctor.Answer)
+			if !ok || len(answers) != 3 {
+				t.Fatalf("%+v", answers)
+			}
+			checks := doctor.Diagnose(answers)
+			if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
+				return c.Name == doctor.CheckLocalFiles && c.Result == doctor.Warn && strings.HasSuffix(c.Finding, "/token has one content on node1 and node3, another on node2")
+			}) {
+				t.Errorf("the doctor says %+v", checks)
+			}
+			body, err := json.Marshal(answers)
+			if err != nil || strings.Contains(string(body), "-token") {
+				t.Errorf("the answer shows what is in the file (%v):\n%s", err, body)
+			}
+			marks = append(marks, answers[0].Facts.Files[0].Mark)
+		}
+		if marks[0] == marks[1] {
+			t.Error("the marks stay the same")
+		}
+	})
+}

@@ -1,0 +1,140 @@
+package app_test
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/app"
+)
+
+// TestStopWhileStarting: a node that is told to stop before it is up, as one that
+// waits for its cluster is for some seconds, stops without an error.
+func TestStopWhileStarting(t *testing.T) {
+	s := app.DefaultSettings()
+	s.DataDir, s.ConfigFile = t.TempDir(), filepath.Join(t.TempDir(), "c.yml")
+	if err := os.WriteFile(s.ConfigFile, []byte("route: {receiver: x}\nreceivers: [{name: x}]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
+	s.Cluster.Peers = []string{"127.0.0.1:1"}
+	serve := func(ctx context.Context, log *lines) error {
+		return app.Serve(ctx, app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(log, nil)), Replace: app.Replace{NoWeb: true}}, nil)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := serve(ctx, &lines{}); err != nil {
+		t.Errorf("told to stop before it starts: %v", err)
+	}
+
+	ctx, cancel = context.WithCancel(t.Context())
+	defer cancel()
+	var log lines
+	stopped := make(chan error, 1)
+	began := time.Now()
+	go func() { stopped <- serve(ctx, &log) }()
+	for !strings.Contains(log.String(), "level=") {
+		if time.Since(began) > patience {
+			t.Fatal("it does not start")
+		}
+		time.Sleep(time.Millisecond)
+	}
+	cancel()
+	if err := <-stopped; err != nil || strings.Contains(log.String(), "level=ERROR") {
+		t.Errorf("told to stop while it waits: %v\n%s", err, log.String())
+	}
+
+	// What else keeps it from starting is still told.
+	s.Cluster.TLSConfigFile = filepath.Join(t.TempDir(), "none.yml")
+	if err := serve(t.Context(), &lines{}); err == nil {
+		t.Error("a start that fails is no error")
+	}
+}
+
+// TestPeersWithoutAValue: what a template without a value leaves does no harm beside
+// others, and does not make a new node the founder of a cluster.
+func TestPeersWithoutAValue(t *testing.T) {
+	folder := t.TempDir()
+	start := func(log *lines, peers ...string) (*app.Node, error) {
+		return onLoopbackWith(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = folder, peers })
+	}
+	if _, err := start(&lines{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: give HOST:PORT") {
+		t.Fatalf("a new node with an empty peer: %v", err)
+	}
+	n, err := start(&lines{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-n.Ready()
+	if err := n.Close(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	var log lines
+	if n, err = start(&log, ""); err != nil {
+		t.Fatalf("a member with an empty peer: %v", err)
+	}
+	<-n.Ready()
+	if !strings.Contains(log.String(), "without a value") || strings.Contains(log.String(), "peer is left out") {
+		t.Errorf("it says:\n%s", log.String())
+	}
+}
+
+// TestFirstConfigurationNeedsItsFiles: a file that nothing could be sent with founds
+// no cluster. Once there is one, a node starts without it, to say what is wrong.
+func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
+	dir := t.TempDir()
+	hook, file := filepath.Join(dir, "hook"), filepath.Join(dir, "c.yml")
+	put(t, file, "route: {receiver: x}\nreceivers:\n  - name: x\n    webhook_configs:\n      - url_file: "+hook+"\n")
+	start := func() (*app.Node, error) {
+		return onLoopback(t, func(s *app.Settings) { s.DataDir, s.ConfigFile = filepath.Join(dir, "data"), file })
+	}
+	_, err := start()
+	if err == nil || !strings.Contains(err.Error(), "cannot be the first configuration") ||
+		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "put it there") {
+		t.Fatalf("it founds a cluster without a file that it needs: %v", err)
+	}
+	put(t, hook, "http://127.0.0.1:1/")
+	n, err := start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitConfig(t, n)
+	if err := n.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(hook); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := start(); err != nil {
+		t.Errorf("a node that has a version does not start for want of a file: %v", err)
+	}
+}
+
+// TestBadFileEndsTheStartWithPeers: a node that waits for its cluster pages by its
+// file, so it does not start with one that cannot be used, at no start.
+func TestBadFileEndsTheStartWithPeers(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "c.yml")
+	start := func(yaml string) (*app.Node, error) {
+		put(t, file, yaml)
+		return onLoopback(t, func(s *app.Settings) {
+			s.DataDir, s.ConfigFile, s.Cluster.Peers = filepath.Join(dir, "data"), file, []string{"127.0.0.1:1"}
+		})
+	}
+	for range 2 {
+		if _, err := start("route: {receiver: x}\n"); err == nil || !strings.Contains(err.Error(), file+":1:") {
+			t.Fatalf("a bad file: %v", err)
+		}
+		n, err := start("route: {receiver: x}\nreceivers: [{name: x}]\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package app_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/fsm/model"
+)
+
+// A team's file that an older release took and this one does not: its alerts still page,
+// everybody can see why they go elsewhere, and the other team can still apply.
+func TestTeamFileThatStoppedLoading(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLabOf(t, 1, func(n *labNode) {
+			r := prometheus.NewRegistry()
+			n.opts.Registerer, n.opts.Gatherer = r, r
+		})
+		n := l.nodes[0]
+		says := func(path, text string) bool {
+			return strings.Contains(n.do(http.MethodGet, path, "").Body.String(), text)
+		}
+		err := n.PutUnchecked(t.Context(), &model.ConfigVersion{
+			YAML: []byte(labConfig), Tocsin: []byte("teams: {db: {matchers: [team=db]}, web: {matchers: [team=web]}}"),
+			Teams: []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, hipchat_configs: []}]")}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
+		within(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		for _, team := range []string{"web", "db"} {
+			if w := n.do(http.MethodPost, "/api/tocsin/v1/config", `{"team":"`+team+`","yaml":"route: {receiver: r}\nreceivers: [{name: r}]"}`); w.Code != http.StatusOK {
+				t.Fatalf("%s cannot apply: %s", team, w.Body)
+			}
+			time.Sleep(5 * time.Second) // the doctor keeps its facts for three
+			leftOut := team == "web"
+			for _, path := range []string{"status", "doctor", "why?filter=team%3Ddb"} {
+				if says("/api/tocsin/v1/"+path, "teams/db.yml:2:23: unknown key hipchat_configs") != leftOut {
+					t.Errorf("after the apply of %s, %s is wrong", team, path)
+				}
+			}
+			if says("/metrics", `tocsin_team_config_ok{team="db"} 0`) != leftOut || !says("/metrics", `tocsin_team_config_ok{team="web"} 1`) {
+				t.Errorf("after the apply of %s, the metric is wrong", team)
+			}
+		}
+	})
+}
+
+func TestTeamFileThatCrashedTheNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1)
+		n := l.nodes[0]
+		const file = "route: {receiver: r}\nreceivers: [{name: r}]"
+		apply := func(body string) {
+			t.Helper()
+			within(t, time.Minute, body, func() bool { return n.do(http.MethodPost, "/api/tocsin/v1/config", body).Code == http.StatusOK })
+		}
+		apply(`{"tocsin":"teams: {db: {matchers: [team=db]}}"}`)
+		apply(fmt.Sprintf(`{"team":"db","yaml":%q}`, file))
+		if err := n.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		app.CrashWhileLoading(n.opts.Settings.DataDir, &model.ConfigVersion{Rev: 3, Teams: []model.ConfigFile{{Name: "db", Text: []byte(file)}}})
+		l.start(n)
+		l.post(`{"alertname":"Down","team":"db"}`, time.Now().Add(time.Hour))
+		within(t, time.Minute, "the main file's receiver is notified", func() bool { return len(l.inbox.about("Down", "firing")) == 1 })
+		for _, leftOut := range []bool{true, false} {
+			for _, path := range []string{"status", "doctor"} {
+				if body := n.do(http.MethodGet, "/api/tocsin/v1/"+path, "").Body.String(); strings.Contains(body, "crashed while loading") != leftOut {
+					t.Errorf("left out: %v, but %s is %s", leftOut, path, body)
+				}
+			}
+			apply(`{"team":"db","from_rev":2}`)
+			time.Sleep(5 * time.Second) // the doctor keeps its facts for three
+		}
+	})
+}
+
+// Each version forms all groups again. A team that applies more often than group_wait and
+// group_interval must not keep the others' notifications from ever being due.
+func TestTeamThatAppliesAllTheTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1)
+		within(t, time.Minute, "the team is named", func() bool {
+			return l.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", `{"tocsin":"teams: {db: {matchers: [team=db]}}"}`).Code == http.StatusOK
+		})
+		for i := range 25 {
+			if i == 0 || i == 5 {
+				l.post(fmt.Sprintf(`{"alertname":"Down","instance":"%d"}`, i), time.Now().Add(time.Hour))
+			}
+			body := fmt.Sprintf(`{"team":"db","yaml":"route: {receiver: r}\nreceivers: [{name: r}] # %d"}`, i)
+			if w := l.nodes[0].do(http.MethodPost, "/api/tocsin/v1/config", body); w.Code != http.StatusOK {
+				t.Fatal(w.Body)
+			}
+			time.Sleep(1500 * time.Millisecond)
+		}
+		if got := l.inbox.pages(); len(got) != 2 {
+			t.Errorf("want a notification for each of the two alerts, got %v", got)
+		}
+	})
+}

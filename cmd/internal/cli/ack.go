@@ -1,0 +1,199 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+func newAck(s Streams) *cobra.Command {
+	var n admin.NewAck
+	var lasts string
+	cmd, r := attach(&cobra.Command{
+		Use:   "ack MATCHER...",
+		Short: "Say that you work on alerts, so that they are not repeated",
+		Long: "Acknowledge the alerts that fire now and that all given matchers match: others see\n" +
+			"that you are on it, and these alerts are not repeated. New alerts notify as ever,\n" +
+			"and so does the end of these. It ends with its alerts, or after 8 hours.\n\n" + matcherForms,
+		Example: `  tocsin ack DiskFull -c "deleting old logs"
+  tocsin ack DiskFull instance=db1 -d 2h
+  tocsin ack list`,
+		Args: between(1, -1, "at least one matcher"),
+	}, s)
+	cmd.ValidArgsFunction = r.completeAlerts()
+	fs := cmd.Flags()
+	fs.StringVarP(&n.Comment, "comment", "c", "", "What others should know.")
+	fs.StringVarP(&lasts, "duration", "d", "8h", "How long it lasts at most, as 30m or 2h.")
+	fs.StringVarP(&n.By, "author", "a", "", "Who works on it. Without this it is who the token belongs to, or else you by your name on this machine.")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		d, err := model.ParseDuration(lasts)
+		if err != nil || d <= 0 {
+			return usagef("--duration %q is not a duration such as 30m or 2h", lasts)
+		}
+		if _, err := parseMatchers(args); err != nil {
+			return err
+		}
+		n.TTL, n.Matchers = int64(time.Duration(d).Seconds()), withAlertname(args)
+		if n.By == "" && r.tokenFile == "" {
+			n.By = username()
+		}
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, n) })
+	}
+	cmd.AddCommand(newAckList(r), newAckEnd(r))
+	return cmd
+}
+
+// addAck acknowledges alerts and prints the ID.
+func (r *remote) addAck(ctx context.Context, c *client.Client, n admin.NewAck) error {
+	a, err := c.AddAck(ctx, n)
+	if err != nil {
+		return err
+	}
+	if err := r.print(a, func(t *table) { t.row(a.ID) }); err != nil {
+		return err
+	}
+	fmt.Fprintf(r.Err, "%s is on it. Alerts that are not repeated: %d, until %s at the latest. New ones notify as ever\n", a.By, a.Firing, when(a.Until))
+	return nil
+}
+
+func newAckList(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "Show who works on which alerts, newest first",
+		Args:  nothing,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				acks, err := c.Acks(ctx)
+				if err != nil {
+					return err
+				}
+				return r.list(acks, func(t *table) {
+					t.row("ID", "BY", "SINCE", "UNTIL", "FIRING", "ALERTS", "COMMENT")
+					for _, a := range acks {
+						t.row(a.ID, a.By, r.when(a.At), r.when(a.Until), strconv.Itoa(a.Firing), ackedNames(&a), a.Comment)
+					}
+				})
+			})
+		},
+	}
+}
+
+// ackedNames names the first alert with its labels, and counts the others.
+func ackedNames(a *admin.Ack) string {
+	if len(a.Alerts) == 0 {
+		return "-"
+	}
+	text := labelWords(a.Alerts[0].Labels)
+	if a.Firing > 1 {
+		text += fmt.Sprintf(" and %d more", a.Firing-1)
+	}
+	return text
+}
+
+func newAckEnd(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "end ID...",
+		Short: "Say that you do not work on these alerts any more",
+		Args:  between(1, -1, "the IDs that `tocsin ack list` shows"),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				var errs []error
+				for _, id := range ids {
+					if err := c.EndAck(ctx, id); err != nil {
+						errs = append(errs, err)
+					}
+				}
+				return errors.Join(errs...)
+			})
+		},
+	}
+}
+
+func newNote(s Streams) *cobra.Command {
+	cmd, r := attach(group("note", "Write down what the next person should know about an alert"), s)
+	cmd.AddCommand(newNoteAdd(r), newNoteList(r), newNoteRemove(r))
+	return cmd
+}
+
+func newNoteAdd(r *remote) *cobra.Command {
+	var n admin.NewNote
+	cmd := &cobra.Command{
+		Use:   "add MATCHER...",
+		Short: "Add a note to the group of an alert and print its ID",
+		Long: "Add a note to the groups that `tocsin why` shows for the same matchers. It is part of\n" +
+			"their story for 30 days, also when they fire again. It changes no notification.\n\n" + matcherForms,
+		Example:           `  tocsin note add DiskFull instance=db1 -c "old WAL files, see OPS-412"`,
+		Args:              between(1, -1, "at least one matcher"),
+		ValidArgsFunction: r.completeAlerts(),
+	}
+	cmd.Flags().StringVarP(&n.Text, "comment", "c", "", "The text of the note.")
+	cmd.Flags().StringVarP(&n.By, "author", "a", "", "Who writes it. Without this it is who the token belongs to, or else you by your name on this machine.")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if n.Text == "" {
+			return usagef("give the text of the note with -c")
+		}
+		if _, err := parseMatchers(args); err != nil {
+			return err
+		}
+		n.Matchers = withAlertname(args)
+		if n.By == "" && r.tokenFile == "" {
+			n.By = username()
+		}
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			made, err := c.AddNote(ctx, n)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(r.Err, "Noted at the group of %s\n", made.About)
+			return r.print(made, func(t *table) { t.row(made.ID) })
+		})
+	}
+	return cmd
+}
+
+func newNoteList(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "Show the notes, newest first",
+		Args:  nothing,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				notes, err := c.Notes(ctx)
+				if err != nil {
+					return err
+				}
+				return r.list(notes, func(t *table) {
+					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
+					for _, n := range notes {
+						t.row(n.ID, r.when(n.At), n.By, n.About, n.Text)
+					}
+				})
+			})
+		},
+	}
+}
+
+func newNoteRemove(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove ID...",
+		Short: "Remove notes",
+		Args:  between(1, -1, "the IDs that `tocsin note list` shows"),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				var errs []error
+				for _, id := range ids {
+					errs = append(errs, c.RemoveNote(ctx, id))
+				}
+				return errors.Join(errs...)
+			})
+		},
+	}
+}

@@ -1,0 +1,348 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+func newAlert(s Streams) *cobra.Command {
+	cmd, r := attach(group("alert", "Show and add alerts"), s)
+	cmd.AddCommand(newAlertQuery(r), newAlertAdd(r))
+	return cmd
+}
+
+func newAlertAdd(r *remote) *cobra.Command {
+	var annotations []string
+	var start, end, generator string
+	cmd := &cobra.Command{
+		Use:   "add LABEL...",
+		Short: "Add an alert",
+		Long: "Add an alert with the given labels, each name=value. A first argument without\n" +
+			"\"=\" is the alertname. Without --end it resolves after the configuration's\n" +
+			"resolve_timeout.",
+		Args: between(1, -1, "labels: name=value"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a, err := postable(args, annotations, start, end)
+			if err != nil {
+				return err
+			}
+			a.GeneratorURL = generator
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				return c.PostAlerts(ctx, a)
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringArrayVar(&annotations, "annotation", nil, "Annotation, name=value (may be repeated).")
+	fs.StringVar(&start, "start", "", "When the alert began to fire, as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&end, "end", "", "When the alert stops firing, as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&generator, "generator-url", "", "URL of what generated the alert.")
+	return cmd
+}
+
+func postable(labels, annotations []string, start, end string) (client.PostableAlert, error) {
+	var a client.PostableAlert
+	var err error
+	if a.Labels, err = parseLabels(labels); err != nil {
+		return a, err
+	}
+	if a.Annotations, err = parsePairs("annotation", annotations); err != nil {
+		return a, err
+	}
+	if a.StartsAt, err = parseTime("--start", start); err != nil {
+		return a, err
+	}
+	a.EndsAt, err = parseTime("--end", end)
+	return a, err
+}
+
+// parseTime reads RFC 3339; the empty text is the zero time.
+func parseTime(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return time.Time{}, usagef("%s %q is not a time such as 2006-01-02T15:04:05Z", flag, text)
+	}
+	return t, nil
+}
+
+// markMuted gives alerts the time intervals that mute them. Only groups know these:
+// an alert that is routed to several receivers may be muted for some of them, and is
+// then held back from those alone.
+func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
+	if len(alerts) == 0 {
+		return nil
+	}
+	groups, err := c.Groups(ctx, q.Receiver, q.Filter)
+	if err != nil {
+		return fmt.Errorf("ask which alerts are muted: %w", err)
+	}
+	by, notified := make(map[string][]string), make(map[string]bool)
+	for _, g := range groups {
+		for i := range g.Alerts {
+			a := &g.Alerts[i]
+			by[a.Fingerprint] = append(by[a.Fingerprint], a.Status.MutedBy...)
+			notified[a.Fingerprint] = notified[a.Fingerprint] || len(a.Status.MutedBy) == 0
+		}
+	}
+	for i := range alerts {
+		a := &alerts[i]
+		if len(by[a.Fingerprint]) == 0 {
+			continue
+		}
+		slices.Sort(by[a.Fingerprint])
+		a.Status.MutedBy = slices.Compact(by[a.Fingerprint])
+		if !notified[a.Fingerprint] {
+			a.Status.State = suppressed
+		}
+	}
+	return nil
+}
+
+// suppressed is the API's state of alerts that are held back by anything.
+const suppressed = "suppressed"
+
+// alertState is an alert's state; for one that is held back, the first reason.
+func alertState(s *client.AlertStatus) string {
+	switch {
+	case s.State != suppressed:
+		return s.State
+	case len(s.InhibitedBy) > 0:
+		return "inhibited"
+	case len(s.MutedBy) > 0:
+		return "muted"
+	default:
+		return "silenced"
+	}
+}
+
+// heldBy is why no notification, or no repeated one, is sent for an alert.
+func (con *console) heldBy(a *client.Alert, k *known) string {
+	s := &a.Status
+	var inhibiting []string
+	for _, id := range s.InhibitedBy {
+		inhibiting = append(inhibiting, cmp.Or(k.causes[id], id))
+	}
+	var silences []string
+	for _, id := range s.SilencedBy {
+		silences = append(silences, con.shortID(id))
+	}
+	var by []string
+	for _, of := range []struct {
+		what  string
+		names []string
+	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", k.acked[a.Fingerprint]}} {
+		if len(of.names) > 0 {
+			by = append(by, of.what+" "+strings.Join(of.names, ", "))
+		}
+	}
+	return strings.Join(by, "; ")
+}
+
+// known is what others of the cluster say about alerts, by fingerprints.
+type known struct {
+	// causes are the names of alerts that inhibit others, acked is who works on an alert.
+	causes map[string]string
+	acked  map[string][]string
+}
+
+// ackedBy says who works on which alerts.
+func ackedBy(acks []admin.Ack) map[string][]string {
+	out := make(map[string][]string)
+	for i := range acks {
+		for _, a := range acks[i].Alerts {
+			out[a.Fingerprint] = append(out[a.Fingerprint], acks[i].By)
+		}
+	}
+	return out
+}
+
+// causesOf are the names and labels of the alerts that inhibit those given, by their
+// fingerprints, which nobody can look up.
+func causesOf(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
+	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
+		return nil, nil
+	}
+	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	if err != nil {
+		return nil, fmt.Errorf("ask which alerts inhibit others: %w", err)
+	}
+	out := make(map[string]string, len(all))
+	for i := range all {
+		out[all[i].Fingerprint] = strings.TrimSpace(all[i].Labels[alertname] + " " + otherLabels(&all[i]))
+	}
+	return out, nil
+}
+
+// alertname is the label that is an alert's name.
+const alertname = "alertname"
+
+func newAlertQuery(r *remote) *cobra.Command {
+	var q client.AlertQuery
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "query [MATCHER...]",
+		Short: "List alerts, the worst first",
+		Long: "List the alerts that all given matchers match: critical ones first, then warnings,\n" +
+			"then the rest, and the newest first among those. Shows active alerts unless you\n" +
+			"select other states. Under the table it says how many there are of these.\n\n" +
+			"BY shows why no notification is sent: silence, inhibiting alert or mute time\n" +
+			"interval, or who has acknowledged it, so that it is not repeated. An alert muted for\n" +
+			"only some receivers is still shown as active.\n\n" +
+			"In a terminal, lines are cut to its width; -o wide shows them whole.\n\n" + matcherForms,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := parseMatchers(args); err != nil {
+				return err
+			}
+			q.Filter = withAlertname(args)
+			if all {
+				q.Active, q.Silenced, q.Inhibited, q.Unprocessed = true, true, true, true
+			}
+			if !q.Active && !q.Silenced && !q.Inhibited && !q.Unprocessed {
+				q.Active = true
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				return r.queryAlerts(ctx, c, q)
+			})
+		},
+	}
+	cmd.ValidArgsFunction = r.completeAlerts()
+	fs := cmd.Flags()
+	fs.BoolVarP(&all, "all", "A", false, "Show alerts of all states.")
+	fs.BoolVarP(&q.Active, "active", "a", false, "Show active alerts.")
+	fs.BoolVarP(&q.Silenced, "silenced", "s", false, "Show silenced alerts.")
+	fs.BoolVarP(&q.Inhibited, "inhibited", "i", false, "Show inhibited alerts.")
+	fs.BoolVarP(&q.Unprocessed, "unprocessed", "u", false, "Show alerts that were received but not yet grouped.")
+	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Show alerts of the receivers that this regular expression matches.")
+	return cmd
+}
+
+func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+	alerts, err := c.Alerts(ctx, q)
+	if err != nil {
+		return err
+	}
+	if err := markMuted(ctx, c, q, alerts); err != nil {
+		return err
+	}
+	if r.output == asJSON {
+		return printJSON(r.Out, alerts)
+	}
+	return r.alertTable(ctx, c, q, alerts)
+}
+
+// alertTable shows alerts, and says how many more there are.
+func (r *remote) alertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
+	causes, err := causesOf(ctx, c, alerts)
+	if err != nil {
+		return err
+	}
+	// Nodes of the release before know of no acknowledgements.
+	acks, err := c.Acks(ctx)
+	if err != nil && !client.IsNotFound(err) {
+		return fmt.Errorf("ask who works on them: %w", err)
+	}
+	slices.SortStableFunc(alerts, byUrgency)
+	if err := r.list(nil, func(t *table) { r.alertRows(t, alerts, &known{causes, ackedBy(acks)}) }); err != nil {
+		return err
+	}
+	// An alert that is active looks as if somebody had been notified. A caller that may not see
+	// the status still gets the alerts.
+	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
+		fmt.Fprintln(r.Err, st.Node.Paused)
+	}
+	return r.sayHidden(ctx, c, q)
+}
+
+// byUrgency is the order of the pages.
+func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
+
+func rankOf(a *client.Alert) alert.Rank {
+	return alert.Rank{Held: a.Status.State == suppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
+}
+
+func severityOf(a *client.Alert) alert.Severity {
+	return alert.SeverityOf(a.Labels[alert.SeverityLabel])
+}
+
+func titleOf(a *client.Alert) string {
+	return alert.Title(alert.NewLabels(a.Labels), alert.NewAnnotations(a.Annotations))
+}
+
+func (con *console) alertRows(t *table, alerts []client.Alert, k *known) {
+	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
+	for i := range alerts {
+		a := &alerts[i]
+		t.row(severityOf(a).String(), con.when(a.StartsAt), a.Labels[alertname], alertState(&a.Status), titleOf(a), dash(con.heldBy(a, k)), dash(otherLabels(a)))
+	}
+}
+
+// otherLabels tell alerts of one name apart.
+func otherLabels(a *client.Alert) string {
+	of := maps.Clone(a.Labels)
+	delete(of, alertname)
+	return labelWords(of)
+}
+
+// sayHidden says how many alerts q leaves out because of their state: an empty table alone
+// says that nothing fires. It goes to standard error, so that scripts can count lines.
+func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+	if q.Active && q.Silenced && q.Inhibited {
+		return nil
+	}
+	all := q
+	all.Active, all.Silenced, all.Inhibited = !q.Active, true, true
+	found, err := c.Alerts(ctx, all)
+	if err != nil {
+		return fmt.Errorf("ask for those of other states: %w", err)
+	}
+	if text := hiddenText(found, q); text != "" {
+		fmt.Fprintln(r.Err, text)
+	}
+	return nil
+}
+
+// hiddenText counts those of found that q leaves out; empty for none. An alert that is
+// both inhibited and silenced counts as inhibited, as on the pages.
+func hiddenText(found []client.Alert, q client.AlertQuery) string {
+	var active, silenced, inhibited int
+	for i := range found {
+		s := &found[i].Status
+		isActive, isSilenced, isInhibited := s.State == "active", len(s.SilencedBy) > 0, len(s.InhibitedBy) > 0
+		switch {
+		case (!isActive || q.Active) && (!isSilenced || q.Silenced) && (!isInhibited || q.Inhibited):
+		case isInhibited:
+			inhibited++
+		case isSilenced:
+			silenced++
+		case isActive:
+			active++
+		}
+	}
+	var are []string
+	for _, of := range []struct {
+		n    int
+		what string
+	}{{active, "active"}, {inhibited, "inhibited"}, {silenced, "silenced"}} {
+		if of.n > 0 {
+			are = append(are, fmt.Sprintf("%d %s", of.n, of.what))
+		}
+	}
+	if len(are) == 0 {
+		return ""
+	}
+	return strings.Join(are, ", ") + " not shown: -A shows them"
+}

@@ -1,0 +1,221 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/plan"
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+// errNoPlan says that an apply would be refused.
+var errNoPlan = errors.New("this configuration cannot be applied")
+
+func newConfigPlan(r *remote) *cobra.Command {
+	var p admin.Proposal
+	cmd := &cobra.Command{
+		Use:   "plan [FILE [tocsin.yml]]",
+		Short: "Show what a configuration would change for the alerts firing now",
+		Long: "Show what would change if the cluster ran a configuration file now, and change\n" +
+			"nothing: the difference, alerts that would go elsewhere, notifications that would be\n" +
+			"sent because of it, receivers that would miss a resolved notification, and whether\n" +
+			"all nodes can load it. With --from-rev the same for a rollback.\n\n" +
+			"Exit codes: 0 nothing changes, 2 something does, 1 it cannot be applied.",
+		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			from, err := propose(&p, args)
+			if err != nil {
+				return err
+			}
+			return r.plan(cmd, p, from)
+		},
+	}
+	teamFlag(cmd, &p.Team)
+	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Look at this older version instead of a file.")
+	return cmd
+}
+
+func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error {
+	var found admin.ConfigPlan
+	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		done := r.waiting("the nodes are asked whether they can load it")
+		defer done()
+		var err error
+		found, err = c.PlanConfig(ctx, p)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if r.output == asJSON {
+		if err := printJSON(r.Out, found); err != nil {
+			return err
+		}
+	} else {
+		r.printPlan(&found)
+	}
+	r.warnOfFiles(found.FileWarnings, from)
+	return r.verdict(&found, from)
+}
+
+// verdict is the exit code of a plan, with what is in the way of an apply.
+func (con *console) verdict(found *admin.ConfigPlan, from sources) error {
+	say := func(problems config.Problems, node string) {
+		for _, p := range problems {
+			p.File = from.path(p.File)
+			fmt.Fprintf(con.Err, "%s%v\n", node, config.Problem(p))
+		}
+	}
+	say(found.Problems, "")
+	for _, o := range found.Objections {
+		say(o.Problems, "node "+o.Node+": ")
+	}
+	switch {
+	case len(found.Problems)+len(found.Objections) > 0:
+		return fmt.Errorf("%w: fix the problems above", errNoPlan)
+	case found.Changes:
+		return exitChanges
+	}
+	return nil
+}
+
+func (con *console) printPlan(p *admin.ConfigPlan) {
+	con.printDiff(&p.Diff)
+	if !p.Changes {
+		if !p.Silent && len(p.Problems) == 0 {
+			con.printf("nothing to change: version %d says this already\n", p.Base)
+		}
+		return
+	}
+	con.printf("\n")
+	for _, list := range []struct {
+		what  string
+		names []string
+	}{
+		{"new receivers", p.Receivers.Added},
+		{"receivers that go", p.Receivers.Removed},
+		{"receivers that are notified in another way", p.Receivers.Changed},
+	} {
+		if len(list.names) > 0 {
+			con.printf("%s: %s\n", list.what, strings.Join(list.names, ", "))
+		}
+	}
+	con.printMoves(p)
+	con.printNotifications(p)
+	for _, w := range p.Warnings {
+		con.printf("%s.\n", w)
+	}
+	if p.More {
+		con.printf("there is more than is shown\n")
+	}
+}
+
+func (con *console) printMoves(p *admin.ConfigPlan) {
+	if len(p.Moves) == 0 {
+		con.printf("No change for the %s firing now.\n", count(p.Alerts, "alert"))
+		return
+	}
+	con.printf("of %d alerts that fire now\n", p.Alerts)
+	for i := range p.Moves {
+		m := &p.Moves[i]
+		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, labelText(m.Example), placeText(m.From), placeText(m.To))
+	}
+}
+
+func (con *console) printNotifications(p *admin.ConfigPlan) {
+	if len(p.Notifications)+len(p.Warnings) == 0 {
+		con.printf("No notification would be sent because of this change.\n")
+	} else if len(p.Notifications) > 0 {
+		con.printf("Notifications sent because of this change: %d\n", len(p.Notifications))
+	}
+	for i := range p.Notifications {
+		n := &p.Notifications[i]
+		if notify.Forwards(n.Integration) {
+			con.printf("  %s would be forwarded to %s, such as %s\n", count(n.Firing, "alert"), n.Receiver, labelText(n.Example))
+			continue
+		}
+		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, labelText(n.Example))
+	}
+	if len(p.LeftOpen) > 0 {
+		con.printf("Receivers that would never get the resolved notification: %d\n", len(p.LeftOpen))
+	}
+	for i := range p.LeftOpen {
+		o := &p.LeftOpen[i]
+		con.printf("  %s (%s): %d alerts such as %s\n", o.Receiver, o.Integration, o.Alerts, labelText(o.Example))
+	}
+}
+
+func placeText(places []plan.Place) string {
+	if len(places) == 0 {
+		return "nowhere"
+	}
+	texts := make([]string, len(places))
+	for i, p := range places {
+		texts[i] = p.Receiver + " " + p.Group
+		if p.Muted != "" {
+			texts[i] += " (muted: " + p.Muted + ")"
+		}
+	}
+	return strings.Join(texts, ", ")
+}
+
+func labelText(labels map[string]string) string {
+	var b strings.Builder
+	for i, name := range slices.Sorted(maps.Keys(labels)) {
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		fmt.Fprintf(&b, "%s=%q", name, labels[name])
+	}
+	return "{" + b.String() + "}"
+}
+
+func newConfigDiff(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "diff [REV [REV]]",
+		Short: "Show what changed between two versions, templates included, secrets masked",
+		Long: "Show what changed from one version to another as a unified diff: from the one before\n" +
+			"to the active one, from REV to the active one, or from the first REV to the second.\n" +
+			"Secrets are masked, and named where they differ; remarks are left out.",
+		Args: between(0, 2, "at most two versions"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var revs [2]uint64
+			for i, arg := range args {
+				var err error
+				if revs[i], err = parseRev(arg); err != nil {
+					return err
+				}
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				d, err := c.DiffConfig(ctx, revs[0], revs[1])
+				if err != nil {
+					return err
+				}
+				if r.output == asJSON {
+					return printJSON(r.Out, d)
+				}
+				r.printDiff(&d.Diff)
+				return nil
+			})
+		},
+	}
+}
+
+func (con *console) printDiff(d *config.Diff) {
+	con.printf("%s", d.Text)
+	if len(d.Secrets) > 0 {
+		con.printf("secrets that differ: %s\n", strings.Join(d.Secrets, ", "))
+	}
+	if d.Silent {
+		fmt.Fprintln(con.Out, "only remarks or the layout differ")
+	}
+}

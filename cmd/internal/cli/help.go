@@ -1,0 +1,203 @@
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/version"
+	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/install"
+	"tocsin/cmd/tocsin/docs"
+)
+
+// newHelp makes the command that explains the others and shows the pages for
+// operators.
+func newHelp(s Streams) *cobra.Command {
+	return &cobra.Command{
+		Use:   "help [COMMAND | TOPIC]",
+		Short: "Explain a command, or show a page on a topic",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			root := cmd.Root()
+			if len(args) == 0 {
+				if err := root.Help(); err != nil {
+					return err
+				}
+				return listTopics(s)
+			}
+			found, rest, err := root.Find(args)
+			if err != nil || found == root || len(rest) > 0 {
+				return showTopic(s, args)
+			}
+			found.InitDefaultHelpFlag()
+			if err := found.Help(); err != nil {
+				return err
+			}
+			return alsoTopic(s, args)
+		},
+		ValidArgsFunction: completeHelp,
+	}
+}
+
+// showTopic writes a page.
+func showTopic(s Streams, args []string) error {
+	page, err := docs.Find(strings.Join(args, "-"))
+	if err != nil {
+		return usagef("there is no command and no topic %q: `tocsin help` lists them", strings.Join(args, " "))
+	}
+	_, err = fmt.Fprint(s.Out, page.Text)
+	return err
+}
+
+// alsoTopic writes the page that has the name of a command, if there is one.
+func alsoTopic(s Streams, args []string) error {
+	page, err := docs.Find(strings.Join(args, "-"))
+	if errors.Is(err, docs.ErrNoTopic) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.Out, "\n%s", page.Text)
+	return err
+}
+
+func listTopics(s Streams) error {
+	topics, err := docs.Topics()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Out, "\nTopics, shown by `tocsin help TOPIC`:\n")
+	list := newTable(s.Out)
+	for _, t := range topics {
+		list.row("  "+t.Name, t.Title)
+	}
+	return list.flush()
+}
+
+// completeHelp offers commands and topics to the shell.
+func completeHelp(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	at, _, err := cmd.Root().Find(args)
+	if err != nil {
+		at = cmd.Root()
+	}
+	var out []string
+	offer := func(name, about string) {
+		if strings.HasPrefix(name, begun) {
+			out = append(out, name+"\t"+about)
+		}
+	}
+	for _, sub := range at.Commands() {
+		if sub.IsAvailableCommand() {
+			offer(sub.Name(), sub.Short)
+		}
+	}
+	if topics, err := docs.Topics(); err == nil && len(args) == 0 {
+		for _, t := range topics {
+			offer(t.Name, t.Title)
+		}
+	}
+	return out, cobra.ShellCompDirectiveNoFileComp
+}
+
+// Docs are what the command line knows about itself: a manual page for every
+// command, and completion for shells.
+func Docs() ([]install.Doc, error) {
+	root := newRoot(Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
+	var docs []install.Doc
+	for _, c := range []struct {
+		kind  install.DocKind
+		name  string
+		write func(io.Writer) error
+	}{
+		{install.BashCompletion, "tocsin", func(w io.Writer) error { return root.GenBashCompletionV2(w, true) }},
+		{install.ZshCompletion, "_tocsin", root.GenZshCompletion},
+		{install.FishCompletion, "tocsin.fish", func(w io.Writer) error { return root.GenFishCompletion(w, true) }},
+	} {
+		var b bytes.Buffer
+		if err := c.write(&b); err != nil {
+			return nil, fmt.Errorf("write the %s: %w", c.kind, err)
+		}
+		docs = append(docs, install.Doc{Kind: c.kind, Name: c.name, Text: b.Bytes()})
+	}
+	return manPages(root, docs)
+}
+
+func manPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
+	cmd.DisableAutoGenTag = true
+	var b bytes.Buffer
+	date := buildDate()
+	header := &doc.GenManHeader{Section: "1", Source: "Tocsin " + app.Version(), Manual: "Tocsin", Date: &date}
+	if err := doc.GenMan(cmd, header, &b); err != nil {
+		return nil, fmt.Errorf("write the manual page of %s: %w", cmd.CommandPath(), err)
+	}
+	docs = append(docs, install.Doc{
+		Kind: install.ManPage,
+		Name: strings.ReplaceAll(cmd.CommandPath(), " ", "-") + ".1",
+		Text: b.Bytes(),
+	})
+	for _, child := range cmd.Commands() {
+		if !child.IsAvailableCommand() || child.IsAdditionalHelpTopicCommand() {
+			continue
+		}
+		var err error
+		if docs, err = manPages(child, docs); err != nil {
+			return nil, err
+		}
+	}
+	return docs, nil
+}
+
+// buildDate is the date on the pages: that of the build, so that writing them
+// again gives the same.
+func buildDate() time.Time {
+	t, err := time.Parse("20060102-15:04:05", version.BuildDate)
+	if err != nil {
+		return time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+	}
+	return t
+}
+
+func newMonitoring(s Streams) *cobra.Command {
+	return group("monitoring", "Print rules and a dashboard for your Prometheus and Grafana", newMonitoringRules(s), newMonitoringDashboard(s))
+}
+
+func newMonitoringRules(s Streams) *cobra.Command {
+	var job string
+	cmd := &cobra.Command{
+		Use:   "rules",
+		Short: "Print alerting rules for Prometheus",
+		Long: "Print alerting rules about this program, for rule_files of Prometheus. Alerts that\n" +
+			"Alertmanager has too keep their names and meaning.",
+		Args: nothing,
+		RunE: func(*cobra.Command, []string) error {
+			text, err := docs.Rules(job)
+			if err != nil {
+				return usageError{fmt.Errorf("--job: %w", err)}
+			}
+			_, err = fmt.Fprint(s.Out, text)
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&job, "job", "", "Name of the scrape job of the nodes; empty: alertmanager or tocsin.")
+	return cmd
+}
+
+func newMonitoringDashboard(s Streams) *cobra.Command {
+	return &cobra.Command{
+		Use:   "dashboard",
+		Short: "Print a dashboard for Grafana",
+		Long:  "Print a dashboard as JSON, for Grafana's import or a provisioning folder.",
+		Args:  nothing,
+		RunE: func(*cobra.Command, []string) error {
+			_, err := fmt.Fprint(s.Out, docs.Dashboard())
+			return err
+		},
+	}
+}

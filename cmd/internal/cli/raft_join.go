@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/client"
+)
+
+func newJoinAt(r *remote) *cobra.Command {
+	var tokenFile, importFile string
+	cmd := &cobra.Command{
+		Use:   "join ADDRESS",
+		Short: "Join this node to a cluster",
+		Long: "Join this node to the cluster of the node at ADDRESS (host or host:port; the default\n" +
+			"port is 9094). Run the command on the joining node. It is safe to repeat.\n\n" +
+			"The node must be waiting for a cluster, or be the only member of its own, as it is\n" +
+			"when started without peers. It then imports its silences, acknowledgements and\n" +
+			"notification log, and adopts the cluster's configuration, API tokens and access\n" +
+			"settings. Its old data stays in the data directory. A refused join changes nothing.\n\n" +
+			"If the cluster does not let anonymous requests create silences, pass one of its API\n" +
+			"tokens with --import-token-file. Otherwise the node's silences are refused, and the\n" +
+			"alerts that they muted are notified.\n\n" +
+			"The command also renews the certificate of a member that the others no longer trust.\n" +
+			"See `tocsin help join`.",
+		Args: between(1, 1, "the address of a member's port between nodes; `raft add-peer ID ADDRESS` adds another node by hand"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			request := model.JoinRequest{Address: withPort(args[0])}
+			if request.Token, err = readJoinToken(tokenFile, r.In); err != nil {
+				return err
+			}
+			if request.ImportToken, err = readAPIToken(importFile); err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				done := r.waiting("joining the cluster")
+				result, err := awaitJoin(ctx, c, request)
+				done()
+				if err != nil {
+					return err
+				}
+				return r.printJoin(result)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "File with the join token that 'tocsin raft token create' made, - for standard input. (For the API's own token set TOCSIN_TOKEN_FILE.)")
+	cmd.Flags().StringVar(&importFile, "import-token-file", "", "File with an operator API token of the cluster, for importing silences and acknowledgements.")
+	return cmd
+}
+
+// joinRetry is the pause between requests for the outcome of a pending join.
+const joinRetry = 200 * time.Millisecond
+
+// awaitJoin repeats the request until the join is no longer pending. The node restarts meanwhile,
+// so connection errors are retried.
+func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest) (model.JoinResult, error) {
+	last, err := c.Join(ctx, request)
+	if err != nil {
+		return last, err
+	}
+	for last.Pending {
+		select {
+		case <-time.After(joinRetry):
+		case <-ctx.Done():
+			return last, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", last.Did)
+		}
+		result, err := c.Join(ctx, request)
+		refusal, refused := errors.AsType[*client.Error](err)
+		switch {
+		case err == nil:
+			if last = result; result.Import != nil {
+				last.Did = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
+			}
+		case refused && (refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden):
+			return last, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
+				"Hint: to see what was imported, repeat this command with an admin token of the cluster in TOCSIN_TOKEN_FILE")
+		case refused && refusal.Status < http.StatusInternalServerError:
+			return last, err
+		}
+	}
+	return last, nil
+}
+
+func (con *console) printJoin(result model.JoinResult) error {
+	if con.output == asJSON {
+		return printJSON(con.Out, result)
+	}
+	con.printf("%s\n", result.Did)
+	im := result.Import
+	if im == nil {
+		return nil
+	}
+	config := "same as before"
+	if im.ConfigChanged {
+		config = "replaces this node's previous configuration"
+	}
+	t := newTable(con.Out)
+	t.row("Imported", count(im.Silences, "silence")+", "+count(im.Acks, "acknowledgement")+", "+count(im.Notifications, "notification record"))
+	t.row("Configuration", fmt.Sprintf("version %d of the cluster (%s)", im.ConfigVersion, config))
+	if err := t.flush(); err != nil {
+		return err
+	}
+	con.printf("Previous data is kept in %s\n", im.KeptIn)
+	if len(im.Refused) == 0 {
+		return nil
+	}
+	con.printf("\nNot imported:\n")
+	t = newTable(con.Out)
+	t.row("KIND", "ID", "SUMMARY", "REASON")
+	for _, r := range im.Refused {
+		t.row(r.Kind, r.ID, dash(r.Summary), r.Reason)
+	}
+	if err := t.flush(); err != nil {
+		return err
+	}
+	con.printf("Hint: repeat this command with --import-token-file and an operator token of the cluster.\n")
+	return nil
+}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/version"
+	"github.com/spf13/cobra"
+
+	"tocsin/cluster/clock"
+	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/dev"
+	"tocsin/dispatcher/config"
+)
+
+func newServer(s Streams) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "server",
+		Short:   "Run a node",
+		Long:    "Run a node. It takes Alertmanager's flags with Alertmanager's meaning.",
+		Version: app.Version(),
+		Args:    nothing,
+	}
+	cmd.SetVersionTemplate(version.Print("tocsin") + "\n")
+	fs := app.RegisterFlags(cmd.Flags())
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := fs.Settings.Validate(); err != nil {
+			return usageError{err}
+		}
+		keepPrivate()
+		return serve(cmd.Context(), s, fs)
+	}
+	return cmd
+}
+
+// serve runs the node until a signal ends ctx.
+func serve(ctx context.Context, s Streams, fs *app.Flags) error {
+	logger := fs.Log.Logger(s.Err)
+	if os.Getenv("DEBUG") != "" {
+		runtime.SetBlockProfileRate(20)
+		runtime.SetMutexProfileFraction(20)
+	}
+	logger.Info("Starting Tocsin", "version", version.Info())
+	logger.Info("Build context", "build_context", version.BuildContext())
+	for _, w := range fs.Warnings() {
+		logger.Warn(w)
+	}
+	reload := make(chan os.Signal, 1)
+	signal.Notify(reload, syscall.SIGHUP)
+	defer signal.Stop(reload)
+
+	err := app.Serve(ctx, app.Options{
+		Settings:   fs.Settings,
+		Logger:     logger,
+		Registerer: prometheus.DefaultRegisterer,
+		Gatherer:   prometheus.DefaultGatherer,
+		Elapsed:    clock.SinceBoot,
+	}, reload)
+	if err != nil {
+		complain(logger, err)
+		return errReported
+	}
+	if ctx.Err() != nil {
+		logger.Info("Received shutdown signal, exiting gracefully...")
+	}
+	return nil
+}
+
+// complain logs why the node stops; of a bad configuration every problem on a
+// line of its own.
+func complain(logger *slog.Logger, err error) {
+	var problems config.Problems
+	if errors.As(err, &problems) {
+		for _, p := range problems {
+			logger.Error(p.String())
+		}
+		err = fmt.Errorf("the configuration has %d problems, which are listed above", len(problems))
+	}
+	logger.Error("Tocsin stops with an error", "err", err)
+}
+
+func newDev(s Streams) *cobra.Command {
+	o := dev.Options{Out: s.Out, Err: s.Err}
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run three nodes on this machine, with something to try",
+		Long: "Run a cluster of three nodes on this machine, with temporary data, a demonstration\n" +
+			"configuration, receivers that print what they get, and a small incident. Keys kill\n" +
+			"and start the nodes. Ctrl-C stops them and removes their data.",
+		Args: nothing,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.Program, o.Keys = os.Args[0], s.In
+			return dev.Run(cmd.Context(), o)
+		},
+	}
+	cmd.Flags().BoolVar(&o.Quiet, "quiet", false, "Play no incident")
+	cmd.Flags().StringVar(&o.LogLevel, "log.level", "error", "Only log messages with the given severity or above. One of: debug, info, warn, error")
+	return cmd
+}
+
+// build is what this binary says of itself.
+type build struct {
+	Version   string `json:"version"`
+	Revision  string `json:"revision"`
+	BuildDate string `json:"buildDate"`
+	GoVersion string `json:"goVersion"`
+	Platform  string `json:"platform"`
+}
+
+func newVersion(s Streams) *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:   "version",
+		Short: "Show the version of this program",
+		Args:  nothing,
+		RunE: func(*cobra.Command, []string) error {
+			if output == asJSON {
+				return printJSON(s.Out, build{
+					Version: app.Version(), Revision: version.GetRevision(), BuildDate: version.BuildDate,
+					GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+				})
+			}
+			_, err := fmt.Fprintln(s.Out, version.Print("tocsin"))
+			return err
+		},
+	}
+	cmd.Flags().StringVarP(&output, "output", "o", asTable, "Output: table or json.")
+	return cmd
+}

@@ -1,0 +1,311 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/spf13/cobra"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/mute"
+	"tocsin/httpapi/client"
+)
+
+func newSilence(s Streams) *cobra.Command {
+	cmd, r := attach(group("silence", "Show, add, change and end silences"), s)
+	cmd.AddCommand(newSilenceAdd(r), newSilenceQuery(r), newSilenceUpdate(r), newSilenceExtend(r), newSilenceExpire(r), newSilenceImport(r),
+		newSilenceNext(r), newSilenceSkip(r))
+	return cmd
+}
+
+// times are when a silence is to begin and end, as the command line says it.
+type times struct{ start, end, duration string }
+
+func (sp *times) register(cmd *cobra.Command, duration string) {
+	fs := cmd.Flags()
+	fs.StringVarP(&sp.duration, "duration", "d", duration, "How long the silence lasts from now, or from its start if that is still to come, as 1h30m or 2d.")
+	fs.StringVar(&sp.start, "start", "", "When the silence begins, as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&sp.end, "end", "", "When the silence ends, as 2006-01-02T15:04:05Z; overrules --duration.")
+}
+
+// over changes the times of s; what is not said stays as it is. A duration counts from now: a
+// person who changes a silence that began yesterday thinks of the time that is left.
+func (sp *times) over(s *client.Silence, now time.Time) error {
+	start, err := parseTime("--start", sp.start)
+	if err != nil {
+		return err
+	}
+	end, err := parseTime("--end", sp.end)
+	if err != nil {
+		return err
+	}
+	if !start.IsZero() {
+		s.StartsAt = start
+	}
+	switch {
+	case !end.IsZero():
+		s.EndsAt = end
+	case sp.duration != "":
+		d, err := model.ParseDuration(sp.duration)
+		if err != nil || d <= 0 {
+			return usagef("--duration %q is not a duration such as 1h30m or 2d", sp.duration)
+		}
+		from := s.StartsAt
+		if start.IsZero() && now.After(from) {
+			from = now.UTC()
+		}
+		s.EndsAt = from.Add(time.Duration(d))
+	}
+	if !s.EndsAt.After(s.StartsAt) {
+		return usagef("the silence would end at %s, before it begins at %s", when(s.EndsAt), when(s.StartsAt))
+	}
+	return nil
+}
+
+// addition is a silence as the command line says it.
+type addition struct {
+	times
+	author, comment string
+	annotations     []string
+	dryRun          bool
+	rule            ruleFlags
+}
+
+func newSilenceAdd(r *remote) *cobra.Command {
+	var n addition
+	cmd := &cobra.Command{
+		Use:   "add MATCHER...",
+		Short: "Add a silence and print its ID",
+		Long: "Silence the alerts that all given matchers match. With --dry-run these are listed,\n" +
+			"and nothing is silenced. `tocsin help maintenance` covers silences that repeat.\n\n" + matcherForms,
+		Args: between(1, -1, "at least one matcher"),
+		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
+	}
+	n.register(cmd, "1h")
+	cmd.ValidArgsFunction = r.completeAlerts()
+	fs := cmd.Flags()
+	n.rule.register(fs, &n.duration)
+	fs.BoolVar(&n.dryRun, "dry-run", false, "List the alerts that it would silence now, and silence nothing.")
+	fs.StringVarP(&n.author, "author", "a", username(), "Who adds the silence.")
+	fs.StringVarP(&n.comment, "comment", "c", "", "Why the silence is added.")
+	fs.StringArrayVar(&n.annotations, "annotation", nil, "Annotation, name=value (may be repeated).")
+	return cmd
+}
+
+func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) error {
+	ms, err := parseMatchers(args)
+	if err != nil {
+		return err
+	}
+	if err := n.addRule(cmd.Flags()); err != nil {
+		return err
+	}
+	if n.dryRun {
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			return r.queryAlerts(ctx, c, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: withAlertname(args)})
+		})
+	}
+	if n.comment == "" {
+		return usagef("a comment is needed: say why with -c")
+	}
+	now := r.now().UTC()
+	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: silenceMatchers(ms)}
+	if err := n.over(&s, now); err != nil {
+		return err
+	}
+	if s.Annotations, err = parsePairs("annotation", n.annotations); err != nil {
+		return err
+	}
+	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		if err := r.putSilence(ctx, c, &s); err != nil {
+			return err
+		}
+		r.sayMatched(ctx, c, &s, withAlertname(args))
+		return nil
+	})
+}
+
+// putSilence stores s and prints its ID. Then s has the times that the node gave it: those
+// of its first window, or an hour without a quorum.
+func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
+	id, err := c.PutSilence(ctx, *s)
+	if err != nil {
+		return err
+	}
+	if stored, err := c.Silence(ctx, id); err == nil { // it is stored even if this fails
+		*s = stored
+	}
+	return r.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
+}
+
+// activeText says when a silence is active.
+func (con *console) activeText(s *client.Silence) string {
+	text := "Active until " + when(s.EndsAt) + " (" + con.relative(s.EndsAt) + ")"
+	if s.StartsAt.After(con.now()) {
+		text = "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
+	}
+	switch rule := ruled(s); {
+	case mute.UntilResolved(rule):
+		text += ", or until resolved"
+	case rule.Repeats():
+		text += ", then " + mute.RuleText(rule)
+	}
+	return text
+}
+
+// sayMatched says until when a new silence is active, and how many alerts it silences: one
+// with a typo is as valid as any. The silence is there, so that to fail at this is no
+// failure of the command.
+func (r *remote) sayMatched(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
+	active := r.activeText(s)
+	alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter})
+	switch {
+	case err != nil:
+		fmt.Fprintf(r.Err, "%s. How many alerts it matches is not known: %v\n", active, err)
+	case len(alerts) == 0:
+		fmt.Fprintf(r.Err, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
+	case len(alerts) == 1:
+		fmt.Fprintf(r.Err, "%s. Matches 1 firing alert.\n", active)
+	default:
+		fmt.Fprintf(r.Err, "%s. Matches %d firing alerts.\n", active, len(alerts))
+	}
+	r.warnBroad(ctx, c, alerts)
+}
+
+// warnBroad warns of a silence that matches critical alerts, or nearly all.
+func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
+	critical := 0
+	for i := range matched {
+		if alert.SeverityOf(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
+			critical++
+		}
+	}
+	if critical > 0 {
+		fmt.Fprintf(r.Err, "Warning: it matches critical alerts: %d.\n", critical)
+	}
+	if len(matched) <= mute.FewAlerts {
+		return
+	}
+	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	if err == nil && mute.NearlyAll(len(matched), len(all)) {
+		fmt.Fprintf(r.Err, "Warning: it matches nearly all alerts, %d of %d.\n", len(matched), len(all))
+	}
+}
+
+// username is the local user's name; under sudo, that of the user who called sudo.
+func username() string {
+	if name := os.Getenv("SUDO_USER"); name != "" {
+		return name
+	}
+	u, err := user.Current()
+	if err != nil {
+		return ""
+	}
+	return u.Username
+}
+
+// silenceQuery chooses silences of those that the node lists.
+type silenceQuery struct {
+	expired, idsOnly bool
+	createdBy, id    string
+	within           string
+}
+
+func newSilenceQuery(r *remote) *cobra.Command {
+	var q silenceQuery
+	cmd := &cobra.Command{
+		Use:   "query [MATCHER...]",
+		Short: "List silences",
+		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
+			"this matcher.\n\n" + matcherForms,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := parseMatchers(args); err != nil {
+				return err
+			}
+			keep, err := q.keep(r.now())
+			if err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				all, err := c.Silences(ctx, withAlertname(args))
+				if err != nil {
+					return err
+				}
+				chosen := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
+				if q.idsOnly {
+					return r.print(silenceIDs(chosen), func(t *table) {
+						for _, s := range chosen {
+							t.row(s.ID)
+						}
+					})
+				}
+				return r.list(chosen, func(t *table) { r.silenceRows(t, chosen) })
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.BoolVar(&q.expired, "expired", false, "Show expired silences instead.")
+	fs.BoolVarP(&q.idsOnly, "quiet", "q", false, "Only show IDs.")
+	fs.StringVar(&q.createdBy, "created-by", "", "Show silences of this author.")
+	fs.StringVar(&q.id, "id", "", "Show the silence of this ID.")
+	fs.StringVar(&q.within, "within", "", "Show silences that end, or with --expired have ended, within this time.")
+	return cmd
+}
+
+// keep is the predicate of the query's flags at now.
+func (q *silenceQuery) keep(now time.Time) (func(client.Silence) bool, error) {
+	var within time.Duration
+	if q.within != "" {
+		d, err := model.ParseDuration(q.within)
+		if err != nil || d <= 0 {
+			return nil, usagef("--within %q is not a duration such as 2h", q.within)
+		}
+		within = time.Duration(d)
+	}
+	return func(s client.Silence) bool {
+		left := s.EndsAt.Sub(now)
+		switch {
+		case (left < 0 && !ruled(&s).Repeats()) != q.expired:
+			return false
+		case within != 0 && left.Abs() > within:
+			return false
+		case q.createdBy != "" && q.createdBy != s.CreatedBy:
+			return false
+		}
+		return q.id == "" || q.id == s.ID
+	}, nil
+}
+
+func silenceIDs(silences []client.Silence) []string {
+	ids := make([]string, 0, len(silences))
+	for _, s := range silences {
+		ids = append(ids, s.ID)
+	}
+	return ids
+}
+
+func (con *console) silenceRows(t *table, silences []client.Silence) {
+	t.row("ID", "STATE", "EXPIRES", "MATCHERS", "CREATED BY", "COMMENT")
+	for _, s := range silences {
+		state := ""
+		if s.Status != nil {
+			state = s.Status.State
+		}
+		t.row(con.shortID(s.ID), state, con.when(s.EndsAt), matcherText(s.Matchers), s.CreatedBy, commentWithRule(&s))
+	}
+}
+
+// shortID is what a person types of an ID.
+func (con *console) shortID(id string) string {
+	if con.Width == 0 || con.output != asTable {
+		return id
+	}
+	short, _, _ := strings.Cut(id, "-")
+	return short
+}

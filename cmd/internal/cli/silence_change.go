@@ -1,0 +1,291 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/client"
+)
+
+// silenceForms says how silences are named on a command line.
+const silenceForms = `Name a silence by its ID or the beginning of it, as far as no other pending or
+active silence has the same. Matchers choose all silences that contain them, as
+in tocsin silence query.`
+
+func newSilenceUpdate(r *remote) *cobra.Command {
+	var sp times
+	var comment string
+	cmd := &cobra.Command{
+		Use:   "update ID...",
+		Short: "Change when silences begin or end, or their comment",
+		Long:  "Change when silences begin or end, or their comment.\n\n" + silenceForms,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+				if comment != "" {
+					s.Comment = comment
+				}
+				if err := sp.over(s, r.now()); err != nil {
+					return err
+				}
+				return r.putSilence(ctx, c, s)
+			})
+		},
+	}
+	sp.register(cmd, "")
+	cmd.Flags().StringVarP(&comment, "comment", "c", "", "The new comment.")
+	return r.namesSilences(cmd)
+}
+
+func newSilenceExtend(r *remote) *cobra.Command {
+	return r.namesSilences(&cobra.Command{
+		Use:     "extend ID... +DURATION",
+		Short:   "Let silences expire later",
+		Long:    "Add time to the end of silences.\n\n" + silenceForms,
+		Example: "  tocsin silence extend 2080 +2h\n  tocsin silence extend cluster=eu-west-1 +30m",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			last := len(args) - 1
+			by, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
+			if err != nil || by <= 0 || last == 0 {
+				return usagef("say which silences, and by how much at the end, such as: tocsin silence extend 2080 +2h")
+			}
+			return r.changeSilences(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
+				s.EndsAt = s.EndsAt.Add(time.Duration(by))
+				if err := r.putSilence(ctx, c, s); err != nil {
+					return err
+				}
+				fmt.Fprintln(r.Err, r.activeText(s))
+				return nil
+			})
+		},
+	})
+}
+
+func newSilenceExpire(r *remote) *cobra.Command {
+	return r.namesSilences(&cobra.Command{
+		Use:     "expire ID...",
+		Short:   "End silences now",
+		Long:    "End silences now. One that repeats gets no further window.\n\n" + silenceForms,
+		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+				if err := c.ExpireSilence(ctx, s.ID); err != nil {
+					return err
+				}
+				fmt.Fprintf(r.Err, "Expired: %s (%s)\n", matcherText(s.Matchers), commentWithRule(s))
+				if !expired(s) {
+					fmt.Fprintf(r.Err, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
+				}
+				return nil
+			})
+		},
+	})
+}
+
+// namesSilences is for commands whose arguments name silences.
+func (r *remote) namesSilences(cmd *cobra.Command) *cobra.Command {
+	cmd.Args = between(1, -1, "the silences: IDs or matchers")
+	cmd.ValidArgsFunction = r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
+		all, err := c.Silences(ctx, nil)
+		var out []string
+		for i := range all {
+			if !expired(&all[i]) {
+				out = append(out, cobra.CompletionWithDesc(all[i].ID, matcherText(all[i].Matchers)+" "+strings.TrimSpace(all[i].Comment)))
+			}
+		}
+		return out, err
+	})
+	return cmd
+}
+
+// changeSilences does something with each silence that is named. What fails for one does
+// not keep it from the others.
+func (r *remote) changeSilences(cmd *cobra.Command, names []string, do func(context.Context, *client.Client, *client.Silence) error) error {
+	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !isMatcher(n) })); err != nil {
+		return err
+	}
+	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		chosen, err := chooseSilences(ctx, c, names)
+		errs := []error{err}
+		for i := range chosen {
+			if err := do(ctx, c, &chosen[i]); err != nil {
+				errs = append(errs, fmt.Errorf("silence %s: %w", chosen[i].ID, err))
+			}
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// chooseSilences finds the silences that are named; the error is about names of none.
+func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]client.Silence, error) {
+	var matchers []string
+	var out []client.Silence
+	var errs []error
+	all, err := c.CurrentSilences(ctx)
+	var stale error
+	if client.IsUnavailable(err) { // the silences that this node knows can be changed in an emergency
+		stale = err
+		all, err = c.Silences(ctx, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if isMatcher(name) {
+			matchers = append(matchers, name)
+			continue
+		}
+		s, err := silenceNamed(all, name)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		out = append(out, s)
+	}
+	if len(matchers) > 0 {
+		having, err := c.Silences(ctx, matchers)
+		having = slices.DeleteFunc(having, func(s client.Silence) bool { return expired(&s) })
+		if err == nil && len(having) == 0 {
+			err = fmt.Errorf("no pending or active silence contains %s: `tocsin silence query` lists them", strings.Join(matchers, " "))
+		}
+		out, errs = append(out, having...), append(errs, err)
+	}
+	if err = errors.Join(errs...); err != nil && stale != nil {
+		err = fmt.Errorf("this node may not know all silences, so some of %s were not changed: %w", strings.Join(names, " "), stale)
+	}
+	return out, err
+}
+
+// silenceNamed is the silence with that ID, or the only one that has not expired and
+// whose ID begins so.
+func silenceNamed(all []client.Silence, name string) (client.Silence, error) {
+	var found []client.Silence
+	for _, s := range all {
+		if s.ID == name {
+			return s, nil
+		}
+		if strings.HasPrefix(s.ID, name) && !expired(&s) {
+			found = append(found, s)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return client.Silence{}, fmt.Errorf("no silence has the ID %s: `tocsin silence query` lists them", name)
+	default:
+		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s: give more of it", len(found), name, found[0].ID, found[1].ID)
+	}
+}
+
+func expired(s *client.Silence) bool {
+	return s.Status != nil && s.Status.State == "expired" && !ruled(s).Repeats()
+}
+
+// silenceImport puts the silences of a JSON array, several at a time.
+type silenceImport struct {
+	force   bool
+	workers int
+}
+
+func newSilenceImport(r *remote) *cobra.Command {
+	var im silenceImport
+	cmd := &cobra.Command{
+		Use:   "import [FILE]",
+		Short: "Add silences from a JSON array",
+		Long: "Add the silences of a JSON array, as `silence query -o json` writes it, from a\n" +
+			"file or from standard input. A silence whose ID is known is changed; one whose\n" +
+			"ID is not known gets a new one.",
+		Args: between(0, 1, "at most one file"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if im.workers < 1 {
+				return usagef("--worker must be at least 1, not %d", im.workers)
+			}
+			silences, err := readSilences(r.In, args)
+			if err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				return im.run(ctx, c, r, silences)
+			})
+		},
+	}
+	cmd.Flags().BoolVarP(&im.force, "force", "f", false, "Give every silence a new ID.")
+	cmd.Flags().IntVarP(&im.workers, "worker", "w", 8, "How many silences are put at a time.")
+	return cmd
+}
+
+func readSilences(in io.Reader, args []string) ([]client.Silence, error) {
+	if len(args) > 0 {
+		f, err := os.Open(args[0])
+		if err != nil {
+			return nil, fmt.Errorf("import silences: %w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	var out []client.Silence
+	if err := json.NewDecoder(in).Decode(&out); err != nil {
+		return nil, fmt.Errorf("import silences: couldn't unmarshal input data, is it a JSON array of silences? %w", err)
+	}
+	return out, nil
+}
+
+func (im *silenceImport) run(ctx context.Context, c *client.Client, r *remote, silences []client.Silence) error {
+	queue := make(chan client.Silence)
+	results := make(chan error)
+	var wg sync.WaitGroup
+	for range min(im.workers, len(silences)) {
+		wg.Go(func() {
+			for s := range queue {
+				results <- im.put(ctx, c, s)
+			}
+		})
+	}
+	go func() {
+		for _, s := range silences {
+			queue <- s
+		}
+		close(queue)
+		wg.Wait()
+		close(results)
+	}()
+	failed := 0
+	for err := range results {
+		if err != nil {
+			failed++
+			fmt.Fprintf(r.Err, "tocsin: %v\n", err)
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("couldn't import %d out of %d silences", failed, len(silences))
+	}
+	r.printf("imported %d silences\n", len(silences))
+	return nil
+}
+
+func (im *silenceImport) put(ctx context.Context, c *client.Client, s client.Silence) error {
+	name := s.ID
+	if im.force {
+		s.ID = ""
+	}
+	_, err := c.PutSilence(ctx, s)
+	if s.ID != "" && client.IsNotFound(err) {
+		s.ID = ""
+		_, err = c.PutSilence(ctx, s)
+	}
+	if err != nil {
+		return fmt.Errorf("import silence %q: %w", name, err)
+	}
+	return nil
+}

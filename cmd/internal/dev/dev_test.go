@@ -1,0 +1,115 @@
+package dev_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/cli"
+	"tocsin/cmd/internal/dev"
+)
+
+// screen is what a person would see.
+type screen struct {
+	mu    sync.Mutex
+	text  strings.Builder // guarded by mu
+	wrote chan struct{}
+}
+
+func (s *screen) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case s.wrote <- struct{}{}:
+	default:
+	}
+	return s.text.Write(b)
+}
+
+func (s *screen) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.String()
+}
+
+// shows waits until the pattern is on the screen and returns its groups.
+func (s *screen) shows(t *testing.T, pattern string) []string {
+	t.Helper()
+	re := regexp.MustCompile(pattern)
+	for late := time.After(2 * time.Minute); ; {
+		if m := re.FindStringSubmatch(s.String()); m != nil {
+			return m
+		}
+		select {
+		case <-s.wrote:
+		case <-late:
+			t.Fatalf("not on the screen: %s\n%s", pattern, s)
+		}
+	}
+}
+
+// TestMain lets this program be the nodes, too.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "server" {
+		os.Exit(cli.Main(os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
+	}
+	os.Exit(m.Run())
+}
+
+func TestDemonstration(t *testing.T) {
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	out := &screen{wrote: make(chan struct{}, 1)}
+	keys, pressed := io.Pipe()
+	defer pressed.Close()
+	done := make(chan error, 1)
+	go func() {
+		done <- dev.Run(ctx, dev.Options{Program: "tocsin", LogLevel: "error", Keys: keys, Out: out, Err: io.Discard})
+	}()
+
+	node3 := out.shows(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
+	out.shows(t, `(?s)tocsin alert add DiskFull.*tocsin silence add DiskFull.*tocsin status`)
+	out.shows(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +DiskFillsUp instance=db1 `)
+	if _, err := io.WriteString(pressed, "1"); err != nil {
+		t.Fatal(err)
+	}
+	out.shows(t, `node1 is killed. The others go on: node2`)
+	resp, err := http.Post(node3+"/api/v2/alerts", "application/json", strings.NewReader(`[{"labels":{"alertname":"Other","instance":"db1"}}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	out.shows(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +Other instance=db1\n`)
+	if _, err := io.WriteString(pressed, "1"); err != nil {
+		t.Fatal(err)
+	}
+	out.shows(t, `node1 starts again`)
+	resp, err = http.Get(node3 + "/api/tocsin/v1/status")
+	if err != nil {
+		t.Fatal(err)
+	}
+	status, err := io.ReadAll(resp.Body)
+	resp.Body.Close()
+	if err != nil || resp.StatusCode != http.StatusOK || strings.Contains(string(status), `"warnings":["`) {
+		t.Errorf("a new user is warned: %v\n%s", err, status)
+	}
+
+	if _, err := io.WriteString(pressed, "q"); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+	left, err := os.ReadDir(temp)
+	if err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}

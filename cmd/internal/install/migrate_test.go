@@ -1,0 +1,248 @@
+package install_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/cmd/internal/install"
+	"tocsin/dispatcher/config"
+)
+
+const yaml = `route:
+  receiver: team
+  routes:
+    - {matchers: [a=b], receiver: team, group_wait: 1s, continue: true}
+    - {matchers: [a=b], receiver: team}
+receivers:
+  - name: team
+    webhook_configs: [{url_file: %DIR%/url}, {url: "http://x.example/"}]
+templates: ["*.tmpl", "none/*.tmpl"]
+`
+
+// folder is a configuration with its files.
+func folder(t *testing.T) string {
+	t.Helper()
+	if err := config.InitMode(config.ModeDefault, nil); err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"am.yml": strings.ReplaceAll(yaml, "%DIR%", dir), "a.tmpl": `{{ define "a" }}{{ end }}`, "url": "http://y.example/", "silences": "", "web.yml": "{}",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// alertmanager answers as one does.
+func alertmanager(t *testing.T, answers map[string]string) *url.URL {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		text, ok := answers[r.URL.Path]
+		if !ok {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = io.WriteString(w, text)
+	}))
+	t.Cleanup(server.Close)
+	u, err := url.Parse(server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return u
+}
+
+const status = `{"cluster":{"status":"ready","peers":[{"name":"a"},{"name":"b"}]},"versionInfo":{"version":"0.25.0"},
+ "config":{"original":"route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: <secret>}]}]\n"}}`
+
+func find(t *testing.T, s install.AlertmanagerSource) []install.Finding {
+	t.Helper()
+	facts, err := install.InspectAlertmanager(context.Background(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return install.CheckMigration(&facts)
+}
+
+// expect wants findings of a level with these words, and no others that want
+// something to be done.
+func expect(t *testing.T, got []install.Finding, want map[string]install.Level) {
+	t.Helper()
+	for words, level := range want {
+		if !slices.ContainsFunc(got, func(f install.Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
+			t.Errorf("there is no %q of level %v in\n%+v", words, level, got)
+		}
+	}
+	for _, f := range got {
+		known := false
+		for words := range want {
+			known = known || strings.Contains(f.Text, words)
+		}
+		if f.Level >= install.Todo && !known {
+			t.Errorf("not expected: %+v", f)
+		}
+	}
+	if !slices.IsSortedFunc(got, func(a, b install.Finding) int { return int(b.Level) - int(a.Level) }) {
+		t.Error("the most pressing do not come first")
+	}
+}
+
+func TestRunningAlertmanager(t *testing.T) {
+	dir := folder(t)
+	u := alertmanager(t, map[string]string{
+		"/api/v2/status":       status,
+		"/api/v2/silences":     `[{"status":{"state":"active"}},{"status":{"state":"expired"}},{"status":{"state":"pending"}}]`,
+		"/metrics":             "# HELP x\nalertmanager_config_hash 12\n",
+		"/debug/pprof/cmdline": "alertmanager\x00--config.file=x\x00--storage.path=" + dir + "\x00--cluster.peer=b:9094\x00-cluster.settle-timeout\x0010s\x00",
+	})
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir()}), map[string]install.Level{
+		"it is Alertmanager 0.25.0":              install.Same,
+		"2 silences are active or pending":       install.Same,
+		"one of two instances":                   install.Todo,
+		"only what the API shows":                install.Todo,
+		"the configuration is valid here":        install.Same,
+		"its 4 flags":                            install.Same,
+		"web pages of other origins cannot":      install.Changes,
+		"--cluster.settle-timeout has no effect": install.Changes,
+		"the nodes use the same port":            install.Same,
+		"this one has 1":                         install.Same,
+		filepath.Join(dir, "silences"):           install.Same,
+	})
+	file := filepath.Join(dir, "am.yml")
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]install.Level{
+		"is not what the Alertmanager runs now":    install.Todo,
+		`the pattern "none/*.tmpl" finds no file`:  install.Todo,
+		"clustering is off":                        install.Same,
+		"one of two instances":                     install.Todo,
+		"1 template files":                         install.Changes,
+		"is there more than once":                  install.Changes,
+		filepath.Join(dir, "url") + " is not part": install.Changes,
+		"2 webhooks get the header":                install.Changes,
+	})
+}
+
+// TestInTheWay finds what a node would refuse.
+func TestInTheWay(t *testing.T) {
+	dir := folder(t)
+	bad := filepath.Join(dir, "bad.yml")
+	if err := os.WriteFile(bad, []byte("route: {receiver: a}\nreceivers: [{name: a, webhok_configs: []}]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := find(t, install.AlertmanagerSource{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
+	expect(t, got, map[string]install.Level{"unknown flag: --no-such-flag": install.Stop, "bad.yml:2:": install.Stop})
+	if install.Worst(got) != install.Stop {
+		t.Error(install.Worst(got))
+	}
+	got = find(t, install.AlertmanagerSource{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
+	expect(t, got, map[string]install.Level{
+		"is not on this machine": install.Todo, `--cluster.peer "nowhere" is not host:port`: install.Stop,
+		"--data.retention must be greater than 0": install.Stop, "this one has 1": install.Same,
+	})
+}
+
+func TestNothingToDo(t *testing.T) {
+	dir := folder(t)
+	good := filepath.Join(dir, "good.yml")
+	if err := os.WriteFile(good, []byte("route: {receiver: a}\nreceivers: [{name: a}]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := find(t, install.AlertmanagerSource{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
+	expect(t, got, nil)
+	if install.Worst(got) != install.Changes {
+		t.Errorf("%v: %+v", install.Worst(got), got)
+	}
+}
+
+// TestFlagsOfTheProcess reads the flags from the kernel where the API does not
+// tell them.
+func TestFlagsOfTheProcess(t *testing.T) {
+	folder(t)
+	proc := t.TempDir()
+	process := func(id string, args ...string) {
+		if err := os.MkdirAll(filepath.Join(proc, id), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(proc, id, "cmdline"), []byte(strings.Join(args, "\x00")+"\x00"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	process("1", "/sbin/init")
+	process("7", "/usr/bin/prometheus-alertmanager", "--cluster.listen-address=")
+	u := alertmanager(t, map[string]string{"/api/v2/status": status, "/api/v2/silences": "[]", "/metrics": ""})
+	want := map[string]install.Level{"(from the list of processes)": install.Same, "only what the API shows": install.Todo, "one of two": install.Todo}
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
+	process("8", "/usr/bin/alertmanager")
+	delete(want, "(from the list of processes)")
+	want["its flags could not be found out"] = install.Todo
+	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
+}
+
+// TestDebian: Debian's Alertmanager runs without flags, and finds its files all the same.
+func TestDebian(t *testing.T) {
+	folder(t)
+	for flags, want := range map[string]string{
+		"":                        "--config.file=/etc/prometheus/alertmanager.yml --storage.path=/var/lib/prometheus/alertmanager",
+		"--storage.path=/srv\x00": "--config.file=/etc/prometheus/alertmanager.yml",
+		"--storage.path=/srv\x00--config.file=/a.yml\x00": "",
+	} {
+		u := alertmanager(t, map[string]string{
+			"/api/v2/status":   strings.Replace(status, `"version":"0.25.0"`, `"version":"0.25.0","branch":"debian/sid"`, 1),
+			"/api/v2/silences": "[]", "/metrics": "", "/debug/pprof/cmdline": "/usr/bin/prometheus-alertmanager\x00" + flags,
+		})
+		do := ""
+		for _, f := range find(t, install.AlertmanagerSource{URL: u}) {
+			if f.Level == install.Todo && f.About == "flags" {
+				do = f.Do
+			}
+			if strings.Contains(f.Text, "is relative") {
+				t.Errorf("flags %q: %s", flags, f.Text)
+			}
+		}
+		if strings.TrimPrefix(do, "give tocsin server ") != want {
+			t.Errorf("flags %q: to do is %q, want %q", flags, do, want)
+		}
+	}
+}
+
+func TestNoAlertmanager(t *testing.T) {
+	for _, answers := range []map[string]string{{}, {"/api/v2/status": "<html>"}, {"/api/v2/status": "{}"}} {
+		u := alertmanager(t, answers)
+		u.User = url.UserPassword("ada", "hunter22")
+		_, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{URL: u})
+		if err == nil || strings.Contains(err.Error(), "hunter22") {
+			t.Errorf("%v: %v", answers, err)
+		}
+	}
+	if _, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
+		t.Error(err)
+	}
+}
+
+func TestSplit(t *testing.T) {
+	for line, want := range map[string][]string{
+		"":                    nil,
+		" a  b\t--c=d \n":     {"a", "b", "--c=d"},
+		`--a="b c" 'd "e' ""`: {"--a=b c", `d "e`, ""},
+		"a \\\n  b":           {"a", "b"},
+		`a\ b '\' "\""`:       {"a b", `\`, `"`},
+	} {
+		if got, err := install.SplitFlags(line); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q: %q, %v, want %q", line, got, err, want)
+		}
+	}
+	if _, err := install.SplitFlags(`--a="b`); !errors.Is(err, install.ErrQuote) {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,77 @@
+package acceptance_test
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestNobodyHoldsPagesUp: a new alert pages in time while others do all that they may
+// to a node: they keep more connections open than it has files, ask for answers that
+// they do not read, and have a silence that is as costly as one may be.
+func TestNobodyHoldsPagesUp(t *testing.T) {
+	testkit.SkipOracle(t, 99, "bounds of connections and of expressions")
+	hook := testkit.NewSink(t, "hook")
+	n := testkit.StartNode(t, testkit.NodeOptions{
+		Config: config(hook, routing{wait: "1s"}),
+		Wrap:   []string{"sh", "-c", `ulimit -n 400; exec "$0" "$@"`},
+	})
+	long := strings.Repeat("a", 64)
+	silence := func(names int) testkit.APISilence {
+		return testkit.APISilence{
+			Matchers: []testkit.APIMatcher{{Name: "alertname", Value: strings.Repeat(".*z|", names) + "z", IsRegex: true}},
+			StartsAt: time.Now(), EndsAt: time.Now().Add(time.Hour), CreatedBy: "me", Comment: "costly",
+		}
+	}
+	most := 0 // those that are taken on the way there stay active, too
+	for step := 4096; step > 0; step /= 2 {
+		if _, r := n.PutSilence(silence(most + step)); r.Code == http.StatusOK {
+			most += step
+		} else if !strings.Contains(r.Body, "too costly") {
+			t.Fatalf("a silence of %d alternatives: %v", most+step, r)
+		}
+	}
+	t.Logf("the costliest silence has %d alternatives", most)
+	var known []testkit.APIAlert // with short names: these need not cost anything
+	for i := range 100 {
+		known = append(known, testkit.A("alertname", "known", "i", fmt.Sprint(i)).Note("text", strings.Repeat("x", 50000)).API(time.Now()))
+	}
+	if r := n.PostAlerts(known...); r.Code != http.StatusOK {
+		t.Fatal(r)
+	}
+	if !hook.Await(1, 20*time.Second) {
+		t.Fatal("the first alerts were not notified")
+	}
+	address := strings.TrimPrefix(n.Base, "http://")
+	for i := range 520 {
+		c, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatalf("connection %d: %v", i, err)
+		}
+		defer c.Close()
+		if i%26 == 0 {
+			_ = c.(*net.TCPConn).SetReadBuffer(4096)
+			_, _ = io.WriteString(c, "GET /api/v2/alerts HTTP/1.1\r\nHost: a\r\n\r\n")
+		}
+	}
+	for i := range 3 {
+		posted, before := time.Now(), len(hook.Accepted())
+		if r := n.PostAlerts(testkit.A("alertname", fmt.Sprint(long, i)).API(posted)); r.Code != http.StatusOK {
+			t.Fatal(r)
+		}
+		if !hook.Await(before+1, 20*time.Second) {
+			t.Fatal("the new alert was not notified")
+		}
+		late := time.Since(posted) - time.Second
+		if late > time.Second {
+			t.Errorf("the page of a new alert is %v late", late)
+		}
+		t.Logf("%v late", late)
+	}
+}

@@ -1,0 +1,75 @@
+package acceptance_test
+
+import (
+	"strings"
+	"testing"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+func TestHelpDeploy(t *testing.T) {
+	t.Parallel()
+	d := followPage(t, "deploy")
+	d.notified("oncall", "DiskFull", "firing")
+	d.notified("oncall", "DatabaseDown", "firing")
+}
+
+// The distance between the sites is in the simulation.
+func TestHelpThreeSites(t *testing.T) {
+	t.Parallel()
+	d := followPage(t, "three-sites")
+	d.notified("oncall", "DatabaseDown", "firing")
+	d.nodes["node1"].Kill()
+	d.nodes["node2"].Kill()
+	d.clusters["node"].Post(t, firingAlert("SiteDown"))
+	d.notified("oncall", "SiteDown", "firing")
+	d.says("node5", "tocsin status", "healthy: 3 of 5 nodes up")
+}
+
+// I24: a site dies and comes back, and each message is sent once.
+func TestHelpTwoSites(t *testing.T) {
+	t.Parallel()
+	d := followPage(t, "two-sites", "after: 1m", "after: 10s")
+	from := func(cluster, status string, a testkit.APIAlert) {
+		t.Helper()
+		d.clusters["eu"].Post(t, a)
+		d.clusters["us"].Post(t, a)
+		if m := d.notified("oncall", a.Labels["alertname"], status); !strings.HasPrefix(m.ExternalURL, "http://"+cluster) {
+			t.Errorf("%v came from %s, want %s", m, m.ExternalURL, cluster)
+		}
+	}
+	d.says("us1", "tocsin doctor --all", "eu is connected, and has the same routes and receivers")
+	from("eu", "firing", firingAlert("Before", "region", "eu"))
+	from("us", "firing", firingAlert("West", "region", "us"))
+	d.says("us2", "tocsin why Before", "Webhook notified by partner eu")
+	d.says("us2", "tocsin status", "Partner eu is connected; groups left to it: 1")
+	d.must("eu1", "tocsin silence add Quiet -d 1h -c maintenance")
+	d.says("us1", "tocsin audit list", "partner:eu")
+
+	for _, n := range d.clusters["eu"].Nodes {
+		n.Kill()
+	}
+	d.clusters["us"].Post(t, firingAlert("Quiet", "region", "eu"))
+	from("us", "firing", firingAlert("During", "region", "eu"))
+	d.await("the Cluster page shows the takeover", func() bool {
+		return strings.Contains(d.nodes["us3"].Get("/cluster").Body, "groups taken over from it: 3")
+	})
+	if taken, _ := d.nodes["us3"].Metric("tocsin_partner_taken_over"); taken != 1 {
+		t.Errorf("tocsin_partner_taken_over is %v", taken)
+	}
+
+	for _, n := range d.clusters["eu"].Nodes {
+		n.Relaunch(t)
+	}
+	for _, n := range d.clusters["eu"].Nodes {
+		n.AwaitServing(t)
+	}
+	d.clusters["eu"].Post(t, firingAlert("During", "region", "eu"))
+	for _, n := range d.clusters["us"].Nodes {
+		d.says(n.Name, "tocsin status", "eu is connected")
+	}
+	from("eu", "resolved", resolvedAlert("During", "region", "eu"))
+	if got := d.sinks["oncall"].Accepted(); len(got) != 4 {
+		t.Errorf("%d messages, want 4: %v", len(got), got)
+	}
+}

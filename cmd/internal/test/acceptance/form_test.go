@@ -1,0 +1,162 @@
+package acceptance_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestFormTogether starts three empty nodes at once, each with the others as its
+// peers: they form one cluster, once.
+func TestFormTogether(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "--raft.bootstrap-expect")
+	hook := testkit.NewSink(t, "hook")
+	hosts := []string{testkit.Loopback(), testkit.Loopback(), testkit.Loopback()}
+	c := &testkit.Cluster{}
+	for i, host := range hosts {
+		flags := []string{
+			"--raft.bootstrap-expect=3", "--web.listen-address=" + host + ":9093", "--cluster.listen-address=" + host + ":9094",
+		}
+		for j, other := range hosts {
+			if j != i {
+				flags = append(flags, "--cluster.peer="+other+":9094")
+			}
+		}
+		c.Nodes = append(c.Nodes, testkit.Launch(t, testkit.NodeOptions{Name: fmt.Sprint("n", i+1), Config: config(hook, routing{}), Flags: flags}))
+	}
+	for _, n := range c.Nodes {
+		n.AwaitServing(t)
+	}
+	c.AwaitMembers(t, 3, 10*time.Second)
+	s := testkit.NewScenario(t, c)
+	a := testkit.A("alertname", "formed").From(1)
+	s.Post(1, a)
+	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Run(6)
+
+	id := c.Nodes[1].MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	for _, n := range c.Nodes {
+		if !testkit.Eventually(2*time.Second, 20*time.Millisecond, func() bool { state, _ := silenceState(n, id); return state == "active" }) {
+			t.Errorf("%s does not show a silence of the cluster after 2 s", n.Name)
+		}
+	}
+	c.AwaitAgreement(t, 3*time.Second)
+	founded := 0
+	for _, n := range c.Nodes {
+		founded += strings.Count(n.Log.Text(), "a new cluster is founded")
+	}
+	if founded != 1 {
+		t.Errorf("%d clusters were founded, want one", founded)
+	}
+	c.Terminate(t)
+}
+
+// TestWithoutClustering switches clustering off as users of Alertmanager do.
+func TestWithoutClustering(t *testing.T) {
+	t.Parallel()
+	hook := testkit.NewSink(t, "hook")
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{"--cluster.listen-address="}})
+	s := testkit.NewScenario(t, &testkit.Cluster{Nodes: []*testkit.Node{n}})
+	a := testkit.A("alertname", "alone").From(1)
+	s.Post(1, a)
+	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Run(4)
+	st, err := n.Status()
+	if err != nil || st.Cluster.Status != "disabled" || len(st.Cluster.Peers) != 0 {
+		t.Errorf("the status is %+v (%v), want disabled without peers", st.Cluster, err)
+	}
+	n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+}
+
+// TestWaitsForItsPeers starts a node whose peer is not there: it says what it
+// waits for, does not found a cluster of its own, takes alerts all the same, and
+// joins when the peer comes.
+func TestWaitsForItsPeers(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "waiting to be a member")
+	hook := testkit.NewSink(t, "hook")
+	host := testkit.Loopback()
+	n := testkit.StartNode(t, testkit.NodeOptions{
+		Name: "waiting", Config: config(hook, routing{}), Hasty: true, Flags: []string{"--cluster.peer=" + host + ":9094"},
+	})
+	if r := n.PostAlerts(testkit.A("alertname", "early").API(time.Now())); r.Code != http.StatusOK {
+		t.Errorf("POST alerts to a waiting node: %v", r)
+	}
+	if agreed, r := n.Agree(testkit.Mute("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
+		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
+	}
+	if _, said := n.Log.Wait(15*time.Second, testkit.Containing("It waits for", "no answer from "+host+":9094")); !said {
+		t.Error("it does not say within 15 s what it waits for")
+	}
+	first := testkit.StartNode(t, testkit.NodeOptions{
+		Name: "first", Config: config(hook, routing{}),
+		Flags: []string{"--web.listen-address=" + host + ":9093", "--cluster.listen-address=" + host + ":9094"},
+	})
+	c := &testkit.Cluster{Nodes: []*testkit.Node{first, n}}
+	c.AwaitMembers(t, 2, 15*time.Second)
+	id := ""
+	if !testkit.Eventually(10*time.Second, 100*time.Millisecond, func() bool { id, _ = n.PutSilence(testkit.Mute("a", "b", time.Hour)); return id != "" }) {
+		t.Fatal("the node that waited takes no writes 10 s after its peer came")
+	}
+	if !testkit.Eventually(2*time.Second, 20*time.Millisecond, func() bool { state, _ := silenceState(first, id); return state == "active" }) {
+		t.Error("its silence is not on the first node")
+	}
+}
+
+// TestReloadReachesAll reloads one node: its configuration is the cluster's, on
+// every node, whatever lies in their files.
+func TestReloadReachesAll(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "one configuration for the cluster")
+	hook, second := testkit.NewSink(t, "hook"), testkit.NewSink(t, "second")
+	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})}))
+	c := s.Cluster
+	a, b := testkit.A("alertname", "a").From(1), testkit.A("alertname", "b").From(5)
+	s.Post(1, a)
+	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.At(4, "reload the third node with another receiver", func() {
+		c.Nodes[2].WriteConfig(t, config(second, routing{repeat: "2h"}))
+		if !c.Nodes[2].Reload(t) {
+			t.Error("the reload failed")
+		}
+	})
+	s.At(4.8, "look everywhere", func() {
+		for _, n := range c.Nodes {
+			if st, err := n.Status(); err != nil || !strings.Contains(st.Config.Original, "repeat_interval: 2h") {
+				t.Errorf("%s does not show the new configuration (%v)", n.Name, err)
+			}
+		}
+	})
+	s.Post(5, b)
+	// The new receiver has been told nothing yet, so it is told what fires.
+	s.Want(second, 4, 5, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	s.Want(second, 6, 7, testkit.Told{Firing: []testkit.Alert{b}, Group: b.Labels})
+	s.Run(10)
+}
+
+// TestReadYourWrites writes to each node of a cluster and reads it back there at
+// once.
+func TestReadYourWrites(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "writes that another node makes for one")
+	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
+	for round := range 10 {
+		for _, n := range c.Nodes {
+			id := n.MustSilence(t, testkit.Mute("round", fmt.Sprint(round), time.Hour))
+			if state, err := silenceState(n, id); state != "active" {
+				t.Fatalf("%s shows its own silence as %q (%v) at once, want active", n.Name, state, err)
+			}
+			if r := n.DeleteSilence(id); r.Code != http.StatusOK {
+				t.Fatalf("DELETE on %s: %v", n.Name, r)
+			}
+			if state, err := silenceState(n, id); state != "expired" {
+				t.Fatalf("%s shows its own silence as %q (%v) after its end, want expired", n.Name, state, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package acceptance_test
+
+import (
+	"html"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+	"tocsin/cmd/tocsin/docs"
+)
+
+// tocsinAt runs a command against a node. It must succeed; the result is its standard output.
+func tocsinAt(t *testing.T, n *testkit.Node, args ...string) string {
+	t.Helper()
+	line := testkit.Tested(t).Tool(append(args, "--address", n.Base)...)
+	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
+	var said strings.Builder
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("tocsin %q: %v: %s", args, err, &said)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// What `tocsin help on-call` says: amtool renders its template, the link finds the group,
+// and the commands for notes work.
+func TestOnCallPage(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "acknowledgements and notes")
+	page, err := docs.Find("on-call")
+	if err != nil {
+		t.Fatal(err)
+	}
+	hook := testkit.NewSink(t, "hook")
+	a := newAmtool(t, config(hook, routing{}))
+	a.node.PostAlerts(testkit.A("alertname", `Disk "a&b", full`, "instance", "db1").API(time.Now()), testkit.A("alertname", "Disk").API(time.Now()))
+	if !hook.Await(2, time.Minute) {
+		t.Fatal("no one was notified")
+	}
+	template, data := filepath.Join(a.home, "ack.tmpl"), filepath.Join(a.home, "data.json")
+	for file, text := range map[string]string{
+		template: regexp.MustCompile(`(?s)\{\{ define .*?\{\{- end }}`).FindString(page.Text),
+		data:     `{"receiver":"` + hook.Accepted()[0].Message.Receiver + `","groupLabels":{"alertname":"Disk \"a&b\", full"}}`,
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, kind := range []string{"text", "html"} {
+		link := a.ok("template", "render", "--template.glob="+template, "--template.data="+data, "--template.type="+kind, `--template.text=<a href="{{ template "ack.url" . }}">`)
+		link = html.UnescapeString(strings.Split(link, `"`)[1])
+		if body := a.node.Get(link).Body; !strings.Contains(body, "Acknowledge 1 alert") || !strings.Contains(body, "a&amp;b") {
+			t.Errorf("%s: %s leads to %s", kind, link, body)
+		}
+	}
+
+	id := tocsinAt(t, a.node, "note", "add", "instance=db1", "-c", "old WAL files")
+	for _, args := range [][]string{{"why", "instance=db1"}, {"note", "list"}} {
+		if out := tocsinAt(t, a.node, args...); !strings.Contains(out, "old WAL files") {
+			t.Errorf("%v: %s", args, out)
+		}
+	}
+	tocsinAt(t, a.node, "note", "remove", id)
+	if out := tocsinAt(t, a.node, "note", "list"); strings.Contains(out, id) {
+		t.Errorf("after its removal: %s", out)
+	}
+}

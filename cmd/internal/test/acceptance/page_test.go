@@ -1,0 +1,213 @@
+package acceptance_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+	"tocsin/cmd/tocsin/docs"
+)
+
+// deployment is what a help page sets up. The page's examples begin with "# FILE in CLUSTER" or
+// "# on MACHINE". They are used as they are, except that machines are loopback addresses,
+// receivers are sinks, waits are seconds, and `tocsin install` starts processes without systemd.
+type deployment struct {
+	t        *testing.T
+	dir      string
+	hosts    map[string]string
+	sinks    map[string]*testkit.Sink
+	nodes    map[string]*testkit.Node
+	clusters map[string]*testkit.Cluster
+}
+
+// patience bounds the wait for an event, on a busy machine.
+const patience = time.Minute
+
+var (
+	example     = regexp.MustCompile(`(?m)^    # (?:/etc/tocsin/(\S+) (?:in|on each)|on) (.+)\n((?:    .*\n)+)`)
+	pageAddress = regexp.MustCompile(`[a-z]+\d:9093`)
+	pageHook    = regexp.MustCompile(`https://hooks\.example\.com/\w+`)
+	pageWait    = regexp.MustCompile(`(group_wait|group_interval): \w+`)
+	pagePeers   = regexp.MustCompile(`--peers (\S+)`)
+)
+
+func newDeployment(t *testing.T) *deployment {
+	t.Helper()
+	testkit.SkipOracle(t, 0, "Tocsin's help")
+	return &deployment{t, t.TempDir(), map[string]string{}, map[string]*testkit.Sink{}, map[string]*testkit.Node{}, map[string]*testkit.Cluster{}}
+}
+
+// followPage does what a page says, from top to bottom. changes are pairs of old and new text.
+func followPage(t *testing.T, topic string, changes ...string) *deployment {
+	t.Helper()
+	d := newDeployment(t)
+	page, err := docs.Find(topic)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range example.FindAllStringSubmatch(strings.NewReplacer(changes...).Replace(page.Text), -1) {
+		file, where, text := m[1], m[2], strings.ReplaceAll("\n"+m[3], "\n    ", "\n")[1:]
+		for place := range strings.SplitSeq(where, " and ") {
+			if file != "" {
+				d.write(strings.TrimPrefix(place, "every "), file, text)
+				continue
+			}
+			for line := range strings.Lines(text) {
+				d.must(place, line)
+			}
+		}
+	}
+	return d
+}
+
+func clusterOf(machine string) string { return strings.TrimRight(machine, "0123456789") }
+
+func (d *deployment) host(machine string) string {
+	if d.hosts[machine] == "" {
+		d.hosts[machine] = testkit.Loopback()
+	}
+	return d.hosts[machine]
+}
+
+// local is a text of a page for this machine. All clusters share the files of tokens.
+func (d *deployment) local(cluster, text string) string {
+	text = pageWait.ReplaceAllString(text, "$1: 1s")
+	text = pageAddress.ReplaceAllStringFunc(text, func(a string) string { return d.host(strings.TrimSuffix(a, ":9093")) + ":9093" })
+	text = pageHook.ReplaceAllStringFunc(text, func(url string) string {
+		name := filepath.Base(url)
+		if d.sinks[name] == nil {
+			d.sinks[name] = testkit.NewSink(d.t, name)
+		}
+		return d.sinks[name].URL
+	})
+	return strings.NewReplacer("/etc/tocsin/alertmanager.yml", d.path(cluster, "alertmanager.yml"),
+		"/etc/tocsin/tocsin.yml", d.path(cluster, "tocsin.yml"), "/etc/tocsin", d.dir).Replace(text)
+}
+
+func (d *deployment) path(cluster, file string) string { return filepath.Join(d.dir, cluster, file) }
+
+// write writes a file of a cluster. Alertmanager must accept every alertmanager.yml.
+func (d *deployment) write(cluster, file, text string) {
+	d.t.Helper()
+	path := d.path(cluster, file)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		d.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(d.local(cluster, text)), 0o600); err != nil {
+		d.t.Fatal(err)
+	}
+	if file != "alertmanager.yml" {
+		return
+	}
+	check := exec.Command(testkit.NeedTool(d.t, "amtool"), "check-config")
+	check.Stdin = strings.NewReader(text)
+	if out, err := check.CombinedOutput(); err != nil {
+		d.t.Fatalf("amtool check-config: %v\n%s\n%s", err, out, text)
+	}
+}
+
+// run runs a command line on a machine.
+func (d *deployment) run(machine, line string) (string, error) {
+	d.t.Helper()
+	if strings.HasPrefix(line, "tocsin install") {
+		if peers := pagePeers.FindStringSubmatch(line); peers != nil {
+			machine = peers[1]
+		}
+		d.install(strings.Split(machine, ","))
+		return "", nil
+	}
+	cmd := exec.Command("sh", "-c", `tocsin() { "$0" "$@"; }; `+d.local(clusterOf(machine), line), testkit.Tested(d.t).Tool()[0])
+	cmd.Env = append(os.Environ(), "TOCSIN_ADDRESS="+d.host(machine)+":9093")
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func (d *deployment) must(machine, line string) {
+	d.t.Helper()
+	if out, err := d.run(machine, line); err != nil {
+		d.t.Fatalf("%s: %s: %v\n%s", machine, line, err, out)
+	}
+}
+
+// says waits until the output of a command has a text, whatever its exit code.
+func (d *deployment) says(machine, line, text string) {
+	d.t.Helper()
+	var out string
+	if !testkit.Eventually(patience, 500*time.Millisecond, func() bool {
+		out, _ = d.run(machine, line)
+		return strings.Contains(strings.Join(strings.Fields(out), " "), text)
+	}) {
+		d.t.Fatalf("%s: %s does not say %q:\n%s", machine, line, text, out)
+	}
+}
+
+func (d *deployment) options(machine string) testkit.NodeOptions {
+	return testkit.NodeOptions{Name: machine, Flags: []string{
+		"--config.file=" + d.path(clusterOf(machine), "alertmanager.yml"), "--web.external-url=http://" + machine + ".test",
+		"--web.listen-address=" + d.host(machine) + ":9093", "--cluster.listen-address=" + d.host(machine) + ":9094",
+	}}
+}
+
+func (d *deployment) install(machines []string) {
+	d.t.Helper()
+	c := &testkit.Cluster{}
+	for _, machine := range machines {
+		o := d.options(machine)
+		o.Flags = append(o.Flags, "--cluster.peer-name="+machine)
+		for _, peer := range machines {
+			if len(machines) > 1 {
+				o.Flags = append(o.Flags, "--cluster.peer="+d.host(peer)+":9094")
+			}
+		}
+		d.nodes[machine] = testkit.Launch(d.t, o)
+		c.Nodes = append(c.Nodes, d.nodes[machine])
+	}
+	for _, n := range c.Nodes {
+		n.AwaitServing(d.t)
+	}
+	c.AwaitVoters(d.t, len(machines), patience)
+	for _, machine := range machines {
+		d.says(machine, "tocsin status", "Config version 1")
+	}
+	d.clusters[clusterOf(machines[0])] = c
+}
+
+func (d *deployment) await(what string, holds func() bool) {
+	d.t.Helper()
+	if !testkit.Eventually(patience, 50*time.Millisecond, holds) {
+		d.t.Fatalf("not within %v: %s", patience, what)
+	}
+}
+
+// messages are those of a status that a receiver got about an alertname.
+func (d *deployment) messages(receiver, name, status string) (all []*testkit.Message) {
+	for _, a := range d.sinks[receiver].Accepted() {
+		if a.Message.Status == status && a.Message.GroupLabels["alertname"] == name {
+			all = append(all, a.Message)
+		}
+	}
+	return all
+}
+
+// notified waits for the first of them.
+func (d *deployment) notified(receiver, name, status string) *testkit.Message {
+	d.t.Helper()
+	d.await(receiver+" is notified that "+name+" is "+status, func() bool { return len(d.messages(receiver, name, status)) > 0 })
+	return d.messages(receiver, name, status)[0]
+}
+
+// firingAlert is an alert as it is posted, with labels as name, value…
+func firingAlert(name string, labels ...string) testkit.APIAlert {
+	return testkit.APIAlert{Labels: group(append(labels, "alertname", name)...)}
+}
+
+func resolvedAlert(name string, labels ...string) testkit.APIAlert {
+	a := firingAlert(name, labels...)
+	a.EndsAt = new(time.Now())
+	return a
+}

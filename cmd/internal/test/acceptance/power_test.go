@@ -1,0 +1,167 @@
+package acceptance_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/fault"
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestPowerCut cuts the power of all nodes at once, in the middle of writes. No silence that was
+// acknowledged is lost (I14), and no settled notification is sent again (I11). The second cut also
+// destroys every state.db, and comes at about the time of a snapshot.
+func TestPowerCut(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, noDamage)
+	testkit.NeedRoot(t)
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			t.Parallel()
+			powerCuts(t, nodes)
+		})
+	}
+}
+
+func powerCuts(t *testing.T, nodes int) {
+	disk, err := fault.MakeDisk(filepath.Join(t.TempDir(), "disk"), 128<<20)
+	testkit.Need(t, err == nil, fmt.Sprint(err))
+	t.Cleanup(func() { _ = disk.Close() })
+	hook := testkit.NewSink(t, "hook")
+	c := testkit.StartFixed(t, nodes, testkit.NodeOptions{Dir: disk.Dir, Config: config(hook, routing{wait: "100ms"})})
+	if err := errors.Join(disk.Freeze(), disk.Thaw()); err != nil { // syncs the configuration files
+		t.Fatal(err)
+	}
+	var alerts []testkit.APIAlert
+	var acknowledged []string
+	page := func() {
+		alerts = append(alerts, testkit.A("alertname", fmt.Sprint("alert", len(alerts))).API(time.Now()))
+		c.Post(t, alerts...)
+		awaitSettled(t, c.Nodes[0], hook, len(alerts))
+	}
+	for cut := range 3 {
+		page()
+		if cut == 1 {
+			fillLog(t, c.Nodes[0])
+		}
+		acknowledged = append(acknowledged, silenceUntil(t, c, disk.PowerOff)...)
+		if err := disk.PowerOn(); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.Nodes {
+			if cut == 1 {
+				hit(t, n, files["state.db"], damages[2])
+			}
+			n.Relaunch(t)
+		}
+		for _, n := range c.Nodes {
+			n.AwaitServing(t)
+			if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool { return lostSilences(n, acknowledged) == 0 }) {
+				t.Fatalf("cut %d: %s has lost %d of %d silences", cut, n.Name, lostSilences(n, acknowledged), len(acknowledged))
+			}
+			if cut != 1 && strings.Contains(n.Log.Text(), "set aside") {
+				t.Errorf("cut %d has damaged a file of %s", cut, n.Name)
+			}
+		}
+	}
+	page()
+	c.AwaitAgreement(t, 10*time.Second)
+	if got := len(hook.Accepted()); got != len(alerts) {
+		t.Errorf("%d notifications of %d alerts", got, len(alerts))
+	}
+	if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool {
+		found, _ := filepath.Glob(filepath.Join(c.Nodes[0].Dir, "raft", "snapshots", "*", "state.bin"))
+		return len(found) > 0
+	}) {
+		t.Error("no snapshot was taken")
+	}
+}
+
+// TestKilledNodeReplaysWithoutAQuorum: state.db lags behind the log, and there is no leader to say
+// what was committed.
+func TestKilledNodeReplaysWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, noDamage)
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{wait: "100ms"})})
+	acknowledged := silenceUntil(t, c, func() error { return nil })
+	n := c.Nodes[0]
+	n.Relaunch(t)
+	n.AwaitListening(t)
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return lostSilences(n, acknowledged) == 0 }) {
+		t.Errorf("%d of %d silences are lost", lostSilences(n, acknowledged), len(acknowledged))
+	}
+}
+
+// silenceUntil makes silences on the first node. At a random moment it calls cut and kills all
+// nodes. It returns the comments of the silences that the cluster has acknowledged.
+func silenceUntil(t *testing.T, c *testkit.Cluster, cut func() error) []string {
+	t.Helper()
+	comment := func(n int) string { return fmt.Sprint(c.Nodes[0].PID(), "-", n) }
+	agreed := func(n int) bool {
+		s := testkit.Mute("a", "b", time.Hour)
+		s.Comment = comment(n)
+		ok, _ := c.Nodes[0].Agree(s)
+		return ok
+	}
+	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return agreed(0) }) {
+		t.Fatal("the cluster takes no silence")
+	}
+	comments := []string{comment(0)}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for n := 1; n < 1000 && agreed(n); n++ {
+			comments = append(comments, comment(n))
+			time.Sleep(time.Millisecond)
+		}
+	})
+	time.Sleep(rand.N(1200 * time.Millisecond)) // before, during or after a sync of state.db
+	if err := cut(); err != nil {
+		t.Error(err)
+	}
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	wg.Wait()
+	return comments
+}
+
+// fillLog brings the Raft log over its limit of 8 MiB, and leaves the state small.
+func fillLog(t *testing.T, n *testkit.Node) {
+	t.Helper()
+	s := testkit.Mute("a", "b", time.Hour)
+	s.StartsAt = s.StartsAt.Add(time.Minute) // a pending silence is changed in place
+	for i := range 17 {
+		s.Comment = fmt.Sprint(i, strings.Repeat("x", 512<<10))
+		s.ID = n.MustSilence(t, s)
+	}
+}
+
+// lostSilences counts the comments that no silence of the node has.
+func lostSilences(n *testkit.Node, comments []string) int {
+	has := make(map[string]bool)
+	all, _ := n.Silences()
+	for _, s := range all {
+		has[s.Comment] = true
+	}
+	return len(slices.DeleteFunc(slices.Clone(comments), func(c string) bool { return has[c] }))
+}
+
+// awaitSettled waits until so many groups are notified and no claim is left.
+func awaitSettled(t *testing.T, n *testkit.Node, hook *testkit.Sink, groups int) {
+	t.Helper()
+	settled := hook.Await(groups, 20*time.Second) && testkit.Eventually(10*time.Second, 10*time.Millisecond, func() bool {
+		entries, _ := n.Metric("tocsin_fsm_ledger_entries")
+		claims, ok := n.Metric("tocsin_fsm_live_claims")
+		return ok && claims == 0 && int(entries) == groups
+	})
+	if !settled {
+		t.Fatalf("%d notifications are not settled", groups)
+	}
+}

@@ -1,0 +1,362 @@
+package acceptance_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// These tests hold the server to what it promises where an Alertmanager tells
+// twice, or not at all.
+
+func TestSlowReceiverIsToldOnce(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "telling a receiver once that is slower than the peer timeout")
+	hook := testkit.NewSink(t, "hook")
+	hook.Answer(func(int, *testkit.Message) testkit.Answer { return testkit.Answer{After: 4 * time.Second} })
+	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{
+		Config: config(hook, routing{interval: "10s"}), Flags: []string{"--cluster.peer-timeout=1s"},
+	}))
+	a := testkit.A("alertname", "slow").From(1)
+	s.Post(1, a)
+	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "slow")})
+	s.Run(15)
+	if n := len(hook.Arrivals()); n != 1 {
+		t.Errorf("the receiver was asked %d times, want once", n)
+	}
+}
+
+func TestReloadWhileSending(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "finishing a notification that was begun before a reload")
+	hook := testkit.NewSink(t, "hook")
+	hook.Answer(func(int, *testkit.Message) testkit.Answer { return testkit.Answer{After: 4 * time.Second} })
+	s := one(t, config(hook, routing{}))
+	a := testkit.A("alertname", "a").From(1)
+	s.Post(1, a)
+	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "a")})
+	s.At(2.9, "reload while the receiver has not answered yet", func() {
+		began := time.Now()
+		if !s.Cluster.Nodes[0].Reload(t) {
+			t.Error("the reload failed")
+		}
+		if took := time.Since(began); took > 1500*time.Millisecond {
+			t.Errorf("the reload took %v", took)
+		}
+	})
+	s.Run(8)
+	if n := len(hook.Arrivals()); n != 1 {
+		t.Errorf("the receiver was asked %d times, want once", n)
+	}
+}
+
+func TestStopWhileSending(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "finishing a notification before it ends")
+	hook := testkit.NewSink(t, "hook")
+	hook.Answer(func(int, *testkit.Message) testkit.Answer { return testkit.Answer{After: time.Second} })
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
+	a := testkit.A("alertname", "a").API(time.Now())
+	n.PostAlerts(a)
+	if !testkit.Eventually(3*time.Second, 10*time.Millisecond, func() bool { return len(hook.Arrivals()) == 1 }) {
+		t.Fatal("no notification")
+	}
+	n.Terminate(t, 10*time.Second)
+	n.Restart(t)
+	n.PostAlerts(a)
+	time.Sleep(3 * time.Second)
+	if all, ok := len(hook.Arrivals()), len(hook.Accepted()); all != 1 || ok != 1 {
+		t.Errorf("the receiver was asked %d times and took %d, want one each", all, ok)
+	}
+}
+
+// TestBehindALoadBalancer sends each alert and its end to one node only, never
+// the same.
+func TestBehindALoadBalancer(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "sharing alerts between nodes")
+	hook := testkit.NewSink(t, "hook")
+	s := testkit.NewScenario(t, testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
+	a, b := testkit.A("alertname", "lb", "n", "a").From(1), testkit.A("alertname", "lb", "n", "b").From(1)
+	g := group("alertname", "lb")
+	s.PostTo(0, 1, a)
+	s.PostTo(1, 1.1, b)
+	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g})
+	s.At(2.5, "look everywhere", func() {
+		for _, n := range s.Cluster.Nodes {
+			if list, err := n.Alerts(); err != nil || len(list) != 2 {
+				t.Errorf("%s lists %d alerts (%v), want 2", n.Name, len(list), err)
+			}
+		}
+	})
+	s.PostTo(2, 3.3, a.To(3.3))
+	s.Want(hook, 4, 5, testkit.Told{Firing: []testkit.Alert{b}, Resolved: []testkit.Alert{a.To(3.3)}, Group: g})
+	s.PostTo(0, 6.3, b.To(6.3))
+	s.Want(hook, 7, 8, testkit.Told{Resolved: []testkit.Alert{b.To(6.3)}, Group: g})
+	s.Run(13)
+}
+
+// TestFiresAgainAfterSilence ends an alert while it is silenced: when it fires
+// again it is told again.
+func TestFiresAgainAfterSilence(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "telling an alert again that ended while it was silenced")
+	hook := testkit.NewSink(t, "hook")
+	s := one(t, config(hook, routing{}))
+	n := s.Cluster.Nodes[0]
+	a := testkit.A("alertname", "a")
+	g := group("alertname", "a")
+	var id string
+	s.Post(1, a.From(1))
+	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a.From(1)}, Group: g})
+	s.At(3.3, "silence", func() { id = n.MustSilence(t, testkit.Mute("alertname", "a", time.Hour)) })
+	s.Post(4.3, a.From(1).To(4.3))
+	s.At(6.3, "end the silence", func() { n.DeleteSilence(id) })
+	s.Post(7.3, a.From(7.3))
+	s.Want(hook, 7.3, 8.3+soon, testkit.Told{Firing: []testkit.Alert{a.From(7.3)}, Group: g})
+	s.Run(10.5)
+}
+
+func TestSilenceSurvivesKill(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "keeping a silence through kill -9")
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
+	id := n.MustSilence(t, testkit.Mute("a", "b", time.Hour))
+	n.Kill()
+	n.Restart(t)
+	if state, err := silenceState(n, id); state != "active" {
+		t.Errorf("the acknowledged silence after kill -9 is %q (%v), want it active", state, err)
+	}
+}
+
+// TestKillAllAndRestart kills all nodes at once: what was told is not told
+// again, and what ended meanwhile is, as soon as Prometheus repeats it.
+func TestKillAllAndRestart(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "keeping what was told through kill -9")
+	hook := testkit.NewSink(t, "hook")
+	s, stays, ends := killAll(t, hook)
+	s.Post(14, stays, ends)
+	s.Want(hook, 14, 17, testkit.Told{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
+	s.Run(22)
+	s.Cluster.AwaitAgreement(t, 5*time.Second)
+}
+
+// TestEndedWhileDown is the same without a Prometheus that repeats anything:
+// the alerts themselves survive.
+func TestEndedWhileDown(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "keeping alerts")
+	hook := testkit.NewSink(t, "hook")
+	s, _, ends := killAll(t, hook)
+	s.Want(hook, 8, 20, testkit.Told{Resolved: []testkit.Alert{ends}, Group: ends.Labels})
+	s.Run(25)
+}
+
+// TestThirtyGroupsKilled has all nodes killed with 30 groups told, of which ten
+// end meanwhile: five because somebody says so, which the rest of a node's life
+// is too short to tell, and five because their time runs out.
+func TestThirtyGroupsKilled(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "keeping alerts")
+	hook := testkit.NewSink(t, "hook")
+	s := testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{interval: "2s"}), Flags: []string{shortTimeout}}))
+	var all, said []testkit.Alert
+	for i := range 30 {
+		a := testkit.A("alertname", fmt.Sprintf("g%02d", i)).From(1)
+		switch {
+		case i < 5:
+			said = append(said, a.To(4.8))
+			a = a.To(3600)
+		case i < 10:
+			a = a.To(7)
+		default:
+			a = a.To(3600)
+		}
+		all = append(all, a)
+		s.Want(hook, 2, 3+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	}
+	s.Post(1, all...)
+	// The groups have their turns at 4 s and at 6 s.
+	s.Post(4.8, said...)
+	s.At(5.4, "kill all", func() {
+		for _, n := range s.Cluster.Nodes {
+			n.Kill()
+		}
+	})
+	s.At(8, "start them again", func() { relaunch(t, s.Cluster.Nodes) })
+	for i, a := range all[:10] {
+		if i < 5 {
+			a = said[i]
+		}
+		s.Want(hook, 5, 22, testkit.Told{Resolved: []testkit.Alert{a}, Group: a.Labels})
+	}
+	s.Run(26)
+}
+
+func relaunch(t *testing.T, nodes []*testkit.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		n.Relaunch(t)
+	}
+	for _, n := range nodes {
+		n.AwaitServing(t)
+	}
+}
+
+// killAll is a scenario in which two alerts are told by 3 s, all nodes are
+// killed at 5 s and started again at 8 s. The second alert ends at 7 s.
+func killAll(t *testing.T, hook *testkit.Sink) (s *testkit.Scenario, stays, ends testkit.Alert) {
+	t.Helper()
+	s = testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{}), Flags: []string{shortTimeout}}))
+	stays, ends = testkit.A("alertname", "stays").From(1).To(3600), testkit.A("alertname", "ends").From(1).To(7)
+	s.Post(1, stays, ends)
+	for _, a := range []testkit.Alert{stays, ends} {
+		s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	}
+	s.At(5, "kill all", func() {
+		for _, n := range s.Cluster.Nodes {
+			n.Kill()
+		}
+	})
+	s.At(8, "start them again", func() { relaunch(t, s.Cluster.Nodes) })
+	return s, stays, ends
+}
+
+// TestFailover kills a node with notifications due. Whoever was to send them, another
+// does: the first in rank may be dead, and with it the leader.
+func TestFailover(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "taking over within seconds")
+	hook := testkit.NewSink(t, "hook")
+	s := testkit.NewScenario(t, testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{})}))
+	var alerts []testkit.Alert
+	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
+		a := testkit.A("alertname", name).From(1)
+		alerts = append(alerts, a)
+		s.Want(hook, 2, 10, testkit.Told{Firing: []testkit.Alert{a}, Group: a.Labels})
+	}
+	s.Post(1, alerts...)
+	var elected time.Time
+	s.At(1.5, "kill the first node, which leads", func() {
+		s.Cluster.Nodes[0].Kill()
+		elected = awaitLeader(t, s.Cluster.Nodes[1:])
+	})
+	s.Run(14)
+	for _, a := range hook.Accepted() {
+		if took := a.At.Sub(elected); took > 1500*time.Millisecond+testkit.Seconds(soon) {
+			t.Errorf("told %v after there was a leader again, want 1.5 s at most: %s", took, a.Message)
+		}
+	}
+}
+
+// TestKilledWhileSending kills the node that has begun to send.
+func TestKilledWhileSending(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "taking over a notification that was begun")
+	hook := testkit.NewSink(t, "hook")
+	begun := make(chan *testkit.Message, 1)
+	hook.Answer(func(try int, m *testkit.Message) testkit.Answer {
+		if try == 1 {
+			begun <- m
+			return testkit.Answer{After: time.Minute}
+		}
+		return testkit.Answer{}
+	})
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
+	c.Post(t, testkit.A("alertname", "a").API(time.Now()))
+	var killed time.Time
+	limit := 12 * time.Second
+	select {
+	case m := <-begun:
+		sender := c.Sender(m)
+		if sender == nil {
+			t.Fatalf("no node has the external URL %q", m.ExternalURL)
+		}
+		led := leads(sender)
+		sender.Kill()
+		killed = time.Now()
+		if led {
+			limit += awaitLeader(t, c.Running()).Sub(killed)
+		}
+	case <-time.After(5 * time.Second):
+		t.Fatal("no notification")
+	}
+	if !hook.Await(1, 18*time.Second) {
+		t.Fatal("nobody took over")
+	}
+	time.Sleep(5 * time.Second)
+	all := hook.Arrivals()
+	if len(all) != 2 {
+		t.Fatalf("the receiver was asked %d times, want twice", len(all))
+	}
+	if took := all[1].At.Sub(killed); took > limit {
+		t.Errorf("the takeover took %v, want %v at most", took, limit)
+	}
+	if a, b := all[0].Header.Get("Idempotency-Key"), all[1].Header.Get("Idempotency-Key"); a != b || a == "" {
+		t.Errorf("the takeover has the Idempotency-Key %q, the first try had %q, want the same", b, a)
+	}
+}
+
+// awaitLeader waits until one of the nodes leads that have lost their leader, and
+// returns when. That takes two seconds and some, and as much again if both stand for it
+// at once.
+func awaitLeader(t *testing.T, nodes []*testkit.Node) time.Time {
+	t.Helper()
+	if !testkit.Eventually(7*time.Second, 10*time.Millisecond, func() bool { return slices.ContainsFunc(nodes, leads) }) {
+		t.Error("nobody leads 7 s after the leader's death")
+	}
+	return time.Now()
+}
+
+// leads reports whether a node's log says that it leads the cluster.
+func leads(n *testkit.Node) bool {
+	last := false
+	for _, line := range n.Log.Lines() {
+		switch {
+		case strings.Contains(line, "this node leads the cluster"):
+			last = true
+		case strings.Contains(line, "this node does not lead"):
+			last = false
+		}
+	}
+	return last
+}
+
+// TestTakesOverAlertmanagersData starts on the data folder of an Alertmanager:
+// its silences hold and what it told is not told again.
+func TestTakesOverAlertmanagersData(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "importing")
+	old := testkit.NeedTool(t, "prometheus-alertmanager")
+	hook := testkit.NewSink(t, "hook")
+	o := testkit.NodeOptions{Name: "alertmanager", Dir: t.TempDir(), Config: config(hook, routing{wait: "100ms"}), Program: old}
+	am := testkit.StartNode(t, o)
+	id := am.MustSilence(t, testkit.Mute("alertname", "muted", time.Hour))
+	told, muted := testkit.A("alertname", "told").API(time.Now()), testkit.A("alertname", "muted").API(time.Now())
+	am.PostAlerts(told, muted)
+	if !hook.Await(1, 5*time.Second) {
+		t.Fatal("the Alertmanager did not tell")
+	}
+	awaitLogged(t, am, "told")
+	am.Terminate(t, 10*time.Second)
+
+	o.Name, o.Program = "node", ""
+	n := testkit.StartNode(t, o)
+	if state, err := silenceState(n, id); state != "active" {
+		t.Errorf("the Alertmanager's silence is %q (%v), want it active under its ID", state, err)
+	}
+	n.PostAlerts(told, muted, testkit.A("alertname", "new").API(time.Now()))
+	time.Sleep(3 * time.Second)
+	var names []string
+	for _, a := range hook.Accepted() {
+		names = append(names, a.Message.GroupLabels["alertname"])
+	}
+	if len(names) != 2 || names[1] != "new" {
+		t.Errorf("the receiver was told of %v, want told and then new", names)
+	}
+}

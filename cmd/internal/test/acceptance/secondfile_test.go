@@ -1,0 +1,120 @@
+package acceptance_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// putFile writes a file and returns its path.
+func putFile(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// answers runs a command against a node, wants it to succeed or not, and to write each of want.
+func answers(t *testing.T, n *testkit.Node, succeeds bool, command string, want ...string) string {
+	t.Helper()
+	out, err := tool(t, append(strings.Fields(command), "--address", n.Base)...)
+	if (err == nil) != succeeds || !testkit.Containing(want...)(out) {
+		t.Fatalf("%s at %s: %v, want %q in:\n%s", command, n.Name, err, want, out)
+	}
+	return out
+}
+
+// awaitRev waits until all nodes run a version.
+func awaitRev(t *testing.T, c *testkit.Cluster, rev float64) {
+	t.Helper()
+	for _, n := range c.Running() {
+		var runs float64
+		if !testkit.Eventually(30*time.Second, 20*time.Millisecond, func() bool { runs, _ = n.Metric("tocsin_config_rev"); return runs == rev }) {
+			t.Fatalf("%s runs version %v, want %v", n.Name, runs, rev)
+		}
+	}
+}
+
+// killLeader returns the next leader, once that runs the last version.
+func killLeader(t *testing.T, c *testkit.Cluster) *testkit.Node {
+	t.Helper()
+	old := leaderOf(t, c)
+	var active struct{ Rev float64 }
+	if err := old.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/config", nil, &active); err != nil {
+		t.Fatal(err)
+	}
+	old.Kill()
+	awaitRev(t, c, active.Rev)
+	return leaderOf(t, c)
+}
+
+// TestSecondFile takes tocsin.yml through the life of a configuration, on nodes of which
+// only one has the file.
+func TestSecondFile(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "tocsin.yml")
+	hook := testkit.NewSink(t, "hook")
+	main := func(repeat string) string { return config(hook, routing{repeat: repeat, more: "- name: global"}) }
+	second := func(secret string) string {
+		return "receivers:\n  global:\n    forward: {to: ['http://other.invalid'], http_config: {" + secret + "}}\n"
+	}
+	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: main("1h")})
+	c.AwaitVoters(t, 3, 30*time.Second)
+	awaitRev(t, c, 1)
+	a, b, desk := c.Nodes[0], c.Nodes[1], t.TempDir()
+
+	// A version that changes one file leaves an edit of the other to be reloaded.
+	b.WriteConfig(t, main("2h"))
+	putFile(t, a.Dir, "tocsin.yml", second("bearer_token: hunter22"))
+	answers(t, a, true, "config reload")
+	awaitRev(t, c, 2)
+	answers(t, b, true, "config reload")
+	awaitRev(t, c, 3)
+	shown := answers(t, b, true, "config show", "repeat_interval: 2h", "# tocsin.yml", "other.invalid")
+
+	// An edit of one file does not bring an old text of the other back.
+	putFile(t, a.Dir, "tocsin.yml", second("bearer_token: hunter33"))
+	answers(t, a, false, "config reload", "config.yml was not applied")
+	file := putFile(t, desk, "tocsin.yml", second("bearer_token: hunter44"))
+	shown += answers(t, a, false, "config plan "+file, "tocsin.yml: receivers.global.forward.http_config.bearer_token")
+	answers(t, a, true, "config apply "+file, "version 4")
+	a.WriteConfig(t, main("3h"))
+	answers(t, a, false, "config reload", "tocsin.yml was not applied")
+	page := a.Get("/config?version=2").Body
+	if shown += answers(t, a, true, "config diff 1 4", "+++ version 4/tocsin.yml") + page; strings.Contains(shown, "hunter") || !strings.Contains(page, "other.invalid") {
+		t.Errorf("it shows a secret, or not the file:\n%s", shown)
+	}
+
+	// Each file is checked with the other, and by every voter.
+	answers(t, a, false, "config apply "+putFile(t, t.TempDir(), "a.yml", config(hook, routing{})), `tocsin.yml:2:3: there is no receiver "global"`)
+	putFile(t, a.Dir, "token", "x")
+	answers(t, a, false, "config apply "+putFile(t, desk, "tocsin.yml", second("bearer_token_file: token")), file+":3:", "on every node")
+
+	backup := filepath.Join(desk, "backup")
+	answers(t, a, true, "snapshot save "+backup)
+	for _, back := range []string{"config rollback 4", "snapshot restore --yes " + backup} {
+		answers(t, a, true, "config apply "+putFile(t, desk, "tocsin.yml", ""))
+		if out := answers(t, a, true, "config show"); strings.Contains(out, "other.invalid") {
+			t.Fatalf("an empty file has not removed it:\n%s", out)
+		}
+		answers(t, a, true, back)
+		answers(t, a, true, "config show", "other.invalid")
+	}
+
+	// The next leader has the file, and warns as `config check` does.
+	next := killLeader(t, c)
+	putFile(t, desk, "tocsin.yaml", "pings: []")
+	putFile(t, desk, "tocsin.yml", second("bearer_token: hunter55"))
+	both := putFile(t, desk, "a.yml", main("4h"))
+	answers(t, next, true, "config show", "other.invalid")
+	for _, verb := range []string{"check", "plan", "apply"} {
+		answers(t, next, verb != "plan", "config "+verb+" "+both, file+":2:3: warning: no route leads", "tocsin.yaml: warning: this file is not read")
+	}
+}

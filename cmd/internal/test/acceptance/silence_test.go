@@ -1,0 +1,127 @@
+package acceptance_test
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+func TestAddSilence(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
+	yes := true
+	want := testkit.Mute("alertname", "x", time.Hour)
+	want.Matchers = append(want.Matchers, testkit.APIMatcher{Name: "host", Value: "a.*", IsRegex: true, IsEqual: &yes})
+	before := time.Now().Add(-time.Millisecond)
+	id := n.MustSilence(t, want)
+
+	got, err := n.Silence(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	switch {
+	case got.ID != id, got.Comment != want.Comment, got.CreatedBy != want.CreatedBy:
+		t.Errorf("the silence reads back as %+v, want %+v", got, want)
+	case got.Status == nil || got.Status.State != "active":
+		t.Errorf("its status is %+v, want active", got.Status)
+	case got.EndsAt.Sub(want.EndsAt).Abs() > time.Millisecond:
+		t.Errorf("it ends at %v, want %v", got.EndsAt, want.EndsAt)
+	case got.StartsAt.Before(before) || got.StartsAt.After(time.Now()):
+		t.Errorf("it starts at %v, want when it was made", got.StartsAt)
+	case len(got.Matchers) != 2 || !got.Matchers[1].IsRegex && !got.Matchers[0].IsRegex:
+		t.Errorf("its matchers are %+v", got.Matchers)
+	}
+	// A longer end and another comment are the same silence; other matchers
+	// are another one, and the old one ends.
+	got.EndsAt, got.Comment = got.EndsAt.Add(time.Hour), "longer"
+	if again := n.MustSilence(t, got); again != id {
+		t.Errorf("a change of end and comment gives the ID %s, want the same, %s", again, id)
+	}
+	got.Matchers = got.Matchers[:1]
+	other := n.MustSilence(t, got)
+	if other == id {
+		t.Error("a change of matchers gives the same ID, want another")
+	}
+	states := map[string]string{}
+	list, err := n.Silences()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range list {
+		states[s.ID] = s.Status.State
+	}
+	if len(states) != 2 || states[id] != "expired" || states[other] != "active" {
+		t.Errorf("the silences are %v, want %s expired and %s active", states, id, other)
+	}
+	if r := n.DeleteSilence(other); r.Code != http.StatusOK {
+		t.Errorf("DELETE: %v", r)
+	}
+	if r := n.DeleteSilence(other); r.Code != http.StatusOK {
+		t.Errorf("DELETE of an expired silence: %v, want 200", r)
+	}
+}
+
+// silenceState is a silence's state; empty if there is none.
+func silenceState(n *testkit.Node, id string) (string, error) {
+	s, err := n.Silence(id)
+	if err != nil || s.Status == nil {
+		return "", err
+	}
+	return s.Status.State, nil
+}
+
+func TestSilencing(t *testing.T) {
+	t.Parallel()
+	hook := testkit.NewSink(t, "hook")
+	s := one(t, config(hook, routing{repeat: "1500ms"}))
+	a, b := testkit.A("alertname", "x", "host", "a").From(1), testkit.A("alertname", "x", "host", "b").From(1)
+	g := group("alertname", "x")
+
+	s.Post(1, a, b)
+	s.Want(hook, 2, 2+soon, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g})
+	s.At(2.9, "silence host a until 5.3 s", func() {
+		s.Cluster.Nodes[0].MustSilence(t, testkit.Mute("host", "a", time.Until(s.Zero().Add(testkit.Seconds(5.3)))))
+	})
+	s.Want(hook, 4, 4+soon, testkit.Told{Firing: []testkit.Alert{b}, Group: g, Reason: reason(t, "repeat interval elapsed")})
+	s.Want(hook, 6, 6+soon, testkit.Told{Firing: []testkit.Alert{a, b}, Group: g, Reason: reason(t, "new alerts added")})
+	s.Run(7.7)
+}
+
+func TestSilenceDelete(t *testing.T) {
+	t.Parallel()
+	hook := testkit.NewSink(t, "hook")
+	s := one(t, config(hook, routing{}))
+	a := testkit.A("alertname", "x").From(1)
+	var id string
+	s.At(0.5, "silence everything of x", func() { id = s.Cluster.Nodes[0].MustSilence(t, testkit.Mute("alertname", "x", time.Hour)) })
+	s.Post(1, a)
+	s.At(3.4, "end the silence", func() {
+		if r := s.Cluster.Nodes[0].DeleteSilence(id); r.Code != http.StatusOK {
+			t.Errorf("DELETE: %v", r)
+		}
+	})
+	s.Want(hook, 4, 4+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "x"), Reason: reason(t, "first notification")})
+	s.Run(6.5)
+}
+
+func TestSilenceTakesTurns(t *testing.T) {
+	t.Parallel()
+	hook := testkit.NewSink(t, "hook")
+	s := one(t, config(hook, routing{}))
+	n := s.Cluster.Nodes[0]
+	a := testkit.A("alertname", "x").From(1)
+	// A pending silence begins by itself.
+	s.At(0, "silence from 1.5 s to 2.5 s", func() {
+		mute := testkit.Mute("alertname", "x", 0)
+		mute.StartsAt, mute.EndsAt = s.Zero().Add(testkit.Seconds(1.5)), s.Zero().Add(testkit.Seconds(2.5))
+		id := n.MustSilence(t, mute)
+		if state, err := silenceState(n, id); state != "pending" {
+			t.Errorf("the silence is %q (%v), want pending", state, err)
+		}
+	})
+	s.Post(1, a)
+	s.Want(hook, 3, 3+soon, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "x")})
+	s.Run(5)
+}

@@ -1,0 +1,101 @@
+package acceptance_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// standing is a node's state and the relations of the split cluster's nodes that it reports.
+func standing(n *testkit.Node) string {
+	var s struct {
+		Node    struct{ State string }
+		Cluster struct {
+			Split []struct{ Relation string } `json:"split_cluster_nodes"`
+		}
+	}
+	_ = json.Unmarshal([]byte(n.Do(http.MethodGet, adminAPI+"/status", "", nil).Body), &s)
+	out := s.Node.State
+	for _, r := range s.Cluster.Split {
+		out += " " + r.Relation
+	}
+	return out
+}
+
+// TestTheLostComeBack: two of three nodes were counted as lost, the third was made the
+// only voter, and the two come back as they were, a majority of the old members. They
+// step back and pass their alerts on, so that people are told once.
+func TestTheLostComeBack(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "recovering a cluster")
+	hook := testkit.NewSink(t, "hook")
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{wait: "100ms"})})
+	first, survivor, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	id := stateOf(t, first).Cluster.ID
+	for _, n := range []*testkit.Node{survivor, third} {
+		n.Kill()
+	}
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return standing(first) == "candidate" }) {
+		t.Errorf("the last of three is %q", standing(first))
+	}
+	lead := []string{"raft", "recover", "--lead", "--storage.path", survivor.Dir, "--confirm", id}
+	if out, err := tool(t, lead...); err == nil || !strings.Contains(out, "node n1 at") || !strings.Contains(out, "stop it") {
+		t.Errorf("recovered beside a node that runs: %v\n%s", err, out)
+	}
+	first.Kill()
+	if out, err := tool(t, lead...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no answer from n1, n3") {
+		t.Fatalf("recover: %v\n%s", err, out)
+	}
+	survivor.Restart(t)
+	lead[4] = first.Dir
+	if out, err := tool(t, lead...); err == nil || !strings.Contains(out, "no member of it any more") || !strings.Contains(out, "--rejoin") {
+		t.Errorf("recovered a second time, elsewhere: %v\n%s", err, out)
+	}
+	for _, n := range []*testkit.Node{first, third} {
+		n.Relaunch(t)
+		n.AwaitListening(t)
+	}
+	for _, n := range []*testkit.Node{first, third} {
+		if !testkit.Eventually(15*time.Second, 50*time.Millisecond, func() bool { return standing(n) == "left-behind newer" }) {
+			t.Errorf("%s is %q, and should have been left behind", n.Name, standing(n))
+		}
+	}
+	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return standing(survivor) == "leader older older" }) {
+		t.Errorf("the recovered node is %q", standing(survivor))
+	}
+	told := func() (times int) {
+		for _, a := range hook.Accepted() {
+			if a.Message.GroupLabels["alertname"] == "late" {
+				times++
+			}
+		}
+		return times
+	}
+	if r := first.PostAlerts(testkit.A("alertname", "late").API(time.Now())); r.Code != 200 {
+		t.Errorf("POST alerts to the node that was left behind: %v", r)
+	}
+	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return told() > 0 }) {
+		t.Error("what only a node knows that was left behind is not told")
+	}
+	for n, want := range map[*testkit.Node]string{first: "the cluster was recovered without this node: n2", survivor: "still in an older generation"} {
+		out, err := tool(t, "doctor", "--address", n.Base)
+		if err == nil || !strings.Contains(out, want) || !strings.Contains(out, "tocsin raft recover --rejoin") {
+			t.Errorf("doctor at %s: %v\n%s", n.Name, err, out)
+		}
+	}
+	first.Terminate(t, 10*time.Second)
+	if out, err := tool(t, "raft", "recover", "--rejoin", "--storage.path", first.Dir, "--confirm", id); err != nil {
+		t.Fatalf("rejoin: %v\n%s", err, out)
+	}
+	first.Restart(t, "--cluster.peer="+survivor.Peer)
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return standing(first) == "follower older" }) {
+		t.Errorf("after it has joined again the first is %q", standing(first))
+	}
+	if n := told(); n != 1 {
+		t.Errorf("told %d times, want once", n)
+	}
+}

@@ -1,0 +1,63 @@
+package acceptance_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestCommandsOnANodeThatIsBehind starts a node that has missed a configuration change and a
+// silence while its peers are frozen. It must fail rather than answer from its old state (I14).
+func TestCommandsOnANodeThatIsBehind(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "a replicated configuration")
+	text := config(testkit.NewSink(t, "hook"), routing{wait: "100ms"})
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: text})
+	rest, behind := c.Nodes[:2], c.Nodes[2]
+	run := func(n *testkit.Node, args ...string) (string, error) {
+		return tool(t, append(args, "--address", n.Base)...)
+	}
+	good, bad := filepath.Join(t.TempDir(), "good.yml"), filepath.Join(t.TempDir(), "bad.yml")
+	for file, content := range map[string]string{good: text, bad: text + "time_intervals: [{name: bad}]\n"} {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := run(behind, "config", "apply", good); err != nil || !strings.Contains(out, "nothing to change") {
+		t.Fatalf("apply the active version: %v\n%s", err, out)
+	}
+	behind.Terminate(t, 30*time.Second)
+	if out, err := run(rest[0], "config", "apply", bad); err != nil {
+		t.Fatalf("apply: %v\n%s", err, out)
+	}
+	id := rest[0].MustSilence(t, testkit.Mute("alertname", "loud", time.Hour))
+	for _, n := range rest {
+		n.Signal(t, syscall.SIGSTOP)
+	}
+	behind.Relaunch(t)
+	behind.AwaitListening(t)
+
+	commands := [][]string{{"config", "apply", good}, {"silence", "expire", id[:8]}}
+	for _, args := range commands {
+		if out, err := run(behind, args...); err == nil || !strings.Contains(out, "no quorum") {
+			t.Errorf("%v without a quorum: %v\n%s", args, err, out)
+		}
+	}
+	for _, n := range rest {
+		n.Signal(t, syscall.SIGCONT)
+	}
+	if !testkit.Eventually(30*time.Second, 50*time.Millisecond, func() bool { return behind.Do(http.MethodGet, "/-/quorum", "", nil).Code == http.StatusOK }) {
+		t.Fatal("the quorum does not return")
+	}
+	for _, args := range commands {
+		if out, err := run(behind, args...); err != nil || strings.Contains(out, "nothing to change") {
+			t.Errorf("%v with a quorum: %v\n%s", args, err, out)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package acceptance_test
+
+import (
+	"html"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// Every node tells the same story of an alert, whichever of them it was posted to, and the page
+// of its group tells what the API does.
+func TestWhy(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "saying why")
+	hook := testkit.NewSink(t, "hook")
+	c := testkit.StartCluster(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
+	s := testkit.NewScenario(t, c)
+	a := testkit.A("alertname", "paged").From(1)
+	s.Post(1, a)
+	s.Want(hook, 2, 3, testkit.Told{Firing: []testkit.Alert{a}, Group: group("alertname", "paged")})
+	s.At(5, "ask why", func() {
+		for _, n := range c.Nodes {
+			tellsWhy(t, n)
+		}
+	})
+	s.Run(6)
+}
+
+var groupPage = regexp.MustCompile(`group\?id=[0-9a-f]+`)
+
+func tellsWhy(t *testing.T, n *testkit.Node) {
+	t.Helper()
+	var answer struct {
+		Stories []struct {
+			Steps []struct{ Kind, Text string }
+		}
+	}
+	if err := n.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/why?filter=alertname%3Dpaged", nil, &answer); err != nil {
+		t.Error(err)
+		return
+	}
+	if len(answer.Stories) != 1 {
+		t.Errorf("%s tells %d stories", n.Name, len(answer.Stories))
+		return
+	}
+	page := html.UnescapeString(n.Get("/" + groupPage.FindString(n.Get("/").Body)).Body)
+	var kinds []string
+	for _, step := range answer.Stories[0].Steps {
+		kinds = append(kinds, step.Kind)
+		if !strings.Contains(page, step.Text) {
+			t.Errorf("%s: the page does not say %q", n.Name, step.Text)
+		}
+	}
+	if want := []string{"received", "route", "sent", "next"}; !slices.Equal(kinds, want) {
+		t.Errorf("%s tells %v, want %v", n.Name, kinds, want)
+	}
+}

@@ -1,0 +1,85 @@
+package acceptance_test
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+	"tocsin/cmd/tocsin/docs"
+)
+
+// The leader is killed at the end of a window. The alert that still fires is notified, and the
+// next leader writes the next window into the same silence. amtool, which knows no annotations,
+// moves the end before, and the rule stays.
+func TestLeaderDiesAtTheEndOfAWindow(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "silences that repeat")
+	hook := testkit.NewSink(t, "hook")
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: config(hook, routing{})})
+	start := time.Now().UTC().Truncate(time.Minute)
+	id := tocsinAt(t, c.Nodes[1], "silence", "add", "Disk", "--every", start.Format("day 15:04"), "--for", "1h", "-c", "patches")
+	c.Post(t, testkit.A("alertname", "Disk").API(time.Now()))
+
+	a := &amtool{t: t, path: testkit.NeedTool(t, "amtool"), home: t.TempDir(), node: c.Nodes[1]}
+	end := time.Now().Add(10 * time.Second).Truncate(time.Second)
+	a.ok("silence", "update", id, "--end="+end.Format(time.RFC3339))
+	time.Sleep(time.Until(end) - 100*time.Millisecond) // so that it cannot write the next window
+	leaderOf(t, c).Kill()
+
+	if !hook.Await(1, time.Minute) || hook.Accepted()[0].At.Before(end) {
+		t.Errorf("want a notification after %v, got %v", end, hook.Accepted())
+	}
+	for _, n := range c.Running() {
+		var s testkit.APISilence
+		if !testkit.Eventually(time.Minute, 50*time.Millisecond, func() bool {
+			s, _ = n.Silence(id)
+			return s.StartsAt.Equal(start.Add(24*time.Hour)) && s.EndsAt.Equal(start.Add(25*time.Hour))
+		}) {
+			t.Errorf("%s has %+v", n.Name, s)
+		}
+		if a.node = n; !strings.Contains(a.ok("silence", "query"), id) {
+			t.Errorf("amtool does not list it at %s", n.Name)
+		}
+	}
+}
+
+func leaderOf(t *testing.T, c *testkit.Cluster) *testkit.Node {
+	t.Helper()
+	leads := func(n *testkit.Node) bool {
+		var status struct{ Node struct{ State string } }
+		return n.Ask(t.Context(), http.MethodGet, "/api/tocsin/v1/status", nil, &status) == nil && status.Node.State == "leader"
+	}
+	var i int
+	if !testkit.Eventually(time.Minute, 20*time.Millisecond, func() bool { i = slices.IndexFunc(c.Nodes, leads); return i >= 0 }) {
+		t.Fatal("no node leads")
+	}
+	return c.Nodes[i]
+}
+
+// The commands of `tocsin help maintenance` work, in their order.
+func TestMaintenancePage(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "silences that repeat")
+	page, err := docs.Find("maintenance")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: config(testkit.NewSink(t, "hook"), routing{})})
+	for _, line := range regexp.MustCompile(`(?m)^    tocsin ([^#\n]+)`).FindAllStringSubmatch(page.Text, -1) {
+		var args []string
+		for _, word := range regexp.MustCompile(`"[^"]*"|\S+`).FindAllString(line[1], -1) {
+			args = append(args, strings.Trim(word, `"`))
+		}
+		tocsinAt(t, n, args...)
+	}
+	if out := tocsinAt(t, n, "silence", "next", "--utc"); strings.Count(out, "22:00 UTC") != 3 || strings.Count(out, "Tue ") != 3 || strings.Contains(out, "patches") {
+		t.Errorf("want three monthly windows, got\n%s", out)
+	}
+	if out := tocsinAt(t, n, "silence", "query"); !strings.Contains(out, "(until resolved)") {
+		t.Error(out)
+	}
+}

@@ -1,0 +1,98 @@
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// config notifies a receiver that takes everything.
+const config = `
+route: {receiver: team, group_by: [alertname, cluster], group_wait: 100ms, group_interval: 1s}
+receivers: [{name: team, webhook_configs: [{url: "%s"}]}]
+`
+
+// startCluster starts three nodes that keep their addresses.
+func startCluster(t *testing.T) *testkit.Cluster {
+	t.Helper()
+	return testkit.StartFixed(t, 3, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
+}
+
+// TestSilence sees an alert come, silences it on the page and finds the silence.
+func TestSilence(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	p := open(t, site(t, c.Nodes[1])+"/")
+	p.awaitText("#groups", "Nothing is firing")
+
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
+	p.awaitText("#sec-crit", "The disk of db1 is full")
+
+	p.click("#sec-crit .what")
+	p.awaitText("#pane", "Who was notified")
+	p.click("#sec-crit .do a")
+	p.awaitText("dialog #preview", "1 critical alert would be silenced now")
+	p.write("dialog [name=name]", "ann")
+	p.write("dialog [name=comment]", "being replaced\r")
+	p.awaitText("#toast", "Silenced for 4 h")
+	p.awaitText("#pane", "Silenced by ann") // though its row has moved
+	p.awaitText("#groups", "Nothing is firing")
+
+	p.click(`.tabs a[href="silences"]`)
+	p.awaitText("#groups", "being replaced")
+	p.awaitText("#groups", "1 alert now")
+	p.click(`[formaction^="silence-extend"]`)
+	p.awaitText("#groups", "5 h left")
+	p.click(`.sil [formaction^="silence-expire"]`)
+	p.awaitText("#groups", "Expired in the last")
+	p.click("#toast button")
+	p.awaitText("#groups", "5 h left")
+
+	p.click(".head [data-open]")
+	p.write("dialog .add", "cluster=db")
+	p.focus("#repeat summary")
+	p.press("\r")
+	p.write("dialog [name=every]", "tue 22:00")
+	p.awaitText("#windows", "22:00 to Wed")
+	p.write("dialog [name=comment]", "patches\r")
+	p.awaitText("#groups", "every tue 22:00 for 4h")
+}
+
+// TestSeveral silences two alerts together, with nothing but the keyboard.
+func TestSeveral(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(config, testkit.NewSink(t, "team").URL)})
+	for _, at := range []string{"db1", "db2", "db3"} {
+		n.PostAlerts(testkit.A("alertname", "Down"+at, "severity", "warning", "cluster", "eu-1").Note("summary", at+" is down").API(time.Now()))
+	}
+	p := open(t, site(t, n)+"/")
+	p.awaitText("#groups", "db1 is down")
+	p.awaitText("#groups", "db2 is down")
+	p.awaitText("#groups", "db3 is down")
+	p.press("j")
+	p.press("x")
+	p.press("j")
+	p.press("x")
+	p.awaitText("#picked", "Silence 2 alerts")
+	p.picture("picked")
+	p.focus("#picked button")
+	p.press("\r")
+	p.awaitText("dialog #preview", "2 alerts would be silenced now")
+	p.awaitText("dialog .chips", "alertname=~")
+	p.picture("picked-sheet")
+	p.press(kb.Escape)
+	p.await("the sheet is closed", `!document.querySelector("dialog[open]")`)
+	p.press("k")
+	p.press("\r")
+	p.awaitText("#pane", "Who was notified")
+	p.press(kb.Escape)
+	p.await("the pane is closed", `!document.querySelector("#pane article")`)
+	p.press("/")
+	p.await("the search has the focus", `document.activeElement.type == "search" && document.activeElement.value == ""`)
+	p.write("[type=search]", "db3")
+	p.await("only what is searched for", `document.querySelectorAll("#groups .row").length == 1`)
+}

@@ -1,0 +1,48 @@
+package browser_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestNodeDies kills the node behind a page, which goes on at another one, then the quorum, and
+// then all.
+func TestNodeDies(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	advertiseSites(t, c)
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical", "cluster", "eu-1").Note("summary", "The disk of db1 is full").API(time.Now()))
+	p := open(t, site(t, c.Nodes[0])+"/?q=disk")
+	p.awaitText("#sec-crit", "The disk of db1 is full")
+	p.click("#sec-crit .what")
+	p.awaitText("#pane", "Who was notified")
+
+	c.Nodes[0].Kill()
+	p.await("it goes on at another node", `!location.href.startsWith("`+site(t, c.Nodes[0])+`") && location.search == "?q=disk"`)
+	p.awaitText("#sec-crit", "The disk of db1 is full")
+	p.awaitText("#pane", "Who was notified")
+	p.awaitText("#banner", "Down: n1")
+
+	shown, other := c.Nodes[1], c.Nodes[2]
+	if p.text("location.origin") != site(t, shown) {
+		shown, other = other, shown
+	}
+	other.Kill()
+	p.awaitText("#banner", "Only 1 of 3") // the next text is also shown during the election before
+	p.awaitText("#banner", "an hour at most")
+	p.click("#pane [data-key=s]")
+	p.write("dialog [name=name]", "ann")
+	p.write("dialog [name=comment]", "being replaced\r")
+	p.awaitText("#toast", "Silenced for 60 min")
+	p.awaitText("#pane", "emergency silence")
+	p.click("#sec-held summary")
+
+	shown.Kill()
+	p.await("it says that nobody answers", `document.querySelector("html.stale #live")`)
+	if said := p.says("#live"); !strings.Contains(said, "does not answer since") || !strings.Contains(p.says("#groups"), "The disk of db1") {
+		t.Errorf("it says %q, and of alerts %q", said, p.says("#groups"))
+	}
+}

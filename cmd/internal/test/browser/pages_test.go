@@ -1,0 +1,124 @@
+package browser_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// axe is where testdata/setup.sh puts the accessibility checker.
+const axe = "/var/cache/tocsin-test/axe-core/axe.min.js"
+
+// hostile is what somebody may write into a label.
+const hostile = `<img src=x onerror="throw 1">` + "\u202egnp.exe"
+
+// TestPages looks at every page, on a wide light screen and a narrow dark one: the
+// accessibility checker finds nothing serious, and nothing runs over the edge.
+func TestPages(t *testing.T) {
+	t.Parallel()
+	checker, err := os.ReadFile(axe)
+	testkit.Need(t, err == nil, "axe-core is not there: testdata/setup.sh fetches it")
+	c := startCluster(t)
+	n := c.Nodes[0]
+	c.Post(t, incident()...)
+	n.MustSilence(t, testkit.Mute("alertname", "Muted", time.Hour))
+
+	p := open(t, site(t, n)+"/")
+	p.signInAsAdmin(n)
+	p.awaitText("#groups", hostile[:20])
+	group := p.text(`document.querySelector(".row .what").getAttribute("href")`)
+	for _, page := range []string{
+		"", group, "?by=cluster", "?q=disk", "silences", "silence-new?for=1h&matcher=alertname%3DDiskFull&every=tue+22:00", "notifications", "routing?labels=a%3Db",
+		"config", "cluster", "wall", "report", "sign-in", "ack?q=disk",
+	} {
+		p.do(chromedp.Navigate(site(t, n) + "/" + page))
+		p.text(string(checker) + "; ''")
+		for _, s := range []struct {
+			width, height int64
+			scheme, rules string
+		}{{1440, 900, "light", ""}, {390, 800, "dark", `, runOnly: ["color-contrast", "scrollable-region-focusable"]`}} {
+			p.size(s.width, s.height)
+			p.do(call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: s.scheme}}}))
+			p.check(s.rules, fmt.Sprintf("%q at %d px, %s", page, s.width, s.scheme))
+			p.picture(fmt.Sprintf("%s-%d-%s", strings.NewReplacer("?", "-", "=", "-", "%", "").Replace("page-"+page), s.width, s.scheme))
+		}
+	}
+}
+
+// incident is alerts of all kinds.
+func incident() []testkit.APIAlert {
+	now := time.Now()
+	var out []testkit.APIAlert
+	add := func(summary string, ago time.Duration, labels ...string) {
+		out = append(out, testkit.A(labels...).Note("summary", summary, "runbook_url", "https://runbooks.example.com/x").Link("http://prom1:9090/graph").From(-ago.Seconds()).API(now))
+	}
+	add("The disk of db1 is full", 4*time.Minute, "alertname", "DiskFull", "severity", "critical", "cluster", "eu-west-1", "instance", "db1")
+	add("Nobody can pay: the card provider answers 0 of 212 requests", time.Minute, "alertname", "PaymentProviderDown", "severity", "critical", "cluster", "eu-west-1")
+	add(hostile, time.Hour, "alertname", hostile, "severity", "warning", "cluster", strings.Repeat("x", 60<<10))
+	add("Nobody hears of this", time.Hour, "alertname", "Muted", "severity", "warning", "cluster", "us-east-1")
+	for i := range 5 {
+		add(fmt.Sprintf("Pod worker-%d is crash looping", i), time.Duration(i)*time.Hour, "alertname", "KubePodCrashLooping", "severity", "warning", "cluster", fmt.Sprintf("c%d", i))
+	}
+	return out
+}
+
+// check looks for serious mistakes, by all rules or some, and for what is wider than the screen.
+func (p *tab) check(rules, what string) {
+	p.t.Helper()
+	if p.is("document.scrollingElement.scrollWidth > innerWidth") {
+		p.t.Errorf("%s scrolls sideways", what)
+	}
+	found := p.text(`axe.run({resultTypes: ["violations"], preload: false` + rules + `}).then(r => JSON.stringify(
+		r.violations.filter(v => ["serious", "critical"].includes(v.impact)).map(v => v.id + ": " + v.help + ": " +
+			v.nodes.slice(0, 3).map(n => n.html.slice(0, 200) + " " + n.any.map(a => a.message))), null, " "))`)
+	var all []string
+	if err := json.Unmarshal([]byte(found), &all); err != nil || len(all) > 0 {
+		p.t.Errorf("%s: %v", what, found)
+	}
+}
+
+// picture keeps what the page looks like, if somebody wants to see it.
+func (p *tab) picture(name string) {
+	dir := os.Getenv("TOCSIN_PICTURES")
+	if dir == "" {
+		return
+	}
+	png, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, name+".png"), png, 0o644); err != nil {
+		p.t.Error(err)
+	}
+}
+
+// TestOtherActions follows a link of Alertmanager, tests a receiver and rolls back.
+func TestOtherActions(t *testing.T) {
+	t.Parallel()
+	first := fmt.Sprintf(config, testkit.NewSink(t, "team").URL)
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: first})
+	if n.WriteConfig(t, strings.Replace(first, "100ms", "200ms", 1)); !n.Reload(t) {
+		t.Fatal("the second version was not loaded")
+	}
+	p := open(t, site(t, n)+"/")
+	p.signInAsAdmin(n)
+	p.text(`location.hash = "#/silences/new?filter=%7Bjob%3D%22db%22%7D"`)
+	p.awaitText("#silence .chips", `job="db"`)
+
+	p.click(`.tabs a[href="notifications"]`)
+	p.click(`[formaction^="receiver-test"]`)
+	p.awaitText("#toast", "Webhook took the test message")
+
+	p.do(chromedp.Navigate(site(t, n) + "/config?version=1"))
+	p.click(`[action^="config-rollback"] button`)
+	p.awaitText("#toast", "Version 1 is in use again")
+}

@@ -1,0 +1,110 @@
+package browser_test
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestSignIn signs in with a token where nobody sees anything without one.
+func TestSignIn(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.Post(t, testkit.A("alertname", "DiskFull", "severity", "critical").Note("summary", "The disk of db1 is full").API(time.Now()))
+	node, other := c.Nodes[0], c.Nodes[1]
+	var made struct{ Secret string }
+	ask := func(method, path string, in, out any) {
+		t.Helper()
+		if err := node.Ask(t.Context(), method, "/api/tocsin/v1/"+path, in, out); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ask("POST", "tokens", map[string]string{"name": "ann", "role": "admin"}, &made)
+	ask("PUT", "access", map[string]any{"anonymous": "none", "loopback": false}, nil)
+
+	p := open(t, site(t, node)+"/silences?by=ann")
+	p.awaitText("h1", "Sign in")
+	if p.is("isSecureContext") {
+		t.Fatal("the browser trusts this origin, so the tests miss what happens over plain HTTP")
+	}
+	p.write("[name=token]", "tocsin_wrong\r")
+	p.awaitText("[role=alert]", "Not signed in")
+	p.write("[name=token]", made.Secret+"\r")
+	p.await("the page that was asked for", `location.pathname == "/silences" && location.search == "?by=ann"`)
+	p.awaitText("footer", "signed in as ann")
+
+	p.do(chromedp.Navigate(site(t, node) + "/"))
+	p.press("j")
+	p.press("s")
+	p.awaitText("dialog", "1 critical alert would be silenced now")
+	p.write("dialog [name=comment]", "being replaced\r")
+	p.awaitText("#toast", "Silenced for 4 h")
+	if all, err := other.Silences(); err == nil {
+		t.Errorf("who shows nothing sees %v", all)
+	}
+
+	cookie := p.cookie()
+	if r := other.Do(http.MethodGet, "/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusOK {
+		t.Errorf("another node does not take the cookie: %v", r)
+	}
+	if r := other.Do(http.MethodGet, "/api/v2/silences", "", http.Header{"Cookie": {cookie}}); r.Code != http.StatusUnauthorized {
+		t.Errorf("the API accepts the cookie: %v", r)
+	}
+	p.click("footer button")
+	p.awaitText("h1", "Sign in")
+	if p.cookie() != "" {
+		t.Error("the cookie is still there")
+	}
+}
+
+// TestOneSignIn: nodes have names in one domain. A page whose node dies goes on at another
+// name, and is still signed in there.
+func TestOneSignIn(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	var made struct{ Secret string }
+	if err := c.Nodes[0].Ask(t.Context(), "POST", "/api/tocsin/v1/tokens", map[string]string{"name": "ann", "role": "operator"}, &made); err != nil {
+		t.Fatal(err)
+	}
+	advertiseSites(t, c, "--web.cookie-domain="+domain)
+	c.Nodes[2].Kill()
+
+	p := open(t, site(t, c.Nodes[0])+"/sign-in")
+	p.write("[name=token]", made.Secret+"\r")
+	p.awaitText("footer", "n1, signed in as ann")
+	p.awaitElement("footer")
+	c.Nodes[0].Kill()
+	p.awaitText("footer", "n2, signed in as ann")
+	p.click("footer button")
+	p.await("signed out", `document.querySelector("footer a[href=sign-in]")`)
+
+	p.do(chromedp.Navigate(c.Nodes[1].Base + "/sign-in")) // an address is outside of the domain
+	p.write("[name=token]", made.Secret+"\r")
+	p.awaitText("footer", "signed in as ann")
+}
+
+// cookie is the page's, as a browser sends it. Its script does not see it.
+func (p *tab) cookie() string {
+	p.t.Helper()
+	found, err := chromedp.Run(p.ctx, func(ctx context.Context, t *chromedp.Target) (network.GetCookiesResult, error) {
+		return cdp.Call(ctx, t, network.GetCookies, network.GetCookiesParams{})
+	})
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	all := found.Cookies
+	if len(all) == 0 {
+		return ""
+	}
+	if !all[0].HTTPOnly || all[0].SameSite != network.CookieSameSiteLax {
+		p.t.Errorf("the cookie is %+v", all[0])
+	}
+	return all[0].Name + "=" + all[0].Value
+}

@@ -1,0 +1,160 @@
+package browser_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// patience is how long a page may take to show something.
+const patience = 30 * time.Second
+
+// tab is a page that somebody looks at. It shares no cookies with others.
+type tab struct {
+	t   *testing.T
+	ctx context.Context
+}
+
+// open shows an address in a tab of its own. What the page's script or its policy complains
+// of fails the test.
+func open(t *testing.T, address string) *tab {
+	t.Helper()
+	ctx, end := chromedp.NewContext(browser(t), chromedp.WithNewBrowserContext())
+	p := &tab{t, ctx}
+	var said []chromedp.ConsoleMessage
+	heard := make(chan struct{})
+	messages := chromedp.Console(ctx)
+	go func() {
+		defer close(heard)
+		for m, err := range messages {
+			if err != nil {
+				return
+			}
+			said = append(said, m)
+		}
+	}()
+	t.Cleanup(func() {
+		end()
+		<-heard
+		for _, m := range said {
+			if m.IsException() || m.Source == "security" {
+				t.Errorf("the page complains: %v", m)
+			}
+		}
+	})
+	p.size(1440, 900)
+	p.do(call(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}), chromedp.Navigate(address))
+	return p
+}
+
+// call is an action that makes one call of the protocol.
+func call[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
+	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, c, params)
+		return err
+	})
+}
+
+func (p *tab) do(actions ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	defer cancel()
+	if err := chromedp.Do(ctx, actions...); err != nil {
+		p.t.Fatalf("%v; the page says:\n%s", err, p.says("body"))
+	}
+}
+
+func (p *tab) size(width, height int64) { p.t.Helper(); p.do(chromedp.EmulateViewport(width, height)) }
+
+// text is a text that the page calculates.
+func (p *tab) text(expression string) string {
+	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](expression, chromedp.EvalAwaitPromise))
+	if err != nil {
+		return err.Error()
+	}
+	return text
+}
+
+// says is what can be read in the first element that a selector finds.
+func (p *tab) says(selector string) string {
+	return p.text(fmt.Sprintf("document.querySelector(%q)?.innerText ?? ''", selector))
+}
+
+// await waits until an expression of the page is true.
+func (p *tab) await(what, expression string) {
+	p.t.Helper()
+	if !testkit.Eventually(patience, 50*time.Millisecond, func() bool { return p.is(expression) }) {
+		p.t.Fatalf("after %v still not: %s; the page says:\n%s", patience, what, p.says("body"))
+	}
+}
+
+// awaitText waits until an element says something.
+func (p *tab) awaitText(selector, text string) {
+	p.t.Helper()
+	p.await(selector+" says "+text, fmt.Sprintf("document.querySelector(%q)?.innerText.includes(%q)", selector, text))
+}
+
+// is asks the page; no while it loads.
+func (p *tab) is(expression string) bool {
+	yes, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
+	return err == nil && yes
+}
+
+// click clicks on the middle of an element, with a mouse.
+func (p *tab) click(selector string) {
+	p.t.Helper()
+	p.awaitElement(selector)
+	at, err := chromedp.Run(p.ctx, chromedp.Evaluate[[2]float64](fmt.Sprintf(`(() => {
+		const e = document.querySelector(%q);
+		e.scrollIntoView({block: "nearest"});
+		const r = e.getBoundingClientRect();
+		return [r.x + r.width / 2, r.y + r.height / 2];
+	})()`, selector)))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.do(chromedp.MouseClickXY(at[0], at[1]))
+}
+
+func (p *tab) focus(selector string) {
+	p.t.Helper()
+	p.awaitElement(selector)
+	p.text(fmt.Sprintf("document.querySelector(%q).focus(); ''", selector))
+}
+
+// awaitElement waits until the page has loaded and has an element.
+func (p *tab) awaitElement(selector string) {
+	p.t.Helper()
+	p.await("there is "+selector, fmt.Sprintf(`document.readyState == "complete" && document.querySelector(%q)`, selector))
+}
+
+// write puts a text into a field, as if it were pasted, and sends the form if asked to.
+func (p *tab) write(selector, text string) {
+	p.t.Helper()
+	line, send := strings.CutSuffix(text, "\r")
+	p.focus(selector)
+	p.do(call(input.InsertText, input.InsertTextParams{Text: line}))
+	if send {
+		p.press("\r")
+	}
+}
+
+// press presses a key wherever the focus is.
+func (p *tab) press(key string) {
+	p.t.Helper()
+	if len(key) > 1 || key < " " || key > "~" { // one that writes nothing
+		p.do(chromedp.KeyEvent(key))
+		return
+	}
+	p.do(call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: key, Text: key}),
+		call(input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyUp, Key: key}))
+}

@@ -1,0 +1,10 @@
+package chaos_test
+
+import (
+	"os"
+	"testing"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+func TestMain(m *testing.M) { os.Exit(testkit.Apart(m.Run)) }

@@ -1,0 +1,117 @@
+package e2e_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+	"tocsin/cmd/tocsin/docs"
+)
+
+// TestDivergence alters a silence in the state file of one node (I5). All nodes must name that node,
+// the shipped rule must fire in a real Prometheus, and `tocsin help divergence` must repair it.
+func TestDivergence(t *testing.T) {
+	t.Parallel()
+	testkit.SkipOracle(t, 0, "Alertmanager's nodes do not compare their states")
+	hook := testkit.NewSink(t, "hook")
+	c := testkit.StartFixed(t, 3, testkit.NodeOptions{Config: "route: { receiver: hook, group_by: [alertname], group_wait: 0s }\n" +
+		"receivers: [{ name: hook, webhook_configs: [{ url: '" + hook.URL + "' }] }]\n"})
+	prom := monitorCluster(t, c)
+	victim := c.Nodes[2]
+	silence := victim.MustSilence(t, testkit.Mute("service", "original", time.Hour))
+	victim.Terminate(t, 15*time.Second)
+	path := filepath.Join(victim.Dir, "state.db")
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, bytes.ReplaceAll(content, []byte("original"), []byte("modified")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	victim.Restart(t)
+
+	const problem, repair = "state of n3 differs from the majority", "tocsin raft recover --rejoin"
+	awaitStatus := func(diverged bool) {
+		t.Helper()
+		for _, n := range c.Nodes {
+			var out string
+			if !testkit.Eventually(time.Minute, 500*time.Millisecond, func() bool {
+				out, err = command(t, "status", "--address", n.Base)
+				return err == nil && strings.Contains(out, "DIVERGED") == diverged
+			}) {
+				t.Fatalf("status of %s, want diverged = %v: %v\n%s", n.Name, diverged, err, out)
+			}
+		}
+	}
+	awaitStatus(true)
+	healthy := c.Nodes[0]
+	outputs := map[string]string{"the web UI": healthy.Get("/").Body}
+	outputs["status"], _ = command(t, "status", "--address", healthy.Base)
+	outputs["doctor"], _ = command(t, "doctor", "--address", healthy.Base)
+	outputs["status -o json"], _ = command(t, "status", "-o", "json", "--address", healthy.Base)
+	for name, out := range outputs {
+		if !strings.Contains(out, problem) || !strings.Contains(out, repair) {
+			t.Errorf("%s lacks the node or the repair:\n%s", name, out)
+		}
+	}
+	var firing map[string]time.Time
+	if !testkit.Eventually(time.Minute, 200*time.Millisecond, func() bool {
+		firing = prom.firing(t)
+		return !firing["TocsinStateDiffers/n3"].IsZero()
+	}) || len(firing) != 1 {
+		t.Errorf("firing: %v, want only TocsinStateDiffers for n3", firing)
+	}
+
+	// Each group has its own order of senders, so the altered node is the first for some of them.
+	var alerts []testkit.APIAlert
+	for i := range 30 {
+		alerts = append(alerts, testkit.APIAlert{Labels: map[string]string{"alertname": fmt.Sprint("a", i)}})
+	}
+	c.Post(t, alerts...)
+	testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return len(hook.Accepted()) >= len(alerts) })
+	senders := make(map[*testkit.Node]int)
+	for _, a := range hook.Accepted() {
+		senders[c.Sender(a.Message)]++
+	}
+	if got := len(hook.Accepted()); got != len(alerts) || senders[victim] == 0 {
+		t.Errorf("%d notifications for %d groups, %d of them from the altered node", got, len(alerts), senders[victim])
+	}
+
+	var status struct{ Cluster struct{ ID string } }
+	if err := json.Unmarshal([]byte(outputs["status -o json"]), &status); err != nil {
+		t.Fatal(err)
+	}
+	victim.Terminate(t, 15*time.Second)
+	if out, err := command(t, "raft", "recover", "--rejoin", "--storage.path", victim.Dir, "--confirm", status.Cluster.ID); err != nil {
+		t.Fatalf("raft recover --rejoin: %v\n%s", err, out)
+	}
+	victim.Restart(t)
+	c.AwaitVoters(t, 3, 30*time.Second)
+	awaitStatus(false)
+	if s, err := victim.Silence(silence); err != nil || s.Matchers[0].Value != "original" {
+		t.Errorf("the silence after the repair: %+v, %v", s, err)
+	}
+	if v, ok := victim.Metric("tocsin_state_differs"); !ok || v != 0 {
+		t.Errorf("tocsin_state_differs after the repair: %v, %v", v, ok)
+	}
+}
+
+// monitorCluster starts a Prometheus that scrapes the nodes every second, with the shipped rules.
+func monitorCluster(t testing.TB, c *testkit.Cluster) *prometheus {
+	t.Helper()
+	shipped, err := docs.Rules("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := "global: { scrape_interval: 1s, evaluation_interval: 1s }\nrule_files: [rules.yml]\nscrape_configs:\n- job_name: tocsin\n  static_configs:\n"
+	for _, n := range c.Nodes {
+		config += fmt.Sprintf("  - { targets: [%q], labels: { node: %s } }\n", strings.TrimPrefix(n.Base, "http://"), n.Name)
+	}
+	return launchPrometheus(t, testkit.Loopback()+":9090", config, shipped)
+}

@@ -1,0 +1,209 @@
+package e2e_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// newFounding is a story without nodes: see launch.
+func newFounding(t *testing.T, name, prefix string) *cableStory {
+	t.Helper()
+	testkit.SkipOracle(t, 0, "founding a cluster")
+	l := newLAN(t, name, prefix)
+	return &cableStory{t: t, lan: l, hook: testkit.NewSinkAt(t, "hook", l.addr(1)+":0"), c: &testkit.Cluster{}, zero: time.Now()}
+}
+
+// launch starts a node at .10+i with no flags but those that every node has, and the hosts
+// with these numbers as its peers.
+func (s *cableStory) launch(i int, config string, peers ...int) *testkit.Node {
+	s.t.Helper()
+	name := fmt.Sprint("n", i)
+	n := s.launchAt(s.lan.host(name, 10+i), 10+i, testkit.NodeOptions{Name: name, Config: config}, peers...)
+	s.c.Nodes = append(s.c.Nodes, n)
+	return n
+}
+
+// launchAt starts a node on a host that is there.
+func (s *cableStory) launchAt(host []string, last int, o testkit.NodeOptions, peers ...int) *testkit.Node {
+	s.t.Helper()
+	o.Wrap, o.Host = host, s.lan.addr(last)
+	o.Flags = append(o.Flags, "--web.listen-address", "--cluster.listen-address", "--cluster.settle-timeout")
+	for _, p := range peers {
+		o.Flags = append(o.Flags, "--cluster.peer="+s.lan.addr(10+p)+":9094")
+	}
+	n := testkit.Launch(s.t, o)
+	n.Client = testkit.NewClient("http://" + o.Host + ":9093")
+	s.t.Cleanup(func() {
+		if n.Running() {
+			n.Terminate(s.t, 15*time.Second)
+		}
+	})
+	return n
+}
+
+// clusterAfter waits until nodes have founded one cluster of so many voters, and returns how
+// long that took from the start of the last of them.
+func (s *cableStory) clusterAfter(limit time.Duration, voters int) time.Duration {
+	s.t.Helper()
+	began := s.c.Nodes[len(s.c.Nodes)-1].Started
+	var last string
+	if !testkit.Eventually(limit, 50*time.Millisecond, func() bool {
+		ids := make(map[string]bool)
+		for _, n := range s.c.Running() {
+			st := s.status(n)
+			last = fmt.Sprintf("%s: %+v", n.Name, st)
+			if st.Cluster.ID == "" || !st.Cluster.Quorum.Held || st.Cluster.Quorum.Voters != voters {
+				return false
+			}
+			ids[st.Cluster.ID] = true
+		}
+		return len(ids) == 1
+	}) {
+		s.t.Fatalf("no cluster of %d voters within %v; last: %s", voters, limit, last)
+	}
+	return time.Since(began)
+}
+
+// standing is what `tocsin status -o json` says of a node and its cluster.
+type standing struct {
+	Node struct {
+		ID      string `json:"id"`
+		State   string `json:"state"`
+		Waiting string `json:"waiting"`
+	} `json:"node"`
+	Cluster struct {
+		ID     string `json:"id"`
+		Leader *struct {
+			ID string `json:"id"`
+		} `json:"leader"`
+		Quorum struct {
+			Held   bool `json:"held"`
+			Voters int  `json:"voters"`
+		} `json:"quorum"`
+	} `json:"cluster"`
+	Peers []struct {
+		ID    string `json:"id"`
+		Name  string `json:"name"`
+		Role  string `json:"role"`
+		Alive bool   `json:"alive"`
+	} `json:"peers"`
+}
+
+func (s *cableStory) status(n *testkit.Node) (st standing) {
+	if r := n.Get("/api/tocsin/v1/status"); r.Code == http.StatusOK {
+		_ = json.Unmarshal([]byte(r.Body), &st) // the zero value is a node without a cluster
+	}
+	return st
+}
+
+// admin runs a command on a node's machine, as its administrator.
+func admin(n *testkit.Node, args ...string) []string {
+	return append(args, "--address", "unix://"+filepath.Join(n.Dir, "admin.sock"))
+}
+
+// tell posts an alert to all nodes that run, and waits until the receiver was notified once.
+func (s *cableStory) tell(name string, limit time.Duration) {
+	s.t.Helper()
+	s.post(name, s.c.Running()...)
+	s.told(name, limit, 1, 1)
+}
+
+// leader is the node that leads.
+func (s *cableStory) leader() *testkit.Node {
+	s.t.Helper()
+	st := s.status(s.c.Running()[0])
+	i := slices.IndexFunc(s.c.Nodes, func(n *testkit.Node) bool {
+		return st.Cluster.Leader != nil && s.status(n).Node.ID == st.Cluster.Leader.ID
+	})
+	if i < 0 {
+		s.t.Fatalf("who leads? %+v", st)
+	}
+	return s.c.Nodes[i]
+}
+
+// TestTwoOfThreeFound: three nodes name each other and one of them is off. The others
+// found a cluster without it and page, and it joins when it is started.
+func TestTwoOfThreeFound(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "f", "10.51.106")
+	config := trioConfig(s.hook.URL)
+	s.launch(1, config, 1, 2, 3)
+	s.launch(2, config, 1, 2, 3)
+	if took := s.clusterAfter(20*time.Second, 2); took < 10*time.Second {
+		t.Errorf("two of three founded a cluster after %v: they are to wait 10 s for the third", took)
+	}
+	s.tell("two", 5*time.Second)
+	s.launch(3, config, 1, 2, 3)
+	s.clusterAfter(10*time.Second, 3)
+	s.tell("three", 5*time.Second)
+	time.Sleep(3 * time.Second) // another turn of the groups
+	s.told("two", 0, 1, 1)
+}
+
+// TestPeersNeverCome: a node that finds none of its peers pages by its own file, and says
+// why it does everywhere where somebody looks.
+func TestPeersNeverCome(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "w", "10.51.107")
+	n := s.launch(1, trioConfig(s.hook.URL), 1, 2, 3)
+	if !testkit.Eventually(10*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
+		t.Fatal("it does not serve")
+	}
+	s.post("alone", n)
+	s.told("alone", 30*time.Second, 1, 1)
+	if took := s.of("alone")[0].At.Sub(n.Started); took < 17*time.Second || took > 22*time.Second {
+		t.Errorf("it paged %v after its start, want 17.5 s", took)
+	}
+	if r := n.Get("/-/ready"); r.Code != http.StatusOK {
+		t.Errorf("GET /-/ready: %v", r)
+	}
+	for _, args := range [][]string{{"status"}, {"doctor"}} {
+		out, _ := command(t, admin(n, args...)...) // doctor's exit code says that something is wrong
+		for _, want := range []string{"no cluster", s.lan.addr(12) + ":9094", s.lan.addr(13) + ":9094"} {
+			if !strings.Contains(out, want) {
+				t.Errorf("tocsin %s does not say %q:\n%s", args[0], want, out)
+			}
+		}
+	}
+}
+
+// TestWithoutUDP: only 9094/tcp is open between the nodes. They found a cluster at once,
+// and when the leader dies another node sends the next page within seconds.
+func TestWithoutUDP(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "u", "10.51.108")
+	s.lan.nft("add table bridge u\n" +
+		"add chain bridge u between { type filter hook forward priority 0; }\n" +
+		"add rule bridge u between iifname \"u-p*\" ip protocol udp drop\n")
+	config := trioConfig(s.hook.URL)
+	for i := 1; i <= 3; i++ {
+		s.launch(i, config, 1, 2, 3)
+	}
+	if took := s.clusterAfter(15*time.Second, 3); took > 8*time.Second {
+		t.Errorf("three of three founded a cluster after %v, want it at once", took)
+	}
+	s.tell("before", 5*time.Second)
+	s.c.AwaitSettled(t, 5*time.Second)
+	s.leader().Kill()
+	s.tell("after", 10*time.Second)
+}
+
+// command runs a command of the program under test, and gives what it wrote.
+func command(t testing.TB, args ...string) (out string, err error) {
+	t.Helper()
+	argv := testkit.Tested(t).Tool(args...)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	b, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
+	return string(b), err
+}

@@ -1,0 +1,87 @@
+package e2e_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// TestMailArrives through a real server that is strict: from groups of one alert to
+// a thousand, from a name that is not ASCII, with one dead mailbox and a busy one among
+// the receivers.
+//
+// It runs by itself. Making the mail about a thousand alerts counts towards the ten seconds that
+// a send has here, and takes longer than that while the other tests start all their nodes.
+func TestMailArrives(t *testing.T) {
+	testkit.SkipOracle(t, 0, "mail that arrives in spite of a dead mailbox")
+	const port = 2525
+	server := startExim(t, eximOptions{Addr: "127.0.0.1", Host: "localhost", Port: port})
+	n := testkit.StartNode(t, testkit.NodeOptions{Config: fmt.Sprintf(`
+global: {smtp_smarthost: 'localhost:%d', smtp_from: 'Überwachung <alerts@example.org>', smtp_tls_config: {ca_file: '%s'}}
+route: {receiver: mail, group_by: [cluster], group_wait: 0s, group_interval: 2s}
+receivers: [{name: mail, email_configs: [{to: 'oncall@example.org, gone@example.org, busy@example.org'}]}]
+`, port, server.CA)})
+	sizes := []int{1, 10, 100, 1000}
+	for _, size := range sizes {
+		if r := n.PostAlerts(kubernetesAlerts(size)...); r.Code != 200 {
+			t.Fatal(r)
+		}
+	}
+	to := func(who string) int {
+		found := 0
+		for _, path := range server.files() {
+			text, _ := os.ReadFile(path)
+			if strings.Contains(string(text), "Envelope-to: "+who+"@example.org") {
+				found++
+			}
+		}
+		return found
+	}
+	if !testkit.Eventually(30*time.Second, 100*time.Millisecond, func() bool { return to("oncall") == len(sizes) }) {
+		log, _ := os.ReadFile(filepath.Join(server.dir, "log", "main"))
+		rejected, _ := os.ReadFile(filepath.Join(server.dir, "log", "reject"))
+		t.Fatalf("%d mails, want %d\n%s\n%s\n%s", to("oncall"), len(sizes), n.Log.Tail(20), log, rejected)
+	}
+	for _, l := range server.letters() {
+		if !strings.Contains(l.Text, "KubeNodeNotReady") || !strings.HasSuffix(l.From, "<alerts@example.org>") {
+			t.Errorf("from %s: %q does not name the critical alert", l.From, l.Subject)
+		}
+	}
+	if r := n.Get("/api/tocsin/v1/deliveries"); !strings.Contains(r.Body, "gone@example.org: 550") || !strings.Contains(r.Body, "busy@example.org: 451") {
+		t.Errorf("who got nothing is not named: %v", r)
+	}
+	if err := os.WriteFile(freeFile(server.dir), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if !testkit.Eventually(20*time.Second, 100*time.Millisecond, func() bool { return to("busy") == len(sizes) }) {
+		t.Errorf("%d mails to the busy mailbox, want %d", to("busy"), len(sizes))
+	}
+	if got := to("oncall"); got != len(sizes) {
+		t.Errorf("%d mails to who had them, want no more than %d", got, len(sizes))
+	}
+}
+
+// kubernetesAlerts are a group of n, of which one is critical.
+func kubernetesAlerts(n int) []testkit.APIAlert {
+	alerts := make([]testkit.APIAlert, n)
+	for i := range alerts {
+		name, severity := "KubePodCrashLooping", "warning"
+		if i == n/2 {
+			name, severity = "KubeNodeNotReady", "critical"
+		}
+		pod := fmt.Sprintf("api-%05d-7d9c6b5f4-x2x4z", i)
+		alerts[i] = testkit.APIAlert{
+			Labels: map[string]string{
+				"alertname": name, "cluster": fmt.Sprintf("größe-%d", n), "container": "api", "job": "kube-state-metrics",
+				"namespace": "shop", "pod": pod, "severity": severity, "label_app_kubernetes_io_part_of": strings.Repeat("x", 200),
+			},
+			Annotations: map[string]string{"summary": "Pod " + pod + " is in trouble.", "runbook_url": "https://runbooks.example.org/" + name},
+		}
+	}
+	return alerts
+}

@@ -1,0 +1,281 @@
+package e2e_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tocsin/cluster/gossip"
+	"tocsin/cluster/transport"
+	"tocsin/cmd/internal/test/fault"
+	"tocsin/cmd/internal/test/testkit"
+	"tocsin/fsm/model"
+)
+
+// secrets are what a stranger is after: tokens as services issue them.
+var secrets = []string{"q7Rk2Vw9Zp4Xs8Lm3Tb6Nc1Yd5Hf0Gj", "Wz4kPq8RtY2mXv6LnB9sHc3D", "8f14e45f-ceea-467f-a0e6-2c9d7b51ea30"}
+
+// guarded is a configuration with these secrets. Its receivers are never notified.
+func guarded(url string, secrets []string) string {
+	config, _ := strings.CutSuffix(trioConfig(url), "]\n")
+	return config + fmt.Sprintf(`,
+  {name: pager, pagerduty_configs: [{routing_key: %s}]},
+  {name: chat, slack_configs: [{channel: ops, api_url: "https://hooks.slack.com/services/T024BE7LD/B08Q4RXKD/%s"}]},
+  {name: duty, opsgenie_configs: [{api_key: %s}]}]
+`, secrets[0], secrets[1], secrets[2])
+}
+
+// stranger is somebody's node with a configuration of its own, on a host of its own, that is
+// told to join. It has no flags but those that every node has.
+func (s *cableStory) stranger(name string, last int, flags ...string) *testkit.Node {
+	s.t.Helper()
+	o := testkit.NodeOptions{Name: name, Config: trioConfig("http://" + s.lan.addr(last) + ":1/his-own"), Flags: flags}
+	return s.launchAt(s.lan.host(name, last), last, o, 1, 2, 3)
+}
+
+// nothingFor checks that a stranger is no member, and has none of the secrets.
+func (s *cableStory) nothingFor(n *testkit.Node, voters int, secrets ...string) {
+	s.t.Helper()
+	own := s.status(n)
+	if own.Node.State != "waiting" || own.Cluster.ID != "" {
+		s.t.Errorf("%s is %s in cluster %q", n.Name, own.Node.State, own.Cluster.ID)
+	}
+	s.unknown(own.Node.ID, voters)
+	if found := holds(s.t, n, secrets...); len(found) > 0 {
+		s.t.Errorf("%s has the secrets %q", n.Name, found)
+	}
+}
+
+// unknown checks that the members do not know a node, and how many of them vote.
+func (s *cableStory) unknown(id string, voters int) {
+	s.t.Helper()
+	for _, m := range s.c.Running() {
+		st := s.status(m)
+		if st.Cluster.Quorum.Voters != voters || !st.Cluster.Quorum.Held {
+			s.t.Errorf("%s: %+v, want a quorum of %d voters", m.Name, st.Cluster, voters)
+		}
+		for _, p := range st.Peers {
+			if id == "" || p.ID == id {
+				s.t.Errorf("%s lists the stranger %q: %+v", m.Name, id, p)
+			}
+		}
+	}
+}
+
+// TestStranger: with the default flags on both sides nobody gets anything of a cluster
+// whose configuration has secrets, whenever he comes and wherever he is.
+func TestStranger(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "s", "10.51.110")
+	config := guarded(s.hook.URL, secrets)
+	// Two are there before the founders, one of them at the place of the third.
+	early, inPlace := s.stranger("early", 20), s.stranger("n3", 13)
+	forger := s.forge("forger", "")
+	s.launch(1, config, 1, 2, 3)
+	s.launch(2, config, 1, 2, 3)
+	s.clusterAfter(20*time.Second, 2)
+	forger()
+	forger = s.forge("forger", s.status(s.c.Nodes[0]).Cluster.ID)
+	defer forger()
+	if found := holds(t, s.c.Nodes[0], secrets...); len(found) != len(secrets) {
+		t.Fatalf("a member has only the secrets %q: this test looks in the wrong place", found)
+	}
+	late, stale := s.stranger("late", 21), s.stranger("stale", 22, "--cluster.join-token-file="+s.staleToken())
+	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
+		if !testkit.Eventually(20*time.Second, 50*time.Millisecond, func() bool { return n.Get("/-/healthy").Code == http.StatusOK }) {
+			t.Fatalf("%s does not answer", n.Name)
+		}
+	}
+	s.post("decoy", early, inPlace, late, stale)
+	s.tell("real", 5*time.Second)
+	time.Sleep(5 * time.Second)
+	for _, n := range []*testkit.Node{early, inPlace, late, stale} {
+		s.nothingFor(n, 2, secrets...)
+	}
+	s.unknown("forger", 2)
+	s.told("decoy", 0, 0, 0)
+}
+
+// staleToken is the file of a join token that was revoked.
+func (s *cableStory) staleToken() string {
+	s.t.Helper()
+	path := filepath.Join(s.t.TempDir(), "token")
+	s.must(admin(s.c.Nodes[0], "raft", "token", "create", "--out", path)...)
+	var list struct {
+		Tokens []struct {
+			ID string `json:"id"`
+		} `json:"tokens"`
+	}
+	out := s.must(admin(s.c.Nodes[0], "raft", "token", "list", "-o", "json")...)
+	if err := json.Unmarshal([]byte(out), &list); err != nil || len(list.Tokens) != 1 {
+		s.t.Fatalf("the join tokens: %v: %s", err, out)
+	}
+	s.must(admin(s.c.Nodes[0], "raft", "token", "revoke", list.Tokens[0].ID)...)
+	return path
+}
+
+// must runs a command that has to work.
+func (s *cableStory) must(args ...string) string {
+	s.t.Helper()
+	out, err := command(s.t, args...)
+	if err != nil {
+		s.t.Fatalf("tocsin %s: %v: %s", strings.Join(args, " "), err, out)
+	}
+	return out
+}
+
+// forge speaks gossip from the test's own address, without a key, as a member of a cluster
+// that has a quorum, until it is called.
+func (s *cableStory) forge(id model.NodeID, cluster string) (stop func()) {
+	s.t.Helper()
+	streams, packets, err := transport.Listen(s.lan.addr(1) + ":9094")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	g, err := gossip.Open(gossip.Options{
+		Meta:    gossip.Meta{ID: id, Cluster: model.ClusterID(cluster), Flags: gossip.FlagQuorum | gossip.FlagVoter, Raft: s.lan.addr(1) + ":9094"},
+		Sockets: gossip.Sockets{Streams: streams, Packets: packets},
+		Peers:   []string{s.lan.addr(11) + ":9094", s.lan.addr(12) + ":9094"},
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var runs sync.WaitGroup
+	runs.Go(func() { g.Run(ctx) })
+	return func() {
+		cancel()
+		runs.Wait()
+		if seen := len(g.Members()); seen > 1 {
+			s.t.Errorf("who gossips without a key sees %d nodes", seen-1)
+		}
+		if err := g.Close(); err != nil {
+			s.t.Error(err)
+		}
+	}
+}
+
+// TestReplayedJoin: a genuine join is recorded on its way, and played again.
+func TestReplayedJoin(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "y", "10.51.111")
+	config := guarded(s.hook.URL, secrets)
+	first := s.launch(1, config)
+	s.clusterAfter(10*time.Second, 1)
+	between := record(t, s.lan.addr(1)+":9094", s.lan.addr(11)+":9094")
+	o := testkit.NodeOptions{Name: "n2", Config: config, Flags: []string{"--cluster.peer=" + between.address}}
+	s.c.Nodes = append(s.c.Nodes, s.launchAt(s.lan.host("n2", 12), 12, o))
+	s.clusterAfter(10*time.Second, 2)
+	mark := first.Log.Mark()
+	answers := between.replay()
+	if len(answers) < 2 {
+		t.Fatalf("%d connections were recorded, want those of a join", len(answers))
+	}
+	for _, secret := range secrets {
+		if bytes.Contains(bytes.Join(answers, nil), []byte(secret)) {
+			t.Errorf("an answer has the secret %s", secret)
+		}
+	}
+	if line, said := first.Log.WaitAfter(mark, 0, testkit.Containing("gave a node its certificate")); said {
+		t.Errorf("who replayed a join has a certificate: %s", line)
+	}
+	s.unknown("nobody", 2)
+}
+
+// TestRemovedNodesFolder: somebody has the data folder of a node that was removed, and the
+// secrets of that time. He gets no vote and nothing that is newer, also with an empty folder,
+// and once the keys are replaced he is not heard either.
+func TestRemovedNodesFolder(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "z", "10.51.112")
+	config := guarded(s.hook.URL, secrets)
+	first := s.launch(1, config, 1, 2, 3)
+	s.launch(2, config, 1, 2, 3)
+	gone := s.launch(3, config, 1, 2, 3)
+	s.clusterAfter(15*time.Second, 3)
+	id := s.status(gone).Node.ID
+	gone.Terminate(t, 10*time.Second)
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(gone.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	s.must(admin(first, "raft", "remove-peer", id)...)
+	fresh := []string{"Zt8yWq3RkX5vPn7LmC2sJd9HbF4gTe6U", "Kd7hRw2VxM9qTz5YpN3cLb8J", "3b9ac9ff-7c1e-4d52-9e0f-6a84d1c7b2e5"}
+	for _, m := range s.c.Running() {
+		m.WriteConfig(t, guarded(s.hook.URL, fresh))
+		if !m.Reload(t) {
+			t.Errorf("%s does not load the new secrets", m.Name)
+		}
+	}
+	thief := s.launchAt(s.lan.host("thief", 23), 23, testkit.NodeOptions{Name: "thief", Dir: dir}, 1, 2, 3)
+	again := s.launchAt(s.lan.host("again", 24), 24, testkit.NodeOptions{Name: "again", Config: config}, 1, 2, 3)
+	time.Sleep(15 * time.Second)
+	s.nothingFor(again, 2, fresh...)
+	if st := s.status(thief); st.Node.State != "removed" {
+		t.Errorf("the thief's node is %s: %s", st.Node.State, st.Node.Waiting)
+	}
+	if found := holds(t, thief, fresh...); len(found) > 0 {
+		t.Errorf("he has the new secrets %q", found)
+	}
+	s.must(admin(first, "raft", "keys", "rotate", "gossip")...)
+	s.must(admin(first, "raft", "keys", "rotate", "ca")...)
+	time.Sleep(time.Second) // each node hangs up on him by itself
+	s.post("decoy", thief)
+	time.Sleep(5 * time.Second)
+	for _, m := range s.c.Running() {
+		if st := s.status(m); st.Cluster.Quorum.Voters != 2 || !st.Cluster.Quorum.Held {
+			t.Errorf("%s: %+v, want a quorum of two", m.Name, st.Cluster)
+		}
+		if list, err := m.Alerts(); err != nil || len(list) > 0 {
+			t.Errorf("%s has the thief's alerts: %+v (%v)", m.Name, list, err)
+		}
+	}
+}
+
+// TestNothingToStealYet: who founds a cluster without peers and without a secret lets
+// others in, and names them, until three are there or the hour is over.
+func TestNothingToStealYet(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "o", "10.51.113")
+	config := trioConfig(s.hook.URL)
+	first := s.launch(1, config)
+	s.clusterAfter(10*time.Second, 1)
+	for i, name := range []string{"second", "third"} {
+		n := s.launchAt(s.lan.host(name, 20+i), 20+i, testkit.NodeOptions{Name: name, Config: config, Flags: []string{"--cluster.peer-name=" + name}}, 1)
+		s.c.Nodes = append(s.c.Nodes, n)
+		s.clusterAfter(10*time.Second, 2+i)
+		for _, args := range [][]string{{"status"}, {"raft", "token", "list"}} {
+			if out := s.must(admin(first, args...)...); !strings.Contains(out, name) || !strings.Contains(out, "without a proof") {
+				t.Errorf("tocsin %s does not say that %s joined without a proof:\n%s", strings.Join(args, " "), name, out)
+			}
+		}
+	}
+	if _, said := first.Log.Wait(0, testkit.Containing("gave a node its certificate", "second", "without peers")); !said {
+		t.Error("the log does not say how the second joined")
+	}
+	fourth := s.stranger("fourth", 22)
+	time.Sleep(5 * time.Second)
+	s.nothingFor(fourth, 3)
+}
+
+// TestTheHourIsOver is the same a little more than an hour after the founding.
+func TestTheHourIsOver(t *testing.T) {
+	t.Parallel()
+	s := newFounding(t, "h", "10.51.114")
+	first := s.launch(1, trioConfig(s.hook.URL))
+	s.clusterAfter(10*time.Second, 1)
+	clock, err := fault.OpenClock(first.PID())
+	possible(t, err)
+	possible(t, clock.Step(61*time.Minute))
+	stranger := s.stranger("late", 20)
+	time.Sleep(5 * time.Second)
+	s.nothingFor(stranger, 1)
+}

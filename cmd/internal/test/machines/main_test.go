@@ -1,0 +1,90 @@
+package machines_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+const (
+	// envPackages is the folder with the packages that the tests install.
+	envPackages = "TOCSIN_MACHINES_PACKAGES"
+	// envImage is the root folder that all machines start from.
+	envImage     = "TOCSIN_MACHINE_IMAGE"
+	defaultImage = "/var/cache/tocsin-test/machine"
+)
+
+// The versions that are installed, one after the other.
+const (
+	before = "0.9.0"
+	after  = "0.9.1"
+)
+
+func TestMain(m *testing.M) {
+	os.Exit(testkit.Namespaces{Prepare: prepare, Processes: true}.Run(m.Run))
+}
+
+// prepare makes the packages, unless they are there or no test can run: then
+// every test says what it needs.
+func prepare() (func(), error) {
+	if _, err := os.Stat(image()); err != nil || os.Geteuid() != 0 || os.Getenv(envPackages) != "" {
+		return func() {}, nil
+	}
+	dir, err := os.MkdirTemp("", "tocsin-packages-")
+	if err != nil {
+		return nil, err
+	}
+	cleanup := func() { _ = os.RemoveAll(dir) }
+	if err := packages(dir); err != nil {
+		cleanup()
+		return nil, fmt.Errorf("make the packages: %w", err)
+	}
+	return cleanup, os.Setenv(envPackages, dir)
+}
+
+func image() string {
+	if dir := os.Getenv(envImage); dir != "" {
+		return dir
+	}
+	return defaultImage
+}
+
+// packages makes the packages of two versions in a folder.
+func packages(dir string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	for _, version := range []string{before, after} {
+		flags := "-s -w -X github.com/prometheus/common/version.Version=" + version
+		binary := filepath.Join(dir, "tocsin-"+version)
+		for _, args := range [][]string{
+			{"build", "-trimpath", "-ldflags", flags, "-o", binary, "tocsin/cmd/tocsin"},
+			{"run", "-ldflags", flags, "tocsin/cmd/pack", "-binary", binary, "-version", version, "-out", dir},
+		} {
+			cmd := exec.CommandContext(ctx, "go", args...)
+			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+			if out, err := cmd.CombinedOutput(); err != nil {
+				return fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, out)
+			}
+		}
+	}
+	return nil
+}
+
+// need skips, or where everything is required fails, if this is no place for
+// machines.
+func need(t *testing.T) {
+	t.Helper()
+	testkit.NeedRoot(t)
+	for _, tool := range []string{"systemd-nspawn", "nsenter", "ip"} {
+		testkit.NeedTool(t, tool)
+	}
+	_, err := os.Stat(image())
+	testkit.Need(t, err == nil, "there is no "+image()+": testdata/setup.sh makes it")
+}

@@ -1,0 +1,78 @@
+package sim_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// doAck has an alert fire and be acknowledged, before somebody is notified of it or after.
+// Nothing may come of that here, where no alert fires for long enough to be repeated: what
+// fires is notified, and so is its end (I1).
+func (w *world) doAck(x step, a, _ *member, s *source) {
+	s.set(true)
+	w.tasks.Go(func() {
+		time.Sleep(time.Duration(x.N) * groupWait / 2)
+		w.with(a, func(node *app.Node) {
+			answer := a.request(node, http.MethodPost, "/api/tocsin/v1/acks", fmt.Sprintf(`{"by":"sim","matchers":["alertname=%s"]}`, s.name))
+			var made struct{ ID string }
+			_ = json.Unmarshal(answer.Body.Bytes(), &made)
+			w.note("%s acknowledges %s: %d %s", a.name, s.name, answer.Code, made.ID)
+			if answer.Code == http.StatusCreated {
+				w.acked(node.Machine().View(), made.ID)
+			}
+		})
+	})
+}
+
+// doUnack ends all acknowledgements.
+func (w *world) doUnack(_ step, a, _ *member, _ *source) {
+	w.with(a, func(node *app.Node) {
+		for _, k := range w.takeAcks() {
+			answer := ask(node, http.MethodDelete, "/api/tocsin/v1/acks/"+k.id, "")
+			w.note("%s ends the acknowledgement %s: %d", a.name, k.id, answer.Code)
+		}
+	})
+}
+
+// ackRecord is an acknowledgement that was answered. emergency: without a quorum.
+type ackRecord struct {
+	id        string
+	emergency bool
+}
+
+func (c *checker) acked(v *fsm.View, id string) {
+	_, agreed := v.Record(model.RecordAck, id)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.acks = append(c.acks, ackRecord{id, !agreed})
+}
+
+func (c *checker) takeAcks() []ackRecord {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := c.acks
+	c.acks = nil
+	slices.SortFunc(all, func(a, b ackRecord) int { return strings.Compare(a.id, b.id) })
+	return all
+}
+
+// checkAcksEnd: what was acknowledged has survived the loss of a minority (I14). What was
+// acknowledged without a quorum may be lost with a disk.
+func (w *world) checkAcksEnd(v *fsm.View) {
+	w.mu.Lock()
+	lost := w.lost
+	w.mu.Unlock()
+	for _, a := range w.takeAcks() {
+		if _, ok := v.Record(model.RecordAck, a.id); !ok && !(a.emergency && lost) {
+			w.violate("I14", "the acknowledgement %s was answered and is gone", a.id)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package main
+
+// mutant is a rule of the product that is broken on purpose, to see that the
+// simulation notices.
+//
+// menu are the faults that bring it to light; a few kinds are found in far fewer
+// seeds than all of them. nodes is how many nodes it takes.
+type mutant struct {
+	name    string
+	menu    string
+	nodes   int
+	changes []change
+}
+
+var mutants = []mutant{
+	{"grant-two-claims", "delay,reload,transfer", 3, []change{
+		{"fsm/ledger/grant.go", "	case e.Claim != nil:\n		return model.DeniedClaimed, 0\n", ""},
+		{"fsm/ledger/grant.go", "	case q.BaseRev != e.Rev:\n		return model.DeniedStaleRev, 0\n", ""},
+	}},
+	{"expire-believes-nothing-was-sent", "fell", 3, []change{
+		{"fsm/ledger/settle.go", "	e = MaybeDelivered(e, model.CauseExpired, e.Claim.Firing, e.Claim.Resolved)\n", ""},
+	}},
+	{"expire-doubts-firing-only", "fell", 3, []change{
+		{"fsm/ledger/settle.go", "model.CauseExpired, e.Claim.Firing, e.Claim.Resolved", "model.CauseExpired, e.Claim.Firing, nil"},
+	}},
+	{"release-believes-nothing-was-sent", "no-answer", 3, []change{
+		{"fsm/ledger/settle.go", "		e = MaybeDelivered(e, model.CauseFailed, e.Claim.Firing, e.Claim.Resolved)\n", ""},
+	}},
+	{"settle-forgets-what-was-told-before", "silence", 3, []change{
+		{"fsm/ledger/known.go", "		maybe:    maybe,\n", "		maybe:    maybe[:0],\n"},
+	}},
+	{"settle-looks-at-the-clock", "delay,clock", 3, []change{
+		{"fsm/ledger/settle.go", "import (\n", "import (\n	\"time\"\n"},
+		{"fsm/ledger/settle.go", "after.stamp, after.data = stamp, s.Data", "after.stamp, after.data = model.Millis(time.Now().UnixMilli()), s.Data"},
+	}},
+	{"merge-last-writer-wins", "schism", 3, []change{
+		{"fsm/ledger/merge.go", "	parts := branchesToJoin(e.Branches)\n", "	parts := branchesToJoin(e.Branches[len(e.Branches)-1:])\n"},
+	}},
+	{"overlay-is-not-kept", "all-alone,cut,cut-leader", 3, []change{
+		{"cluster/offline/deliveries.go", "	if err := d.remember(o, o.Delivery.Outcome == 0); err != nil {\n		return err\n	}\n	if d.file == nil {\n", "	if true {\n"},
+		{"cluster/offline/deliveries.go", "	if !d.sent(o) {\n", "	if false {\n"},
+	}},
+	{"lease-never-ends", "crash,late,kill-all", 3, []change{
+		{"cluster/consensus/ledger.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
+	}},
+	{"everyone-is-first", "split", 4, []change{
+		{"cluster/peers/rank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
+	}},
+	{"no-hold-in-a-cut", "all-alone,cut,split", 3, []change{
+		{"dispatcher/quorum.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
+	}},
+	{"lonely-node-calls-silence-an-end", "hermit", 3, []change{
+		{"dispatcher/step.go", "	s.ignoreTimeouts = core.sources.ignoreTimeouts(m, now)\n", "	s.ignoreTimeouts = false\n"},
+		{"dispatcher/quorum.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
+	}},
+	{"no-second-look-at-silences", "hush,delay", 3, []change{
+		{"dispatcher/view.go", "		case why != notMuted &&", "		case why > 200 &&"},
+	}},
+	{"acknowledged-before-it-is-here", "silence,delay", 3, []change{
+		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
+	}},
+	{"doubt-has-no-cause", "no-answer", 3, []change{
+		{"fsm/ledger/known.go", "	e.Doubt = e.Doubt.With(why, firing.Union(resolved))\n", ""},
+	}},
+	{"history-has-the-last-message-only", "all-alone,cut,cut-leader", 3, []change{
+		{"dispatcher/degraded.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
+	}},
+	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []change{
+		{"dispatcher/step.go", "c != nil && !sentKnowing(s.overlays, c) {", "c != nil && (c.Rev == 0 || !sentKnowing(nil, c)) {"},
+	}},
+	{"alerts-are-not-exchanged", "reach", 3, []change{
+		{"cmd/internal/app/dispatch.go", "merge: n.dispatch.Merge", "merge: func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
+	}},
+	{"emergency-silence-is-forgotten", "emergency", 3, []change{
+		{"cluster/offline/writes.go", "	if !news {\n", "	if news || !news {\n"},
+	}},
+	{"acknowledged-is-silenced", "ack", 3, []change{
+		{"dispatcher/step.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
+	}},
+	{"dead-attempt-keeps-its-log", "found", 3, []change{
+		{"cluster/form.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
+	}},
+	{"heartbeats-beside-the-main-loop", "suspend", 3, []change{
+		{"cluster/consensus/transport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
+	}},
+	{"write-is-decided-on-stale-state", "apply,apply,cut,cut-leader", 3, []change{
+		{"httpapi/consistency.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
+	}},
+	{"hung-disk-is-not-noticed", "disk-hang", 3, []change{
+		{"cluster/consensus/disk.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
+	}},
+	{"raft-log-is-not-synced", "power-cut,silence", 3, []change{
+		{"cluster/consensus/log.go", "store.OpenRaftDB(f.Log(), store.Options{})", "store.OpenRaftDB(f.Log(), store.Options{NoSync: true})"},
+	}},
+	{"old-votes-stay", "found", 3, []change{
+		{"cluster/seek.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
+	}},
+}
+
+// mustViolate names the invariant that has to catch a mutant. For the others any violation counts.
+var mustViolate = map[string]string{
+	"heartbeats-beside-the-main-loop": "I5",
+	"write-is-decided-on-stale-state": "I14",
+	"hung-disk-is-not-noticed":        "I15",
+}
+
+func mutantOf(name string) (mutant, bool) {
+	for _, m := range mutants {
+		if m.name == name {
+			return m, true
+		}
+	}
+	return mutant{}, false
+}

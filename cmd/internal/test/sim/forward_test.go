@@ -1,0 +1,143 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+const (
+	forwardValid = 2 * time.Minute
+	// forwardTime is the time of I1 for these runs: a group interval, the expiry of a claim, the
+	// wait for a quorum and the turns without one.
+	forwardTime = 35 * time.Second
+)
+
+// ring is two clusters that forward all alerts to each other. Prometheus posts to home.
+type ring struct {
+	*globe
+	home, target *site
+	// outageEnds is when the last cut between the two ends.
+	outageEnds time.Time
+}
+
+func newRing(g *globe) *ring {
+	r := &ring{globe: g, home: g.newSite("home", 3), target: g.newSite("target", 1)}
+	r.target.unfed = true
+	g.net.ResetOnClose(r.target.ips()[0])
+	for i, s := range g.sites {
+		// The intervals are Alertmanager's defaults, far longer than valid.
+		s.write("alertmanager.yml", "route: {receiver: next, group_by: [region], group_wait: 1s}\nreceivers: [{name: next}]\n")
+		s.write("tocsin.yml", fmt.Sprintf("receivers: {next: {forward: {to: %s, valid: %s}}}\n", g.sites[1-i].urls(), forwardValid))
+		s.startAll()
+	}
+	g.rules = []*rule{{name: "steady", region: "x"}, {name: "a", region: "y"}, {name: "b", region: "y"}, {name: "c", region: "z"}}
+	return r
+}
+
+// fires reports whether an alert fires on the first node of a cluster.
+func (s *site) fires(r *rule) bool {
+	var alerts []testkit.APIAlert
+	s.machines[0].call("GET", "/api/v2/alerts", nil, &alerts)
+	return slices.ContainsFunc(alerts, func(a testkit.APIAlert) bool { return a.Labels["alertname"] == r.name })
+}
+
+// check is I23.
+func (r *ring) check() {
+	for _, a := range r.rules {
+		there, age := r.target.fires(a), time.Since(a.changed)
+		reached := time.Since(r.outageEnds) > forwardTime
+		if there != a.fires && age > forwardTime && reached || there && !a.fires && age > forwardTime+forwardValid {
+			r.violate("I23: %s fires at home: %v for %v, and at the target: %v", a.name, a.fires, age, there)
+		}
+	}
+}
+
+// fault has something go wrong for a while.
+func (r *ring) fault(lasts time.Duration) {
+	m := oneOf(r.globe, r.home.machines)
+	switch r.rng.IntN(6) {
+	case 0:
+		r.note("kill %s", m.ip)
+		m.kill()
+	case 1:
+		r.note("restart all nodes")
+		r.home.killAll()
+		r.home.startAll()
+	case 2:
+		r.note("no node hears another")
+		r.home.cutTo(r.home.ips()...)
+	case 3:
+		r.note("%s does not reach the target", m.ip)
+		r.net.Split([]string{m.ip}, r.target.ips())
+	case 4:
+		r.note("nothing gets to the target")
+		r.home.cutTo(r.target.ips()...)
+		r.outageEnds = time.Now().Add(lasts)
+	case 5:
+		r.note("nothing comes from the target")
+		r.target.cutTo(r.home.ips()...)
+		r.outageEnds = time.Now().Add(lasts)
+	}
+}
+
+// I23. No outage is longer than half of valid, so the alert that always fires has no gap.
+func TestForwarding(t *testing.T) {
+	t.Parallel()
+	eachSeed(t, func(g *globe) {
+		r := newRing(g)
+		g.flip(g.rules[0])
+		g.pass(groupInterval)
+		g.each = func() {
+			if r.check(); !r.target.fires(g.rules[0]) {
+				g.violate("I23: a gap at the target")
+			}
+		}
+		for range 5 {
+			g.flip(oneOf(g, g.rules[1:]))
+			g.pass(g.upTo(2 * groupWait))
+			lasts := g.upTo(forwardValid / 2)
+			r.fault(lasts)
+			g.flip(oneOf(g, g.rules[1:]))
+			g.pass(lasts)
+			g.note("heal")
+			g.net.Heal()
+			r.home.startAll()
+			g.pass(forwardTime + g.upTo(groupInterval))
+		}
+	})
+}
+
+// Silences and acknowledgements end nothing at the target, and a ring keeps nothing alive.
+func TestForwardingWhatIsMuted(t *testing.T) {
+	onGlobe(t, 1, func(g *globe) {
+		r := newRing(g)
+		acked, silenced, late := g.rules[0], g.rules[1], g.rules[2]
+		want := func(when string, fires ...bool) {
+			for i, a := range g.rules[:3] {
+				if r.target.fires(a) != fires[i] {
+					g.violate("%s: %s fires at the target: %v", when, a.name, !fires[i])
+				}
+			}
+		}
+		g.flip(acked)
+		g.flip(silenced)
+		g.pass(groupInterval)
+		m := r.home.machines[0]
+		m.call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=steady"}}, nil)
+		m.silence(silenced.name)
+		m.silence(late.name)
+		g.flip(late)
+		g.pass(forwardValid + groupInterval)
+		want("while muted", true, true, false)
+		g.flip(silenced)
+		g.pass(forwardValid/12 + time.Second)
+		want("resolved while silenced", true, false, false)
+		r.home.unfed = true
+		g.pass(4*time.Minute + forwardTime)
+		want("without Prometheus", false, false, false)
+	})
+}

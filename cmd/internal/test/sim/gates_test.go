@@ -1,0 +1,157 @@
+package sim_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// gateTime is the time of heartbeats and escalations in these runs.
+const gateTime = 30 * time.Second
+
+// newWatchful starts a cluster whose receivers all are the sink.
+func newWatchful(g *globe, tocsin string) *site {
+	s := g.newSite("home", 3)
+	s.write("alertmanager.yml", fmt.Sprintf(`route: {receiver: team, group_by: [alertname, heartbeat], group_wait: %s, group_interval: %s, repeat_interval: 12h}
+receivers: [{name: team, webhook_configs: &sink [{url: "http://%s:80/"}]}, {name: other, webhook_configs: *sink}]
+`, groupWait, groupInterval, sinkIP))
+	s.write("tocsin.yml", tocsin)
+	return s
+}
+
+// strike begins a fault within the cluster, and reports whether all nodes that run still have a
+// quorum.
+func (s *site) strike() (quorum bool) {
+	i := s.rng.IntN(len(s.machines))
+	m, others := s.machines[i], []*machine{s.machines[(i+1)%3], s.machines[(i+2)%3]}
+	switch s.rng.IntN(6) {
+	case 0:
+		s.note("kill %s", m.ip)
+		m.kill()
+		return true
+	case 1:
+		s.note("the clock of %s is an hour wrong", m.ip)
+		m.wrong.Store(int64(oneOf(s.globe, []time.Duration{-time.Hour, time.Hour})))
+		return true
+	case 2:
+		s.note("kill all but %s", m.ip)
+		others[0].kill()
+		others[1].kill()
+	case 3:
+		s.note("kill all")
+		s.killAll()
+	case 4:
+		s.note("no node hears another")
+		s.cutTo(s.ips()...)
+	case 5:
+		s.note("%s is cut off", m.ip)
+		s.net.Split([]string{m.ip}, []string{others[0].ip, others[1].ip})
+	}
+	return false
+}
+
+func (s *site) recover() {
+	s.note("heal")
+	s.net.Heal()
+	for _, m := range s.machines {
+		m.wrong.Store(0)
+	}
+	s.startAll()
+	s.pass(2 * groupInterval)
+}
+
+// got returns what a receiver got about an alertname.
+func (g *globe) got(receiver, name, status string) (all []testkit.Arrival) {
+	for _, a := range g.sink.Accepted() {
+		if m := a.Message; m.Receiver == receiver && m.Status == status && m.GroupLabels["alertname"] == name {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
+// awaits lets time pass until a receiver has got a message.
+func (g *globe) awaits(rule string, limit time.Duration, receiver, name, status string) {
+	for began := time.Now(); len(g.got(receiver, name, status)) == 0; g.pass(time.Second) {
+		if time.Since(began) > limit {
+			g.violate("%s: %s was not notified within %v that %s is %s", rule, receiver, limit, name, status)
+		}
+	}
+}
+
+// I21. Prometheus posts to all nodes; a job calls the first node that runs, or the one after it.
+func TestHeartbeats(t *testing.T) {
+	t.Parallel()
+	eachSeed(t, func(g *globe) {
+		const every = 10 * time.Second
+		s := newWatchful(g, fmt.Sprintf(`heartbeats: [{name: prom, matchers: [alertname=Watchdog], by: [region], after: %[1]s}, {name: job, after: %[1]s}]
+pings: [{receiver: other, every: %[2]s}]`, gateTime, every))
+		g.rules = []*rule{{name: "Watchdog", region: "x"}}
+		g.flip(g.rules[0])
+		s.startAll()
+		ran, seconds := time.Now(), 0
+		g.each = func() {
+			up, pings := s.running(), g.got("other", "TocsinPing", "firing")
+			if seconds++; len(up) == 0 {
+				ran = time.Now()
+			} else if seconds%5 == 0 {
+				up[seconds/5%min(2, len(up))].call("POST", "/api/tocsin/v1/heartbeats/job", nil, nil)
+			}
+			if time.Since(ran) > 4*every && (len(pings) == 0 || time.Since(pings[len(pings)-1].At) > 4*every) {
+				g.violate("three pings are missing")
+			}
+		}
+		g.pass(every + g.upTo(every))
+		s.strike()
+		g.pass(gateTime + g.upTo(gateTime))
+		s.recover()
+		s.unfed = true
+		quorum := s.strike()
+		g.pass(gateTime - resendEvery)
+		if len(g.got("team", "HeartbeatLost", "firing")) > 0 {
+			g.violate("I21: a false loss")
+		}
+		g.pass(g.upTo(gateTime))
+		s.recover()
+		g.awaits("I21", gateTime+forwardTime, "team", "HeartbeatLost", "firing")
+		g.pass(2 * groupInterval)
+		if lost := g.got("team", "HeartbeatLost", "firing"); quorum && len(lost) > 1 || len(g.got("team", "HeartbeatLost", "resolved")) > 0 {
+			g.violate("I21: notified %d times, or resolved without a beat", len(lost))
+		}
+		s.unfed = false
+		g.awaits("I21", forwardTime, "team", "HeartbeatLost", "resolved")
+	})
+}
+
+// I22. One alert is acknowledged before the fault, and one is not.
+func TestEscalations(t *testing.T) {
+	t.Parallel()
+	eachSeed(t, func(g *globe) {
+		s := newWatchful(g, fmt.Sprintf("receivers: {team: {escalate: [{after: %s, to: other}]}}", gateTime))
+		s.startAll()
+		g.rules = []*rule{{name: "acked", region: "x"}, {name: "ignored", region: "x"}}
+		g.flip(g.rules[0])
+		g.flip(g.rules[1])
+		due := time.Now().Add(gateTime)
+		g.pass(2*groupWait + g.upTo(gateTime/2))
+		oneOf(g, s.machines).call("POST", "/api/tocsin/v1/acks", map[string]any{"by": "ann", "matchers": []string{"alertname=acked"}}, nil)
+		g.pass(time.Second + g.upTo(time.Until(due)-time.Second))
+		quorum := s.strike()
+		if g.pass(time.Until(due)); len(g.got("other", "ignored", "firing")) > 0 {
+			g.violate("I22: escalated before its time")
+		}
+		if len(s.running()) == 0 {
+			s.startAll()
+		}
+		g.awaits("I22", gateTime-groupInterval, "other", "ignored", "firing") // less than a count that began again
+		g.pass(g.upTo(gateTime))
+		s.recover()
+		if n := len(g.got("other", "ignored", "firing")); quorum && n > 1 || len(g.got("other", "acked", "firing")) > 0 {
+			g.violate("I22: escalated %d times, or after an acknowledgement", n)
+		}
+		g.flip(g.rules[1])
+		g.awaits("I22", forwardTime, "other", "ignored", "resolved")
+	})
+}

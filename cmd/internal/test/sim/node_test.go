@@ -1,0 +1,323 @@
+package sim_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"tocsin/cluster"
+	"tocsin/cluster/clustertest"
+	"tocsin/cmd/internal/app"
+	"tocsin/fsm/model"
+)
+
+// clusterPort is the port between nodes.
+const clusterPort = 9094
+
+// host is a machine with its disk and its clock. Runs of one cluster (member) and of several
+// (machine) start and kill nodes on it.
+type host struct {
+	network *clustertest.Network
+	ip      string
+	// root is the disk; each life of the process has a folder of its own there.
+	root string
+	life int
+	// wrong is how far the clock is ahead, in nanoseconds.
+	wrong atomic.Int64
+}
+
+// folder is the data folder of the life that is now, or comes next.
+func (h *host) folder() string { return filepath.Join(h.root, fmt.Sprint(h.life)) }
+
+func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.wrong.Load())) }
+
+// open opens a node on the host's network and disk.
+func (h *host) open(o app.Options) (*app.Node, error) {
+	on := h.network.Host(h.ip)
+	stream, packets, err := on.Bind(clusterPort)
+	if err != nil {
+		return nil, err
+	}
+	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.folder(), on.Address(clusterPort), peerTimeout
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
+	o.Replace = app.Replace{
+		NoWeb: true, LogLimit: o.Replace.LogLimit, ReceiverDial: dial,
+		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: on.Dial, Resolve: on.Resolve},
+	}
+	node, err := app.Open(context.Background(), o)
+	if err != nil {
+		h.network.Kill(h.ip)
+		_ = packets.Close()
+	}
+	return node, err
+}
+
+// crash kills a node, after synctest.Wait. The next life gets a copy of the files as they are now,
+// which the dying process cannot reach. What waits in its memory to be written is lost.
+func (h *host) crash(dead *app.Node, graves *sync.WaitGroup) {
+	from := h.folder()
+	h.life++
+	copyFolder(from, h.folder())
+	h.network.Kill(h.ip)
+	graves.Go(func() {
+		_ = dead.Cluster().Close()
+		_ = dead.Close(context.Background())
+	})
+}
+
+// member is one machine of the cluster, over all lives of its process.
+type member struct {
+	host
+	w    *world
+	i    int
+	name string
+	// id is that of the node on the disk; "" while the disk is empty. Only steps change it.
+	id model.NodeID
+
+	mu sync.Mutex // guards the rest
+	// node is the process; nil while there is none.
+	node *app.Node
+	// proc is the newest process, also after it has ended; nil before the first.
+	proc *process
+	// stopping: the node is taken, and its process has not ended yet.
+	stopping bool
+	removal  removal
+	// paused until then, by the world's clock.
+	paused time.Time
+	// lived is when the process started.
+	lived time.Time
+}
+
+func (w *world) newMember(i int) *member {
+	name := fmt.Sprintf("n%d", i+1)
+	return &member{host: host{network: w.net, ip: nodeIP(i), root: filepath.Join(w.dir, name)}, w: w, i: i, name: name}
+}
+
+func nodeIP(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
+
+func (m *member) configFile() string { return filepath.Join(m.root, "alertmanager.yml") }
+
+// logLimits are the limits of the Raft log, one for a run. A cut leaves no entry, or a few; the
+// product's own limit is never reached.
+var logLimits = []int64{1, 1, 1 << 10, 0}
+
+// start opens the node over the folder of its current life.
+func (m *member) start() {
+	s := app.DefaultSettings()
+	s.ConfigFile, s.Cluster.PeerName = m.configFile(), m.name
+	for _, peer := range m.w.members[:max(m.i+1, m.w.s.founders())] {
+		s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprintf("%s:%d", peer.name, clusterPort))
+	}
+	limit := logLimits[m.w.s.Seed%uint64(len(logLimits))]
+	var node *app.Node
+	var err error
+	p := m.newProcess()
+	p.run(func() {
+		node, err = m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Replace: app.Replace{LogLimit: limit}})
+	})
+	if err != nil {
+		m.w.violate("start", "%s did not start: %v", m.name, err)
+		return
+	}
+	m.mu.Lock()
+	m.node, m.proc, m.lived = node, p, time.Now()
+	m.mu.Unlock()
+	m.id = node.Cluster().ID()
+	m.w.watch(m, node)
+}
+
+func (m *member) logger() *slog.Logger {
+	if !m.w.verbose {
+		return nil
+	}
+	return slog.New(slog.NewTextHandler(&m.w.log, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Duration("t", time.Since(m.w.zero))
+		}
+		return a
+	}})).With("node", m.name)
+}
+
+// process is the node, nil while it does not run, and when it started.
+func (m *member) process() (node *app.Node, started time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.node, m.lived
+}
+
+// current returns the newest process, or nil if there has been none.
+func (m *member) current() *process {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.proc
+}
+
+// up is the process, if it runs and does not stand still.
+func (m *member) up() (*app.Node, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.node, m.node != nil && !time.Now().Before(m.paused)
+}
+
+// take is the process, which is the machine's no more.
+func (m *member) take() *app.Node {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	node := m.node
+	m.node = nil
+	return node
+}
+
+// kill ends the process without a word.
+func (m *member) kill() {
+	synctest.Wait()
+	if dead := m.take(); dead != nil {
+		m.w.died(m, dead)
+		m.crash(dead, &m.w.graves)
+		m.current().end()
+	}
+}
+
+// discardDisk empties the data directory of a member that does not run.
+func (m *member) discardDisk() {
+	m.life++
+	m.id = ""
+	m.w.excuseLost(m)
+}
+
+// stop ends the process in order, and waits until it has ended.
+func (m *member) stop() {
+	old, p := m.take(), m.current()
+	if old == nil {
+		return
+	}
+	m.setStopping(true)
+	defer m.setStopping(false)
+	m.w.died(m, old)
+	began := time.Now()
+	var err error
+	p.run(func() { err = old.Close(context.Background()) })
+	m.w.note("%s stopped in %v: %v", m.name, time.Since(began), err)
+	if err != nil || m.w.has(m, troubleDisk, troubleStall) {
+		m.crash(old, &m.w.graves) // the exit ends the goroutines that were left behind
+	} else {
+		m.w.net.Kill(m.ip)
+	}
+	p.end()
+}
+
+func (m *member) setStopping(is bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopping = is
+}
+
+func (m *member) isStopping() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.stopping
+}
+
+// request is ask for a request that may take time. Its status is 0 if the process has ended meanwhile,
+// because no client gets that response.
+func (m *member) request(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
+	p := m.current()
+	answer := ask(node, method, path, body)
+	if p.hasEnded() {
+		answer.Code = 0
+	}
+	return answer
+}
+
+// ask makes a request to a node's API, from the node's own machine.
+func ask(node *app.Node, method, path, body string) *httptest.ResponseRecorder {
+	r := httptest.NewRequest(method, path, strings.NewReader(body))
+	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
+	r.Header.Set("Content-Type", "application/json")
+	answer := httptest.NewRecorder()
+	node.Handler().ServeHTTP(answer, r)
+	return answer
+}
+
+func copyFolder(from, to string) {
+	err := filepath.Walk(from, func(path string, info os.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		rel, err := filepath.Rel(from, path)
+		if err != nil {
+			return err
+		}
+		if info.IsDir() {
+			return os.MkdirAll(filepath.Join(to, rel), 0o700)
+		}
+		return copyFile(path, filepath.Join(to, rel), info.Size())
+	})
+	if err != nil {
+		panic(err)
+	}
+}
+
+// copyFile leaves out the hole at the end of a file: bbolt grows its files by 16 MiB.
+func copyFile(from, to string, size int64) error {
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, io.NewSectionReader(in, 0, dataEnd(in, size)))
+	return errors.Join(err, out.Truncate(size), out.Close())
+}
+
+// dataEnd is where the last data of a file ends; size if the system does not say.
+func dataEnd(f *os.File, size int64) int64 {
+	for end := int64(0); ; {
+		data, err := f.Seek(end, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			return end
+		}
+		if err == nil {
+			end, err = f.Seek(data, unix.SEEK_HOLE)
+		}
+		if err != nil {
+			return size
+		}
+	}
+}
+
+// transcript is what happened in a run, in lines. It is safe for use by several
+// goroutines.
+type transcript struct {
+	mu   sync.Mutex
+	text bytes.Buffer // guarded by mu
+}
+
+func (t *transcript) Write(b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.text.Write(b)
+}
+
+func (t *transcript) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.text.String()
+}

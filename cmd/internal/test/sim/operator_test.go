@@ -1,0 +1,274 @@
+package sim_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/fsm/model"
+)
+
+// What an operator does: change members, apply configurations, and restore backups.
+
+const adminPath = "/api/tocsin/v1"
+
+// removal is how far a member's removal from the cluster is.
+type removal int
+
+const (
+	notRemoved removal = iota
+	// maybeRemoved: it was asked for, and no response has confirmed it yet. It may still happen.
+	maybeRemoved
+	removed
+)
+
+func (m *member) setRemoval(r removal) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.removal = r
+}
+
+func (m *member) removalState() removal {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.removal
+}
+
+// isRemoving reports whether a member has been asked to go, and has not come back as a new node.
+func (w *world) isRemoving() bool {
+	return slices.ContainsFunc(w.members, func(m *member) bool { return m.removalState() != notRemoved })
+}
+
+// mayRemove reports whether a careful operator would remove a node: no other removal is open, and
+// every running node has at least three voters, whose disks all exist.
+func (w *world) mayRemove() bool {
+	var ids []model.NodeID
+	for _, m := range w.members {
+		ids = append(ids, m.id)
+	}
+	for _, m := range w.members {
+		if node, _ := m.process(); node != nil {
+			voters := node.Cluster().Voters()
+			if len(voters) < 3 || slices.ContainsFunc(voters, func(id model.NodeID) bool { return !slices.Contains(ids, id) }) {
+				return false
+			}
+		}
+	}
+	return !w.isRemoving() && !w.isNeeded()
+}
+
+// doLeave asks A to leave the cluster. Its process ends when it has.
+func (w *world) doLeave(_ step, a, _ *member, _ *source) {
+	if _, up := a.up(); !up || !w.mayRemove() {
+		return
+	}
+	a.setRemoval(maybeRemoved)
+	w.suffer(troubleRemoved, a)
+	w.with(a, func(node *app.Node) {
+		answer := a.request(node, http.MethodPost, adminPath+"/raft/leave", "")
+		if answer.Code != http.StatusOK {
+			w.note("%s does not leave: %d %s", a.name, answer.Code, answer.Body)
+			return
+		}
+		w.happened("leave", "%s has left", a.name)
+		a.setRemoval(removed)
+		a.stop()
+	})
+}
+
+// doRemove asks B to remove A, which keeps running if it does.
+func (w *world) doRemove(_ step, a, b *member, _ *source) {
+	if _, up := b.up(); !up || a.id == "" || !w.mayRemove() {
+		return
+	}
+	a.setRemoval(maybeRemoved)
+	w.suffer(troubleRemoved, a)
+	w.with(b, func(node *app.Node) { w.remove(a, b, node) })
+}
+
+// remove asks the node of by to remove m, and reports whether m is no member now.
+func (w *world) remove(m, by *member, node *app.Node) bool {
+	answer := by.request(node, http.MethodDelete, adminPath+"/raft/peers/"+string(m.id), "")
+	if answer.Code != http.StatusOK && answer.Code != http.StatusNotFound { // an earlier request has removed it
+		w.note("%s does not remove %s: %d %s", by.name, m.name, answer.Code, answer.Body)
+		return false
+	}
+	w.happened("remove-peer", "%s has removed %s", by.name, m.name)
+	m.setRemoval(removed)
+	return true
+}
+
+// finishRemoval repeats a removal whose outcome is open, once all faults are over, and starts the
+// machine as a new node.
+func (w *world) finishRemoval(m *member) {
+	done := func() bool {
+		by := w.leader()
+		if by == nil || m.removalState() != maybeRemoved {
+			return m.removalState() != maybeRemoved
+		}
+		node, _ := by.process()
+		ok := false
+		by.current().run(func() { ok = w.remove(m, by, node) })
+		return ok
+	}
+	if !w.await(calmFor, done) {
+		w.violate("I18", "%s cannot be removed, long after all faults are over", m.name)
+	}
+	if m.removalState() == removed {
+		w.perform(step{Op: opStart, A: m.i})
+	}
+}
+
+// renew does what the response to a removal says: it stops the node and empties its data directory.
+func (w *world) renew(m *member) {
+	m.stop()
+	m.discardDisk()
+	m.setRemoval(notRemoved)
+	w.relieve(troubleRemoved, m)
+}
+
+// doJoin starts the spare machine, which is on no other node's list of peers.
+func (w *world) doJoin(x step, _, _ *member, _ *source) {
+	if w.s.Spare {
+		w.doStart(x, w.members[len(w.members)-1], nil, nil)
+	}
+}
+
+// write has a node create n silences, one after the other, that match no alert.
+func (w *world) write(m *member, n int) {
+	w.with(m, func(node *app.Node) {
+		for range n {
+			if !w.silence(m, node, "none") {
+				return
+			}
+		}
+	})
+}
+
+// absentWrites is more entries than a snapshot leaves in a Raft log with one of logLimits.
+const absentWrites = 10
+
+// doAbsent cuts A off, or with an odd N kills it, while the others write so much that it needs a
+// snapshot when it is back.
+func (w *world) doAbsent(x step, a, _ *member, _ *source) {
+	if x.N%2 == 0 {
+		w.cutOff(a)
+	} else {
+		a.kill()
+	}
+	time.Sleep(election)
+	w.write(w.members[(a.i+1)%len(w.members)], absentWrites)
+	time.Sleep(slack)
+}
+
+// furthestBehind returns the running member that has applied the fewest entries; a, if none has fewer.
+func (w *world) furthestBehind(a *member) *member {
+	applied := func(m *member) uint64 {
+		if node, up := m.up(); up {
+			return node.Machine().View().Index()
+		}
+		return math.MaxUint64
+	}
+	for _, m := range w.members {
+		if applied(m) < applied(a) {
+			a = m
+		}
+	}
+	return a
+}
+
+// doApply has A apply a new configuration through the API. With an odd N it is a rollback, on the
+// node that is furthest behind: to the configuration that this node has (N = 1), or to the first.
+func (w *world) doApply(x step, a, _ *member, _ *source) {
+	if x.N%2 == 1 {
+		a = w.furthestBehind(a)
+	}
+	w.with(a, func(node *app.Node) {
+		number := 1
+		if has := node.Machine().View().Config(); x.N == 1 && has != nil {
+			number = numberOf(has)
+		} else if x.N%2 == 0 {
+			number = int(w.versions.Add(1))
+		}
+		body, _ := json.Marshal(map[string]string{"yaml": configText(number)})
+		w.mu.Lock()
+		newest := w.appliedRev
+		w.mu.Unlock()
+		answer := a.request(node, http.MethodPost, adminPath+"/config", string(body))
+		var got struct{ Rev uint64 }
+		_ = json.Unmarshal(answer.Body.Bytes(), &got)
+		if answer.Code != http.StatusOK {
+			w.note("%s does not apply v%d: %d", a.name, number, answer.Code)
+			return
+		}
+		w.happened("config apply", "%s has applied v%d as revision %d", a.name, number, got.Rev)
+		w.checkApplied(a, number, got.Rev, newest)
+	})
+}
+
+// checkApplied: an acknowledged configuration was active at some time during its request (I14). So its
+// revision is no older than newest, which had been acknowledged before the request began.
+func (c *checker) checkApplied(m *member, number int, rev, newest uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.appliedRev = max(c.appliedRev, rev)
+	if rev < newest {
+		c.w.violate("I14", "%s acknowledged v%d as revision %d, which revision %d had replaced before", m.name, number, rev, newest)
+	}
+	if slices.ContainsFunc(c.configs, func(r configRecord) bool { return r.rev == rev && r.number != number }) {
+		c.w.violate("I14", "%s acknowledged v%d as revision %d, which is another configuration", m.name, number, rev)
+	}
+}
+
+// doRestore saves a backup on A, and has A create a silence and apply a configuration. N+1 times 2 s
+// later B restores the backup, which takes both back.
+func (w *world) doRestore(x step, a, b *member, s *source) {
+	w.with(a, func(node *app.Node) {
+		saved := a.request(node, http.MethodGet, adminPath+"/snapshot", "")
+		w.note("%s saves a backup: %d", a.name, saved.Code)
+		if saved.Code != http.StatusOK {
+			return
+		}
+		w.doSilence(x, a, b, s)
+		w.doApply(step{}, a, b, s)
+		time.Sleep(time.Duration(x.N+1) * 2 * time.Second)
+		w.with(b, func(node *app.Node) {
+			w.countRestore(+1)
+			answer := b.request(node, http.MethodPost, adminPath+"/snapshot/restore", saved.Body.String())
+			w.countRestore(-1)
+			if answer.Code != http.StatusOK {
+				w.note("%s does not restore the backup: %d %s", b.name, answer.Code, answer.Body)
+				return
+			}
+			w.happened("restore", "%s has restored the backup", b.name)
+		})
+	})
+}
+
+// countRestore counts a request to restore a backup that begins or ends.
+func (c *checker) countRestore(delta int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.restores += delta
+	c.restored = time.Now()
+}
+
+// mayBeUndone reports whether a restore may have expired the silence, because the two overlap or the
+// restore came later. The caller must hold c.mu.
+func (c *checker) mayBeUndone(s *silenceRecord) bool {
+	return c.restores > 0 || !c.restored.Before(s.asked)
+}
+
+// silence asks a node to silence an alert, and reports whether it did.
+func (w *world) silence(m *member, node *app.Node, alert string) bool {
+	now := time.Now()
+	body := fmt.Sprintf(`{"matchers":[{"name":"alertname","value":%q,"isRegex":false}],"startsAt":%q,"endsAt":%q,"createdBy":"sim","comment":"sim"}`,
+		alert, now.Add(-2*time.Hour).Format(time.RFC3339Nano), now.Add(48*time.Hour).Format(time.RFC3339Nano))
+	answer := m.request(node, http.MethodPost, "/api/v2/silences", body)
+	w.silenced(m, node, alert, now, answer.Code, answer.Body.Bytes())
+	return answer.Code == http.StatusOK
+}

@@ -1,0 +1,305 @@
+package sim_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tocsin/cluster/clustertest"
+	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/test/testkit"
+)
+
+// globe is a run with several clusters of whole nodes, one Prometheus and one receiver. One
+// goroutine drives it.
+type globe struct {
+	t      *testing.T
+	seed   uint64
+	rng    *rand.Rand
+	zero   time.Time
+	net    *clustertest.Network
+	sink   *testkit.Sink
+	sites  []*site
+	rules  []*rule
+	posted time.Time
+	graves sync.WaitGroup
+	// each is called every second; may be nil.
+	each func()
+}
+
+// site is a cluster.
+type site struct {
+	*globe
+	name, dir string
+	machines  []*machine
+	// unfed: Prometheus does not post to it.
+	unfed bool
+	// walled: its API does not answer other clusters.
+	walled atomic.Bool
+	// skew is how far its clocks are ahead.
+	skew time.Duration
+}
+
+type machine struct {
+	*site
+	host
+	node *app.Node // nil while it is down
+	web  *http.Server
+}
+
+// rule is an alert as Prometheus has it.
+type rule struct {
+	name, region   string
+	fires          bool
+	began, changed time.Time
+}
+
+const sinkIP = "10.9.0.1"
+
+// hookConfig notifies the receiver of the globe.
+var hookConfig = fmt.Sprintf(`route: {receiver: team, group_by: [region], group_wait: %s, group_interval: %s, repeat_interval: 12h}
+receivers:
+  - {name: team, webhook_configs: &hook [{url: "http://%s:80/"}]}
+  - {name: leads, webhook_configs: *hook}
+  - {name: snitch, webhook_configs: *hook}
+`, groupWait, groupInterval, sinkIP)
+
+// eachSeed plays a tenth of -sim.runs seeds, because these runs are long.
+func eachSeed(t *testing.T, play func(*globe)) {
+	first, runs := *simFirst, uint64(max(1, *simRuns/10))
+	if *simSeed != 0 {
+		first, runs = *simSeed, 1
+	}
+	for seed := first; seed < first+runs; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { onGlobe(t, seed, play) })
+	}
+}
+
+func onGlobe(t *testing.T, seed uint64, play func(*globe)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := &globe{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), zero: time.Now(), net: clustertest.New(seed)}
+		l, err := g.net.Host(sinkIP).Listen(80)
+		g.must(err)
+		g.net.ResetOnClose(sinkIP)
+		g.sink = testkit.NewSinkOn("team", l)
+		defer g.close()
+		play(g)
+	})
+}
+
+func (g *globe) close() {
+	for _, s := range g.sites {
+		s.killAll()
+	}
+	g.graves.Wait()
+	g.sink.Close()
+	clustertest.Drain()
+	for _, s := range g.sites {
+		g.must(os.RemoveAll(s.dir))
+	}
+}
+
+func (g *globe) must(err error) {
+	g.t.Helper()
+	if err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+func (g *globe) note(format string, args ...any) {
+	g.t.Helper()
+	g.t.Logf("%8.3f  %s", time.Since(g.zero).Seconds(), fmt.Sprintf(format, args...))
+}
+
+func (g *globe) violate(format string, args ...any) {
+	g.t.Helper()
+	g.note("VIOLATION "+format, args...)
+	for _, a := range g.sink.Accepted() {
+		g.t.Logf("%8.3f  %s sent %v", a.At.Sub(g.zero).Seconds(), a.Message.ExternalURL, a.Message)
+	}
+	g.t.FailNow()
+}
+
+// pass lets time pass, while Prometheus repeats what it has.
+func (g *globe) pass(d time.Duration) {
+	for ; d > 0; d -= time.Second {
+		time.Sleep(min(d, time.Second))
+		if time.Since(g.posted) >= resendEvery {
+			g.post()
+		}
+		if g.each != nil {
+			g.each()
+		}
+	}
+}
+
+// upTo draws a time.
+func (g *globe) upTo(d time.Duration) time.Duration { return time.Duration(g.rng.Int64N(int64(d))) }
+
+func oneOf[T any](g *globe, of []T) T { return of[g.rng.IntN(len(of))] }
+
+// flip has an alert fire or resolve.
+func (g *globe) flip(r *rule) {
+	time.Sleep(time.Millisecond) // no two changes are at the same time
+	if r.fires, r.changed = !r.fires, time.Now(); r.fires {
+		r.began = r.changed
+	}
+	g.note("%s fires: %v", r.name, r.fires)
+	g.post()
+}
+
+func (g *globe) post() {
+	g.posted = time.Now()
+	for _, s := range g.sites {
+		alerts := []testkit.APIAlert{}
+		for _, r := range g.rules {
+			ends := r.changed
+			if r.fires {
+				ends = time.Now().Add(4 * time.Minute)
+			}
+			if !s.unfed && !r.began.IsZero() {
+				alerts = append(alerts, testkit.APIAlert{
+					Labels: map[string]string{"alertname": r.name, "region": r.region}, StartsAt: new(r.began.Add(s.skew)), EndsAt: new(ends.Add(s.skew)),
+				})
+			}
+		}
+		for _, m := range s.running() {
+			m.call("POST", "/api/v2/alerts", alerts, nil)
+		}
+	}
+}
+
+func (g *globe) newSite(name string, size int) *site {
+	dir, err := os.MkdirTemp(inMemory(), "site")
+	g.must(err)
+	s := &site{globe: g, name: name, dir: dir}
+	g.sites = append(g.sites, s)
+	for i := range size {
+		ip := fmt.Sprintf("10.%d.0.%d", len(g.sites), i+1)
+		s.machines = append(s.machines, &machine{site: s, host: host{network: g.net, ip: ip, root: filepath.Join(dir, ip)}})
+	}
+	return s
+}
+
+func (s *site) write(file, text string) {
+	s.must(os.WriteFile(filepath.Join(s.dir, file), []byte(text), 0o600))
+}
+
+func (s *site) ips() (all []string) {
+	for _, m := range s.machines {
+		all = append(all, m.ip)
+	}
+	return all
+}
+
+// urls is the list of its APIs, in YAML.
+func (s *site) urls() string {
+	return `["http://` + strings.Join(s.ips(), `:9093", "http://`) + `:9093"]`
+}
+
+func (s *site) running() []*machine {
+	return slices.DeleteFunc(slices.Clone(s.machines), func(m *machine) bool { return m.node == nil })
+}
+
+// startAll starts the nodes that are down, and waits until all have a quorum and the configuration.
+func (s *site) startAll() {
+	for _, m := range s.machines {
+		if m.node == nil {
+			m.start()
+		}
+	}
+	unready := func(m *machine) bool {
+		q := m.node.Cluster().Quorum()
+		return !q.Held || q.Voters < len(s.machines) || m.node.Machine().View().Config() == nil
+	}
+	for began := time.Now(); slices.ContainsFunc(s.machines, unready); s.pass(time.Second) {
+		if time.Since(began) > time.Minute {
+			s.violate("%s has no quorum after a minute", s.name)
+		}
+	}
+}
+
+func (s *site) killAll() {
+	for _, m := range s.running() {
+		m.kill()
+	}
+}
+
+// cutTo drops all that goes to these addresses.
+func (s *site) cutTo(ips ...string) {
+	for _, from := range s.ips() {
+		for _, to := range ips {
+			s.net.Cut(from, to)
+		}
+	}
+}
+
+// silence silences an alertname for a day, and returns the ID.
+func (m *machine) silence(name string) string {
+	var made struct{ SilenceID string }
+	m.call("POST", "/api/v2/silences", testkit.Mute("alertname", name, 24*time.Hour), &made)
+	return made.SilenceID
+}
+
+func (m *machine) start() {
+	s := app.DefaultSettings()
+	s.ConfigFile, s.Web.ExternalURL, s.Cluster.PeerName = filepath.Join(m.dir, "alertmanager.yml"), "http://"+m.name, m.ip
+	for _, ip := range m.ips() {
+		if len(m.machines) > 1 {
+			s.Cluster.Peers = append(s.Cluster.Peers, fmt.Sprint(ip, ":", clusterPort))
+		}
+	}
+	o := app.Options{Settings: s, Now: func() time.Time { return m.now().Add(m.skew) }}
+	if *simLog {
+		o.Logger = slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", m.ip)
+	}
+	node, err := m.open(o)
+	m.must(err)
+	l, err := m.net.Host(m.ip).Listen(9093)
+	m.must(err)
+	web := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if m.walled.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		node.Handler().ServeHTTP(w, r)
+	})}
+	m.node, m.web = node, web
+	m.graves.Go(func() { _ = web.Serve(l) }) // until it is killed
+}
+
+func (m *machine) kill() {
+	synctest.Wait()
+	m.crash(m.node, &m.graves)
+	_ = m.web.Close()
+	m.node = nil
+}
+
+// call makes a request on the node's own machine, which must succeed. out may be nil.
+func (m *machine) call(method, path string, in, out any) {
+	m.t.Helper()
+	body, err := json.Marshal(in)
+	m.must(err)
+	r := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(string(body)))
+	r.RemoteAddr = "127.0.0.1:1"
+	r.Header.Set("Content-Type", "application/json")
+	w := httptest.NewRecorder()
+	if m.node.Handler().ServeHTTP(w, r); w.Code/100 != 2 {
+		m.violate("%s %s at %s: %d %s", method, path, m.ip, w.Code, w.Body)
+	}
+	if out != nil {
+		m.must(json.Unmarshal(w.Body.Bytes(), out))
+	}
+}

@@ -1,0 +1,185 @@
+package sim_test
+
+import (
+	"fmt"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// stallTimes are how long a stall lasts: less than an election timeout, about one, several, and more
+// than the lease of a claim or the timeout of the disk watchdog.
+var stallTimes = []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond, 5 * time.Second, 12 * time.Second}
+
+// wakeTime is the longest that a goroutine waits for a processor after its process was suspended.
+const wakeTime = 300 * time.Millisecond
+
+// stall is the state of a process's stalls.
+//
+// A stall strikes at a line of the product, of Raft or of memberlist that is drawn from those that
+// the process runs next. Each line has one chance, so a line that runs once for a proposal is as
+// likely as one in a busy loop.
+type stall struct {
+	// length is that of the pending stall, 0 if there is none. It strikes one line in odds, until
+	// the deadline. With whole it suspends the process, and otherwise one goroutine.
+	length   time.Duration
+	whole    bool
+	odds     int
+	deadline time.Time
+	// stacks and lines have had their chance.
+	stacks map[callers]bool
+	lines  map[string]bool
+	// suspended is when the process runs again.
+	suspended time.Time
+}
+
+type callers [48]uintptr
+
+// doStall makes a stall pending on A or on the leader, and gives the cluster something to do.
+func (w *world) doStall(x step, a, b *member, s *source) {
+	if l := w.leader(); l != nil && w.draw(2) == 0 {
+		a = l
+	}
+	p := a.faultyProcess()
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	p.stall = stall{
+		length: stallTimes[x.N], whole: x.Op == opSuspend, odds: 32 << w.draw(3), deadline: time.Now().Add(groupInterval + groupWait),
+		stacks: make(map[callers]bool), lines: make(map[string]bool), suspended: p.stall.suspended,
+	}
+	p.point = p.atPoint
+	p.mu.Unlock()
+	switch w.draw(8) {
+	case 0, 1, 2:
+		w.write(a, 1)
+	case 3:
+		w.write(b, 1)
+	case 4:
+		w.doTransfer(x, b, nil, nil)
+	default:
+		s.set(!s.truth().firing)
+	}
+}
+
+// cancelStall takes back a stall that has not struck yet.
+func (p *process) cancelStall() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stall.length = 0
+}
+
+// atPoint is hooks.point.
+func (p *process) atPoint() {
+	var stack callers
+	runtime.Callers(2, stack[:])
+	if d := p.stallAt(stack); d > 0 {
+		p.sleep(d)
+	}
+}
+
+// stallAt returns how long the goroutine with that stack stalls.
+func (p *process) stallAt(stack callers) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s, w, now := &p.stall, p.m.w, time.Now()
+	untilAwake := func() time.Duration { return s.suspended.Sub(now) + time.Duration(w.draw(int(wakeTime))) }
+	switch {
+	case p.hasEnded():
+		return 0
+	case now.Before(s.suspended):
+		if lineOf(stack) == "" {
+			return 0
+		}
+		return untilAwake()
+	case s.length == 0 || now.After(s.deadline):
+		p.point = nil
+		return 0
+	case s.stacks[stack]:
+		return 0
+	}
+	s.stacks[stack] = true
+	line := lineOf(stack)
+	if line == "" || s.lines[line] {
+		return 0
+	}
+	s.lines[line] = true
+	if w.draw(s.odds) != 0 {
+		return 0
+	}
+	d := s.length
+	s.length = 0
+	w.disturb()
+	if !s.whole {
+		w.happened("stall", "%s stalls for %v in %s", p.m.name, d, line)
+		w.afflict(troubleStall, d, p.m)
+		return d
+	}
+	w.happened("suspend", "%s is suspended for %v in %s", p.m.name, d, line)
+	s.suspended = now.Add(d)
+	w.pause(p.m, d)
+	w.afflict(troubleStall, d+wakeTime, p.m)
+	return untilAwake()
+}
+
+// Prefixes of function names.
+var (
+	// stallable is the code in which goroutines stall, also while it calls primitives.
+	stallable  = []string{"tocsin/", "github.com/hashicorp/raft", "github.com/hashicorp/memberlist"}
+	primitives = []string{"runtime.", "internal/sync.", "sync.", "time.", "context.", "tocsin/cluster/clustertest."}
+	// Nothing stalls on behalf of these. The checker and the sources are no part of a node, and a
+	// run must be the same with logs as without.
+	bystanders = []string{"log/slog.", harness + "(*checker).", harness + "(*source)."}
+)
+
+const harness = "tocsin/cmd/internal/test/sim_test."
+
+// lineOf returns the line at which a goroutine with that stack would stall, or "" if it must not.
+func lineOf(stack callers) (line string) {
+	in := func(f runtime.Frame, prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(f.Function, p) })
+	}
+	frames := runtime.CallersFrames(slices.DeleteFunc(stack[:], func(pc uintptr) bool { return pc == 0 }))
+	for more := true; more; {
+		var f runtime.Frame
+		switch f, more = frames.Next(); {
+		case in(f, bystanders...):
+			return ""
+		case line != "" || in(f, primitives...):
+		case in(f, stallable...) && !in(f, harness):
+			line = fmt.Sprintf("%s:%d", path.Base(f.Function), f.Line)
+		default:
+			return ""
+		}
+	}
+	return line
+}
+
+// lateTimes are how long a late connection delivers nothing.
+var lateTimes = []time.Duration{700 * time.Millisecond, 2 * time.Second, 5 * time.Second, 12 * time.Second}
+
+// doLateConn holds up one connection from A to B, from one of their next writes on. All other
+// connections between them overtake it.
+func (w *world) doLateConn(x step, a, b *member, _ *source) {
+	if a == b {
+		b = w.members[(a.i+1)%len(w.members)]
+	}
+	d := lateTimes[x.N]
+	release := w.net.HoldStream(a.ip, b.ip, w.draw(8))
+	w.afflict(troubleLate, d, a, b)
+	w.tasks.Go(func() {
+		time.Sleep(d)
+		if release() {
+			w.happened("late connection", "a connection from %s to %s was late", a.name, b.name)
+		}
+	})
+	switch w.draw(4) {
+	case 0:
+		w.write(a, 1)
+	case 1:
+		w.doTransfer(x, b, nil, nil)
+	}
+}

@@ -1,0 +1,202 @@
+// Command pack makes the packages for Debian and RHEL: the files of `tocsin
+// install` in the layout of packages, and nfpm's description of them. It asks
+// nfpm, which has a module file of its own beside this, so that the program's
+// own dependencies do not grow by it.
+package main
+
+import (
+	"debug/buildinfo"
+	"embed"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"tocsin/cmd/internal/cli"
+	"tocsin/cmd/internal/install"
+)
+
+//go:embed scripts
+var scripts embed.FS
+
+func main() {
+	binary := flag.String("binary", "bin/tocsin", "The program.")
+	version := flag.String("version", "", "Its version.")
+	out := flag.String("out", "bin", "Folder for the packages.")
+	flag.Parse()
+	if err := pack(*binary, *version, *out); err != nil {
+		fmt.Fprintln(os.Stderr, "pack:", err)
+		os.Exit(1)
+	}
+}
+
+func pack(binary, version, out string) error {
+	arch, err := archOf(binary)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	docs, err := cli.Docs()
+	if err != nil {
+		return err
+	}
+	tmp, err := os.MkdirTemp("", "tocsin-pack-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
+	d := describe(version, arch)
+	if err := d.addFiles(tmp, install.Files(install.Packaged(), text, docs)); err != nil {
+		return err
+	}
+	if err := d.addScripts(tmp); err != nil {
+		return err
+	}
+	yml, err := yaml.Marshal(d)
+	if err != nil {
+		return err
+	}
+	config := filepath.Join(tmp, "nfpm.yaml")
+	if err := os.WriteFile(config, yml, 0o600); err != nil {
+		return err
+	}
+	for _, kind := range []string{"deb", "rpm"} {
+		if err := nfpm("package", "--config", config, "--packager", kind, "--target", out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// archOf is what a binary was built for.
+func archOf(binary string) (string, error) {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return "", err
+	}
+	for _, s := range info.Settings {
+		if s.Key == "GOARCH" {
+			return s.Value, nil
+		}
+	}
+	return "", errors.New(binary + " does not say what machine it is for")
+}
+
+// nfpm runs in the module's folder, where its module file is found.
+func nfpm(args ...string) error {
+	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
+	if err != nil {
+		return fmt.Errorf("find the module: %w", err)
+	}
+	file := filepath.Join(strings.TrimSpace(string(module)), "cmd/pack/nfpm.mod")
+	cmd := exec.Command("go", append([]string{"tool", "-modfile=" + file, "nfpm"}, args...)...)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("nfpm %s: %w", args[0], err)
+	}
+	return nil
+}
+
+// description is nfpm's configuration.
+type description struct {
+	Name        string            `yaml:"name"`
+	Arch        string            `yaml:"arch"`
+	Platform    string            `yaml:"platform"`
+	Version     string            `yaml:"version"`
+	Section     string            `yaml:"section"`
+	Priority    string            `yaml:"priority"`
+	Maintainer  string            `yaml:"maintainer"`
+	Description string            `yaml:"description"`
+	License     string            `yaml:"license"`
+	Depends     []string          `yaml:"depends,omitempty"`
+	Contents    []content         `yaml:"contents"`
+	Scripts     map[string]string `yaml:"scripts"`
+}
+
+type content struct {
+	Src  string   `yaml:"src,omitempty"`
+	Dst  string   `yaml:"dst"`
+	Type string   `yaml:"type,omitempty"`
+	Info fileInfo `yaml:"file_info"`
+}
+
+type fileInfo struct {
+	Mode  uint32 `yaml:"mode"`
+	Owner string `yaml:"owner"`
+	Group string `yaml:"group"`
+}
+
+func describe(version, arch string) *description {
+	return &description{
+		Name:       "tocsin",
+		Arch:       arch,
+		Platform:   "linux",
+		Version:    version,
+		Section:    "net",
+		Priority:   "optional",
+		Maintainer: "The Tocsin authors <tocsin@localhost>",
+		Description: "alerting appliance for people who run Prometheus\n" +
+			"Takes alerts from Prometheus and tells people, as Alertmanager does, from three\n" +
+			"machines that keep one memory of what is configured, silenced and told.",
+		License: "Apache-2.0",
+		Scripts: map[string]string{},
+	}
+}
+
+// addFiles writes the files below dir, where nfpm takes them from.
+func (d *description) addFiles(dir string, files []install.File) error {
+	for i, f := range files {
+		c := content{Dst: f.Path, Info: fileInfo{uint32(f.Mode.Perm()), name(f.Owner), name(f.Group)}}
+		switch {
+		case f.IsDir():
+			c.Type = "dir"
+		case f.Theirs:
+			c.Type = "config|noreplace"
+		}
+		if !f.IsDir() {
+			c.Src = filepath.Join(dir, fmt.Sprint("file", i))
+			if err := os.WriteFile(c.Src, f.Text, 0o600); err != nil {
+				return err
+			}
+		}
+		d.Contents = append(d.Contents, c)
+	}
+	return nil
+}
+
+func name(account string) string {
+	if account == "" {
+		return "root"
+	}
+	return account
+}
+
+// addScripts has the package make the account that the files belong to, with the
+// same description.
+func (d *description) addScripts(dir string) error {
+	entries, err := scripts.ReadDir("scripts")
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		text, err := scripts.ReadFile("scripts/" + e.Name())
+		if err != nil {
+			return err
+		}
+		text = []byte(strings.ReplaceAll(string(text), "@SYSUSERS@", strings.TrimSpace(install.Sysusers())))
+		path := filepath.Join(dir, e.Name())
+		if err := os.WriteFile(path, text, 0o700); err != nil {
+			return err
+		}
+		d.Scripts[strings.TrimSuffix(e.Name(), ".sh")] = path
+	}
+	return nil
+}

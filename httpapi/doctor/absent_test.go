@@ -1,0 +1,66 @@
+package doctor_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/httpapi/doctor"
+)
+
+// TestAbsent: a node that does not run, one that hangs and one that is cut off are
+// told apart, and no firewall is blamed for the first two.
+func TestAbsent(t *testing.T) {
+	type reach struct{ raft, gossip, udp string }
+	for name, c := range map[string]struct {
+		reach        reach
+		silent       bool
+		finding, fix string
+		firewall     bool
+	}{
+		"down":   {reach{"connection refused", "connection refused", "no answer to a ping"}, false, "it is down", "systemctl start tocsin", false},
+		"hung":   {reach{"", "", "no answer to a ping"}, true, "it hangs or is stopped", "kill -CONT", false},
+		"cut":    {reach{"no answer in time", "no answer in time", "no answer to a ping"}, true, "nothing comes back", "check of ports", true},
+		"refuse": {reach{"", "", ""}, false, "it gave no facts: because", "journalctl", false},
+		"udp":    {reach{"", "", "no answer to a ping"}, false, "it gave no facts: because", "journalctl", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes := trio()
+			for _, n := range nodes[:2] {
+				p := &n.Peers[len(n.Peers)-1]
+				p.RaftTCP, p.GossipTCP, p.GossipUDP = c.reach.raft, c.reach.gossip, c.reach.udp
+			}
+			all := append(answers(nodes[:2]), doctor.Answer{ID: "c", Name: "c", Error: "because", Silent: c.silent})
+			checks := doctor.Diagnose(all)
+			i := slices.IndexFunc(checks, func(x doctor.Check) bool { return x.Name == doctor.CheckNode && x.Node == "c" })
+			if got := checks[i]; got.Result != doctor.Fail || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
+				t.Errorf("got %+v", got)
+			}
+			firewall := slices.ContainsFunc(checks, func(x doctor.Check) bool { return strings.Contains(x.Fix, "ufw") })
+			if firewall != c.firewall {
+				t.Errorf("a firewall is blamed: %v, in %+v", firewall, checks)
+			}
+		})
+	}
+}
+
+// TestAskedFromOutside: that the cluster tells a node nothing that is not of it is
+// no fault of the others.
+func TestAskedFromOutside(t *testing.T) {
+	a := trio()[0]
+	a.State, a.Quorum, a.Peers = "removed", false, nil
+	checks := doctor.Diagnose([]doctor.Answer{{Facts: a}, {ID: "b", Error: "no"}, {ID: "c", Error: "no"}})
+	failed := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.Fail })
+	if len(failed) != 1 || failed[0].Name != doctor.CheckMember || !strings.Contains(failed[0].Finding, "was removed") {
+		t.Errorf("got %+v", failed)
+	}
+}
+
+func TestSilence(t *testing.T) {
+	if !doctor.Silence(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || doctor.Silence(errors.New("no")) || doctor.Silence(nil) {
+		t.Error("what is silence and what is not")
+	}
+}

@@ -1,0 +1,331 @@
+package doctor_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+var now = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
+
+// trio are three healthy nodes.
+func trio() []*doctor.Facts {
+	var out []*doctor.Facts
+	for _, id := range []string{"a", "b", "c"} {
+		host := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
+		skew := 0.002
+		f := &doctor.Facts{
+			ID: id, Name: id, Version: "1.0", Time: now, Started: now.Add(-time.Hour), State: "follower",
+			Clustered: true, Quorum: true, Voters: 3, Reachable: 3, ConfigRev: 4, Applied: 9000,
+			Gossip: host[id] + ":9094", Raft: host[id] + ":9094", Own: []string{"127.0.0.1", host[id], "fe80::1"}, Clock: &skew,
+			Receivers: []doctor.Target{{Receiver: "ops", Integration: "webhook[0]", Address: "hook.test:443", TLS: true}},
+			Sources:   []doctor.Source{{Name: "prom1:9090", Posts: 60, First: now.Add(-time.Hour), Last: now.Add(-time.Minute)}},
+			Machine: doctor.Machine{
+				Folder: "/var/lib/tocsin", Disks: []doctor.Disk{{Path: "/var/lib/tocsin", Free: 40 << 30, Size: 50 << 30, Inodes: 1000, InodesFree: 900}},
+				Sync: doctor.Sync{Median: .001, Worst: .004, Writes: 10}, OpenFiles: 60, FilesLimit: 65536,
+			},
+			Config: doctor.File{Path: "/etc/tocsin/alertmanager.yml"},
+		}
+		for other, h := range host {
+			if other != id {
+				f.Peers = append(f.Peers, doctor.Reach{ID: other, Name: other, Alive: true, Raft: h + ":9094", Gossip: h + ":9094"})
+			}
+		}
+		slices.SortFunc(f.Peers, func(x, y doctor.Reach) int { return strings.Compare(x.ID, y.ID) })
+		out = append(out, f)
+	}
+	return out
+}
+
+func answers(nodes []*doctor.Facts) []doctor.Answer {
+	var out []doctor.Answer
+	for _, f := range nodes {
+		out = append(out, doctor.Answer{Facts: f})
+	}
+	return out
+}
+
+func TestHealthy(t *testing.T) {
+	checks := doctor.Diagnose(answers(trio()))
+	for _, c := range checks {
+		if c.Result != doctor.OK || c.Fix != "" {
+			t.Errorf("%+v", c)
+		}
+	}
+	if len(checks) < 30 || doctor.ExitCode(checks) != 0 {
+		t.Errorf("%d checks, exit code %d", len(checks), doctor.ExitCode(checks))
+	}
+}
+
+// TestTrouble makes one trouble at a time: that check speaks, with its node and a
+// fix, and no other does.
+func TestTrouble(t *testing.T) {
+	at := func(d time.Duration) *time.Time { x := now.Add(d); return &x }
+	float := func(f float64) *float64 { return &f }
+	for name, c := range map[string]struct {
+		breaks  func(a, b, c *doctor.Facts)
+		check   string
+		node    string
+		result  doctor.Result
+		finding string // part of it
+		fix     string // part of it
+	}{
+		"has no cluster": {func(a, _, _ *doctor.Facts) {
+			a.State, a.Quorum, a.Waiting, a.NoCluster = "waiting", false, "the others", "This node has no cluster. It pages by its own file."
+		}, doctor.CheckMember, "a", doctor.Fail, "It pages by its own file", "--cluster.peer"},
+		"open to strangers": {
+			func(a, b, _ *doctor.Facts) {
+				a.JoinWarnings = []string{"whoever reaches port 9094 may join"}
+				b.JoinWarnings = a.JoinWarnings
+			},
+			doctor.CheckJoinPolicy, "a", doctor.Warn, "whoever reaches port 9094 may join", "security-nodes",
+		},
+		"a forgotten start delay": {
+			func(a, _, _ *doctor.Facts) {
+				a.Paused, a.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", now.Add(time.Hour)
+			},
+			doctor.CheckPaused, "a", doctor.Warn, "This node sends no notifications until 12:00:00 UTC", "restart the node without the flag",
+		},
+		"refuses alerts": {func(a, _, _ *doctor.Facts) {
+			a.Refused = []doctor.Refused{
+				{Address: "10.0.0.9", Posts: 4, Last: now, Reason: "no_token"},
+				{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"},
+				{Address: "x", Posts: 1, Last: now, Reason: "no_token"},
+				{Address: "y", Posts: 1, Last: now, Reason: "no_token"},
+			}
+		}, doctor.CheckRefused, "a", doctor.Fail, "7 posts of alerts were refused in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (a token or user of another role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
+		"drops alerts": {func(a, _, _ *doctor.Facts) {
+			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: model.At(now), Last: model.At(now), From: "10.0.0.8", Example: `alert "A" of team db`}}
+		}, doctor.CheckDropped, "a", doctor.Fail, `08:00:00 UTC from 10.0.0.8 (alert "A" of team db)`, "max_alerts"},
+		"repairs alerts": {func(a, _, _ *doctor.Facts) {
+			a.Losses = []model.Loss{{Reason: model.LossRepaired, Count: 2, First: model.At(now), Last: model.At(now)}}
+		}, doctor.CheckDropped, "a", doctor.Warn, "an invalid field dropped or corrected: 2 since", "fix the sender"},
+		"refuses a role": {func(a, _, _ *doctor.Facts) {
+			a.Refused = []doctor.Refused{{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"}}
+		}, doctor.CheckRefused, "a", doctor.Fail, "from 10.0.0.8 (a token or user of another role)", "below alertmanagers in prometheus.yml"},
+		"file cannot be read": {
+			func(a, _, _ *doctor.Facts) {
+				a.Files = []doctor.LocalFile{{Path: "/x", Error: "open /x: no such file"}}
+			},
+			doctor.CheckLocalFiles, "a", doctor.Fail, "open /x: no such file", "put the file there",
+		},
+		"files differ": {
+			func(a, b, c *doctor.Facts) {
+				a.Files, b.Files, c.Files = []doctor.LocalFile{{Path: "/x", Name: "x", Mark: "1"}}, []doctor.LocalFile{{Path: "/x", Name: "x", Mark: "2"}}, []doctor.LocalFile{{Path: "/x", Name: "x", Mark: "1"}}
+			},
+			doctor.CheckLocalFiles, "", doctor.Warn, "/x has one content on a and c, another on b", "copy the right file",
+		},
+		"mistyped peer": {
+			func(a, _, _ *doctor.Facts) { a.AbsentPeers = []string{"nod3:9094 does not resolve: no such host"} },
+			doctor.CheckPeers, "a", doctor.Warn, "--cluster.peer: nod3:9094 does not resolve", "correct it",
+		},
+		"leaves notifications to others": {
+			func(a, _, _ *doctor.Facts) {
+				a.Paused = "This node has no quorum and leaves notifications to the other nodes."
+			},
+			doctor.CheckPaused, "a", doctor.Warn, "leaves notifications to the other nodes", "the check of the quorum",
+		},
+		"refused newcomer": {
+			func(a, b, _ *doctor.Facts) {
+				a.Newcomers = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
+				b.Newcomers = a.Newcomers
+			},
+			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 wants to join the cluster and is refused: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
+		},
+		"waits, and it is known why": {
+			func(a, _, _ *doctor.Facts) { a.Waiting, a.Next = "a certificate", "copy the file" },
+			doctor.CheckMember, "a", doctor.Fail, "a certificate", "copy the file",
+		},
+		"waits": {func(a, _, _ *doctor.Facts) { a.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waits to become", "--cluster.peer"},
+		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
+			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094", Peer: true}}
+		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) is of another cluster (c9)", "empty data folder"},
+		"called from another cluster": {func(a, _, _ *doctor.Facts) {
+			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094"}}
+		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) is of another cluster (c9) and calls", "start it with an empty data folder"},
+		"peer with another key": {func(a, _, _ *doctor.Facts) {
+			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
+		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},
+		"own certificates": {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "put the files in place"},
+		"no quorum":        {func(a, _, _ *doctor.Facts) { a.Quorum, a.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
+		"no spare":         {func(a, _, _ *doctor.Facts) { a.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more lost", "start the nodes"},
+		"left behind": {func(a, _, _ *doctor.Facts) {
+			a.State, a.Quorum = "left-behind", false
+			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
+		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer generation of it (generation 2, begun 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
+		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.State, a.Quorum = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "none of the others is reachable", "restart this node"},
+		"newer generation, by gossip only": {func(a, _, _ *doctor.Facts) {
+			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2}, Relation: "newer", Quorum: true}}
+		}, doctor.CheckSplitCluster, "a", doctor.Fail, "TCP does not get through to it", "TCP 9094"},
+		"older generation": {func(a, _, _ *doctor.Facts) {
+			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "older"}}
+		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older generation of this cluster (generation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
+		"two generations": {func(_, b, _ *doctor.Facts) {
+			b.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
+		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters of this ID: n2", "stop all nodes of the one that is to go"},
+		"outside leader": {func(_, b, _ *doctor.Facts) {
+			b.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "same", Quorum: true}}
+		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters of this ID: n2", "--rejoin"},
+		"two leaders":       {func(a, _, c *doctor.Facts) { a.State, c.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all lead", "tocsin help recover"},
+		"storage":           {func(a, _, _ *doctor.Facts) { a.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
+		"blocked":           {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "no answer in time" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
+		"udp blocked":       {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
+		"nobody listens":    {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
+		"loopback told":     {func(a, _, _ *doctor.Facts) { a.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "each machine's own", "--cluster.advertise-address=IP:PORT, an address of this machine that the others reach (it has 10.0.0.1)"},
+		"any told":          {func(a, _, _ *doctor.Facts) { a.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "no machine's", "--raft.advertise-address"},
+		"clock off":         {func(a, _, _ *doctor.Facts) { a.Clock = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
+		"clock wrong":       {func(a, _, _ *doctor.Facts) { a.Clock, a.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
+		"clock unknown":     {func(a, _, _ *doctor.Facts) { a.Clock = nil }, doctor.CheckClock, "a", doctor.Unknown, "not compared", "ask again"},
+		"file is invalid":   {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
+		"file differs":      {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "not what the cluster runs", "tocsin config apply"},
+		"other program":     {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
+		"behind":            {func(a, _, _ *doctor.Facts) { a.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "lacks 8900 changes", "ports and disk"},
+		"other config":      {func(a, _, _ *doctor.Facts) { a.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
+		"receiver from one": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "no answer in time" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
+		"nothing through": {func(_, b, _ *doctor.Facts) {
+			b.Applied, b.Failing = b.Applied+1, []doctor.Failing{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
+		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times: status 403", "tocsin deliveries --outcome failed"},
+		"slow send": {func(_, b, _ *doctor.Facts) {
+			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
+		}, doctor.CheckDeliveries, "b", doctor.Warn, "ops/webhook[0] has not responded for 40 s", "check the receiver"},
+		"source of one": {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, and not to b, c", "alerting.alertmanagers"},
+		"source lost":   {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
+		"replicas": {func(a, _, _ *doctor.Facts) {
+			a.Twins = []doctor.Twin{{Label: "prometheus_replica", Values: []string{"p1", "p2"}, Alerts: 7, Example: "Down"}}
+		}, doctor.CheckReplicas, "", doctor.Warn, "7 alerts", "labeldrop, regex: prometheus_replica"},
+		"disk full":        {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 90 << 20 }, doctor.CheckDisk, "a", doctor.Fail, "90 MiB of 50 GiB", "free some"},
+		"disk nearly full": {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 4 << 30 }, doctor.CheckDisk, "a", doctor.Warn, "4.0 GiB of 50 GiB", "free some"},
+		"inodes":           {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].InodesFree = 10 }, doctor.CheckDisk, "a", doctor.Warn, "10 of 1000 inodes", "small files"},
+		"slow":             {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .08 }, doctor.CheckSync, "a", doctor.Warn, "takes 80ms", "SSD"},
+		"very slow":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .8 }, doctor.CheckSync, "a", doctor.Fail, "takes 800ms", "iostat"},
+		"slow to apply":    {func(a, _, _ *doctor.Facts) { a.Applying = 1.024 }, doctor.CheckSync, "a", doctor.Warn, "1.024s", "SSD"},
+		"read-only":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync = doctor.Sync{Error: "read-only file system"} }, doctor.CheckSync, "a", doctor.Fail, "read-only", "writable"},
+		"modes": {func(a, _, _ *doctor.Facts) {
+			a.Machine.Modes = []doctor.Mode{{Path: "/var/lib/tocsin/state.db", Mode: "0644", Want: "0600"}}
+		}, doctor.CheckModes, "a", doctor.Warn, "state.db (0644)", "chmod 0600 /var/lib/tocsin/state.db"},
+		"few files":        {func(a, _, _ *doctor.Facts) { a.Machine.FilesLimit = 1024 }, doctor.CheckFiles, "a", doctor.Warn, "1024 files", "LimitNOFILE"},
+		"files used up":    {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
+		"certificate ends": {func(a, _, _ *doctor.Facts) { a.Certificate = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "log"},
+		"certificate over": {func(a, _, _ *doctor.Facts) { a.Certificate = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
+		"backup old":       {func(a, _, _ *doctor.Facts) { a.Backup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes := trio()
+			c.breaks(nodes[0], nodes[1], nodes[2])
+			var said []doctor.Check
+			for _, got := range doctor.Diagnose(answers(nodes)) {
+				if got.Result != doctor.OK {
+					said = append(said, got)
+				}
+			}
+			if len(said) != 1 {
+				t.Fatalf("%d checks speak: %+v", len(said), said)
+			}
+			got := said[0]
+			if got.Name != c.check || got.Node != c.node || got.Result != c.result || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
+				t.Errorf("got %+v", got)
+			}
+		})
+	}
+}
+
+func TestUnanswered(t *testing.T) {
+	checks := doctor.Diagnose([]doctor.Answer{{ID: "x", Name: "n3", Error: "it does not answer"}})
+	if len(checks) != 1 || checks[0].Node != "n3" || checks[0].Result != doctor.Fail || !strings.Contains(checks[0].Fix, "journalctl") || doctor.ExitCode(checks) != 2 {
+		t.Errorf("got %+v", checks)
+	}
+}
+
+// TestRemovedAndRunning: a member that was removed refuses nobody, the others refuse it.
+func TestRemovedAndRunning(t *testing.T) {
+	all := append(answers(trio()), doctor.Answer{ID: "x", Name: "n4", Error: "the node was removed from the cluster", Removed: true})
+	for _, c := range doctor.Diagnose(all) {
+		if c.Node == "n4" && (c.Result != doctor.Warn || !strings.Contains(c.Finding, "was removed from the cluster and still runs") || !strings.Contains(c.Fix, "stop it")) ||
+			c.Node != "n4" && c.Result != doctor.OK {
+			t.Errorf("got %+v", c)
+		}
+	}
+}
+
+// TestNobodySends: one node that waits is a warning, all of them are a failure.
+func TestNobodySends(t *testing.T) {
+	nodes := trio()
+	for _, n := range nodes {
+		n.Paused, n.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", now.Add(time.Hour)
+	}
+	if checks := doctor.Diagnose(answers(nodes)); doctor.ExitCode(checks) != 2 {
+		t.Errorf("got %+v", checks)
+	}
+}
+
+// TestNotYet: what is too young to tell is no trouble.
+func TestNotYet(t *testing.T) {
+	nodes := trio()
+	nodes[1].Sources, nodes[1].Started = nil, now.Add(-time.Minute)
+	for _, c := range doctor.Diagnose(answers(nodes)) {
+		if c.Result != doctor.OK {
+			t.Errorf("a node that was just started: %+v", c)
+		}
+	}
+	for _, n := range nodes {
+		n.Sources = nil
+	}
+	checks := doctor.Diagnose(answers(nodes))
+	if i := slices.IndexFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.OK }); checks[i].Name != doctor.CheckSources || checks[i].Result != doctor.Unknown || doctor.ExitCode(checks) != 0 {
+		t.Errorf("nobody posts: %+v", checks[i])
+	}
+}
+
+// TestFilesOfTwoRounds: marks under different keys say nothing.
+func TestFilesOfTwoRounds(t *testing.T) {
+	nodes := trio()
+	for i, n := range nodes {
+		n.Round, n.Files = []string{"r", "r", "s"}[i], []doctor.LocalFile{{Path: "/x", Name: "x", Mark: []string{"1", "1", "2"}[i]}, {Path: "/own"}}
+	}
+	for _, c := range doctor.Diagnose(answers(nodes)) {
+		if c.Result != doctor.OK {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
+// TestOneMachine: a cluster on one machine may use loopback.
+func TestOneMachine(t *testing.T) {
+	nodes := trio()
+	for i, n := range nodes {
+		n.Gossip, n.Raft = "127.0.0.1:"+[]string{"1", "2", "3"}[i], "127.0.0.1:"+[]string{"4", "5", "6"}[i]
+		for j := range n.Peers {
+			n.Peers[j].Gossip, n.Peers[j].Raft = "127.0.0.1:1", "127.0.0.1:4"
+		}
+	}
+	for _, c := range doctor.Diagnose(answers(nodes)) {
+		if c.Result != doctor.OK {
+			t.Errorf("%+v", c)
+		}
+	}
+}
+
+func TestBehindNAT(t *testing.T) {
+	nodes := trio()
+	nodes[0].Gossip, nodes[0].Raft = "192.0.2.1:9094", "192.0.2.1:9094"
+	if i := slices.IndexFunc(doctor.Diagnose(answers(nodes)), func(c doctor.Check) bool { return c.Result != doctor.OK }); i >= 0 {
+		t.Error("an address that the others reach is called wrong")
+	}
+	for _, n := range nodes[1:] {
+		n.Peers[0].RaftTCP = "no answer in time"
+	}
+	checks := doctor.Diagnose(answers(nodes))
+	if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
+		return c.Name == doctor.CheckAddress && c.Node == "a" && c.Result == doctor.Fail && strings.Contains(c.Finding, "not an address of its machine") &&
+			strings.HasPrefix(c.Fix, "restart it")
+	}) {
+		t.Errorf("got %+v", checks)
+	}
+	if twice := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Name != doctor.CheckAddress || c.Node != "a" }); len(twice) != 1 {
+		t.Errorf("it is said %d times", len(twice))
+	}
+}

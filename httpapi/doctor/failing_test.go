@@ -1,0 +1,58 @@
+package doctor_test
+
+import (
+	"testing"
+	"time"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+// TestFindFailing: an integration fails if nothing has got through to it since,
+// and only if it has been tried lately.
+func TestFindFailing(t *testing.T) {
+	row := func(receiver string, o model.Outcome, ago time.Duration) model.Delivery {
+		d := model.Delivery{
+			Key: model.DeliveryKey{Receiver: receiver, Integration: "webhook[0]"}, Outcome: o, Stamp: model.Millis(now.Add(-ago).UnixMilli()),
+		}
+		if o != model.OutcomeSent {
+			d.Error = "no route to " + receiver
+		}
+		return d
+	}
+	got := doctor.FindFailing([]model.Delivery{
+		row("broken", model.OutcomeFailed, time.Minute),
+		row("mended", model.OutcomeSent, 2*time.Minute),
+		row("mended", model.OutcomeFailed, 3*time.Minute),
+		row("broken", model.OutcomeExpired, 4*time.Minute),
+		row("broken", model.OutcomeFailed, 20*time.Minute),
+		row("broken", model.OutcomeSent, 30*time.Minute),
+		row("broken", model.OutcomeFailed, 40*time.Minute),
+		row("long ago", model.OutcomeFailed, time.Hour),
+	}, now)
+	want := doctor.Failing{Receiver: "broken", Integration: "webhook[0]", Times: 2, Since: now.Add(-20 * time.Minute), Error: "no route to broken"}
+	if len(got) != 1 || !got[0].Since.Equal(want.Since) {
+		t.Fatalf("failing: %+v, want %+v", got, want)
+	}
+	if got[0].Since = want.Since; got[0] != want {
+		t.Errorf("failing: %+v, want %+v", got[0], want)
+	}
+}
+
+// TestFindPartlyFailing: what reaches some only is said for a day, until all get it.
+func TestFindPartlyFailing(t *testing.T) {
+	row := func(receiver, problem string, ago time.Duration) model.Delivery {
+		return model.Delivery{
+			Key: model.DeliveryKey{Receiver: receiver, Integration: "email[0]"}, Outcome: model.OutcomeSent,
+			Stamp: model.Millis(now.Add(-ago).UnixMilli()), Error: problem,
+		}
+	}
+	got := doctor.FindFailing([]model.Delivery{
+		row("mended", "", time.Hour), row("mended", "not gone@example.org", 2*time.Hour),
+		row("dead", "not gone@example.org", 4*time.Hour), row("dead", "not gone@example.org", 8*time.Hour), row("dead", "", 12*time.Hour),
+		row("old", "not gone@example.org", 48*time.Hour),
+	}, now)
+	if len(got) != 1 || got[0].Receiver != "dead" || !got[0].Partly || got[0].Times != 2 || got[0].Error != "not gone@example.org" {
+		t.Errorf("%+v", got)
+	}
+}

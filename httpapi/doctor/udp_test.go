@@ -1,0 +1,68 @@
+package doctor_test
+
+import (
+	"strings"
+	"testing"
+
+	"tocsin/httpapi/doctor"
+)
+
+// TestWhoDropsPings: a ping without an answer is not the other machine's fault by
+// itself.
+func TestWhoDropsPings(t *testing.T) {
+	const onB, onA = "from 10.0.0.1 to any port 9094", "from 10.0.0.2 to any port 9094"
+	for name, c := range map[string]struct {
+		lost []string // ways, as from and to, and ! where no port is reached
+		want []string // in what a is told of b
+		not  []string
+	}{
+		"one way":                     {[]string{"ab"}, []string{"machine of b", onB}, []string{onA}},
+		"both ways, nobody else":      {[]string{"ab", "ba"}, []string{"both machines", onB, onA}, nil},
+		"a drops all":                 {[]string{"ab", "ba", "ac", "ca"}, []string{"machine of a itself", onA}, []string{onB}},
+		"b drops all":                 {[]string{"ab", "ba", "bc", "cb"}, []string{"machine of b", onB}, []string{onA}},
+		"all drop all":                {[]string{"ab", "ba", "bc", "cb", "ac", "ca"}, []string{"both machines", onB, onA}, nil},
+		"and back on no port":         {[]string{"ab", "ba!"}, []string{"both machines", onB, onA}, nil},
+		"a drops what is not its own": {[]string{"ab", "ba", "ac"}, []string{"machine of a itself", onA}, []string{onB}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes := trio()
+			for _, way := range c.lost {
+				for _, n := range nodes {
+					for i := range n.Peers {
+						if p := &n.Peers[i]; n.ID == way[:1] && p.ID == way[1:2] {
+							p.GossipUDP = "no answer to a ping"
+							if way[2:] == "!" {
+								p.GossipTCP, p.RaftTCP = "no answer in time", "no answer in time"
+							}
+						}
+					}
+				}
+			}
+			for _, got := range doctor.Diagnose(answers(nodes)) {
+				if got.Node != "a" || !strings.Contains(got.Finding, "10.0.0.2:9094/udp") {
+					continue
+				}
+				for _, want := range c.want {
+					if !strings.Contains(got.Fix, want) {
+						t.Errorf("%q is not in %q", want, got.Fix)
+					}
+				}
+				for _, not := range c.not {
+					if strings.Contains(got.Fix, not) {
+						t.Errorf("%q is in %q", not, got.Fix)
+					}
+				}
+				return
+			}
+			t.Error("nothing is said")
+		})
+	}
+	// A node that does not answer cannot say what it hears.
+	nodes := trio()
+	nodes[0].Peers[0].GossipUDP = "no answer to a ping"
+	for _, got := range doctor.Diagnose(answers(nodes[:1])) {
+		if strings.Contains(got.Finding, "9094/udp") && !strings.Contains(got.Fix, "both machines") {
+			t.Errorf("without b's word: %q", got.Fix)
+		}
+	}
+}
