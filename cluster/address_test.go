@@ -34,7 +34,7 @@ func (r *rig) moves(nodes []*node, more ...option) {
 	}
 	watcher := others(nodes, moved)[0]
 	r.until(5*time.Second, "the new address in the configuration", func() bool {
-		for _, p := range watcher.ListPeers() {
+		for _, p := range watcher.Peers.ListPeers() {
 			if p.ID == id {
 				return p.Raft == ip(7)+":9094" && p.Voter
 			}
@@ -83,7 +83,7 @@ func TestAddressChangeOfAllNodes(t *testing.T) {
 			n.put("on " + n.RaftAddress())
 		}
 		r.until(10*time.Second, "the new addresses in the configuration", func() bool {
-			for _, p := range nodes[0].ListPeers() {
+			for _, p := range nodes[0].Peers.ListPeers() {
 				if !strings.HasPrefix(p.Raft, "10.0.0.") || p.Raft < ip(4) {
 					return false
 				}

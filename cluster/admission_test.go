@@ -37,7 +37,7 @@ func (r *rig) isOut(n *node, members ...*node) {
 		r.Errorf("node %d is %s in cluster %q, with state %d: %s", n.i, s.Node.State, s.Cluster.ID, n.machine.View().Index(), s.Node.Waiting)
 	}
 	for _, m := range members {
-		for _, p := range m.ListPeers() {
+		for _, p := range m.Peers.ListPeers() {
 			if p.ID == n.ID() {
 				r.Errorf("node %d has node %d among its peers: %+v", m.i, n.i, p)
 			}
@@ -170,13 +170,13 @@ func TestFirstHour(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, secure)
 		<-a.Ready()
-		if a.JoinPolicy().OpenUntil.IsZero() {
+		if a.CA.JoinPolicy().OpenUntil.IsZero() {
 			r.Error("a node without peers lets nobody in")
 		}
 		b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1, 2))
 		r.until(10*time.Second, "all are ready", func() bool { return b.isReady() && c.isReady() })
-		if p := a.JoinPolicy(); len(p.Unproven) != 2 || !a.JoinPolicy().OpenUntil.IsZero() {
-			r.Errorf("three are there: %+v, open until %v", p, a.JoinPolicy().OpenUntil)
+		if p := a.CA.JoinPolicy(); len(p.Unproven) != 2 || !a.CA.JoinPolicy().OpenUntil.IsZero() {
+			r.Errorf("three are there: %+v, open until %v", p, a.CA.JoinPolicy().OpenUntil)
 		}
 		if err := a.remove(c.ID()); err != nil { // it stays closed with two
 			r.Fatal(err)
@@ -184,7 +184,7 @@ func TestFirstHour(t *testing.T) {
 		d := r.start(4, secure, peers(1, 2))
 		time.Sleep(20 * time.Second)
 		r.isOut(d, a, b)
-		if _, err := a.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
+		if _, err := a.Members.Admit(context.Background(), operator, d.RaftAddress()); err != nil {
 			r.Fatal(err)
 		}
 		r.until(5*time.Second, "it joins when it is admitted", d.isReady)
@@ -198,7 +198,7 @@ func TestFirstHour(t *testing.T) {
 		inDoubt := func(want ...*node) {
 			r.Helper()
 			var ids []model.NodeID
-			for _, u := range a.JoinPolicy().Unproven {
+			for _, u := range a.CA.JoinPolicy().Unproven {
 				ids = append(ids, u.Node)
 			}
 			for _, n := range want {
@@ -211,17 +211,17 @@ func TestFirstHour(t *testing.T) {
 			}
 		}
 		inDoubt(b, c)
-		if _, err := a.Admit(context.Background(), operator, string(b.ID())); err != nil {
+		if _, err := a.Members.Admit(context.Background(), operator, string(b.ID())); err != nil {
 			r.Fatal(err)
 		}
 		inDoubt(c)
-		if _, err := a.Admit(context.Background(), operator, "nobody"); !errors.Is(err, cluster.ErrAdmitAddress) {
+		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, cluster.ErrAdmitAddress) {
 			r.Errorf("admit nobody: %v", err)
 		}
 		a.stop()
 		a = r.start(1, secure, peers(1, 2, 3))
 		r.until(10*time.Second, "it is back", a.isReady)
-		r.until(10*time.Second, "it has looked for its peers", func() bool { return len(a.JoinPolicy().Unproven) == 0 })
+		r.until(10*time.Second, "it has looked for its peers", func() bool { return len(a.CA.JoinPolicy().Unproven) == 0 })
 		stopAll(a, b, c)
 	})
 	bubble(t, func(r *rig) {
@@ -235,7 +235,7 @@ func TestFirstHour(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, having("a", "b"))
 		<-a.Ready()
-		if until := a.JoinPolicy().OpenUntil; !until.IsZero() {
+		if until := a.CA.JoinPolicy().OpenUntil; !until.IsZero() {
 			r.Errorf("open until %v, although the secrets alone decide", until)
 		}
 		a.stop()
@@ -253,7 +253,7 @@ func TestAdmit(t *testing.T) {
 		if s := a.Status().Node.Next; !strings.Contains(s, "tocsin raft admit") {
 			r.Errorf("it waits for %q", s)
 		}
-		did, err := a.Admit(context.Background(), operator, b.RaftAddress())
+		did, err := a.Members.Admit(context.Background(), operator, b.RaftAddress())
 		if err != nil || !strings.Contains(did, "has founded a cluster") {
 			r.Fatalf("admit: %q, %v", did, err)
 		}
@@ -325,10 +325,10 @@ func TestTokensOnly(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1, having("a", "b"), peers(1, 2, 3), expect(1))
 		<-a.Ready()
-		if _, err := a.Require(context.Background(), operator, model.RequireToken); err != nil {
+		if _, err := a.CA.Require(context.Background(), operator, model.RequireToken); err != nil {
 			r.Fatal(err)
 		}
-		if _, err := a.Admit(context.Background(), operator, ip(2)+":9094"); err == nil {
+		if _, err := a.Members.Admit(context.Background(), operator, ip(2)+":9094"); err == nil {
 			r.Error("an address can be admitted although it would not count")
 		}
 		b := r.start(2, having("a", "b"), peers(1, 2, 3))

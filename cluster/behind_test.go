@@ -33,14 +33,14 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 				}
 			}}
 		})
-		r.until(3*time.Second, "it hears its leader", func() bool { return again.Quorum().Held })
+		r.until(3*time.Second, "it hears its leader", func() bool { return again.Peers.Quorum().Held })
 		for !again.has("meanwhile") {
 			for i := range 10 {
-				if rank, of := again.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
+				if rank, of := again.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
 					t.Fatalf("it ranks %d of %d though it is behind", rank, of)
 				}
 			}
-			if q := again.Quorum(); !q.Held {
+			if q := again.Peers.Quorum(); !q.Held {
 				t.Fatalf("%+v", q)
 			}
 			time.Sleep(50 * time.Millisecond)
@@ -48,7 +48,7 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 		quick.Store(true)
 		r.until(10*time.Second, "all three take turns", func() bool {
 			for _, n := range append(rest, again) {
-				if _, of := n.Rank(key("x")); of != 3 {
+				if _, of := n.Peers.Rank(key("x")); of != 3 {
 					return false
 				}
 			}

@@ -14,7 +14,7 @@ import (
 )
 
 func (n *node) holder(k model.DeliveryKey) model.Token {
-	e, ok := n.Entry(k)
+	e, ok := n.Ledger.Entry(k)
 	if !ok || e.Claim == nil {
 		return model.Token{}
 	}
@@ -60,7 +60,7 @@ func TestClaimLifeCycle(t *testing.T) {
 		k, ctx := key("x"), context.Background()
 		changed := make(chan struct{})
 		signal := sync.OnceFunc(func() { close(changed) })
-		defer n.Watch(func(keys []model.DeliveryKey) {
+		defer n.Ledger.Watch(func(keys []model.DeliveryKey) {
 			if slices.Contains(keys, k) {
 				signal()
 			}
@@ -69,23 +69,23 @@ func TestClaimLifeCycle(t *testing.T) {
 			r.Fatalf("claim: %+v, %v", g, err)
 		}
 		<-changed
-		err := n.Settle(ctx, model.Settlement{
+		err := n.Ledger.Settle(ctx, model.Settlement{
 			Key: k, Token: token(1), Node: n.ID(), Firing: model.NewAlertSet(1, 2),
 			Delivery: model.Delivery{ID: "d", Key: k, Node: n.ID(), Token: token(1), Outcome: model.OutcomeSent},
 		})
 		if err != nil {
 			r.Fatalf("settle: %v", err)
 		}
-		if e, _ := n.Entry(k); e.Claim != nil || !e.Must.Equal(model.NewAlertSet(1, 2)) {
+		if e, _ := n.Ledger.Entry(k); e.Claim != nil || !e.Must.Equal(model.NewAlertSet(1, 2)) {
 			r.Errorf("entry after settling: %+v", e)
 		}
 		if g, err := n.claim(k, token(2)); err != nil || g.Denied != model.Granted {
 			r.Fatalf("second claim: %+v, %v", g, err)
 		}
-		if err := n.Release(ctx, model.Release{Key: k, Token: token(2), Node: n.ID()}); err != nil {
+		if err := n.Ledger.Release(ctx, model.Release{Key: k, Token: token(2), Node: n.ID()}); err != nil {
 			r.Errorf("release: %v", err)
 		}
-		if err := n.Renew(ctx, k, token(2)); !errors.Is(err, cluster.ErrClaimNotLive) {
+		if err := n.Ledger.Renew(ctx, k, token(2)); !errors.Is(err, cluster.ErrClaimNotLive) {
 			r.Errorf("renewing a released claim: %v, want ErrClaimNotLive", err)
 		}
 		stopAll(nodes...)
@@ -107,7 +107,7 @@ func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
 		if took := time.Since(begin); took < 10*time.Second || took > 11*time.Second {
 			r.Errorf("the claim ended after %v, want 10 s", took)
 		}
-		e, _ := rest[0].Entry(k)
+		e, _ := rest[0].Ledger.Entry(k)
 		if len(e.ExpiredClaims) != 1 || e.ExpiredClaims[0].Token != token(1) || !e.Maybe.Equal(model.NewAlertSet(1, 2)) {
 			r.Errorf("entry after the expiry: %+v", e)
 		}
@@ -126,7 +126,7 @@ func TestRenewedClaimLives(t *testing.T) {
 		before := leaderOf(nodes...).Status().Node.LastIndex
 		for range 40 {
 			time.Sleep(1500 * time.Millisecond)
-			if err := holder.Renew(context.Background(), k, token(1)); err != nil {
+			if err := holder.Ledger.Renew(context.Background(), k, token(1)); err != nil {
 				r.Fatalf("renew: %v", err)
 			}
 		}

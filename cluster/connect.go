@@ -25,53 +25,53 @@ const dialTime = 2 * time.Second
 // connect creates the parts of the node and wires them. Some depend on each other; they call each
 // other only from Run on.
 func (n *Node) connect(listeners []net.Listener) error {
-	known := func(host string) bool { return n.IsKnownHost(host) }
+	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTime}
-	options := transport.MuxOptions{Listeners: listeners, Known: known, Logger: n.log}
+	options := transport.MuxOptions{Listeners: listeners, Known: known, Logger: n.Members.log}
 	if n.trust != nil {
 		dialer.TLS, options.TLS = n.trust.Client, n.trust.Server
-		options.Stranger = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
+		options.Stranger = func(from net.Addr, err error) { n.Members.port.HandshakeFailed(from, err) }
 	}
 	n.mux = transport.NewMux(options)
-	refusals := &pki.Refusals{Logger: n.log}
-	n.port = transport.NewPort(transport.PortOptions{
+	refusals := &pki.Refusals{Logger: n.Members.log}
+	n.Members.port = transport.NewPort(transport.PortOptions{
 		Mux: n.mux, Dialer: dialer, Trust: n.trust, Refusals: refusals,
-		Self: func() transport.Hello { return n.Hello() },
+		Self: func() transport.Hello { return n.Peers.Hello() },
 		Check: func(h transport.Hello, from string, alertsOnly bool) (string, error) {
-			return n.CheckHello(h, from, alertsOnly)
+			return n.Peers.CheckHello(h, from, alertsOnly)
 		},
-		Removed: func() map[model.NodeID]time.Time { return n.Removed() },
-		Known:   known, Now: n.Now, Logger: n.log,
+		Removed: func() map[model.NodeID]time.Time { return n.CA.Removed() },
+		Known:   known, Now: n.Now, Logger: n.Members.log,
 	})
-	n.client = &transport.Client{Dial: n.port.DialRPC, Lost: func(string) { n.ConnectionLost() }}
+	n.Members.client = &transport.Client{Dial: n.Members.port.DialRPC, Lost: func(string) { n.Peers.ConnectionLost() }}
 	n.Raft = consensus.New(consensus.Options{
-		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
+		Self: n.Members.self, Files: n.Members.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
 		Disk: n.opts.Disk, LogLimit: n.opts.LogLimit,
-		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Others: others{n},
-		Found:   n.establish,
-		Duties:  []func(*consensus.Term){n.lead, func(t *consensus.Term) { n.ReplaceKeys(t) }},
-		Changed: func() { n.Update(); n.Peers.Announce() },
+		Now: n.Now, Logger: n.Members.log, Port: n.Members.port, Client: n.Members.client, Others: others{n},
+		Found:   n.Members.establish,
+		Duties:  []func(*consensus.Term){n.Members.lead, func(t *consensus.Term) { n.CA.ReplaceKeys(t) }},
+		Changed: func() { n.Peers.Update(); n.Peers.Announce() },
 	})
 	n.Peers = peers.New(peers.Options{
-		Self: n.facts(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.identity, Machine: n.opts.Machine,
-		Clock: n.clock, Client: n.client, Raft: n.Raft, Member: n.membership, Logger: n.log,
-		Changed: func() { n.offline.QuorumChanged() },
+		Self: n.facts(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.Members.identity, Machine: n.opts.Machine,
+		Clock: n.clock, Client: n.Members.client, Raft: n.Raft, Member: n.Members, Logger: n.Members.log,
+		Changed: func() { n.Offline.QuorumChanged() },
 	})
 	n.CA = enrol.New(enrol.Options{
-		Self: n.self, Name: n.opts.Name, DataDir: n.opts.DataDir, Identity: n.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
+		Self: n.Members.self, Name: n.opts.Name, DataDir: n.opts.DataDir, Identity: n.Members.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
 		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals, Mux: n.mux, Dialer: dialer,
-		Port: n.port, Client: n.client, Raft: n.Raft, Others: n.Peers, Founding: n.membership, Now: n.Now, Logger: n.log,
+		Port: n.Members.port, Client: n.Members.client, Raft: n.Raft, Others: n.Peers, Founding: n.Members, Now: n.Now, Logger: n.Members.log,
 	})
 	n.Ledger = n.Raft.Ledger()
-	ms := n.membership
+	ms := n.Members
 	ms.raft, ms.peers, ms.ca = n.Raft, n.Peers, n.CA
-	n.census.peers, n.census.ca, n.census.client = n.Peers, n.CA, n.client
+	n.Members.census.peers, n.Members.census.ca, n.Members.census.client = n.Peers, n.CA, n.Members.client
 	return n.openOffline()
 }
 
 // facts returns the part of this node's gossip metadata that never changes.
 func (n *Node) facts() gossip.Meta {
-	m := gossip.Meta{ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows()}
+	m := gossip.Meta{ID: n.Members.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows()}
 	if !n.opts.NonVoter {
 		m.Flags = gossip.FlagVoter
 	}
@@ -86,18 +86,19 @@ func (o others) Address(id model.NodeID) string { return o.n.Peers.Address(id) }
 
 // CanLead implements consensus.Others.
 func (o others) CanLead(id model.NodeID) bool {
-	return o.n.CanLead(id) && !o.n.divergence.Load().IsOutvoted(id)
+	return o.n.Peers.CanLead(id) && !o.n.Members.divergence.Load().IsOutvoted(id)
 }
 
 func (n *Node) openOffline() (err error) {
 	opts := offline.Options{
-		Self: n.self, Machine: n.opts.Machine, Ledger: offlineLedger{n.Raft, n.Peers}, Peers: offlinePeers{n.Peers, n.client}, Logger: n.log,
+		Self: n.Members.self, Machine: n.opts.Machine, Ledger: offlineLedger{n.Raft, n.Peers}, Peers: offlinePeers{n.Peers, n.Members.client}, Logger: n.Members.log,
 		Authorize: n.opts.Authorize,
 	}
 	if n.opts.Local != nil {
 		opts.File = n.opts.Local
 	}
-	n.offline, err = offline.Open(opts)
+	n.Offline, err = offline.Open(opts)
+	n.Members.offline = n.Offline
 	return err
 }
 
@@ -238,17 +239,17 @@ func (n *Node) gossipOptions(s gossip.Sockets) gossip.Options {
 	// A node whose log was lost, or that was the first of its cluster, has no
 	// flags that name the others; its own state may.
 	for node := range n.opts.Machine.View().Nodes() {
-		if node.ID != n.self && node.Gossip != "" {
+		if node.ID != n.Members.self && node.Gossip != "" {
 			peers = append(peers[:len(peers):len(peers)], node.Gossip)
 		}
 	}
 	var keys [][]byte
 	shared := true
 	if n.trust != nil {
-		keys, shared = n.GossipKeys()
+		keys, shared = n.CA.GossipKeys()
 	}
 	return gossip.Options{
-		Meta:       n.Facts(),
+		Meta:       n.Peers.Facts(),
 		Label:      n.opts.ClusterLabel,
 		Sockets:    s,
 		Advertise:  n.opts.GossipAdvertise,
@@ -256,13 +257,13 @@ func (n *Node) gossipOptions(s gossip.Sockets) gossip.Options {
 		Timing:     n.opts.Gossip,
 		Keys:       keys,
 		Alone:      !shared,
-		Receive:    n.offline.Receive,
-		State:      n.offline.Encode,
-		Merge:      n.offline.Merge,
-		Identify:   n.Identify,
-		Removed:    n.IsRemoved,
+		Receive:    n.Offline.Receive,
+		State:      n.Offline.Encode,
+		Merge:      n.Offline.Merge,
+		Identify:   n.CA.Identify,
+		Removed:    n.CA.IsRemoved,
 		Resolve:    n.opts.Transports.Resolve,
-		Logger:     n.log,
+		Logger:     n.Members.log,
 		Registerer: n.opts.Registerer,
 	}
 }

@@ -13,7 +13,7 @@ func TestJoiningAfterADisaster(t *testing.T) {
 		a := r.start(1, secure)
 		<-a.Ready()
 		b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1, 2))
-		r.until(10*time.Second, "three voters", func() bool { return b.isReady() && c.isReady() && a.Quorum().Voters == 3 })
+		r.until(10*time.Second, "three voters", func() bool { return b.isReady() && c.isReady() && a.Peers.Quorum().Voters == 3 })
 		r.sameState(a, b, c)
 		return []*node{a, b, c}
 	}
@@ -33,7 +33,7 @@ func TestJoiningAfterADisaster(t *testing.T) {
 			if err := a.remove(c.ID()); err != nil {
 				r.Fatal(err)
 			}
-			if p := a.JoinPolicy(); !p.OpenUntil.IsZero() || len(p.Unproven) != 1 {
+			if p := a.CA.JoinPolicy(); !p.OpenUntil.IsZero() || len(p.Unproven) != 1 {
 				r.Errorf("after the third has left: %+v, want it closed and only %s unproven", p, b.ID())
 			}
 			stopAll(a, b, c)
@@ -58,7 +58,7 @@ func TestJoiningAfterADisaster(t *testing.T) {
 			}
 			b, c := r.start(2, secure, peers(1)), r.start(3, secure, peers(1))
 			r.until(10*time.Second, "the others join", func() bool { return b.isReady() && c.isReady() })
-			if p := a.JoinPolicy(); len(p.Unproven) > 0 {
+			if p := a.CA.JoinPolicy(); len(p.Unproven) > 0 {
 				r.Errorf("former members are listed: %+v", p.Unproven)
 			}
 			stopAll(a, b, c)

@@ -70,14 +70,14 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 		hang := make(chan struct{})
 		disks[leader].set(func() { disks[leader].hang = hang })
 		begin := time.Now()
-		go func() { _, _ = leader.Propose(r.Context(), silence("stuck")) }()
+		go func() { _, _ = leader.Raft.Propose(r.Context(), silence("stuck")) }()
 		r.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
 		r.Logf("another node leads %v after the disk hung", time.Since(begin))
 		rest[0].put("meanwhile")
 		if s := leader.Status(); s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, cluster.ErrStorage.Error()) || s.Cluster.Quorum.Held {
 			r.Errorf("the node with the hanging disk says %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
 		}
-		for _, p := range rest[0].ListPeers() {
+		for _, p := range rest[0].Peers.ListPeers() {
 			if p.ID == leader.ID() && !p.StorageFailed {
 				r.Error("the others are not told of the failed disk")
 			}
@@ -86,7 +86,7 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 		disks[leader].set(func() { disks[leader].hang = nil })
 		close(hang)
 		r.until(20*time.Second, "it comes back by itself", func() bool {
-			return leader.has("meanwhile") && leader.Status().Node.Storage == "" && leader.Quorum().Held
+			return leader.has("meanwhile") && leader.Status().Node.Storage == "" && leader.Peers.Quorum().Held
 		})
 		leader.put("again")
 		r.sameState(nodes...)
@@ -104,13 +104,13 @@ func TestProposalsQueuedBehindAHangingWriteAreAnswered(t *testing.T) {
 			d, hang := disks[leader], make(chan struct{})
 			d.set(func() { d.hang = hang })
 			for _, id := range []string{"stuck", "queued"} {
-				go func() { _, _ = leader.Propose(r.Context(), silence(id)) }()
+				go func() { _, _ = leader.Raft.Propose(r.Context(), silence(id)) }()
 				time.Sleep(100 * time.Millisecond)
 			}
 			time.Sleep(20 * time.Second)
 			d.set(func() { d.hang = nil })
 			close(hang)
-			r.until(20*time.Second, "it comes back by itself", func() bool { return leader.Quorum().Held })
+			r.until(20*time.Second, "it comes back by itself", func() bool { return leader.Peers.Quorum().Held })
 		}
 		stopAll(nodes...)
 	})
@@ -124,7 +124,7 @@ func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
 		hang := make(chan struct{})
 		d := disks[leader]
 		d.set(func() { d.hangApply = hang })
-		go func() { _, _ = leader.Propose(r.Context(), silence("stuck")) }()
+		go func() { _, _ = leader.Raft.Propose(r.Context(), silence("stuck")) }()
 		r.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
 		rest[1].put("meanwhile")
 		r.until(5*time.Second, "it says so itself", func() bool {
@@ -136,7 +136,7 @@ func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
 		}
 		d.set(func() { d.hangApply = nil })
 		close(hang)
-		r.until(20*time.Second, "it comes back by itself", func() bool { return leader.has("meanwhile") && leader.Quorum().Held })
+		r.until(20*time.Second, "it comes back by itself", func() bool { return leader.has("meanwhile") && leader.Peers.Quorum().Held })
 		r.sameState(nodes...)
 		stopAll(nodes...)
 	})
@@ -159,14 +159,14 @@ func fullDisk(t *testing.T, fill func(*disk, error)) {
 			d.set(func() { fill(d, errFull) })
 			rest[0].put("during" + string(rune('a'+i)))
 			r.until(10*time.Second, "the node leaves Raft (I15)", func() bool { return n.Status().Node.Storage != "" })
-			if n.Quorum().Held {
+			if n.Peers.Quorum().Held {
 				r.Errorf("node %d has a full disk and says that it has a quorum", n.i)
 			}
 			time.Sleep(30 * time.Second)
 			rest[1].put("still" + string(rune('a'+i)))
 			d.set(func() { fill(d, nil) })
 			r.until(15*time.Second, "it is back without a restart", func() bool {
-				return n.Status().Node.Storage == "" && n.has("still"+string(rune('a'+i))) && n.Quorum().Held
+				return n.Status().Node.Storage == "" && n.has("still"+string(rune('a'+i))) && n.Peers.Quorum().Held
 			})
 			n.put("after" + string(rune('a'+i)))
 		}
@@ -182,14 +182,14 @@ func TestLoneNodeWithAFullDiskHeals(t *testing.T) {
 		<-n.Ready()
 		n.put("before")
 		d.set(func() { d.log = errFull })
-		if _, err := n.Propose(r.Context(), silence("full")); err == nil {
+		if _, err := n.Raft.Propose(r.Context(), silence("full")); err == nil {
 			r.Error("a write to a full disk was acknowledged")
 		}
-		if q := n.Quorum(); q.Held {
+		if q := n.Peers.Quorum(); q.Held {
 			r.Error("a node with a full disk says that it has a quorum")
 		}
 		d.set(func() { d.log = nil })
-		r.until(10*time.Second, "healed", func() bool { return n.Quorum().Held })
+		r.until(10*time.Second, "healed", func() bool { return n.Peers.Quorum().Held })
 		n.put("after")
 		n.stop()
 	})

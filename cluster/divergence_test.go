@@ -80,7 +80,7 @@ func writeConstantly(n *node) (stop func()) {
 	for w := range 3 {
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				_, _ = n.Propose(ctx, silence(fmt.Sprint(w, "/", i%10, "/", i))) // it may fail during an election
+				_, _ = n.Raft.Propose(ctx, silence(fmt.Sprint(w, "/", i%10, "/", i))) // it may fail during an election
 				time.Sleep(time.Duration(50+7*w) * time.Millisecond)
 			}
 		})
@@ -145,7 +145,7 @@ func TestLeaderWithAnAlteredStateResigns(t *testing.T) {
 		r.putOriginal(nodes...)
 		nodes[0] = r.alterState(nodes[0], "modified", cutAll)
 		r.until(5*time.Second, "the altered node leads", func() bool {
-			_ = nodes[1].TransferLeadership(r.Context(), nodes[0].ID())
+			_ = nodes[1].Members.TransferLeadership(r.Context(), nodes[0].ID())
 			return leaderOf(nodes...) == nodes[0]
 		})
 		r.awaitDivergence(nodes, true, nodes[0])
@@ -212,7 +212,7 @@ func TestNoDivergenceIsReportedInAHealthyCluster(t *testing.T) {
 		time.Sleep(step)
 		r.net.Heal()
 		for _, n := range nodes {
-			_ = n.TransferLeadership(r.Context(), n.ID())
+			_ = n.Members.TransferLeadership(r.Context(), n.ID())
 			time.Sleep(step / 2)
 		}
 		stopWriting()

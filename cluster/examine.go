@@ -35,14 +35,14 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 		out []Examination
 		wg  sync.WaitGroup
 	)
-	for _, p := range n.ListPeers() {
-		if p.Self || !p.Member() && !p.Alive || n.IsOtherGeneration(p.ID) {
+	for _, p := range n.Peers.ListPeers() {
+		if p.Self || !p.Member() && !p.Alive || n.Peers.IsOtherGeneration(p.ID) {
 			continue // a node of another generation would refuse; Status reports it
 		}
 		wg.Go(func() {
-			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.Member() && n.IsRemoved(p.ID), Err: errNoAddress}
+			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.Member() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
 			if p.Raft != "" {
-				x.Body, x.Err = n.client.Call(ctx, p.Raft, transport.KindExamine, body)
+				x.Body, x.Err = n.Members.client.Call(ctx, p.Raft, transport.KindExamine, body)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -83,8 +83,8 @@ func (n *Node) ReachPeers(ctx context.Context) []Reach {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	var out []Reach
-	for _, p := range n.ListPeers() {
-		if !p.Self && (p.Member() || p.Alive) && !n.IsOtherGeneration(p.ID) {
+	for _, p := range n.Peers.ListPeers() {
+		if !p.Self && (p.Member() || p.Alive) && !n.Peers.IsOtherGeneration(p.ID) {
 			out = append(out, Reach{Peer: p})
 		}
 	}
@@ -92,14 +92,14 @@ func (n *Node) ReachPeers(ctx context.Context) []Reach {
 	for i := range out {
 		r := &out[i]
 		wg.Go(func() { r.RaftTCP = knock(ctx, r.Peer.Raft) })
-		if n.Gossip() == nil {
+		if n.Peers.Gossip() == nil {
 			continue
 		}
 		if r.Peer.Gossip != r.Peer.Raft {
 			wg.Go(func() { r.GossipTCP = knock(ctx, r.Peer.Gossip) })
 		}
 		wg.Go(func() {
-			if !n.Gossip().Pings(r.Peer.ID, probePings) {
+			if !n.Peers.Gossip().Pings(r.Peer.ID, probePings) {
 				r.GossipUDP = ErrNoPong
 			}
 		})
@@ -135,18 +135,18 @@ const askTime = 5 * time.Second
 func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	voters := n.Voters()
+	voters := n.Raft.Voters()
 	var (
 		mu  sync.Mutex // guards out
 		out []Objection
 		wg  sync.WaitGroup
 	)
-	for _, m := range n.Members() {
+	for _, m := range n.Peers.Members() {
 		if !m.Alive || m.Self || m.Raft == "" || !slices.Contains(voters, m.ID) {
 			continue
 		}
 		wg.Go(func() {
-			_, err := n.client.Call(ctx, m.Raft, transport.KindQuestion, body)
+			_, err := n.Members.client.Call(ctx, m.Raft, transport.KindQuestion, body)
 			var refusal *transport.Refusal
 			switch {
 			case errors.As(err, &refusal):
@@ -154,7 +154,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 				defer mu.Unlock()
 				out = append(out, Objection{Node: m.ID, Name: m.Name, Text: refusal.Text})
 			case err != nil:
-				n.log.Warn("a voter could not be asked", "node", m.Name, "err", err)
+				n.Members.log.Warn("a voter could not be asked", "node", m.Name, "err", err)
 			}
 		})
 	}

@@ -65,26 +65,26 @@ func TestSilentNodeIsInNoRanks(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for i := range 20 {
 			k := key(string(rune('a' + i)))
-			if _, of := nodes[0].Rank(k); of != 2 {
+			if _, of := nodes[0].Peers.Rank(k); of != 2 {
 				t.Fatalf("%d nodes take turns, want the two that do", of)
 			}
-			if rank, of := fresh.Rank(k); rank != 2 || of != 3 {
+			if rank, of := fresh.Peers.Rank(k); rank != 2 || of != 3 {
 				t.Fatalf("the silent node ranks %d of %d, want behind both others", rank, of)
 			}
 		}
 		if p := peerOf(nodes[0], fresh.ID()); !p.Silent || !p.Voter {
 			t.Errorf("the others see it as %+v, want a voter that is silent", p)
 		}
-		fresh.EnableSending()
+		fresh.Peers.EnableSending()
 		r.until(3*time.Second, "all three take turns", func() bool {
-			_, of := nodes[0].Rank(key("x"))
+			_, of := nodes[0].Peers.Rank(key("x"))
 			return of == 3
 		})
 	})
 }
 
 func peerOf(n *node, id any) model.Peer {
-	for _, p := range n.ListPeers() {
+	for _, p := range n.Peers.ListPeers() {
 		if p.ID == id {
 			return p
 		}

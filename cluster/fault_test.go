@@ -33,7 +33,7 @@ func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 			<-again.Ready()
 			nodes = append(rest, again)
 			r.until(30*time.Second, "all alive again", func() bool {
-				return nodes[0].Quorum().Reachable == 3 && nodes[1].Quorum().Reachable == 3 && nodes[2].Quorum().Reachable == 3
+				return nodes[0].Peers.Quorum().Reachable == 3 && nodes[1].Peers.Quorum().Reachable == 3 && nodes[2].Peers.Quorum().Reachable == 3
 			})
 		}
 		r.Logf("longest of ten elections after the leader's death: %v", worst)
@@ -49,24 +49,24 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 		rest := others(nodes, old)
 		r.net.Split([]string{ip(old.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		begin := time.Now()
-		r.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Quorum().Held })
+		r.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Peers.Quorum().Held })
 		r.Logf("the old leader noticed after %v", time.Since(begin))
 		r.until(3*time.Second, "a new leader", func() bool { return leaderOf(rest...) != nil })
 		rest[0].put("majority")
 		rest[1].put("majority2")
-		if q := old.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
+		if q := old.Peers.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
 			r.Errorf("the cut off node sees %+v", q)
 		}
-		r.until(30*time.Second, "gossip notices", func() bool { q := old.Quorum(); return q.Reachable == 1 && q.CutOff() })
-		r.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Rank(key("x")); return rank == 0 && of == 1 })
+		r.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && q.CutOff() })
+		r.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
 		// A write there is refused at once, with what a client needs.
 		started := time.Now()
-		_, err := old.Propose(context.Background(), silence("minority"))
+		_, err := old.Raft.Propose(context.Background(), silence("minority"))
 		if !errors.Is(err, cluster.ErrNoQuorum) || time.Since(started) > 100*time.Millisecond {
 			r.Errorf("a write without a quorum: %v after %v, want ErrNoQuorum at once", err, time.Since(started))
 		}
 		r.net.Heal()
-		r.until(20*time.Second, "the old leader catches up", func() bool { return old.has("majority2") && old.Quorum().Held })
+		r.until(20*time.Second, "the old leader catches up", func() bool { return old.has("majority2") && old.Peers.Quorum().Held })
 		if old.has("minority") {
 			r.Error("a refused write was applied")
 		}
@@ -85,7 +85,7 @@ func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
 		r.net.Split([]string{ip(cut.i)}, []string{ip(leader.i), ip(other.i)})
 		time.Sleep(time.Minute)
 		r.net.Heal()
-		r.until(30*time.Second, "the node is back", func() bool { return cut.Quorum().Held })
+		r.until(30*time.Second, "the node is back", func() bool { return cut.Peers.Quorum().Held })
 		time.Sleep(5 * time.Second)
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
 			r.Errorf("the leader is %s in term %d, was leader in %d; is pre-vote on?", s.Node.State, s.Node.Term, term)
@@ -151,7 +151,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 						}
 						id := fmt.Sprintf("n%d-w%d-%d", n.i, w, i)
 						ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
-						rs, err := n.Propose(ctx, silence(id))
+						rs, err := n.Raft.Propose(ctx, silence(id))
 						cancel()
 						mu.Lock()
 						switch {
@@ -214,7 +214,7 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 			defer cancel()
-			rs, err := asker.Propose(ctx, silence("once"))
+			rs, err := asker.Raft.Propose(ctx, silence("once"))
 			if err == nil && !rs[0].Done() {
 				err = fmt.Errorf("answered %v %s", rs[0].Code, rs[0].Detail)
 			}
@@ -251,7 +251,7 @@ func TestBatchesShareEntries(t *testing.T) {
 			wg.Go(func() {
 				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 				defer cancel()
-				rs, err := n.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
+				rs, err := n.Raft.Propose(ctx, silence(fmt.Sprintf("a%d", i)), silence(fmt.Sprintf("b%d", i)))
 				if err != nil || !rs[0].Done() || !rs[1].Done() || rs[0].Index != rs[1].Index {
 					r.Errorf("write %d: %v %v", i, rs, err)
 				}
@@ -273,7 +273,7 @@ func TestOversizedProposalIsRefused(t *testing.T) {
 		<-n.Ready()
 		s := silence("big").(command.PutSilence)
 		s.Silence.Comment = strings.Repeat("x", command.MaxSilenceBytes+1)
-		if _, err := n.Propose(context.Background(), s); !errors.Is(err, cluster.ErrTooLarge) {
+		if _, err := n.Raft.Propose(context.Background(), s); !errors.Is(err, cluster.ErrTooLarge) {
 			r.Errorf("got %v, want ErrTooLarge", err)
 		}
 		n.stop()

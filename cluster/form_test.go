@@ -96,7 +96,7 @@ func TestFounderLosesItsDisk(t *testing.T) {
 		for _, n := range nodes {
 			n.run()
 		}
-		r.until(20*time.Second, "the list of voters is written", nodes[0].IsMember)
+		r.until(20*time.Second, "the list of voters is written", nodes[0].Raft.IsMember)
 		nodes[1].kill()
 		if err := os.RemoveAll(r.dir(nodes[1].i)); err != nil {
 			r.Fatal(err)
@@ -124,7 +124,7 @@ func TestFounderKeepsALeadersEntries(t *testing.T) {
 		nodes[0] = r.start(3, peers(1, 2, 3))
 		defer stopAll(nodes...)
 		time.Sleep(time.Minute)
-		if id := nodes[0].Status().Cluster.ID; id != "" || !nodes[1].IsMember() {
+		if id := nodes[0].Status().Cluster.ID; id != "" || !nodes[1].Raft.IsMember() {
 			r.Errorf("the follower has given up its log; the new node is in cluster %q", id)
 		}
 	})

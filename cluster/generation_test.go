@@ -32,7 +32,7 @@ func (r *rig) recovered() (a, b, c *node) {
 	a, c = r.start(1, peers(2, 3)), r.start(3, peers(1, 2))
 	b = r.start(2, peers(1, 3))
 	<-b.Ready()
-	r.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Quorum().Held && c.Quorum().Held })
+	r.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 	return a, b, c
 }
 
@@ -83,7 +83,7 @@ func TestGossipSendsNobodyBack(t *testing.T) {
 		})
 		time.Sleep(30 * time.Second)
 		for _, n := range nodes {
-			if !n.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.sees()["stranger"] != model.GenerationNewer {
+			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.sees()["stranger"] != model.GenerationNewer {
 				r.Errorf("node %d is %s and sees %v", n.i, n.Status().Node.State, n.sees())
 			}
 			if got := strings.Count(r.log(n.i), "gossip shows a node of a newer generation"); got != 1 {
@@ -111,7 +111,7 @@ func TestTheRecoveredGenerationGoes(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		c.stop()
 		c = r.start(3, peers(1, 2))
-		r.until(30*time.Second, "both go on", func() bool { return a.Quorum().Held && c.Quorum().Held })
+		r.until(30*time.Second, "both go on", func() bool { return a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		c.put("again")
 		if !c.has("before") {
 			r.Error("what was there is lost")
@@ -135,7 +135,7 @@ func TestNewerGenerationBehindAClosedPort(t *testing.T) {
 				time.Sleep(10 * time.Second)
 			}
 			for _, n := range []*node{a, c} {
-				if q := n.Quorum(); q.Held || q.Elsewhere != open {
+				if q := n.Peers.Quorum(); q.Held || q.Elsewhere != open {
 					r.Errorf("port open %v: node %d has %+v", open, n.i, q)
 				}
 			}
@@ -206,10 +206,10 @@ func TestOverlayOfAnotherLine(t *testing.T) {
 		}
 		r.net.Heal()
 		r.leftBehind(a, c)
-		a.Announce(a.overlay(heard, 1, 7))
+		a.Offline.Announce(a.overlay(heard, 1, 7))
 		under := c.overlay(kept, 1, 7)
 		under.Delivery.Outcome = 0 // nobody hears of it
-		if err := c.Keep(under); err != nil {
+		if err := c.Offline.Keep(under); err != nil {
 			r.Fatal(err)
 		}
 		c.stop()
@@ -219,8 +219,8 @@ func TestOverlayOfAnotherLine(t *testing.T) {
 		r.net.Delay(ip(2), ip(3), 150*time.Millisecond) // it hears the leader before it has a state
 		c = r.start(3, peers(2))
 		for _, k := range []model.DeliveryKey{heard, kept} {
-			r.until(time.Minute, "the ledger has it", func() bool { e, _ := b.Entry(k); return len(e.Merged) > 0 })
-			if e, _ := b.Entry(k); len(e.Must) > 0 || !e.Maybe.Equal(model.NewAlertSet(1, 2, 7)) {
+			r.until(time.Minute, "the ledger has it", func() bool { e, _ := b.Ledger.Entry(k); return len(e.Merged) > 0 })
+			if e, _ := b.Ledger.Entry(k); len(e.Must) > 0 || !e.Maybe.Equal(model.NewAlertSet(1, 2, 7)) {
 				r.Errorf("%s: must %v, maybe %v; want all in doubt", k.Group, e.Must, e.Maybe)
 			}
 		}

@@ -83,9 +83,9 @@ func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Jo
 		return datadir.Join{}, err
 	case n.opts.GossipBind == "":
 		return datadir.Join{}, ErrClusteringOff
-	case n.IsOwnAddress(r.Address):
+	case n.Peers.IsOwnAddress(r.Address):
 		return datadir.Join{}, ErrJoinSelf
-	case !n.IsAlone():
+	case !n.Members.IsAlone():
 		return datadir.Join{}, ErrIsMemberOf
 	}
 	ctx, cancel := context.WithTimeout(ctx, prepareTime)
@@ -93,13 +93,13 @@ func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Jo
 	select {
 	case <-n.ready:
 	case <-ctx.Done():
-		return datadir.Join{}, n.raft.NoQuorum(ctx.Err())
+		return datadir.Join{}, n.Members.raft.NoQuorum(ctx.Err())
 	}
 	j := datadir.Join{
 		Phase: datadir.JoinAdmitted, Address: r.Address, ImportToken: r.ImportToken,
 		KeptIn: "before-join-" + n.opts.Now().UTC().Format("20060102T150405.000Z"),
 	}
-	if j.Node, err = n.nextID(); err != nil {
+	if j.Node, err = n.Members.nextID(); err != nil {
 		return datadir.Join{}, err
 	}
 	target, err := n.applyTo(ctx, &j, token)
@@ -111,7 +111,7 @@ func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Jo
 	case err != nil:
 		return datadir.Join{}, fmt.Errorf("%w; this node is unchanged", explainEnrol(r.Address, err))
 	}
-	return j, n.commitJoin(j, target)
+	return j, n.Members.commitJoin(j, target)
 }
 
 // nextID returns the ID under which this node joins another cluster. Retries use the same ID,
@@ -128,7 +128,7 @@ func (ms *membership) nextID() (model.NodeID, error) {
 // applyTo enrols in the cluster at j.Address and asks its leader whether it would add this node. It
 // completes j and returns the cluster's ID.
 func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (model.ClusterID, error) {
-	trust, credentials, err := n.EnrolElsewhere(ctx, j.Address, token, j.Node)
+	trust, credentials, err := n.CA.EnrolElsewhere(ctx, j.Address, token, j.Node)
 	if err != nil {
 		return "", err
 	}
@@ -136,11 +136,11 @@ func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (
 	client := n.guestClient(j.Node, trust)
 	defer client.Close()
 	who, err := askWho(ctx, client, j.Address)
-	own := n.identity.Get().Cluster
+	own := n.Members.identity.Get().Cluster
 	switch {
 	case err != nil:
 		return "", err
-	case who.ID == n.self:
+	case who.ID == n.Members.self:
 		return "", enrol.ErrSelf
 	case who.Cluster == own:
 		return "", enrol.ErrOwnCluster
@@ -148,13 +148,13 @@ func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (
 		return "", errors.New("the node there is not a member of a cluster")
 	}
 	body, err := json.Marshal(joinCheck{
-		joinRequest: joinRequest{ID: j.Node, Name: n.opts.Name, Address: n.address(), Commands: n.opts.Machine.Knows()},
+		joinRequest: joinRequest{ID: j.Node, Name: n.opts.Name, Address: n.Members.address(), Commands: n.opts.Machine.Knows()},
 		From:        own, Label: n.opts.ClusterLabel,
 	})
 	if err != nil {
 		return "", err
 	}
-	if who.Address == n.address() {
+	if who.Address == n.Members.address() {
 		return "", pki.WithAdvice(fmt.Errorf("both nodes advertise the address %s", who.Address), adviseAddress)
 	}
 	// Use the advertised address, as this node will once it is a member.
@@ -183,7 +183,7 @@ func (n *Node) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client 
 		dialer.TLS = trust.Client
 	}
 	port := transport.NewPort(transport.PortOptions{
-		Dialer: dialer, Trust: trust, Refusals: &pki.Refusals{Logger: n.log}, Now: n.Now, Logger: n.log,
+		Dialer: dialer, Trust: trust, Refusals: &pki.Refusals{Logger: n.Members.log}, Now: n.Now, Logger: n.Members.log,
 		Self:  func() transport.Hello { return transport.Hello{Node: id, Name: n.opts.Name} },
 		Check: func(transport.Hello, string, bool) (string, error) { return "", nil },
 	})

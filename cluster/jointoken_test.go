@@ -18,7 +18,7 @@ var operator = model.Actor{Name: "tester"}
 // token makes a join token at n.
 func (n *node) token(ttl time.Duration, uses int) pki.Token {
 	n.rig.Helper()
-	made, err := n.CreateJoinToken(context.Background(), operator, ttl, uses)
+	made, err := n.CA.CreateJoinToken(context.Background(), operator, ttl, uses)
 	if err != nil {
 		n.rig.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestJoinTokens(t *testing.T) {
 		a := r.start(1, withToken(offlineToken()))
 		<-a.Ready()
 		once, short, revoked := a.token(time.Hour, 1), a.token(time.Minute, 0), a.token(time.Hour, 0)
-		if found, err := a.RevokeJoinToken(context.Background(), operator, revoked.ID.String()); !found || err != nil {
+		if found, err := a.CA.RevokeJoinToken(context.Background(), operator, revoked.ID.String()); !found || err != nil {
 			r.Fatalf("revoke: %v, %v", found, err)
 		}
 		b := r.start(2, withToken(once), peers(1))
@@ -73,9 +73,9 @@ func TestJoinTokens(t *testing.T) {
 			return strings.Contains(n.Status().Node.Waiting, "the node does not know its secret")
 		})
 		n.stop()
-		shown := fmt.Sprintf("%+v", a.JoinTokens())
+		shown := fmt.Sprintf("%+v", a.CA.JoinTokens())
 		if key := once.Key(); strings.Contains(shown, fmt.Sprintf("%x", key[:6])) || strings.Contains(shown, fmt.Sprint(key[:6])) ||
-			len(a.JoinTokens()) != 3 {
+			len(a.CA.JoinTokens()) != 3 {
 			r.Errorf("the list shows %s", shown)
 		}
 		for i := 1; i < 8; i++ {
@@ -97,7 +97,7 @@ func TestATokenOfAReplacedAuthorityIsVoid(t *testing.T) {
 		<-a.Ready()
 		old := a.token(24*time.Hour, 1)
 		void := func(id pki.TokenID) (model.JoinToken, bool) {
-			for _, t := range a.JoinTokens() {
+			for _, t := range a.CA.JoinTokens() {
 				if t.ID == id.String() {
 					return t, t.Void
 				}
@@ -108,7 +108,7 @@ func TestATokenOfAReplacedAuthorityIsVoid(t *testing.T) {
 		if t, is := void(old.ID); is {
 			r.Errorf("a new token is void: %+v", t)
 		}
-		if err := a.RotateKeys(context.Background(), operator, "ca"); err != nil {
+		if err := a.CA.RotateKeys(context.Background(), operator, "ca"); err != nil {
 			r.Fatal(err)
 		}
 		r.until(time.Hour, "it is void", func() bool { _, is := void(old.ID); return is })
@@ -157,11 +157,11 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 			"at nobody":           {lost, ip(88) + ":9094", token.Text(), cluster.ErrRefused, ip(88)},
 			"a member of another": {other, a.RaftAddress(), token.Text(), cluster.ErrIsMemberOf, "empty data folder"},
 		} {
-			if did, err := c.node.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
+			if did, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
 				r.Errorf("%s: %q, %v", name, did, err)
 			}
 		}
-		did, err := lost.JoinAt(ctx, a.RaftAddress(), token.Text())
+		did, err := lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
 		if err != nil || !strings.Contains(did, "is a member of cluster "+string(a.Status().Cluster.ID)+" now") {
 			r.Fatalf("join: %q, %v", did, err)
 		}
@@ -169,10 +169,10 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 		r.until(5*time.Second, "the vote", func() bool { return votes(a, lost.ID()) })
 		lost.put("after")
 		r.until(5*time.Second, "gossip has met", func() bool {
-			p := a.ListPeers()
+			p := a.Peers.ListPeers()
 			return p[0].Gossip != "" && p[1].Gossip != ""
 		})
-		did, err = lost.JoinAt(ctx, a.RaftAddress(), token.Text())
+		did, err = lost.Members.JoinAt(ctx, a.RaftAddress(), token.Text())
 		if err != nil || !strings.Contains(did, "nothing to do") {
 			r.Errorf("join again: %q, %v", did, err)
 		}
@@ -186,14 +186,14 @@ func TestWhatNodesNeedToJoin(t *testing.T) {
 		nodes := r.trio(secure)
 		ctx, cancel := soon()
 		defer cancel()
-		if changed, err := nodes[0].Require(ctx, operator, model.RequireToken); !changed || err != nil {
+		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireToken); !changed || err != nil {
 			r.Fatalf("close: %v, %v", changed, err)
 		}
-		r.until(5*time.Second, "closed everywhere", func() bool { return nodes[1].JoinPolicy().Require == model.RequireToken })
-		if changed, err := nodes[1].Require(ctx, operator, model.RequireToken); changed || err != nil {
+		r.until(5*time.Second, "closed everywhere", func() bool { return nodes[1].CA.JoinPolicy().Require == model.RequireToken })
+		if changed, err := nodes[1].CA.Require(ctx, operator, model.RequireToken); changed || err != nil {
 			r.Errorf("close again: %v, %v", changed, err)
 		}
-		if _, err := nodes[1].Require(ctx, operator, "nonsense"); !errors.Is(err, cluster.ErrRequirement) {
+		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, cluster.ErrRequirement) {
 			r.Errorf("require nonsense: %v", err)
 		}
 		stranger := r.start(4, secure, peers(1, 2, 3))
@@ -201,14 +201,14 @@ func TestWhatNodesNeedToJoin(t *testing.T) {
 			return strings.Contains(stranger.Status().Node.Waiting, "the cluster is closed")
 		})
 		token := nodes[2].token(time.Hour, 1)
-		if _, err := stranger.JoinAt(ctx, nodes[0].RaftAddress(), token.Text()); err != nil {
+		if _, err := stranger.Members.JoinAt(ctx, nodes[0].RaftAddress(), token.Text()); err != nil {
 			r.Fatal(err)
 		}
 		<-stranger.Ready()
 		stranger.put("in")
 		nodes = append(nodes, stranger)
 		r.until(5*time.Second, "the vote", func() bool { return votes(nodes[0], stranger.ID()) })
-		if changed, err := nodes[0].Require(ctx, operator, model.RequireNothing); !changed || err != nil {
+		if changed, err := nodes[0].CA.Require(ctx, operator, model.RequireNothing); !changed || err != nil {
 			r.Fatalf("open: %v, %v", changed, err)
 		}
 		free := r.start(5, secure, peers(1))

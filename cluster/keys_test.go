@@ -26,7 +26,7 @@ func (r *rig) untilAtRest(nodes ...*node) {
 	r.Helper()
 	r.until(30*time.Second, "keys at rest", func() bool {
 		for _, n := range nodes {
-			for _, k := range n.Security(context.Background()).Keys {
+			for _, k := range n.CA.Security(context.Background()).Keys {
 				if k.Changing {
 					return false
 				}
@@ -37,7 +37,7 @@ func (r *rig) untilAtRest(nodes ...*node) {
 }
 
 func using(n *node, kind model.KeyKind) string {
-	for _, k := range n.Security(context.Background()).Keys {
+	for _, k := range n.CA.Security(context.Background()).Keys {
 		if k.Kind == kind {
 			return k.Using
 		}
@@ -64,7 +64,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 		wg.Go(func() {
 			for ctx.Err() == nil {
 				for _, n := range nodes {
-					for _, p := range n.ListPeers() {
+					for _, p := range n.Peers.ListPeers() {
 						if !p.Alive {
 							lost++
 						}
@@ -75,12 +75,12 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 		for i, kind := range []model.KeyKind{model.KeyGossip, model.KeyAuthority, model.KeyCertificates, model.KeyGossip} {
-			before, issued := using(nodes[0], kind), nodes[1].Security(ctx).Certificate.Issued
-			if err := nodes[i%3].RotateKeys(ctx, operator, kind); err != nil {
+			before, issued := using(nodes[0], kind), nodes[1].CA.Security(ctx).Certificate.Issued
+			if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); err != nil {
 				r.Fatalf("rotate %s: %v", kind, err)
 			}
 			if kind != model.KeyCertificates {
-				if err := nodes[i%3].RotateKeys(ctx, operator, kind); !errors.Is(err, cluster.ErrKeysChanging) {
+				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, cluster.ErrKeysChanging) {
 					r.Errorf("rotate %s again at once: %v", kind, err)
 				}
 			}
@@ -89,7 +89,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 			if kind != model.KeyCertificates && using(nodes[0], kind) == before {
 				r.Errorf("%s is what it was", kind)
 			}
-			if kind != model.KeyGossip && !nodes[1].Security(ctx).Certificate.Issued.After(issued.Time) {
+			if kind != model.KeyGossip && !nodes[1].CA.Security(ctx).Certificate.Issued.After(issued.Time) {
 				r.Errorf("after rotating %s a node has its old certificate", kind)
 			}
 		}
@@ -102,7 +102,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 		nodes[i-1] = r.start(i, withToken(offlineToken()), peers(1, 2, 3))
 		<-nodes[i-1].Ready()
 		nodes[i-1].put("back")
-		r.until(5*time.Second, "all in sight", func() bool { return nodes[i-1].Quorum().Reachable == 3 })
+		r.until(5*time.Second, "all in sight", func() bool { return nodes[i-1].Peers.Quorum().Reachable == 3 })
 		for i, n := range written {
 			if n < 100 {
 				r.Errorf("node %d wrote %d times", i+1, n)
@@ -135,7 +135,7 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 			}
 			open[protocol] = c
 		}
-		if err := a.RotateKeys(context.Background(), operator, model.KeyAuthority); err != nil {
+		if err := a.CA.RotateKeys(context.Background(), operator, model.KeyAuthority); err != nil {
 			r.Fatal(err)
 		}
 		r.untilAtRest(a)
@@ -158,12 +158,12 @@ func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
 		rest := others(nodes, away)
 		away.stop()
 		for _, kind := range []model.KeyKind{model.KeyAuthority, model.KeyGossip} {
-			if err := rest[0].RotateKeys(context.Background(), operator, kind); err != nil {
+			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
 				r.Fatal(err)
 			}
 		}
 		time.Sleep(time.Minute)
-		for _, k := range rest[1].Security(context.Background()).Keys {
+		for _, k := range rest[1].CA.Security(context.Background()).Keys {
 			if !k.Changing || len(k.Waits) != 1 || k.Waits[0] != fmt.Sprintf("am%d", away.i) || !strings.Contains(k.Step, "accept") {
 				r.Errorf("%+v", k)
 			}
@@ -190,7 +190,7 @@ func TestCertificatesOfMachinesThatWereOff(t *testing.T) {
 		r.until(20*time.Second, "ready", func() bool { return nodes[0].isReady() && nodes[1].isReady() && nodes[2].isReady() })
 		for _, n := range nodes {
 			n.put("again" + string(n.ID()))
-			if s := n.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLife/2 {
+			if s := n.CA.Security(context.Background()); time.Until(s.Certificate.Ends.Time) < pki.NodeLife/2 {
 				r.Errorf("node %d has a certificate until %s", n.i, s.Certificate.Ends)
 			}
 		}
@@ -218,7 +218,7 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 			return
 		}
 		back.run()
-		r.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Quorum().Held })
+		r.until(20*time.Second, "ready", func() bool { return back.isReady() && back.Peers.Quorum().Held })
 		back.put("again")
 		if len(linesOf(r.log(i), "certificate", "cannot be")) == 0 {
 			r.Errorf("it does not say what is wrong:\n%s", r.log(i))
@@ -256,7 +256,7 @@ func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
 			r.Fatal("the cluster has no authorities")
 		}
 		put := func(body []byte) {
-			if _, err := a.Propose(context.Background(), command.PutRecord{Record: model.RecordPKI, Name: "authorities", BaseRev: model.AnyRev, Body: body}); err != nil {
+			if _, err := a.Raft.Propose(context.Background(), command.PutRecord{Record: model.RecordPKI, Name: "authorities", BaseRev: model.AnyRev, Body: body}); err != nil {
 				r.Fatal(err)
 			}
 		}

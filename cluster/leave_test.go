@@ -15,7 +15,7 @@ import (
 func (n *node) leave(force bool) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	return n.Leave(ctx, force)
+	return n.Members.Leave(ctx, force)
 }
 
 // TestLeave: three nodes become two and then one, the leader first. The quorum is there
@@ -32,7 +32,7 @@ func TestLeave(t *testing.T) {
 			}
 			nodes = others(nodes, leader)
 			nodes[0].put("with " + string(leader.ID()) + " gone")
-			if q := nodes[0].Quorum(); q.Voters != left || !q.Held {
+			if q := nodes[0].Peers.Quorum(); q.Voters != left || !q.Held {
 				r.Errorf("quorum %+v, want %d voters", q, left)
 			}
 			r.until(10*time.Second, "it knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
@@ -54,16 +54,16 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 		leader := leaderOf(nodes...)
 		dead, n := others(nodes, leader)[0], others(nodes, leader)[1]
 		dead.kill()
-		r.until(30*time.Second, "it is missed", func() bool { return n.Quorum().Reachable == 2 && leader.Quorum().Reachable == 2 })
+		r.until(30*time.Second, "it is missed", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
 			if _, err := n.leave(false); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
 				r.Errorf("node %d: %v", n.i, err)
 			}
 			n.put("still " + string(n.ID()))
 		}
-		r.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Rank(key("x")); return rank < of && of == 2 })
+		r.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
 		leader.kill()
-		r.until(30*time.Second, "no quorum", func() bool { return !n.Quorum().Held })
+		r.until(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
 		if _, err := n.leave(true); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
 			r.Errorf("without a quorum: %v", err)
 		}
@@ -81,7 +81,7 @@ func TestLeaveFinishesWhatItSends(t *testing.T) {
 			r.Fatal(g, err)
 		}
 		time.AfterFunc(3*time.Second, func() {
-			err := n.Settle(context.Background(), model.Settlement{
+			err := n.Ledger.Settle(context.Background(), model.Settlement{
 				Key: key("a"), Token: token(1), Node: n.ID(), Firing: model.NewAlertSet(1, 2), Delivery: model.Delivery{ID: "d", Outcome: model.OutcomeSent},
 			})
 			if err != nil {
@@ -91,7 +91,7 @@ func TestLeaveFinishesWhatItSends(t *testing.T) {
 		if _, err := n.leave(false); err != nil {
 			r.Error(err)
 		}
-		if e, ok := others(nodes, n)[0].Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
+		if e, ok := others(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
 			r.Errorf("the entry is %+v", e)
 		}
 		stopAll(nodes...)

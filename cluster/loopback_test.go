@@ -37,7 +37,7 @@ func onLoopback(tb testing.TB) []*cluster.Node {
 		}
 		opts := cluster.Options{DataDir: dir, GossipBind: "127.0.0.1:0", Machine: machine, Local: local}
 		if i > 0 {
-			opts.Peers = []string{nodes[0].GossipAddress()}
+			opts.Peers = []string{nodes[0].Peers.GossipAddress()}
 		}
 		if i != 1 {
 			opts.RaftBind = "127.0.0.1:0"
@@ -74,14 +74,14 @@ func claimAndSettle(ctx context.Context, n *cluster.Node, k model.DeliveryKey) e
 	var tok model.Token
 	binary.BigEndian.PutUint64(tok[:], tokens.Add(1))
 	var rev uint64
-	if e, ok := n.Entry(k); ok {
+	if e, ok := n.Ledger.Entry(k); ok {
 		rev = e.Rev
 	}
-	g, err := n.Claim(ctx, model.ClaimRequest{Key: k, Token: tok, Node: n.ID(), BaseRev: rev, Firing: model.NewAlertSet(1, 2)})
+	g, err := n.Ledger.Claim(ctx, model.ClaimRequest{Key: k, Token: tok, Node: n.ID(), BaseRev: rev, Firing: model.NewAlertSet(1, 2)})
 	if err != nil || g.Denied != model.Granted {
 		return fmt.Errorf("claim: %v %w", g.Denied, err)
 	}
-	return n.Settle(ctx, model.Settlement{
+	return n.Ledger.Settle(ctx, model.Settlement{
 		Key: k, Token: tok, Node: n.ID(), Firing: model.NewAlertSet(1, 2),
 		Delivery: model.Delivery{ID: "d", Key: k, Node: n.ID(), Token: tok, Outcome: model.OutcomeSent},
 	})
@@ -95,8 +95,8 @@ func TestThreeNodesOverLoopback(t *testing.T) {
 		if err := claimAndSettle(ctx, n, key(fmt.Sprint(i))); err != nil {
 			t.Errorf("node %d: %v", i+1, err)
 		}
-		if one := n.RaftAddress() == n.GossipAddress(); one != (i == 1) {
-			t.Errorf("node %d: Raft at %s, gossip at %s", i+1, n.RaftAddress(), n.GossipAddress())
+		if one := n.RaftAddress() == n.Peers.GossipAddress(); one != (i == 1) {
+			t.Errorf("node %d: Raft at %s, gossip at %s", i+1, n.RaftAddress(), n.Peers.GossipAddress())
 		}
 	}
 }

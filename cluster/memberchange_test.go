@@ -16,7 +16,7 @@ func (n *node) wantChange(t cluster.MemberChange, did, refused string) {
 	n.rig.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	got, err := n.ChangeMember(ctx, t)
+	got, err := n.Members.ChangeMember(ctx, t)
 	switch {
 	case refused == "" && (err != nil || !strings.Contains(got, did)):
 		n.rig.Errorf("%s %s: did %q, %v; want %q", t.Op, t.Node, got, err, did)
@@ -50,7 +50,7 @@ func TestMembersAreChangedByHand(t *testing.T) {
 		a.wantChange(cluster.MemberChange{Op: cluster.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
 
 		b.stop()
-		r.until(20*time.Second, "it is missed", func() bool { return leader.Quorum().Reachable == 2 })
+		r.until(20*time.Second, "it is missed", func() bool { return leader.Peers.Quorum().Reachable == 2 })
 		leader.wantChange(cluster.MemberChange{Op: cluster.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "is looked for at "+ip(9), "")
 		leader.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: a.ID()}, "", "which is no quorum: bring back or remove node am")
 		leader.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: a.ID()}, "", "which is no quorum")
@@ -71,7 +71,7 @@ func TestPeersSayHowFarTheyAre(t *testing.T) {
 		nodes[0].put("x")
 		r.sameState(nodes...)
 		for _, n := range nodes {
-			n.ProbeAll(context.Background())
+			n.Peers.ProbeAll(context.Background())
 			for _, p := range n.Status().Peers {
 				if p.Applied != n.machine.View().Index() || time.Since(p.Contact.Time) > time.Second || p.Commands == 0 {
 					r.Errorf("node %d: peer %s at %d, answered %v ago, knows commands %d", n.i, p.Name, p.Applied, time.Since(p.Contact.Time), p.Commands)
@@ -88,13 +88,13 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		nodes = append(nodes, r.start(4, peers(1, 2, 3)))
-		r.until(10*time.Second, "four voters", func() bool { return nodes[0].Quorum().Voters == 4 })
-		if a := nodes[0].Autopilot(); a.Cleanup || a.DeadAfterSeconds != 24*3600 || a.MinQuorum != 3 {
+		r.until(10*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 })
+		if a := nodes[0].Members.Autopilot(); a.Cleanup || a.DeadAfterSeconds != 24*3600 || a.MinQuorum != 3 {
 			r.Errorf("by default: %+v", a)
 		}
 		ctx, who := context.Background(), model.Actor{Name: "local"}
 		for _, bad := range []model.Autopilot{{Cleanup: true, MinQuorum: 3, DeadAfterSeconds: 10}, {MinQuorum: 0, DeadAfterSeconds: 3600}} {
-			if err := nodes[0].SetAutopilot(ctx, who, bad); !errors.Is(err, cluster.ErrAutopilot) {
+			if err := nodes[0].Members.SetAutopilot(ctx, who, bad); !errors.Is(err, cluster.ErrAutopilot) {
 				r.Errorf("%+v: %v", bad, err)
 			}
 		}
@@ -102,20 +102,20 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 		rest := others(nodes, dead[0])
 		dead[0].stop()
 		time.Sleep(time.Minute)
-		if leaderOf(rest...).Quorum().Voters != 4 {
+		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
 			r.Fatal("it removes the dead without being told to")
 		}
-		if err := rest[0].SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 4}); err != nil {
+		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 4}); err != nil {
 			r.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
-		if leaderOf(rest...).Quorum().Voters != 4 {
+		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
 			r.Fatal("it goes below the least number of voters")
 		}
-		if err := rest[0].SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 3}); err != nil {
+		if err := rest[0].Members.SetAutopilot(ctx, who, model.Autopilot{Cleanup: true, DeadAfterSeconds: 600, MinQuorum: 3}); err != nil {
 			r.Fatal(err)
 		}
-		r.until(time.Minute, "the dead one is removed", func() bool { return leaderOf(rest...).Quorum().Voters == 3 })
+		r.until(time.Minute, "the dead one is removed", func() bool { return leaderOf(rest...).Peers.Quorum().Voters == 3 })
 		stopAll(rest...)
 	})
 }
@@ -130,7 +130,7 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 			r.net.Delay(ip(1), ip(2), 150*time.Millisecond)
 			b := r.start(2, peers(1))
 			defer stopAll(b, a)
-			r.until(20*time.Second, "it joins", b.IsMember)
+			r.until(20*time.Second, "it joins", b.Raft.IsMember)
 			time.Sleep(after)
 			a.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: b.ID()}, "has no vote from now on", "")
 			time.Sleep(2 * time.Second)
@@ -151,10 +151,10 @@ func TestLostJoinIsRepeated(t *testing.T) {
 		r.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		d := r.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
-		r.until(5*time.Second, "it has the entry that adds it", d.IsMember)
-		r.until(10*time.Second, "another leader", func() bool { return rest[0].Leads() || rest[1].Leads() })
+		r.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
+		r.until(10*time.Second, "another leader", func() bool { return rest[0].Raft.Leads() || rest[1].Raft.Leads() })
 		r.net.Heal()
-		r.until(10*time.Second, "it votes", func() bool { return votes(rest[0], d.ID()) && d.HasQuorum() })
+		r.until(10*time.Second, "it votes", func() bool { return votes(rest[0], d.ID()) && d.Raft.HasQuorum() })
 		d.put("one")
 	})
 }
@@ -168,13 +168,13 @@ func TestRemovedNewMemberStaysOut(t *testing.T) {
 		r.net.Delay(ip(leader.i), ip(4), 50*time.Millisecond)
 		d := r.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
-		r.until(5*time.Second, "it has the entry that adds it", d.IsMember)
+		r.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
 		r.net.Split([]string{ip(4)}, []string{ip(1), ip(2), ip(3)})
 		r.noError(leader.remove(d.ID()))
 		time.Sleep(30 * time.Second) // the leader's last request times out
 		r.net.Heal()
 		time.Sleep(30 * time.Second)
-		if cfg, _ := leader.Configuration(); cfg.Has(d.ID()) {
+		if cfg, _ := leader.Raft.Configuration(); cfg.Has(d.ID()) {
 			r.Error("the removed node is a member again")
 		}
 	})

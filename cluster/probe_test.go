@@ -35,7 +35,7 @@ func (r *rig) stayInSight(d time.Duration, nodes ...*node) {
 	for range d / (100 * time.Millisecond) {
 		time.Sleep(100 * time.Millisecond)
 		for _, n := range nodes {
-			if q := n.Quorum(); q.Reachable != 3 {
+			if q := n.Peers.Quorum(); q.Reachable != 3 {
 				r.Fatalf("node %d: %+v", n.i, q)
 			}
 		}
@@ -49,16 +49,16 @@ func TestWaitingNodeHearsOfTheQuorum(t *testing.T) {
 		nodes := r.trio()
 		r.net.Split([]string{ip(4)}, []string{ip(leaderOf(nodes...).i)})
 		d := r.start(4, peers(1, 2, 3))
-		r.until(10*time.Second, "it hears of a quorum", func() bool { return d.Quorum().Elsewhere })
+		r.until(10*time.Second, "it hears of a quorum", func() bool { return d.Peers.Quorum().Elsewhere })
 		time.Sleep(20 * time.Second)
-		q := d.Quorum()
+		q := d.Peers.Quorum()
 		if q.Held || q.Voters != 0 || !q.Elsewhere || time.Since(q.ElsewhereAt) > 5*time.Second {
 			r.Errorf("it sees %+v", q)
 		}
 		for _, n := range nodes {
 			r.net.Split([]string{ip(4)}, []string{ip(n.i)})
 		}
-		r.until(11*time.Second, "it hears of none", func() bool { return !d.Quorum().Elsewhere })
+		r.until(11*time.Second, "it hears of none", func() bool { return !d.Peers.Quorum().Elsewhere })
 		stopAll(append(nodes, d)...)
 	})
 }
@@ -73,8 +73,8 @@ func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 		dead.crash()
 		r.until(1500*time.Millisecond, "the others miss it", func() bool {
 			for _, n := range rest {
-				_, of := n.Rank(key("x"))
-				if n.Quorum().Reachable != 2 || peerOf(n, dead.ID()).Alive || of != 2 {
+				_, of := n.Peers.Rank(key("x"))
+				if n.Peers.Quorum().Reachable != 2 || peerOf(n, dead.ID()).Alive || of != 2 {
 					return false
 				}
 			}
@@ -82,7 +82,7 @@ func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 		})
 		again := r.start(dead.i, peers(1, 2, 3))
 		r.until(5*time.Second, "the others see it again", func() bool {
-			return rest[0].Quorum().Reachable == 3 && rest[1].Quorum().Reachable == 3 && again.isReady()
+			return rest[0].Peers.Quorum().Reachable == 3 && rest[1].Peers.Quorum().Reachable == 3 && again.isReady()
 		})
 		stopAll(append(rest, again)...)
 	})
@@ -102,7 +102,7 @@ func TestLossMakesNobodyFlap(t *testing.T) {
 		for range 1200 {
 			time.Sleep(100 * time.Millisecond)
 			for _, n := range nodes {
-				if q := n.Quorum(); q.Reachable != 3 {
+				if q := n.Peers.Quorum(); q.Reachable != 3 {
 					flaps++
 				} else if !q.Held {
 					lost++
@@ -153,23 +153,23 @@ func TestWithoutUDP(t *testing.T) {
 		nodes := r.trio()
 		r.stayInSight(time.Minute, nodes...)
 		r.ranks(nodes...)
-		nodes[1].SetDraining(true)
+		nodes[1].Peers.SetDraining(true)
 		time.Sleep(3 * time.Second)
 		r.ranks(nodes[0], nodes[2])
 		nodes[1].stop()
-		r.until(3*time.Second, "it is missed", func() bool { return nodes[0].Quorum().Reachable == 2 })
+		r.until(3*time.Second, "it is missed", func() bool { return nodes[0].Peers.Quorum().Reachable == 2 })
 		nodes[1] = r.start(2, peers(1, 2, 3))
-		r.until(10*time.Second, "it is back", func() bool { return nodes[1].isReady() && nodes[0].Quorum().Reachable == 3 })
+		r.until(10*time.Second, "it is back", func() bool { return nodes[1].isReady() && nodes[0].Peers.Quorum().Reachable == 3 })
 		nodes = append(nodes, r.start(4, peers(1, 2, 3)))
-		r.until(20*time.Second, "four voters", func() bool { return nodes[0].Quorum().Voters == 4 && nodes[3].isReady() })
+		r.until(20*time.Second, "four voters", func() bool { return nodes[0].Peers.Quorum().Voters == 4 && nodes[3].isReady() })
 		nodes[2].crash()
 		nodes[3].crash()
 		a, b := nodes[0], nodes[1]
-		r.until(5*time.Second, "the quorum is lost", func() bool { return !a.Quorum().Held && !b.Quorum().Held })
+		r.until(5*time.Second, "the quorum is lost", func() bool { return !a.Peers.Quorum().Held && !b.Peers.Quorum().Held })
 		time.Sleep(3 * time.Second)
 		r.ranks(a, b)
-		a.Announce(a.overlay(key("x"), 1, 7))
-		r.until(time.Second, "the other hears of what was sent", func() bool { return len(b.Overlays(key("x"))) == 1 })
+		a.Offline.Announce(a.overlay(key("x"), 1, 7))
+		r.until(time.Second, "the other hears of what was sent", func() bool { return len(b.Offline.Overlays(key("x"))) == 1 })
 		stopAll(a, b)
 	})
 }
@@ -183,7 +183,7 @@ func TestWithoutTCP(t *testing.T) {
 		r.block(clustertest.TCP, nodes...)
 		r.until(5*time.Second, "all are degraded, and not cut off", func() bool {
 			for _, n := range nodes {
-				if q := n.Quorum(); q.Held || q.CutOff() {
+				if q := n.Peers.Quorum(); q.Held || q.CutOff() {
 					return false
 				}
 			}
@@ -192,7 +192,7 @@ func TestWithoutTCP(t *testing.T) {
 		for range 300 {
 			time.Sleep(100 * time.Millisecond)
 			for _, n := range nodes {
-				if q := n.Quorum(); q.Held || q.Reachable != 3 || q.CutOff() {
+				if q := n.Peers.Quorum(); q.Held || q.Reachable != 3 || q.CutOff() {
 					t.Fatalf("node %d: %+v", n.i, q)
 				}
 			}
@@ -200,7 +200,7 @@ func TestWithoutTCP(t *testing.T) {
 		r.ranks(nodes...)
 		r.net.Heal()
 		r.until(20*time.Second, "a quorum again", func() bool {
-			return nodes[0].Quorum().Held && nodes[1].Quorum().Held && nodes[2].Quorum().Held
+			return nodes[0].Peers.Quorum().Held && nodes[1].Peers.Quorum().Held && nodes[2].Peers.Quorum().Held
 		})
 		stopAll(nodes...)
 	})
@@ -220,15 +220,15 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 		rest := others(nodes, lost)
 		r.block(clustertest.TCP, lost, rest[0])
 		r.block(clustertest.TCP, lost, rest[1])
-		r.until(5*time.Second, "it knows", func() bool { return !lost.Quorum().Held })
+		r.until(5*time.Second, "it knows", func() bool { return !lost.Peers.Quorum().Held })
 		for range 300 {
-			if q := lost.Quorum(); q.Held || !q.CutOff() {
+			if q := lost.Peers.Quorum(); q.Held || !q.CutOff() {
 				t.Fatalf("the node without Raft: %+v", q)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 		for i := range 20 {
-			if rank, of := lost.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
+			if rank, of := lost.Peers.Rank(key(string(rune('a' + i)))); rank != 2 || of != 3 {
 				t.Errorf("it ranks %d of %d, want behind both others", rank, of)
 			}
 		}
@@ -237,7 +237,7 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 		// to who follows it.
 		for _, n := range rest {
 			s := n.Status()
-			if s.Cluster.Quorum.Reachable != 2 || !s.Cluster.Quorum.Held || n.Quorum().Reachable != 3 {
+			if s.Cluster.Quorum.Reachable != 2 || !s.Cluster.Quorum.Held || n.Peers.Quorum().Reachable != 3 {
 				t.Errorf("node %d: %+v", n.i, s.Cluster.Quorum)
 			}
 			if got := gather(r.T, regs[n.Name()])["tocsin_raft_voters_reachable"]; got != 2 {
@@ -250,7 +250,7 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 			}
 		}
 		r.net.Heal()
-		r.until(20*time.Second, "a quorum again", func() bool { return lost.Quorum().Held })
+		r.until(20*time.Second, "a quorum again", func() bool { return lost.Peers.Quorum().Held })
 		r.until(10*time.Second, "all count three again", func() bool {
 			return rest[0].Status().Cluster.Quorum.Reachable == 3 && rest[1].Status().Cluster.Quorum.Reachable == 3 && lost.Status().Cluster.Quorum.Reachable == 3
 		})
@@ -277,7 +277,7 @@ func TestFlappingNodeElectsNobody(t *testing.T) {
 		if s := leader.Status(); s.Node.State != model.StateLeader || s.Node.Term != term {
 			t.Errorf("after 40 cuts of a follower the leader is %s in term %d, was leading in %d", s.Node.State, s.Node.Term, term)
 		}
-		r.until(5*time.Second, "it follows again", func() bool { return flaps.Quorum().Held })
+		r.until(5*time.Second, "it follows again", func() bool { return flaps.Peers.Quorum().Held })
 		stopAll(nodes...)
 	})
 }
@@ -295,12 +295,12 @@ func TestLeaderThatDoesNotReachAVoterGivesWay(t *testing.T) {
 		term := leader.Status().Node.Term
 		r.net.Cut(ip(leader.i), ip(far.i))
 		r.until(14*time.Second, "the node that reaches both leads", func() bool {
-			return leaderOf(nodes...) == middle && leader.Quorum().Held && middle.Quorum().Held && far.Quorum().Held
+			return leaderOf(nodes...) == middle && leader.Peers.Quorum().Held && middle.Peers.Quorum().Held && far.Peers.Quorum().Held
 		})
 		for range 600 {
 			time.Sleep(200 * time.Millisecond)
 			for _, n := range nodes {
-				if !n.Quorum().Held {
+				if !n.Peers.Quorum().Held {
 					t.Fatalf("node %d has no quorum any more", n.i)
 				}
 			}
@@ -334,7 +334,7 @@ func TestSilentNodeIsNoneThatCanBeLost(t *testing.T) {
 		began := time.Now()
 		r.until(7*time.Second, "it does not count any more", func() bool { return looker.Status().Cluster.Quorum.Reachable == 2 })
 		lastSeen := func() time.Time {
-			for _, p := range looker.ListPeers() {
+			for _, p := range looker.Peers.ListPeers() {
 				if p.ID == silent.ID() {
 					return p.LastSeen.Time
 				}
@@ -371,7 +371,7 @@ func TestQuorumIsLostWhenItWasLastSure(t *testing.T) {
 		for time.Since(began) < 20*time.Second {
 			time.Sleep(100 * time.Millisecond)
 			for _, n := range nodes {
-				q := n.Quorum()
+				q := n.Peers.Quorum()
 				for what, at := range map[string]time.Time{"lost": q.LostAt.Time, "heard elsewhere": q.ElsewhereAt} {
 					if off := at.Sub(began); !at.IsZero() && (off > 500*time.Millisecond || off < -3*time.Second) {
 						t.Fatalf("after %v: %s %v after the cut", time.Since(began), what, off)

@@ -19,11 +19,11 @@ func TestProposeAs(t *testing.T) {
 			return command.PutRecord{Record: model.RecordPolicy, Name: name}
 		}
 		ann := model.Actor{Name: "token:ann", Address: "10.0.0.9"}
-		got, err := n.ProposeAs(ctx, ann, put("a"), command.As(put("b"), "policy.invent", "b", "why not"), command.Note("node.remove", "n9", ""))
+		got, err := n.Raft.ProposeAs(ctx, ann, put("a"), command.As(put("b"), "policy.invent", "b", "why not"), command.Note("node.remove", "n9", ""))
 		if err != nil || len(got) != 3 || got[0].Code != command.CodeOK || got[2].Code != command.CodeOK {
 			r.Fatalf("answered %+v, %v", got, err)
 		}
-		got, err = n.ProposeAs(ctx, model.Actor{}, put("c"), command.Note("node.remove", "n9", ""), command.As(put("d"), "x", "", ""))
+		got, err = n.Raft.ProposeAs(ctx, model.Actor{}, put("c"), command.Note("node.remove", "n9", ""), command.As(put("d"), "x", "", ""))
 		if err != nil || len(got) != 3 || got[0].Rev == 0 || got[2].Rev == 0 {
 			r.Fatalf("by itself, it answered %+v, %v", got, err)
 		}

@@ -21,7 +21,7 @@ func (r *rig) ranks(nodes ...*node) map[*node]int {
 		k := key(fmt.Sprint(i))
 		seen := make(map[int]bool)
 		for _, n := range nodes {
-			rank, of := n.Rank(k)
+			rank, of := n.Peers.Rank(k)
 			if of != len(nodes) || rank < 0 || rank >= of || seen[rank] {
 				r.Fatalf("node %d has rank %d of %d for %v; ranks so far %v", n.i, rank, of, k, seen)
 			}
@@ -46,7 +46,7 @@ func TestRanksAgreeAndSpread(t *testing.T) {
 		dead := others(nodes, leaderOf(nodes...))[0]
 		rest := others(nodes, dead)
 		dead.kill()
-		r.until(30*time.Second, "gossip notices", func() bool { return rest[0].Quorum().Reachable == 2 && rest[1].Quorum().Reachable == 2 })
+		r.until(30*time.Second, "gossip notices", func() bool { return rest[0].Peers.Quorum().Reachable == 2 && rest[1].Peers.Quorum().Reachable == 2 })
 		time.Sleep(time.Second)
 		r.ranks(rest...)
 		stopAll(rest...)
@@ -58,26 +58,26 @@ func TestStaleConfigAndDrainingNodesRankLast(t *testing.T) {
 		nodes := r.trio()
 		v := model.ConfigVersion{YAML: []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")}
 		v.SHA256 = v.Sum()
-		rs, err := nodes[0].Propose(context.Background(), command.PutConfig{Token: token(1), Version: v})
+		rs, err := nodes[0].Raft.Propose(context.Background(), command.PutConfig{Token: token(1), Version: v})
 		if err != nil || !rs[0].Done() {
 			r.Fatalf("put config: %v %v", rs, err)
 		}
 		for _, n := range nodes[1:] {
-			n.ConfigLoaded(1)
+			n.Peers.ConfigLoaded(1)
 		}
 		stale := nodes[0]
-		stale.ConfigLoaded(0) // it could not load it
+		stale.Peers.ConfigLoaded(0) // it could not load it
 		time.Sleep(3 * time.Second)
 		r.ranks(nodes[1:]...)
-		if rank, of := stale.Rank(key("x")); rank != 2 || of != 3 {
+		if rank, of := stale.Peers.Rank(key("x")); rank != 2 || of != 3 {
 			r.Errorf("the node with the old config ranks %d of %d, want last of 3", rank, of)
 		}
-		stale.ConfigLoaded(1)
+		stale.Peers.ConfigLoaded(1)
 		time.Sleep(3 * time.Second)
 		r.ranks(nodes...)
-		nodes[1].SetDraining(true)
+		nodes[1].Peers.SetDraining(true)
 		time.Sleep(3 * time.Second)
-		if rank, of := nodes[1].Rank(key("x")); rank != 2 || of != 3 {
+		if rank, of := nodes[1].Peers.Rank(key("x")); rank != 2 || of != 3 {
 			r.Errorf("the draining node ranks %d of %d, want last of 3", rank, of)
 		}
 		r.ranks(nodes[0], nodes[2])
@@ -94,7 +94,7 @@ func TestRemoveAndAddPeer(t *testing.T) {
 		if err := stays.remove(gone.ID()); err != nil {
 			r.Fatal(err)
 		}
-		r.until(5*time.Second, "two voters", func() bool { return stays.Quorum().Voters == 2 && leader.Quorum().Voters == 2 })
+		r.until(5*time.Second, "two voters", func() bool { return stays.Peers.Quorum().Voters == 2 && leader.Peers.Quorum().Voters == 2 })
 		if _, ok := leader.machine.View().Node(gone.ID()); ok {
 			r.Error("the record of the removed node stays")
 		}
@@ -102,13 +102,13 @@ func TestRemoveAndAddPeer(t *testing.T) {
 		if s := gone.Status(); s.Node.State != model.StateRemoved && s.Node.State != model.StateCandidate || s.Cluster.Quorum.Held {
 			r.Errorf("the removed node is %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)
 		}
-		if leader.Quorum().Voters != 2 {
+		if leader.Peers.Quorum().Voters != 2 {
 			r.Error("the removed node came back by itself")
 		}
-		if err := stays.AddPeer(ctx, gone.ID(), gone.RaftAddress()); err != nil {
+		if err := stays.Members.AddPeer(ctx, gone.ID(), gone.RaftAddress()); err != nil {
 			r.Fatal(err)
 		}
-		r.until(10*time.Second, "three voters", func() bool { return leader.Quorum().Voters == 3 && gone.Quorum().Held })
+		r.until(10*time.Second, "three voters", func() bool { return leader.Peers.Quorum().Voters == 3 && gone.Peers.Quorum().Held })
 		gone.put("x")
 		if err := stays.remove("nobody"); err != nil {
 			r.Errorf("removing nobody: %v, want that there is nothing to do", err)
@@ -133,11 +133,11 @@ func TestTransferLeadership(t *testing.T) {
 		nodes := r.trio()
 		old := leaderOf(nodes...)
 		next := others(nodes, old)[0]
-		if err := others(nodes, old)[1].TransferLeadership(context.Background(), next.ID()); err != nil {
+		if err := others(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
 			r.Fatal(err)
 		}
 		r.until(2*time.Second, "the chosen node leads", func() bool { return leaderOf(nodes...) == next })
-		if err := next.TransferLeadership(context.Background(), "nobody"); !errors.Is(err, cluster.ErrUnknownPeer) {
+		if err := next.Members.TransferLeadership(context.Background(), "nobody"); !errors.Is(err, cluster.ErrUnknownPeer) {
 			r.Errorf("got %v, want ErrUnknownPeer", err)
 		}
 		old.put("x")
@@ -153,7 +153,7 @@ func TestNonVoterFollowsAndWrites(t *testing.T) {
 		<-b.Ready()
 		b.put("x")
 		time.Sleep(20 * time.Second)
-		if q := a.Quorum(); q.Voters != 1 {
+		if q := a.Peers.Quorum(); q.Voters != 1 {
 			r.Errorf("%d voters, want 1", q.Voters)
 		}
 		stopAll(b, a)

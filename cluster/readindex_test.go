@@ -22,14 +22,14 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 		learner := r.start(4, peers(1, 2, 3))
 		defer stopAll(old, rest[0], rest[1], learner)
 		r.until(time.Minute, "the fourth node joins", learner.isReady)
-		if _, err := old.ChangeMember(r.Context(), cluster.MemberChange{Op: cluster.OpDemote, Node: learner.ID()}); err != nil {
+		if _, err := old.Members.ChangeMember(r.Context(), cluster.MemberChange{Op: cluster.OpDemote, Node: learner.ID()}); err != nil {
 			r.Fatal(err)
 		}
-		if err := old.TransferLeadership(r.Context(), old.ID()); err != nil {
+		if err := old.Members.TransferLeadership(r.Context(), old.ID()); err != nil {
 			r.Fatal(err)
 		}
 		time.Sleep(100 * time.Millisecond)
-		if err := learner.CatchUp(r.Context()); err != nil {
+		if err := learner.Raft.CatchUp(r.Context()); err != nil {
 			r.Fatal(err)
 		}
 
@@ -40,7 +40,7 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 			r.Fatal("the old leader has stepped down already")
 		}
 		for _, n := range []*node{old, learner} {
-			if err := n.CatchUp(r.Context()); err == nil {
+			if err := n.Raft.CatchUp(r.Context()); err == nil {
 				r.Errorf("node %d has caught up; has the write: %v", n.i, n.has("acknowledged"))
 			}
 		}
@@ -67,12 +67,12 @@ func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
 		time.AfterFunc(5*delay/2, func() { r.net.Split([]string{ip(leader.i)}, []string{ip(to.i)}) })
 		ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 		defer cancel()
-		if err := leader.TransferLeadership(ctx, to.ID()); err == nil {
+		if err := leader.Members.TransferLeadership(ctx, to.ID()); err == nil {
 			r.Fatal("the transfer succeeded")
 		}
 		ctx, cancel = context.WithTimeout(r.Context(), time.Minute)
 		defer cancel()
-		if _, err := other.Propose(ctx, silence("afterwards")); err != nil || time.Since(start) > 9*time.Second {
+		if _, err := other.Raft.Propose(ctx, silence("afterwards")); err != nil || time.Since(start) > 9*time.Second {
 			r.Errorf("writes resumed after %v: %v", time.Since(start), err)
 		}
 		if !strings.Contains(r.log(leader.i), "Leadership transfer is stuck") {

@@ -226,10 +226,10 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		if s := gone.Status(); s.Node.State != model.StateRemoved {
 			r.Errorf("the removed node is %s", s.Node.State)
 		}
-		if err := leader.AddPeer(context.Background(), gone.ID(), gone.RaftAddress()); err != nil {
+		if err := leader.Members.AddPeer(context.Background(), gone.ID(), gone.RaftAddress()); err != nil {
 			r.Fatal(err)
 		}
-		r.until(20*time.Second, "member again", func() bool { return votes(leader, gone.ID()) && gone.Quorum().Held })
+		r.until(20*time.Second, "member again", func() bool { return votes(leader, gone.ID()) && gone.Peers.Quorum().Held })
 		gone.put("again")
 		stopAll(append(rest, gone)...)
 	})

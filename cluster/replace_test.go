@@ -12,7 +12,7 @@ func named(name string) option { return func(o *cluster.Options) { o.Name = name
 
 // voters are the names of the voters, as n sees them.
 func (n *node) voters() (out []string) {
-	for _, p := range n.ListPeers() {
+	for _, p := range n.Peers.ListPeers() {
 		if p.Voter {
 			out = append(out, p.Name)
 		}
@@ -38,7 +38,7 @@ func TestKilledNodeIsReplaced(t *testing.T) {
 			t.Errorf("voters: %v, want three", got)
 		}
 		r.until(time.Minute, "nobody misses the old one", func() bool {
-			return len(nodes[1].ListPeers()) == 3 && len(nodes[2].ListPeers()) == 3 && len(again.ListPeers()) == 3
+			return len(nodes[1].Peers.ListPeers()) == 3 && len(nodes[2].Peers.ListPeers()) == 3 && len(again.Peers.ListPeers()) == 3
 		})
 		stopAll(nodes[1], nodes[2], again)
 	})
@@ -59,7 +59,7 @@ func TestLivingNodesKeepTheirVote(t *testing.T) {
 			t.Errorf("voters: %v, want four", got)
 		}
 		r.net.Heal()
-		r.until(20*time.Second, "it is back", func() bool { return rest[0].Quorum().Held })
+		r.until(20*time.Second, "it is back", func() bool { return rest[0].Peers.Quorum().Held })
 		stopAll(append(nodes, fourth)...)
 	})
 }

@@ -84,7 +84,7 @@ func (r *rig) start(i int, more ...option) *node {
 
 // run runs a node that open has made.
 func (n *node) run() {
-	n.EnableSending()
+	n.Peers.EnableSending()
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel, n.done = cancel, make(chan error, 1)
 	go func() { n.done <- n.Run(ctx) }()
@@ -223,7 +223,7 @@ func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Durat
 
 // remove takes a node out of the cluster, also if the others would have no quorum then.
 func (n *node) remove(id model.NodeID) error {
-	_, err := n.ChangeMember(n.rig.Context(), cluster.MemberChange{Op: cluster.OpRemove, Node: id, Force: true})
+	_, err := n.Members.ChangeMember(n.rig.Context(), cluster.MemberChange{Op: cluster.OpRemove, Node: id, Force: true})
 	return err
 }
 
@@ -245,7 +245,7 @@ func (r *rig) trio(more ...option) []*node {
 	}
 	r.until(10*time.Second, "three nodes ready", func() bool {
 		for _, n := range out {
-			if _, of := n.Rank(key("x")); !n.isReady() || of != 3 {
+			if _, of := n.Peers.Rank(key("x")); !n.isReady() || of != 3 {
 				return false
 			}
 		}
@@ -292,7 +292,7 @@ func (n *node) put(id string) {
 	n.rig.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	rs, err := n.Propose(ctx, silence(id))
+	rs, err := n.Raft.Propose(ctx, silence(id))
 	if err != nil {
 		n.rig.Fatalf("put %s through node %d: %v", id, n.i, err)
 	}
@@ -322,10 +322,10 @@ func (n *node) claim(k model.DeliveryKey, t model.Token) (model.Grant, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	var rev uint64
-	if e, ok := n.Entry(k); ok {
+	if e, ok := n.Ledger.Entry(k); ok {
 		rev = e.Rev
 	}
-	return n.Claim(ctx, model.ClaimRequest{
+	return n.Ledger.Claim(ctx, model.ClaimRequest{
 		Key: k, Token: t, Node: n.ID(), BaseRev: rev, Firing: model.NewAlertSet(1, 2), Reason: model.ReasonFirst,
 	})
 }

@@ -57,7 +57,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		b := r.start(2)
 		<-b.Ready()
 		b.put("in the newer generation")
-		r.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Quorum().Held && c.Quorum().Held })
+		r.until(10*time.Second, "a majority of the old members leads", func() bool { return leaderOf(a, c) != nil && a.Peers.Quorum().Held && c.Peers.Quorum().Held })
 		term := b.Status().Node.Term
 		r.net.Heal()
 		for _, n := range []*node{a, c} {
@@ -66,7 +66,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{a, c} {
-			q := n.Quorum()
+			q := n.Peers.Quorum()
 			if q.Held || !q.Elsewhere || q.Voters != 3 || n.sees()[b.ID()] != model.GenerationNewer {
 				r.Errorf("node %d: %+v, %v; want no quorum but one elsewhere, of a newer generation", n.i, q, n.sees())
 			}
@@ -74,7 +74,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 				r.Errorf("node %d says %d times that it has stepped back, want once", n.i, got)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			if _, err := n.Propose(ctx, silence("x")); !errors.Is(err, cluster.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
+			if _, err := n.Raft.Propose(ctx, silence("x")); !errors.Is(err, cluster.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
 				r.Errorf("node %d answers a write with: %v", n.i, err)
 			}
 			cancel()
@@ -105,8 +105,8 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		// Only when it hears none of the newer generation is there nobody else to tell.
 		a.kill()
 		b.kill()
-		r.until(time.Minute, "it hears nobody", func() bool { return !c.Quorum().Elsewhere })
-		if q := c.Quorum(); q.Held || c.Status().Node.State != model.StateLeftBehind {
+		r.until(time.Minute, "it hears nobody", func() bool { return !c.Peers.Quorum().Elsewhere })
+		if q := c.Peers.Quorum(); q.Held || c.Status().Node.State != model.StateLeftBehind {
 			r.Errorf("left behind and alone: %+v, %s", q, c.Status().Node.State)
 		}
 		// Restarted, it goes on with what it has, as one of three old members.
@@ -314,7 +314,7 @@ func TestFoundedBesideTheLivingCluster(t *testing.T) {
 		<-d.Ready()
 		time.Sleep(time.Minute)
 		for _, n := range append(slices.Clone(nodes), d) {
-			if !n.Quorum().Held || n.Status().Node.State == model.StateLeftBehind {
+			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind {
 				r.Errorf("node %d is %s", n.i, n.Status().Node.State)
 			}
 			if got := strings.Count(r.log(n.i), "there are two clusters"); got < 1 || got > 3 {
@@ -324,7 +324,7 @@ func TestFoundedBesideTheLivingCluster(t *testing.T) {
 		nodes[0].put("still")
 		// Without a quorum of its own it lets the one tell that has one.
 		stopAll(nodes[1:]...)
-		r.until(time.Minute, "the last of the living cluster lets the other tell", func() bool { q := nodes[0].Quorum(); return !q.Held && q.Elsewhere })
+		r.until(time.Minute, "the last of the living cluster lets the other tell", func() bool { q := nodes[0].Peers.Quorum(); return !q.Held && q.Elsewhere })
 		stopAll(nodes[0], d)
 	})
 }

@@ -26,7 +26,7 @@ func TestLoneNodeIsReadyWithinASecond(t *testing.T) {
 		if s.Node.State != model.StateLeader || s.Cluster.ID == "" || !s.Cluster.Quorum.Held || s.Cluster.Quorum.Voters != 1 || s.Cluster.Quorum.Reachable != 1 {
 			r.Errorf("status %+v", s)
 		}
-		if rank, of := n.Rank(key("x")); rank != 0 || of != 1 {
+		if rank, of := n.Peers.Rank(key("x")); rank != 0 || of != 1 {
 			r.Errorf("rank %d of %d, want 0 of 1", rank, of)
 		}
 		n.stop()
@@ -41,10 +41,10 @@ func TestClusteringOff(t *testing.T) {
 		})
 		<-n.Ready()
 		n.put("s1")
-		if n.GossipAddress() != "" {
-			r.Errorf("gossip at %s, want none", n.GossipAddress())
+		if n.Peers.GossipAddress() != "" {
+			r.Errorf("gossip at %s, want none", n.Peers.GossipAddress())
 		}
-		if got := len(n.ListPeers()); got != 1 {
+		if got := len(n.Peers.ListPeers()); got != 1 {
 			r.Errorf("%d peers, want this node only", got)
 		}
 		n.stop()
@@ -83,7 +83,7 @@ func TestJoinWithinTwoSeconds(t *testing.T) {
 }
 
 func votes(n *node, id model.NodeID) bool {
-	for _, p := range n.ListPeers() {
+	for _, p := range n.Peers.ListPeers() {
 		if p.ID == id {
 			return p.Voter
 		}
@@ -104,7 +104,7 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_, err := n.Propose(ctx, silence("x"))
+		_, err := n.Raft.Propose(ctx, silence("x"))
 		var noQuorum *cluster.NoQuorumError
 		if !errors.As(err, &noQuorum) || noQuorum.RetryAfter < time.Second || !noQuorum.Outside {
 			r.Errorf("propose: %+v, want a NoQuorumError of a node outside", err)
@@ -202,7 +202,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 			r.Errorf("red's status says of blue: %+v", met)
 		}
 		// Nor does it let in a node of the other cluster that asks.
-		err := red.AddPeer(context.Background(), blue.ID(), blue.RaftAddress())
+		err := red.Members.AddPeer(context.Background(), blue.ID(), blue.RaftAddress())
 		time.Sleep(10 * time.Second)
 		if s := blue.Status(); s.Cluster.Quorum.Voters != 1 {
 			r.Errorf("blue got into red's log (%v): %+v", err, s)

@@ -75,14 +75,14 @@ func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 		wrong.set(-time.Hour)
 		again := r.start(3, peers(1, 2, 3), wrong.option)
 		begun := time.Now()
-		<-again.ClockSettled()
+		<-again.Peers.ClockSettled()
 		if off := again.off().Abs(); off > time.Second {
 			t.Errorf("settled with a clock that is off by %v", off)
 		}
 		if took := time.Since(begun); took > time.Second {
 			t.Errorf("settled after %v, though the others are there", took)
 		}
-		q := again.Quorum()
+		q := again.Peers.Quorum()
 		if !q.Held && again.Now().Sub(q.LostAt.Time) > time.Minute {
 			t.Errorf("a correction of the clock counts as %v without a quorum", again.Now().Sub(q.LostAt.Time))
 		}
@@ -90,7 +90,7 @@ func TestClockIsSettledBeforeAnythingIsJudged(t *testing.T) {
 		r.net.Split([]string{ip(3)}, []string{ip(1), ip(2)})
 		again = r.start(3, peers(1, 2, 3), wrong.option)
 		begun = time.Now()
-		<-again.ClockSettled()
+		<-again.Peers.ClockSettled()
 		if took := time.Since(begun); took > 3*time.Second {
 			t.Errorf("cut off, settled after %v", took)
 		}
@@ -107,11 +107,11 @@ func TestNodeThatWasAloneComparesClocksBeforeItSends(t *testing.T) {
 		wrong := &wallClock{}
 		wrong.set(-time.Hour)
 		first := r.start(1, peers(1, 2, 3), wrong.option)
-		<-first.ClockSettled()
+		<-first.Peers.ClockSettled()
 		second, third := r.start(2, peers(1, 2, 3)), r.start(3, peers(1, 2, 3))
 		defer stopAll(first, second, third)
 		r.until(10*time.Second, "it has a quorum and is in step", func() bool {
-			return first.Quorum().Held && !first.IsBehind()
+			return first.Peers.Quorum().Held && !first.Peers.IsBehind()
 		})
 		if off := first.off().Abs(); off > time.Second {
 			t.Errorf("it sends by a clock that is off by %v", off)

@@ -66,7 +66,7 @@ func TestReplicationToARemovedNodeEnds(t *testing.T) {
 		dead.crash()
 		time.Sleep(5 * time.Second)
 		for range 4 {
-			if err := rest[0].TransferLeadership(context.Background(), ""); err != nil {
+			if err := rest[0].Members.TransferLeadership(context.Background(), ""); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Second)

@@ -29,30 +29,30 @@ func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 		k := key("x")
 		r.cutOff(lost, rest)
 		doubt := lost.doubted(k, 1, 7)
-		if err := lost.Keep(doubt); err != nil {
+		if err := lost.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
 		r.net.Heal()
-		r.until(5*time.Second, "the quorum is back", func() bool { return lost.Quorum().Held })
+		r.until(5*time.Second, "the quorum is back", func() bool { return lost.Peers.Quorum().Held })
 		time.Sleep(2 * time.Minute) // gossip has exchanged all it knows by then
-		if e, ok := rest[0].Entry(k); ok {
+		if e, ok := rest[0].Ledger.Entry(k); ok {
 			t.Fatalf("the ledger has a send that is under way: %+v", e)
 		}
 		for _, n := range rest {
-			if got := n.Overlays(k); len(got) > 0 {
+			if got := n.Offline.Overlays(k); len(got) > 0 {
 				t.Fatalf("node %d was told of a send that is under way: %+v", n.i, got)
 			}
 		}
-		if got := lost.Overlays(k); len(got) != 1 {
+		if got := lost.Offline.Overlays(k); len(got) != 1 {
 			t.Errorf("the node itself knows %+v, want what it has kept", got)
 		}
 		told := lost.overlay(k, 2, 7)
-		if err := lost.Keep(told); err != nil {
+		if err := lost.Offline.Keep(told); err != nil {
 			t.Fatal(err)
 		}
-		lost.Announce(told)
+		lost.Offline.Announce(told)
 		r.until(2*time.Second, "the ledger has it", func() bool {
-			e, ok := rest[0].Entry(k)
+			e, ok := rest[0].Ledger.Entry(k)
 			return ok && e.Must.Equal(model.NewAlertSet(7)) && len(e.Maybe) == 0
 		})
 	})
@@ -65,19 +65,19 @@ func TestFailedSendIsMergedInDoubt(t *testing.T) {
 		defer stopAll(nodes...)
 		n := nodes[0]
 		doubt := n.doubted(key("x"), 1, 7)
-		if err := n.Keep(doubt); err != nil {
+		if err := n.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if _, ok := n.Entry(doubt.Key); ok {
+		if _, ok := n.Ledger.Entry(doubt.Key); ok {
 			t.Fatal("the ledger has a send that is under way")
 		}
-		if err := n.Keep(doubt); err != nil {
+		if err := n.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
-		n.Announce(doubt)
+		n.Offline.Announce(doubt)
 		r.until(2*time.Second, "the ledger doubts", func() bool {
-			e, ok := nodes[1].Entry(doubt.Key)
+			e, ok := nodes[1].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7)) && len(e.Must) == 0
 		})
 	})
@@ -90,14 +90,14 @@ func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
 		lost := others(nodes, leaderOf(nodes...))[0]
 		rest := others(nodes, lost)
 		doubt := lost.doubted(key("x"), 1, 7)
-		if err := lost.Keep(doubt); err != nil {
+		if err := lost.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
 		lost.kill()
 		r.net.Heal()
 		again := r.start(lost.i, peers(1, 2, 3))
 		r.until(30*time.Second, "the ledger doubts", func() bool {
-			e, ok := rest[0].Entry(doubt.Key)
+			e, ok := rest[0].Ledger.Entry(doubt.Key)
 			return ok && e.Maybe.Equal(model.NewAlertSet(7))
 		})
 		stopAll(append(rest, again)...)
@@ -111,18 +111,18 @@ func TestWithdrawnOverlayIsForgotten(t *testing.T) {
 		defer stopAll(nodes...)
 		n := nodes[0]
 		doubt := n.doubted(key("x"), 1, 7)
-		if err := n.Keep(doubt); err != nil {
+		if err := n.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)
 		}
-		n.Withdraw(doubt)
-		if got := n.Overlays(doubt.Key); len(got) > 0 || n.Status().Node.PendingOverlays > 0 {
+		n.Offline.Withdraw(doubt)
+		if got := n.Offline.Overlays(doubt.Key); len(got) > 0 || n.Status().Node.PendingOverlays > 0 {
 			t.Errorf("still known: %+v", got)
 		}
 		time.Sleep(time.Minute)
 		if kept, err := n.local.Overlays(); err != nil || len(kept) > 0 {
 			t.Errorf("still in the file: %+v, %v", kept, err)
 		}
-		if _, ok := nodes[1].Entry(doubt.Key); ok {
+		if _, ok := nodes[1].Ledger.Entry(doubt.Key); ok {
 			t.Error("it was merged")
 		}
 	})
@@ -136,14 +136,14 @@ func TestOverlaysAreSwapped(t *testing.T) {
 		defer stopAll(nodes...)
 		r.block(clustertest.TCP, nodes...)
 		r.block(clustertest.UDP, nodes...)
-		r.until(5*time.Second, "nobody has a quorum", func() bool { return !nodes[0].Quorum().Held && !nodes[1].Quorum().Held })
+		r.until(5*time.Second, "nobody has a quorum", func() bool { return !nodes[0].Peers.Quorum().Held && !nodes[1].Peers.Quorum().Held })
 		for i, n := range nodes[:2] {
 			o := n.overlay(key("x"), 1, model.AlertHash(i))
-			if err := n.Keep(o); err != nil {
+			if err := n.Offline.Keep(o); err != nil {
 				t.Fatal(err)
 			}
-			n.Announce(o)
-			if err := n.Keep(n.doubted(key("y"), 2, 7)); err != nil {
+			n.Offline.Announce(o)
+			if err := n.Offline.Keep(n.doubted(key("y"), 2, 7)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -153,18 +153,20 @@ func TestOverlaysAreSwapped(t *testing.T) {
 		}
 		for _, n := range nodes[:2] {
 			// With two of three in touch the ledger may have them already.
-			e, ok := n.Entry(key("x"))
-			if got := n.Overlays(key("x")); len(got) != 2 && (!ok || len(e.Merged) != 2) {
+			e, ok := n.Ledger.Entry(key("x"))
+			if got := n.Offline.Overlays(key("x")); len(got) != 2 && (!ok || len(e.Merged) != 2) {
 				t.Errorf("node %d knows %+v, want what both have sent", n.i, got)
 			}
-			if got := n.Overlays(key("y")); len(got) != 1 {
+			if got := n.Offline.Overlays(key("y")); len(got) != 1 {
 				t.Errorf("node %d knows %+v of what is under way, want its own", n.i, got)
 			}
 		}
 		r.net.Heal()
-		r.until(20*time.Second, "a quorum", func() bool { return nodes[0].Quorum().Held && nodes[1].Quorum().Held && nodes[2].Quorum().Held })
+		r.until(20*time.Second, "a quorum", func() bool {
+			return nodes[0].Peers.Quorum().Held && nodes[1].Peers.Quorum().Held && nodes[2].Peers.Quorum().Held
+		})
 		for _, n := range nodes[:2] {
-			n.Withdraw(n.doubted(key("y"), 2, 7))
+			n.Offline.Withdraw(n.doubted(key("y"), 2, 7))
 		}
 	})
 }

@@ -59,7 +59,7 @@ func TestFoundersSayWhatTheyKnow(t *testing.T) {
 }
 
 func alive(n *node, id model.NodeID) bool {
-	return slices.ContainsFunc(n.ListPeers(), func(p model.Peer) bool { return p.ID == id && p.Alive })
+	return slices.ContainsFunc(n.Peers.ListPeers(), func(p model.Peer) bool { return p.ID == id && p.Alive })
 }
 
 // newer is a command that came with the next version of the program. It does nothing.
@@ -91,23 +91,23 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 		})
 		ctx := context.Background()
 		for _, n := range nodes {
-			_, err := n.Propose(ctx, newer{})
+			_, err := n.Raft.Propose(ctx, newer{})
 			if !errors.Is(err, cluster.ErrTooNew) || !strings.Contains(err.Error(), "am3") || strings.Contains(err.Error(), "am1") {
 				t.Errorf("node %d: %v", n.i, err)
 			}
-			if rs, err := n.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].Done() {
+			if rs, err := n.Raft.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].Done() {
 				t.Errorf("node %d: a command that all know: %v %v", n.i, rs, err)
 			}
 		}
 		old.stop()
-		if _, err := nodes[0].Propose(ctx, newer{}); !errors.Is(err, cluster.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
+		if _, err := nodes[0].Raft.Propose(ctx, newer{}); !errors.Is(err, cluster.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
 			t.Errorf("while the old one is away: %v", err)
 		}
 		nodes[2] = r.start(3, all...)
 		<-nodes[2].Ready()
 		agreed(command.Version + 1)
 		for _, n := range nodes {
-			if rs, err := n.Propose(ctx, newer{}); err != nil || !rs[0].Done() {
+			if rs, err := n.Raft.Propose(ctx, newer{}); err != nil || !rs[0].Done() {
 				t.Errorf("node %d, once all are new: %v %v", n.i, rs, err)
 			}
 		}

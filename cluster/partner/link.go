@@ -21,19 +21,19 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Cluster is this node's own cluster.
-type Cluster interface {
-	ID() model.NodeID
-	Now() time.Time
-	Quorum() model.Quorum
+// Raft is the part of consensus.Raft that a Link uses.
+type Raft interface {
 	Leads() bool
 	Propose(context.Context, ...command.Command) ([]command.Result, error)
 }
 
 // Options are what a Link works with. All are required.
 type Options struct {
-	Cluster Cluster
-	View    func() *fsm.View
+	Self   model.NodeID
+	Raft   Raft
+	Quorum func() model.Quorum
+	Now    func() time.Time
+	View   func() *fsm.View
 	// Shared reports whether both clusters send for a key. Other keys are not reported.
 	Shared func(model.DeliveryKey) bool
 	Logger *slog.Logger
@@ -128,11 +128,11 @@ const (
 
 // merge proposes what the cluster lacks, if this node leads it.
 func (l *Link) merge(ctx context.Context, s *session) {
-	if !l.opts.Cluster.Leads() {
+	if !l.opts.Raft.Leads() {
 		return
 	}
 	var batch []command.Command
-	size, now := 0, model.MillisOf(l.opts.Cluster.Now())
+	size, now := 0, model.MillisOf(l.opts.Now())
 	for c := range s.theirs.Load().changes(l.opts.View(), now) {
 		l.sign(c, s.config.Load().Name)
 		encoded, err := command.Encode(command.Envelope{Stamp: now, Commands: c})
@@ -149,7 +149,7 @@ func (l *Link) merge(ctx context.Context, s *session) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, mergeTimeout)
 	defer cancel()
-	if _, err := l.opts.Cluster.Propose(ctx, batch...); err != nil {
+	if _, err := l.opts.Raft.Propose(ctx, batch...); err != nil {
 		l.opts.Logger.Debug("changes of the partner are not merged yet", "count", len(batch), "err", err)
 	}
 }
@@ -160,7 +160,7 @@ func (l *Link) sign(c change, name string) {
 		if _, ok := c[i].(command.Signed); ok {
 			var token model.Token
 			rand.Read(token[:]) // never fails
-			c[i] = command.SignedBy(model.Actor{Name: "partner:" + name}, l.opts.Cluster.ID(), token, c[i])
+			c[i] = command.SignedBy(model.Actor{Name: "partner:" + name}, l.opts.Self, token, c[i])
 		}
 	}
 }
@@ -171,10 +171,10 @@ var ErrNoQuorum = errors.New("this node has no quorum, so it does not know all t
 // Report answers a partner that has the buckets with these sums. Error: ErrNoQuorum.
 func (l *Link) Report(sums []byte) (*Report, error) {
 	v := l.opts.View()
-	if !l.opts.Cluster.Quorum().Held || v.Cluster() == "" {
+	if !l.opts.Quorum().Held || v.Cluster() == "" {
 		return nil, ErrNoQuorum
 	}
-	r := &Report{Cluster: v.Cluster(), Now: model.MillisOf(l.opts.Cluster.Now())}
+	r := &Report{Cluster: v.Cluster(), Now: model.MillisOf(l.opts.Now())}
 	if s := l.current.Load(); s != nil {
 		r.Terms = s.config.Load().Terms
 	}
@@ -236,7 +236,7 @@ func (l *Link) Status() (*model.PartnerStatus, Terms) {
 	r := s.theirs.Load()
 	status := &model.PartnerStatus{Name: s.config.Load().Name, ClockAhead: r.ahead.Seconds()}
 	if r.whole {
-		status.Heard = model.At(l.opts.Cluster.Now().Add(-time.Since(r.heard)))
+		status.Heard = model.At(l.opts.Now().Add(-time.Since(r.heard)))
 	}
 	if failure := s.failure.Load(); failure != nil {
 		status.Error = *failure
@@ -267,7 +267,7 @@ func (l *Link) exchange(ctx context.Context, s *session) (more bool) {
 			err = errSelf
 		}
 		if err == nil {
-			s.theirs.Store(old.with(report, l.opts.Cluster.Now()))
+			s.theirs.Store(old.with(report, l.opts.Now()))
 			if s.failure.Swap(nil) != nil {
 				l.opts.Logger.Info("the partner is heard again", "partner", c.Name)
 			}

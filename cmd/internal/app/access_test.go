@@ -199,7 +199,7 @@ func TestSecretsStayInside(t *testing.T) {
 		secret := l.token(a, "ann", "admin", 0)
 		for _, kind := range []model.RecordKind{model.RecordPKI, model.RecordJoinToken, model.RecordAPIToken, model.RecordBackup} {
 			put := command.PutRecord{Record: kind, Name: "planted", Body: []byte("PLANTED-record")}
-			if _, err := a.Cluster().ProposeAs(t.Context(), model.Actor{Name: "local"}, put); err != nil {
+			if _, err := a.Cluster().Raft.ProposeAs(t.Context(), model.Actor{Name: "local"}, put); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -52,7 +52,7 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		pages(1, "while it is acknowledged and nobody has a quorum")
 		l.net.Heal()
-		within(t, time.Minute, "the quorum is back", func() bool { return others[1].Cluster().Quorum().Held })
+		within(t, time.Minute, "the quorum is back", func() bool { return others[1].Cluster().Peers.Quorum().Held })
 
 		others[1].mustDo(t, "DELETE", "/api/tocsin/v1/acks/"+a.ID, "")
 		time.Sleep(time.Minute)

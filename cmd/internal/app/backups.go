@@ -181,7 +181,7 @@ func (b backups) carryOut(ctx context.Context, who model.Actor, plan backup.Plan
 		fmt.Sprintf("backup of %s at index %d, %d changes", out.Created.UTC().Format(time.RFC3339), out.Index, len(cmds))))
 	batches := backup.Batches(append([]command.Command{note}, cmds...))
 	for i, batch := range batches {
-		results, err := b.n.cluster.Propose(ctx, batch...)
+		results, err := b.n.cluster.Raft.Propose(ctx, batch...)
 		if err == nil {
 			err = firstRefusal(results)
 		} else {

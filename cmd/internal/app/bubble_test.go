@@ -36,7 +36,7 @@ func TestWholeNodes(t *testing.T) {
 		// The leader is cut off from both others; all still reach the receiver.
 		l.net.Split([]string{leader.ip}, []string{others[0].ip, others[1].ip})
 		within(t, 10*time.Second, "the majority elects a new leader", func() bool {
-			return others[0].Cluster().Quorum().Held && others[1].Cluster().Quorum().Held && !leader.Cluster().Quorum().Held
+			return others[0].Cluster().Peers.Quorum().Held && others[1].Cluster().Peers.Quorum().Held && !leader.Cluster().Peers.Quorum().Held
 		})
 		if w := leader.do(http.MethodPost, "/api/tocsin/v1/tokens", `{"name":"ci","role":"viewer"}`); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
 			t.Errorf("a write without a quorum was answered with %d %s", w.Code, w.Body)

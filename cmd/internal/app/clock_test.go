@@ -201,7 +201,7 @@ func (l *clockLab) set(n *labNode, skew time.Duration) {
 func (l *clockLab) seesSkew(of *labNode, skew time.Duration) {
 	l.t.Helper()
 	for _, n := range l.nodes {
-		for _, p := range n.Cluster().ListPeers() {
+		for _, p := range n.Cluster().Peers.ListPeers() {
 			if p.ID != of.Cluster().ID() {
 				continue
 			}

@@ -42,7 +42,7 @@ func (n *Node) openCluster() error {
 	n.closers.push("cluster files", closeFile, func(context.Context) error { return node.Close() })
 	n.background("cluster", leaveCluster, node.Run)
 	// What comes now is judged by the clock: alerts, silences, the first groups.
-	<-node.ClockSettled()
+	<-node.Peers.ClockSettled()
 	if n.opts.Registerer != nil {
 		if err := n.opts.Registerer.Register(newSilenceCounts(n.silenceView, node.Now)); err != nil {
 			return fmt.Errorf("register metrics: %w", err)

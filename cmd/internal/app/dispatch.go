@@ -70,12 +70,12 @@ func (n *Node) openDispatcher() error {
 				n.dispatch.SilencesChanged()
 			}
 		})()
-		n.cluster.Writes().Observe(n.dispatch.SilencesChanged)
+		n.cluster.Offline.Writes.Observe(n.dispatch.SilencesChanged)
 		return n.dispatch.Run(ctx)
 	})
 	// Before this node stops sending, the others take over its turns.
 	n.closers.push("turns", closeFile, func(context.Context) error {
-		n.cluster.SetDraining(true)
+		n.cluster.Peers.SetDraining(true)
 		return nil
 	})
 	return nil
@@ -86,9 +86,9 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 	s := &n.opts.Settings
 	silencer := mute.NewSilencer(n.sharedSilenceView())
 	return dispatcher.Options{
-		Ledger:            n.cluster,
-		Peers:             n.cluster,
-		Overlay:           overlays{n.cluster, n},
+		Ledger:            n.cluster.Ledger,
+		Peers:             n.cluster.Peers,
+		Overlay:           overlays{n.cluster.Offline, n},
 		Silences:          silencer.LogTo(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
 		Partner:           n.partner,
@@ -166,7 +166,7 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 func (n *Node) inStep(ctx context.Context) bool {
 	select {
 	case <-n.exchange.Synced():
-		n.cluster.EnableSending()
+		n.cluster.Peers.EnableSending()
 		return true
 	case <-ctx.Done():
 		return false

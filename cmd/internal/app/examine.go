@@ -213,8 +213,8 @@ func (e examiner) standing() *doctor.Facts {
 		Applied: s.Node.Applied, ConfigRev: s.Node.ConfigRev,
 	}
 	f.Paused, f.PausedUntil = reporter(e).paused(), reporter(e).pausedUntil()
-	if !e.cluster.OwnCertificates() {
-		policy := e.cluster.JoinPolicy()
+	if !e.cluster.CA.OwnCertificates() {
+		policy := e.cluster.CA.JoinPolicy()
 		f.JoinWarnings = joinWarnings(policy, e.cluster.Now())
 		if policy.Require == model.RequireConfiguration && s.Cluster.Enabled && e.proofs.unprovable() {
 			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need `tocsin raft admit ADDRESS` or a join token: "+

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tocsin/cluster"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/enrol"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -125,7 +125,7 @@ func (j *joiner) releaseAlerts(ctx context.Context) error {
 		if j.await(ctx, step) || ctx.Err() != nil {
 			return nil
 		}
-		if q := j.n.cluster.Quorum(); q.Held || q.Elsewhere {
+		if q := j.n.cluster.Peers.Quorum(); q.Held || q.Elsewhere {
 			seen += step
 		}
 	}
@@ -229,10 +229,10 @@ func (n *Node) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult,
 		return admitted(record), nil
 	case j.pending():
 		return j.resume(ctx, r)
-	case n.cluster.IsAlone():
+	case n.cluster.Members.IsAlone():
 		return j.begin(ctx, r)
 	}
-	did, err := n.cluster.JoinAt(ctx, r.Address, r.Token)
+	did, err := n.cluster.Members.JoinAt(ctx, r.Address, r.Token)
 	if err != nil {
 		return model.JoinResult{}, err
 	}
@@ -265,7 +265,7 @@ func (j *joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 func (j *joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	record := j.current()
 	if r.Address != record.Address {
-		if _, err := j.n.cluster.JoinAt(ctx, r.Address, r.Token); err != nil {
+		if _, err := j.n.cluster.Members.JoinAt(ctx, r.Address, r.Token); err != nil {
 			return model.JoinResult{}, err
 		}
 	}
@@ -283,7 +283,7 @@ func (j *joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 		// The node at the address may have been reinstalled, and needs to admit this one again.
 		again, cancel := context.WithTimeout(ctx, joinPoll)
 		defer cancel()
-		if _, err := j.n.cluster.JoinAt(again, r.Address, r.Token); err != nil {
+		if _, err := j.n.cluster.Members.JoinAt(again, r.Address, r.Token); err != nil {
 			j.n.opts.Logger.Warn("Failed to repeat the request to join", "address", r.Address, "err", err)
 		}
 	}
@@ -313,8 +313,13 @@ func (j *joiner) outcome(ctx context.Context, did, token string) (model.JoinResu
 
 // joiningAPI implements admin.Joining.
 type joiningAPI struct {
-	*cluster.Node
+	*enrol.CA
 	join *joiner
+}
+
+// Admit implements admin.Joining.
+func (a joiningAPI) Admit(ctx context.Context, who model.Actor, address string) (string, error) {
+	return a.join.n.cluster.Members.Admit(ctx, who, address)
 }
 
 // Join implements admin.Joining.

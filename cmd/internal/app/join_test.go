@@ -97,7 +97,7 @@ func (l *lab) awaitOneCluster(nodes ...*labNode) {
 	l.t.Helper()
 	within(l.t, time.Minute, "one cluster with all nodes as voters", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *labNode) bool {
-			q := n.Cluster().Quorum()
+			q := n.Cluster().Peers.Quorum()
 			return !q.Held || q.Voters != len(nodes) || n.Machine().View().Cluster() != nodes[0].Machine().View().Cluster()
 		})
 	})

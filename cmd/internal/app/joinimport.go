@@ -55,7 +55,7 @@ func (j *joiner) importAll(ctx context.Context) error {
 	defer cancel()
 	n, from := j.n, j.previous.Load()
 	// Ready also closes without a leader, but the access policy must be the current one.
-	if err := n.cluster.CatchUp(ctx); err != nil {
+	if err := n.cluster.Raft.CatchUp(ctx); err != nil {
 		return err
 	}
 	v := n.machine.View()
@@ -151,7 +151,7 @@ func (im *joinImport) writes(ctx context.Context, token string, selected func(id
 		cmds[i] = w.command
 	}
 	for _, batch := range backup.Batches(cmds) {
-		results, err := n.cluster.ProposeAs(ctx, access.Actor(caller), batch...)
+		results, err := n.cluster.Raft.ProposeAs(ctx, access.Actor(caller), batch...)
 		if err != nil {
 			return err
 		}

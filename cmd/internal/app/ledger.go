@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/offline"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -46,7 +47,7 @@ func (l ledger) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 
 func (l ledger) unmerged(q model.HistoryQuery) []model.Delivery {
 	var out []model.Delivery
-	for _, o := range l.node.Unmerged() {
+	for _, o := range l.node.Offline.All() {
 		d := o.Delivery
 		d.Seq, d.Degraded = 0, true
 		if len(out) == q.Limit {
@@ -73,19 +74,19 @@ func (m members) AddPeer(ctx context.Context, id model.NodeID, raftAddress strin
 		return &answer.Denied{Reason: answer.ErrInvalid, Text: "a member without a vote cannot be added by hand: it gets its vote once it has caught up"}
 	}
 	return m.noted(ctx, command.Note("node.add", string(id), raftAddress), changeTime, func(ctx context.Context) error {
-		return m.node.AddPeer(ctx, id, raftAddress)
+		return m.node.Members.AddPeer(ctx, id, raftAddress)
 	})
 }
 
 // ChangePeer changes a member, which is named by its ID or name.
 func (m members) ChangePeer(ctx context.Context, idOrName string, change admin.PeerChange) (did string, err error) {
-	id, err := m.node.FindPeer(idOrName)
+	id, err := m.node.Members.FindPeer(idOrName)
 	if err != nil {
 		return "", refused(err)
 	}
 	note := command.Note("node."+change.Verb, string(id), strings.TrimSpace(change.Address+" "+byForce(change.Force)))
 	err = m.noted(ctx, note, changeTime, func(ctx context.Context) (err error) {
-		did, err = m.node.ChangeMember(ctx, cluster.MemberChange{Op: cluster.MemberOp(change.Verb), Node: id, Address: change.Address, Force: change.Force})
+		did, err = m.node.Members.ChangeMember(ctx, cluster.MemberChange{Op: cluster.MemberOp(change.Verb), Node: id, Address: change.Address, Force: change.Force})
 		return err
 	})
 	return did, err
@@ -95,7 +96,7 @@ func (m members) ChangePeer(ctx context.Context, idOrName string, change admin.P
 func (m members) TransferLeadership(ctx context.Context, to model.NodeID) (string, error) {
 	if to != "" {
 		var err error
-		if to, err = m.node.FindPeer(string(to)); err != nil {
+		if to, err = m.node.Members.FindPeer(string(to)); err != nil {
 			return "", refused(err)
 		}
 	}
@@ -103,7 +104,7 @@ func (m members) TransferLeadership(ctx context.Context, to model.NodeID) (strin
 		return m.named(to) + " leads already: nothing to do", nil
 	}
 	err := m.noted(ctx, command.Note("leadership.transfer", string(to), ""), changeTime, func(ctx context.Context) error {
-		return m.node.TransferLeadership(ctx, to)
+		return m.node.Members.TransferLeadership(ctx, to)
 	})
 	return m.named(m.leader()) + " leads now", err
 }
@@ -117,12 +118,12 @@ func (m members) leader() model.NodeID {
 
 // Leave takes this node out of the cluster, and then stops it.
 func (m members) Leave(ctx context.Context, force bool) (did string, err error) {
-	if err := m.node.MayLeave(force); err != nil {
+	if err := m.node.Members.MayLeave(force); err != nil {
 		return "", refused(err)
 	}
 	note := command.Note("node.leave", string(m.node.ID()), byForce(force))
 	err = m.noted(ctx, note, leaveTime, func(ctx context.Context) error {
-		_, err := m.node.Leave(ctx, force)
+		_, err := m.node.Members.Leave(ctx, force)
 		return err
 	})
 	if err != nil {
@@ -142,7 +143,7 @@ func byForce(force bool) string {
 
 // named is a node for people.
 func (m members) named(id model.NodeID) string {
-	for _, p := range m.node.ListPeers() {
+	for _, p := range m.node.Peers.ListPeers() {
 		if p.ID == id && p.Name != "" && p.Name != string(id) {
 			return fmt.Sprintf("node %s (%s)", p.Name, id)
 		}
@@ -151,14 +152,14 @@ func (m members) named(id model.NodeID) string {
 }
 
 // LookAround asks all nodes how they are.
-func (m members) LookAround(ctx context.Context) { m.node.ProbeAll(ctx) }
+func (m members) LookAround(ctx context.Context) { m.node.Peers.ProbeAll(ctx) }
 
 // Autopilot is how the cluster looks after its members.
-func (m members) Autopilot() model.Autopilot { return m.node.Autopilot() }
+func (m members) Autopilot() model.Autopilot { return m.node.Members.Autopilot() }
 
 // SetAutopilot changes that.
 func (m members) SetAutopilot(ctx context.Context, a model.Autopilot) error {
-	return m.node.SetAutopilot(ctx, access.Actor(ctx), a)
+	return m.node.Members.SetAutopilot(ctx, access.Actor(ctx), a)
 }
 
 const (
@@ -216,7 +217,7 @@ func (m members) noteOrLog(ctx context.Context, note command.Signed) {
 func (m members) note(ctx context.Context, note command.Signed) error {
 	ctx, cancel := context.WithTimeout(ctx, noteTime)
 	defer cancel()
-	if _, err := m.node.ProposeAs(ctx, access.Actor(ctx), note); !errors.Is(err, cluster.ErrBehind) {
+	if _, err := m.node.Raft.ProposeAs(ctx, access.Actor(ctx), note); !errors.Is(err, cluster.ErrBehind) {
 		return err
 	}
 	return nil
@@ -246,13 +247,13 @@ func inherit(cmds []command.Command) *inherited {
 
 // overlays are those of the cluster, and what its partner or an Alertmanager has sent.
 type overlays struct {
-	*cluster.Node
+	*offline.Deliveries
 	n *Node
 }
 
 // Overlays implements dispatcher.Overlay.
 func (o overlays) Overlays(key model.DeliveryKey) []model.Overlay {
-	all := o.Node.Overlays(key)
+	all := o.Deliveries.Overlays(key)
 	if sent, ok := o.n.partner.Overlay(key); ok {
 		all = withOverlay(all, sent)
 	}

@@ -42,7 +42,7 @@ func TestWithoutUDP(t *testing.T) {
 		l.block(clustertest.UDP)
 		l.live(time.Minute, append(names("a", 8), names("b", 8)...)...)
 		for _, n := range l.nodes {
-			if q := n.Cluster().Quorum(); !q.Held || q.Reachable != 3 {
+			if q := n.Cluster().Peers.Quorum(); !q.Held || q.Reachable != 3 {
 				t.Errorf("%s: %+v", n.ip, q)
 			}
 			if degraded(n) {
@@ -74,7 +74,7 @@ func TestWithoutTCP(t *testing.T) {
 		l.live(30*time.Second, names("a", 8)...)
 		l.live(2*time.Minute, append(names("a", 8), names("b", 8)...)...)
 		for _, n := range l.nodes {
-			if q := n.Cluster().Quorum(); q.Held || q.CutOff() {
+			if q := n.Cluster().Peers.Quorum(); q.Held || q.CutOff() {
 				t.Errorf("%s: %+v", n.ip, q)
 			}
 			if !degraded(n) {

@@ -167,7 +167,7 @@ func (n *Node) WebAddress() string {
 }
 
 // GossipAddress is what other nodes are given as --cluster.peer.
-func (n *Node) GossipAddress() string { return n.cluster.GossipAddress() }
+func (n *Node) GossipAddress() string { return n.cluster.Peers.GossipAddress() }
 
 // Cluster is the node's part in the cluster.
 func (n *Node) Cluster() *cluster.Node { return n.cluster }

@@ -69,11 +69,11 @@ func (n *Node) openConfigs() error {
 		Ballot:   ballots{n}.ballot,
 		Ready:    n.cluster.Ready(),
 		First:    n.importer().begin,
-		Compared: func() bool { return n.cluster.Quorum().Voters > 1 },
+		Compared: func() bool { return n.cluster.Peers.Quorum().Voters > 1 },
 		Now:      n.cluster.Now,
 		Apply:    n.applyConfig,
 		Renumber: n.dispatch.Renumber,
-		Announce: n.cluster.ConfigLoaded,
+		Announce: n.cluster.Peers.ConfigLoaded,
 		Previous: n.join.previousConfig(),
 		Said:     n.local,
 		Load:     n.load,
@@ -96,14 +96,14 @@ func (n *Node) importer() *importer {
 	load.Metrics = nil
 	return &importer{
 		dir: n.opts.Settings.DataDir, retention: n.opts.Settings.Retention,
-		machine: n.machine, propose: n.cluster.Propose, ready: n.cluster.Ready(),
+		machine: n.machine, propose: n.cluster.Raft.Propose, ready: n.cluster.Ready(),
 		book: func() (*model.ConfigVersion, error) {
 			if active := n.machine.View().Config(); active != nil {
 				return active, nil
 			}
 			return config.Bundle(n.opts.Settings.ConfigFile)
 		},
-		load: load, here: n.inherited.Store, pending: n.cluster.Overlays, now: n.opts.Now, log: n.opts.Logger,
+		load: load, here: n.inherited.Store, pending: n.cluster.Offline.Overlays, now: n.opts.Now, log: n.opts.Logger,
 	}
 }
 

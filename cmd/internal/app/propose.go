@@ -32,9 +32,9 @@ func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.
 	}
 	for _, c := range cmds {
 		_, target, _ := command.Describe(c)
-		n.cluster.Writes().Settle(ctx, target)
+		n.cluster.Offline.Writes.Settle(ctx, target)
 	}
-	return n.cluster.ProposeAs(ctx, access.Actor(ctx), cmds...)
+	return n.cluster.Raft.ProposeAs(ctx, access.Actor(ctx), cmds...)
 }
 
 // reauthorize checks the request of ctx against the leader's tokens and access policy, so that a
@@ -44,8 +44,8 @@ func (n *Node) reauthorize(ctx context.Context) error {
 	if !access.Revocable(ctx) {
 		return nil
 	}
-	if !n.cluster.InStep(ctx) {
-		err := n.cluster.CatchUp(ctx)
+	if !n.cluster.Raft.InStep(ctx) {
+		err := n.cluster.Raft.CatchUp(ctx)
 		if errors.Is(err, cluster.ErrLagging) { // the cluster has a quorum, so this is no emergency
 			return &answer.Refusal{Why: "nothing was written: this node is behind the cluster; retry, or use another node", Cause: cluster.ErrLagging}
 		}
@@ -68,7 +68,7 @@ func (n *Node) authorizeWaiting() func(model.Actor, model.Millis) error {
 // that this state still permits the request of ctx. The error is an *answer.Refusal or an
 // *access.Refusal.
 func (n *Node) catchUp(ctx context.Context) error {
-	if err := n.cluster.CatchUp(ctx); err != nil {
+	if err := n.cluster.Raft.CatchUp(ctx); err != nil {
 		return refused(err)
 	}
 	return access.Reauthorize(ctx)

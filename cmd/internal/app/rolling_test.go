@@ -68,7 +68,7 @@ func TestRollingUpdateWithoutVolumes(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for i := 2; i >= 0; i-- {
 			p.replace(i)
-			if q := p.nodes[i].Cluster().Quorum(); q.Voters != 3 || q.Reachable != 3 || !q.Held {
+			if q := p.nodes[i].Cluster().Peers.Quorum(); q.Voters != 3 || q.Reachable != 3 || !q.Held {
 				t.Fatalf("am-%d is ready, and the quorum is %+v", i, q)
 			}
 			post()

@@ -125,7 +125,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 	if x, y := a.Cluster().Status().Cluster.ID, b.Cluster().Status().Cluster.ID; x != y || x == "" {
 		t.Errorf("clusters %q and %q", x, y)
 	}
-	if s := b.Cluster().Security(t.Context()); !s.Own || s.Certificate == nil {
+	if s := b.Cluster().CA.Security(t.Context()); !s.Own || s.Certificate == nil {
 		t.Errorf("security %+v", s)
 	}
 	// Who has none is refused, and it is said: certificates end on a night.
@@ -151,7 +151,7 @@ func TestOwnCertificatesBetweenNodes(t *testing.T) {
 			t.Fatalf("the node without them is %+v", c.Cluster().Status())
 		}
 	}
-	if len(a.Cluster().Status().Peers) > 3 || a.Cluster().Quorum().Voters > 2 {
+	if len(a.Cluster().Status().Peers) > 3 || a.Cluster().Peers.Quorum().Voters > 2 {
 		t.Errorf("a stranger got in: %+v", a.Cluster().Status())
 	}
 }

@@ -204,7 +204,7 @@ func (n *Node) proposeLater(ctx context.Context, c command.Signed) error {
 		return err
 	}
 	signed := command.SignedBy(access.Actor(ctx), n.cluster.ID(), newToken(), c)
-	return n.cluster.Writes().Put(ctx, signed, model.MillisOf(n.cluster.Now()))
+	return n.cluster.Offline.Writes.Put(ctx, signed, model.MillisOf(n.cluster.Now()))
 }
 
 const (

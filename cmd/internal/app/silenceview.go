@@ -20,7 +20,7 @@ type silenceView struct {
 }
 
 func (n *Node) silenceView() silenceView {
-	return silenceView{n.machine.View(), n.cluster.Writes().Changes(), n.inherited.Load()}
+	return silenceView{n.machine.View(), n.cluster.Offline.Writes.Changes(), n.inherited.Load()}
 }
 
 // sharedSilenceView is silenceView for the Silencer, which asks for every alert. It allocates
@@ -125,7 +125,7 @@ type ackView struct {
 }
 
 func (n *Node) ackView() mute.RecordView {
-	return ackView{n.machine.View(), n.cluster.Writes().Changes(), n.inherited.Load()}
+	return ackView{n.machine.View(), n.cluster.Offline.Writes.Changes(), n.inherited.Load()}
 }
 
 // RecordRev implements mute.RecordView.

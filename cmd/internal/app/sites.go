@@ -85,7 +85,10 @@ type partnership struct{ *Node }
 
 // open starts the link. It is idle until a configuration names a partner.
 func (p partnership) open() error {
-	p.partner = partner.New(partner.Options{Cluster: p.cluster, View: p.machine.View, Shared: dispatcher.Shared, Logger: p.opts.Logger})
+	p.partner = partner.New(partner.Options{
+		Self: p.cluster.ID(), Raft: p.cluster.Raft, Quorum: p.cluster.Peers.Quorum, Now: p.cluster.Now,
+		View: p.machine.View, Shared: dispatcher.Shared, Logger: p.opts.Logger,
+	})
 	p.background("link to the partner", closeFile, p.partner.Run)
 	promauto.With(p.opts.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "tocsin_partner_last_contact_seconds", Help: "How long ago this node last reached the partner cluster; 0 without a partner.",

@@ -96,7 +96,7 @@ func TestNewNodeAndTheAccessPolicy(t *testing.T) {
 		resumed := make(chan struct{})
 		stop := late.Machine().Observe(func(fsm.Change) { <-resumed })
 		l.net.Heal()
-		within(t, time.Minute, "the node is a member", late.Cluster().IsMember)
+		within(t, time.Minute, "the node is a member", late.Cluster().Raft.IsMember)
 		if got := late.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusServiceUnavailable {
 			t.Errorf("a read during the replay: status %d, want 503", got)
 		}

@@ -40,8 +40,8 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	for _, r := range s.RefusedNodes {
 		all = append(all, fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", r.Address, withNext(r.Reason, doctor.IfYours(r.Next))))
 	}
-	if !r.cluster.OwnCertificates() {
-		all = append(all, joinWarnings(r.cluster.JoinPolicy(), r.cluster.Now())...)
+	if !r.cluster.CA.OwnCertificates() {
+		all = append(all, joinWarnings(r.cluster.CA.JoinPolicy(), r.cluster.Now())...)
 	}
 	if p := s.Partner; p != nil && p.TakenOver {
 		all = append(all, "partner "+p.Name+" is not heard, so this cluster notifies its alerts, too; if it still runs, they come twice; `tocsin doctor` says why")

@@ -73,7 +73,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		for _, n := range l.nodes {
 			l.start(n)
 		}
-		within(t, time.Minute, "the node is in Raft", func() bool { return n.Cluster().Quorum().Held })
+		within(t, time.Minute, "the node is in Raft", func() bool { return n.Cluster().Peers.Quorum().Held })
 		time.Sleep(2 * time.Minute)
 		if got := len(l.inbox.about("A", "firing")); got != 1 || n.Cluster().ID() != id {
 			t.Errorf("%d notifications and node ID %s, want 1 and %s", got, n.Cluster().ID(), id)

@@ -34,7 +34,7 @@ func TestWaitingNodeSaysSo(t *testing.T) {
 		first.wantReady(t, 0, true)
 		first.wantStatus(t, "degraded_since")
 		l.net.Heal()
-		within(t, time.Minute, "it is back", func() bool { return first.Cluster().Quorum().Held })
+		within(t, time.Minute, "it is back", func() bool { return first.Cluster().Peers.Quorum().Held })
 	})
 }
 

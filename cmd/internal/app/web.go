@@ -94,7 +94,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Members:         members{n.cluster, n.opts.Logger, n.stopSoon},
 		CatchUp:         n.catchUp,
 		LacksState:      n.cluster.LacksState,
-		Joining:         joiningAPI{n.cluster, n.join},
+		Joining:         joiningAPI{n.cluster.CA, n.join},
 		Refused:         refused,
 		Ledger:          ledger{n.machine, n.cluster},
 		Revision:        func() uint64 { return n.dispatch.Changes() + n.machine.View().Index() },

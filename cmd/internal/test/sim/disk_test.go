@@ -137,7 +137,7 @@ func (w *world) checkI15(m *member) {
 	p.mu.Lock()
 	broken := p.storage.broken
 	p.mu.Unlock()
-	if !broken.IsZero() && time.Since(broken) > leaveRaftTime && node.Cluster().Quorum().Held {
+	if !broken.IsZero() && time.Since(broken) > leaveRaftTime && node.Cluster().Peers.Quorum().Held {
 		w.violateOnce("I15", "%s takes part in Raft, and its disk has been broken since %v", m.name, broken.Sub(w.zero))
 	}
 }

@@ -137,7 +137,7 @@ func (w *world) checkI1Now(s *source) {
 			}
 		}
 		rule, bound := "I1", w.worstBound()
-		if !node.Cluster().Quorum().Held {
+		if !node.Cluster().Peers.Quorum().Held {
 			rule, bound = "I10", w.degradedBound()
 		} else if w.well() > recovery+bound {
 			bound = healthyBound
@@ -164,7 +164,7 @@ func (w *world) missedResolution(m *member, node *app.Node, s *source, resolver 
 	w.mu.Unlock()
 	for e := range node.Machine().View().Entries() {
 		if w.isOf(s, e.Key) {
-			return apart && ledger.WithOverlays(*e, node.Cluster().Overlays(e.Key)).Must.Has(s.hash)
+			return apart && ledger.WithOverlays(*e, node.Cluster().Offline.Overlays(e.Key)).Must.Has(s.hash)
 		}
 	}
 	return false
@@ -259,7 +259,7 @@ func (c *checker) checkI19(m *member, v *fsm.View) {
 func (w *world) checkI20() {
 	var without []string
 	for _, m := range w.members {
-		if node, up := m.up(); !up || !node.Cluster().Quorum().Held {
+		if node, up := m.up(); !up || !node.Cluster().Peers.Quorum().Held {
 			without = append(without, m.name)
 		}
 	}
@@ -302,7 +302,7 @@ func (m *member) lacksMajority(group []*member) bool {
 	if node == nil || node.Cluster().Raft.Status().LastIndex <= 1 {
 		return false
 	}
-	voters, there := node.Cluster().Voters(), 0
+	voters, there := node.Cluster().Raft.Voters(), 0
 	for _, o := range group {
 		if other, _ := o.process(); other != nil && slices.Contains(voters, other.Cluster().ID()) {
 			there++

@@ -52,7 +52,7 @@ func (w *world) mayRemove() bool {
 	}
 	for _, m := range w.members {
 		if node, _ := m.process(); node != nil {
-			voters := node.Cluster().Voters()
+			voters := node.Cluster().Raft.Voters()
 			if len(voters) < 3 || slices.ContainsFunc(voters, func(id model.NodeID) bool { return !slices.Contains(ids, id) }) {
 				return false
 			}

@@ -233,7 +233,7 @@ func (r *receiver) read(q *http.Request) (receipt, bool) {
 		rec.waits = node.Machine().View().Cluster() == ""
 		for e := range node.Machine().View().Entries() {
 			if e.Key.Group == msg.GroupKey && e.Key.Receiver == msg.Receiver {
-				rec.key, rec.apart = e.Key, len(node.Cluster().Overlays(e.Key)) > 0
+				rec.key, rec.apart = e.Key, len(node.Cluster().Offline.Overlays(e.Key)) > 0
 				if e.Claim != nil && e.Claim.Node == node.Cluster().ID() {
 					rec.claim = e.Claim
 					rec.apart = rec.apart || e.Doubt.About(e.Claim.Resolved) == model.CauseApart

@@ -222,7 +222,7 @@ func (s *site) startAll() {
 		}
 	}
 	unready := func(m *machine) bool {
-		q := m.node.Cluster().Quorum()
+		q := m.node.Cluster().Peers.Quorum()
 		return !q.Held || q.Voters < len(s.machines) || m.node.Machine().View().Config() == nil
 	}
 	for began := time.Now(); slices.ContainsFunc(s.machines, unready); s.pass(time.Second) {

@@ -193,7 +193,7 @@ func (w *world) doPromised(step, *member, *member, *source) {
 			if node == nil {
 				continue
 			}
-			if id := node.Cluster().Hello().Founding; id != "" && !w.foundings[id] {
+			if id := node.Cluster().Peers.Hello().Founding; id != "" && !w.foundings[id] {
 				w.foundings[id] = true
 				w.note("%s has promised to be part of a new cluster", m.name)
 				return
@@ -360,7 +360,7 @@ func (w *world) doTransfer(_ step, a, _ *member, _ *source) {
 	w.with(a, func(node *app.Node) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		err := node.Cluster().TransferLeadership(ctx, "")
+		err := node.Cluster().Members.TransferLeadership(ctx, "")
 		if err != nil {
 			w.note("%s got no other leader: %v", a.name, err)
 			return
