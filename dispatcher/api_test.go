@@ -165,7 +165,7 @@ func TestReceiverWithoutIntegrations(t *testing.T) {
 			t.Errorf("%v groups counted", got)
 		}
 		for rec := range n.store.All() {
-			if rec.Held() != 0 {
+			if rec.Holds() != 0 {
 				t.Error("a record is still held")
 			}
 		}

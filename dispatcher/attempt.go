@@ -66,9 +66,9 @@ func (s *supervisor) start(ctx context.Context, to Integration, m *notify.Messag
 		a.done <- res
 	}
 	if s.stuck(to) {
-		finish(notify.Failure(errStuck, true))
+		finish(notify.RetryableFailure(errStuck, true))
 	} else if !s.workers.start(func() { finish(to.Send(ctx, m)) }) {
-		finish(notify.Failure(errStopped, true))
+		finish(notify.RetryableFailure(errStopped, true))
 	}
 	return a
 }
@@ -87,7 +87,7 @@ func (s *supervisor) stop(a *attempt, cause error) notify.Result {
 		return <-a.done
 	}
 	s.count(a.to, 1)
-	return notify.Failure(fmt.Errorf("%w: %w", cause, errAbandoned), false)
+	return notify.RetryableFailure(fmt.Errorf("%w: %w", cause, errAbandoned), false)
 }
 
 func (s *supervisor) count(to Integration, n int) {

@@ -56,7 +56,7 @@ func manyAlerts(n, groups int) []alert.Alert {
 	now := time.Now()
 	out := make([]alert.Alert, n)
 	for i := range out {
-		out[i] = alert.Of(alert.NewLabels(map[string]string{
+		out[i] = alert.FromLabels(alert.NewLabels(map[string]string{
 			"alertname": fmt.Sprint("Alert", i%7), "job": fmt.Sprint("job", i%groups), "instance": fmt.Sprint("host", i), "severity": "warning", "cluster": "c",
 		}))
 		out[i].StartsAt, out[i].UpdatedAt, out[i].EndsAt = now.UnixNano(), now.UnixNano(), now.Add(time.Hour).UnixNano()

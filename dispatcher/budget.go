@@ -271,7 +271,7 @@ func (b *budget) announce(held []*delivery, now time.Time) {
 	for _, d := range held[:min(len(held), stormExamples)] {
 		largest = append(largest, fmt.Sprintf("%s (%d)", bounded(d.group.labels.String()), b.queue[d].alerts))
 	}
-	a, wall := alert.Of(route.StormLabels(b.key.Receiver)), b.epoch.core.opts.Now()
+	a, wall := alert.FromLabels(route.StormLabels(b.key.Receiver)), b.epoch.core.opts.Now()
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(wall), alert.Nanos(wall), alert.Nanos(wall.Add(timeout))
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary": fmt.Sprintf("Alert storm: %s is at its limit of %d messages in %s. Groups that wait: %d",

@@ -99,9 +99,9 @@ func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group 
 		}
 	}
 	receiver, ledgerKey := key.Routed()
-	rt := route.Direct(closerName, receiver)
+	rt := route.NewDirect(closerName, receiver)
 	rt.GroupInterval = interval
-	g := emptyGroup(e, rt, alert.NewLabels(route.KeyLabels(ledgerKey)), ledgerKey)
+	g := emptyGroup(e, rt, alert.NewLabels(route.ParseKeyLabels(ledgerKey)), ledgerKey)
 	g.closes = newDelivery(g, to, nil)
 	g.closes.key = key
 	g.deliveries = []*delivery{g.closes}

@@ -93,11 +93,11 @@ const pingFailures = 5
 // not show it and nobody can resolve it.
 func (e *epoch) startPings() {
 	now := e.core.opts.Now()
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": model.PingName}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": model.PingName}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": "Tocsin works. Page somebody when these messages stop."})
 	a.StartsAt, a.UpdatedAt = alert.Nanos(now), alert.Nanos(now)
 	for _, p := range e.setup.Extensions.Pings {
-		rt := route.Direct(model.PingName, p.Receiver)
+		rt := route.NewDirect(model.PingName, p.Receiver)
 		rt.GroupInterval = p.Every / pingTicks
 		rt.RepeatInterval = p.Every - rt.GroupInterval
 		g := newGroup(e, rt, a.Labels)

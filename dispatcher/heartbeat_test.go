@@ -117,7 +117,7 @@ func TestCalledHeartbeat(t *testing.T) {
 		}
 		for record := range called.store.All() {
 			other.Merge([]alert.Alert{*record.Load()})
-			forged := alert.Of(record.Load().Labels)
+			forged := alert.FromLabels(record.Load().Labels)
 			forged.StartsAt, forged.UpdatedAt = alert.Nanos(other.now()), alert.Nanos(other.now())+1
 			if other.Post([]alert.Alert{forged}).Collided != 1 {
 				t.Error("a post replaced a marker")

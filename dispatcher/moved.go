@@ -36,7 +36,7 @@ type Audience struct {
 // AudienceOf returns the audience of a ledger key.
 func AudienceOf(key model.DeliveryKey) Audience {
 	receiver, group := key.Routed()
-	return Audience{receiver, alert.NewLabels(route.KeyLabels(group)).Hash()}
+	return Audience{receiver, alert.NewLabels(route.ParseKeyLabels(group)).Hash()}
 }
 
 // routes returns the routes on which an alert reaches the audience.

@@ -97,9 +97,9 @@ func TestNeedsUpdateAsAlertmanager(t *testing.T) {
 		s := dispatcher.Situation{SendResolved: sendResolved, Repeat: 2 * time.Minute, Tick: model.Millis(tick.UnixMilli()), Now: model.Millis(tick.UnixMilli())}
 		entry := model.Entry{Stamp: s.Tick - model.Millis(age*60_000)}
 		for i := range where {
-			a := alert.Of(alert.NewLabels(map[string]string{"alertname": string(rune('a' + i))}))
+			a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": string(rune('a' + i))}))
 			h := set(model.AlertHash(xxhash.Sum64String("alertname\xff" + a.Name() + "\xff"))) // as Alertmanager hashes
-			u := a.Upstream()
+			u := a.ToUpstream()
 			u.StartsAt = tick.Add(-time.Hour)
 			switch where[i] {
 			case 1:

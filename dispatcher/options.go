@@ -183,10 +183,10 @@ type integration struct {
 }
 
 // Begun implements Integration.
-func (i integration) Begun() { i.metrics.Begun(i.Integration) }
+func (i integration) Begun() { i.metrics.CountNotification(i.Integration) }
 
 // Failed implements Integration.
-func (i integration) Failed(reason string) { i.metrics.Failed(i.Integration, reason) }
+func (i integration) Failed(reason string) { i.metrics.CountFailure(i.Integration, reason) }
 
 // Ledger is the replicated record of what receivers know and of which node is about to
 // send. Methods are called by many goroutines. Entry and Watch answer from this node's own

@@ -32,7 +32,7 @@ const partnerTimeout = 5 * time.Second
 // Shared reports whether partner clusters send for the key in each other's place. Each pings
 // for itself, and forwards by itself: the target takes the same alerts twice without harm.
 func Shared(key model.DeliveryKey) bool {
-	return key.Group != model.PingGroup && !notify.Forwards(key.Integration)
+	return key.Group != model.PingGroup && !notify.IsForward(key.Integration)
 }
 
 // shared reports whether a partner may send in this delivery's place.
@@ -184,7 +184,7 @@ func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 // route's repeat interval, which config.Load has shortened, brings the refreshes.
 
 // forwards reports whether the delivery posts alerts to another cluster.
-func (d *destination) forwards() bool { return notify.Forwards(d.key.Integration) }
+func (d *destination) forwards() bool { return notify.IsForward(d.key.Integration) }
 
 // forwardValid is how long forwarded alerts fire at the target; 0 for other deliveries.
 func (d *destination) forwardValid() time.Duration {

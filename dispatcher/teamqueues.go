@@ -95,7 +95,7 @@ func (o *ownership) note(teams config.Teams, ls alert.Labels) {
 	if t := o.first.Load(); t != nil && t.Matchers.Match(ls) {
 		return
 	}
-	if t := teams.Of(ls); t == nil || !o.first.CompareAndSwap(nil, t) && o.first.Load() != t {
+	if t := teams.Owner(ls); t == nil || !o.first.CompareAndSwap(nil, t) && o.first.Load() != t {
 		o.shared.Store(true)
 	}
 }

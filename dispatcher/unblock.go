@@ -122,7 +122,7 @@ func (v *view) endOf(b blocker) (at time.Time, known bool) {
 	if !ok {
 		return time.Time{}, false
 	}
-	return r.Load().Ends()
+	return r.Load().ExpiresAt()
 }
 
 // openFrom returns the first moment from at on at which the time intervals of a route do
@@ -228,7 +228,7 @@ func (d *Dispatcher) rememberResolved(all []alert.Change) {
 
 // rememberTimeout notes that an alert which the group drops timed out, if it did.
 func (g *group) rememberTimeout(a *alert.Alert, now time.Time) {
-	if at, ok := a.Ends(); ok && a.TimedOut(now) {
+	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
 		g.epoch.core.opts.Changes.Over(event.TimedOut, at, a)
 	}
 }

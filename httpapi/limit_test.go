@@ -93,7 +93,7 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 		long := strings.Repeat("x", 10000)
 		alerts := make([]alert.Alert, 2000)
 		for i := range alerts {
-			alerts[i] = alert.Of(alert.NewLabels(map[string]string{"a": fmt.Sprint(i), "b": long}))
+			alerts[i] = alert.FromLabels(alert.NewLabels(map[string]string{"a": fmt.Sprint(i), "b": long}))
 		}
 		o.Dispatcher.(*fakes).store.Put(time.Now(), alerts)
 	})

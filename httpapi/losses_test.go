@@ -33,7 +33,7 @@ func TestEveryLossIsRecorded(t *testing.T) {
 			losses := intake.NewLosses(func() time.Time { return now }, nil)
 			n := newNode(t, func(o *httpapi.Options) { o.Losses, o.Web.MaxBodyBytes = losses, 1000 })
 			store := n.opts.Alerts.(*alert.Store)
-			store.LimitTeams(now, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(ls alert.Labels) bool { return ls.Get("team") == "db" }}})
+			store.SetTeamLimits(now, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(ls alert.Labels) bool { return ls.Get("team") == "db" }}})
 			what := fmt.Sprintf("%s %.60s", path, c.body)
 			if w := n.do("POST", path, c.body); w.Code != c.status || store.Len() != c.taken {
 				t.Errorf("%s: got %d %s, and %d alerts were taken", what, w.Code, w.Body, store.Len())

@@ -149,7 +149,7 @@ func alertsThatWait(t *testing.T, change func(*httpapi.Options)) (n *node, arriv
 			arrived <- struct{}{}
 			<-release
 		}
-		a := alert.Of(alert.NewLabels(map[string]string{"a": "b"}))
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"a": "b"}))
 		f.store.Put(time.Now(), []alert.Alert{a})
 		change(o)
 	})
@@ -210,7 +210,7 @@ func TestDefectsAreAnswered(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
 		f := o.Dispatcher.(*fakes)
 		f.status = func() { panic("BUG: made up") }
-		f.store.Put(time.Now(), []alert.Alert{alert.Of(alert.NewLabels(map[string]string{"a": "b"}))})
+		f.store.Put(time.Now(), []alert.Alert{alert.FromLabels(alert.NewLabels(map[string]string{"a": "b"}))})
 	})
 	w := get(n, "/api/v2/alerts")
 	if w.Code != http.StatusInternalServerError || strings.Contains(w.Body.String(), "made up") {
@@ -233,7 +233,7 @@ func TestAnswersThatHaveBegunAreBrokenOff(t *testing.T) {
 			}
 		}
 		for i := range 1000 {
-			f.store.Put(time.Now(), []alert.Alert{alert.Of(alert.NewLabels(map[string]string{"i": fmt.Sprint(i)}))})
+			f.store.Put(time.Now(), []alert.Alert{alert.FromLabels(alert.NewLabels(map[string]string{"i": fmt.Sprint(i)}))})
 		}
 	})
 	server := httptest.NewServer(n.server.Handler())

@@ -24,7 +24,7 @@ func TestResolvedByTime(t *testing.T) {
 		if got := a.Resolved(base); got != tt.want {
 			t.Errorf("%s: resolved = %v, want %v", tt.name, got, tt.want)
 		}
-		if got := a.Upstream().ResolvedAt(base); got != tt.want {
+		if got := a.ToUpstream().ResolvedAt(base); got != tt.want {
 			t.Errorf("%s: Alertmanager says resolved = %v", tt.name, got)
 		}
 	}
@@ -34,7 +34,7 @@ func TestUpstreamSaysTheSame(t *testing.T) {
 	a := build("disk", "full", times{start: 0, end: time.Minute, updated: time.Second})
 	a.GeneratorURL = "http://prom/graph"
 	a.Timeout = true
-	u := a.Upstream()
+	u := a.ToUpstream()
 	if u.Name() != "disk" || u.Annotations["summary"] != "full" || u.GeneratorURL != "http://prom/graph" || !u.Timeout {
 		t.Errorf("upstream alert is %+v", u)
 	}
@@ -45,7 +45,7 @@ func TestUpstreamSaysTheSame(t *testing.T) {
 		t.Errorf("fingerprint is %v, want %x", u.Fingerprint(), a.Fingerprint)
 	}
 	var none alert.Alert
-	if u := none.Upstream(); !u.StartsAt.IsZero() || !u.EndsAt.IsZero() || u.GeneratorURL != "" || u.Annotations == nil {
+	if u := none.ToUpstream(); !u.StartsAt.IsZero() || !u.EndsAt.IsZero() || u.GeneratorURL != "" || u.Annotations == nil {
 		t.Errorf("upstream of the zero alert is %+v", u)
 	}
 }

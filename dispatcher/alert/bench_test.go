@@ -49,7 +49,7 @@ func BenchmarkNew(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		s := alert.NewStore(alert.Options{})
-		d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+		d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 		spent := cpu()
 		post(b, s, d, reqs, base)
 		report(b, cpu()-spent, benchSize)
@@ -80,7 +80,7 @@ func BenchmarkRefreshTold(b *testing.B) {
 func refresh(b *testing.B, s *alert.Store) {
 	b.Helper()
 	reqs := bodies(benchSize)
-	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	post(b, s, d, reqs, base)
 	b.ReportAllocs()
 	spent, n := cpu(), 0
@@ -96,7 +96,7 @@ func refresh(b *testing.B, s *alert.Store) {
 func BenchmarkDecodeKnown(b *testing.B) {
 	reqs := bodies(perRequest)
 	s := alert.NewStore(alert.Options{})
-	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	post(b, s, d, reqs, base)
 	b.SetBytes(int64(len(reqs[0])))
 	b.ReportAllocs()
@@ -138,7 +138,7 @@ func cpu() time.Duration {
 func TestHeapPerAlert(t *testing.T) {
 	reqs := bodies(benchSize)
 	s := alert.NewStore(alert.Options{})
-	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	before := heap()
 	post(t, s, d, reqs, base)
 	fresh := (heap() - before) / benchSize

@@ -41,7 +41,7 @@ type sortKey struct {
 
 func sortKeyOf(ls Labels) sortKey {
 	value := func(name string) string {
-		if v, ok := ls.Find(name); ok {
+		if v, ok := ls.Lookup(name); ok {
 			return v
 		}
 		return "\xff" // after all UTF-8
@@ -100,8 +100,8 @@ func NewFilter(matchers []*labels.Matcher) Filter {
 	return Filter{terms, needs}
 }
 
-// MatchingBy returns a filter that calls matches to apply a matcher to a value.
-func (f Filter) MatchingBy(matches func(*labels.Matcher, string) bool) Filter {
+// WithMatchFunc returns a filter that calls matches to apply a matcher to a value.
+func (f Filter) WithMatchFunc(matches func(*labels.Matcher, string) bool) Filter {
 	terms := make([]term, len(f.terms))
 	for i, t := range f.terms {
 		terms[i] = term{t.matcher, matches}
@@ -115,7 +115,7 @@ func (f Filter) Empty() bool { return len(f.terms) == 0 }
 // Match reports whether all matchers match the labels.
 func (f Filter) Match(ls Labels) bool {
 	for _, t := range f.terms {
-		if !t.matchText(ls.Find(t.matcher.Name)) {
+		if !t.matchText(ls.Lookup(t.matcher.Name)) {
 			return false
 		}
 	}

@@ -11,9 +11,9 @@ import (
 
 func TestOrderIsAlertmanagers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a := alert.Of(alert.NewLabels(drawLabelMap(t, 4)))
-		b := alert.Of(alert.NewLabels(drawLabelMap(t, 4)))
-		ua, ub := a.Upstream(), b.Upstream()
+		a := alert.FromLabels(alert.NewLabels(drawLabelMap(t, 4)))
+		b := alert.FromLabels(alert.NewLabels(drawLabelMap(t, 4)))
+		ua, ub := a.ToUpstream(), b.ToUpstream()
 		if got, want := alert.Compare(&a, &b), order(upstream.AlertSlice{ua, ub}.Less); got != want {
 			t.Fatalf("compare %s with %s: %d, want %d", a.Labels, b.Labels, got, want)
 		}

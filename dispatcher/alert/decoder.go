@@ -13,22 +13,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Known finds the record of a label set that is in a store already. *Store is
+// Finder finds the record of a label set that is in a store already. *Store is
 // one.
-type Known interface {
+type Finder interface {
 	Get(hash model.AlertHash) (*Record, bool)
 	Guess(dst []*Alert, json []byte)
 }
 
 // DecoderOptions says how a Decoder behaves.
 type DecoderOptions struct {
-	// Known is asked for labels that are stored already; nil for none.
-	Known Known
+	// Stored is asked for labels that are stored already; nil for none.
+	Stored Finder
 	// ValidName says which label and annotation names are allowed; nil allows
 	// every non-empty valid UTF-8.
 	ValidName func(string) bool
-	// Vital says of which alerts no refresh may be shed; nil for none.
-	Vital func(*Alert) bool
+	// IsVital says of which alerts no refresh may be shed; nil for none.
+	IsVital func(*Alert) bool
 	// MaxBytes bounds a body; 64 MiB if it is not positive.
 	MaxBytes int
 }
@@ -47,8 +47,8 @@ type Arrival struct {
 	ResolveTimeout time.Duration
 	// Overloaded has refreshes left out that can wait for the next one.
 	Overloaded bool
-	// Room is overwritten with the batch's alerts, as far as they fit. It may be nil.
-	Room []Alert
+	// Buffer is overwritten with the batch's alerts, as far as they fit. It may be nil.
+	Buffer []Alert
 }
 
 // Batch is what a body holds.
@@ -61,8 +61,8 @@ type Batch struct {
 	Unlisted int
 	// Repaired counts the alerts that were taken without their invalid generator URL, or with
 	// a corrected start. Repair describes the first repair.
-	Repaired int
-	Repair   string
+	Repaired    int
+	FirstRepair string
 	// Firing and Resolved count the alerts of the body that fit the schema, invalid ones too.
 	Firing, Resolved int
 	// Shed counts the refreshes that were left out.
@@ -72,8 +72,8 @@ type Batch struct {
 // MaxInvalid bounds Batch.Invalid.
 const MaxInvalid = 1000
 
-// Refuse records an invalid alert.
-func (b *Batch) Refuse(err error) {
+// Reject records an invalid alert.
+func (b *Batch) Reject(err error) {
 	if len(b.Invalid) < MaxInvalid {
 		b.Invalid = append(b.Invalid, err)
 	} else {
@@ -81,12 +81,12 @@ func (b *Batch) Refuse(err error) {
 	}
 }
 
-// Refused counts the invalid alerts.
-func (b *Batch) Refused() int { return len(b.Invalid) + b.Unlisted }
+// Rejected counts the invalid alerts.
+func (b *Batch) Rejected() int { return len(b.Invalid) + b.Unlisted }
 
 func (b *Batch) noteRepair(a *Alert, repair string) {
 	if b.Repaired++; b.Repaired == 1 {
-		b.Repair = fmt.Sprintf("alert %.100q: %s", a.Name(), repair)
+		b.FirstRepair = fmt.Sprintf("alert %.100q: %s", a.Name(), repair)
 	}
 }
 
@@ -101,8 +101,8 @@ func NewDecoder(opts DecoderOptions) *Decoder {
 	if opts.ValidName == nil {
 		opts.ValidName = func(s string) bool { return s != "" && utf8.ValidString(s) }
 	}
-	if opts.Known == nil {
-		opts.Known = NewStore(Options{})
+	if opts.Stored == nil {
+		opts.Stored = NewStore(Options{})
 	}
 	d := &Decoder{opts: opts}
 	d.scratch.New = func() any { return newReader() }
@@ -126,7 +126,7 @@ func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 		r.close()
 		d.scratch.Put(r)
 	}()
-	b := Batch{Alerts: at.Room[:0]}
+	b := Batch{Alerts: at.Buffer[:0]}
 	if d.scanArray(&scanner{body: body}, r, at, &b) {
 		return b, nil
 	}
@@ -144,7 +144,7 @@ const maxGuessed = ahead * 4 << 10
 func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
 	for i, more := 0, s.first('[', ']'); more; i, more = i+1, s.next(']') {
 		if i%ahead == 0 {
-			d.opts.Known.Guess(r.guesses[:], s.body[s.at:min(s.at+maxGuessed, len(s.body))])
+			d.opts.Stored.Guess(r.guesses[:], s.body[s.at:min(s.at+maxGuessed, len(s.body))])
 		}
 		if s.alert(r, r.guesses[i%ahead]); s.gaveUp {
 			return false
@@ -185,10 +185,10 @@ func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
 	switch {
 	case r.unreadable:
-		b.Refuse(r.flaw)
+		b.Reject(r.flaw)
 		return
 	case !r.hasLabels:
-		b.Refuse(requiredError(strconv.Itoa(i) + ".labels"))
+		b.Reject(requiredError(strconv.Itoa(i) + ".labels"))
 		return
 	}
 	known := d.identify(r)
@@ -211,7 +211,7 @@ func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
 	moved, linked := a.correctStart(), r.checkURL(known)
 	switch err := d.complete(r, known, &a); {
 	case err != nil:
-		b.Refuse(err)
+		b.Reject(err)
 		return
 	case !linked:
 		b.noteRepair(&a, "generatorURL is not an absolute URL, and was removed")
@@ -250,7 +250,7 @@ func (d *Decoder) canWait(old, upd *Alert) bool {
 	left, given := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
 	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && left >= max(int64(2*time.Minute), given/3*2) &&
 		old.Timeout == upd.Timeout && old.keptUntil == 0 && sameContent(old, upd) &&
-		(d.opts.Vital == nil || !d.opts.Vital(old))
+		(d.opts.IsVital == nil || !d.opts.IsVital(old))
 }
 
 // complete fills in the texts, in the order in which Alertmanager validates.
@@ -292,7 +292,7 @@ func (d *Decoder) identify(r *reader) *Alert {
 	}
 	r.labels.normalize(dropEmpty)
 	r.hash = r.labels.hash()
-	rec, ok := d.opts.Known.Get(r.hash)
+	rec, ok := d.opts.Stored.Get(r.hash)
 	if !ok {
 		return nil
 	}

@@ -36,7 +36,7 @@ func FuzzDecode(f *testing.F) {
 
 func decodesAsAlertmanager(t *testing.T, body []byte) {
 	s := alert.NewStore(alert.Options{})
-	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	got, err := d.Decode(body, arrival)
 	want := decodeByAlertmanager(body)
 	if code := codeOf(t, err); code != want.code {
@@ -48,9 +48,9 @@ func decodesAsAlertmanager(t *testing.T, body []byte) {
 	again, _ := d.Decode(body, arrival)
 	want.compare(t, again)
 	// So does reading it when every hash leads to an alert that it may nearly be.
-	near := alert.Of(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
+	near := alert.FromLabels(alert.NewLabels(map[string]string{"a": "0123456789", "b": `"ü`}))
 	near.Annotations = alert.NewAnnotations(map[string]string{"s": "t"})
-	misled, _ := alert.NewDecoder(alert.DecoderOptions{Known: colliding{alert.NewRecord(near)}}).Decode(body, arrival)
+	misled, _ := alert.NewDecoder(alert.DecoderOptions{Stored: colliding{alert.NewRecord(near)}}).Decode(body, arrival)
 	want.compare(t, misled)
 }
 
@@ -139,11 +139,11 @@ func representable(d strfmt.DateTime) time.Time { return alert.Time(alert.Nanos(
 
 func (x expected) compare(t *testing.T, got alert.Batch) {
 	t.Helper()
-	if len(got.Alerts) != len(x.alerts) || got.Refused() != len(x.invalid) {
+	if len(got.Alerts) != len(x.alerts) || got.Rejected() != len(x.invalid) {
 		t.Fatalf("%d alerts and %v invalid, want %d and %v", len(got.Alerts), got.Invalid, len(x.alerts), x.invalid)
 	}
 	for i := range x.alerts {
-		g, w := got.Alerts[i].Upstream(), x.alerts[i]
+		g, w := got.Alerts[i].ToUpstream(), x.alerts[i]
 		if !g.Labels.Equal(w.Labels) || !g.Annotations.Equal(w.Annotations) || !g.StartsAt.Equal(w.StartsAt) ||
 			!g.EndsAt.Equal(w.EndsAt) || !g.UpdatedAt.Equal(w.UpdatedAt) || g.Timeout != w.Timeout || g.GeneratorURL != w.GeneratorURL {
 			t.Fatalf("alert %d is\n%+v, want\n%+v", i, g, w)

@@ -228,9 +228,9 @@ func (c colliding) Get(model.AlertHash) (*alert.Record, bool) { return c.record,
 
 func TestDecodeComparesLabelsNotHashes(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	known := alert.Of(alert.NewLabels(map[string]string{"a": "1", "b": "2"}))
+	known := alert.FromLabels(alert.NewLabels(map[string]string{"a": "1", "b": "2"}))
 	s.Put(base, []alert.Alert{known})
-	d := alert.NewDecoder(alert.DecoderOptions{Known: colliding{record(t, s, known)}})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: colliding{record(t, s, known)}})
 	for _, want := range []string{`{a="1", b="3"}`, `{a="1", c="2"}`, `{a="1"}`, `{a="1", b="2", c="3"}`, `{a="1", b="2"}`} {
 		body := strings.NewReplacer("=", `":`, ", ", `, "`, "{", `{"`).Replace(want)
 		b, err := d.Decode([]byte(`[{"labels": `+body+`}]`), arrival)
@@ -248,7 +248,7 @@ func TestDecodeComparesLabelsNotHashes(t *testing.T) {
 // annotations of the record.
 func TestDecodeReusesWhatIsKnown(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	const first = `[{"labels": {"b": "2", "a": "1"}, "annotations": {"x": "y"}, "generatorURL": "http://g"}]`
 	b, err := d.Decode([]byte(first), arrival)
 	if err != nil {
@@ -297,7 +297,7 @@ func TestDecodeSharesNothing(t *testing.T) {
 
 func TestDecodeIsSafeForConcurrentUse(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	d := alert.NewDecoder(alert.DecoderOptions{Known: s})
+	d := alert.NewDecoder(alert.DecoderOptions{Stored: s})
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()

@@ -49,7 +49,7 @@ type times struct{ start, end, updated time.Duration }
 
 // build is an alert named name with one annotation.
 func build(name, summary string, ts times) alert.Alert {
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": summary})
 	a.StartsAt, a.EndsAt, a.UpdatedAt = at(ts.start), at(ts.end), at(ts.updated)
 	return a

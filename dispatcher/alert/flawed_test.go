@@ -36,7 +36,7 @@ func TestUnreadableAlertIsRefusedAlone(t *testing.T) {
 		`{"endsAt":"soon","labels":{"a":"b"}}`:        `"soon"`,
 	} {
 		b := decodeBetweenGoodAlerts(t, flawed)
-		if _, schema := errors.AsType[*alert.BodyError](b.Err()); len(b.Alerts) != 2 || b.Refused() != 1 || !schema || !strings.Contains(b.Err().Error(), want) {
+		if _, schema := errors.AsType[*alert.BodyError](b.Err()); len(b.Alerts) != 2 || b.Rejected() != 1 || !schema || !strings.Contains(b.Err().Error(), want) {
 			t.Errorf("%s: %d alerts and %v, want 2 and %q", flawed, len(b.Alerts), b.Invalid, want)
 		}
 	}
@@ -45,8 +45,8 @@ func TestUnreadableAlertIsRefusedAlone(t *testing.T) {
 func TestInvalidAlertsTakeBoundedMemory(t *testing.T) {
 	huge := strings.Repeat("x", 1<<20)
 	b := decodeBetweenGoodAlerts(t, `{"endsAt":"`+huge+`"},{"labels":{"`+huge+`":1}},`+strings.Repeat("1,", 2*alert.MaxInvalid)+"{}")
-	if len(b.Invalid) != alert.MaxInvalid || b.Refused() != 2*alert.MaxInvalid+3 || len(b.Err().Error()) > 300*alert.MaxInvalid {
-		t.Errorf("%d refused, %d listed in %d bytes", b.Refused(), len(b.Invalid), len(b.Err().Error()))
+	if len(b.Invalid) != alert.MaxInvalid || b.Rejected() != 2*alert.MaxInvalid+3 || len(b.Err().Error()) > 300*alert.MaxInvalid {
+		t.Errorf("%d refused, %d listed in %d bytes", b.Rejected(), len(b.Invalid), len(b.Err().Error()))
 	}
 }
 
@@ -67,8 +67,8 @@ func TestSmallFlawsAreRepaired(t *testing.T) {
 		span(3*time.Second, 2*time.Second):             {end: 2 * time.Second},
 	} {
 		b := decodeBetweenGoodAlerts(t, `{"labels":{"alertname":"A"},`+fields+`}`)
-		if len(b.Alerts) != 3 || b.Repaired != 1 || !strings.HasPrefix(b.Repair, `alert "A": `) {
-			t.Errorf("%s: %d alerts, %d repaired (%s), invalid: %v", fields, len(b.Alerts), b.Repaired, b.Repair, b.Err())
+		if len(b.Alerts) != 3 || b.Repaired != 1 || !strings.HasPrefix(b.FirstRepair, `alert "A": `) {
+			t.Errorf("%s: %d alerts, %d repaired (%s), invalid: %v", fields, len(b.Alerts), b.Repaired, b.FirstRepair, b.Err())
 		} else if a := &b.Alerts[1]; a.StartsAt != at(want.start) || a.EndsAt != at(want.end) || a.GeneratorURL != "" {
 			t.Errorf("%s: %s from %q", fields, show(a), a.GeneratorURL)
 		}

@@ -9,10 +9,10 @@ import (
 )
 
 // Hash identifies these labels in the store and in the ledger; see model.AlertHash.
-func (ls Labels) Hash() model.AlertHash { return ls.HashOf(anyName) }
+func (ls Labels) Hash() model.AlertHash { return ls.HashSelected(anyName) }
 
-// HashOf is the Hash of what Select returns, without making that.
-func (ls Labels) HashOf(keep func(name string) bool) model.AlertHash {
+// HashSelected is the Hash of what Select returns, without making that.
+func (ls Labels) HashSelected(keep func(name string) bool) model.AlertHash {
 	return hashText(ls.appendText(make([]byte, 0, 512), keep))
 }
 

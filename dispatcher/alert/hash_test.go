@@ -21,7 +21,7 @@ func TestCraftedAlertDoesNotDisplaceAnother(t *testing.T) {
 		t.Fatal("the labels do not collide in xxhash")
 	}
 	s := alert.NewStore(alert.Options{})
-	if res := s.Put(base, []alert.Alert{alert.Of(crafted), alert.Of(victim)}); s.Len() != 2 {
+	if res := s.Put(base, []alert.Alert{alert.FromLabels(crafted), alert.FromLabels(victim)}); s.Len() != 2 {
 		t.Errorf("the store has %d of 2 alerts: %+v", s.Len(), res)
 	}
 }

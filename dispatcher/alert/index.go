@@ -89,7 +89,7 @@ func (x *index) sweep() {
 // collect moves the records that are resolved and not held to dst.
 func (x *index) collect(dst []*Record, now int64) []*Record {
 	for i := range x.slots {
-		if r := x.slots[i].record; r != nil && r.Held() == 0 && r.Load().resolvedAt(now) && r.retire() {
+		if r := x.slots[i].record; r != nil && r.Holds() == 0 && r.Load().resolvedAt(now) && r.retire() {
 			dst = append(dst, r)
 		}
 	}

@@ -114,12 +114,12 @@ func (ls Labels) Size() int { return len(ls.text) }
 
 // Get is the value of the label, or the empty string if there is none.
 func (ls Labels) Get(name string) string {
-	v, _ := ls.Find(name)
+	v, _ := ls.Lookup(name)
 	return v
 }
 
-// Find is the value of the label, and whether there is one.
-func (ls Labels) Find(name string) (string, bool) {
+// Lookup is the value of the label, and whether there is one.
+func (ls Labels) Lookup(name string) (string, bool) {
 	for n, v := range ls.All() {
 		if n == name {
 			return v, true

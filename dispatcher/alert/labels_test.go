@@ -90,11 +90,11 @@ func TestLabelsAreSortedAndFound(t *testing.T) {
 			t.Fatalf("names are not ascending: %q", names)
 		}
 		for n, v := range m {
-			if got, ok := ls.Find(n); got != v || !ok {
+			if got, ok := ls.Lookup(n); got != v || !ok {
 				t.Fatalf("label %q is %q (%v), want %q", n, got, ok, v)
 			}
 		}
-		if v, ok := ls.Find("absent"); ok || v != "" || ls.Get("absent") != "" {
+		if v, ok := ls.Lookup("absent"); ok || v != "" || ls.Get("absent") != "" {
 			t.Fatalf("found a label that is not there: %q", v)
 		}
 		if got, want := ls.String(), labelSet(m).String(); got != want {
@@ -111,7 +111,7 @@ func TestSelectIsTheLabelsOfASmallerMap(t *testing.T) {
 		all, keep := alert.NewLabels(m), func(name string) bool { return len(name)%3 < 2 }
 		maps.DeleteFunc(m, func(name, _ string) bool { return !keep(name) })
 		got, want := all.Select(keep), alert.NewLabels(m)
-		if got != want || got.Len() != len(m) || !maps.Equal(got.Map(), m) || all.HashOf(keep) != want.Hash() {
+		if got != want || got.Len() != len(m) || !maps.Equal(got.Map(), m) || all.HashSelected(keep) != want.Hash() {
 			t.Fatalf("of %s, %s are selected, want %q", all, got, m)
 		}
 	})

@@ -39,9 +39,9 @@ func TestPutMergesAsAlertmanager(t *testing.T) {
 			for range rapid.IntRange(1, 8).Draw(rt, "updates") {
 				time.Sleep(time.Duration(rapid.IntRange(1, 5).Draw(rt, "pause")) * time.Second)
 				a := drawUpdate(rt, time.Now())
-				m.put(a.Upstream())
+				m.put(a.ToUpstream())
 				s.Put(time.Now(), []alert.Alert{a})
-				got := record(t, s, a).Load().Upstream()
+				got := record(t, s, a).Load().ToUpstream()
 				if !got.StartsAt.Equal(m.alert.StartsAt) || !got.EndsAt.Equal(m.alert.EndsAt) ||
 					!got.UpdatedAt.Equal(m.alert.UpdatedAt) || got.Timeout != m.alert.Timeout ||
 					!got.Annotations.Equal(m.alert.Annotations) {
@@ -55,7 +55,7 @@ func TestPutMergesAsAlertmanager(t *testing.T) {
 // drawUpdate draws an update posted at now, with ends and starts that often
 // meet those of others.
 func drawUpdate(t *rapid.T, now time.Time) alert.Alert {
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": "x"}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "x"}))
 	seconds := rapid.IntRange(-8, 8)
 	start := now.Add(time.Duration(seconds.Draw(t, "start")) * time.Second)
 	end := start.Add(time.Duration(rapid.IntRange(0, 16).Draw(t, "length")) * time.Second)
@@ -75,7 +75,7 @@ func TestResolvedStaysResolved(t *testing.T) {
 	updates := make([]alert.Alert, 0, 2*n)
 	for i := range n {
 		ls := alert.NewLabels(map[string]string{"alertname": "x", "i": string(rune('a' + i%26)), "n": time.Duration(i).String()})
-		firing := alert.Of(ls)
+		firing := alert.FromLabels(ls)
 		firing.StartsAt, firing.EndsAt, firing.UpdatedAt = at(0), at(5*time.Minute), at(time.Second)
 		resolved := firing
 		resolved.EndsAt, resolved.UpdatedAt = at(2*time.Second), at(2*time.Second)

@@ -50,7 +50,7 @@ func (m *storeModel) Post(t *rapid.T) {
 		Annotations: rapid.MapOfN(someText, someText, 0, 2).Draw(t, "annotations"),
 		EndsAt:      m.now.Add(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds")) * time.Second),
 	}
-	b, err := alert.NewDecoder(alert.DecoderOptions{Known: m.store}).Decode(toJSON([]plainAlert{p}), alert.Arrival{Now: m.now})
+	b, err := alert.NewDecoder(alert.DecoderOptions{Stored: m.store}).Decode(toJSON([]plainAlert{p}), alert.Arrival{Now: m.now})
 	if err != nil || b.Err() != nil {
 		t.Fatal(err, b.Err())
 	}

@@ -148,15 +148,15 @@ func (r *Record) next(old, in *Alert, b *intake) *Alert {
 	if b.from == Raised {
 		r.arrived = min(r.arrived, in.UpdatedAt)
 	}
-	if b.from != Merged && b.now-in.UpdatedAt < int64(Late) {
+	if b.from != Merged && b.now-in.UpdatedAt < int64(LateThreshold) {
 		return r.post(old, in)
 	}
 	return merged(old, in)
 }
 
-// Late is how long an update that was posted may lie before it is read, and not count
+// LateThreshold is how long an update that was posted may lie before it is read, and not count
 // as late.
-const Late = time.Second
+const LateThreshold = time.Second
 
 // post is the rule of Put.
 func (r *Record) post(old, in *Alert) *Alert {
@@ -195,7 +195,7 @@ func merged(old, in *Alert) *Alert {
 	}
 	upd.Labels, upd.keptUntil = old.Labels, 0
 	if start, ok := old.restoredAt(); ok && upd.UpdatedAt < start {
-		upd = Restored(upd, Time(start), false)
+		upd = Restore(upd, Time(start), false)
 	}
 	return &upd
 }
@@ -215,7 +215,7 @@ func keep(old *Alert, upd Alert) *Alert {
 // any more. Prometheus refreshes minutes ahead.
 const grace = 15 * time.Second
 
-func kindOf(old, upd *Alert, now int64) Kind {
+func kindOf(old, upd *Alert, now int64) ChangeKind {
 	over := upd.resolvedAt(now)
 	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= now+int64(grace)
 	switch {

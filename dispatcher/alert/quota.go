@@ -83,9 +83,9 @@ func newQuota() *quota {
 	return &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64, stored: make(map[*Record]struct{})}
 }
 
-// LimitTeams replaces the limits of teams. No alert may belong to two of them. Alerts that fire
+// SetTeamLimits replaces the limits of teams. No alert may belong to two of them. Alerts that fire
 // at now are kept and counted, even if they exceed a limit.
-func (s *Store) LimitTeams(now time.Time, limits []TeamLimit) {
+func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 	q := &s.quotas
 	q.mu.Lock()
 	defer q.mu.Unlock()

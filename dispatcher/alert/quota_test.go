@@ -17,7 +17,7 @@ import (
 )
 
 func member(name, instance string, ts times) alert.Alert {
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
 	a.StartsAt, a.EndsAt, a.UpdatedAt = at(ts.start), at(ts.end), at(ts.updated)
 	return a
 }

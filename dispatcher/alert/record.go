@@ -50,15 +50,15 @@ func (r *Record) Hold() bool {
 	}
 }
 
-// Drop takes one Hold back.
-func (r *Record) Drop() {
+// Release takes one Hold back.
+func (r *Record) Release() {
 	if r.holds.Add(-1) < 0 {
 		panic("BUG: alert record dropped more often than held")
 	}
 }
 
-// Held counts the holds; it is 0 for a record that left the store.
-func (r *Record) Held() int { return max(0, int(r.holds.Load())) }
+// Holds counts the holds; it is 0 for a record that left the store.
+func (r *Record) Holds() int { return max(0, int(r.holds.Load())) }
 
 // left reports whether the record has left the store.
 func (r *Record) left() bool { return r.holds.Load() == gone }
@@ -70,7 +70,7 @@ func (r *Record) retire() bool { return r.holds.CompareAndSwap(0, gone) }
 // the resolve_timeout that Prometheus and Alertmanager have by default.
 const maxPatience = 5 * time.Minute
 
-// Restored is an alert that was saved by an earlier process, as it is for the
+// Restore is an alert that was saved by an earlier process, as it is for the
 // one that starts at now. over says that its end had come while that process was
 // there to see it.
 //
@@ -87,7 +87,7 @@ const maxPatience = 5 * time.Minute
 //
 // The file need not have the last refresh for this, because the time between
 // update and end is the same for all; see Drifted.
-func Restored(a Alert, now time.Time, over bool) Alert {
+func Restore(a Alert, now time.Time, over bool) Alert {
 	a.keptUntil = 0
 	if over || !a.timed() {
 		return a

@@ -30,7 +30,7 @@ func TestRestored(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			saved := build("a", "x", times{-m, c.end, c.updated})
-			a := alert.Restored(saved, base.Add(c.start), c.over)
+			a := alert.Restore(saved, base.Add(c.start), c.over)
 			if a.EndsAt != saved.EndsAt || a.UpdatedAt != saved.UpdatedAt {
 				t.Error("its end or its time of update is another")
 			}
@@ -66,7 +66,7 @@ func TestKeptGivesWay(t *testing.T) {
 		name           string
 		in             alert.Alert
 		from           alert.Origin
-		kind           alert.Kind // 0: nothing changes
+		kind           alert.ChangeKind // 0: nothing changes
 		kept, resolved bool
 	}{
 		{"the source says that it fires", fires, alert.Posted, alert.Changed, false, false},
@@ -80,7 +80,7 @@ func TestKeptGivesWay(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := alert.NewStore(alert.Options{TellRefreshed: true})
-			s.Merge(start, []alert.Alert{alert.Restored(saved, start, false)})
+			s.Merge(start, []alert.Alert{alert.Restore(saved, start, false)})
 			now := start.Add(6 * time.Second)
 			put := s.Put
 			if c.from == alert.Merged {
@@ -105,7 +105,7 @@ func TestKeptGivesWay(t *testing.T) {
 func TestKeptStays(t *testing.T) {
 	start := base.Add(10 * time.Minute)
 	s := alert.NewStore(alert.Options{})
-	s.Merge(start, []alert.Alert{alert.Restored(build("a", "x", times{0, 4 * time.Minute, 0}), start, false)})
+	s.Merge(start, []alert.Alert{alert.Restore(build("a", "x", times{0, 4 * time.Minute, 0}), start, false)})
 	if gone := s.GC(start.Add(4*time.Minute - 1)); len(gone) != 0 {
 		t.Error("it was collected while it was kept")
 	}

@@ -28,7 +28,7 @@ func resumed(a *Alert, from, now time.Time) *Alert {
 	if !a.timed() || a.Resolved(from) || a.end() > now.Add(a.patience()/2).UnixNano() {
 		return nil
 	}
-	upd := Restored(*a, now, false)
+	upd := Restore(*a, now, false)
 	if !a.Resolved(now) {
 		upd.keptUntil = min(upd.keptUntil, Nanos(Time(a.end()).Add(now.Sub(from))))
 	}

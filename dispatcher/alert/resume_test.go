@@ -20,7 +20,7 @@ func TestResume(t *testing.T) {
 		store := alert.NewStore(alert.Options{})
 		store.Put(base, []alert.Alert{member("x", "1", times{start: -time.Hour, end: c.end})})
 		store.Resume(base.Add(c.from), base.Add(c.now))
-		if got, _ := only(store).Ends(); !got.Equal(base.Add(c.want)) {
+		if got, _ := only(store).ExpiresAt(); !got.Equal(base.Add(c.want)) {
 			t.Errorf("%s: ends after %v, want %v", name, got.Sub(base), c.want)
 		}
 	}

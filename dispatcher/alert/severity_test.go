@@ -13,7 +13,7 @@ func TestSeverity(t *testing.T) {
 		"warning": alert.Warning, "info": alert.Info, "none": alert.Info, "": alert.Info,
 	}
 	for value, severity := range want {
-		if got := alert.SeverityOf(value); got != severity {
+		if got := alert.ParseSeverity(value); got != severity {
 			t.Errorf("%q is %s, want %s", value, got, severity)
 		}
 	}

@@ -45,13 +45,13 @@ type Options struct {
 	Now func() time.Time
 }
 
-// Kind says what an update did to a record.
-type Kind uint8
+// ChangeKind says what an update did to a record.
+type ChangeKind uint8
 
 // The kinds of change.
 const (
 	// New: the label set was not in the store.
-	New Kind = iota + 1
+	New ChangeKind = iota + 1
 	// Changed: its start, annotations or generator changed, or it fires again
 	// or on after it was resolved or was about to end.
 	Changed
@@ -62,7 +62,7 @@ const (
 )
 
 // String is one word for logs and tests.
-func (k Kind) String() string {
+func (k ChangeKind) String() string {
 	switch k {
 	case New:
 		return "new"
@@ -83,7 +83,7 @@ func (k Kind) String() string {
 type Change struct {
 	Record   *Record
 	Old, New *Alert
-	Kind     Kind
+	Kind     ChangeKind
 }
 
 // PutResult is what a batch did.

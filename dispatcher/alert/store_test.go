@@ -25,7 +25,7 @@ func TestKinds(t *testing.T) {
 		before  []alert.Alert
 		put     alert.Alert
 		now     time.Duration
-		want    alert.Kind // 0: refreshed
+		want    alert.ChangeKind // 0: refreshed
 		endsNow bool
 	}{
 		{"first", nil, firing, 0, alert.New, false},
@@ -115,19 +115,19 @@ func TestGCTakesWhatIsOverAndFree(t *testing.T) {
 			t.Fatalf("a record in the store cannot be held")
 		}
 	}
-	if kept.Held() != 2 {
-		t.Errorf("%d holds, want 2", kept.Held())
+	if kept.Holds() != 2 {
+		t.Errorf("%d holds, want 2", kept.Holds())
 	}
-	kept.Drop()
+	kept.Release()
 
 	now := base.Add(2 * time.Minute)
 	if got := s.GC(now); len(got) != 1 || got[0] != gone || s.Len() != 2 {
 		t.Fatalf("collected %d records, %d stay; want 1 and 2", len(got), s.Len())
 	}
-	if gone.Hold() || gone.Held() != 0 {
+	if gone.Hold() || gone.Holds() != 0 {
 		t.Errorf("a record that left the store can be held")
 	}
-	kept.Drop()
+	kept.Release()
 	if got := s.GC(now); len(got) != 1 || got[0] != kept || s.Len() != 1 {
 		t.Errorf("collected %d records after the drop, %d stay; want 1 and 1", len(got), s.Len())
 	}
@@ -145,7 +145,7 @@ func TestDropTooOftenIsABug(t *testing.T) {
 			t.Errorf("a drop without a hold did not panic")
 		}
 	}()
-	record(t, s, a).Drop()
+	record(t, s, a).Release()
 }
 
 func TestHoldRacesGC(t *testing.T) {
@@ -161,7 +161,7 @@ func TestHoldRacesGC(t *testing.T) {
 					if got, ok := s.Get(r.Load().Hash); !ok || got != r {
 						t.Errorf("a held record is not in the store")
 					}
-					r.Drop()
+					r.Release()
 				}
 			}
 		})
@@ -181,7 +181,7 @@ func TestHoldRacesGC(t *testing.T) {
 func TestRunCollects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := alert.NewStore(alert.Options{GCInterval: time.Minute})
-		a := alert.Of(alert.NewLabels(map[string]string{"a": "b"}))
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"a": "b"}))
 		a.EndsAt = time.Now().Add(90 * time.Second).UnixNano()
 		s.Put(time.Now(), []alert.Alert{a})
 		ctx, cancel := context.WithCancel(t.Context())

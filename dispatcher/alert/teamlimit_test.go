@@ -12,7 +12,7 @@ import (
 func TestTeamLimit(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 3})
 	limit := func(now time.Duration, n int) {
-		s.LimitTeams(base.Add(now), []alert.TeamLimit{{Name: "db", Max: n, Owns: func(ls alert.Labels) bool { return ls.Get("alertname") != "web" }}})
+		s.SetTeamLimits(base.Add(now), []alert.TeamLimit{{Name: "db", Max: n, Owns: func(ls alert.Labels) bool { return ls.Get("alertname") != "web" }}})
 	}
 	put := func(what string, now time.Duration, name, instance string, end time.Duration, dropped bool) {
 		t.Helper()
@@ -36,13 +36,13 @@ func TestTeamLimit(t *testing.T) {
 	put("an alert that fires again", 3*time.Minute, "x", "2", time.Hour, true)
 	put("a resolve", 4*time.Minute, "x", "1", 4*time.Minute, false)
 	put("a new alert after a resolve", 4*time.Minute, "y", "1", time.Hour, false)
-	s.LimitTeams(base.Add(4*time.Minute), nil)
+	s.SetTeamLimits(base.Add(4*time.Minute), nil)
 	put("without limits", 4*time.Minute, "y", "2", time.Hour, false)
 }
 
 func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	s.LimitTeams(base, []alert.TeamLimit{{Name: "db", Max: 2, Owns: func(alert.Labels) bool { return true }}})
+	s.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 2, Owns: func(alert.Labels) bool { return true }}})
 	resolved := func(instances ...string) (all []alert.Alert) {
 		for _, i := range instances {
 			all = append(all, member("x", i, times{end: time.Second, updated: time.Second}))
@@ -67,7 +67,7 @@ func TestTeamLimitBoundsResolvedAlerts(t *testing.T) {
 
 func TestTeamLimitBoundsBytes(t *testing.T) {
 	s := alert.NewStore(alert.Options{})
-	s.LimitTeams(base, []alert.TeamLimit{{Name: "db", Max: 100, Owns: func(alert.Labels) bool { return true }}})
+	s.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 100, Owns: func(alert.Labels) bool { return true }}})
 	large := alert.NewAnnotations(map[string]string{"a": strings.Repeat("x", 1<<20)})
 	put := func(instance int, now time.Duration, annotations alert.Annotations) *alert.Alert {
 		a := member("x", strconv.Itoa(instance), times{end: now + time.Hour, updated: now})
@@ -99,7 +99,7 @@ func TestTeamLimitBoundsBytes(t *testing.T) {
 // Nodes that reach a limit at the same time have accepted different alerts.
 func TestLimitsLeaveRoomForAlertsOfOtherNodes(t *testing.T) {
 	team := alert.NewStore(alert.Options{})
-	team.LimitTeams(base, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(alert.Labels) bool { return true }}})
+	team.SetTeamLimits(base, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(alert.Labels) bool { return true }}})
 	for name, s := range map[string]*alert.Store{"team": team, "alertname": alert.NewStore(alert.Options{PerAlertnameLimit: 1})} {
 		s.Put(base, []alert.Alert{member("x", "own", times{end: time.Hour})})
 		for i := range 100 {

@@ -161,9 +161,9 @@ func wireSection(b []byte) (section, rest []byte, ok bool) {
 	return b[n : n+int(size)], b[n+int(size):], true
 }
 
-// Sum is a checksum of what an alert says but for its end and its time of
+// Checksum is a checksum of what an alert says but for its end and its time of
 // update: two states of an alert with equal sums differ at most in those.
-func (a *Alert) Sum() uint64 {
+func (a *Alert) Checksum() uint64 {
 	var room [1024]byte
 	b := binary.LittleEndian.AppendUint64(room[:0], a.Fingerprint)
 	b = binary.LittleEndian.AppendUint64(b, uint64(a.StartsAt))

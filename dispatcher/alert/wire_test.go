@@ -12,7 +12,7 @@ import (
 )
 
 func drawWire(t *rapid.T) alert.Alert {
-	a := alert.Of(alert.NewLabels(drawLabelMap(t, 5)))
+	a := alert.FromLabels(alert.NewLabels(drawLabelMap(t, 5)))
 	a.Annotations = alert.NewAnnotations(drawLabelMap(t, 3))
 	times := rapid.Int64()
 	a.StartsAt, a.EndsAt, a.UpdatedAt = times.Draw(t, "start"), times.Draw(t, "end"), times.Draw(t, "updated")
@@ -41,11 +41,11 @@ func TestWireKeepsAll(t *testing.T) {
 		}
 		refreshed := a
 		refreshed.EndsAt, refreshed.UpdatedAt = b.EndsAt, b.UpdatedAt
-		if refreshed.Sum() != a.Sum() {
+		if refreshed.Checksum() != a.Checksum() {
 			rt.Fatal("the sum depends on the end or the time of update")
 		}
 		refreshed.StartsAt++
-		if refreshed.Sum() == a.Sum() {
+		if refreshed.Checksum() == a.Checksum() {
 			rt.Fatal("the sum does not depend on the start")
 		}
 	})
@@ -59,7 +59,7 @@ func TestWireRefusesWhatIsTooLarge(t *testing.T) {
 		}
 		text := strings.Repeat("x", size)
 		for name, a := range map[string]alert.Alert{
-			"label":      alert.Of(alert.NewLabels(map[string]string{"a": text})),
+			"label":      alert.FromLabels(alert.NewLabels(map[string]string{"a": text})),
 			"annotation": {Annotations: alert.NewAnnotations(map[string]string{"a": text})},
 		} {
 			wire := alert.AppendWire(nil, &a)
@@ -121,7 +121,7 @@ func BenchmarkWire(b *testing.B) {
 	})
 	b.Run("sum", func(b *testing.B) {
 		for b.Loop() {
-			a.Sum()
+			a.Checksum()
 		}
 	})
 }

@@ -12,7 +12,7 @@ func TestRank(t *testing.T) {
 		{Severity: alert.Critical, StartsAt: 9},
 		{Severity: alert.Critical, StartsAt: 1},
 		{Severity: alert.Warning, StartsAt: 9},
-		{Held: true, Severity: alert.Critical, StartsAt: 9},
+		{Muted: true, Severity: alert.Critical, StartsAt: 9},
 	}
 	got := slices.Clone(want)
 	slices.Reverse(got)

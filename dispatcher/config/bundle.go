@@ -236,9 +236,9 @@ type File struct {
 	Err error
 }
 
-// Mark is equal for two files of the same name that say the same, white space at their ends
+// MAC is equal for two files of the same name that say the same, white space at their ends
 // aside, if key is. Without the key nobody can test guesses against it.
-func (f File) Mark(key []byte) (string, error) {
+func (f File) MAC(key []byte) (string, error) {
 	content, err := os.ReadFile(f.Path)
 	if err != nil {
 		return "", fmt.Errorf("read file: %w", err)
@@ -258,7 +258,7 @@ func localFiles(c any, dir string) []File {
 	var out []File
 	for path, key := range namedFiles(c) {
 		f := File{Path: path, Name: templateName(dir, path), Own: key == "cert_file" || key == "key_file"}
-		_, f.Err = f.Mark(nil)
+		_, f.Err = f.MAC(nil)
 		out = append(out, f)
 	}
 	slices.SortFunc(out, func(a, b File) int { return strings.Compare(a.Path, b.Path) })

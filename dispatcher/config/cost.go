@@ -68,7 +68,7 @@ func (w *walker) limitTeam(c *amconfig.Config) {
 		w.complain(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, and a team's file may have %d; combine some of them", n, maxTeamInhibitRules)
 	}
 	at := lookup(w.doc.root, "route")
-	if size := route.Size(c.Route); size > maxTeamRouteBytes {
+	if size := route.EstimateSize(c.Route); size > maxTeamRouteBytes {
 		w.complain(at, "these routes need %d bytes, and a team's may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
 	}
 	integrations := make(map[string]int)

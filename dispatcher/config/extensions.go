@@ -54,7 +54,7 @@ var incidentTypes = []string{"pagerduty", "opsgenie", "victorops", "incidentio",
 // resolved notification for alerts that were muted or routed elsewhere after it was notified.
 func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
 	if set := e.Receivers[key.Receiver].ResolveMuted; set != nil {
-		return *set && !notify.Forwards(key.Integration)
+		return *set && !notify.IsForward(key.Integration)
 	}
 	kind, _, _ := strings.Cut(key.Integration, "/")
 	return slices.Contains(incidentTypes, kind)
@@ -243,7 +243,7 @@ func (l *loader) addForwards() error {
 }
 
 func (f *Forward) build(receiver string, o notify.Options) (*notify.Integration, error) {
-	forward := notify.Forward{Labels: f.Labels, Valid: f.Valid, HTTP: *f.HTTPConfig}
+	forward := notify.ForwardConfig{Labels: f.Labels, Valid: f.Valid, HTTP: *f.HTTPConfig}
 	for _, to := range f.To {
 		u, err := url.Parse(to)
 		if err != nil {
@@ -269,9 +269,9 @@ func (l *loader) addPartner() error {
 	return nil
 }
 
-// RoutesSum is a hash of the routes and integrations that notify people. Clusters with the same
+// RoutesHash is a hash of the routes and integrations that notify people. Clusters with the same
 // sum know each other's notifications by the same keys.
-func (c *Config) RoutesSum() string {
+func (c *Config) RoutesHash() string {
 	var lines []string
 	for r := range c.Routes.All() {
 		if c.Extensions.Receivers[r.Receiver].Forward != nil || c.Receivers[r.Receiver] == nil {

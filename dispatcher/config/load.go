@@ -101,7 +101,7 @@ func (l *loader) compile() error {
 		}
 	}
 	l.keepUnrouted()
-	c.Routes = c.Routes.WithStorms(slices.Sorted(maps.Keys(c.Receivers)))
+	c.Routes = c.Routes.WithStormRoutes(slices.Sorted(maps.Keys(c.Receivers)))
 	return nil
 }
 

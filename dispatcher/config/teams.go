@@ -42,8 +42,8 @@ func (t *Team) Owns(receiver string) bool { return strings.HasPrefix(receiver, t
 // Teams are by name. No alert belongs to two of them.
 type Teams map[string]*Team
 
-// Of is the team that owns an alert; nil if none does.
-func (ts Teams) Of(ls alert.Labels) *Team {
+// Owner is the team that owns an alert; nil if none does.
+func (ts Teams) Owner(ls alert.Labels) *Team {
 	for _, t := range ts {
 		if t.Matchers.Match(ls) {
 			return t
@@ -71,8 +71,8 @@ func (ts Teams) owner(name string) *Team {
 	return nil
 }
 
-// LeftOut says of each file that is left out why, and what follows from it.
-func (ts Teams) LeftOut() []string {
+// SkippedFiles says of each file that is left out why, and what follows from it.
+func (ts Teams) SkippedFiles() []string {
 	var all []string
 	for _, t := range ts {
 		if t.Problem != "" {

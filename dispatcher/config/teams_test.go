@@ -115,8 +115,8 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 			t.Errorf("%.200s\nhas the problems %v, want %s", text, got, want)
 		}
 		c := loadVersion(t, v)
-		if got, _ := goes(c, "b"); got != "central rest" || len(c.Extensions.Teams.LeftOut()) != 1 || c.Receivers["b/r"] != nil {
-			t.Errorf("%s: its alerts go to %s; left out: %q", want, got, c.Extensions.Teams.LeftOut())
+		if got, _ := goes(c, "b"); got != "central rest" || len(c.Extensions.Teams.SkippedFiles()) != 1 || c.Receivers["b/r"] != nil {
+			t.Errorf("%s: its alerts go to %s; left out: %q", want, got, c.Extensions.Teams.SkippedFiles())
 		}
 		for _, team := range []string{"a", "c"} {
 			_, before := goes(whole, team)

@@ -16,7 +16,7 @@ import (
 var start = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
 
 func about(value string) alert.Alert {
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": value}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": value}))
 	a.StartsAt = start.UnixNano()
 	return a
 }

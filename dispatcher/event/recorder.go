@@ -68,7 +68,7 @@ func (r *Recorder) Created(a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() eventrecorder.EventData { return eventrecorder.NewAlertCreatedEvent(a.Upstream()) })
+	r.record(func() eventrecorder.EventData { return eventrecorder.NewAlertCreatedEvent(a.ToUpstream()) })
 }
 
 // Grouped records that an alert came into a group.
@@ -76,7 +76,7 @@ func (r *Recorder) Grouped(g Group, a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() eventrecorder.EventData { return upstream.NewAlertGroupedEvent(g.info(), a.Upstream()) })
+	r.record(func() eventrecorder.EventData { return upstream.NewAlertGroupedEvent(g.info(), a.ToUpstream()) })
 }
 
 // Resolved records that a group dropped an alert after its resolved notification.
@@ -84,7 +84,7 @@ func (r *Recorder) Resolved(g Group, a *alert.Alert) {
 	if r == nil {
 		return
 	}
-	r.record(func() eventrecorder.EventData { return upstream.NewAlertResolvedEvent(g.info(), a.Upstream()) })
+	r.record(func() eventrecorder.EventData { return upstream.NewAlertResolvedEvent(g.info(), a.ToUpstream()) })
 }
 
 // Notified records a delivered notification. ctx is the context that was passed
@@ -137,7 +137,7 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 			if known, ok := r.opts.Silence(id); ok {
 				s = silenceOf(known)
 			}
-			u := a.Upstream()
+			u := a.ToUpstream()
 			return eventrecorder.NewSilenceMutedAlertEvent(s, u.Fingerprint(), u.Labels)
 		})
 	}
@@ -149,7 +149,7 @@ func (r *Recorder) Inhibited(by uint64, a *alert.Alert) {
 		return
 	}
 	r.record(func() eventrecorder.EventData {
-		u := a.Upstream()
+		u := a.ToUpstream()
 		return eventrecorder.NewInhibitionMutedAlertEvent(nil, u.Fingerprint(), u.Labels, []prommodel.Fingerprint{prommodel.Fingerprint(by)})
 	})
 }
@@ -191,7 +191,7 @@ func silenceOf(s *model.Silence) *silencepb.Silence {
 	for _, set := range s.MatcherSets {
 		ms := &silencepb.MatcherSet{}
 		for _, m := range set {
-			ms.Matchers = append(ms.Matchers, &silencepb.Matcher{Type: matcherTypes[match.TypeOf(m.Type)], Name: m.Name, Pattern: m.Value})
+			ms.Matchers = append(ms.Matchers, &silencepb.Matcher{Type: matcherTypes[match.UpstreamType(m.Type)], Name: m.Name, Pattern: m.Value})
 		}
 		out.MatcherSets = append(out.MatcherSets, ms)
 	}

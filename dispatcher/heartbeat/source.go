@@ -182,7 +182,7 @@ func (w *Watcher) adopt(marker *alert.Record) {
 func (w *Watcher) drop(marker *alert.Record) {
 	if hash := marker.Load().Hash; w.sources[hash] != nil && w.sources[hash].marker == marker {
 		delete(w.sources, hash)
-		marker.Drop()
+		marker.Release()
 	}
 }
 
@@ -285,7 +285,7 @@ const (
 )
 
 func (b beat) marker(labels alert.Labels) alert.Alert {
-	return alert.Marker(labels, map[string]string{"event": string(b.event), "at": b.at.UTC().Format(time.RFC3339Nano), "from": b.from})
+	return alert.NewMarker(labels, map[string]string{"event": string(b.event), "at": b.at.UTC().Format(time.RFC3339Nano), "from": b.from})
 }
 
 func beatOf(marker *alert.Alert) beat {
@@ -314,7 +314,7 @@ func lostLabels(h *config.Heartbeat, source alert.Labels) alert.Labels {
 
 // lostAlert says that the source was not heard after its last beat.
 func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
-	b, a := s.beat, alert.Of(s.lost)
+	b, a := s.beat, alert.FromLabels(s.lost)
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now), alert.Nanos(now), alert.Nanos(now.Add(lostLasts))
 	at := b.at.Format(time.DateTime + " UTC")
 	description := "It was added at " + at + ", and was never heard."

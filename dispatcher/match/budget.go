@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// ShortValue is the length in bytes up to which every expression is applied to a value.
-	ShortValue = 256
+	// ShortValueLen is the length in bytes up to which every expression is applied to a value.
+	ShortValueLen = 256
 	// maxLongWork is the Work that longer values may take in one Budget: about 0.2 seconds.
 	maxLongWork = 32 * MaxWork
 )
@@ -26,13 +26,13 @@ type Budget struct {
 	refused bool
 }
 
-// Refused reports whether Allows has returned false.
-func (b *Budget) Refused() bool { return b.refused }
+// Exceeded reports whether Allows has returned false.
+func (b *Budget) Exceeded() bool { return b.refused }
 
-// Allows reports whether an expression of the given work may be applied to value, and if so
+// Allow reports whether an expression of the given work may be applied to value, and if so
 // charges for it.
-func (b *Budget) Allows(w Work, value string) bool {
-	if len(value) <= ShortValue {
+func (b *Budget) Allow(w Work, value string) bool {
+	if len(value) <= ShortValueLen {
 		return true
 	}
 	cost := int64(w) * int64(len(value)/64+1)
@@ -53,10 +53,12 @@ func WorkOf(m *labels.Matcher) Work {
 	return w
 }
 
-// Value reports whether m matches value, with a Budget of its own.
-func Value(m *labels.Matcher, value string) bool {
-	return (len(value) <= ShortValue || new(Budget).Allows(WorkOf(m), value)) && m.Matches(value)
+// MatchesValue reports whether m matches value, with a Budget of its own.
+func MatchesValue(m *labels.Matcher, value string) bool {
+	return (len(value) <= ShortValueLen || new(Budget).Allow(WorkOf(m), value)) && m.Matches(value)
 }
 
 // NewFilter returns a filter for the API that applies each matcher as Value does.
-func NewFilter(ms []*labels.Matcher) alert.Filter { return alert.NewFilter(ms).MatchingBy(Value) }
+func NewFilter(ms []*labels.Matcher) alert.Filter {
+	return alert.NewFilter(ms).WithMatchFunc(MatchesValue)
+}

@@ -17,7 +17,7 @@ func TestLongValues(t *testing.T) {
 	}{
 		{`x=~"` + costly + `"`, 900_000, false},
 		{`x!~"` + costly + `z"`, 900_000, false},
-		{`x!~"` + costly + `z"`, match.ShortValue, true},
+		{`x!~"` + costly + `z"`, match.ShortValueLen, true},
 		{`x!~"` + costly + `z"`, 1000, true},
 		{`x=~".*aa.*"`, 900_000, true},
 		{`x!="b"`, 900_000, true},

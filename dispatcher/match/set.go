@@ -56,15 +56,15 @@ func (s Set) Match(ls alert.Labels) bool { return s.MatchWithin(new(Budget), ls)
 // MatchWithin is Match with a budget that several sets share.
 func (s Set) MatchWithin(b *Budget, ls alert.Labels) bool {
 	for _, m := range s.matchers {
-		if value := ls.Get(m.Name); !b.Allows(m.work, value) || !m.Matches(value) {
+		if value := ls.Get(m.Name); !b.Allow(m.work, value) || !m.Matches(value) {
 			return false
 		}
 	}
 	return true
 }
 
-// Demands is every label that the set can only match in the presence of.
-func (s Set) Demands() []model.Pair {
+// requiredLabels is every label that the set can only match in the presence of.
+func (s Set) requiredLabels() []model.Pair {
 	var out []model.Pair
 	for _, m := range s.matchers {
 		if m.Type == labels.MatchEqual && m.Value != "" {
@@ -98,13 +98,13 @@ type Entry[T any] struct {
 func NewIndex[T any](entries []Entry[T]) *Index[T] {
 	demanded := make(map[model.Pair]int)
 	for _, e := range entries {
-		for _, l := range e.Set.Demands() {
+		for _, l := range e.Set.requiredLabels() {
 			demanded[l]++
 		}
 	}
 	x, byName := &Index[T]{}, make(map[string]map[string][]T)
 	for _, e := range entries {
-		l, ok := rarest(e.Set.Demands(), demanded)
+		l, ok := rarest(e.Set.requiredLabels(), demanded)
 		if !ok {
 			x.rest = append(x.rest, e.Item)
 			continue
@@ -128,24 +128,24 @@ func rarest(demands []model.Pair, demanded map[model.Pair]int) (best model.Pair,
 	return best, ok
 }
 
-// Append adds to dst the items whose sets could match the labels, in no order.
+// AppendCandidates adds to dst the items whose sets could match the labels, in no order.
 // The sets have to be asked still.
-func (x *Index[T]) Append(dst []T, ls alert.Labels) []T {
+func (x *Index[T]) AppendCandidates(dst []T, ls alert.Labels) []T {
 	for _, n := range x.names {
-		if value, ok := ls.Find(n.name); ok {
+		if value, ok := ls.Lookup(n.name); ok {
 			dst = append(dst, n.items[value]...)
 		}
 	}
 	return append(dst, x.rest...)
 }
 
-// Any reports whether Append would add an item.
-func (x *Index[T]) Any(ls alert.Labels) bool {
+// HasCandidates reports whether Append would add an item.
+func (x *Index[T]) HasCandidates(ls alert.Labels) bool {
 	return len(x.rest) > 0 || slices.ContainsFunc(x.names, func(n byValue[T]) bool { return n.items[ls.Get(n.name)] != nil })
 }
 
-// TypeOf is Alertmanager's word for a comparison.
-func TypeOf(t model.MatchType) labels.MatchType {
+// UpstreamType is Alertmanager's word for a comparison.
+func UpstreamType(t model.MatchType) labels.MatchType {
 	switch t {
 	case model.MatchEqual:
 		return labels.MatchEqual
@@ -212,10 +212,10 @@ func withoutExpressions(text string) string {
 	return out.String()
 }
 
-// Stored is a matcher as a silence has it.
-func Stored(m *labels.Matcher) model.Matcher {
+// ToModel is a matcher as a silence has it.
+func ToModel(m *labels.Matcher) model.Matcher {
 	t := model.MatchEqual
-	for t < model.MatchNotRegexp && TypeOf(t) != m.Type {
+	for t < model.MatchNotRegexp && UpstreamType(t) != m.Type {
 		t++
 	}
 	return model.Matcher{Type: t, Name: m.Name, Value: m.Value}

@@ -37,8 +37,8 @@ func (w *Work) Add(expression string) error {
 	return nil
 }
 
-// Regexp compiles an expression for whole values. Errors: those of Work.Add.
-func Regexp(expression string) (*regexp.Regexp, error) {
+// CompileRegexp compiles an expression for whole values. Errors: those of Work.Add.
+func CompileRegexp(expression string) (*regexp.Regexp, error) {
 	expression = "^(?:" + expression + ")$"
 	if err := new(Work).Add(expression); err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 var ackedAt = time.Date(2026, 11, 21, 2, 3, 4, 0, time.UTC)
 
 func alertOf(name string, ago time.Duration) *alert.Alert {
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.StartsAt = ackedAt.Add(-ago).UnixNano()
 	return &a
 }

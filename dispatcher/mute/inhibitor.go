@@ -55,9 +55,9 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 	var room [16]int
 	var text [128]byte
 	var budget match.Budget
-	for _, i := range ih.sources.Append(room[:0], ls) {
+	for _, i := range ih.sources.AppendCandidates(room[:0], ls) {
 		if rule := ih.rules[i]; rule.source.MatchWithin(&budget, ls) {
-			rule.sources.add(rule.key(text[:0], ls), r, rule.target.MatchWithin(&budget, ls) || budget.Refused())
+			rule.sources.add(rule.key(text[:0], ls), r, rule.target.MatchWithin(&budget, ls) || budget.Exceeded())
 		}
 	}
 }
@@ -66,7 +66,7 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 func (ih *Inhibitor) Targets(ls alert.Labels) bool {
 	var room [16]int
 	var budget match.Budget
-	return slices.ContainsFunc(ih.targets.Append(room[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Refused()
+	return slices.ContainsFunc(ih.targets.AppendCandidates(room[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Exceeded()
 }
 
 // Inhibits is an alert that inhibits a at now, by the first rule that has one.
@@ -82,7 +82,7 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, numbe
 	}
 	var room [16]int
 	var text [128]byte
-	candidates := ih.targets.Append(room[:0], a.Labels)
+	candidates := ih.targets.AppendCandidates(room[:0], a.Labels)
 	slices.Sort(candidates)
 	var budget match.Budget
 	for _, i := range candidates {
@@ -91,7 +91,7 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, numbe
 			continue
 		}
 		// In doubt the alert is on both sides, so that it cannot inhibit itself.
-		both := rule.source.MatchWithin(&budget, a.Labels) || budget.Refused()
+		both := rule.source.MatchWithin(&budget, a.Labels) || budget.Exceeded()
 		if by, ok := rule.sources.find(rule.key(text[:0], a.Labels), now, both); ok {
 			return by, i, true
 		}

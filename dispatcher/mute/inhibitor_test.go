@@ -67,7 +67,7 @@ func labelsOf(spec string) alert.Labels {
 
 // put posts an alert that ends after the given time.
 func (w *world) put(spec string, lasts time.Duration) {
-	a := alert.Of(labelsOf(spec))
+	a := alert.FromLabels(labelsOf(spec))
 	a.StartsAt, a.EndsAt, a.UpdatedAt = w.now.Add(-time.Minute).UnixNano(), w.now.Add(lasts).UnixNano(), w.now.UnixNano()
 	for _, c := range w.store.Put(w.now, []alert.Alert{a}).Changes {
 		w.ih.Observe(c.Record)
@@ -75,7 +75,7 @@ func (w *world) put(spec string, lasts time.Duration) {
 }
 
 func (w *world) inhibited(spec string) string {
-	a := alert.Of(labelsOf(spec))
+	a := alert.FromLabels(labelsOf(spec))
 	by, ok := w.ih.Inhibits(&a, w.now)
 	if !ok {
 		return ""
@@ -225,7 +225,7 @@ func TestAgainstNaive(t *testing.T) {
 			default:
 				w.put(drawSpec.Draw(rt, "source"), time.Duration(rapid.IntRange(0, 9).Draw(rt, "lasts"))*time.Minute)
 			}
-			target := alert.Of(labelsOf(drawSpec.Draw(rt, "target")))
+			target := alert.FromLabels(labelsOf(drawSpec.Draw(rt, "target")))
 			var sources []*alert.Alert
 			for r := range w.store.All() {
 				sources = append(sources, r.Load())
@@ -250,13 +250,13 @@ func BenchmarkInhibits(b *testing.B) {
 	}
 	now := time.Now()
 	for i := range 10000 {
-		a := alert.Of(labelsOf(fmt.Sprintf("alertname=Source%d cluster=c%d n=%d", i%200, i%50, i)))
+		a := alert.FromLabels(labelsOf(fmt.Sprintf("alertname=Source%d cluster=c%d n=%d", i%200, i%50, i)))
 		a.EndsAt = now.Add(time.Hour).UnixNano()
 		for _, c := range store.Put(now, []alert.Alert{a}).Changes {
 			ih.Observe(c.Record)
 		}
 	}
-	target := alert.Of(labelsOf("alertname=Target cluster=none team=t7 instance=i job=j"))
+	target := alert.FromLabels(labelsOf("alertname=Target cluster=none team=t7 instance=i job=j"))
 	b.ReportAllocs()
 	for b.Loop() {
 		ih.Inhibits(&target, now)

@@ -124,7 +124,7 @@ func addLayer(layers []layer, byID map[string]*compiled) []layer {
 
 // touches reports whether a silence could match the labels.
 func (l *library) touches(ls alert.Labels) bool {
-	return slices.ContainsFunc(l.layers, func(x layer) bool { return x.index.Any(ls) })
+	return slices.ContainsFunc(l.layers, func(x layer) bool { return x.index.HasCandidates(ls) })
 }
 
 // matching are all silences that match the labels and have not expired at t,
@@ -132,7 +132,7 @@ func (l *library) touches(ls alert.Labels) bool {
 func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, held int) {
 	cands := make([]*compiled, 0, 16)
 	for _, layer := range l.layers {
-		cands = layer.index.Append(cands, ls)
+		cands = layer.index.AppendCandidates(cands, ls)
 	}
 	return l.sorted(cands, ls, t)
 }
@@ -144,7 +144,7 @@ func (l *library) unaffected(was memo, ls alert.Labels) bool {
 		return slices.ContainsFunc(was.found, func(c *compiled) bool { return x.byID[c.ID] != nil })
 	}
 	return was.rev >= l.removed && !slices.ContainsFunc(l.layers, func(x layer) bool {
-		return x.top > was.top && (x.index.Any(ls) || replaced(x))
+		return x.top > was.top && (x.index.HasCandidates(ls) || replaced(x))
 	})
 }
 
@@ -154,7 +154,7 @@ func (l *library) since(old []*compiled, top uint64, ls alert.Labels, t model.Mi
 	cands := make([]*compiled, 0, 16)
 	for _, layer := range l.layers {
 		if layer.top > top {
-			cands = layer.index.Append(cands, ls)
+			cands = layer.index.AppendCandidates(cands, ls)
 		}
 	}
 	cands = slices.DeleteFunc(cands, func(c *compiled) bool { return c.Rev <= top })
@@ -221,7 +221,7 @@ func matcherOf(m model.Matcher, work *match.Work) (*labels.Matcher, error) {
 			return nil, err
 		}
 	}
-	return labels.NewMatcher(match.TypeOf(m.Type), m.Name, m.Value)
+	return labels.NewMatcher(match.UpstreamType(m.Type), m.Name, m.Value)
 }
 
 // match reports whether any of the sets matches.

@@ -302,7 +302,7 @@ func (k *Keeper) lastFired(s *model.Silence, last, now time.Time) time.Time {
 		if !a.Resolved(now) {
 			return now
 		}
-		if end, _ := a.Ends(); end.After(last) {
+		if end, _ := a.ExpiresAt(); end.After(last) {
 			last = end
 		}
 	}

@@ -68,7 +68,7 @@ func (v *view) drop(id string) *view {
 func TestMutes(t *testing.T) {
 	v := &view{}
 	m := mute.NewSilencer(func() mute.View { return v })
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": "a", "job": "x"}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "a", "job": "x"}))
 	is := func(d time.Duration, want ...string) {
 		t.Helper()
 		if got := m.Mutes(&a, time.UnixMilli(int64(at(d)))); !slices.Equal(got, want) {
@@ -101,8 +101,8 @@ func TestMutesAfterRestore(t *testing.T) {
 	other := (&view{rev: 49}).put(model.Silence{ID: "s", MatcherSets: eq("job", "y"), EndsAt: at(time.Hour)})
 	v := first
 	m := mute.NewSilencer(func() mute.View { return v })
-	x := alert.Of(alert.NewLabels(map[string]string{"job": "x"}))
-	y := alert.Of(alert.NewLabels(map[string]string{"job": "y"}))
+	x := alert.FromLabels(alert.NewLabels(map[string]string{"job": "x"}))
+	y := alert.FromLabels(alert.NewLabels(map[string]string{"job": "y"}))
 	for i, c := range []struct {
 		v    *view
 		x, y bool
@@ -156,7 +156,7 @@ func TestMutesAgainstNaive(t *testing.T) {
 			if i > 2 {
 				m["b"] = fmt.Sprint(i / 3)
 			}
-			a := alert.Of(alert.NewLabels(m))
+			a := alert.FromLabels(alert.NewLabels(m))
 			alerts = append(alerts, &a)
 		}
 		clock := now
@@ -198,7 +198,7 @@ func TestMutesFromManyGoroutines(t *testing.T) {
 					v = v.put(model.Silence{ID: name, MatcherSets: eq("job", name), EndsAt: at(time.Hour)})
 					mu.Unlock()
 				}
-				a := alert.Of(alert.NewLabels(map[string]string{"job": name}))
+				a := alert.FromLabels(alert.NewLabels(map[string]string{"job": name}))
 				muted := m.Mutes(&a, time.UnixMilli(int64(now)))
 				if g == 0 && len(muted) != 1 {
 					t.Errorf("%s is muted by %v right after it was silenced", name, muted)
@@ -224,7 +224,7 @@ func TestChangeCostsOnlyItsAlerts(t *testing.T) {
 		const scanned = "alertmanager_silences_query_silences_scanned_total"
 		before := counter(t, metrics, scanned)
 		for i := range n {
-			a := alert.Of(alert.NewLabels(map[string]string{"job": fmt.Sprint(i)}))
+			a := alert.FromLabels(alert.NewLabels(map[string]string{"job": fmt.Sprint(i)}))
 			if got := m.Mutes(&a, time.UnixMilli(int64(now))); len(got) != want {
 				t.Fatalf("alert %d is muted by %v", i, got)
 			}
@@ -263,7 +263,7 @@ func BenchmarkMutes(b *testing.B) {
 		}
 	}
 	m := mute.NewSilencer(func() mute.View { return v })
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": "a", "job": "none", "instance": "i"}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "a", "job": "none", "instance": "i"}))
 	t := time.UnixMilli(int64(now))
 	b.Run("known", func(b *testing.B) {
 		b.ReportAllocs()
@@ -296,7 +296,7 @@ func TestExpiredIsNotMatched(t *testing.T) {
 	m.Register(metrics)
 	is := func(job string, d time.Duration, muted bool, matched float64) {
 		t.Helper()
-		a := alert.Of(alert.NewLabels(map[string]string{"job": job}))
+		a := alert.FromLabels(alert.NewLabels(map[string]string{"job": job}))
 		if got := m.Mutes(&a, time.UnixMilli(int64(at(d)))); (got != nil) != muted {
 			t.Errorf("at %v muted by %v", d, got)
 		}
@@ -336,7 +336,7 @@ func TestCostlyMutesNothing(t *testing.T) {
 		t.Errorf("it is taken: %v", err)
 	}
 	v := (&view{}).put(s)
-	a := alert.Of(alert.NewLabels(map[string]string{"job": strings.Repeat("x", 100)}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"job": strings.Repeat("x", 100)}))
 	if got := mute.NewSilencer(func() mute.View { return v }).Mutes(&a, time.UnixMilli(int64(at(time.Minute)))); got != nil {
 		t.Errorf("muted by %v", got)
 	}

@@ -28,7 +28,7 @@ func kubernetes(n int) *notify.Message {
 			name, severity, what = "KubeNodeNotReady", "critical", "runs on a node that is not ready"
 		}
 		pod := fmt.Sprintf("api-%05d-7d9c6b5f4-x2x4z", i)
-		a := alert.Of(alert.NewLabels(map[string]string{
+		a := alert.FromLabels(alert.NewLabels(map[string]string{
 			"alertname": name, "cluster": "eu-west-2", "container": "api", "job": "kube-state-metrics",
 			"namespace": "shop", "pod": pod, "severity": severity,
 		}))
@@ -142,7 +142,7 @@ func TestOddPagesArrive(t *testing.T) {
 				bad := m.Alerts[n-1].Alert
 				labels := maps.Collect(bad.Labels.All())
 				labels["odd"] = value
-				worse := alert.Of(alert.NewLabels(labels))
+				worse := alert.FromLabels(alert.NewLabels(labels))
 				worse.Annotations = alert.NewAnnotations(map[string]string{"summary": value, "description": value})
 				m.Alerts[n-1].Alert = &worse
 				m.GroupLabels = alert.NewLabels(map[string]string{"cluster": "eu-west-2", "odd": value})

@@ -43,7 +43,7 @@ func newGroupSends(t *testing.T, config string, serve func(w http.ResponseWriter
 
 func (s *groupSends) send(reason model.Reason, severity string) notify.Result {
 	s.t.Helper()
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": "A", "severity": severity}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "A", "severity": severity}))
 	m := message()
 	m.Reason, m.Data, m.Alerts = reason, s.data, []notify.MessageAlert{{Alert: &a, Resolved: reason == model.ReasonAllResolved}}
 	m.DeliveryID = fmt.Sprint("id", int(reason))

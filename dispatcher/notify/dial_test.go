@@ -45,7 +45,7 @@ func TestTeamConnectionsAreChecked(t *testing.T) {
 			Teams:  []model.ConfigFile{{Name: "db", Text: []byte("route: {receiver: r}\nreceivers: [{name: r, " + integration + "}]\n")}},
 		}, config.Options{})
 		if err != nil || c.Receivers["db/r"] == nil {
-			t.Fatalf("%s: %v, %v", integration, err, c.Extensions.Teams.LeftOut())
+			t.Fatalf("%s: %v, %v", integration, err, c.Extensions.Teams.SkippedFiles())
 		}
 		return c.Receivers["db/r"].Integrations[0].Send(t.Context(), message()).Err
 	}

@@ -123,7 +123,7 @@ func rank(a *template.Alert) alert.Severity {
 	if a.Status == string(prommodel.AlertResolved) {
 		return resolved
 	}
-	return alert.SeverityOf(a.Labels[alert.SeverityLabel])
+	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
 }
 
 func worstFirst(alerts template.Alerts) template.Alerts {

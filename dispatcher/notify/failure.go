@@ -46,9 +46,9 @@ func newFailure(err error, x *exchange) *failure {
 	return f
 }
 
-// Failure returns the result of an attempt that ended outside of Send and may be retried. err
+// RetryableFailure returns the result of an attempt that ended outside of Send and may be retried. err
 // must have no secrets. unsent says that nothing of the message has left.
-func Failure(err error, unsent bool) Result {
+func RetryableFailure(err error, unsent bool) Result {
 	return Result{Err: err, Retryable: true, Unsent: unsent, Reason: reasonOf(context.Background(), outcome{err: err}, 0)}
 }
 
@@ -239,9 +239,9 @@ func (x *exchange) missed() (warning string, later []string) {
 // the mail server said to try later.
 const laterKey = "tocsin.later"
 
-// Unfinished reports whether somebody has still to get the last message of an
+// HasPendingRecipients reports whether somebody has still to get the last message of an
 // integration that keeps data: see Message.Rest.
-func Unfinished(data model.Data) bool { return len(laterOf(data)) > 0 }
+func HasPendingRecipients(data model.Data) bool { return len(laterOf(data)) > 0 }
 
 func laterOf(data model.Data) []string {
 	for _, d := range data {

@@ -25,12 +25,12 @@ import (
 // forwardType is the type of an integration that forwards, beside "webhook" and the others.
 const forwardType = "forward"
 
-// Forwards reports whether the integration of that identity forwards alerts to another
+// IsForward reports whether the integration of that identity forwards alerts to another
 // cluster.
-func Forwards(identity string) bool { return strings.HasPrefix(identity, forwardType+"/") }
+func IsForward(identity string) bool { return strings.HasPrefix(identity, forwardType+"/") }
 
-// Forward says how alerts are posted to another cluster.
-type Forward struct {
+// ForwardConfig says how alerts are posted to another cluster.
+type ForwardConfig struct {
 	// To are the base URLs of its nodes, at least one.
 	To []*url.URL
 	// Labels are added to alerts that lack them.
@@ -42,7 +42,7 @@ type Forward struct {
 
 // forwarder posts alerts as Prometheus does.
 type forwarder struct {
-	Forward
+	ForwardConfig
 }
 
 // SendResolved implements upstream.ResolvedSender.
@@ -51,7 +51,7 @@ func (*forwarder) SendResolved() bool { return true }
 // BuildForward makes the integration by which a receiver forwards. Its identity depends on
 // the labels alone: with other labels the target has other alerts, while a new address gets
 // all of them at the next refresh.
-func BuildForward(receiver string, f Forward, o Options) (*Integration, error) {
+func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, error) {
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
 		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, watched: true,
@@ -77,9 +77,9 @@ func BuildForward(receiver string, f Forward, o Options) (*Integration, error) {
 	return i, nil
 }
 
-// Valid is how long a forwarded alert fires at the target unless it is posted again; 0 if
+// ForwardTTL is how long a forwarded alert fires at the target unless it is posted again; 0 if
 // the integration does not forward.
-func (i *Integration) Valid() time.Duration {
+func (i *Integration) ForwardTTL() time.Duration {
 	if i.forward == nil {
 		return 0
 	}
@@ -200,8 +200,8 @@ func (f *forwarder) post(ctx context.Context, to *url.URL, alerts []postableAler
 	return date, retry, err
 }
 
-// Probe is what an address of a forwarding integration answers to a post without alerts.
-type Probe struct {
+// ProbeResult is what an address of a forwarding integration answers to a post without alerts.
+type ProbeResult struct {
 	// Host is the address's host and port.
 	Host string
 	// Status is 0 if there was no answer. Err has no secrets.
@@ -213,15 +213,15 @@ type Probe struct {
 
 // Probe posts an empty list to all addresses at once, which changes nothing there. It
 // returns nil if the integration does not forward.
-func (i *Integration) Probe(ctx context.Context, now func() time.Time) []Probe {
+func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeResult {
 	if i.forward == nil {
 		return nil
 	}
-	out := make([]Probe, len(i.forward.To))
+	out := make([]ProbeResult, len(i.forward.To))
 	var posts sync.WaitGroup
 	for n, to := range i.forward.To {
 		posts.Go(func() {
-			p := Probe{Host: to.Host}
+			p := ProbeResult{Host: to.Host}
 			date, err := i.probe(ctx, to, &p)
 			p.Err = err
 			if !date.IsZero() {
@@ -235,7 +235,7 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []Probe {
 }
 
 // probe posts an empty list to one address, and sets p.Status. date is the target's clock.
-func (i *Integration) probe(ctx context.Context, to *url.URL, p *Probe) (date time.Time, err error) {
+func (i *Integration) probe(ctx context.Context, to *url.URL, p *ProbeResult) (date time.Time, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	x := &exchange{proxySecrets: i.proxySecrets, giveUp: giveUp}

@@ -33,8 +33,8 @@ const (
 	labelKey = "tocsin_key"
 )
 
-// Lasting returns the part of an integration's data that a first notification keeps.
-func Lasting(data model.Data) model.Data {
+// PersistentData returns the part of an integration's data that a first notification keeps.
+func PersistentData(data model.Data) model.Data {
 	var out model.Data
 	for _, d := range data {
 		if strings.HasPrefix(d.Key, openPrefix) {
@@ -85,9 +85,9 @@ func (k *incidentKey) render(ctx context.Context, m *Message) string {
 	return key
 }
 
-// SameKey reports whether both integrations are configured with the same key for incidents.
+// SameIncidentKey reports whether both integrations are configured with the same key for incidents.
 // Keys in files are not compared.
-func (i *Integration) SameKey(o *Integration) bool {
+func (i *Integration) SameIncidentKey(o *Integration) bool {
 	return i.key == nil || o.key == nil || i.key.text == o.key.text
 }
 

@@ -217,7 +217,7 @@ func pagerdutySeverity(s string) string {
 	case "":
 		return "error"
 	default:
-		return alert.SeverityOf(s).String()
+		return alert.ParseSeverity(s).String()
 	}
 }
 

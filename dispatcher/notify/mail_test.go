@@ -222,7 +222,7 @@ func upstreamMessage(ctx context.Context) (context.Context, []*upstream.Alert) {
 	ctx = amnotify.WithGroupLabels(ctx, prommodel.LabelSet{"alertname": "Down"})
 	ctx = amnotify.WithRouteLabels(ctx, prommodel.LabelSet{"team": "core"})
 	ctx = amnotify.WithNotificationReason(ctx, amnotify.ReasonNewAlertsInGroup)
-	resolved, firing := m.Alerts[1].Alert.Upstream(), m.Alerts[0].Alert.Upstream()
+	resolved, firing := m.Alerts[1].Alert.ToUpstream(), m.Alerts[0].Alert.ToUpstream()
 	firing.EndsAt = time.Time{}
 	return ctx, []*upstream.Alert{resolved, firing}
 }
@@ -311,17 +311,17 @@ func TestDeadMailboxKeepsNobodyElse(t *testing.T) {
 	if r.Err != nil || !strings.Contains(r.Warning, "refused@example.com: 550") || !strings.Contains(r.Warning, "busy@example.com: 451") {
 		t.Fatalf("%+v", r)
 	}
-	if got := s.one(t); strings.Join(got.to, " ") != "a@example.com b@example.com" || !notify.Unfinished(r.Data) {
+	if got := s.one(t); strings.Join(got.to, " ") != "a@example.com b@example.com" || !notify.HasPendingRecipients(r.Data) {
 		t.Errorf("it went to %q, with %+v to keep", got.to, r.Data)
 	}
 	rest := message()
 	rest.Rest, rest.Data = true, r.Data
-	if r := i.Send(t.Context(), rest); r.Err == nil || !r.Retryable || !r.Unsent || !notify.Unfinished(r.Data) {
+	if r := i.Send(t.Context(), rest); r.Err == nil || !r.Retryable || !r.Unsent || !notify.HasPendingRecipients(r.Data) {
 		t.Errorf("while it is busy: %+v", r)
 	}
 	s.free(true)
 	r = i.Send(t.Context(), rest)
-	if got := s.one(t); r.Err != nil || strings.Join(got.to, " ") != "busy@example.com" || notify.Unfinished(r.Data) {
+	if got := s.one(t); r.Err != nil || strings.Join(got.to, " ") != "busy@example.com" || notify.HasPendingRecipients(r.Data) {
 		t.Errorf("%+v, it went to %q", r, got.to)
 	}
 }
@@ -334,7 +334,7 @@ func TestMailHeaders(t *testing.T) {
 	for i := range 24 {
 		labels[fmt.Sprintf("label_app_kubernetes_io_part_%d", i)] = strings.Repeat("x", 20)
 	}
-	a := alert.Of(alert.NewLabels(labels))
+	a := alert.FromLabels(alert.NewLabels(labels))
 	m.Alerts = []notify.MessageAlert{{Alert: &a}}
 	entry := "{to: 'Jörg Müller <a@example.com>, b@example.com', from: 'Überwachung <alerts@example.com>', headers: {X-Long: '" +
 		strings.Repeat("wörd ", 100) + "', X-Word: '" + strings.Repeat("y", 1500) + "'}}"

@@ -45,7 +45,7 @@ func told(resolved bool, pairs ...string) notify.MessageAlert {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		m[pairs[i]] = pairs[i+1]
 	}
-	a := alert.Of(alert.NewLabels(m))
+	a := alert.FromLabels(alert.NewLabels(m))
 	a.StartsAt = begun.UnixNano()
 	a.UpdatedAt = begun.Add(time.Minute).UnixNano()
 	a.EndsAt = begun.Add(time.Hour).UnixNano()

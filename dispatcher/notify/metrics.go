@@ -133,16 +133,16 @@ func (m *Metrics) prepare(values ...string) {
 	}
 }
 
-// Begun counts a notification, once for all its tries.
-func (m *Metrics) Begun(i *Integration) {
+// CountNotification counts a notification, once for all its tries.
+func (m *Metrics) CountNotification(i *Integration) {
 	if m != nil {
 		m.notifications.WithLabelValues(m.values(i)...).Inc()
 	}
 }
 
-// Failed counts a notification that was given up on this node, for one of
+// CountFailure counts a notification that was given up on this node, for one of
 // Reasons.
-func (m *Metrics) Failed(i *Integration, reason string) {
+func (m *Metrics) CountFailure(i *Integration, reason string) {
 	if m != nil {
 		m.failed.WithLabelValues(append(m.values(i), reason)...).Inc()
 	}

@@ -67,9 +67,9 @@ func TestMetricsCount(t *testing.T) {
 		m := notify.NewMetrics(notify.MetricsOptions{Registerer: reg, ReceiverNames: names})
 		is := build(t, webhookYAML("{url: '"+s.URL+"'}"), config.Options{Metrics: m})
 		m.Prepare([]*notify.Receiver{{Name: "r", Integrations: is}})
-		m.Begun(is[0])
+		m.CountNotification(is[0])
 		r := is[0].Send(t.Context(), message())
-		m.Failed(is[0], r.Reason)
+		m.CountFailure(is[0], r.Reason)
 		label := ""
 		if names {
 			label = `,receiver_name="r"`
@@ -113,6 +113,6 @@ alertmanager_notifications_total{integration="webhook"LABEL} 1
 func TestNilMetricsCountNothing(t *testing.T) {
 	var m *notify.Metrics
 	m.Prepare(nil)
-	m.Begun(nil)
-	m.Failed(nil, "other")
+	m.CountNotification(nil)
+	m.CountFailure(nil, "other")
 }

@@ -218,7 +218,7 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	var out []MissedResolved
 	for e := range in.Entries {
 		// Forwarded alerts expire at the target.
-		if !e.Open() || notify.Forwards(e.Key.Integration) {
+		if !e.Open() || notify.IsForward(e.Key.Integration) {
 			continue
 		}
 		if lost := before.resolves(e).Minus(after.resolves(e)); len(lost) > 0 {
@@ -293,7 +293,7 @@ func changedKeys(in *Input, before, after *evaluation) (all []string) {
 	for e := range in.Entries {
 		is := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
 		old, now := before.integrations(e.Key.Receiver), after.integrations(e.Key.Receiver)
-		if i, j := slices.IndexFunc(old, is), slices.IndexFunc(now, is); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameKey(now[j]) {
+		if i, j := slices.IndexFunc(old, is), slices.IndexFunc(now, is); len(e.Must) > 0 && i >= 0 && j >= 0 && !old[i].SameIncidentKey(now[j]) {
 			open[e.Key.Receiver]++
 		}
 	}

@@ -64,7 +64,7 @@ func (m *moment) fires(told bool, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		set[pairs[i]] = pairs[i+1]
 	}
-	a := alert.Of(alert.NewLabels(set))
+	a := alert.FromLabels(alert.NewLabels(set))
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now.Add(-time.Hour)), alert.Nanos(now), alert.Nanos(now.Add(time.Hour))
 	m.alerts.Put(now, []alert.Alert{a})
 	if !told {

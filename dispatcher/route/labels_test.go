@@ -37,7 +37,7 @@ func TestRenderLabels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := alert.Of(alert.NewLabels(map[string]string{"team": "core", "instance": "1"}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"team": "core", "instance": "1"}))
 	r := tree.Root().Routes[0]
 	got, err := r.RenderLabels(tmpl, alert.NewLabels(map[string]string{"team": "core"}), []*alert.Alert{&a})
 	want := map[string]string{"team": "core", "static": "x", "both": "core/1"}
@@ -69,7 +69,7 @@ func TestRouteLabelsHaveASmallBudget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := tree.Root().ListLabels(tmpl, alert.Labels{}, nil)
+		got, err := tree.Root().RenderListingLabels(tmpl, alert.Labels{}, nil)
 		if !errors.Is(err, sandbox.ErrBudget) || len(got) != 3 || got["c"] != "1" || len(got["a"]) != 4000 || got["static"] != "x" {
 			t.Errorf("%s: %d labels, error %v", name, len(got), err)
 		}

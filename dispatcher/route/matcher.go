@@ -70,7 +70,7 @@ func compile(m *labels.Matcher) test {
 }
 
 func (t *test) matches(ls alert.Labels, b *match.Budget) bool {
-	v, ok := ls.Find(t.name)
+	v, ok := ls.Lookup(t.name)
 	if !ok {
 		return t.empty != t.negate
 	}
@@ -83,7 +83,7 @@ func (t *test) matches(ls alert.Labels, b *match.Budget) bool {
 	case howPrefix:
 		hit = strings.HasPrefix(v, t.prefix) && strings.IndexByte(v[len(t.prefix):], '\n') < 0
 	default:
-		if !b.Allows(t.work, v) {
+		if !b.Allow(t.work, v) {
 			return false
 		}
 		hit = t.regexp.MatchString(v)

@@ -54,8 +54,8 @@ type Route struct {
 	ID string
 	// Idx numbers the routes of a tree, children before their parents.
 	Idx int
-	// Own is the name of the alert that a Direct route is for; empty for routes of the tree.
-	Own string
+	// DirectAlertName is the name of the alert that a Direct route is for; empty for routes of the tree.
+	DirectAlertName string
 
 	// Receiver is the name of who is told.
 	Receiver string
@@ -98,7 +98,7 @@ func (r *Route) GroupHash(ls alert.Labels) model.AlertHash {
 	if ls.Size() > maxGroupBytes {
 		return r.GroupLabels(ls).Hash()
 	}
-	return ls.HashOf(r.groupsBy)
+	return ls.HashSelected(r.groupsBy)
 }
 
 func (r *Route) groupsBy(name string) bool { return r.GroupByAll || slices.Contains(r.GroupBy, name) }
@@ -129,7 +129,7 @@ func (r *Route) append(dst []*Route, ls alert.Labels, b *match.Budget) []*Route 
 		return append(dst, r)
 	}
 	var room [32]int
-	before, places := len(dst), r.children.Append(room[:0], ls)
+	before, places := len(dst), r.children.AppendCandidates(room[:0], ls)
 	slices.Sort(places)
 	for _, i := range places {
 		child, was := r.Routes[i], len(dst)
@@ -168,8 +168,8 @@ func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts
 	return r.renderLabels(tmpl, group, alerts, false)
 }
 
-// ListLabels is RenderLabels under the much smaller budget of a listing.
-func (r *Route) ListLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
+// RenderListingLabels is RenderLabels under the much smaller budget of a listing.
+func (r *Route) RenderListingLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
 	return r.renderLabels(tmpl, group, alerts, true)
 }
 
@@ -186,9 +186,9 @@ func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts
 	}
 	sent := make([]*upstream.Alert, len(alerts))
 	for i, a := range alerts {
-		sent[i] = a.Upstream()
+		sent[i] = a.ToUpstream()
 	}
-	data := tmpl.Data(r.Receiver, LabelSet(group), raw, unknownReason, sent...)
+	data := tmpl.Data(r.Receiver, toLabelSet(group), raw, unknownReason, sent...)
 	out := make(map[string]string, len(r.Labels))
 	var errs error
 	exceeded := 0
@@ -213,8 +213,8 @@ func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts
 	return out, errs
 }
 
-// LabelSet is labels in the form that Alertmanager's packages take.
-func LabelSet(ls alert.Labels) prommodel.LabelSet {
+// toLabelSet is labels in the form that Alertmanager's packages take.
+func toLabelSet(ls alert.Labels) prommodel.LabelSet {
 	set := make(prommodel.LabelSet, ls.Len())
 	for n, v := range ls.All() {
 		set[prommodel.LabelName(n)] = prommodel.LabelValue(v)
@@ -222,9 +222,9 @@ func LabelSet(ls alert.Labels) prommodel.LabelSet {
 	return set
 }
 
-// KeyLabels are the labels at the end of a group key: the route's matchers, a
+// ParseKeyLabels are the labels at the end of a group key: the route's matchers, a
 // colon, {a="x", b="y"}, and perhaps # and a number. Nil for what is no group key.
-func KeyLabels(key string) map[string]string {
+func ParseKeyLabels(key string) map[string]string {
 	at := labelsAt(key)
 	if at < 0 {
 		return nil

@@ -2,13 +2,13 @@ package route
 
 import amconfig "github.com/prometheus/alertmanager/config"
 
-// MaxSize is the largest Size of a tree that New builds.
-const MaxSize = 256 << 20
+// maxTreeSize is the largest Size of a tree that New builds.
+const maxTreeSize = 256 << 20
 
-// Size returns about how many bytes the tree of cr needs, together with one group on each route.
+// EstimateSize returns about how many bytes the tree of cr needs, together with one group on each route.
 // That can be far more than the text has, because every route repeats the matchers and labels of
 // its parents. Size builds nothing.
-func Size(cr *amconfig.Route) int { return sizeBelow(cr, 0) }
+func EstimateSize(cr *amconfig.Route) int { return sizeBelow(cr, 0) }
 
 func sizeBelow(cr *amconfig.Route, inherited int) int {
 	const perItem, perRoute = 32, 512

@@ -20,9 +20,9 @@ import (
 
 // Alertmanager's defaults for what the root route does not say.
 const (
-	DefaultGroupWait      = 30 * time.Second
-	DefaultGroupInterval  = 5 * time.Minute
-	DefaultRepeatInterval = 4 * time.Hour
+	defaultGroupWait      = 30 * time.Second
+	defaultGroupInterval  = 5 * time.Minute
+	defaultRepeatInterval = 4 * time.Hour
 )
 
 // Tree is a routing tree. It is immutable and safe for concurrent use.
@@ -35,8 +35,8 @@ type Tree struct {
 // New compiles a routing tree. The error says which matcher is not valid, or that the tree
 // is larger than MaxSize; a configuration that was checked causes neither.
 func New(cr *amconfig.Route) (*Tree, error) {
-	if size := Size(cr); size > MaxSize {
-		return nil, fmt.Errorf("the routes need %d bytes, and may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, MaxSize)
+	if size := EstimateSize(cr); size > maxTreeSize {
+		return nil, fmt.Errorf("the routes need %d bytes, and may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTreeSize)
 	}
 	b := builder{same: make(map[sameKey]int)}
 	root, err := b.build(cr, nil, 0)
@@ -192,7 +192,7 @@ func matchersOf(cr *amconfig.Route) (labels.Matchers, error) {
 // its parent.
 func inherit(cr *amconfig.Route, parent *Route) *Route {
 	r := &Route{
-		GroupWait: DefaultGroupWait, GroupInterval: DefaultGroupInterval, RepeatInterval: DefaultRepeatInterval,
+		GroupWait: defaultGroupWait, GroupInterval: defaultGroupInterval, RepeatInterval: defaultRepeatInterval,
 	}
 	if parent != nil {
 		r.Receiver, r.Labels = parent.Receiver, parent.Labels
@@ -247,36 +247,36 @@ func mergeLabels(parent []model.Pair, cr *amconfig.Route) []model.Pair {
 	return out
 }
 
-// Direct returns a route outside of the tree, by which an alert of Tocsin's own goes to one
+// NewDirect returns a route outside of the tree, by which an alert of Tocsin's own goes to one
 // receiver. Keys of the tree begin with "{}", so its key is none of theirs. The caller sets
 // the intervals.
-func Direct(alertname, receiver string) *Route {
-	r := &Route{Key: "{alertname=" + strconv.Quote(alertname) + "}", Receiver: receiver, Own: alertname}
+func NewDirect(alertname, receiver string) *Route {
+	r := &Route{Key: "{alertname=" + strconv.Quote(alertname) + "}", Receiver: receiver, DirectAlertName: alertname}
 	r.ID = r.Key + "/" + receiver
 	r.setGroupBy([]string{"alertname"})
 	return r
 }
 
-// StormName is the name of the alert which tells a receiver that it is at its limit.
-const StormName = "AlertStorm"
+// StormAlertName is the name of the alert which tells a receiver that it is at its limit.
+const StormAlertName = "AlertStorm"
 
 // StormLabels are the labels of that alert.
 func StormLabels(receiver string) alert.Labels {
-	return alert.NewLabels(map[string]string{"alertname": StormName, "receiver": receiver, alert.SeverityLabel: "warning"})
+	return alert.NewLabels(map[string]string{"alertname": StormAlertName, "receiver": receiver, alert.SeverityLabel: "warning"})
 }
 
 // IsStorm reports whether these are the StormLabels of some receiver.
 func IsStorm(ls alert.Labels) bool {
-	return ls.Get("alertname") == StormName && ls.Equal(StormLabels(ls.Get("receiver")))
+	return ls.Get("alertname") == StormAlertName && ls.Equal(StormLabels(ls.Get("receiver")))
 }
 
-// WithStorms returns the tree with a direct route for the storm alert of each receiver. They
+// WithStormRoutes returns the tree with a direct route for the storm alert of each receiver. They
 // have the intervals of the root.
-func (t *Tree) WithStorms(receivers []string) *Tree {
+func (t *Tree) WithStormRoutes(receivers []string) *Tree {
 	with := *t
 	with.storms = make(map[string]*Route, len(receivers))
 	for i, name := range receivers {
-		r := Direct(StormName, name)
+		r := NewDirect(StormAlertName, name)
 		r.Idx = len(t.routes) + i
 		r.GroupWait, r.GroupInterval, r.RepeatInterval = t.root.GroupWait, t.root.GroupInterval, t.root.RepeatInterval
 		with.storms[name] = r

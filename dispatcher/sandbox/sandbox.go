@@ -64,8 +64,10 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 	maps.Copy(s.funcs, extra)
 	asText := func(text string, data *template.Data) (string, error) { return s.Render(text, false, data, nil) }
 	text.Funcs(extra).Funcs(texttemplate.FuncMap{
-		textFunc:  asText,
-		valueFunc: func(text string, data *template.Data) (string, error) { return asText(wrap(valueFunc, text), data) },
+		textFunc: asText,
+		valueFunc: func(text string, data *template.Data) (string, error) {
+			return asText(callTemplate(valueFunc, text), data)
+		},
 		labelFunc: s.routeLabel,
 	})
 	html.Funcs(extra).Funcs(htmltemplate.FuncMap{textFunc: func(text string, data *template.Data) (htmltemplate.HTML, error) {

@@ -62,7 +62,7 @@ func TestOutputIsAlertmanagers(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 { // the second time with a program that has run before
-				if got, err := execute(Wrap(text), message(3)); got != want || err != nil {
+				if got, err := execute(wrapText(text), message(3)); got != want || err != nil {
 					t.Errorf("%s\nwrites %q, %v\nwant   %q", text, got, err, want)
 				}
 			}
@@ -74,7 +74,7 @@ func TestBudgetGrowsWithTheMessage(t *testing.T) {
 	set, _ := newSet(t)
 	synctest.Test(t, func(t *testing.T) {
 		for _, text := range []string{`{{ template "email.default.html" . }}`, `{{ .Alerts.Firing | toJson }}`} {
-			if _, err := set.ExecuteHTMLString(Wrap(text), message(3000)); err != nil {
+			if _, err := set.ExecuteHTMLString(wrapText(text), message(3000)); err != nil {
 				t.Errorf("%s: %v", text, err)
 			}
 		}
@@ -117,7 +117,7 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 				_, s := newSet(t)
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
-				if _, err := s.Render(wrap(valueFunc, text), false, message(1), nil); !errors.Is(err, ErrBudget) {
+				if _, err := s.Render(callTemplate(valueFunc, text), false, message(1), nil); !errors.Is(err, ErrBudget) {
 					t.Errorf("error is %v, want ErrBudget", err)
 				}
 				runtime.ReadMemStats(&after)
@@ -132,11 +132,11 @@ func TestExpensiveTemplatesFail(t *testing.T) {
 		t.Errorf("nested loops in HTML: error is %v, want ErrBudget", err)
 	}
 	const cycle = `{{ $a := append (list 1 2) 3 }}{{ append $a (append $a 0) }}`
-	if got, err := set.ExecuteTextString(Wrap(cycle), message(1)); got != "[1 2 3 [1 2 3 0]]" {
+	if got, err := set.ExecuteTextString(wrapText(cycle), message(1)); got != "[1 2 3 [1 2 3 0]]" {
 		t.Errorf("a list that would contain itself is %q, %v", got, err)
 	}
 	for _, function := range []string{enterFunc + " -1 -1", textFunc + ` "" .`} {
-		if _, err := set.ExecuteTextString(Wrap(" {{ "+function+" }}"), message(1)); err == nil {
+		if _, err := set.ExecuteTextString(wrapText(" {{ "+function+" }}"), message(1)); err == nil {
 			t.Errorf("a template can call %s", function)
 		}
 	}
@@ -146,10 +146,10 @@ func TestTextsOfAMessageShareTheBudget(t *testing.T) {
 	set, _ := newSet(t)
 	for _, text := range []string{`{{ printf "%600000s" "" }}`, `{{ range 300000 }}{{ end }}`} {
 		data := message(1)
-		if _, err := set.ExecuteTextString(Wrap(text), data); err != nil {
+		if _, err := set.ExecuteTextString(wrapText(text), data); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
-		if _, err := set.ExecuteTextString(Wrap(text), data); !errors.Is(err, ErrBudget) {
+		if _, err := set.ExecuteTextString(wrapText(text), data); !errors.Is(err, ErrBudget) {
 			t.Errorf("%s, second time: error is %v, want ErrBudget", text, err)
 		}
 	}
@@ -213,7 +213,7 @@ func TestWrapAll(t *testing.T) {
 	}
 	original := build(text, text, text, "[&a x, *a]")
 	got := WrapAll(original, func(f reflect.StructField) bool { return f.Name == "Skipped" })
-	if want := build(Wrap(text), wrap(valueFunc, text), wrap(valueFunc, text), wrap(valueFunc, "[&a x, *a]")); !reflect.DeepEqual(got, want) {
+	if want := build(wrapText(text), callTemplate(valueFunc, text), callTemplate(valueFunc, text), callTemplate(valueFunc, "[&a x, *a]")); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got.More[0], want.More[0])
 	}
 	if !reflect.DeepEqual(original, build(text, text, text, "[&a x, *a]")) {

@@ -14,24 +14,24 @@ const (
 	labelFunc = "tocsin_label"
 )
 
-// Wrap returns a template that runs text in the sandbox of the set that executes it. A string
+// wrapText returns a template that runs text in the sandbox of the set that executes it. A string
 // without actions is returned as it is. A string that does not parse is wrapped too, because it
 // could parse as a part of a longer text.
-func Wrap(text string) string {
+func wrapText(text string) string {
 	if !strings.Contains(text, "{{") {
 		return text
 	}
-	return wrap(textFunc, text)
+	return callTemplate(textFunc, text)
 }
 
 // RouteLabel returns a template that renders the named route label of its data in the sandbox.
 // All route labels of that data count as templates, and each is rendered at most once.
 // listing selects the smaller budget of listings.
 func RouteLabel(name string, listing bool) string {
-	return wrap(labelFunc+" "+strconv.FormatBool(listing), name)
+	return callTemplate(labelFunc+" "+strconv.FormatBool(listing), name)
 }
 
-func wrap(function, text string) string {
+func callTemplate(function, text string) string {
 	return "{{ " + function + " " + strconv.Quote(text) + " . }}"
 }
 
@@ -74,9 +74,9 @@ func (w wrapper) value(v reflect.Value) (_ reflect.Value, changed bool) {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		text := Wrap(v.String())
+		text := wrapText(v.String())
 		if w.freeForm && (text != v.String() || mayHaveAliases(text)) {
-			text = wrap(valueFunc, v.String())
+			text = callTemplate(valueFunc, v.String())
 		}
 		out.SetString(text)
 		changed = text != v.String()

@@ -203,7 +203,7 @@ func (t *Explainer) near(ms []*labels.Matcher) string {
 func onlyMiss(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
 	miss := -1
 	for i, m := range ms {
-		if match.Value(m, ls.Get(m.Name)) {
+		if match.MatchesValue(m, ls.Get(m.Name)) {
 			continue
 		}
 		if miss >= 0 {

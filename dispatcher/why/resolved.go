@@ -201,7 +201,7 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 	e := Ended{Receiver: v.Receiver, Group: v.LedgerKey, More: len(v.Alerts) - 1, route: v.Route, view: v}
 	for i := range v.Alerts {
 		a := v.Alerts[i].Alert
-		at, _ := a.Ends()
+		at, _ := a.ExpiresAt()
 		c := event.Change{Kind: event.Resolved, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
 		if a.TimedOut(now) {
 			c.Kind = event.TimedOut
@@ -216,7 +216,7 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 // Recorded explains a group that this node does not remember, because its alerts were over
 // before it started: what the delivery history has of it.
 func (t *Explainer) Recorded(receiver, group string) Explanation {
-	s := Story{Labels: route.KeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
+	s := Story{Labels: route.ParseKeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
 	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
 	s.Notified = slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Kind == Sent })
 	t.addNotes(&s)
@@ -230,7 +230,7 @@ func (t *Explainer) recorded(ms []*labels.Matcher) []Explanation {
 	for e := range t.opts.Entries() {
 		var key model.DeliveryKey
 		key.Receiver, key.Group = e.Key.Routed()
-		if at := model.AtMillis(e.Stamp).Time; !e.Open() && at.After(last[key]) && mayHold(route.KeyLabels(key.Group), ms) {
+		if at := model.AtMillis(e.Stamp).Time; !e.Open() && at.After(last[key]) && mayHold(route.ParseKeyLabels(key.Group), ms) {
 			last[key] = at
 		}
 	}
@@ -256,7 +256,7 @@ func mayHold(of map[string]string, ms []*labels.Matcher) bool {
 	some := false
 	for _, m := range ms {
 		if value, has := of[m.Name]; has {
-			if !match.Value(m, value) {
+			if !match.MatchesValue(m, value) {
 				return false
 			}
 			some = true

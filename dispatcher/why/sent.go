@@ -107,7 +107,7 @@ func stepOf(d *model.Delivery, name string) Step {
 	switch d.Outcome {
 	case model.OutcomeSent:
 		s.Kind, s.Text = Sent, name+" notified"
-		if notify.Forwards(d.Key.Integration) {
+		if notify.IsForward(d.Key.Integration) {
 			s.Text = "Forwarded to " + d.Key.Receiver
 		}
 		s.Note = MessageText(d) + fmt.Sprintf(", accepted in %d ms", d.Took)

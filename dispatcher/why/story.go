@@ -122,7 +122,7 @@ func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string
 	if running.Routes == nil || rt == nil {
 		return s
 	}
-	if rt.Own != "" {
+	if rt.DirectAlertName != "" {
 		s.Text = "Tocsin sends this alert to receiver " + receiver + " only"
 	} else if matchers := trail(running.Routes.Root(), rt); len(matchers) > 0 {
 		s.Text = "Route `" + strings.Join(matchers, "`, `") + "` leads to receiver " + receiver
@@ -139,7 +139,7 @@ func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string
 	if t.opts.Teams == nil {
 		return s
 	}
-	if team := t.opts.Teams().Of(labels); team != nil && team.Problem != "" {
+	if team := t.opts.Teams().Owner(labels); team != nil && team.Problem != "" {
 		s.Note = strings.TrimPrefix(s.Note+"; the file of team "+team.Name+" is left out: "+team.Problem, "; ")
 	}
 	return s

@@ -153,7 +153,7 @@ func NewGroup(v *dispatcher.GroupView) Group {
 
 // SeverityOf is how bad an alert is.
 func SeverityOf(a *dispatcher.GroupedAlert) alert.Severity {
-	return alert.SeverityOf(a.Labels.Get(alert.SeverityLabel))
+	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))
 }
 
 // The states of an alert, as people say them.
@@ -195,5 +195,5 @@ func (g *Group) ID() string { return GroupID(g.Receiver, g.LedgerKey) }
 func ByUrgency(a, b *Group) int { return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.Key, b.Key)) }
 
 func (g *Group) rank() alert.Rank {
-	return alert.Rank{Held: g.Held, Severity: g.Severity, StartsAt: g.Lead.StartsAt}
+	return alert.Rank{Muted: g.Held, Severity: g.Severity, StartsAt: g.Lead.StartsAt}
 }

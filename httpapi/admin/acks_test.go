@@ -16,7 +16,7 @@ import (
 
 // fires puts an alert into a group of its name.
 func (n *node) fires(name, instance string, state dispatcher.State) *alert.Alert {
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name, "instance": instance}))
 	a.StartsAt = now.Add(-time.Hour).UnixNano()
 	n.groups = append(n.groups, dispatcher.GroupView{
 		Key: "{}:{" + name + "}", LedgerKey: "{}:{" + name + "}", Receiver: "team",

@@ -142,7 +142,7 @@ func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differ
 	}
 	out := a.meta(v)
 	out.YAML, out.DifferingFile = masked, differingFile
-	shown, err := config.Shown(v)
+	shown, err := config.MaskedFiles(v)
 	if err != nil {
 		return err
 	}

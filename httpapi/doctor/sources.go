@@ -155,7 +155,7 @@ func add(groups map[twinKey]*twins, a *alert.Alert, name, value string) {
 	if !namesReplica(name) {
 		return
 	}
-	key := twinKey{name, uint64(a.Labels.HashOf(func(n string) bool { return n != name }))}
+	key := twinKey{name, uint64(a.Labels.HashSelected(func(n string) bool { return n != name }))}
 	g := groups[key]
 	if g == nil {
 		g = &twins{example: a.Name()}

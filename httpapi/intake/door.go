@@ -113,15 +113,15 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	}
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
-	d.invalid.WithLabelValues(version).Add(float64(batch.Refused()))
+	d.invalid.WithLabelValues(version).Add(float64(batch.Rejected()))
 	span.Number(event.AttrAlerts, len(batch.Alerts))
-	span.Number(event.AttrInvalid, batch.Refused())
+	span.Number(event.AttrInvalid, batch.Rejected())
 	if len(batch.Invalid) > 0 {
-		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", batch.Refused(),
+		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", batch.Rejected(),
 			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
-		d.opts.Losses.note(model.LossInvalid, batch.Refused(), host(r.RemoteAddr), batch.Invalid[0].Error())
+		d.opts.Losses.note(model.LossInvalid, batch.Rejected(), host(r.RemoteAddr), batch.Invalid[0].Error())
 	}
-	d.lose(r, model.LossRepaired, batch.Repaired, batch.Repair)
+	d.lose(r, model.LossRepaired, batch.Repaired, batch.FirstRepair)
 	batch.Alerts = nil
 	return batch, nil
 }
@@ -148,7 +148,7 @@ func (d *Door) dropped(r *http.Request, drops []alert.Drop, b *alert.Batch) {
 	for _, drop := range drops {
 		switch {
 		case drop.Collided:
-			b.Refuse(fmt.Errorf("alert %.100q has the identity of another alert; change one of its labels", drop.Labels.Get("alertname")))
+			b.Reject(fmt.Errorf("alert %.100q has the identity of another alert; change one of its labels", drop.Labels.Get("alertname")))
 		case drop.Team != "":
 			byTeam.count, byTeam.last = byTeam.count+1, drop
 		default:
@@ -169,7 +169,7 @@ func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 	leave, overloaded := d.throttle.enter(len(room.body))
 	defer leave()
 	batch, err := d.opts.Decoder.Decode(room.body, alert.Arrival{
-		Now: now, ResolveTimeout: d.resolveTimeout(), Overloaded: overloaded, Room: room.alerts,
+		Now: now, ResolveTimeout: d.resolveTimeout(), Overloaded: overloaded, Buffer: room.alerts,
 	})
 	room.alerts = batch.Alerts
 	refuseForeign(r.Context(), &batch)
@@ -276,7 +276,7 @@ func arrived(r *http.Request, now time.Time) time.Time {
 	if !ok {
 		return now
 	}
-	if age, known := tcptime.SinceReceived(tcp); known && age >= alert.Late {
+	if age, known := tcptime.SinceReceived(tcp); known && age >= alert.LateThreshold {
 		return now.Add(-age)
 	}
 	return now

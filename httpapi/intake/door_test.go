@@ -99,7 +99,7 @@ func TestComplaint(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	for range 5000 {
-		b.Refuse(errors.New("x"))
+		b.Reject(errors.New("x"))
 	}
 	if got := intake.Complaint(b); strings.Count(got, "\n") != 1000 || !strings.HasSuffix(got, "\nand 4002 more") {
 		t.Errorf("got %d lines, the last %q", strings.Count(got, "\n"), got[len(got)-20:])

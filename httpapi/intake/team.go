@@ -27,9 +27,9 @@ func refuseForeign(ctx context.Context, b *alert.Batch) {
 	b.Alerts = slices.DeleteFunc(b.Alerts, func(a alert.Alert) bool {
 		switch {
 		case !t.Matchers.Match(a.Labels):
-			b.Refuse(access.NotTheTeams(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
+			b.Reject(access.NotTheTeams(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
 		case route.IsStorm(a.Labels): // it would go to any receiver, past the routes
-			b.Refuse(access.NotTheTeams(t, "only Tocsin raises "+route.StormName))
+			b.Reject(access.NotTheTeams(t, "only Tocsin raises "+route.StormAlertName))
 		default:
 			return false
 		}
@@ -109,7 +109,7 @@ func narrow(ctx context.Context, existing, want *model.Silence) error {
 func lacking(t *config.Team, set []model.Matcher) []model.Matcher {
 	var out []model.Matcher
 	for _, m := range t.Matchers.List {
-		if own := match.Stored(m); !slices.Contains(set, own) {
+		if own := match.ToModel(m); !slices.Contains(set, own) {
 			out = append(out, own)
 		}
 	}

@@ -28,7 +28,7 @@ func TestOverloadShedsOnlyRefreshesThatCanWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, start := slowStore{alert.NewStore(alert.Options{})}, time.Now()
 		door := intake.New(intake.Options{
-			Decoder:    alert.NewDecoder(alert.DecoderOptions{Known: s, Vital: func(a *alert.Alert) bool { return a.Name() == "heartbeat" }}),
+			Decoder:    alert.NewDecoder(alert.DecoderOptions{Stored: s, IsVital: func(a *alert.Alert) bool { return a.Name() == "heartbeat" }}),
 			Dispatcher: s, Config: func() *intake.Config { return nil }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		})
 		one := func(name, summary string, minutes time.Duration) string {
@@ -58,7 +58,7 @@ func TestOverloadShedsOnlyRefreshesThatCanWait(t *testing.T) {
 			t.Errorf("a small post waits %v", took)
 		}
 		shed, took := post(large, one("first", "", 5), one("far", "", 5), one("near", "", 5), one("heartbeat", "", 5), one("changes", "x", 5), one("resolves", "", 1), one("new", "", 5))
-		if shed != 1 || took == 0 || took >= alert.Late || s.Len() != 8 {
+		if shed != 1 || took == 0 || took >= alert.LateThreshold || s.Len() != 8 {
 			t.Errorf("%d are shed after %v, %d are stored", shed, took, s.Len())
 		}
 		for r := range s.All() {

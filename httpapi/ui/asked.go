@@ -44,7 +44,7 @@ func askedOf(q url.Values) *asked {
 	a := &asked{Receiver: q.Get("receiver"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
 	a.Page, _ = strconv.Atoi(q.Get("page"))
 	a.Query = strings.TrimSpace(strings.Join(append([]string{q.Get("q")}, q["filter"]...), " "))
-	if re, err := match.Regexp(a.Receiver); err == nil {
+	if re, err := match.CompileRegexp(a.Receiver); err == nil {
 		a.pattern = re
 	}
 	words, texts := split(a.Query)

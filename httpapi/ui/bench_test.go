@@ -16,7 +16,7 @@ func many(alerts, groups int) *node {
 	for i := range alerts {
 		of := i % groups
 		g := &n.groups[of]
-		a := alert.Of(alert.NewLabels(map[string]string{
+		a := alert.FromLabels(alert.NewLabels(map[string]string{
 			"alertname": fmt.Sprintf("Alert%d", of%40), "instance": fmt.Sprintf("host-%d.example.com:9100", i), "job": "node",
 			"severity": "warning", "cluster": fmt.Sprintf("eu-%d", of), "namespace": fmt.Sprintf("ns-%d", i%200), "pod": fmt.Sprintf("pod-%d", i),
 		}))

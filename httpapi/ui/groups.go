@@ -125,7 +125,7 @@ func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 	several := make(map[string]bool)
 	for i := range views {
 		for n, v := range views[i].Labels.All() {
-			if alert.Plain(n) || len(n) > maxText {
+			if alert.IsGenericLabel(n) || len(n) > maxText {
 				continue
 			}
 			if first, known := values[n]; known {

@@ -29,7 +29,7 @@ type Entries func() iter.Seq[*model.Entry]
 
 // groupText is a group's labels for people, from its key in the ledger.
 func groupText(ledgerKey string) string {
-	of := route.KeyLabels(ledgerKey)
+	of := route.ParseKeyLabels(ledgerKey)
 	if of == nil {
 		return clip(ledgerKey)
 	}

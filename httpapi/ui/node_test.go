@@ -223,7 +223,7 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 		}
 		set[name] = value
 	}
-	a := alert.Of(alert.NewLabels(set))
+	a := alert.FromLabels(alert.NewLabels(set))
 	a.StartsAt = now.Add(-ago).UnixNano()
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": summary})
 	key := maps.Clone(set)

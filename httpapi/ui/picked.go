@@ -89,7 +89,7 @@ func newTrial(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAlert) *tr
 	for i, m := range matchers {
 		t.matched[i] = make([]uint64, len(alerts)/64+1)
 		for j, a := range alerts {
-			if match.Value(m, a.Labels.Get(m.Name)) {
+			if match.MatchesValue(m, a.Labels.Get(m.Name)) {
 				t.matched[i][j/64] |= 1 << (j % 64)
 			}
 		}

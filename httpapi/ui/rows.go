@@ -65,7 +65,7 @@ func (l *list) rowOf(g *why.Group) row {
 func (l *list) lineOf(g *why.Group) row {
 	r := row{
 		ID: g.ID(), Kind: classOf(g.Severity), Word: wordOf(g.Severity), Held: g.Held,
-		Title: titleOf(g.Lead), More: g.Shown - 1, Where: clip(alert.Where(g.Labels)),
+		Title: titleOf(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.Labels)),
 		Since: alert.Time(g.Lead.StartsAt), Who: l.page.opts.Why.Verdict(g),
 		Filter: filterOf(g.Labels),
 	}
@@ -105,7 +105,7 @@ const maxChips = 3
 func chipsOf(ls alert.Labels) []chip {
 	var out []chip
 	for n, v := range ls.All() {
-		if q := matcherText(n, v); !alert.Plain(n) && len(out) < maxChips && len(q) <= maxAddress {
+		if q := matcherText(n, v); !alert.IsGenericLabel(n) && len(out) < maxChips && len(q) <= maxAddress {
 			out = append(out, chip{clip(v), q})
 		}
 	}
@@ -232,7 +232,7 @@ func (l *list) foldOf(e entry) row {
 // spreadOf counts what the groups of a fold differ in: "24 clusters".
 func spreadOf(e entry) string {
 	for n, v := range e[0].Labels.All() {
-		if !alert.Plain(n) && e[1].Labels.Get(n) != v {
+		if !alert.IsGenericLabel(n) && e[1].Labels.Get(n) != v {
 			values := make(map[string]struct{})
 			for _, g := range e {
 				values[g.Labels.Get(n)] = struct{}{}

@@ -117,7 +117,7 @@ func (l *list) counted(ms []*labels.Matcher) []choice {
 	}
 	l.each(func(a *dispatcher.GroupedAlert) {
 		for i, m := range ms {
-			out[i].N += btoi(match.Value(m, a.Labels.Get(m.Name)))
+			out[i].N += btoi(match.MatchesValue(m, a.Labels.Get(m.Name)))
 		}
 	})
 	return out
@@ -152,7 +152,7 @@ func choices(on string) []choice {
 func silenceOf(ms []*labels.Matcher) *model.Silence {
 	var set []model.Matcher
 	for _, m := range ms {
-		set = append(set, match.Stored(m))
+		set = append(set, match.ToModel(m))
 	}
 	if len(set) == 0 {
 		return &model.Silence{}

@@ -51,7 +51,7 @@ func TestStory(t *testing.T) {
 		}},
 		{"inhibited", func(n *node, a *dispatcher.GroupedAlert) {
 			suppress(a, dispatcher.AlertStatus{InhibitedBy: []string{"00"}})
-			source := alert.Of(alert.NewLabels(map[string]string{"alertname": "ApiDown"}))
+			source := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "ApiDown"}))
 			n.inhibitor = &source
 			n.running.InhibitRules = []amcommon.InhibitRule{{Equal: []string{"cluster", "instance"}}}
 		}, []string{"Inhibited by ApiDown", "By inhibition rule 1: equal cluster, instance. Neither alert has instance, which counts as equal."}},

@@ -17,7 +17,7 @@ import (
 func TestAlertsAreWrittenAsAlertmanagerDoes(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=B,severity=both", "alertname=A,instance=a\x00\"\\é")
-	withURL := alert.Of(labelsOf("alertname=C"))
+	withURL := alert.FromLabels(labelsOf("alertname=C"))
 	withURL.GeneratorURL, withURL.StartsAt = "http://prom/graph?g0.expr=a>1&b", alert.Nanos(now)
 	n.store.Put(now, []alert.Alert{withURL})
 	n.disp.suppress("alertname=B,severity=both", dispatcher.AlertStatus{
@@ -70,7 +70,7 @@ func TestAlertsSurviveAlertmanagersModels(t *testing.T) {
 func TestWhichAlertsAreListed(t *testing.T) {
 	n := newNode(t)
 	n.put("alertname=active", "alertname=both,severity=both", "alertname=silenced", "alertname=inhibited", "alertname=over")
-	over := alert.Of(labelsOf("alertname=over"))
+	over := alert.FromLabels(labelsOf("alertname=over"))
 	over.StartsAt, over.EndsAt, over.UpdatedAt = 1, alert.Nanos(now.Add(-time.Second)), alert.Nanos(now)
 	n.store.Put(now, []alert.Alert{over})
 	n.disp.suppress("alertname=silenced", dispatcher.AlertStatus{SilencedBy: []string{"s"}})

@@ -17,7 +17,7 @@ func many(b *testing.B, count int) *node {
 	n := newNode(b)
 	batch := make([]alert.Alert, 0, count)
 	for i := range count {
-		a := alert.Of(alert.NewLabels(map[string]string{
+		a := alert.FromLabels(alert.NewLabels(map[string]string{
 			"alertname": fmt.Sprintf("Alert%d", i%50), "instance": fmt.Sprintf("host-%d.example.com:9100", i),
 			"job": "node", "severity": []string{"warning", "critical"}[i%2], "cluster": "eu-1", "namespace": fmt.Sprintf("ns-%d", i%200),
 			"pod": fmt.Sprintf("pod-%d", i), "prometheus": "monitoring/k8s",

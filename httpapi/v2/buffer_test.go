@@ -59,7 +59,7 @@ func TestLongAnswersAreWhole(t *testing.T) {
 	n, random := newNode(t), rand.New(rand.NewPCG(1, 2))
 	want := make([]alert.Alert, 3000)
 	for i := range want {
-		want[i] = alert.Of(labelsOf(fmt.Sprint("instance=", i)))
+		want[i] = alert.FromLabels(labelsOf(fmt.Sprint("instance=", i)))
 		want[i].StartsAt, want[i].GeneratorURL = int64(random.Uint64()), fmt.Sprint(`/"`, i%500)
 	}
 	for some := range slices.Chunk(want, 1000) { // new alerts join those that a listing has sorted

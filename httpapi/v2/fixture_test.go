@@ -70,7 +70,7 @@ func newNode(tb testing.TB) *node {
 	clock := func() time.Time { return now }
 	cfg := func() *intake.Config { return n.config }
 	door := intake.New(intake.Options{
-		Decoder: alert.NewDecoder(alert.DecoderOptions{Known: n.store}), Dispatcher: n.disp, Config: cfg, Logger: slog.New(slog.DiscardHandler), Now: clock,
+		Decoder: alert.NewDecoder(alert.DecoderOptions{Stored: n.store}), Dispatcher: n.disp, Config: cfg, Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	api := v2.New(v2.Options{
 		Alerts: n.store, Dispatcher: n.disp, Silences: n.silences, Intake: door,
@@ -117,7 +117,7 @@ func (n *node) do(method, target, body string, headers ...string) *httptest.Resp
 // put makes alerts of label lists like "alertname=A,severity=w".
 func (n *node) put(labels ...string) {
 	for i, text := range labels {
-		a := alert.Of(labelsOf(text))
+		a := alert.FromLabels(labelsOf(text))
 		a.Annotations = alert.NewAnnotations(map[string]string{"summary": fmt.Sprintf("It is \"%d\" <b>", i)})
 		a.StartsAt = alert.Nanos(now.Add(-time.Minute))
 		a.EndsAt = alert.Nanos(now.Add(4 * time.Minute))

@@ -73,7 +73,7 @@ type receiverFilter struct {
 func receiverFilterOf(q url.Values, c *intake.Config) (*receiverFilter, error) {
 	f := &receiverFilter{config: c, known: map[string]bool{}}
 	if v := q["receiver"]; len(v) > 0 && v[len(v)-1] != "" {
-		re, err := match.Regexp(v[len(v)-1])
+		re, err := match.CompileRegexp(v[len(v)-1])
 		if err != nil {
 			return nil, refusef(http.StatusBadRequest, "failed to parse receiver param: %v", err)
 		}

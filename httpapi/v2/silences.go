@@ -76,7 +76,7 @@ func hasMatchers(s *model.Silence, wanted []*labels.Matcher) bool {
 	return slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool {
 		for _, w := range wanted {
 			if !slices.ContainsFunc(set, func(m model.Matcher) bool {
-				return match.TypeOf(m.Type) == w.Type && m.Name == w.Name && m.Value == w.Value
+				return match.UpstreamType(m.Type) == w.Type && m.Name == w.Name && m.Value == w.Value
 			}) {
 				return false
 			}

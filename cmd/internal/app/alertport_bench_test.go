@@ -52,7 +52,7 @@ func benchAlerts(n int) []alert.Alert {
 	out := make([]alert.Alert, n)
 	now := time.Now()
 	for i := range out {
-		a := alert.Of(alert.NewLabels(map[string]string{
+		a := alert.FromLabels(alert.NewLabels(map[string]string{
 			"alertname": fmt.Sprintf("Bench%d", i%50), "instance": fmt.Sprintf("host-%d:9100", i), "job": "node",
 			"severity": "page", "cluster": "eu-1", "namespace": "default", "n": fmt.Sprint(i),
 		}))

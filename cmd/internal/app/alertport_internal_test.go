@@ -81,7 +81,7 @@ func (n *swarmNode) now() time.Time { return time.Now().Add(n.skew) }
 // post is what the API does.
 func (n *swarmNode) post(name string, ends time.Duration, text string) {
 	now := n.now()
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"text": text})
 	a.StartsAt, a.EndsAt, a.UpdatedAt = now.Add(min(0, ends)).UnixNano(), now.Add(ends).UnixNano(), now.UnixNano()
 	hold(n.port.alerts.Put(now, []alert.Alert{a}))
@@ -244,15 +244,15 @@ func TestRestartedNodesResolveNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t, 3, make([]time.Duration, 3))
 		defer s.close()
-		saved := alert.Of(alert.NewLabels(map[string]string{"alertname": "saved"}))
+		saved := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "saved"}))
 		for i, n := range s.nodes {
 			at := time.Now().Add(-time.Hour + time.Duration(i)*time.Minute)
 			saved.StartsAt, saved.UpdatedAt, saved.EndsAt = 1, at.UnixNano(), at.Add(4*time.Minute).UnixNano()
-			n.port.merge([]alert.Alert{alert.Restored(saved, time.Now(), false)})
+			n.port.merge([]alert.Alert{alert.Restore(saved, time.Now(), false)})
 		}
 		// A kept alert is compared only if another alert of its bucket differs.
 		for i := 0; ; i++ {
-			if a := alert.Of(alert.NewLabels(map[string]string{"alertname": fmt.Sprint(i)})); a.Hash>>48 == saved.Hash>>48 {
+			if a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": fmt.Sprint(i)})); a.Hash>>48 == saved.Hash>>48 {
 				s.nodes[2].port.merge([]alert.Alert{a})
 				break
 			}

@@ -85,7 +85,7 @@ func readSaved(r store.Record, now time.Time) (alert.Alert, error) {
 	if uint64(a.Hash) != r.Key && a.Labels.ImportedHash() != model.ImportedHash(r.Key) {
 		return alert.Alert{}, fmt.Errorf("%w: it is under the hash of another", errSavedAlert)
 	}
-	return alert.Restored(a, now, r.Body[0] == savedOver), nil
+	return alert.Restore(a, now, r.Body[0] == savedOver), nil
 }
 
 // loadBatch is how many alerts are taken in at once.
@@ -207,7 +207,7 @@ func (p *alertPort) Entries() iter.Seq[exchange.Entry] {
 		now := p.now()
 		for r := range p.alerts.All() {
 			a := r.Load()
-			offer := !a.Kept(now) && (!a.Resolved(now) || r.Held() > 0)
+			offer := !a.Kept(now) && (!a.Resolved(now) || r.Holds() > 0)
 			if !yield(exchange.Entry{State: stateOf(a), Offer: offer}) {
 				return
 			}
@@ -225,7 +225,7 @@ func (p *alertPort) State(hash uint64) (exchange.State, bool) {
 }
 
 func stateOf(a *alert.Alert) exchange.State {
-	return exchange.State{Hash: uint64(a.Hash), Updated: a.UpdatedAt, Ends: a.EndsAt, Sum: a.Sum()}
+	return exchange.State{Hash: uint64(a.Hash), Updated: a.UpdatedAt, Ends: a.EndsAt, Sum: a.Checksum()}
 }
 
 // AppendBody writes one alert.
@@ -262,7 +262,7 @@ func (p *alertPort) Move(states []exchange.State) {
 		if !ok {
 			continue
 		}
-		if a := *r.Load(); a.Sum() == s.Sum {
+		if a := *r.Load(); a.Checksum() == s.Sum {
 			a.UpdatedAt, a.EndsAt = s.Updated, s.Ends
 			batch = append(batch, a)
 		}

@@ -134,7 +134,7 @@ func newDesk(t *testing.T, file *fakeFile) *desk {
 // post puts an alert in that starts now and lasts.
 func (d *desk) post(name string, lasts time.Duration) alert.Alert {
 	now := time.Now()
-	a := alert.Of(alert.NewLabels(map[string]string{"alertname": name}))
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.StartsAt, a.UpdatedAt, a.EndsAt = now.Add(-time.Hour).UnixNano(), now.UnixNano(), now.Add(lasts).UnixNano()
 	d.alerts.Put(now, []alert.Alert{a})
 	return a

@@ -225,7 +225,7 @@ func (e examiner) markFiles(key []byte) (round string, marks []doctor.LocalFile)
 	}
 	for _, f := range running.Files {
 		m := doctor.LocalFile{Path: f.Path, Name: f.Name}
-		mark, err := f.Mark(key)
+		mark, err := f.MAC(key)
 		switch {
 		case err != nil:
 			m.Error = err.Error()

@@ -174,7 +174,7 @@ func (c *configs) examineFile() doctor.File {
 
 // lookAtFile compares the file with the active version, if there is one.
 func (c *configs) lookAtFile() doctor.File {
-	f := doctor.File{Path: c.opts.File, LeftOut: c.teams().LeftOut()}
+	f := doctor.File{Path: c.opts.File, LeftOut: c.teams().SkippedFiles()}
 	active := c.opts.Machine.View().Config()
 	file, err := config.Bundle(c.opts.File)
 	switch {

@@ -216,7 +216,7 @@ func (c *configs) follow() {
 	c.metrics.reloaded(true)
 	c.settle(loaded.Rev, nil)
 	c.opts.Logger.Info("the configuration is in force", "rev", active.Rev, "hash", active.Hash(), "author", active.Author)
-	for _, problem := range c.teams().LeftOut() {
+	for _, problem := range c.teams().SkippedFiles() {
 		c.opts.Logger.Error("A part of the configuration does not run", "problem", problem)
 	}
 	c.compare()
@@ -241,7 +241,7 @@ func (c *configs) take(v *model.ConfigVersion) (*config.Config, error) {
 	c.applying.Lock()
 	defer c.applying.Unlock()
 	if running := c.running.Load(); running != nil && running.Sum == v.Sum() {
-		same := running.Numbered(v.Rev)
+		same := running.WithRevision(v.Rev)
 		c.opts.Renumber(v.Rev)
 		c.running.Store(same)
 		return same, nil

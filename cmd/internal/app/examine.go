@@ -197,7 +197,7 @@ func (e examiner) failing() []doctor.Failing {
 	}
 	running := e.configs.running.Load()
 	return slices.DeleteFunc(doctor.FindFailing(rows, e.opts.Now()), func(f doctor.Failing) bool {
-		return running == nil || !running.Notifies(f.Receiver, f.Integration)
+		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
 	})
 }
 

@@ -70,7 +70,7 @@ func (e examiner) forwards(ctx context.Context) []doctor.Forward {
 				for _, p := range i.Probe(ctx, e.cluster.Now) {
 					out[at] = append(out[at], doctor.Forward{
 						Receiver: name, Address: p.Host, Status: p.Status, Error: doctor.Explain(p.Err),
-						Ahead: p.Ahead.Seconds(), Valid: i.Valid().Seconds(),
+						Ahead: p.Ahead.Seconds(), Valid: i.ForwardTTL().Seconds(),
 					})
 				}
 			}
@@ -107,7 +107,7 @@ func partnerOf(c *config.Config) *partner.Config {
 	if p == nil {
 		return nil
 	}
-	out := &partner.Config{Name: p.Name, Client: c.PartnerClient, Terms: partner.Terms{Routes: c.RoutesSum()}}
+	out := &partner.Config{Name: p.Name, Client: c.PartnerClient, Terms: partner.Terms{Routes: c.RoutesHash()}}
 	for _, to := range p.To {
 		out.URLs = append(out.URLs, to+admin.Path+admin.PartnerPath)
 	}
@@ -137,7 +137,7 @@ func (p partnership) facts() *doctor.Partner {
 	if s == nil || running == nil {
 		return nil
 	}
-	f := &doctor.Partner{PartnerStatus: *s, Mutual: len(theirs.Home) > 0, SameRoutes: theirs.Routes == running.RoutesSum()}
+	f := &doctor.Partner{PartnerStatus: *s, Mutual: len(theirs.Home) > 0, SameRoutes: theirs.Routes == running.RoutesHash()}
 	matchers, err := match.Parse(theirs.Home)
 	if err != nil {
 		f.Error = "its home cannot be read: " + err.Error()

@@ -46,7 +46,7 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	if p := s.Partner; p != nil && p.TakenOver {
 		all = append(all, "partner "+p.Name+" is not heard, so this cluster notifies its alerts, too; if it still runs, they come twice; `tocsin doctor` says why")
 	}
-	all = append(all, r.configs.teams().LeftOut()...)
+	all = append(all, r.configs.teams().SkippedFiles()...)
 	if problem := r.tlsFile.wrong(); problem != "" {
 		all = append(all, problem)
 	}

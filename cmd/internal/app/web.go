@@ -175,8 +175,8 @@ func (n *Node) awaitConfig(ctx context.Context) {
 
 func (n *Node) decoder() *alert.Decoder {
 	return alert.NewDecoder(alert.DecoderOptions{
-		Known:     n.alerts,
-		Vital:     n.dispatch.Heartbeats().Hears,
+		Stored:    n.alerts,
+		IsVital:   n.dispatch.Heartbeats().Hears,
 		ValidName: func(name string) bool { return compat.IsValidLabelName(prommodel.LabelName(name)) },
 		MaxBytes:  int(n.opts.Settings.Web.MaxBodyBytes),
 	})

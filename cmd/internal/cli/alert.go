@@ -271,11 +271,11 @@ func (r *remote) alertTable(ctx context.Context, c *client.Client, q client.Aler
 func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
 
 func rankOf(a *client.Alert) alert.Rank {
-	return alert.Rank{Held: a.Status.State == suppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
+	return alert.Rank{Muted: a.Status.State == suppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
 }
 
 func severityOf(a *client.Alert) alert.Severity {
-	return alert.SeverityOf(a.Labels[alert.SeverityLabel])
+	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
 }
 
 func titleOf(a *client.Alert) string {

@@ -139,7 +139,7 @@ func (con *console) printNotifications(p *admin.ConfigPlan) {
 	}
 	for i := range p.Notifications {
 		n := &p.Notifications[i]
-		if notify.Forwards(n.Integration) {
+		if notify.IsForward(n.Integration) {
 			con.printf("  %s would be forwarded to %s, such as %s\n", count(n.Firing, "alert"), n.Receiver, labelText(n.Example))
 			continue
 		}

@@ -204,7 +204,7 @@ func (s *sought) deliveries(ctx context.Context, c *client.Client, q client.Deli
 
 // takes reports whether a row is sought, and counts it where that cannot be known.
 func (s *sought) takes(d *admin.Delivery) bool {
-	of := route.KeyLabels(d.Group)
+	of := route.ParseKeyLabels(d.Group)
 	var lacking []string
 	for _, m := range s.matchers {
 		value, has := of[m.Name]

@@ -114,7 +114,7 @@ func hour(t model.Time) string { return t.UTC().Format("15:04") }
 
 // groupWords are a group's labels from its key.
 func groupWords(key string) string {
-	of := route.KeyLabels(key)
+	of := route.ParseKeyLabels(key)
 	if of == nil {
 		return key
 	}

@@ -182,7 +182,7 @@ func (r *remote) sayMatched(ctx context.Context, c *client.Client, s *client.Sil
 func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
 	critical := 0
 	for i := range matched {
-		if alert.SeverityOf(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
+		if alert.ParseSeverity(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
 			critical++
 		}
 	}
