@@ -16,6 +16,7 @@ import (
 	"tocsin/cluster/transport"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/alertsync"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/mute"
@@ -57,7 +58,7 @@ func (n *Node) openDispatcher() error {
 	}
 	n.openExchange()
 	n.background("alerts", closeFile, func(ctx context.Context) error {
-		n.alerts.Run(ctx, saver.collected)
+		n.alerts.Run(ctx, saver.Collected)
 		return nil
 	})
 	n.closers.push("dispatcher", stopDispatcher, n.dispatch.Stop)
@@ -119,7 +120,7 @@ const stopExchange = 3 * time.Second
 
 // openExchange gives the other nodes the alerts of this one, and takes theirs.
 func (n *Node) openExchange() {
-	port := &alertPort{alerts: n.alerts, merge: n.dispatch.Merge, now: n.cluster.Now}
+	port := alertsync.NewStore(n.alerts, n.dispatch.Merge, n.cluster.Now)
 	n.exchange = exchange.New(exchange.Options{
 		Self:       string(n.cluster.ID()),
 		Store:      port,
@@ -132,7 +133,7 @@ func (n *Node) openExchange() {
 		Logger:     n.cluster.Named(n.opts.Logger),
 		Registerer: n.opts.Registerer,
 	})
-	cancel := port.listen(n.exchange)
+	cancel := port.Subscribe(n.exchange)
 	n.background("alert exchange", stopExchange, n.exchange.Run)
 	n.closers.push("alert exchange's ear", closeFile, func(context.Context) error {
 		cancel()

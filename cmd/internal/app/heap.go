@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"tocsin/cluster/clock"
 )
 
 // paceCollector sets how far the heap may grow between two collections, until ctx ends. GOGC in
@@ -15,7 +17,7 @@ func paceCollector(ctx context.Context, alerts func() int) {
 		return
 	}
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for percent, running := 100, true; running; running = pauseFor(ctx, time.Second) {
+	for percent, running := 100, true; running; running = clock.Sleep(ctx, time.Second) {
 		metrics.Read(live)
 		if want := heapGrowth(alerts(), live[0].Value.Uint64()); want != percent {
 			percent = want

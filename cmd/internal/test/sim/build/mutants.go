@@ -69,7 +69,7 @@ var mutants = []mutant{
 		{"dispatcher/step.go", "c != nil && !sentKnowing(s.overlays, c) {", "c != nil && (c.Rev == 0 || !sentKnowing(nil, c)) {"},
 	}},
 	{"alerts-are-not-exchanged", "reach", 3, []change{
-		{"cmd/internal/app/dispatch.go", "merge: n.dispatch.Merge", "merge: func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
+		{"cmd/internal/app/dispatch.go", "NewStore(n.alerts, n.dispatch.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
 	}},
 	{"emergency-silence-is-forgotten", "emergency", 3, []change{
 		{"cluster/offline/writes.go", "	if !news {\n", "	if news || !news {\n"},

@@ -1,4 +1,4 @@
-package app
+package alertsync
 
 import (
 	"context"
@@ -34,14 +34,14 @@ func benchPair(b *testing.B, stores [2]*alert.Store) (exchanges [2]*exchange.Exc
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
 	for i, store := range stores {
-		port := &alertPort{alerts: store, now: time.Now, merge: func(as []alert.Alert) alert.PutResult { return store.Merge(time.Now(), as) }}
+		port := &Store{alerts: store, now: time.Now, merge: func(as []alert.Alert) alert.PutResult { return store.Merge(time.Now(), as) }}
 		exchanges[i] = exchange.New(exchange.Options{
 			Self: string(rune('a' + i)), Store: port, Dial: dial, Listener: listeners[i], Expected: true,
 			Peers: func() []exchange.Peer {
 				return []exchange.Peer{{ID: string(rune('a' + 1 - i)), Address: listeners[1-i].Addr().String()}}
 			},
 		})
-		port.listen(exchanges[i])
+		port.Subscribe(exchanges[i])
 		wg.Go(func() { _ = exchanges[i].Run(ctx) })
 	}
 	return exchanges
@@ -102,7 +102,7 @@ func BenchmarkJoin50k(b *testing.B) {
 func BenchmarkEntries50k(b *testing.B) {
 	store := alert.NewStore(alert.Options{})
 	store.Put(time.Now(), benchAlerts(50_000))
-	p := &alertPort{alerts: store, now: time.Now}
+	p := &Store{alerts: store, now: time.Now}
 	var sum uint64
 	for b.Loop() {
 		for e := range p.Entries() {

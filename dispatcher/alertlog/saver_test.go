@@ -1,4 +1,4 @@
-package app
+package alertlog
 
 import (
 	"context"
@@ -105,7 +105,7 @@ type desk struct {
 	t      *testing.T
 	file   *fakeFile
 	alerts *alert.Store
-	saver  *alertSaver
+	saver  *Saver
 	said   *lines
 	stop   func()
 }
@@ -113,14 +113,14 @@ type desk struct {
 func newDesk(t *testing.T, file *fakeFile) *desk {
 	t.Helper()
 	d := &desk{t: t, file: file, alerts: alert.NewStore(alert.Options{}), said: &lines{}}
-	d.saver = newAlertSaver(file, d.alerts, time.Now, slog.New(slog.NewTextHandler(d.said, nil)), nil)
-	d.saver.load(func(batch []alert.Alert) alert.PutResult { return d.alerts.Merge(time.Now(), batch) })
-	cancel := d.alerts.Subscribe(d.saver.changed)
+	d.saver = NewSaver(file, d.alerts, time.Now, slog.New(slog.NewTextHandler(d.said, nil)), nil)
+	d.saver.Load(func(batch []alert.Alert) alert.PutResult { return d.alerts.Merge(time.Now(), batch) })
+	cancel := d.alerts.Subscribe(d.saver.Changed)
 	ctx, end := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		d.saver.run(ctx)
+		d.saver.Run(ctx)
 	}()
 	d.stop = sync.OnceFunc(func() {
 		cancel()
@@ -329,7 +329,7 @@ func TestSaverRestart(t *testing.T) {
 				t.Errorf("%s: resolved %v, kept %v", a.Name(), a.Resolved(now), a.Kept(now))
 			}
 		}
-		d.saver.collected(d.alerts.GC(now))
+		d.saver.Collected(d.alerts.GC(now))
 		time.Sleep(time.Second)
 		if n, _ := file.count(); n != 2 || file.has(over) || file.has(said) || !file.has(lapses) || !file.has(lasts) {
 			t.Errorf("%d records are left", n)
@@ -360,7 +360,7 @@ func TestSaverCompacts(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Hour + time.Minute)
-		d.saver.collected(d.alerts.GC(time.Now()))
+		d.saver.Collected(d.alerts.GC(time.Now()))
 		time.Sleep(2 * sweepAlerts)
 		if size := d.file.Size(); size > minCompact {
 			t.Errorf("%d bytes are left of no alerts", size)

@@ -1,4 +1,4 @@
-package app
+package alertlog
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 	"tocsin/store"
 )
 
-// alertSaver brings the alerts into their file, from a goroutine of its own.
+// Saver brings the alerts into their file, from a goroutine of its own.
 // It is told which alerts have changed and remembers their hashes only; what is
 // written is what the store says of them at that moment. So a change costs a
 // place in a set, the newest state is written however often it changes before,
@@ -31,8 +31,8 @@ import (
 //
 // The file only grows, so it is rewritten from the store when more than half of it is outdated.
 // Changes wait for that, some seconds for a million alerts.
-type alertSaver struct {
-	file   alertFile
+type Saver struct {
+	file   File
 	alerts *alert.Store
 	now    func() time.Time
 	log    *slog.Logger
@@ -61,8 +61,8 @@ type alertSaver struct {
 	failing bool
 }
 
-// alertFile is what an alertSaver asks of a store.AlertLog.
-type alertFile interface {
+// File is what an Saver asks of a store.AlertLog.
+type File interface {
 	Read(func(store.Record)) error
 	Append(iter.Seq[store.Record]) error
 	Rewrite(iter.Seq[store.Record]) error
@@ -83,8 +83,8 @@ const (
 	maxDirty = 1 << 18
 )
 
-func newAlertSaver(file alertFile, alerts *alert.Store, now func() time.Time, log *slog.Logger, reg prometheus.Registerer) *alertSaver {
-	s := &alertSaver{
+func NewSaver(file File, alerts *alert.Store, now func() time.Time, log *slog.Logger, reg prometheus.Registerer) *Saver {
+	s := &Saver{
 		file: file, alerts: alerts, now: now, log: log, kick: make(chan struct{}, 1), bound: maxDirty,
 		dirty: make(map[model.AlertHash]struct{}), swept: now(),
 	}
@@ -92,8 +92,8 @@ func newAlertSaver(file alertFile, alerts *alert.Store, now func() time.Time, lo
 	return s
 }
 
-// changed is told what a batch did. It is for alert.Store.Subscribe.
-func (s *alertSaver) changed(changes []alert.Change, _ alert.Origin) {
+// Changed is told what a batch did. It is for alert.Store.Subscribe.
+func (s *Saver) Changed(changes []alert.Change, _ alert.Origin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range changes {
@@ -109,12 +109,12 @@ func (s *alertSaver) changed(changes []alert.Change, _ alert.Origin) {
 }
 
 // matters reports whether the record of an alert has to be written for a change.
-func (s *alertSaver) matters(c *alert.Change) bool {
+func (s *Saver) matters(c *alert.Change) bool {
 	return c.Kind != alert.Refreshed || alert.Drifted(c.Old, c.New)
 }
 
 // put remembers an alert; s.mu is held.
-func (s *alertSaver) put(h model.AlertHash) {
+func (s *Saver) put(h model.AlertHash) {
 	if _, known := s.dirty[h]; known {
 		return
 	}
@@ -125,8 +125,8 @@ func (s *alertSaver) put(h model.AlertHash) {
 	s.dirty[h], s.order = struct{}{}, append(s.order, h)
 }
 
-// collected is told which records have left the store. It is for alert.Store.Run.
-func (s *alertSaver) collected(records []*alert.Record) {
+// Collected is told which records have left the store. It is for alert.Store.Run.
+func (s *Saver) Collected(records []*alert.Record) {
 	s.mu.Lock()
 	for _, r := range records {
 		s.put(r.Load().Hash)
@@ -136,7 +136,7 @@ func (s *alertSaver) collected(records []*alert.Record) {
 	s.wake()
 }
 
-func (s *alertSaver) wake() {
+func (s *Saver) wake() {
 	select {
 	case s.kick <- struct{}{}:
 	default:
@@ -144,7 +144,7 @@ func (s *alertSaver) wake() {
 }
 
 // pending counts the alerts that are to be written.
-func (s *alertSaver) pending() int {
+func (s *Saver) pending() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all {
@@ -153,8 +153,8 @@ func (s *alertSaver) pending() int {
 	return max(len(s.dirty), s.writing)
 }
 
-// run writes until ctx ends, and then what is left.
-func (s *alertSaver) run(ctx context.Context) {
+// Run writes until ctx ends, and then what is left.
+func (s *Saver) Run(ctx context.Context) {
 	sweep := time.NewTicker(sweepAlerts)
 	defer sweep.Stop()
 	defer s.flush()
@@ -186,13 +186,13 @@ func pauseFor(ctx context.Context, d time.Duration) bool {
 }
 
 // flush writes all that is left, unless the disk refuses.
-func (s *alertSaver) flush() {
+func (s *Saver) flush() {
 	s.sweep()
 	s.write()
 }
 
 // write brings the file up to date, and reports whether the disk took it.
-func (s *alertSaver) write() bool {
+func (s *Saver) write() bool {
 	batch, all := s.take()
 	var err error
 	switch {
@@ -218,7 +218,7 @@ func (s *alertSaver) write() bool {
 	return false
 }
 
-func (s *alertSaver) failed(err error) {
+func (s *Saver) failed(err error) {
 	s.metrics.failed.Inc()
 	if !s.failing {
 		s.failing = true
@@ -226,7 +226,7 @@ func (s *alertSaver) failed(err error) {
 	}
 }
 
-func (s *alertSaver) saved(n int) {
+func (s *Saver) saved(n int) {
 	s.metrics.saved.Add(float64(n))
 	s.metrics.last.Set(float64(s.now().UnixMilli()) / 1000)
 	if s.failing {
@@ -236,7 +236,7 @@ func (s *alertSaver) saved(n int) {
 }
 
 // take returns what is to be written.
-func (s *alertSaver) take() (batch []model.AlertHash, all bool) {
+func (s *Saver) take() (batch []model.AlertHash, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	batch, all, s.writing = s.order, s.all, len(s.dirty)
@@ -248,7 +248,7 @@ func (s *alertSaver) take() (batch []model.AlertHash, all bool) {
 }
 
 // records are the alerts as they are now; those that are gone have no body.
-func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.Record] {
+func (s *Saver) records(batch []model.AlertHash) iter.Seq[store.Record] {
 	return func(yield func(store.Record) bool) {
 		now := s.now()
 		var body []byte
@@ -265,7 +265,7 @@ func (s *alertSaver) records(batch []model.AlertHash) iter.Seq[store.Record] {
 }
 
 // everything is records for all alerts.
-func (s *alertSaver) everything(yield func(store.Record) bool) {
+func (s *Saver) everything(yield func(store.Record) bool) {
 	now := s.now()
 	var body []byte
 	for r := range s.alerts.Candidates(alert.Filter{}) {
@@ -277,7 +277,7 @@ func (s *alertSaver) everything(yield func(store.Record) bool) {
 }
 
 // sweep finds the alerts whose time has run out since the last look, if there can be any.
-func (s *alertSaver) sweep() {
+func (s *Saver) sweep() {
 	s.mu.Lock()
 	from, now := s.swept, s.now()
 	if now.UnixNano() < s.nextEnd {
@@ -306,7 +306,7 @@ func (s *alertSaver) sweep() {
 
 // compact rewrites the file if more than half of it is outdated. Finding that out reads all
 // alerts, so it is done only when the file has grown by half, or alerts were collected.
-func (s *alertSaver) compact() {
+func (s *Saver) compact() {
 	size := s.file.Size()
 	s.mu.Lock()
 	due := size > max(s.compactAt, minCompact)

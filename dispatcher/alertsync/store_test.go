@@ -1,4 +1,4 @@
-package app
+package alertsync
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type swarm struct {
 
 type swarmNode struct {
 	*exchange.Exchange
-	port *alertPort
+	port *Store
 	ip   string
 	skew time.Duration
 }
@@ -40,7 +40,7 @@ func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
 	for i := range size {
 		n := &swarmNode{ip: fmt.Sprintf("10.0.0.%d", i+1), skew: skews[i]}
 		store := alert.NewStore(alert.Options{})
-		n.port = &alertPort{alerts: store, now: n.now, merge: func(as []alert.Alert) alert.PutResult { return hold(store.Merge(n.now(), as)) }}
+		n.port = &Store{alerts: store, now: n.now, merge: func(as []alert.Alert) alert.PutResult { return hold(store.Merge(n.now(), as)) }}
 		listener, err := s.net.Host(n.ip).Listen(9094)
 		if err != nil {
 			t.Fatal(err)
@@ -49,7 +49,7 @@ func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
 			Self: n.ip, Store: n.port, Dial: s.net.Host(n.ip).Dial, Listener: listener, Expected: true, Now: n.now,
 			Peers: func() []exchange.Peer { return s.peers(size) },
 		})
-		n.port.listen(n.Exchange)
+		n.port.Subscribe(n.Exchange)
 		s.nodes = append(s.nodes, n)
 	}
 	for _, n := range s.nodes {
@@ -197,7 +197,7 @@ func TestExchangedStoresAreOne(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 1100*time.Millisecond, false)
 		inBubble(t, rt, make([]time.Duration, 3), func(s *swarm) error {
-			one := &swarmNode{port: &alertPort{alerts: alert.NewStore(alert.Options{}), now: time.Now}}
+			one := &swarmNode{port: &Store{alerts: alert.NewStore(alert.Options{}), now: time.Now}}
 			for _, st := range steps {
 				one.post(st.name, st.ends, st.text)
 				s.do(st)

@@ -1,0 +1,10 @@
+// Package alertlog saves a node's alerts to a file and loads them after a restart.
+//
+// Saving is asynchronous, so a disk that hangs or is full delays nothing but the file (I15; see
+// `tocsin help invariants`). This package decides what to write and when; [store.AlertLog] frames
+// and checksums the records.
+//
+// Groups and their timers are not saved. The ledger records what was sent and when, and it refuses
+// a notification before the group interval has passed. After a restart, a group with an alert older
+// than group_wait is flushed immediately, as in Alertmanager, and then once per group interval.
+package alertlog
