@@ -10,7 +10,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 )
@@ -41,7 +41,7 @@ func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *seat) 
 	d := dispatcher.New(dispatcher.Options{
 		Ledger: s, Peers: s, Overlay: m, Node: "n", Store: alert.NewStore(alert.Options{}),
 		Outbox: &slot{box: newBox()}, Claims: l.claims,
-		Silences: mute.NewSilencer(func() mute.View { return silenceView{} }),
+		Silences: silence.NewSilencer(func() silence.View { return silenceView{} }),
 	})
 	setup := dispatcher.Setup{Rev: 1, Routes: tree, InhibitRules: c.InhibitRules, Receivers: map[string][]dispatcher.Integration{"hook": {deafEar{}}}}
 	if err := d.Use(setup); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -211,7 +211,7 @@ func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
 	case mutedInhibited:
 		c.Kind = event.Inhibited
 		if by, rule, ok := g.epoch.inhibitor.Find(s.alert, m.asOf); ok {
-			c.Source, c.By = by.Labels, mute.Explain(rule, g.epoch.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
+			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.epoch.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
 		}
 	}
 	return c

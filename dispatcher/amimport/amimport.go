@@ -38,7 +38,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -189,8 +189,8 @@ func silenceOf(p *silencepb.Silence) (model.Silence, string) {
 	if s.EndsAt < s.StartsAt {
 		return model.Silence{}, "it ends before it starts"
 	}
-	if err := mute.ValidateSilence(&s); err != nil {
-		return model.Silence{}, strings.TrimPrefix(err.Error(), mute.ErrInvalid.Error()+": ")
+	if err := silence.ValidateSilence(&s); err != nil {
+		return model.Silence{}, strings.TrimPrefix(err.Error(), silence.ErrInvalid.Error()+": ")
 	}
 	return s, ""
 }

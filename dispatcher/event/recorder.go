@@ -1,16 +1,3 @@
-// Package event records what happens to alerts and notifications. It decides nothing, and no
-// caller waits for an output. There are three records; a nil one does nothing and costs a comparison.
-//
-// A History keeps the changes of alerts for package why: when one arrived and from which address,
-// what muted it, and when it resolved. It is in the memory of one node and bounded in time and
-// size: the oldest changes are dropped first, and counted. An unchanged alert costs nothing.
-//
-// A Recorder writes events in Alertmanager's form to the outputs of the configuration's key
-// event_recorder, which needs the feature event-recorder. Alertmanager's package eventrecorder
-// queues up to 8192 of them; it drops and counts the rest.
-//
-// A Span measures one step of a notification for OpenTelemetry, as the key tracing asks. Spans are
-// exported in the background, and dropped if that is too slow. No span holds a secret (Discreet).
 package event
 
 import (

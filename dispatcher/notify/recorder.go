@@ -14,7 +14,7 @@ import (
 
 	commoncfg "github.com/prometheus/common/config"
 
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/tracing"
 )
 
 // idempotencyKey is the header that carries the delivery ID.
@@ -72,7 +72,7 @@ func untraced(rt http.RoundTripper) http.RoundTripper {
 // RoundTrip implements http.RoundTripper.
 func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	next := r.next
-	if event.Tracing() {
+	if tracing.Tracing() {
 		next = r.traced
 	}
 	x := exchangeOf(req.Context())

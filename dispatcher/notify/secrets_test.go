@@ -27,7 +27,7 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/tracing"
 	"tocsin/dispatcher/notify"
 )
 
@@ -215,7 +215,7 @@ func TestNothingSentIsShown(t *testing.T) {
 		t.Fatal("the folder's name is like a secret")
 	}
 	spans := tracetest.NewInMemoryExporter()
-	otel.SetTracerProvider(event.Discreet(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
+	otel.SetTracerProvider(tracing.Discreet(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
 	defer otel.SetTracerProvider(noop.NewTracerProvider())
 	all := build(t, text, o)
 	for _, p.how = range []string{"404", "200", "redirect", "status line", "no HTTP", "no answer"} {

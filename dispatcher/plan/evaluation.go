@@ -12,7 +12,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
@@ -57,7 +57,7 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 	if c == nil {
 		return p, nil
 	}
-	inhibitor, err := mute.NewInhibitor(c.InhibitRules)
+	inhibitor, err := inhibit.NewInhibitor(c.InhibitRules)
 	if err != nil {
 		return nil, fmt.Errorf("compile the inhibition rules: %w", err)
 	}
@@ -69,7 +69,7 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 }
 
 // fill puts the records that fire into their places and groups.
-func (p *evaluation) fill(in *Input, inhibitor *mute.Inhibitor, records []*alert.Record) {
+func (p *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
 	hours := make(map[*route.Route]string)
 	sets := make(map[*group]*hashes)
 	for _, r := range records {

@@ -9,7 +9,8 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/inhibit"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
@@ -91,7 +92,7 @@ func (t *Explainer) holdNow(g *Group) Step {
 		if !ok || rule >= len(rules) {
 			return Step{At: model.At(now), Kind: Held, Text: "Inhibited by another alert"}
 		}
-		s := inhibited(by.Labels, mute.Explain(rule, rules[rule].Equal, a.Labels, by.Labels))
+		s := inhibited(by.Labels, inhibit.Explain(rule, rules[rule].Equal, a.Labels, by.Labels))
 		s.At = model.At(later(alert.Time(by.StartsAt), alert.Time(a.StartsAt)))
 		return s
 	case Muted:
@@ -143,12 +144,12 @@ func (t *Explainer) silenced(id string) Step {
 
 // withRule is the comment of an active silence, and what its rule will do.
 func withRule(s *model.Silence, now time.Time) string {
-	rule := mute.RuleText(s)
-	switch next, _ := mute.NextWindows(s, now, 1); { // a rule that cannot be read has no next window
+	rule := silence.RuleText(s)
+	switch next, _ := silence.NextWindows(s, now, 1); { // a rule that cannot be read has no next window
 	case rule == "":
 		return s.Comment
-	case mute.UntilResolved(s):
-		rule = "expires earlier when its alerts have been resolved for " + Span(mute.ResolvedAfter)
+	case silence.UntilResolved(s):
+		rule = "expires earlier when its alerts have been resolved for " + Span(silence.ResolvedAfter)
 	case len(next) == 0:
 		rule += "; this is the last window"
 	default:
@@ -297,7 +298,7 @@ func (t *Explainer) heldBy(g *Group) Verdict {
 			return Verdict{First: "Silenced"}
 		}
 		then := "for another"
-		if mute.UntilResolved(last) {
+		if silence.UntilResolved(last) {
 			then = "until resolved, at most"
 		}
 		return Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}

@@ -14,7 +14,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -148,9 +148,9 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
 	made, err := a.acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
-	case errors.Is(err, mute.ErrInvalidAck) && len(alerts) == 0:
+	case errors.Is(err, ack.ErrInvalidAck) && len(alerts) == 0:
 		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
-	case errors.Is(err, mute.ErrInvalidAck):
+	case errors.Is(err, ack.ErrInvalidAck):
 		return badRequest(err.Error(), "")
 	case err != nil:
 		return err

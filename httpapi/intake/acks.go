@@ -13,14 +13,14 @@ import (
 	"unicode/utf8"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
 )
 
-// KnownAcks are the acknowledgements as this node's state has them. *mute.Acks is one.
+// KnownAcks are the acknowledgements as this node's state has them. *ack.Acks is one.
 type KnownAcks interface {
 	// Of returns who works on an alert at now, the newest first.
 	Of(a *alert.Alert, now time.Time) []*model.Ack
@@ -39,13 +39,13 @@ type Acks struct {
 }
 
 // Add acknowledges alerts that fire now, for a time that may be 0 for the longest; with a team's
-// token only the team's. Errors: mute.ErrInvalidAck, *access.Refusal, and those of Writer.
+// token only the team's. Errors: ack.ErrInvalidAck, *access.Refusal, and those of Writer.
 func (s *Acks) Add(ctx context.Context, by, comment string, alerts []*alert.Alert, lasts time.Duration) (*model.Ack, error) {
 	alerts, err := ownAlerts(ctx, alerts)
 	if err != nil {
 		return nil, err
 	}
-	a, err := mute.NewAck(by, comment, alerts, lasts, s.Now())
+	a, err := ack.NewAck(by, comment, alerts, lasts, s.Now())
 	if err != nil {
 		return nil, err
 	}

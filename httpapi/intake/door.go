@@ -31,6 +31,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tcptime"
+	"tocsin/dispatcher/tracing"
 	"tocsin/fsm/model"
 )
 
@@ -95,7 +96,7 @@ func New(opts Options) *Door {
 // reading, or the decoder's *alert.BodyError; then nothing was taken. version
 // is the API's, "v1" or "v2".
 func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
-	span := event.StartSpanOf(r, event.SpanPostAlerts)
+	span := tracing.StartSpanOf(r, tracing.SpanPostAlerts)
 	defer span.End()
 	room := rooms.Get().(*room)
 	defer room.release()
@@ -114,8 +115,8 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
 	d.invalid.WithLabelValues(version).Add(float64(batch.Rejected()))
-	span.Number(event.AttrAlerts, len(batch.Alerts))
-	span.Number(event.AttrInvalid, batch.Rejected())
+	span.Number(tracing.AttrAlerts, len(batch.Alerts))
+	span.Number(tracing.AttrInvalid, batch.Rejected())
 	if len(batch.Invalid) > 0 {
 		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", batch.Rejected(),
 			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/answer"
 )
@@ -27,7 +27,7 @@ type KnownSilences interface {
 type SilenceWriter interface {
 	// WriteSilence carries out a plan. Where Put has no ID there is nothing to
 	// put, only something to expire.
-	WriteSilence(context.Context, mute.SilenceChange) error
+	WriteSilence(context.Context, silence.SilenceChange) error
 }
 
 // Silences takes changes of silences in, from Alertmanager's API and from the pages. It owns
@@ -48,13 +48,13 @@ var ErrTooLarge = errors.New("silence exceeded maximum size")
 
 // Current returns a silence that the caller is about to change. Without a quorum it returns
 // this node's copy, which allows an emergency change; if there is no copy, the error is that
-// of CatchUp. Otherwise the error is mute.ErrNotFound.
+// of CatchUp. Otherwise the error is silence.ErrNotFound.
 func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, error) {
 	stale := s.CatchUp(ctx)
 	if known, ok := s.Known.Silence(id); ok {
 		return known, nil
 	}
-	return nil, cmp.Or(stale, mute.ErrNotFound)
+	return nil, cmp.Or(stale, silence.ErrNotFound)
 }
 
 // Put makes the silence want, or changes the one of its ID, and returns its ID. oneSet: who
@@ -77,7 +77,7 @@ func (s *Silences) Put(ctx context.Context, want model.Silence, oneSet bool) (id
 		if n := size(&want); s.MaxBytes > 0 && n > s.MaxBytes {
 			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.MaxBytes)
 		}
-		plan, err := mute.ChangeSilence(existing, want, s.Now(), uuid.NewString)
+		plan, err := silence.ChangeSilence(existing, want, s.Now(), uuid.NewString)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (s *Silences) Expire(ctx context.Context, id string) error {
 		stale := s.CatchUp(ctx)
 		known, ok := s.Known.Silence(id)
 		if !ok {
-			return cmp.Or(stale, mute.ErrNotFound)
+			return cmp.Or(stale, silence.ErrNotFound)
 		}
 		if err := ownSilence(ctx, known); err != nil {
 			return err
@@ -103,7 +103,7 @@ func (s *Silences) Expire(ctx context.Context, id string) error {
 		if known.Over(now) {
 			return stale // the cluster may have extended it
 		}
-		return s.Writer.WriteSilence(ctx, mute.SilenceChange{ID: id, Expire: id, At: now})
+		return s.Writer.WriteSilence(ctx, silence.SilenceChange{ID: id, Expire: id, At: now})
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -152,7 +152,7 @@ func (p *Pages) doneAck(c echo.Context) *toast {
 
 func (p *Pages) refuseAck(c echo.Context, err error) error {
 	status, text := p.reason(err)
-	if errors.Is(err, mute.ErrInvalidAck) {
+	if errors.Is(err, ack.ErrInvalidAck) {
 		status, text = http.StatusBadRequest, "Sorry, "+err.Error()+"."
 	}
 	f := p.newList(c.Request().Context()).frame(c.Request().Context(), &asked{})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -36,7 +36,7 @@ func (p *Pages) done(c echo.Context) *toast {
 	undo := address("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {
 	case "created":
-		if mute.UntilResolved(s) {
+		if silence.UntilResolved(s) {
 			when = "until resolved, " + when + " at most"
 		}
 		return &toast{"Silenced " + when + ".", address("silence-expire", "id", id)}
@@ -71,11 +71,11 @@ func (p *Pages) reason(err error) (int, string) {
 	case refused:
 		p.opts.Logger.Warn("A change was not written", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
-	case errors.Is(err, mute.ErrNotFound), errors.Is(err, answer.ErrNotFound):
+	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence does not exist any more."
-	case errors.Is(err, mute.ErrPast), errors.Is(err, mute.ErrOrder):
+	case errors.Is(err, silence.ErrPast), errors.Is(err, silence.ErrOrder):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
-	case errors.Is(err, mute.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
+	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
 	case errors.As(err, &no):
 		return no.Status, "Not saved: " + no.Text + "."

@@ -21,7 +21,8 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why"
@@ -174,7 +175,7 @@ func (n *node) Silence(id string) (*model.Silence, bool) {
 }
 
 // WriteSilence carries a plan out, unless the node has no quorum.
-func (n *node) WriteSilence(_ context.Context, p mute.SilenceChange) error {
+func (n *node) WriteSilence(_ context.Context, p silence.SilenceChange) error {
 	if n.refused != nil {
 		return n.refused
 	}
@@ -248,7 +249,7 @@ func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
 func (n *node) handler(tb testing.TB) http.Handler {
 	tb.Helper()
 	clock := func() time.Time { return now }
-	acks := mute.NewAcks(func() mute.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
+	acks := ack.NewAcks(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := &intake.Notes{Records: func() access.Records { return &n.records }, Writer: &n.records, Now: clock}
 	teller := why.New(why.Options{
 		Notes: notes.Of,

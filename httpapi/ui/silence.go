@@ -16,7 +16,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -193,7 +193,7 @@ func previewOf(found []*dispatcher.GroupedAlert, empty bool, l *list) preview {
 	pr.More = pr.N - len(pr.Rows)
 	all := 0
 	l.each(func(*dispatcher.GroupedAlert) { all++ })
-	pr.NearlyAll = mute.NearlyAll(pr.N, all)
+	pr.NearlyAll = silence.NearlyAll(pr.N, all)
 	return pr
 }
 
@@ -252,7 +252,7 @@ func setTimes(s *model.Silence, q url.Values, now time.Time) error {
 		}
 		s.Annotations = []model.Pair{{Name: model.SilenceRepeat, Value: every}, {Name: model.SilenceZone, Value: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC")}}
 	case q.Get("for") == model.UntilResolved:
-		end, err = now.Add(mute.MaxUntilResolved), nil
+		end, err = now.Add(silence.MaxUntilResolved), nil
 		s.Annotations = []model.Pair{{Name: model.SilenceUntil, Value: model.UntilResolved}}
 	}
 	s.StartsAt, s.EndsAt = model.MillisOf(now), model.MillisOf(end)
@@ -263,7 +263,7 @@ func setTimes(s *model.Silence, q url.Values, now time.Time) error {
 type repetition struct {
 	Every, Zone string
 	// Windows are the first ones, or Problem says why there are none.
-	Windows []mute.Window
+	Windows []silence.Window
 	Problem string
 }
 
@@ -276,7 +276,7 @@ func repetitionOf(q url.Values, now time.Time) repetition {
 	var s model.Silence
 	err := setTimes(&s, q, now)
 	if err == nil {
-		r.Windows, err = mute.FirstWindows(&s, now)
+		r.Windows, err = silence.FirstWindows(&s, now)
 	}
 	if err != nil {
 		r.Problem = err.Error()
@@ -291,7 +291,7 @@ func (p *Pages) skipWindow(c echo.Context) error {
 	if err != nil {
 		return p.refuse(c, err)
 	}
-	want, err := mute.Skip(*s, p.opts.Now())
+	want, err := silence.Skip(*s, p.opts.Now())
 	if err != nil {
 		return p.refuse(c, err)
 	}
@@ -307,7 +307,7 @@ func actionsOf(s *model.Silence) []action {
 	switch {
 	case s.Repeats():
 		return []action{{"Skip once", address("silence-skip", "id", s.ID), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
-	case mute.UntilResolved(s):
+	case silence.UntilResolved(s):
 		return []action{{"Expire", expire, ""}}
 	default:
 		return []action{extend("+1 h", "1h"), extend("+4 h", "4h"), extend("+1 d", "1d"), {"Expire", expire, ""}}

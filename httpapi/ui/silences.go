@@ -11,7 +11,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -189,7 +189,7 @@ func (l *list) each(do func(*dispatcher.GroupedAlert)) {
 func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
-		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Then: "left", Rule: clip(mute.RuleText(s)),
+		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Then: "left", Rule: clip(silence.RuleText(s)),
 	}
 	switch part {
 	case 2:
@@ -214,7 +214,7 @@ func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 
 // matching are the alerts that a silence matches, whatever its times are.
 func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
-	matches, err := mute.Matching(s)
+	matches, err := silence.Matching(s)
 	if err != nil {
 		return nil, err
 	}
@@ -273,7 +273,7 @@ func (p *Pages) renewSilence(c echo.Context) error {
 
 // put writes a silence and leads to the list, which says what was done.
 func (p *Pages) put(c echo.Context, want model.Silence, done ...string) error {
-	if err := mute.ValidateTimes(&want, p.opts.Now()); err != nil {
+	if err := silence.ValidateTimes(&want, p.opts.Now()); err != nil {
 		return p.refuse(c, err)
 	}
 	id, err := p.opts.Silencer.Put(c.Request().Context(), want, false)

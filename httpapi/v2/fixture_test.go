@@ -22,7 +22,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
@@ -202,7 +202,7 @@ type fakeSilences struct {
 	// refuse are the errors of the next writes; before each, meddle runs.
 	refuse []error
 	meddle func()
-	plans  []mute.SilenceChange
+	plans  []silence.SilenceChange
 }
 
 func (f *fakeSilences) Silence(id string) (*model.Silence, bool) {
@@ -221,7 +221,7 @@ func (f *fakeSilences) Silences() iter.Seq[*model.Silence] {
 	return slices.Values(all)
 }
 
-func (f *fakeSilences) WriteSilence(_ context.Context, p mute.SilenceChange) error {
+func (f *fakeSilences) WriteSilence(_ context.Context, p silence.SilenceChange) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.meddle != nil {

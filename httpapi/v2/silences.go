@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
@@ -113,7 +113,7 @@ func (a *API) postSilence(c echo.Context) error {
 		return err
 	}
 	want := body.silence()
-	if err := mute.ValidateTimes(&want, a.opts.Now()); err != nil {
+	if err := silence.ValidateTimes(&want, a.opts.Now()); err != nil {
 		return refusef(http.StatusBadRequest, "%v", err)
 	}
 	id, err := a.opts.Silencer.Put(c.Request().Context(), want, body.MatcherSets == nil)
@@ -137,7 +137,7 @@ func (a *API) deleteSilence(c echo.Context) error {
 	switch {
 	case err == nil:
 		return c.NoContent(http.StatusOK)
-	case errors.Is(err, mute.ErrNotFound), errors.Is(err, answer.ErrNotFound):
+	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
 		return c.NoContent(http.StatusNotFound)
 	default:
 		return a.writeRefused(c, err)
@@ -152,11 +152,11 @@ func (a *API) writeRefused(c echo.Context, err error) error {
 		return refusef(http.StatusServiceUnavailable, "%v", r)
 	}
 	switch {
-	case errors.Is(err, mute.ErrNotFound), errors.Is(err, answer.ErrNotFound):
-		return refusef(http.StatusNotFound, "%v", mute.ErrNotFound)
+	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
+		return refusef(http.StatusNotFound, "%v", silence.ErrNotFound)
 	case errors.As(err, new(*access.Refusal)):
 		return err
-	case errors.Is(err, mute.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
+	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
 		return refusef(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, answer.ErrLimit), errors.Is(err, answer.ErrInvalid):
 		return refusef(http.StatusBadRequest, "%s", denial(err))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/alertmanager/api/v2/models"
 
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/answer"
 )
@@ -320,7 +320,7 @@ func TestDeleteSilence(t *testing.T) {
 			t.Errorf("%s: got %d %s", id, w.Code, w.Body)
 		}
 	}
-	want := []mute.SilenceChange{{ID: idA, Expire: idA, At: millis(0)}, {ID: idB, Expire: idB, At: millis(0)}}
+	want := []silence.SilenceChange{{ID: idA, Expire: idA, At: millis(0)}, {ID: idB, Expire: idB, At: millis(0)}}
 	if fmt.Sprint(n.silences.plans) != fmt.Sprint(want) {
 		t.Errorf("got  %v\nwant %v", n.silences.plans, want)
 	}

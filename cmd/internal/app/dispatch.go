@@ -19,7 +19,9 @@ import (
 	"tocsin/dispatcher/alertsync"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/tracing"
+	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
@@ -47,7 +49,7 @@ func (n *Node) openDispatcher() error {
 		NamesInMetrics:    n.opts.Features.EnableAlertNamesInMetrics(),
 		Now:               n.cluster.Now,
 	})
-	n.acks = mute.NewAcks(n.ackView, n.opts.Logger)
+	n.acks = ack.NewAcks(n.ackView, n.opts.Logger)
 	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
 	n.dispatch = dispatcher.New(n.dispatcherOptions())
 	n.hearSources()
@@ -85,7 +87,7 @@ func (n *Node) openDispatcher() error {
 // dispatcherOptions are what the dispatcher gets of the rest of the node.
 func (n *Node) dispatcherOptions() dispatcher.Options {
 	s := &n.opts.Settings
-	silencer := mute.NewSilencer(n.sharedSilenceView())
+	silencer := silence.NewSilencer(n.sharedSilenceView())
 	return dispatcher.Options{
 		Ledger:            n.cluster.Ledger,
 		Peers:             n.cluster.Peers,
@@ -220,7 +222,7 @@ const stopTracing = 6 * time.Second
 
 // openTracing is ready to export spans, once a configuration says where to.
 func (n *Node) openTracing() error {
-	n.tracing = event.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
+	n.tracing = tracing.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

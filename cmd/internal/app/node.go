@@ -35,7 +35,8 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/tracing"
+	"tocsin/dispatcher/ack"
 	"tocsin/fsm"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
@@ -69,7 +70,7 @@ type Node struct {
 	cluster    *cluster.Node
 	alerts     *alert.Store
 	dispatch   *dispatcher.Dispatcher
-	acks       *mute.Acks
+	acks       *ack.Acks
 	exchange   *exchange.Exchange
 	partner    *partner.Link
 	configs    *configs
@@ -82,7 +83,7 @@ type Node struct {
 	tlsFile    tlsFile
 	unreached  unreached
 	schedule   *schedule
-	tracing    *event.Exporter
+	tracing    *tracing.Exporter
 	events     *event.Recorder
 	changes    *event.History
 	started    sync.Once

@@ -13,7 +13,7 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/offline"
 	"tocsin/cluster/pki"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -128,7 +128,7 @@ func silenceText(s *model.Silence) string {
 		sets = append(sets, "{"+strings.Join(matchers, ", ")+"}")
 	}
 	text := strings.Join(sets, " or ") + " until " + s.EndsAt.Time().Format(time.RFC3339)
-	if rule := mute.RuleText(s); rule != "" {
+	if rule := silence.RuleText(s); rule != "" {
 		text += " (" + rule + ")"
 	}
 	if s.CreatedBy != "" {

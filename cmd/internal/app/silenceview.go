@@ -5,7 +5,8 @@ import (
 	"sync/atomic"
 
 	"tocsin/cluster/offline"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
@@ -25,9 +26,9 @@ func (n *Node) silenceView() silenceView {
 
 // sharedSilenceView is silenceView for the Silencer, which asks for every alert. It allocates
 // only when the view has changed.
-func (n *Node) sharedSilenceView() func() mute.View {
+func (n *Node) sharedSilenceView() func() silence.View {
 	var last atomic.Pointer[silenceView]
-	return func() mute.View {
+	return func() silence.View {
 		shared := last.Load()
 		if v := n.silenceView(); shared == nil || *shared != v {
 			shared = new(v)
@@ -60,7 +61,7 @@ func (v silenceView) extra() []map[string]*model.Silence {
 	return out
 }
 
-// Silences implements mute.View.
+// Silences implements silence.View.
 func (v silenceView) Silences() iter.Seq[*model.Silence] {
 	extra := v.extra()
 	if len(extra) == 0 {
@@ -91,7 +92,7 @@ func (v silenceView) Silences() iter.Seq[*model.Silence] {
 	}
 }
 
-// SilenceLog implements mute.View. The state's log does not cover the extra silences.
+// SilenceLog implements silence.View. The state's log does not cover the extra silences.
 func (v silenceView) SilenceLog() *model.SilenceLog {
 	if len(v.extra()) > 0 {
 		return nil
@@ -108,7 +109,7 @@ func withWrites(state uint64, writes *offline.Changes) uint64 {
 	return state<<bits | writes.Rev&(1<<bits-1)
 }
 
-// SilenceRev implements mute.View.
+// SilenceRev implements silence.View.
 func (v silenceView) SilenceRev() uint64 {
 	rev := withWrites(v.View.SilenceRev(), v.writes)
 	if v.in != nil {
@@ -124,11 +125,11 @@ type ackView struct {
 	in     *inherited
 }
 
-func (n *Node) ackView() mute.RecordView {
+func (n *Node) ackView() ack.RecordView {
 	return ackView{n.machine.View(), n.cluster.Offline.Writes.Changes(), n.inherited.Load()}
 }
 
-// RecordRev implements mute.RecordView.
+// RecordRev implements ack.RecordView.
 func (v ackView) RecordRev() uint64 {
 	rev := withWrites(v.View.RecordRev(), v.writes)
 	if v.in != nil {
@@ -137,7 +138,7 @@ func (v ackView) RecordRev() uint64 {
 	return rev
 }
 
-// Records implements mute.RecordView.
+// Records implements ack.RecordView.
 func (v ackView) Records(kind model.RecordKind) iter.Seq[model.Record] {
 	return func(yield func(model.Record) bool) {
 		for r := range v.View.Records(kind) {

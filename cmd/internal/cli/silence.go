@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/httpapi/client"
 )
 
@@ -151,10 +151,10 @@ func (con *console) activeText(s *client.Silence) string {
 		text = "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
 	}
 	switch rule := ruled(s); {
-	case mute.UntilResolved(rule):
+	case silence.UntilResolved(rule):
 		text += ", or until resolved"
 	case rule.Repeats():
-		text += ", then " + mute.RuleText(rule)
+		text += ", then " + silence.RuleText(rule)
 	}
 	return text
 }
@@ -189,11 +189,11 @@ func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []clie
 	if critical > 0 {
 		fmt.Fprintf(r.Err, "Warning: it matches critical alerts: %d.\n", critical)
 	}
-	if len(matched) <= mute.FewAlerts {
+	if len(matched) <= silence.FewAlerts {
 		return
 	}
 	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
-	if err == nil && mute.NearlyAll(len(matched), len(all)) {
+	if err == nil && silence.NearlyAll(len(matched), len(all)) {
 		fmt.Fprintf(r.Err, "Warning: it matches nearly all alerts, %d of %d.\n", len(matched), len(all))
 	}
 }

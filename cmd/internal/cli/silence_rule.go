@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -48,7 +48,7 @@ func (n *addition) addRule(fs *pflag.FlagSet) error {
 	case f.untilResolved:
 		n.annotations = append(n.annotations, model.SilenceUntil+"="+model.UntilResolved)
 		if !fs.Changed("duration") && !fs.Changed("for") {
-			n.duration = mute.MaxUntilResolved.String()
+			n.duration = silence.MaxUntilResolved.String()
 		}
 	}
 	return nil
@@ -65,7 +65,7 @@ func ruled(s *client.Silence) *model.Silence {
 
 // commentWithRule is the comment of a silence in a list.
 func commentWithRule(s *client.Silence) string {
-	if rule := mute.RuleText(ruled(s)); rule != "" {
+	if rule := silence.RuleText(ruled(s)); rule != "" {
 		return strings.TrimSpace(s.Comment) + " (" + rule + ")"
 	}
 	return strings.TrimSpace(s.Comment)
@@ -113,12 +113,12 @@ func newSilenceNext(r *remote) *cobra.Command {
 func (con *console) windowsOf(all []client.Silence, each int) []window {
 	rows, now := []window{}, con.now()
 	for _, s := range all {
-		next, err := mute.NextWindows(ruled(&s), now, each)
+		next, err := silence.NextWindows(ruled(&s), now, each)
 		if err != nil {
 			fmt.Fprintf(con.Err, "Warning: silence %s: %v\n", s.ID, err)
 		}
 		if s.StartsAt.After(now) || ruled(&s).Repeats() && s.EndsAt.After(now) {
-			next = slices.Insert(next, 0, mute.Window{Start: s.StartsAt, End: s.EndsAt})
+			next = slices.Insert(next, 0, silence.Window{Start: s.StartsAt, End: s.EndsAt})
 		}
 		for _, w := range next[:min(len(next), each)] {
 			rows = append(rows, window{s.ID, w.Start.UTC(), w.End.UTC(), matcherText(s.Matchers), strings.TrimSpace(s.Comment)})
@@ -146,7 +146,7 @@ func newSilenceSkip(r *remote) *cobra.Command {
 		Long:  "End the active window, or leave out the next one. Later windows stay.\n\n" + silenceForms,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
-				next, err := mute.Skip(*ruled(s), r.now())
+				next, err := silence.Skip(*ruled(s), r.now())
 				if err != nil {
 					return err
 				}

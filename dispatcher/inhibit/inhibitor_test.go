@@ -1,4 +1,4 @@
-package mute_test
+package inhibit_test
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/inhibit"
 )
 
 // rule reads "source | target | equal equal".
@@ -38,7 +38,7 @@ func rule(t interface{ Fatal(...any) }, text string) amcommon.InhibitRule {
 type world struct {
 	t     *testing.T
 	store *alert.Store
-	ih    *mute.Inhibitor
+	ih    *inhibit.Inhibitor
 	now   time.Time
 }
 
@@ -50,7 +50,7 @@ func newWorld(t *testing.T, rules ...string) *world {
 		rs = append(rs, rule(t, r))
 	}
 	var err error
-	if w.ih, err = mute.NewInhibitor(rs); err != nil {
+	if w.ih, err = inhibit.NewInhibitor(rs); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -154,7 +154,7 @@ func TestEmptyRule(t *testing.T) {
 
 func TestOldForms(t *testing.T) {
 	r := amcommon.InhibitRule{SourceMatch: map[string]string{"sev": "critical"}, TargetMatch: map[string]string{"sev": "warning"}}
-	ih, err := mute.NewInhibitor([]amcommon.InhibitRule{r})
+	ih, err := inhibit.NewInhibitor([]amcommon.InhibitRule{r})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestAgainstNaive(t *testing.T) {
 			rules = append(rules, rule(rt, text))
 		}
 		var err error
-		if w.ih, err = mute.NewInhibitor(rules); err != nil {
+		if w.ih, err = inhibit.NewInhibitor(rules); err != nil {
 			rt.Fatal(err)
 		}
 		drawSpec := rapid.Custom(func(t *rapid.T) string {
@@ -244,7 +244,7 @@ func BenchmarkInhibits(b *testing.B) {
 	for i := range 200 {
 		rules = append(rules, rule(b, fmt.Sprintf("alertname=Source%d | team=t%d | cluster", i, i)))
 	}
-	ih, err := mute.NewInhibitor(rules)
+	ih, err := inhibit.NewInhibitor(rules)
 	if err != nil {
 		b.Fatal(err)
 	}

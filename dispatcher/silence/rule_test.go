@@ -1,4 +1,4 @@
-package mute_test
+package silence_test
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -19,7 +19,7 @@ func repeating(at, rule, zone string, length time.Duration, more ...model.Pair) 
 	if err != nil {
 		return model.Silence{}, err
 	}
-	plan, err := mute.ChangeSilence(nil, model.Silence{
+	plan, err := silence.ChangeSilence(nil, model.Silence{
 		MatcherSets: [][]model.Matcher{{{Name: "a", Value: "b"}}}, EndsAt: model.Millis(now.Add(length).UnixMilli()),
 		Annotations: slices.Concat([]model.Pair{{Name: model.SilenceRepeat, Value: rule}}, more, []model.Pair{{Name: model.SilenceZone, Value: zone}}),
 	}, now, func() string { return "id" })
@@ -35,7 +35,7 @@ func (v oneSilence) SilenceRev() uint64                 { return 1 }
 
 // dueAt is what a new leader writes.
 func dueAt(s model.Silence, at model.Millis) []model.Silence {
-	return mute.NewKeeper(nil, slog.New(slog.DiscardHandler)).Due(oneSilence{&s}, time.UnixMilli(int64(at)))
+	return silence.NewKeeper(nil, slog.New(slog.DiscardHandler)).Due(oneSilence{&s}, time.UnixMilli(int64(at)))
 }
 
 func TestWindows(t *testing.T) {
@@ -99,7 +99,7 @@ func TestBadRules(t *testing.T) {
 	t.Parallel()
 	refused := func(want, rule, zone string, length time.Duration, more ...model.Pair) {
 		t.Helper()
-		if _, err := repeating("2027-01-01 12:00", rule, zone, length, more...); !errors.Is(err, mute.ErrInvalid) || !strings.Contains(err.Error(), want) {
+		if _, err := repeating("2027-01-01 12:00", rule, zone, length, more...); !errors.Is(err, silence.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", rule, err, want)
 		}
 	}

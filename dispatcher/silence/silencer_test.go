@@ -1,4 +1,4 @@
-package mute_test
+package silence_test
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/mute"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -67,7 +67,7 @@ func (v *view) drop(id string) *view {
 
 func TestMutes(t *testing.T) {
 	v := &view{}
-	m := mute.NewSilencer(func() mute.View { return v })
+	m := silence.NewSilencer(func() silence.View { return v })
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "a", "job": "x"}))
 	is := func(d time.Duration, want ...string) {
 		t.Helper()
@@ -100,7 +100,7 @@ func TestMutesAfterRestore(t *testing.T) {
 	first := (&view{rev: 100}).put(model.Silence{ID: "s", MatcherSets: eq("job", "x"), EndsAt: at(time.Hour)})
 	other := (&view{rev: 49}).put(model.Silence{ID: "s", MatcherSets: eq("job", "y"), EndsAt: at(time.Hour)})
 	v := first
-	m := mute.NewSilencer(func() mute.View { return v })
+	m := silence.NewSilencer(func() silence.View { return v })
 	x := alert.FromLabels(alert.NewLabels(map[string]string{"job": "x"}))
 	y := alert.FromLabels(alert.NewLabels(map[string]string{"job": "y"}))
 	for i, c := range []struct {
@@ -143,7 +143,7 @@ func naiveSilences(v *view, a *alert.Alert, t model.Millis) []string {
 func TestMutesAgainstNaive(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := &view{}
-		m := mute.NewSilencer(func() mute.View { return v })
+		m := silence.NewSilencer(func() silence.View { return v })
 		drawMatcher := rapid.Custom(func(t *rapid.T) model.Matcher {
 			return model.Matcher{
 				Type: model.MatchType(rapid.IntRange(0, 3).Draw(t, "type")), Name: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"),
@@ -187,7 +187,7 @@ func TestMutesAgainstNaive(t *testing.T) {
 func TestMutesFromManyGoroutines(t *testing.T) {
 	var mu sync.Mutex
 	v := &view{}
-	m := mute.NewSilencer(func() mute.View { mu.Lock(); defer mu.Unlock(); return v })
+	m := silence.NewSilencer(func() silence.View { mu.Lock(); defer mu.Unlock(); return v })
 	var wg sync.WaitGroup
 	for g := range 4 {
 		wg.Go(func() {
@@ -213,7 +213,7 @@ func TestMutesFromManyGoroutines(t *testing.T) {
 func TestChangeCostsOnlyItsAlerts(t *testing.T) {
 	const n = 200
 	v := &view{}
-	m := mute.NewSilencer(func() mute.View { return v })
+	m := silence.NewSilencer(func() silence.View { return v })
 	metrics := prometheus.NewRegistry()
 	m.Register(metrics)
 	silence := func(id string, i int) {
@@ -262,7 +262,7 @@ func BenchmarkMutes(b *testing.B) {
 			v.sils[id].MatcherSets[0][0].Type = model.MatchRegexp
 		}
 	}
-	m := mute.NewSilencer(func() mute.View { return v })
+	m := silence.NewSilencer(func() silence.View { return v })
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": "a", "job": "none", "instance": "i"}))
 	t := time.UnixMilli(int64(now))
 	b.Run("known", func(b *testing.B) {
@@ -291,7 +291,7 @@ func BenchmarkMutes(b *testing.B) {
 // one must not slow pages down until then.
 func TestExpiredIsNotMatched(t *testing.T) {
 	v := (&view{}).put(model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{{Name: "job", Type: model.MatchRegexp, Value: "x|y"}}}, EndsAt: at(time.Hour)})
-	m := mute.NewSilencer(func() mute.View { return v })
+	m := silence.NewSilencer(func() silence.View { return v })
 	metrics := prometheus.NewRegistry()
 	m.Register(metrics)
 	is := func(job string, d time.Duration, muted bool, matched float64) {
@@ -332,12 +332,12 @@ func TestCostlyMutesNothing(t *testing.T) {
 	s := model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{
 		{Name: "job", Type: model.MatchNotRegexp, Value: strings.Repeat(".{0,1000}", 600) + "z"},
 	}}, StartsAt: at(0), EndsAt: at(time.Hour)}
-	if err := mute.ValidateSilence(&s); !errors.Is(err, match.ErrCostly) {
+	if err := silence.ValidateSilence(&s); !errors.Is(err, match.ErrCostly) {
 		t.Errorf("it is taken: %v", err)
 	}
 	v := (&view{}).put(s)
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"job": strings.Repeat("x", 100)}))
-	if got := mute.NewSilencer(func() mute.View { return v }).Mutes(&a, time.UnixMilli(int64(at(time.Minute)))); got != nil {
+	if got := silence.NewSilencer(func() silence.View { return v }).Mutes(&a, time.UnixMilli(int64(at(time.Minute)))); got != nil {
 		t.Errorf("muted by %v", got)
 	}
 	// Many that are well by themselves are as costly.
@@ -345,7 +345,7 @@ func TestCostlyMutesNothing(t *testing.T) {
 	for range 100 {
 		s.MatcherSets = append(s.MatcherSets, []model.Matcher{{Name: "job", Type: model.MatchRegexp, Value: strings.Repeat(".{0,1000}", 5) + "z"}})
 	}
-	if err := mute.ValidateSilence(&s); !errors.Is(err, match.ErrCostly) {
+	if err := silence.ValidateSilence(&s); !errors.Is(err, match.ErrCostly) {
 		t.Errorf("a hundred together are taken: %v", err)
 	}
 }

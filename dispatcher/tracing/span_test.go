@@ -1,4 +1,4 @@
-package event_test
+package tracing_test
 
 import (
 	"context"
@@ -6,20 +6,20 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/tracing"
 )
 
 // work is what a delivery does with spans.
 func work(r *http.Request) context.Context {
-	post := event.StartSpanOf(r, event.SpanPostAlerts)
-	post.Number(event.AttrAlerts, 3)
+	post := tracing.StartSpanOf(r, tracing.SpanPostAlerts)
+	post.Number(tracing.AttrAlerts, 3)
 	post.End()
-	act := event.StartSpan(nil, event.SpanDeliver)
-	send := event.StartSpan(act, event.SpanSend)
+	act := tracing.StartSpan(nil, tracing.SpanDeliver)
+	send := tracing.StartSpan(act, tracing.SpanSend)
 	if send.On() {
-		send.Text(event.AttrDeliveryID, r.URL.String())
+		send.Text(tracing.AttrDeliveryID, r.URL.String())
 	}
-	send.Flag(event.AttrDegraded, true)
+	send.Flag(tracing.AttrDegraded, true)
 	send.Failed("no")
 	send.End()
 	act.End()
@@ -40,8 +40,8 @@ func TestOff(t *testing.T) {
 func BenchmarkOff(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		s := event.StartSpan(nil, event.SpanDeliver)
-		s.Text(event.AttrReason, "x")
+		s := tracing.StartSpan(nil, tracing.SpanDeliver)
+		s.Text(tracing.AttrReason, "x")
 		s.End()
 	}
 }

@@ -1,0 +1,22 @@
+// Package silence decides which silences mute an alert, and which changes to a silence are valid.
+// It reads immutable views of the replicated state, and returns changes for its caller to propose.
+// The validation rules and error texts are those of Alertmanager's API.
+//
+// # Matching
+//
+// A [Silencer] reads the latest view on every query, so a silence applies to new and existing
+// alerts as soon as this node's state contains it (I7, I14; see "tocsin help invariants").
+// It caches the matching silences of each alert, and checks on every query whether they are active.
+// After a change, only the changed silences are compiled and matched again.
+//
+// The regular expressions of a silence may cost at most match.MaxWork in total, so that no silence
+// can delay notifications. [Validate] rejects more expensive silences. If the state contains one
+// anyway, it mutes nothing and an error is logged.
+//
+// # Rules
+//
+// Annotations can give a silence a rule: it repeats, or it lasts until its alerts resolve.
+// The Silencer ignores rules. A silence always holds one window, and the leader's [Scheduler]
+// advances it through the Raft log. All nodes and clients therefore agree on when the silence is
+// active, and a failure to advance it mutes too little, never too much.
+package silence
