@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 )
 
@@ -48,7 +48,7 @@ func (k *acks) set(all ...model.Record) {
 
 // use has a dispatcher honour them.
 func (k *acks) use(o *dispatcher.Options) {
-	o.Acks = ack.NewAcks(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
+	o.Acks = ack.NewIndex(func() ack.RecordView { return k }, slog.New(slog.DiscardHandler))
 }
 
 // of makes the record of an acknowledgement of alerts that fire on the first node.
@@ -63,7 +63,7 @@ func (k *acks) of(r *rig, lasts time.Duration, specs ...string) model.Record {
 		}
 		alerts = append(alerts, found.Load())
 	}
-	a, err := ack.NewAck("ann", "", alerts, lasts, n.now())
+	a, err := ack.New("ann", "", alerts, lasts, n.now())
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -261,9 +261,9 @@ type Silences interface {
 	// Mutes is the IDs of the silences that are active at now and match the
 	// alert, ascending; nil if none.
 	Mutes(a *alert.Alert, now time.Time) []string
-	// Expires is the first moment at which the silence with this ID mutes nothing any
+	// EndsAt is the first moment at which the silence with this ID mutes nothing any
 	// more; the zero time if there is none.
-	Expires(id string) time.Time
+	EndsAt(id string) time.Time
 	// Changed returns the IDs of the silences that changed since its last call. If all is true,
 	// any silence may have changed or gone.
 	Changed() (ids []string, all bool)

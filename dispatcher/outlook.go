@@ -199,7 +199,7 @@ func (f *forecast) moments(base *model.Entry) []time.Time {
 	silences := f.group.epoch.core.opts.Silences
 	for b := range v.blockers() {
 		if b.silence != "" {
-			end := silences.Expires(b.silence)
+			end := silences.EndsAt(b.silence)
 			all = append(all, f.open(earlier(end.Add(rt.GroupWait), f.tickFrom(end))))
 		}
 	}

@@ -31,7 +31,7 @@ func (g *group) inspect(tick time.Time) *view {
 	core := g.epoch.core
 	// In this order: blockers reports what changes from now on, and what has changed since
 	// the view was made is found below.
-	g.epoch.blockers.set(g, all, core.opts.Silences.Expires)
+	g.epoch.blockers.set(g, all, core.opts.Silences.EndsAt)
 	if first, ok := v.unblockedAt(all); ok {
 		wait := first.Sub(core.opts.Now())
 		if wait <= 0 {
@@ -112,7 +112,7 @@ func (v *view) endOf(b blocker) (at time.Time, known bool) {
 	e := v.group.epoch
 	switch {
 	case b.silence != "":
-		return e.core.opts.Silences.Expires(b.silence), true
+		return e.core.opts.Silences.EndsAt(b.silence), true
 	case b.source == 0:
 		return e.openFrom(v.group.route, v.now, v.group.route.GroupInterval)
 	case v.asOf.Before(v.now):
@@ -156,7 +156,7 @@ func (d *Dispatcher) freeSilenced() {
 	// In this order: an epoch that begins later has never seen the old silences.
 	ids, all := d.opts.Silences.Changed()
 	if e := d.current.Load(); e != nil {
-		e.unblock(e.blockers.changed(ids, all, d.opts.Silences.Expires))
+		e.unblock(e.blockers.changed(ids, all, d.opts.Silences.EndsAt))
 	}
 }
 
@@ -186,7 +186,7 @@ func (g *group) rememberMuting(v *view, m *muter) {
 			was = before[0]
 		}
 		if !s.resolved && (s.muted != was.why || s.by != was.by) {
-			g.epoch.core.opts.Changes.Note(g.changeOf(s, m))
+			g.epoch.core.opts.Changes.Add(g.changeOf(s, m))
 		}
 	}
 	g.wasMuted = g.wasMuted[:0]
@@ -200,7 +200,7 @@ func (g *group) rememberMuting(v *view, m *muter) {
 // changeOf describes what mutes an alert now, or that nothing does.
 func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
 	c := event.Change{
-		Kind: event.Unmuted, At: m.now, Began: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
+		Kind: event.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
 		Receiver: g.route.Receiver, Group: g.ledgerKey,
 	}
 	switch s.muted {
@@ -221,7 +221,7 @@ func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
 func (d *Dispatcher) rememberResolved(all []alert.Change) {
 	for _, c := range all {
 		if c.Kind == alert.Resolved {
-			d.opts.Changes.Over(event.Resolved, d.opts.Now(), c.New)
+			d.opts.Changes.AddEnd(event.Resolved, d.opts.Now(), c.New)
 		}
 	}
 }
@@ -229,6 +229,6 @@ func (d *Dispatcher) rememberResolved(all []alert.Change) {
 // rememberTimeout notes that an alert which the group drops timed out, if it did.
 func (g *group) rememberTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
-		g.epoch.core.opts.Changes.Over(event.TimedOut, at, a)
+		g.epoch.core.opts.Changes.AddEnd(event.TimedOut, at, a)
 	}
 }

@@ -332,7 +332,7 @@ var whyCases = []whyCase{ // only read
 			r.until(38 * sec)
 			n := r.nodes[0]
 			n.changes = event.NewHistory(n.now, nil)
-			n.changes.Posted("10.1.0.7", &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
+			n.changes.AddPost("10.1.0.7", &alert.PutResult{Confirmed: slices.Collect(n.store.All())})
 			r.until(2 * minute)
 		},
 	},

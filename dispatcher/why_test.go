@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
@@ -43,7 +43,7 @@ func (n *node) why(known *acks, matchers ...string) string {
 }
 
 func (n *node) teller(known *acks) *why.Explainer {
-	book := ack.NewAcks(func() ack.RecordView { return known }, slog.New(slog.DiscardHandler))
+	book := ack.NewIndex(func() ack.RecordView { return known }, slog.New(slog.DiscardHandler))
 	return why.New(why.Options{
 		Acks:   book.Of,
 		Losses: func() []model.Loss { return n.losses },

@@ -15,12 +15,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/ack"
-	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
@@ -62,7 +62,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		CatchUp: func(context.Context) error { return nil },
 		Alerts:  store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
 		Notes: &intake.Notes{Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now},
-		Acks:  ack.NewAcks(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
+		Acks:  ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
 		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
 		Config:     func() *intake.Config { return nil },
 		Status:     func() model.Status { return n.status },
@@ -130,7 +130,7 @@ func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool)          { r
 func (f *fakes) Running() (r dispatcher.Running)                             { return r }
 func (f *fakes) Silence(string) (*model.Silence, bool)                       { return nil, false }
 func (f *fakes) Silences() iter.Seq[*model.Silence]                          { return func(func(*model.Silence) bool) {} }
-func (f *fakes) WriteSilence(context.Context, silence.SilenceChange) error      { return nil }
+func (f *fakes) WriteSilence(context.Context, silence.Change) error          { return nil }
 func (f *fakes) Active() *model.ConfigVersion                                { return nil }
 func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)          { return nil, false, nil }
 func (f *fakes) History(int) ([]*model.ConfigVersion, error)                 { return nil, nil }

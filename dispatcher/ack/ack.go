@@ -17,29 +17,29 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxAckTime is how long an acknowledgement lasts unless it says less: a shift. After that
+// MaxDuration is how long an acknowledgement lasts unless it says less: a shift. After that
 // the alerts have to be acknowledged again.
-const MaxAckTime = 8 * time.Hour
+const MaxDuration = 8 * time.Hour
 
-// ErrInvalidAck says that an acknowledgement cannot be taken; the text that follows says why.
-var ErrInvalidAck = errors.New("not acknowledged")
+// ErrInvalid says that an acknowledgement cannot be taken; the text that follows says why.
+var ErrInvalid = errors.New("not acknowledged")
 
-// NewAck acknowledges alerts that fire at now, for a time that may be 0 for MaxAckTime.
-func NewAck(by, comment string, alerts []*alert.Alert, lasts time.Duration, now time.Time) (*model.Ack, error) {
+// New acknowledges alerts that fire at now, for a time that may be 0 for MaxAckTime.
+func New(by, comment string, alerts []*alert.Alert, lasts time.Duration, now time.Time) (*model.Ack, error) {
 	if lasts == 0 {
-		lasts = MaxAckTime
+		lasts = MaxDuration
 	}
 	switch {
 	case len(alerts) == 0:
-		return nil, fmt.Errorf("%w: no alert that notifies somebody now was chosen", ErrInvalidAck)
+		return nil, fmt.Errorf("%w: no alert that notifies somebody now was chosen", ErrInvalid)
 	case len(alerts) > model.MaxAckAlerts:
-		return nil, fmt.Errorf("%w: these are %d alerts, and %d can be acknowledged together: choose fewer", ErrInvalidAck, len(alerts), model.MaxAckAlerts)
-	case lasts < 0 || lasts > MaxAckTime:
-		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalidAck, int(MaxAckTime.Hours()))
+		return nil, fmt.Errorf("%w: these are %d alerts, and %d can be acknowledged together: choose fewer", ErrInvalid, len(alerts), model.MaxAckAlerts)
+	case lasts < 0 || lasts > MaxDuration:
+		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalid, int(MaxDuration.Hours()))
 	case by == "":
-		return nil, fmt.Errorf("%w: say who you are", ErrInvalidAck)
+		return nil, fmt.Errorf("%w: say who you are", ErrInvalid)
 	case len(by)+len(comment) > model.MaxAckText:
-		return nil, fmt.Errorf("%w: the name and the comment are longer than %d bytes", ErrInvalidAck, model.MaxAckText)
+		return nil, fmt.Errorf("%w: the name and the comment are longer than %d bytes", ErrInvalid, model.MaxAckText)
 	}
 	a := &model.Ack{
 		ID: newAckID(), By: by, Comment: comment,
@@ -72,9 +72,9 @@ type RecordView interface {
 	Records(model.RecordKind) iter.Seq[model.Record]
 }
 
-// Acks finds the acknowledgements of an alert, by the newest view. It is safe for
+// Index finds the acknowledgements of an alert, by the newest view. It is safe for
 // concurrent use. While there are none, asking costs next to nothing.
-type Acks struct {
+type Index struct {
 	view   func() RecordView
 	logger *slog.Logger
 
@@ -91,15 +91,15 @@ type ackIndex struct {
 	byID map[string]*model.Ack
 }
 
-// NewAcks makes an Acks that calls view at each question, which must be cheap.
-func NewAcks(view func() RecordView, logger *slog.Logger) *Acks {
-	b := &Acks{view: view, logger: logger}
+// NewIndex makes an Acks that calls view at each question, which must be cheap.
+func NewIndex(view func() RecordView, logger *slog.Logger) *Index {
+	b := &Index{view: view, logger: logger}
 	b.read.Store(&ackIndex{})
 	return b
 }
 
 // Of returns who works on an alert at now, the newest first; nil if nobody does.
-func (b *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack {
+func (b *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
 	var out []*model.Ack
 	for x := range b.current().covering(a, now) {
 		out = append(out, x)
@@ -109,7 +109,7 @@ func (b *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack {
 
 // Until returns until when somebody works on an alert that fires at now; the zero time if
 // nobody does.
-func (b *Acks) Until(a *alert.Alert, now time.Time) time.Time {
+func (b *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	var last model.Millis
 	for x := range b.current().covering(a, now) {
 		last = max(last, x.Until)
@@ -121,7 +121,7 @@ func (b *Acks) Until(a *alert.Alert, now time.Time) time.Time {
 }
 
 // Get returns the acknowledgement of an ID; nil if there is none.
-func (b *Acks) Get(id string) *model.Ack { return b.current().byID[id] }
+func (b *Index) Get(id string) *model.Ack { return b.current().byID[id] }
 
 // covering are the acknowledgements of an alert that have not expired. One that ended since
 // and fires again has a later start: nobody has acknowledged that.
@@ -135,7 +135,7 @@ func (p *ackIndex) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] 
 	}
 }
 
-func (b *Acks) current() *ackIndex {
+func (b *Index) current() *ackIndex {
 	if p := b.read.Load(); p.rev == b.view().RecordRev() {
 		return p
 	}
@@ -152,7 +152,7 @@ func (b *Acks) current() *ackIndex {
 	return p
 }
 
-func (b *Acks) reading(v RecordView) *ackIndex {
+func (b *Index) reading(v RecordView) *ackIndex {
 	p := &ackIndex{rev: v.RecordRev()}
 	var all []*model.Ack
 	for r := range v.Records(model.RecordAck) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 )
 
@@ -42,11 +42,11 @@ func (v recordView) Records(k model.RecordKind) iter.Seq[model.Record] {
 
 func TestWhoWorksOnAnAlert(t *testing.T) {
 	v := recordView{}
-	b := ack.NewAcks(func() ack.RecordView { return v }, slog.New(slog.DiscardHandler))
+	b := ack.NewIndex(func() ack.RecordView { return v }, slog.New(slog.DiscardHandler))
 	disk, load := alertOf("Disk", time.Hour), alertOf("Load", time.Minute)
 	add := func(by string, lasts time.Duration, at time.Time, alerts ...*alert.Alert) *model.Ack {
 		t.Helper()
-		a, err := ack.NewAck(by, "", alerts, lasts, at)
+		a, err := ack.New(by, "", alerts, lasts, at)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,11 +102,11 @@ func TestWhatCannotBeAcknowledged(t *testing.T) {
 		"nobody":   {"", "", many[:1], 0, "say who you are"},
 		"a novel":  {"ann", long, many[:1], 0, "longer than"},
 	} {
-		if _, err := ack.NewAck(c.by, c.comment, c.alerts, c.lasts, ackedAt); !errors.Is(err, ack.ErrInvalidAck) || !strings.Contains(err.Error(), c.want) {
+		if _, err := ack.New(c.by, c.comment, c.alerts, c.lasts, ackedAt); !errors.Is(err, ack.ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	a, err := ack.NewAck("a", long[1:], many[1:], 0, ackedAt)
+	a, err := ack.New("a", long[1:], many[1:], 0, ackedAt)
 	if err != nil {
 		t.Fatal(err)
 	}

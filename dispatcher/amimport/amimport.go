@@ -38,8 +38,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -189,7 +189,7 @@ func silenceOf(p *silencepb.Silence) (model.Silence, string) {
 	if s.EndsAt < s.StartsAt {
 		return model.Silence{}, "it ends before it starts"
 	}
-	if err := silence.ValidateSilence(&s); err != nil {
+	if err := silence.Validate(&s); err != nil {
 		return model.Silence{}, strings.TrimPrefix(err.Error(), silence.ErrInvalid.Error()+": ")
 	}
 	return s, ""

@@ -35,11 +35,11 @@ const (
 type Change struct {
 	Kind Kind
 	// At is when it changed, Began when the alert began to fire.
-	At, Began time.Time
-	Hash      model.AlertHash
-	Labels    alert.Labels
-	By        string
-	Source    alert.Labels
+	At, StartsAt time.Time
+	Hash         model.AlertHash
+	Labels       alert.Labels
+	By           string
+	Source       alert.Labels
 	// Receiver and Group, the ledger's key, are those of the group that noticed it; empty if
 	// the change concerns all groups.
 	Receiver, Group string
@@ -102,12 +102,12 @@ func (p *page) add(c *Change) {
 	if o == nil || o.kind != c.Kind || o.by != c.By || o.receiver != c.Receiver || o.group != c.Group || !o.source.Equal(c.Source) {
 		o = &cause{c.Kind, c.By, c.Receiver, c.Group, c.Source}
 	}
-	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.Began), c.Hash, c.Labels, o})
+	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.StartsAt), c.Hash, c.Labels, o})
 }
 
 func (e *entry) change() Change {
 	return Change{
-		Kind: e.kind, At: alert.Time(e.at), Began: alert.Time(e.began), Hash: e.hash, Labels: e.labels,
+		Kind: e.kind, At: alert.Time(e.at), StartsAt: alert.Time(e.began), Hash: e.hash, Labels: e.labels,
 		By: e.by, Source: e.source, Receiver: e.receiver, Group: e.group,
 	}
 }
@@ -122,8 +122,8 @@ func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
 	})}
 }
 
-// Note remembers a change. It waits for nothing but memory.
-func (m *History) Note(c Change) {
+// Add remembers a change. It waits for nothing but memory.
+func (m *History) Add(c Change) {
 	if m == nil {
 		return
 	}
@@ -193,9 +193,9 @@ func (m *History) Since() time.Time {
 	return m.since
 }
 
-// Posted notes which alerts a post from this address brought: new ones, those that fire
+// AddPost notes which alerts a post from this address brought: new ones, those that fire
 // again, and those that only other nodes had got before.
-func (m *History) Posted(from string, res *alert.PutResult) {
+func (m *History) AddPost(from string, res *alert.PutResult) {
 	if m == nil {
 		return
 	}
@@ -205,7 +205,7 @@ func (m *History) Posted(from string, res *alert.PutResult) {
 	m.mu.Unlock()
 	came := func(a *alert.Alert) {
 		if !a.Resolved(now) {
-			m.Note(Change{Kind: Received, At: now, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels, By: from})
+			m.Add(Change{Kind: Received, At: now, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels, By: from})
 		}
 	}
 	for _, c := range res.Changes {
@@ -229,7 +229,7 @@ func (m *History) LastPost() (at time.Time, from string) {
 	return m.last, m.from
 }
 
-// Over notes that an alert resolved, or timed out.
-func (m *History) Over(kind Kind, at time.Time, a *alert.Alert) {
-	m.Note(Change{Kind: kind, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
+// AddEnd notes that an alert resolved, or timed out.
+func (m *History) AddEnd(kind Kind, at time.Time, a *alert.Alert) {
+	m.Add(Change{Kind: kind, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
 }

@@ -34,7 +34,7 @@ func TestForgetsWhatIsOld(t *testing.T) {
 	m := event.NewHistory(func() time.Time { return now }, nil)
 	for i := range 1000 {
 		a := about(fmt.Sprint("a", i))
-		m.Over(event.Resolved, now, &a)
+		m.AddEnd(event.Resolved, now, &a)
 		now = now.Add(2 * time.Minute)
 	}
 	if n := count(m); n != 719 && n != 720 {
@@ -52,7 +52,7 @@ func TestIsBounded(t *testing.T) {
 	for i := range noted {
 		now = now.Add(time.Millisecond)
 		a := about(fmt.Sprint(strings.Repeat("x", 1000), i))
-		m.Over(event.Resolved, now, &a)
+		m.AddEnd(event.Resolved, now, &a)
 	}
 	left := count(m)
 	if left < 10_000 || left > 16_000 {
@@ -77,7 +77,7 @@ func TestCountsAllThatItKeeps(t *testing.T) {
 	for i := range 600 {
 		source := about(fmt.Sprint(strings.Repeat("x", 30_000), i))
 		a := about("a")
-		m.Note(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
+		m.Add(event.Change{Kind: event.Inhibited, At: start, Hash: a.Hash, Labels: a.Labels, Source: source.Labels, Group: strings.Repeat("g", 30_000)})
 	}
 	if left := count(m); left > 500 {
 		t.Errorf("%d changes of 60 kB are kept", left)
@@ -93,7 +93,7 @@ func TestPosted(t *testing.T) {
 		a := about("a")
 		a.UpdatedAt, a.EndsAt = now.UnixNano(), now.Add(ends).UnixNano()
 		res := store.Put(now, []alert.Alert{a})
-		m.Posted(from, &res)
+		m.AddPost(from, &res)
 		now = now.Add(time.Second)
 	}
 	heard := about("b")
@@ -106,7 +106,7 @@ func TestPosted(t *testing.T) {
 	heard.UpdatedAt = now.UnixNano()
 	for range 2 {
 		res := store.Put(now, []alert.Alert{heard})
-		m.Posted("10.0.0.3", &res)
+		m.AddPost("10.0.0.3", &res)
 	}
 	var got []string
 	for c := range m.All() {
@@ -124,6 +124,6 @@ func BenchmarkNote(b *testing.B) {
 	m := event.NewHistory(time.Now, nil)
 	a := about("DiskFull")
 	for b.Loop() {
-		m.Over(event.Resolved, start, &a)
+		m.AddEnd(event.Resolved, start, &a)
 	}
 }

@@ -190,26 +190,26 @@ func stamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Tim
 // Recorder writes events down. All methods may be called from several goroutines,
 // and do nothing for nil.
 type Recorder struct {
-	opts Options
+	opts RecorderOptions
 	to   eventrecorder.Recorder
 	// ctx is one in which Alertmanager's package records.
 	ctx context.Context
 }
 
-// Options are what a Recorder is made of.
-type Options struct {
+// RecorderOptions are what a Recorder is made of.
+type RecorderOptions struct {
 	// Instance names this node in every event.
 	Instance string
-	// Folder is what relative paths of files start from.
-	Folder string
+	// Dir is what relative paths of files start from.
+	Dir string
 	// Silence finds a silence by its ID, so that events can show it.
 	Silence    func(id string) (*model.Silence, bool)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// New makes a Recorder without outputs. Close must be called.
-func New(o Options) *Recorder {
+// NewRecorder makes a Recorder without outputs. Close must be called.
+func NewRecorder(o RecorderOptions) *Recorder {
 	return &Recorder{
 		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
 		to: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
@@ -224,7 +224,7 @@ func (r *Recorder) Apply(c eventrecorder.Config) {
 	c.FileOutputs = slices.Clone(c.FileOutputs)
 	for i := range c.FileOutputs {
 		if path := &c.FileOutputs[i].Path; !filepath.IsAbs(*path) {
-			*path = filepath.Join(r.opts.Folder, *path)
+			*path = filepath.Join(r.opts.Dir, *path)
 		}
 	}
 	r.to.ApplyConfig(c)
@@ -240,7 +240,7 @@ func (r *Recorder) Close() error {
 
 func (r *Recorder) record(build func() eventrecorder.EventData) { r.to.RecordEvent(r.ctx, build) }
 
-// Outputs is how many outputs a configuration asks for.
-func Outputs(c eventrecorder.Config) int {
+// CountOutputs is how many outputs a configuration asks for.
+func CountOutputs(c eventrecorder.Config) int {
 	return len(c.FileOutputs) + len(c.WebhookOutputs) + len(c.KafkaOutputs) + len(c.StdoutOutputs)
 }

@@ -50,7 +50,7 @@ func TestNothing(t *testing.T) {
 // TestAddressIsNotLogged checks that an unreachable output is logged by name, because its URL may be a secret.
 func TestAddressIsNotLogged(t *testing.T) {
 	var log bytes.Buffer // written until Close returns
-	r := event.New(event.Options{Instance: "n1", Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	r := event.NewRecorder(event.RecorderOptions{Instance: "n1", Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	address, err := url.Parse(`http://hush@127.0.0.1:1/x:hush/hush?token="hush`)
 	if err != nil {
 		t.Fatal(err)
@@ -70,12 +70,12 @@ func TestAddressIsNotLogged(t *testing.T) {
 func TestFile(t *testing.T) {
 	dir := t.TempDir()
 	silence := &model.Silence{ID: "s1", CreatedBy: "ann", MatcherSets: [][]model.Matcher{{{Type: model.MatchNotRegexp, Name: "a", Value: "b.*"}}}}
-	r := event.New(event.Options{
-		Instance: "n1", Folder: dir, Logger: slog.New(slog.DiscardHandler),
+	r := event.NewRecorder(event.RecorderOptions{
+		Instance: "n1", Dir: dir, Logger: slog.New(slog.DiscardHandler),
 		Silence: func(id string) (*model.Silence, bool) { return silence, id == silence.ID },
 	})
 	c := eventrecorder.Config{FileOutputs: []eventrecorder.FileOutputConfig{{Name: "1", Path: "events.jsonl"}}}
-	if event.Outputs(c) != 1 || event.Outputs(eventrecorder.Config{}) != 0 {
+	if event.CountOutputs(c) != 1 || event.CountOutputs(eventrecorder.Config{}) != 0 {
 		t.Error("outputs are counted wrongly")
 	}
 	r.Apply(c)

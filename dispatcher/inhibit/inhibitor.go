@@ -23,9 +23,9 @@ type Inhibitor struct {
 	targets *match.Index[int]
 }
 
-// NewInhibitor compiles the rules. The error says which one is not valid; a
+// New compiles the rules. The error says which one is not valid; a
 // configuration that was checked has none.
-func NewInhibitor(rules []amcommon.InhibitRule) (*Inhibitor, error) {
+func New(rules []amcommon.InhibitRule) (*Inhibitor, error) {
 	ih := &Inhibitor{}
 	var bySource, byTarget []match.Entry[int]
 	for i, r := range rules {
@@ -62,8 +62,8 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 	}
 }
 
-// Targets reports whether a rule could ever inhibit an alert with these labels.
-func (ih *Inhibitor) Targets(ls alert.Labels) bool {
+// IsTarget reports whether a rule could ever inhibit an alert with these labels.
+func (ih *Inhibitor) IsTarget(ls alert.Labels) bool {
 	var room [16]int
 	var budget match.Budget
 	return slices.ContainsFunc(ih.targets.AppendCandidates(room[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Exceeded()

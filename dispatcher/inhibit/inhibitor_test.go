@@ -50,7 +50,7 @@ func newWorld(t *testing.T, rules ...string) *world {
 		rs = append(rs, rule(t, r))
 	}
 	var err error
-	if w.ih, err = inhibit.NewInhibitor(rs); err != nil {
+	if w.ih, err = inhibit.New(rs); err != nil {
 		t.Fatal(err)
 	}
 	return w
@@ -154,7 +154,7 @@ func TestEmptyRule(t *testing.T) {
 
 func TestOldForms(t *testing.T) {
 	r := amcommon.InhibitRule{SourceMatch: map[string]string{"sev": "critical"}, TargetMatch: map[string]string{"sev": "warning"}}
-	ih, err := inhibit.NewInhibitor([]amcommon.InhibitRule{r})
+	ih, err := inhibit.New([]amcommon.InhibitRule{r})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestAgainstNaive(t *testing.T) {
 			rules = append(rules, rule(rt, text))
 		}
 		var err error
-		if w.ih, err = inhibit.NewInhibitor(rules); err != nil {
+		if w.ih, err = inhibit.New(rules); err != nil {
 			rt.Fatal(err)
 		}
 		drawSpec := rapid.Custom(func(t *rapid.T) string {
@@ -244,7 +244,7 @@ func BenchmarkInhibits(b *testing.B) {
 	for i := range 200 {
 		rules = append(rules, rule(b, fmt.Sprintf("alertname=Source%d | team=t%d | cluster", i, i)))
 	}
-	ih, err := inhibit.NewInhibitor(rules)
+	ih, err := inhibit.New(rules)
 	if err != nil {
 		b.Fatal(err)
 	}

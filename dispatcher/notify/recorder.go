@@ -72,7 +72,7 @@ func untraced(rt http.RoundTripper) http.RoundTripper {
 // RoundTrip implements http.RoundTripper.
 func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	next := r.next
-	if tracing.Tracing() {
+	if tracing.Enabled() {
 		next = r.traced
 	}
 	x := exchangeOf(req.Context())

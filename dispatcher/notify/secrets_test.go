@@ -27,8 +27,8 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/tracing"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/tracing"
 )
 
 // hushYAML has every integration that speaks HTTP, with its secrets in the text, in files,
@@ -215,7 +215,7 @@ func TestNothingSentIsShown(t *testing.T) {
 		t.Fatal("the folder's name is like a secret")
 	}
 	spans := tracetest.NewInMemoryExporter()
-	otel.SetTracerProvider(tracing.Discreet(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
+	otel.SetTracerProvider(tracing.Redact(tracesdk.NewTracerProvider(tracesdk.WithSyncer(spans))))
 	defer otel.SetTracerProvider(noop.NewTracerProvider())
 	all := build(t, text, o)
 	for _, p.how = range []string{"404", "200", "redirect", "status line", "no HTTP", "no answer"} {

@@ -57,7 +57,7 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 	if c == nil {
 		return p, nil
 	}
-	inhibitor, err := inhibit.NewInhibitor(c.InhibitRules)
+	inhibitor, err := inhibit.New(c.InhibitRules)
 	if err != nil {
 		return nil, fmt.Errorf("compile the inhibition rules: %w", err)
 	}

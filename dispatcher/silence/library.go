@@ -275,9 +275,9 @@ func (m *memory) put(h model.AlertHash, v memo) {
 	s.cur[h] = v
 }
 
-// Matching returns what reports whether a silence matches an alert with these labels,
+// Matcher returns what reports whether a silence matches an alert with these labels,
 // whatever its times are.
-func Matching(s *model.Silence) (func(alert.Labels) bool, error) {
+func Matcher(s *model.Silence) (func(alert.Labels) bool, error) {
 	c, err := compile(s)
 	return c.match, err
 }

@@ -19,8 +19,8 @@ import (
 const (
 	// MaxUntilResolved bounds a silence that lasts until its alerts are resolved.
 	MaxUntilResolved = 7 * 24 * time.Hour
-	// ResolvedAfter is how long none of its alerts must have fired.
-	ResolvedAfter = 10 * time.Minute
+	// ResolveDelay is how long none of its alerts must have fired.
+	ResolveDelay = 10 * time.Minute
 
 	// maxWindow bounds the length of a window.
 	maxWindow = 365 * 24 * time.Hour
@@ -34,13 +34,13 @@ var ruleNames = []string{model.SilenceRepeat, model.SilenceZone, model.SilenceLe
 // Window is one time for which a silence that repeats is active.
 type Window struct{ Start, End time.Time }
 
-// Into gives a silence the times of the window, as far as it is still to come at now.
-func (w Window) Into(s *model.Silence, now time.Time) {
+// ApplyTo gives a silence the times of the window, as far as it is still to come at now.
+func (w Window) ApplyTo(s *model.Silence, now time.Time) {
 	s.StartsAt, s.EndsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli())), model.Millis(w.End.UnixMilli())
 }
 
-// UntilResolved reports whether a silence expires when its alerts are resolved.
-func UntilResolved(s *model.Silence) bool {
+// IsUntilResolved reports whether a silence expires when its alerts are resolved.
+func IsUntilResolved(s *model.Silence) bool {
 	return s.Annotation(model.SilenceUntil) == model.UntilResolved
 }
 
@@ -49,7 +49,7 @@ func UntilResolved(s *model.Silence) bool {
 func RuleText(s *model.Silence) string {
 	text := s.Annotation(model.SilenceRepeat)
 	switch {
-	case UntilResolved(s):
+	case IsUntilResolved(s):
 		return "until resolved"
 	case text == "":
 		return ""
@@ -81,7 +81,7 @@ func Skip(s model.Silence, now time.Time) (model.Silence, error) {
 	if len(next) == 0 {
 		return s, cmp.Or(err, ErrLastWindow)
 	}
-	next[0].Into(&s, now)
+	next[0].ApplyTo(&s, now)
 	return s, nil
 }
 
@@ -148,7 +148,7 @@ func applyRule(existing, want *model.Silence, now time.Time) error {
 
 func checkUntil(s *model.Silence, now time.Time) error {
 	switch {
-	case !UntilResolved(s):
+	case !IsUntilResolved(s):
 		return fmt.Errorf("annotation %s can only be %q", model.SilenceUntil, model.UntilResolved)
 	case s.Annotation(model.SilenceRepeat) != "":
 		return errors.New("it can repeat or last until resolved, not both")
@@ -179,7 +179,7 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 			return nil, fmt.Errorf("the window of %s lasts until the next begins: make them shorter, or fewer and longer", all[i].Start.Format("Mon Jan 2 15:04"))
 		}
 	}
-	all[0].Into(s, from)
+	all[0].ApplyTo(s, from)
 	return all, nil
 }
 
@@ -196,10 +196,10 @@ func annotate(s *model.Silence, name, value string) {
 // stay in the store until its next collection, so one that fires in between is seen as a rule.
 const scanEvery = 30 * time.Second
 
-// Keeper finds the changes that the rules of silences ask for. The leader runs one, and has
+// Scheduler finds the changes that the rules of silences ask for. The leader runs one, and has
 // nothing to hand over: windows follow from the state, and a new Keeper waits ResolvedAfter
 // again. It is for one goroutine.
-type Keeper struct {
+type Scheduler struct {
 	alerts iter.Seq[*alert.Alert]
 	logger *slog.Logger
 	// ruled are the silences with a rule at revision rev.
@@ -211,14 +211,14 @@ type Keeper struct {
 	scanned time.Time
 }
 
-// NewKeeper makes a Keeper. Each range over alerts yields those of that moment, resolved ones too.
-func NewKeeper(alerts iter.Seq[*alert.Alert], logger *slog.Logger) *Keeper {
-	return &Keeper{alerts: alerts, logger: logger}
+// NewScheduler makes a Keeper. Each range over alerts yields those of that moment, resolved ones too.
+func NewScheduler(alerts iter.Seq[*alert.Alert], logger *slog.Logger) *Scheduler {
+	return &Scheduler{alerts: alerts, logger: logger}
 }
 
 // Due returns silences as they should be at now. Each still has the Rev that it replaces, so
 // that it loses against a person's change. What is not written is due again later.
-func (k *Keeper) Due(v View, now time.Time) []model.Silence {
+func (k *Scheduler) Due(v View, now time.Time) []model.Silence {
 	if k.rev != v.SilenceRev() {
 		k.read(v)
 	}
@@ -236,8 +236,8 @@ func (k *Keeper) Due(v View, now time.Time) []model.Silence {
 
 // read finds the silences with a rule in v. It looks at all silences only if one with a rule may
 // have changed.
-func (k *Keeper) read(v View) {
-	hasRule := func(s *model.Silence) bool { return s.Repeats() || UntilResolved(s) }
+func (k *Scheduler) read(v View) {
+	hasRule := func(s *model.Silence) bool { return s.Repeats() || IsUntilResolved(s) }
 	written, logged := v.SilenceLog().Since(k.log)
 	k.rev, k.log = v.SilenceRev(), v.SilenceLog()
 	if logged && !slices.ContainsFunc(written, func(s *model.Silence) bool {
@@ -254,7 +254,7 @@ func (k *Keeper) read(v View) {
 }
 
 // advance gives a silence its next window, or takes its rule away if there is none.
-func (k *Keeper) advance(s *model.Silence, now time.Time) model.Silence {
+func (k *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 	next, err := Skip(*s, now)
 	if err != nil {
 		if !errors.Is(err, ErrLastWindow) {
@@ -269,18 +269,18 @@ func (k *Keeper) advance(s *model.Silence, now time.Time) model.Silence {
 }
 
 // resolved expires the silences whose alerts have not fired for ResolvedAfter.
-func (k *Keeper) resolved(now time.Time) (due []model.Silence) {
+func (k *Scheduler) resolved(now time.Time) (due []model.Silence) {
 	at, before := model.Millis(now.UnixMilli()), k.fired
 	k.scanned, k.fired = now, make(map[string]time.Time)
 	for _, s := range k.ruled {
-		if !UntilResolved(s) || s.State(at) != model.SilenceActive {
+		if !IsUntilResolved(s) || s.State(at) != model.SilenceActive {
 			continue
 		}
 		k.fired[s.ID] = now
 		if last, known := before[s.ID]; known {
 			k.fired[s.ID] = k.lastFired(s, last, now)
 		}
-		if now.Sub(k.fired[s.ID]) >= ResolvedAfter {
+		if now.Sub(k.fired[s.ID]) >= ResolveDelay {
 			ended := *s
 			ended.EndsAt, ended.UpdatedAt = at, at
 			due = append(due, ended)
@@ -290,8 +290,8 @@ func (k *Keeper) resolved(now time.Time) (due []model.Silence) {
 }
 
 // lastFired is when an alert of the silence last fired, but not before last.
-func (k *Keeper) lastFired(s *model.Silence, last, now time.Time) time.Time {
-	matches, err := Matching(s)
+func (k *Scheduler) lastFired(s *model.Silence, last, now time.Time) time.Time {
+	matches, err := Matcher(s)
 	if err != nil {
 		return last // it mutes nothing, and the Silencer has logged that
 	}

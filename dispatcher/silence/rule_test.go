@@ -19,7 +19,7 @@ func repeating(at, rule, zone string, length time.Duration, more ...model.Pair) 
 	if err != nil {
 		return model.Silence{}, err
 	}
-	plan, err := silence.ChangeSilence(nil, model.Silence{
+	plan, err := silence.PlanChange(nil, model.Silence{
 		MatcherSets: [][]model.Matcher{{{Name: "a", Value: "b"}}}, EndsAt: model.Millis(now.Add(length).UnixMilli()),
 		Annotations: slices.Concat([]model.Pair{{Name: model.SilenceRepeat, Value: rule}}, more, []model.Pair{{Name: model.SilenceZone, Value: zone}}),
 	}, now, func() string { return "id" })
@@ -35,7 +35,7 @@ func (v oneSilence) SilenceRev() uint64                 { return 1 }
 
 // dueAt is what a new leader writes.
 func dueAt(s model.Silence, at model.Millis) []model.Silence {
-	return silence.NewKeeper(nil, slog.New(slog.DiscardHandler)).Due(oneSilence{&s}, time.UnixMilli(int64(at)))
+	return silence.NewScheduler(nil, slog.New(slog.DiscardHandler)).Due(oneSilence{&s}, time.UnixMilli(int64(at)))
 }
 
 func TestWindows(t *testing.T) {

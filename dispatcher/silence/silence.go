@@ -19,31 +19,31 @@ var (
 	// ErrInvalid says that a silence cannot be taken; what it is wrapped with
 	// says why, in Alertmanager's words.
 	ErrInvalid = errors.New("invalid silence")
-	// ErrOrder says that a silence would end before it starts. The text is the
+	// ErrEndBeforeStart says that a silence would end before it starts. The text is the
 	// answer of POST /silences.
 	//lint:ignore ST1005 clients see it like this
-	ErrOrder = errors.New("Failed to create silence: start time must be before end time")
-	// ErrPast says that a silence would have ended already. The text is the
+	ErrEndBeforeStart = errors.New("Failed to create silence: start time must be before end time")
+	// ErrEndInPast says that a silence would have ended already. The text is the
 	// answer of POST /silences.
 	//lint:ignore ST1005 clients see it like this
-	ErrPast = errors.New("Failed to create silence: end time can't be in the past")
+	ErrEndInPast = errors.New("Failed to create silence: end time can't be in the past")
 )
 
 // ValidateTimes is what POST /silences checks before anything else. Zero times
 // are as the client sent them: a start of 0 is before any end.
 func ValidateTimes(s *model.Silence, now time.Time) error {
 	if s.StartsAt >= s.EndsAt {
-		return ErrOrder
+		return ErrEndBeforeStart
 	}
 	if time.UnixMilli(int64(s.EndsAt)).Before(now) && s.Annotation(model.SilenceRepeat) == "" { // else it moves to its next window
-		return ErrPast
+		return ErrEndInPast
 	}
 	return nil
 }
 
-// ValidateSilence reports what is wrong with a silence, in Alertmanager's words and
+// Validate reports what is wrong with a silence, in Alertmanager's words and
 // order. Which label names are valid depends on the process's matcher mode.
-func ValidateSilence(s *model.Silence) error {
+func Validate(s *model.Silence) error {
 	if len(s.MatcherSets) == 0 {
 		return errors.New("at least one matcher set required")
 	}
@@ -117,9 +117,9 @@ func matchesEmpty(m model.Matcher) bool {
 	}
 }
 
-// SilenceChange is what has to be proposed so that a silence becomes what a
+// Change is what has to be proposed so that a silence becomes what a
 // client wants: Expire, Put, or both.
-type SilenceChange struct {
+type Change struct {
 	// ID is the silence's ID after the change: what the client is answered.
 	ID string
 	// Expire is the ID of a silence to end first, at At; "" for none.
@@ -135,32 +135,32 @@ type SilenceChange struct {
 // ErrNotFound says that no silence has the ID. Its text is the API's.
 var ErrNotFound = errors.New("silence not found")
 
-// ChangeSilence says how a silence is created, or changed where want.ID is set.
+// PlanChange says how a silence is created, or changed where want.ID is set.
 // existing is the silence of that ID, nil if there is none. An existing silence
 // keeps its ID as long as the change does not alter what it muted before now;
 // otherwise it is ended, and a new one takes its place. newID makes an ID.
 //
 // Errors: ErrNotFound, and ErrInvalid with a sentence, in Alertmanager's words.
-func ChangeSilence(existing *model.Silence, want model.Silence, now time.Time, newID func() string) (SilenceChange, error) {
+func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newID func() string) (Change, error) {
 	at := model.Millis(now.UnixMilli())
 	if want.StartsAt == 0 {
 		want.StartsAt = at
 	}
-	if err := ValidateSilence(&want); err != nil {
-		return SilenceChange{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+	if err := Validate(&want); err != nil {
+		return Change{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if want.ID != "" && existing == nil {
-		return SilenceChange{}, ErrNotFound
+		return Change{}, ErrNotFound
 	}
 	want.UpdatedAt = at
 	if err := applyRule(existing, &want, now); err != nil {
-		return SilenceChange{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return Change{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if existing != nil && keepsID(existing, &want, at) {
 		want.ID = existing.ID
-		return SilenceChange{ID: want.ID, Put: want, BaseRev: existing.Rev}, nil
+		return Change{ID: want.ID, Put: want, BaseRev: existing.Rev}, nil
 	}
-	p := SilenceChange{At: at}
+	p := Change{At: at}
 	if existing != nil && !existing.Over(at) {
 		p.Expire = existing.ID
 	}
@@ -198,5 +198,5 @@ func seconds(t model.Millis) int64 {
 // others.
 const FewAlerts = 10
 
-// NearlyAll reports whether a silence matches so many of all alerts that it may be a mistake.
-func NearlyAll(matched, all int) bool { return matched > FewAlerts && matched*10 >= all*9 }
+// MatchesNearlyAll reports whether a silence matches so many of all alerts that it may be a mistake.
+func MatchesNearlyAll(matched, all int) bool { return matched > FewAlerts && matched*10 >= all*9 }

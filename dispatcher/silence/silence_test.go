@@ -23,9 +23,9 @@ func TestValidateTimes(t *testing.T) {
 		want     error
 	}{
 		{0, time.Hour, nil},
-		{time.Hour, time.Hour, silence.ErrOrder},
-		{2 * time.Hour, time.Hour, silence.ErrOrder},
-		{-2 * time.Hour, -time.Hour, silence.ErrPast},
+		{time.Hour, time.Hour, silence.ErrEndBeforeStart},
+		{2 * time.Hour, time.Hour, silence.ErrEndBeforeStart},
+		{-2 * time.Hour, -time.Hour, silence.ErrEndInPast},
 	} {
 		err := silence.ValidateTimes(&model.Silence{StartsAt: at(c.from), EndsAt: at(c.to)}, time.UnixMilli(int64(now)))
 		if !errors.Is(err, c.want) {
@@ -53,7 +53,7 @@ func TestValidate(t *testing.T) {
 	} {
 		s := model.Silence{MatcherSets: c.sets, StartsAt: now, EndsAt: at(time.Hour)}
 		got := ""
-		if err := silence.ValidateSilence(&s); err != nil {
+		if err := silence.Validate(&s); err != nil {
 			got = err.Error()
 		}
 		if got != c.want {
@@ -68,15 +68,15 @@ func TestValidate(t *testing.T) {
 		{"invalid zero end timestamp", now, 0},
 		{"end time must not be before start time", now, now - 1},
 	} {
-		if err := silence.ValidateSilence(&model.Silence{MatcherSets: eq("a", "b"), StartsAt: c.from, EndsAt: c.to}); err == nil || err.Error() != c.want {
+		if err := silence.Validate(&model.Silence{MatcherSets: eq("a", "b"), StartsAt: c.from, EndsAt: c.to}); err == nil || err.Error() != c.want {
 			t.Errorf("%v, want %s", err, c.want)
 		}
 	}
 }
 
-func change(t *testing.T, old *model.Silence, want model.Silence) silence.SilenceChange {
+func change(t *testing.T, old *model.Silence, want model.Silence) silence.Change {
 	t.Helper()
-	p, err := silence.ChangeSilence(old, want, time.UnixMilli(int64(now)), func() string { return "new" })
+	p, err := silence.PlanChange(old, want, time.UnixMilli(int64(now)), func() string { return "new" })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,12 +97,12 @@ func TestNewSilence(t *testing.T) {
 }
 
 func TestChangeErrors(t *testing.T) {
-	_, err := silence.ChangeSilence(nil, model.Silence{ID: "gone", MatcherSets: eq("a", "b"), EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
+	_, err := silence.PlanChange(nil, model.Silence{ID: "gone", MatcherSets: eq("a", "b"), EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
 	if !errors.Is(err, silence.ErrNotFound) || err.Error() != "silence not found" {
 		t.Errorf("unknown ID: %v", err)
 	}
 	// What is wrong with it comes before whether it is there.
-	_, err = silence.ChangeSilence(nil, model.Silence{ID: "gone", EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
+	_, err = silence.PlanChange(nil, model.Silence{ID: "gone", EndsAt: at(time.Hour)}, time.UnixMilli(int64(now)), nil)
 	if !errors.Is(err, silence.ErrInvalid) || err.Error() != "invalid silence: at least one matcher set required" {
 		t.Errorf("invalid: %v", err)
 	}

@@ -47,9 +47,9 @@ func NewSilencer(view func() View) *Silencer {
 	return m
 }
 
-// LogTo makes the Silencer say which silences it cannot compile. Call it before
+// WithLogger makes the Silencer say which silences it cannot compile. Call it before
 // the Silencer is used.
-func (m *Silencer) LogTo(l *slog.Logger) *Silencer { m.logger = l; return m }
+func (m *Silencer) WithLogger(l *slog.Logger) *Silencer { m.logger = l; return m }
 
 // Mutes is the IDs of the silences that are active at now and match the alert,
 // ascending; nil if none.
@@ -63,9 +63,9 @@ func (m *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
 	return active(m.matching(l, a, t), t)
 }
 
-// Expires is the first moment at which the silence with this ID mutes nothing any
+// EndsAt is the first moment at which the silence with this ID mutes nothing any
 // more; the zero time if there is none.
-func (m *Silencer) Expires(id string) time.Time {
+func (m *Silencer) EndsAt(id string) time.Time {
 	c := m.current().get(id)
 	if c == nil {
 		return time.Time{}

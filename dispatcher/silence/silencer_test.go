@@ -332,7 +332,7 @@ func TestCostlyMutesNothing(t *testing.T) {
 	s := model.Silence{ID: "s", MatcherSets: [][]model.Matcher{{
 		{Name: "job", Type: model.MatchNotRegexp, Value: strings.Repeat(".{0,1000}", 600) + "z"},
 	}}, StartsAt: at(0), EndsAt: at(time.Hour)}
-	if err := silence.ValidateSilence(&s); !errors.Is(err, match.ErrCostly) {
+	if err := silence.Validate(&s); !errors.Is(err, match.ErrCostly) {
 		t.Errorf("it is taken: %v", err)
 	}
 	v := (&view{}).put(s)
@@ -345,7 +345,7 @@ func TestCostlyMutesNothing(t *testing.T) {
 	for range 100 {
 		s.MatcherSets = append(s.MatcherSets, []model.Matcher{{Name: "job", Type: model.MatchRegexp, Value: strings.Repeat(".{0,1000}", 5) + "z"}})
 	}
-	if err := silence.ValidateSilence(&s); !errors.Is(err, match.ErrCostly) {
+	if err := silence.Validate(&s); !errors.Is(err, match.ErrCostly) {
 		t.Errorf("a hundred together are taken: %v", err)
 	}
 }

@@ -51,9 +51,9 @@ type Span struct {
 	ctx  context.Context
 }
 
-// StartSpan begins a span below parent, which may have ended, or a trace of its own if
+// Start begins a span below parent, which may have ended, or a trace of its own if
 // parent is nil.
-func StartSpan(parent *Span, name string) *Span {
+func Start(parent *Span, name string) *Span {
 	ctx := context.Background()
 	if parent != nil {
 		ctx = parent.ctx
@@ -61,32 +61,32 @@ func StartSpan(parent *Span, name string) *Span {
 	return startSpan(ctx, name)
 }
 
-// StartSpanAt begins a trace with a span that began earlier.
-func StartSpanAt(began time.Time, name string) *Span {
-	if !Tracing() {
+// StartAt begins a trace with a span that began earlier.
+func StartAt(began time.Time, name string) *Span {
+	if !Enabled() {
 		return nil
 	}
 	return startSpan(context.Background(), name, oteltrace.WithTimestamp(began))
 }
 
-// StartSpanOf begins a span below the one that a request's headers name, if they do.
-func StartSpanOf(r *http.Request, name string) *Span {
+// StartFromRequest begins a span below the one that a request's headers name, if they do.
+func StartFromRequest(r *http.Request, name string) *Span {
 	ctx := r.Context()
-	if Tracing() && r.Header.Get("Traceparent") != "" {
+	if Enabled() && r.Header.Get("Traceparent") != "" {
 		ctx = otel.GetTextMapPropagator().Extract(ctx, propagation.HeaderCarrier(r.Header))
 	}
 	return startSpan(ctx, name)
 }
 
-// Tracing reports whether there is somewhere to send spans: then the provider is
+// Enabled reports whether there is somewhere to send spans: then the provider is
 // ours. The tracer alone would allocate to say no.
-func Tracing() bool {
+func Enabled() bool {
 	_, ok := otel.GetTracerProvider().(provider)
 	return ok
 }
 
 func startSpan(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) *Span {
-	if !Tracing() {
+	if !Enabled() {
 		return nil
 	}
 	ctx, span := tracer.Start(ctx, name, opts...)
@@ -96,33 +96,33 @@ func startSpan(ctx context.Context, name string, opts ...oteltrace.SpanStartOpti
 	return &Span{span, ctx}
 }
 
-// On reports whether attributes are worth working out.
-func (s *Span) On() bool { return s != nil && s.span.IsRecording() }
+// IsRecording reports whether attributes are worth working out.
+func (s *Span) IsRecording() bool { return s != nil && s.span.IsRecording() }
 
-// Text, Number and Flag set attributes.
-func (s *Span) Text(name, value string) {
-	if s.On() {
+// SetString, Number and Flag set attributes.
+func (s *Span) SetString(name, value string) {
+	if s.IsRecording() {
 		s.span.SetAttributes(attribute.String(name, value))
 	}
 }
 
-// Number sets a number.
-func (s *Span) Number(name string, value int) {
-	if s.On() {
+// SetInt sets a number.
+func (s *Span) SetInt(name string, value int) {
+	if s.IsRecording() {
 		s.span.SetAttributes(attribute.Int(name, value))
 	}
 }
 
-// Flag sets a truth.
-func (s *Span) Flag(name string, value bool) {
-	if s.On() {
+// SetBool sets a truth.
+func (s *Span) SetBool(name string, value bool) {
+	if s.IsRecording() {
 		s.span.SetAttributes(attribute.Bool(name, value))
 	}
 }
 
-// Failed marks the span as failed. The text must not hold a secret.
-func (s *Span) Failed(text string) {
-	if !s.On() {
+// SetError marks the span as failed. The text must not hold a secret.
+func (s *Span) SetError(text string) {
+	if !s.IsRecording() {
 		return
 	}
 	if d, ok := s.span.(discreetSpan); ok { // always
@@ -137,19 +137,19 @@ func (s *Span) End() {
 	}
 }
 
-// With is ctx with the span: Alertmanager's HTTP clients make a child of it and
+// Context is ctx with the span: Alertmanager's HTTP clients make a child of it and
 // name that to the receiver.
-func (s *Span) With(ctx context.Context) context.Context {
+func (s *Span) Context(ctx context.Context) context.Context {
 	if s == nil {
 		return ctx
 	}
 	return oteltrace.ContextWithSpan(ctx, s.span)
 }
 
-// Discreet is a provider of spans that hold no secret. Alertmanager's HTTP clients make
+// Redact is a provider of spans that hold no secret. Alertmanager's HTTP clients make
 // spans, too, with the addresses that they ask, the headers that they send and what is
 // wrong with an answer.
-func Discreet(p oteltrace.TracerProvider) oteltrace.TracerProvider { return provider{p} }
+func Redact(p oteltrace.TracerProvider) oteltrace.TracerProvider { return provider{p} }
 
 type provider struct{ oteltrace.TracerProvider }
 
@@ -236,7 +236,7 @@ func (x *Exporter) Apply(c upstream.TracingConfig) error {
 		return err
 	}
 	if p, ok := otel.GetTracerProvider().(*tracesdk.TracerProvider); ok { // a new one
-		otel.SetTracerProvider(Discreet(p))
+		otel.SetTracerProvider(Redact(p))
 	}
 	return nil
 }

@@ -11,19 +11,19 @@ import (
 
 // work is what a delivery does with spans.
 func work(r *http.Request) context.Context {
-	post := tracing.StartSpanOf(r, tracing.SpanPostAlerts)
-	post.Number(tracing.AttrAlerts, 3)
+	post := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
+	post.SetInt(tracing.AttrAlerts, 3)
 	post.End()
-	act := tracing.StartSpan(nil, tracing.SpanDeliver)
-	send := tracing.StartSpan(act, tracing.SpanSend)
-	if send.On() {
-		send.Text(tracing.AttrDeliveryID, r.URL.String())
+	act := tracing.Start(nil, tracing.SpanDeliver)
+	send := tracing.Start(act, tracing.SpanSend)
+	if send.IsRecording() {
+		send.SetString(tracing.AttrDeliveryID, r.URL.String())
 	}
-	send.Flag(tracing.AttrDegraded, true)
-	send.Failed("no")
+	send.SetBool(tracing.AttrDegraded, true)
+	send.SetError("no")
 	send.End()
 	act.End()
-	return send.With(r.Context())
+	return send.Context(r.Context())
 }
 
 // TestOff: while nothing is traced spans cost nothing.
@@ -40,8 +40,8 @@ func TestOff(t *testing.T) {
 func BenchmarkOff(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		s := tracing.StartSpan(nil, tracing.SpanDeliver)
-		s.Text(tracing.AttrReason, "x")
+		s := tracing.Start(nil, tracing.SpanDeliver)
+		s.SetString(tracing.AttrReason, "x")
 		s.End()
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/inhibit"
-	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 )
 
@@ -148,8 +148,8 @@ func withRule(s *model.Silence, now time.Time) string {
 	switch next, _ := silence.NextWindows(s, now, 1); { // a rule that cannot be read has no next window
 	case rule == "":
 		return s.Comment
-	case silence.UntilResolved(s):
-		rule = "expires earlier when its alerts have been resolved for " + Span(silence.ResolvedAfter)
+	case silence.IsUntilResolved(s):
+		rule = "expires earlier when its alerts have been resolved for " + Span(silence.ResolveDelay)
 	case len(next) == 0:
 		rule += "; this is the last window"
 	default:
@@ -298,7 +298,7 @@ func (t *Explainer) heldBy(g *Group) Verdict {
 			return Verdict{First: "Silenced"}
 		}
 		then := "for another"
-		if silence.UntilResolved(last) {
+		if silence.IsUntilResolved(last) {
 			then = "until resolved, at most"
 		}
 		return Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}

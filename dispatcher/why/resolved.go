@@ -85,7 +85,7 @@ func (k ledgerKeys) of(routes *route.Tree, rt *route.Route, c *event.Change) str
 	key, to := own, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
 	for _, e := range k[c.Hash] {
 		switch receiver, group := e.Key.Routed(); {
-		case receiver != rt.Receiver || e.Stamp < model.MillisOf(c.Began):
+		case receiver != rt.Receiver || e.Stamp < model.MillisOf(c.StartsAt):
 		case group == own:
 			return own
 		case dispatcher.AudienceOf(e.Key) == to && dispatcher.HasLeft(routes, c.Labels, e.Key):
@@ -129,10 +129,10 @@ func (t *Explainer) OverStory(e *Ended) Story {
 	s := Story{Labels: c.Labels.Map(), More: e.More, State: StateOver, Receiver: e.Receiver, Group: e.Group}
 	known := t.remembered(c.Hash, e.Receiver, e.Group)
 	holds := t.held(known, e.route)
-	s.Steps = append(received(c.Began, known), t.routed(e.route, c.Labels, e.Receiver, names))
-	s.Steps[0].Note = t.Recent().Again(c.Hash, c.Began)
+	s.Steps = append(received(c.StartsAt, known), t.routed(e.route, c.Labels, e.Receiver, names))
+	s.Steps[0].Note = t.Recent().Again(c.Hash, c.StartsAt)
 	s.Steps = append(s.Steps, holds...)
-	q := &sendings{receiver: e.Receiver, group: e.Group, since: c.Began, holds: holds, names: make(map[string]string)}
+	q := &sendings{receiver: e.Receiver, group: e.Group, since: c.StartsAt, holds: holds, names: make(map[string]string)}
 	for i, id := range ids {
 		q.names[id] = names[i]
 		if running.ResolvesMuted[e.Receiver+"/"+id] {
@@ -156,7 +156,7 @@ func (t *Explainer) OverStory(e *Ended) Story {
 			})
 		}
 	}
-	s.Steps = inOrder(s.Steps, c.Began)
+	s.Steps = inOrder(s.Steps, c.StartsAt)
 	t.addNotes(&s)
 	if e.view != nil {
 		s.Steps = append(s.Steps, t.coming(&Group{GroupView: e.view}, nil, t.opts.Dispatcher.Outlook(e.view))...)
@@ -181,7 +181,7 @@ func ending(c *event.Change, notified bool, unnotified string) Step {
 
 // unnotified says why no one was notified while the alert fired; empty if other steps do.
 func (e *Ended) unnotified(holds []Step, integrations []string) string {
-	lasted := e.last.At.Sub(e.last.Began)
+	lasted := e.last.At.Sub(e.last.StartsAt)
 	switch {
 	case len(integrations) == 0:
 		return ""
@@ -202,7 +202,7 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 	for i := range v.Alerts {
 		a := v.Alerts[i].Alert
 		at, _ := a.ExpiresAt()
-		c := event.Change{Kind: event.Resolved, At: at, Began: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
+		c := event.Change{Kind: event.Resolved, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels}
 		if a.TimedOut(now) {
 			c.Kind = event.TimedOut
 		}

@@ -291,8 +291,8 @@ func (t *Explainer) Recent() *Recent {
 		switch c.Kind {
 		case event.Resolved, event.TimedOut:
 			// Several groups may notice the same end.
-			if known := r.began[c.Hash]; len(known) == 0 || c.Began.After(known[len(known)-1]) {
-				r.began[c.Hash] = append(known, c.Began)
+			if known := r.began[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
+				r.began[c.Hash] = append(known, c.StartsAt)
 			}
 			delete(r.expired, c.Hash)
 		case event.Inhibited, event.Muted:

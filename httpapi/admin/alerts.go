@@ -12,9 +12,9 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -148,9 +148,9 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
 	made, err := a.acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
-	case errors.Is(err, ack.ErrInvalidAck) && len(alerts) == 0:
+	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
 		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
-	case errors.Is(err, ack.ErrInvalidAck):
+	case errors.Is(err, ack.ErrInvalid):
 		return badRequest(err.Error(), "")
 	case err != nil:
 		return err

@@ -15,8 +15,8 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -66,7 +66,7 @@ func newNode(t *testing.T) *node {
 		Groups:   func(dispatcher.GroupFilter) []dispatcher.GroupView { return n.groups },
 		Acks: &intake.Acks{
 			CatchUp: func(context.Context) error { return nil },
-			Known:   ack.NewAcks(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
+			Known:   ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
 			Writer:  &n.records, Now: func() time.Time { return now },
 		},
 		Logger: slog.New(slog.DiscardHandler),

@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -45,7 +45,7 @@ func (s *Acks) Add(ctx context.Context, by, comment string, alerts []*alert.Aler
 	if err != nil {
 		return nil, err
 	}
-	a, err := ack.NewAck(by, comment, alerts, lasts, s.Now())
+	a, err := ack.New(by, comment, alerts, lasts, s.Now())
 	if err != nil {
 		return nil, err
 	}

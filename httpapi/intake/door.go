@@ -96,7 +96,7 @@ func New(opts Options) *Door {
 // reading, or the decoder's *alert.BodyError; then nothing was taken. version
 // is the API's, "v1" or "v2".
 func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
-	span := tracing.StartSpanOf(r, tracing.SpanPostAlerts)
+	span := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
 	defer span.End()
 	room := rooms.Get().(*room)
 	defer room.release()
@@ -115,8 +115,8 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	d.received.WithLabelValues("firing", version).Add(float64(batch.Firing))
 	d.received.WithLabelValues("resolved", version).Add(float64(batch.Resolved))
 	d.invalid.WithLabelValues(version).Add(float64(batch.Rejected()))
-	span.Number(tracing.AttrAlerts, len(batch.Alerts))
-	span.Number(tracing.AttrInvalid, batch.Rejected())
+	span.SetInt(tracing.AttrAlerts, len(batch.Alerts))
+	span.SetInt(tracing.AttrInvalid, batch.Rejected())
 	if len(batch.Invalid) > 0 {
 		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", batch.Rejected(),
 			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
@@ -177,7 +177,7 @@ func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 	d.throttle.shed.Add(float64(batch.Shed))
 	if len(batch.Alerts) > 0 {
 		res := d.opts.Dispatcher.Post(batch.Alerts)
-		d.opts.Changes.Posted(host(r.RemoteAddr), &res)
+		d.opts.Changes.AddPost(host(r.RemoteAddr), &res)
 		d.dropped(r, res.Dropped, &batch)
 	}
 	return batch, err

@@ -27,7 +27,7 @@ type KnownSilences interface {
 type SilenceWriter interface {
 	// WriteSilence carries out a plan. Where Put has no ID there is nothing to
 	// put, only something to expire.
-	WriteSilence(context.Context, silence.SilenceChange) error
+	WriteSilence(context.Context, silence.Change) error
 }
 
 // Silences takes changes of silences in, from Alertmanager's API and from the pages. It owns
@@ -77,7 +77,7 @@ func (s *Silences) Put(ctx context.Context, want model.Silence, oneSet bool) (id
 		if n := size(&want); s.MaxBytes > 0 && n > s.MaxBytes {
 			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.MaxBytes)
 		}
-		plan, err := silence.ChangeSilence(existing, want, s.Now(), uuid.NewString)
+		plan, err := silence.PlanChange(existing, want, s.Now(), uuid.NewString)
 		if err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (s *Silences) Expire(ctx context.Context, id string) error {
 		if known.Over(now) {
 			return stale // the cluster may have extended it
 		}
-		return s.Writer.WriteSilence(ctx, silence.SilenceChange{ID: id, Expire: id, At: now})
+		return s.Writer.WriteSilence(ctx, silence.Change{ID: id, Expire: id, At: now})
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -152,7 +152,7 @@ func (p *Pages) doneAck(c echo.Context) *toast {
 
 func (p *Pages) refuseAck(c echo.Context, err error) error {
 	status, text := p.reason(err)
-	if errors.Is(err, ack.ErrInvalidAck) {
+	if errors.Is(err, ack.ErrInvalid) {
 		status, text = http.StatusBadRequest, "Sorry, "+err.Error()+"."
 	}
 	f := p.newList(c.Request().Context()).frame(c.Request().Context(), &asked{})

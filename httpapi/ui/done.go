@@ -36,7 +36,7 @@ func (p *Pages) done(c echo.Context) *toast {
 	undo := address("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {
 	case "created":
-		if silence.UntilResolved(s) {
+		if silence.IsUntilResolved(s) {
 			when = "until resolved, " + when + " at most"
 		}
 		return &toast{"Silenced " + when + ".", address("silence-expire", "id", id)}
@@ -73,7 +73,7 @@ func (p *Pages) reason(err error) (int, string) {
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence does not exist any more."
-	case errors.Is(err, silence.ErrPast), errors.Is(err, silence.ErrOrder):
+	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."

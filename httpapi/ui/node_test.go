@@ -18,13 +18,13 @@ import (
 	"golang.org/x/net/html"
 
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/ack"
-	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -175,7 +175,7 @@ func (n *node) Silence(id string) (*model.Silence, bool) {
 }
 
 // WriteSilence carries a plan out, unless the node has no quorum.
-func (n *node) WriteSilence(_ context.Context, p silence.SilenceChange) error {
+func (n *node) WriteSilence(_ context.Context, p silence.Change) error {
 	if n.refused != nil {
 		return n.refused
 	}
@@ -249,7 +249,7 @@ func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
 func (n *node) handler(tb testing.TB) http.Handler {
 	tb.Helper()
 	clock := func() time.Time { return now }
-	acks := ack.NewAcks(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
+	acks := ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
 	notes := &intake.Notes{Records: func() access.Records { return &n.records }, Writer: &n.records, Now: clock}
 	teller := why.New(why.Options{
 		Notes: notes.Of,

@@ -193,7 +193,7 @@ func previewOf(found []*dispatcher.GroupedAlert, empty bool, l *list) preview {
 	pr.More = pr.N - len(pr.Rows)
 	all := 0
 	l.each(func(*dispatcher.GroupedAlert) { all++ })
-	pr.NearlyAll = silence.NearlyAll(pr.N, all)
+	pr.NearlyAll = silence.MatchesNearlyAll(pr.N, all)
 	return pr
 }
 
@@ -307,7 +307,7 @@ func actionsOf(s *model.Silence) []action {
 	switch {
 	case s.Repeats():
 		return []action{{"Skip once", address("silence-skip", "id", s.ID), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
-	case silence.UntilResolved(s):
+	case silence.IsUntilResolved(s):
 		return []action{{"Expire", expire, ""}}
 	default:
 		return []action{extend("+1 h", "1h"), extend("+4 h", "4h"), extend("+1 d", "1d"), {"Expire", expire, ""}}

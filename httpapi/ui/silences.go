@@ -214,7 +214,7 @@ func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 
 // matching are the alerts that a silence matches, whatever its times are.
 func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
-	matches, err := silence.Matching(s)
+	matches, err := silence.Matcher(s)
 	if err != nil {
 		return nil, err
 	}

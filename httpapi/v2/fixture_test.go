@@ -202,7 +202,7 @@ type fakeSilences struct {
 	// refuse are the errors of the next writes; before each, meddle runs.
 	refuse []error
 	meddle func()
-	plans  []silence.SilenceChange
+	plans  []silence.Change
 }
 
 func (f *fakeSilences) Silence(id string) (*model.Silence, bool) {
@@ -221,7 +221,7 @@ func (f *fakeSilences) Silences() iter.Seq[*model.Silence] {
 	return slices.Values(all)
 }
 
-func (f *fakeSilences) WriteSilence(_ context.Context, p silence.SilenceChange) error {
+func (f *fakeSilences) WriteSilence(_ context.Context, p silence.Change) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.meddle != nil {

@@ -320,7 +320,7 @@ func TestDeleteSilence(t *testing.T) {
 			t.Errorf("%s: got %d %s", id, w.Code, w.Body)
 		}
 	}
-	want := []silence.SilenceChange{{ID: idA, Expire: idA, At: millis(0)}, {ID: idB, Expire: idB, At: millis(0)}}
+	want := []silence.Change{{ID: idA, Expire: idA, At: millis(0)}, {ID: idB, Expire: idB, At: millis(0)}}
 	if fmt.Sprint(n.silences.plans) != fmt.Sprint(want) {
 		t.Errorf("got  %v\nwant %v", n.silences.plans, want)
 	}

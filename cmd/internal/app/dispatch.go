@@ -15,13 +15,13 @@ import (
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/transport"
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/alertsync"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/tracing"
-	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/tracing"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
@@ -49,7 +49,7 @@ func (n *Node) openDispatcher() error {
 		NamesInMetrics:    n.opts.Features.EnableAlertNamesInMetrics(),
 		Now:               n.cluster.Now,
 	})
-	n.acks = ack.NewAcks(n.ackView, n.opts.Logger)
+	n.acks = ack.NewIndex(n.ackView, n.opts.Logger)
 	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
 	n.dispatch = dispatcher.New(n.dispatcherOptions())
 	n.hearSources()
@@ -92,7 +92,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Ledger:            n.cluster.Ledger,
 		Peers:             n.cluster.Peers,
 		Overlay:           overlays{n.cluster.Offline, n},
-		Silences:          silencer.LogTo(n.opts.Logger).Register(n.opts.Registerer),
+		Silences:          silencer.WithLogger(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
 		Partner:           n.partner,
 		Store:             n.alerts,
@@ -182,9 +182,9 @@ func (n *Node) openEvents() error {
 	if !n.opts.Features.EnableEventRecorder() {
 		return nil
 	}
-	n.events = event.New(event.Options{
+	n.events = event.NewRecorder(event.RecorderOptions{
 		Instance:   n.cluster.Name(),
-		Folder:     filepath.Dir(n.opts.Settings.ConfigFile),
+		Dir:        filepath.Dir(n.opts.Settings.ConfigFile),
 		Silence:    func(id string) (*model.Silence, bool) { return n.machine.View().Silence(id) },
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
@@ -247,7 +247,7 @@ func (n *Node) applyConfig(c *config.Config) error {
 	if err := n.tracing.Apply(c.Upstream.TracingConfig); err != nil {
 		n.opts.Logger.Error("spans are not exported as the configuration asks", "err", err)
 	}
-	if n.events == nil && event.Outputs(c.Upstream.EventRecorder) > 0 {
+	if n.events == nil && event.CountOutputs(c.Upstream.EventRecorder) > 0 {
 		n.opts.Logger.Warn("event_recorder in the configuration has no effect without --enable-feature=event-recorder")
 	}
 	n.events.Apply(c.Upstream.EventRecorder)

@@ -32,11 +32,11 @@ import (
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/partner"
 	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tracing"
-	"tocsin/dispatcher/ack"
 	"tocsin/fsm"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
@@ -70,7 +70,7 @@ type Node struct {
 	cluster    *cluster.Node
 	alerts     *alert.Store
 	dispatch   *dispatcher.Dispatcher
-	acks       *ack.Acks
+	acks       *ack.Index
 	exchange   *exchange.Exchange
 	partner    *partner.Link
 	configs    *configs

@@ -43,7 +43,7 @@ func (s *silences) Silences() iter.Seq[*model.Silence] { return s.view().Silence
 
 // WriteSilence has the cluster carry a plan out, in one step. Without a quorum this node and
 // those that it reaches do, as far as writeWithoutQuorum allows it.
-func (s *silences) WriteSilence(ctx context.Context, p silence.SilenceChange) error {
+func (s *silences) WriteSilence(ctx context.Context, p silence.Change) error {
 	var cmds []command.Command
 	if p.Expire != "" {
 		cmds = append(cmds, command.ExpireSilence{ID: p.Expire, At: p.At})
@@ -74,7 +74,7 @@ func (s *silences) WriteSilence(ctx context.Context, p silence.SilenceChange) er
 }
 
 // logChange logs what was changed, if that is enabled.
-func (s *silences) logChange(p silence.SilenceChange) {
+func (s *silences) logChange(p silence.Change) {
 	if s.log == nil {
 		return
 	}
@@ -123,7 +123,7 @@ const emergencyNote = "(emergency silence: made without a quorum, so it lasts an
 
 // writeWithoutQuorum carries out a plan on this node and those that it reaches, and returns what
 // it made of it. The cluster gets it when the quorum is back.
-func (s *silences) writeWithoutQuorum(ctx context.Context, p silence.SilenceChange) (silence.SilenceChange, error) {
+func (s *silences) writeWithoutQuorum(ctx context.Context, p silence.Change) (silence.Change, error) {
 	if p.Put.ID != "" {
 		if err := s.putWithoutQuorum(ctx, &p); err != nil {
 			return p, err // what it replaces still counts
@@ -138,7 +138,7 @@ func (s *silences) writeWithoutQuorum(ctx context.Context, p silence.SilenceChan
 	return p, s.keep(ctx, ended, "silence.expire")
 }
 
-func (s *silences) putWithoutQuorum(ctx context.Context, p *silence.SilenceChange) error {
+func (s *silences) putWithoutQuorum(ctx context.Context, p *silence.Change) error {
 	if p.Put.Repeats() {
 		return &answer.Refusal{Why: "without a quorum a silence that repeats can only be expired; add an ordinary silence for now"}
 	}
@@ -220,7 +220,7 @@ const (
 type silenceRules struct {
 	node *Node
 	// keeper is nil while the node does not lead.
-	keeper *silence.Keeper
+	keeper *silence.Scheduler
 }
 
 func (n *Node) openSilenceRules() error {
@@ -239,7 +239,7 @@ func (r *silenceRules) apply(ctx context.Context) {
 		return
 	}
 	if r.keeper == nil {
-		r.keeper = silence.NewKeeper(r.alerts, n.opts.Logger)
+		r.keeper = silence.NewScheduler(r.alerts, n.opts.Logger)
 	}
 	for _, s := range r.keeper.Due(n.machine.View(), n.cluster.Now()) {
 		if err := r.write(ctx, s); err != nil && ctx.Err() == nil {

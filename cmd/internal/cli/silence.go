@@ -151,7 +151,7 @@ func (con *console) activeText(s *client.Silence) string {
 		text = "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
 	}
 	switch rule := ruled(s); {
-	case silence.UntilResolved(rule):
+	case silence.IsUntilResolved(rule):
 		text += ", or until resolved"
 	case rule.Repeats():
 		text += ", then " + silence.RuleText(rule)
@@ -193,7 +193,7 @@ func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []clie
 		return
 	}
 	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
-	if err == nil && silence.NearlyAll(len(matched), len(all)) {
+	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
 		fmt.Fprintf(r.Err, "Warning: it matches nearly all alerts, %d of %d.\n", len(matched), len(all))
 	}
 }
