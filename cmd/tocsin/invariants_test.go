@@ -9,21 +9,26 @@ import (
 	"testing"
 )
 
+const invariantsTopic = "docs/invariants.md"
+
 var (
-	listedInvariant = regexp.MustCompile(`(?m)^//\t(I\d+) `)
+	listedInvariant = regexp.MustCompile(`(?m)^- \*\*(I\d+)\*\* `)
 	citedInvariant  = regexp.MustCompile(`\bI\d+\b`)
 )
 
-// TestInvariantsAreListed: a number that is cited in a comment is in the list of
-// doc.go, and what is in the list is cited by a test.
+// TestInvariantsAreListed checks that every invariant cited in a comment is listed in the help
+// topic, and that every listed invariant is cited by a test.
 func TestInvariantsAreListed(t *testing.T) {
-	doc, err := os.ReadFile("main.go")
+	topic, err := os.ReadFile(invariantsTopic)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tested := map[string]bool{}
-	for _, m := range listedInvariant.FindAllStringSubmatch(string(doc), -1) {
+	for _, m := range listedInvariant.FindAllStringSubmatch(string(topic), -1) {
 		tested[m[1]] = false
+	}
+	if len(tested) < 10 {
+		t.Fatalf("found only %d invariants in %s; has its layout changed?", len(tested), invariantsTopic)
 	}
 	err = filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") {
@@ -34,7 +39,7 @@ func TestInvariantsAreListed(t *testing.T) {
 			_, comment, _ := strings.Cut(line, "//")
 			for _, number := range citedInvariant.FindAllString(comment, -1) {
 				if _, listed := tested[number]; !listed {
-					t.Errorf("%s cites %s, which doc.go does not list: %s", path, number, strings.TrimSpace(line))
+					t.Errorf("%s cites %s, which %s does not list: %s", path, number, invariantsTopic, strings.TrimSpace(line))
 				}
 				tested[number] = tested[number] || strings.HasSuffix(path, "_test.go")
 			}
@@ -48,8 +53,5 @@ func TestInvariantsAreListed(t *testing.T) {
 		if !cited {
 			t.Errorf("no test cites %s", number)
 		}
-	}
-	if len(tested) < 10 {
-		t.Errorf("doc.go lists %d invariants: the test does not see them", len(tested))
 	}
 }
