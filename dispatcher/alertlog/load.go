@@ -9,11 +9,12 @@ import (
 	"tocsin/store"
 )
 
-// loadBatch is how many alerts are taken in at once.
+// loadBatch is the number of alerts that Load passes to merge in one call.
 const loadBatch = 1024
 
-// Load takes in what is in the file. Records that cannot be read are left out
-// and leave the file: sources and peers have them better.
+// Load reads the file and passes its alerts to merge. It must be called once, before Run. Corrupt
+// records are logged and removed from the file; Prometheus and the peers will send those alerts
+// again.
 func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	began, now := time.Now(), s.now()
 	var loaded, kept, bad int
@@ -27,7 +28,7 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 			s.put(model.AlertHash(r.Key))
 			return
 		}
-		if uint64(a.Hash) != r.Key { // an earlier version saved it under Alertmanager's hash
+		if uint64(a.Hash) != r.Key { // imported under Alertmanager's hash; save it under ours
 			s.all = true
 			s.wake()
 		}
@@ -44,11 +45,11 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	s.metrics.loaded.Set(float64(loaded))
 	switch {
 	case err != nil:
-		s.log.Error("saved alerts cannot be read; sources and peers have to give them again", "loaded", loaded, "err", err)
+		s.log.Error("Failed to read saved alerts; waiting for sources and peers to resend them", "loaded", loaded, "err", err)
 	case bad > 0:
-		s.log.Error("some saved alerts cannot be read and are dropped; sources and peers have to give them again", "loaded", loaded, "dropped", bad, "err", first)
+		s.log.Error("Dropped corrupt saved alerts; waiting for sources and peers to resend them", "loaded", loaded, "dropped", bad, "err", first)
 		s.wake()
 	case loaded > 0:
-		s.log.Info("alerts were loaded", "count", loaded, "sources_have_to_speak", kept, "took", time.Since(began))
+		s.log.Info("Loaded saved alerts", "count", loaded, "awaiting_resend", kept, "duration", time.Since(began))
 	}
 }

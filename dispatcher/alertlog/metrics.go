@@ -2,7 +2,6 @@ package alertlog
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// saverMetrics say how the saving of alerts goes.
 type saverMetrics struct {
 	loaded, last  prometheus.Gauge
 	saved, failed prometheus.Counter
@@ -11,21 +10,21 @@ type saverMetrics struct {
 func newSaverMetrics(s *Saver, reg prometheus.Registerer) saverMetrics {
 	m := saverMetrics{
 		loaded: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "tocsin_saved_alerts_loaded", Help: "Alerts that were loaded from their file at the start.",
+			Name: "tocsin_saved_alerts_loaded", Help: "Number of alerts loaded from disk at startup.",
 		}),
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "tocsin_alerts_last_saved_timestamp_seconds", Help: "When alerts were last written to their file.",
+			Name: "tocsin_alerts_last_saved_timestamp_seconds", Help: "Timestamp of the last successful write of alerts to disk.",
 		}),
 		saved: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alerts_saved_total", Help: "Records of alerts that were written to their file or dropped from it.",
+			Name: "tocsin_alerts_saved_total", Help: "Total number of alert records written to or deleted from disk.",
 		}),
 		failed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_saves_failed_total", Help: "Writes of alerts to their file that failed; they are tried again.",
+			Name: "tocsin_alert_saves_failed_total", Help: "Total number of failed writes of alerts to disk. Failed writes are retried.",
 		}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.loaded, m.last, m.saved, m.failed, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tocsin_alerts_unsaved", Help: "Alerts that wait to be written to their file.",
+			Name: "tocsin_alerts_unsaved", Help: "Number of alerts waiting to be written to disk.",
 		}, func() float64 { return float64(s.pending()) }))
 	}
 	return m

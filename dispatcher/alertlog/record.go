@@ -10,17 +10,17 @@ import (
 	"tocsin/store"
 )
 
-// The first byte of a saved alert; behind it is the wire form.
+// A record is one of these bytes, followed by the alert's wire encoding.
 const (
 	savedAlert = 0
-	// savedOver: its time had run out.
+	// flagTimedOut marks an alert that had already timed out when it was saved.
 	savedOver = 1
 )
 
-var errSavedAlert = errors.New("not a saved alert")
+var errSavedAlert = errors.New("corrupt alert record")
 
-// appendSaved writes the alert behind dst as it is saved at now. It writes nothing if
-// it is too large to be saved.
+// appendRecord appends the record of a, as of now, to dst. It appends nothing if a is too large to
+// encode.
 func appendSaved(dst []byte, a *alert.Alert, now time.Time) []byte {
 	var flags byte = savedAlert
 	if a.TimedOut(now) {
@@ -35,17 +35,18 @@ func appendSaved(dst []byte, a *alert.Alert, now time.Time) []byte {
 	return dst
 }
 
-// readSaved is the saved alert as it is for a process that starts at now.
+// decodeRecord returns the alert in r, adjusted for a process that starts at now; see
+// [alert.Restored].
 func readSaved(r store.Record, now time.Time) (alert.Alert, error) {
 	if len(r.Body) == 0 || r.Body[0] > savedOver {
-		return alert.Alert{}, fmt.Errorf("%w: its first byte", errSavedAlert)
+		return alert.Alert{}, fmt.Errorf("%w: unknown flag byte", errSavedAlert)
 	}
 	a, err := alert.ReadWire(r.Body[1:])
 	if err != nil {
 		return alert.Alert{}, err
 	}
 	if uint64(a.Hash) != r.Key && a.Labels.ImportedHash() != model.ImportedHash(r.Key) {
-		return alert.Alert{}, fmt.Errorf("%w: it is under the hash of another", errSavedAlert)
+		return alert.Alert{}, fmt.Errorf("%w: key does not match the labels", errSavedAlert)
 	}
 	return alert.Restore(a, now, r.Body[0] == savedOver), nil
 }

@@ -17,20 +17,19 @@ import (
 	"tocsin/store"
 )
 
-// Saver brings the alerts into their file, from a goroutine of its own.
-// It is told which alerts have changed and remembers their hashes only; what is
-// written is what the store says of them at that moment. So a change costs a
-// place in a set, the newest state is written however often it changes before,
-// and a disk that hangs or is full holds up the file and nothing else (I15).
+// Saver keeps a file up to date with an alert store. It is safe for concurrent use.
 //
-// What is written when: transitions within savePause, together with all that
-// wait. Refreshes are not, unless a restart would make something else of them
-// (alert.Drifted). That an alert's time has run out is no update, so the saver
-// looks for it every sweepAlerts, and marks the record: a restart must know which
-// alerts were over before. An alert that was collected leaves the file.
+// A change only adds the alert's hash to a set. Run later writes the current state of each alert in
+// the set, so an alert that changes often is written once, and callers never wait for the disk
+// (I15).
 //
-// The file only grows, so it is rewritten from the store when more than half of it is outdated.
-// Changes wait for that, some seconds for a million alerts.
+// Transitions are written within batchDelay. Refreshes are skipped unless they would change the
+// outcome of a restart; see [alert.Drifted]. A timeout causes no update in the store, but a restart
+// must know which alerts had already ended, so Run periodically sweeps for timeouts and marks their
+// records.
+//
+// The file is append-only, and is rewritten when more than half of it is obsolete. Changes wait for
+// the rewrite, which takes a few seconds for a million alerts.
 type Saver struct {
 	file   File
 	alerts *alert.Store
@@ -40,28 +39,29 @@ type Saver struct {
 
 	metrics saverMetrics
 
-	mu sync.Mutex // guards the rest
-	// bound is how many hashes may be in dirty; maxDirty but in tests.
+	mu sync.Mutex // guards the fields below
+	// dirtyLimit is maxDirty, except in tests.
 	bound int
-	// dirty are the alerts whose record is not what it should be.
+	// dirty is the set of alerts whose records are out of date.
 	dirty map[model.AlertHash]struct{}
-	// order has them as they came. Their memory is in that order too, and is read faster so.
+	// order lists dirty in order of arrival, which matches the alerts' order in memory and is
+	// faster to read.
 	order []model.AlertHash
-	// all: dirty was full; the file has to be rewritten.
+	// rewrite is set if the whole file must be rewritten, for example because dirty overflowed.
 	all bool
-	// writing counts the alerts of the write that is under way.
+	// writing is the number of alerts in the write in progress.
 	writing int
-	// compactAt is the size of the file from which on it may be worth a rewrite.
+	// compactAt is the file size at which compact next checks whether a rewrite is worthwhile.
 	compactAt int64
-	// swept is up to when alerts were looked for whose time has run out.
+	// sweptAt is the time of the last sweep.
 	swept time.Time
-	// nextEnd is no later than the first end of a firing alert, as in alert.Alert.
+	// nextEnd is a lower bound on the EndsAt of all firing alerts, in Unix nanoseconds.
 	nextEnd int64
-	// failing: the last write has failed, and that was said.
+	// failing is set while writes fail, so that an outage is logged only once.
 	failing bool
 }
 
-// File is what an Saver asks of a store.AlertLog.
+// File is the part of [store.AlertLog] that a Saver uses.
 type File interface {
 	Read(func(store.Record)) error
 	Append(iter.Seq[store.Record]) error
@@ -70,19 +70,21 @@ type File interface {
 }
 
 const (
-	// savePause is between two writes at least. It is also how long the first
-	// change after a while waits for others.
+	// batchDelay is how long a change waits for others to share its write. It is therefore also the
+	// minimum time between writes.
 	savePause = 150 * time.Millisecond
-	// minCompact is how many bytes of the file may always be outdated.
+	// minCompactBytes is the file size below which the file is never compacted.
 	minCompact = 1 << 20
-	// saveRetry is when what the disk did not take is tried again.
+	// retryInterval is the time between attempts after a write has failed.
 	saveRetry = 5 * time.Second
-	// sweepAlerts is how often alerts are looked for whose time has run out.
+	// sweepInterval is the time between checks for alerts that have timed out.
 	sweepAlerts = 5 * time.Second
-	// maxDirty bounds the hashes in memory. Beyond, all alerts are written.
+	// maxDirty limits the dirty set. If it overflows, the whole file is rewritten.
 	maxDirty = 1 << 18
 )
 
+// NewSaver returns a Saver that writes the contents of alerts to file. The caller must call Load,
+// subscribe Changed and Collected to the store, and then call Run. reg may be nil.
 func NewSaver(file File, alerts *alert.Store, now func() time.Time, log *slog.Logger, reg prometheus.Registerer) *Saver {
 	s := &Saver{
 		file: file, alerts: alerts, now: now, log: log, kick: make(chan struct{}, 1), bound: maxDirty,
@@ -92,7 +94,7 @@ func NewSaver(file File, alerts *alert.Store, now func() time.Time, log *slog.Lo
 	return s
 }
 
-// Changed is told what a batch did. It is for alert.Store.Subscribe.
+// Changed schedules changed alerts for writing. Pass it to [alert.Store.Subscribe].
 func (s *Saver) Changed(changes []alert.Change, _ alert.Origin) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,19 +103,19 @@ func (s *Saver) Changed(changes []alert.Change, _ alert.Origin) {
 		if a.EndsAt > a.UpdatedAt {
 			s.nextEnd = min(s.nextEnd, a.EndsAt)
 		}
-		if s.matters(&changes[i]) {
+		if needsWrite(&changes[i]) {
 			s.put(a.Hash)
 			s.wake()
 		}
 	}
 }
 
-// matters reports whether the record of an alert has to be written for a change.
-func (s *Saver) matters(c *alert.Change) bool {
+// needsWrite reports whether c makes the alert's record out of date.
+func needsWrite(c *alert.Change) bool {
 	return c.Kind != alert.Refreshed || alert.Drifted(c.Old, c.New)
 }
 
-// put remembers an alert; s.mu is held.
+// markDirty schedules an alert for writing. The caller must hold s.mu.
 func (s *Saver) put(h model.AlertHash) {
 	if _, known := s.dirty[h]; known {
 		return
@@ -125,7 +127,7 @@ func (s *Saver) put(h model.AlertHash) {
 	s.dirty[h], s.order = struct{}{}, append(s.order, h)
 }
 
-// Collected is told which records have left the store. It is for alert.Store.Run.
+// Collected schedules garbage-collected alerts for deletion. Pass it to [alert.Store.Run].
 func (s *Saver) Collected(records []*alert.Record) {
 	s.mu.Lock()
 	for _, r := range records {
@@ -143,7 +145,7 @@ func (s *Saver) wake() {
 	}
 }
 
-// pending counts the alerts that are to be written.
+// pending returns the number of alerts that are not yet on disk.
 func (s *Saver) pending() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,7 +155,7 @@ func (s *Saver) pending() int {
 	return max(len(s.dirty), s.writing)
 }
 
-// Run writes until ctx ends, and then what is left.
+// Run writes changes until ctx is canceled, and then makes one last attempt to write the rest.
 func (s *Saver) Run(ctx context.Context) {
 	sweep := time.NewTicker(sweepAlerts)
 	defer sweep.Stop()
@@ -173,7 +175,7 @@ func (s *Saver) Run(ctx context.Context) {
 	}
 }
 
-// pauseFor is false if ctx ended before.
+// sleep waits for d, and returns false if ctx is canceled first.
 func pauseFor(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -185,13 +187,13 @@ func pauseFor(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// flush writes all that is left, unless the disk refuses.
+// flush makes one attempt to write all pending changes.
 func (s *Saver) flush() {
 	s.sweep()
 	s.write()
 }
 
-// write brings the file up to date, and reports whether the disk took it.
+// write brings the file up to date, and reports whether it succeeded.
 func (s *Saver) write() bool {
 	batch, all := s.take()
 	var err error
@@ -222,7 +224,7 @@ func (s *Saver) failed(err error) {
 	s.metrics.failed.Inc()
 	if !s.failing {
 		s.failing = true
-		s.log.Error("alerts cannot be saved; they are in memory and everything else goes on, and saving is tried again every 5 seconds", "unsaved", len(s.dirty), "err", err)
+		s.log.Error("Failed to save alerts; keeping them in memory and retrying", "unsaved", len(s.dirty), "err", err)
 	}
 }
 
@@ -231,11 +233,12 @@ func (s *Saver) saved(n int) {
 	s.metrics.last.Set(float64(s.now().UnixMilli()) / 1000)
 	if s.failing {
 		s.failing = false
-		s.log.Info("alerts are saved again")
+		s.log.Info("Resumed saving alerts")
 	}
 }
 
-// take returns what is to be written.
+// takeDirty empties the dirty set and returns its contents. If all is true, the whole file must be
+// rewritten.
 func (s *Saver) take() (batch []model.AlertHash, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -247,7 +250,8 @@ func (s *Saver) take() (batch []model.AlertHash, all bool) {
 	return batch, all
 }
 
-// records are the alerts as they are now; those that are gone have no body.
+// records returns the current records of the alerts in batch. A record without a body deletes its
+// alert.
 func (s *Saver) records(batch []model.AlertHash) iter.Seq[store.Record] {
 	return func(yield func(store.Record) bool) {
 		now := s.now()
@@ -264,7 +268,7 @@ func (s *Saver) records(batch []model.AlertHash) iter.Seq[store.Record] {
 	}
 }
 
-// everything is records for all alerts.
+// allRecords yields the current record of every alert.
 func (s *Saver) everything(yield func(store.Record) bool) {
 	now := s.now()
 	var body []byte
@@ -276,7 +280,7 @@ func (s *Saver) everything(yield func(store.Record) bool) {
 	}
 }
 
-// sweep finds the alerts whose time has run out since the last look, if there can be any.
+// sweep marks the alerts that have timed out since the last sweep as dirty.
 func (s *Saver) sweep() {
 	s.mu.Lock()
 	from, now := s.swept, s.now()
@@ -304,8 +308,8 @@ func (s *Saver) sweep() {
 	}
 }
 
-// compact rewrites the file if more than half of it is outdated. Finding that out reads all
-// alerts, so it is done only when the file has grown by half, or alerts were collected.
+// compact rewrites the file if more than half of it is obsolete. The check reads every alert, so it
+// runs only after the file has grown by half or alerts have been collected.
 func (s *Saver) compact() {
 	size := s.file.Size()
 	s.mu.Lock()
@@ -326,7 +330,7 @@ func (s *Saver) compact() {
 	}
 	if err := s.file.Rewrite(s.everything); err != nil {
 		s.metrics.failed.Inc()
-		s.log.Warn("the file of alerts cannot be compacted; changes are still appended to it", "bytes", size, "err", err)
+		s.log.Warn("Failed to compact the alert log", "bytes", size, "err", err)
 		return
 	}
 	s.mu.Lock()

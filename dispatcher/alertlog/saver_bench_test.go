@@ -14,7 +14,7 @@ import (
 
 const savedAlerts = 100_000
 
-// fullStore has savedAlerts alerts, and has told of them.
+// fullStore returns a store with savedAlerts alerts, which it has reported to changed.
 func fullStore(now time.Time, changed func([]alert.Change, alert.Origin)) *alert.Store {
 	s := alert.NewStore(alert.Options{})
 	s.Subscribe(changed)
@@ -49,7 +49,7 @@ func BenchmarkSaveAndLoad(b *testing.B) {
 	}
 }
 
-// BenchmarkSweep is the look for alerts whose time has run out.
+// BenchmarkSweep measures the search for alerts that have timed out.
 func BenchmarkSweep(b *testing.B) {
 	saver := NewSaver(nil, alert.NewStore(alert.Options{}), time.Now, slog.New(slog.DiscardHandler), nil)
 	saver.alerts = fullStore(time.Now(), saver.Changed)
@@ -58,7 +58,7 @@ func BenchmarkSweep(b *testing.B) {
 	}
 }
 
-// benchAlerts are n alerts of about 500 bytes in wire form.
+// benchAlerts returns n alerts of about 500 encoded bytes each.
 func benchAlerts(n int) []alert.Alert {
 	out := make([]alert.Alert, n)
 	now := time.Now()

@@ -17,11 +17,11 @@ import (
 	"tocsin/store"
 )
 
-// fakeFile is a local file in memory, that can be full and can hang.
+// fakeFile is an in-memory File whose writes can fail or hang.
 type fakeFile struct {
 	mu      sync.Mutex
 	records map[uint64][]byte
-	writes  []time.Time // of those that succeeded
+	writes  []time.Time // times of successful writes
 	size    int64
 	err     error
 	hang    chan struct{}
@@ -80,7 +80,7 @@ func (f *fakeFile) fail(err error) {
 	f.err = err
 }
 
-// block has writes from now on wait until hang is closed.
+// block makes subsequent writes wait until hang is closed.
 func (f *fakeFile) block(hang chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,7 +100,7 @@ func (f *fakeFile) count() (records, writes int) {
 	return len(f.records), len(f.writes)
 }
 
-// desk is a saver at work between a store and a file, in a bubble.
+// fixture is a running Saver with its store and file. It needs a synctest bubble.
 type desk struct {
 	t      *testing.T
 	file   *fakeFile
@@ -131,7 +131,7 @@ func newDesk(t *testing.T, file *fakeFile) *desk {
 	return d
 }
 
-// post puts an alert in that starts now and lasts.
+// post stores an alert that ends after lasts.
 func (d *desk) post(name string, lasts time.Duration) alert.Alert {
 	now := time.Now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
@@ -140,7 +140,7 @@ func (d *desk) post(name string, lasts time.Duration) alert.Alert {
 	return a
 }
 
-// lines counts what was logged.
+// lineCounter counts log lines.
 type lines struct {
 	mu sync.Mutex
 	n  int
@@ -167,7 +167,7 @@ func TestSaverPace(t *testing.T) {
 		if !d.file.has(a) {
 			t.Fatal("a new alert is not saved within 200 ms")
 		}
-		// Refreshes as Prometheus sends them are not written at all.
+		// Regular refreshes from Prometheus cause no writes.
 		for range 20 {
 			time.Sleep(30 * time.Second)
 			d.post("a", 4*time.Minute)
@@ -178,9 +178,9 @@ func TestSaverPace(t *testing.T) {
 		d.post("a", 8*time.Minute)
 		time.Sleep(200 * time.Millisecond)
 		if _, writes := d.file.count(); writes != 2 {
-			t.Error("its source gives itself more time, and that is not saved")
+			t.Error("a refresh with a longer lifetime was not saved")
 		}
-		// Under load there are few writes.
+		// Writes are batched under load.
 		_, began := d.file.count()
 		for i := range 10_000 {
 			d.post(fmt.Sprint(i), 4*time.Minute)
@@ -194,8 +194,7 @@ func TestSaverPace(t *testing.T) {
 	})
 }
 
-// A disk that is full or hangs holds up nothing, is said once, and nothing is
-// lost when it is there again.
+// A full or hanging disk blocks no caller, is logged once, and loses nothing once it recovers.
 func TestSaverBadDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk(t, newFakeFile())
@@ -205,7 +204,7 @@ func TestSaverBadDisk(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if n := d.saver.pending(); n != 100 || d.said.count() != 1 {
-			t.Errorf("%d alerts wait, and that was said %d times", n, d.said.count())
+			t.Errorf("%d alerts pending and %d log lines, want 100 and 1", n, d.said.count())
 		}
 		d.file.fail(nil)
 		time.Sleep(saveRetry)
@@ -222,19 +221,18 @@ func TestSaverBadDisk(t *testing.T) {
 		close(hang)
 		time.Sleep(saveRetry)
 		if records, _ := d.file.count(); records != 200 {
-			t.Errorf("%d are saved after the disk answered again", records)
+			t.Errorf("%d alerts saved after the disk recovered, want 200", records)
 		}
 	})
 }
 
-// TestSaverSweepsUnderLoad: where there always is more to write, that an alert's
-// time has run out is written, too.
+// Timeouts are recorded even if there are always other changes to write.
 func TestSaverSweepsUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
 		d := newDesk(t, file)
 		a := d.post("lapses", 2*time.Second)
-		for i := range 40 { // ten seconds, twice the time between two sweeps
+		for i := range 40 { // ten seconds, or two sweep intervals
 			for j := range 100 {
 				d.post(fmt.Sprintf("%d/%d", i, j), time.Hour)
 			}
@@ -243,7 +241,7 @@ func TestSaverSweepsUnderLoad(t *testing.T) {
 		file.mu.Lock()
 		defer file.mu.Unlock()
 		if record := file.records[uint64(a.Hash)]; len(record) == 0 || record[0] != savedOver {
-			t.Errorf("the record of an alert that is over is %.1q, want it marked", record)
+			t.Errorf("the record of a timed-out alert is %.1q, want it marked", record)
 		}
 	})
 }
@@ -262,7 +260,7 @@ func TestSaverFlush(t *testing.T) {
 	})
 }
 
-// A disk that refuses at the end does not keep the process.
+// A failing disk does not block shutdown.
 func TestSaverFlushFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDesk(t, newFakeFile())
@@ -272,12 +270,11 @@ func TestSaverFlushFails(t *testing.T) {
 	})
 }
 
-// The set of what is to be written does not grow beyond its bound; what came
-// after is found again.
+// The dirty set stays within its limit, and changes beyond the limit are still saved.
 func TestSaverBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
-		file.records[42] = []byte{savedAlert} // of an alert that is no more, and cannot be read
+		file.records[42] = []byte{savedAlert} // a corrupt record of an unknown alert
 		d := newDesk(t, file)
 		const n = 500
 		d.saver.mu.Lock()
@@ -290,7 +287,7 @@ func TestSaverBound(t *testing.T) {
 		time.Sleep(time.Second)
 		d.saver.mu.Lock()
 		if n := len(d.saver.dirty); n > d.saver.bound {
-			t.Errorf("%d alerts are remembered", n)
+			t.Errorf("the dirty set has %d alerts", n)
 		}
 		d.saver.mu.Unlock()
 		file.fail(nil)
@@ -301,7 +298,7 @@ func TestSaverBound(t *testing.T) {
 	})
 }
 
-// What a restart makes of the records, and what leaves the file.
+// A restart keeps only those alerts firing that timed out while the node was down.
 func TestSaverRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
@@ -334,17 +331,17 @@ func TestSaverRestart(t *testing.T) {
 		if n, _ := file.count(); n != 2 || file.has(over) || file.has(said) || !file.has(lapses) || !file.has(lasts) {
 			t.Errorf("%d records are left", n)
 		}
-		// Kept in vain: at the next start it is over.
+		// The source never resends the alert, so it is resolved at the next start.
 		time.Sleep(2 * time.Minute)
 		d.stop()
 		d = newDesk(t, file)
 		if r, ok := d.alerts.Get(lapses.Hash); !ok || !r.Load().Resolved(time.Now()) {
-			t.Error("what was kept in vain is kept once more")
+			t.Error("an alert that was never resent is kept firing a second time")
 		}
 	})
 }
 
-// The file stays in proportion to the alerts, and shrinks when they are gone.
+// The file size stays proportional to the alerts, and shrinks after they are collected.
 func TestSaverCompacts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -363,7 +360,7 @@ func TestSaverCompacts(t *testing.T) {
 		d.saver.Collected(d.alerts.GC(time.Now()))
 		time.Sleep(2 * sweepAlerts)
 		if size := d.file.Size(); size > minCompact {
-			t.Errorf("%d bytes are left of no alerts", size)
+			t.Errorf("%d bytes remain after all alerts were collected", size)
 		}
 	})
 }

@@ -9,11 +9,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// soon is how near its end an alert must have been for its refresh to be told at
-// once: it may be over at a peer before the next round.
+// urgentRefreshWindow determines which refreshes are sent immediately. If the previous end time was
+// this close, the alert could time out on a peer before the next periodic round.
 const soon = 15 * time.Second
 
-// Store is the alerts' memory as the exchange sees it.
+// Store implements [exchange.Store] on top of an alert store. It is safe for concurrent use.
 type Store struct {
 	alerts *alert.Store
 	merge  func([]alert.Alert) alert.PutResult
@@ -27,7 +27,7 @@ func NewStore(alerts *alert.Store, merge func([]alert.Alert) alert.PutResult, no
 	return &Store{alerts: alerts, merge: merge, now: now}
 }
 
-// Subscribe has x told of what is posted to this node, until cancel is called.
+// Subscribe forwards changes that originate on this node to x, until cancel is called.
 func (p *Store) Subscribe(x *exchange.Exchange) (cancel func()) {
 	return p.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from != alert.Merged {
@@ -36,10 +36,10 @@ func (p *Store) Subscribe(x *exchange.Exchange) (cancel func()) {
 	})
 }
 
-// tell passes changes on.
+// forward sorts changes into transitions and refreshes, and passes them to x.
 func (p *Store) tell(x *exchange.Exchange, changes []alert.Change) {
 	var transitions []uint64
-	refreshes := make([]uint64, 0, 256) // as many as Prometheus posts, on the stack
+	refreshes := make([]uint64, 0, 256) // fits a typical Prometheus batch on the stack
 	urgent, near := false, p.now().Add(soon).UnixNano()
 	for _, c := range changes {
 		if c.Kind != alert.Refreshed {
@@ -52,9 +52,9 @@ func (p *Store) tell(x *exchange.Exchange, changes []alert.Change) {
 	x.Changed(transitions, refreshes, urgent)
 }
 
-// Entries are the alerts. Those that are over are offered while a group has
-// still to tell their end. Those that a restart keeps over their end are not: a
-// peer that does not know them let them go long ago.
+// Entries yields the state of every alert. A resolved alert is offered to peers only while a group
+// has yet to notify about it. An alert that a restart keeps firing past its end is never offered: a
+// peer that lacks it dropped it long ago.
 func (p *Store) Entries() iter.Seq[exchange.Entry] {
 	return func(yield func(exchange.Entry) bool) {
 		now := p.now()
@@ -68,7 +68,7 @@ func (p *Store) Entries() iter.Seq[exchange.Entry] {
 	}
 }
 
-// State is that of one alert.
+// State returns the state of the alert with the given hash, if it is known.
 func (p *Store) State(hash uint64) (exchange.State, bool) {
 	r, ok := p.alerts.Get(model.AlertHash(hash))
 	if !ok {
@@ -81,7 +81,8 @@ func stateOf(a *alert.Alert) exchange.State {
 	return exchange.State{Hash: uint64(a.Hash), Updated: a.UpdatedAt, Ends: a.EndsAt, Sum: a.Checksum()}
 }
 
-// AppendBody writes one alert.
+// AppendBody appends the wire encoding of an alert to dst. It returns false if the alert is unknown
+// or too large to encode.
 func (p *Store) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool) {
 	r, ok := p.alerts.Get(model.AlertHash(hash))
 	if !ok {
@@ -92,7 +93,7 @@ func (p *Store) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, boo
 	return out, stateOf(a), len(out) > len(dst)
 }
 
-// Take merges alerts of another node.
+// Take merges alerts received from another node, and returns the number that could not be decoded.
 func (p *Store) Take(bodies [][]byte) (refused int) {
 	batch := make([]alert.Alert, 0, len(bodies))
 	for _, b := range bodies {
@@ -107,7 +108,8 @@ func (p *Store) Take(bodies [][]byte) (refused int) {
 	return refused
 }
 
-// Move merges refreshes of another node.
+// Move applies refreshes received from another node. It ignores those whose content differs from
+// the local alert.
 func (p *Store) Move(states []exchange.State) {
 	batch := make([]alert.Alert, 0, len(states))
 	for _, s := range states {

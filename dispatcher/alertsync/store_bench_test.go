@@ -13,7 +13,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// benchPair is two nodes on loopback that are nothing but stores and exchanges.
+// benchPair connects two stores through exchanges on loopback.
 func benchPair(b *testing.B, stores [2]*alert.Store) (exchanges [2]*exchange.Exchange) {
 	b.Helper()
 	var listeners [2]net.Listener
@@ -47,7 +47,7 @@ func benchPair(b *testing.B, stores [2]*alert.Store) (exchanges [2]*exchange.Exc
 	return exchanges
 }
 
-// benchAlerts are n alerts of about 500 bytes in wire form.
+// benchAlerts returns n alerts of about 500 encoded bytes each.
 func benchAlerts(n int) []alert.Alert {
 	out := make([]alert.Alert, n)
 	now := time.Now()
@@ -65,8 +65,7 @@ func benchAlerts(n int) []alert.Alert {
 	return out
 }
 
-// BenchmarkPushedAlert is what a new alert costs from the post on one node to the
-// store of another, both sides together.
+// BenchmarkPushedAlert measures the cost of replicating one new alert, on both nodes together.
 func BenchmarkPushedAlert(b *testing.B) {
 	stores := [2]*alert.Store{alert.NewStore(alert.Options{}), alert.NewStore(alert.Options{})}
 	exchanges := benchPair(b, stores)
@@ -84,8 +83,7 @@ func BenchmarkPushedAlert(b *testing.B) {
 	}
 }
 
-// BenchmarkJoin50k is what it takes until a node that has nothing has 50,000
-// alerts.
+// BenchmarkJoin50k measures how long an empty node takes to fetch 50,000 alerts.
 func BenchmarkJoin50k(b *testing.B) {
 	for b.Loop() {
 		stores := [2]*alert.Store{alert.NewStore(alert.Options{}), alert.NewStore(alert.Options{})}
@@ -97,8 +95,8 @@ func BenchmarkJoin50k(b *testing.B) {
 	}
 }
 
-// BenchmarkEntries50k is a walk through 50,000 alerts, of which each comparison
-// of equal stores does one on either side.
+// BenchmarkEntries50k measures one pass over 50,000 alerts. Comparing two equal stores takes one
+// pass on each side.
 func BenchmarkEntries50k(b *testing.B) {
 	store := alert.NewStore(alert.Options{})
 	store.Put(time.Now(), benchAlerts(50_000))

@@ -17,7 +17,7 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// swarm is nodes that are nothing but an alert store and its exchange, in a
+// swarm is a set of nodes that consist only of an alert store and an exchange. It needs a synctest
 // bubble.
 type swarm struct {
 	net   *clustertest.Network
@@ -78,7 +78,7 @@ func (s *swarm) peers(size int) (out []exchange.Peer) {
 
 func (n *swarmNode) now() time.Time { return time.Now().Add(n.skew) }
 
-// post is what the API does.
+// post stores an alert as the API would.
 func (n *swarmNode) post(name string, ends time.Duration, text string) {
 	now := n.now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
@@ -87,7 +87,7 @@ func (n *swarmNode) post(name string, ends time.Duration, text string) {
 	hold(n.port.alerts.Put(now, []alert.Alert{a}))
 }
 
-// hold does what groups do that have not told of an alert yet.
+// hold retains the changed alerts, as a group does until it has notified about them.
 func hold(res alert.PutResult) alert.PutResult {
 	for _, c := range res.Changes {
 		c.Record.Hold()
@@ -95,7 +95,7 @@ func hold(res alert.PutResult) alert.PutResult {
 	return res
 }
 
-// state is all that a node knows, in words.
+// state describes each of the node's alerts, by name.
 func (n *swarmNode) state() map[string]string {
 	out := make(map[string]string)
 	for r := range n.port.alerts.All() {
@@ -105,7 +105,7 @@ func (n *swarmNode) state() map[string]string {
 	return out
 }
 
-// step is something that happens to a swarm, and how long nothing does after it.
+// step is a post, a partition or a heal, followed by a pause.
 type step struct {
 	cut, heal bool
 	node      int
@@ -115,7 +115,7 @@ type step struct {
 	pause     time.Duration
 }
 
-// drawSteps draws posts with pauses of least to 8 s, and cuts.
+// drawSteps draws posts, and partitions if cuts is set, with pauses between least and 8 s.
 func drawSteps(t *rapid.T, least time.Duration, cuts bool) []step {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) step {
 		s := step{
@@ -149,8 +149,8 @@ func (s *swarm) do(st step) {
 	time.Sleep(st.pause)
 }
 
-// inBubble runs f for a swarm of three. Nothing may be drawn in it, nor fail:
-// rapid does both by panics.
+// inBubble runs f on a swarm of three. f must neither draw values nor fail the test, because rapid
+// implements both with panics.
 func inBubble(t *testing.T, rt *rapid.T, skews []time.Duration, f func(*swarm) error) {
 	t.Helper()
 	var err error
@@ -170,8 +170,8 @@ func drawSkews(t *rapid.T) []time.Duration {
 	}), 3, 3).Draw(t, "skews")
 }
 
-// TestExchangedStoresEndEqual: whatever is posted where, under whatever cuts and
-// clocks, seconds after the last cut has healed all nodes have the same.
+// All stores converge within seconds of the last heal, whatever the posts, partitions and clock
+// skews.
 func TestExchangedStoresEndEqual(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 0, true)
@@ -191,8 +191,8 @@ func TestExchangedStoresEndEqual(t *testing.T) {
 	})
 }
 
-// TestExchangedStoresAreOne: posts to any node, each after the one before has had
-// time to travel, leave every node with what one node has that gets them all.
+// If each post has time to replicate before the next, every node ends up like a single node that
+// received all posts.
 func TestExchangedStoresAreOne(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 1100*time.Millisecond, false)
@@ -212,8 +212,8 @@ func TestExchangedStoresAreOne(t *testing.T) {
 	})
 }
 
-// TestNoTimeoutWhileRefreshed: an alert that one source keeps alive, now on this
-// node and now on that, is over on none (I17), however short its ends.
+// An alert that its source keeps refreshing, on any node, times out on none (I17), however short
+// its lifetime.
 func TestNoTimeoutWhileRefreshed(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ends := time.Duration(rapid.IntRange(500, 20_000).Draw(rt, "ends")) * time.Millisecond
@@ -238,8 +238,8 @@ func TestNoTimeoutWhileRefreshed(t *testing.T) {
 	})
 }
 
-// TestRestartedNodesResolveNothing: all nodes were down until their alerts timed out, and their
-// files have different refreshes. Comparing them is no news from the source (I17).
+// All nodes were down until their alerts timed out, and saved different refreshes. Exchanging those
+// must not count as an update from the source (I17).
 func TestRestartedNodesResolveNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t, 3, make([]time.Duration, 3))
@@ -274,7 +274,7 @@ func TestRestartedNodesResolveNothing(t *testing.T) {
 	})
 }
 
-// over reports whether the node lacks an alert that fires.
+// over reports whether the node has no firing alert.
 func (n *swarmNode) over() bool {
 	for r := range n.port.alerts.All() {
 		return r.Load().Resolved(n.now())
