@@ -21,15 +21,15 @@ func (s *Saver) Load(merge func([]alert.Alert) alert.PutResult) {
 	var first error
 	batch := make([]alert.Alert, 0, loadBatch)
 	err := s.file.Read(func(r store.Record) {
-		a, err := readSaved(r, now)
+		a, err := decodeRecord(r, now)
 		if err != nil {
 			bad++
 			first = cmp.Or(first, err)
-			s.put(model.AlertHash(r.Key))
+			s.markDirty(model.AlertHash(r.Key))
 			return
 		}
 		if uint64(a.Hash) != r.Key { // imported under Alertmanager's hash; save it under ours
-			s.all = true
+			s.rewrite = true
 			s.wake()
 		}
 		if a.Kept(now) {

@@ -2,13 +2,13 @@ package alertlog
 
 import "github.com/prometheus/client_golang/prometheus"
 
-type saverMetrics struct {
+type metrics struct {
 	loaded, last  prometheus.Gauge
 	saved, failed prometheus.Counter
 }
 
-func newSaverMetrics(s *Saver, reg prometheus.Registerer) saverMetrics {
-	m := saverMetrics{
+func newMetrics(s *Saver, reg prometheus.Registerer) metrics {
+	m := metrics{
 		loaded: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "tocsin_saved_alerts_loaded", Help: "Number of alerts loaded from disk at startup.",
 		}),

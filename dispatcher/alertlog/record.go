@@ -12,19 +12,19 @@ import (
 
 // A record is one of these bytes, followed by the alert's wire encoding.
 const (
-	savedAlert = 0
+	flagNone = 0
 	// flagTimedOut marks an alert that had already timed out when it was saved.
-	savedOver = 1
+	flagTimedOut = 1
 )
 
-var errSavedAlert = errors.New("corrupt alert record")
+var errCorruptRecord = errors.New("corrupt alert record")
 
 // appendRecord appends the record of a, as of now, to dst. It appends nothing if a is too large to
 // encode.
-func appendSaved(dst []byte, a *alert.Alert, now time.Time) []byte {
-	var flags byte = savedAlert
+func appendRecord(dst []byte, a *alert.Alert, now time.Time) []byte {
+	var flags byte = flagNone
 	if a.TimedOut(now) {
-		flags = savedOver
+		flags = flagTimedOut
 	}
 	start := len(dst)
 	dst = append(dst, flags)
@@ -37,16 +37,16 @@ func appendSaved(dst []byte, a *alert.Alert, now time.Time) []byte {
 
 // decodeRecord returns the alert in r, adjusted for a process that starts at now; see
 // [alert.Restored].
-func readSaved(r store.Record, now time.Time) (alert.Alert, error) {
-	if len(r.Body) == 0 || r.Body[0] > savedOver {
-		return alert.Alert{}, fmt.Errorf("%w: unknown flag byte", errSavedAlert)
+func decodeRecord(r store.Record, now time.Time) (alert.Alert, error) {
+	if len(r.Body) == 0 || r.Body[0] > flagTimedOut {
+		return alert.Alert{}, fmt.Errorf("%w: unknown flag byte", errCorruptRecord)
 	}
 	a, err := alert.ReadWire(r.Body[1:])
 	if err != nil {
 		return alert.Alert{}, err
 	}
 	if uint64(a.Hash) != r.Key && a.Labels.ImportedHash() != model.ImportedHash(r.Key) {
-		return alert.Alert{}, fmt.Errorf("%w: key does not match the labels", errSavedAlert)
+		return alert.Alert{}, fmt.Errorf("%w: key does not match the labels", errCorruptRecord)
 	}
-	return alert.Restore(a, now, r.Body[0] == savedOver), nil
+	return alert.Restore(a, now, r.Body[0] == flagTimedOut), nil
 }

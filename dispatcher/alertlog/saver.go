@@ -35,26 +35,26 @@ type Saver struct {
 	alerts *alert.Store
 	now    func() time.Time
 	log    *slog.Logger
-	kick   chan struct{}
+	wakeup chan struct{}
 
-	metrics saverMetrics
+	metrics metrics
 
 	mu sync.Mutex // guards the fields below
 	// dirtyLimit is maxDirty, except in tests.
-	bound int
+	dirtyLimit int
 	// dirty is the set of alerts whose records are out of date.
 	dirty map[model.AlertHash]struct{}
 	// order lists dirty in order of arrival, which matches the alerts' order in memory and is
 	// faster to read.
 	order []model.AlertHash
 	// rewrite is set if the whole file must be rewritten, for example because dirty overflowed.
-	all bool
+	rewrite bool
 	// writing is the number of alerts in the write in progress.
 	writing int
 	// compactAt is the file size at which compact next checks whether a rewrite is worthwhile.
 	compactAt int64
 	// sweptAt is the time of the last sweep.
-	swept time.Time
+	sweptAt time.Time
 	// nextEnd is a lower bound on the EndsAt of all firing alerts, in Unix nanoseconds.
 	nextEnd int64
 	// failing is set while writes fail, so that an outage is logged only once.
@@ -72,13 +72,13 @@ type File interface {
 const (
 	// batchDelay is how long a change waits for others to share its write. It is therefore also the
 	// minimum time between writes.
-	savePause = 150 * time.Millisecond
+	batchDelay = 150 * time.Millisecond
 	// minCompactBytes is the file size below which the file is never compacted.
-	minCompact = 1 << 20
+	minCompactBytes = 1 << 20
 	// retryInterval is the time between attempts after a write has failed.
-	saveRetry = 5 * time.Second
+	retryInterval = 5 * time.Second
 	// sweepInterval is the time between checks for alerts that have timed out.
-	sweepAlerts = 5 * time.Second
+	sweepInterval = 5 * time.Second
 	// maxDirty limits the dirty set. If it overflows, the whole file is rewritten.
 	maxDirty = 1 << 18
 )
@@ -87,10 +87,10 @@ const (
 // subscribe Changed and Collected to the store, and then call Run. reg may be nil.
 func NewSaver(file File, alerts *alert.Store, now func() time.Time, log *slog.Logger, reg prometheus.Registerer) *Saver {
 	s := &Saver{
-		file: file, alerts: alerts, now: now, log: log, kick: make(chan struct{}, 1), bound: maxDirty,
-		dirty: make(map[model.AlertHash]struct{}), swept: now(),
+		file: file, alerts: alerts, now: now, log: log, wakeup: make(chan struct{}, 1), dirtyLimit: maxDirty,
+		dirty: make(map[model.AlertHash]struct{}), sweptAt: now(),
 	}
-	s.metrics = newSaverMetrics(s, reg)
+	s.metrics = newMetrics(s, reg)
 	return s
 }
 
@@ -104,7 +104,7 @@ func (s *Saver) Changed(changes []alert.Change, _ alert.Origin) {
 			s.nextEnd = min(s.nextEnd, a.EndsAt)
 		}
 		if needsWrite(&changes[i]) {
-			s.put(a.Hash)
+			s.markDirty(a.Hash)
 			s.wake()
 		}
 	}
@@ -116,12 +116,12 @@ func needsWrite(c *alert.Change) bool {
 }
 
 // markDirty schedules an alert for writing. The caller must hold s.mu.
-func (s *Saver) put(h model.AlertHash) {
+func (s *Saver) markDirty(h model.AlertHash) {
 	if _, known := s.dirty[h]; known {
 		return
 	}
-	if len(s.dirty) >= s.bound {
-		s.all = true
+	if len(s.dirty) >= s.dirtyLimit {
+		s.rewrite = true
 		return
 	}
 	s.dirty[h], s.order = struct{}{}, append(s.order, h)
@@ -131,7 +131,7 @@ func (s *Saver) put(h model.AlertHash) {
 func (s *Saver) Collected(records []*alert.Record) {
 	s.mu.Lock()
 	for _, r := range records {
-		s.put(r.Load().Hash)
+		s.markDirty(r.Load().Hash)
 	}
 	s.compactAt = 0
 	s.mu.Unlock()
@@ -140,7 +140,7 @@ func (s *Saver) Collected(records []*alert.Record) {
 
 func (s *Saver) wake() {
 	select {
-	case s.kick <- struct{}{}:
+	case s.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -149,7 +149,7 @@ func (s *Saver) wake() {
 func (s *Saver) pending() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.all {
+	if s.rewrite {
 		return max(len(s.dirty), s.alerts.Len())
 	}
 	return max(len(s.dirty), s.writing)
@@ -157,7 +157,7 @@ func (s *Saver) pending() int {
 
 // Run writes changes until ctx is canceled, and then makes one last attempt to write the rest.
 func (s *Saver) Run(ctx context.Context) {
-	sweep := time.NewTicker(sweepAlerts)
+	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
 	defer s.flush()
 	for {
@@ -167,16 +167,16 @@ func (s *Saver) Run(ctx context.Context) {
 		case <-sweep.C:
 			s.sweep()
 			s.compact()
-		case <-s.kick:
-			for pause := savePause; pauseFor(ctx, pause) && !s.write(); {
-				pause = saveRetry
+		case <-s.wakeup:
+			for pause := batchDelay; sleep(ctx, pause) && !s.write(); {
+				pause = retryInterval
 			}
 		}
 	}
 }
 
 // sleep waits for d, and returns false if ctx is canceled first.
-func pauseFor(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -195,11 +195,11 @@ func (s *Saver) flush() {
 
 // write brings the file up to date, and reports whether it succeeded.
 func (s *Saver) write() bool {
-	batch, all := s.take()
+	batch, all := s.takeDirty()
 	var err error
 	switch {
 	case all:
-		err = s.file.Rewrite(s.everything)
+		err = s.file.Rewrite(s.allRecords)
 	case len(batch) > 0:
 		err = s.file.Append(s.records(batch))
 	default:
@@ -209,18 +209,18 @@ func (s *Saver) write() bool {
 	defer s.mu.Unlock()
 	n := s.writing
 	if s.writing = 0; err == nil {
-		s.saved(n)
+		s.recordSuccess(n)
 		return true
 	}
 	for _, h := range batch {
-		s.put(h)
+		s.markDirty(h)
 	}
-	s.all = s.all || all || errors.Is(err, fs.ErrNotExist)
-	s.failed(err)
+	s.rewrite = s.rewrite || all || errors.Is(err, fs.ErrNotExist)
+	s.recordFailure(err)
 	return false
 }
 
-func (s *Saver) failed(err error) {
+func (s *Saver) recordFailure(err error) {
 	s.metrics.failed.Inc()
 	if !s.failing {
 		s.failing = true
@@ -228,7 +228,7 @@ func (s *Saver) failed(err error) {
 	}
 }
 
-func (s *Saver) saved(n int) {
+func (s *Saver) recordSuccess(n int) {
 	s.metrics.saved.Add(float64(n))
 	s.metrics.last.Set(float64(s.now().UnixMilli()) / 1000)
 	if s.failing {
@@ -239,14 +239,14 @@ func (s *Saver) saved(n int) {
 
 // takeDirty empties the dirty set and returns its contents. If all is true, the whole file must be
 // rewritten.
-func (s *Saver) take() (batch []model.AlertHash, all bool) {
+func (s *Saver) takeDirty() (batch []model.AlertHash, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch, all, s.writing = s.order, s.all, len(s.dirty)
+	batch, all, s.writing = s.order, s.rewrite, len(s.dirty)
 	if all {
 		s.writing = s.alerts.Len()
 	}
-	s.dirty, s.order, s.all = make(map[model.AlertHash]struct{}), nil, false
+	s.dirty, s.order, s.rewrite = make(map[model.AlertHash]struct{}), nil, false
 	return batch, all
 }
 
@@ -259,7 +259,7 @@ func (s *Saver) records(batch []model.AlertHash) iter.Seq[store.Record] {
 		for _, h := range batch {
 			body = body[:0]
 			if r, ok := s.alerts.Get(h); ok {
-				body = appendSaved(body, r.Load(), now)
+				body = appendRecord(body, r.Load(), now)
 			}
 			if !yield(store.Record{Key: uint64(h), Body: body}) {
 				return
@@ -269,12 +269,12 @@ func (s *Saver) records(batch []model.AlertHash) iter.Seq[store.Record] {
 }
 
 // allRecords yields the current record of every alert.
-func (s *Saver) everything(yield func(store.Record) bool) {
+func (s *Saver) allRecords(yield func(store.Record) bool) {
 	now := s.now()
 	var body []byte
 	for r := range s.alerts.Candidates(alert.Filter{}) {
 		a := r.Load()
-		if body = appendSaved(body[:0], a, now); !yield(store.Record{Key: uint64(a.Hash), Body: body}) {
+		if body = appendRecord(body[:0], a, now); !yield(store.Record{Key: uint64(a.Hash), Body: body}) {
 			return
 		}
 	}
@@ -283,13 +283,13 @@ func (s *Saver) everything(yield func(store.Record) bool) {
 // sweep marks the alerts that have timed out since the last sweep as dirty.
 func (s *Saver) sweep() {
 	s.mu.Lock()
-	from, now := s.swept, s.now()
+	from, now := s.sweptAt, s.now()
 	if now.UnixNano() < s.nextEnd {
 		s.mu.Unlock()
 		return
 	}
 	next := int64(math.MaxInt64)
-	s.swept, s.nextEnd = now, next
+	s.sweptAt, s.nextEnd = now, next
 	s.mu.Unlock()
 	var over []model.AlertHash
 	for r := range s.alerts.All() {
@@ -303,7 +303,7 @@ func (s *Saver) sweep() {
 	defer s.mu.Unlock()
 	s.nextEnd = min(s.nextEnd, next)
 	for _, h := range over {
-		s.put(h)
+		s.markDirty(h)
 		s.wake()
 	}
 }
@@ -313,7 +313,7 @@ func (s *Saver) sweep() {
 func (s *Saver) compact() {
 	size := s.file.Size()
 	s.mu.Lock()
-	due := size > max(s.compactAt, minCompact)
+	due := size > max(s.compactAt, minCompactBytes)
 	if due {
 		s.compactAt = size + size/2
 	}
@@ -328,7 +328,7 @@ func (s *Saver) compact() {
 	if size <= 2*live {
 		return
 	}
-	if err := s.file.Rewrite(s.everything); err != nil {
+	if err := s.file.Rewrite(s.allRecords); err != nil {
 		s.metrics.failed.Inc()
 		s.log.Warn("Failed to compact the alert log", "bytes", size, "err", err)
 		return

@@ -101,19 +101,19 @@ func (f *fakeFile) count() (records, writes int) {
 }
 
 // fixture is a running Saver with its store and file. It needs a synctest bubble.
-type desk struct {
+type fixture struct {
 	t      *testing.T
 	file   *fakeFile
 	alerts *alert.Store
 	saver  *Saver
-	said   *lines
+	logged *lineCounter
 	stop   func()
 }
 
-func newDesk(t *testing.T, file *fakeFile) *desk {
+func newFixture(t *testing.T, file *fakeFile) *fixture {
 	t.Helper()
-	d := &desk{t: t, file: file, alerts: alert.NewStore(alert.Options{}), said: &lines{}}
-	d.saver = NewSaver(file, d.alerts, time.Now, slog.New(slog.NewTextHandler(d.said, nil)), nil)
+	d := &fixture{t: t, file: file, alerts: alert.NewStore(alert.Options{}), logged: &lineCounter{}}
+	d.saver = NewSaver(file, d.alerts, time.Now, slog.New(slog.NewTextHandler(d.logged, nil)), nil)
 	d.saver.Load(func(batch []alert.Alert) alert.PutResult { return d.alerts.Merge(time.Now(), batch) })
 	cancel := d.alerts.Subscribe(d.saver.Changed)
 	ctx, end := context.WithCancel(t.Context())
@@ -132,7 +132,7 @@ func newDesk(t *testing.T, file *fakeFile) *desk {
 }
 
 // post stores an alert that ends after lasts.
-func (d *desk) post(name string, lasts time.Duration) alert.Alert {
+func (d *fixture) post(name string, lasts time.Duration) alert.Alert {
 	now := time.Now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.StartsAt, a.UpdatedAt, a.EndsAt = now.Add(-time.Hour).UnixNano(), now.UnixNano(), now.Add(lasts).UnixNano()
@@ -141,27 +141,27 @@ func (d *desk) post(name string, lasts time.Duration) alert.Alert {
 }
 
 // lineCounter counts log lines.
-type lines struct {
+type lineCounter struct {
 	mu sync.Mutex
 	n  int
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *lineCounter) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.n++
 	return len(b), nil
 }
 
-func (l *lines) count() int {
+func (l *lineCounter) count() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.n
 }
 
-func TestSaverPace(t *testing.T) {
+func TestSaverBatchesWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, newFakeFile())
+		d := newFixture(t, newFakeFile())
 		a := d.post("a", 4*time.Minute)
 		time.Sleep(200 * time.Millisecond)
 		if !d.file.has(a) {
@@ -197,19 +197,19 @@ func TestSaverPace(t *testing.T) {
 // A full or hanging disk blocks no caller, is logged once, and loses nothing once it recovers.
 func TestSaverBadDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, newFakeFile())
+		d := newFixture(t, newFakeFile())
 		d.file.fail(errors.New("disk full"))
 		for i := range 100 {
 			d.post(fmt.Sprint(i), time.Hour)
 			time.Sleep(time.Second)
 		}
-		if n := d.saver.pending(); n != 100 || d.said.count() != 1 {
-			t.Errorf("%d alerts pending and %d log lines, want 100 and 1", n, d.said.count())
+		if n := d.saver.pending(); n != 100 || d.logged.count() != 1 {
+			t.Errorf("%d alerts pending and %d log lines, want 100 and 1", n, d.logged.count())
 		}
 		d.file.fail(nil)
-		time.Sleep(saveRetry)
-		if records, _ := d.file.count(); records != 100 || d.saver.pending() != 0 || d.said.count() != 2 {
-			t.Errorf("%d are saved, %d wait, %d lines", records, d.saver.pending(), d.said.count())
+		time.Sleep(retryInterval)
+		if records, _ := d.file.count(); records != 100 || d.saver.pending() != 0 || d.logged.count() != 2 {
+			t.Errorf("%d are saved, %d wait, %d lines", records, d.saver.pending(), d.logged.count())
 		}
 		hang := make(chan struct{})
 		d.file.block(hang)
@@ -219,7 +219,7 @@ func TestSaverBadDisk(t *testing.T) {
 		}
 		d.file.block(nil)
 		close(hang)
-		time.Sleep(saveRetry)
+		time.Sleep(retryInterval)
 		if records, _ := d.file.count(); records != 200 {
 			t.Errorf("%d alerts saved after the disk recovered, want 200", records)
 		}
@@ -230,7 +230,7 @@ func TestSaverBadDisk(t *testing.T) {
 func TestSaverSweepsUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
-		d := newDesk(t, file)
+		d := newFixture(t, file)
 		a := d.post("lapses", 2*time.Second)
 		for i := range 40 { // ten seconds, or two sweep intervals
 			for j := range 100 {
@@ -240,7 +240,7 @@ func TestSaverSweepsUnderLoad(t *testing.T) {
 		}
 		file.mu.Lock()
 		defer file.mu.Unlock()
-		if record := file.records[uint64(a.Hash)]; len(record) == 0 || record[0] != savedOver {
+		if record := file.records[uint64(a.Hash)]; len(record) == 0 || record[0] != flagTimedOut {
 			t.Errorf("the record of a timed-out alert is %.1q, want it marked", record)
 		}
 	})
@@ -248,7 +248,7 @@ func TestSaverSweepsUnderLoad(t *testing.T) {
 
 func TestSaverFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, newFakeFile())
+		d := newFixture(t, newFakeFile())
 		for i := range 1000 {
 			d.post(fmt.Sprint(i), time.Hour)
 		}
@@ -263,7 +263,7 @@ func TestSaverFlush(t *testing.T) {
 // A failing disk does not block shutdown.
 func TestSaverFlushFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t, newFakeFile())
+		d := newFixture(t, newFakeFile())
 		d.file.fail(errors.New("disk full"))
 		d.post("a", time.Hour)
 		d.stop()
@@ -271,14 +271,14 @@ func TestSaverFlushFails(t *testing.T) {
 }
 
 // The dirty set stays within its limit, and changes beyond the limit are still saved.
-func TestSaverBound(t *testing.T) {
+func TestSaverLimitsDirtySet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
-		file.records[42] = []byte{savedAlert} // a corrupt record of an unknown alert
-		d := newDesk(t, file)
+		file.records[42] = []byte{flagNone} // a corrupt record of an unknown alert
+		d := newFixture(t, file)
 		const n = 500
 		d.saver.mu.Lock()
-		d.saver.bound = 100
+		d.saver.dirtyLimit = 100
 		d.saver.mu.Unlock()
 		file.fail(errors.New("disk full"))
 		for i := range n {
@@ -286,12 +286,12 @@ func TestSaverBound(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		d.saver.mu.Lock()
-		if n := len(d.saver.dirty); n > d.saver.bound {
+		if n := len(d.saver.dirty); n > d.saver.dirtyLimit {
 			t.Errorf("the dirty set has %d alerts", n)
 		}
 		d.saver.mu.Unlock()
 		file.fail(nil)
-		time.Sleep(saveRetry + 2*time.Second)
+		time.Sleep(retryInterval + 2*time.Second)
 		if records, _ := file.count(); records != n || d.saver.pending() != 0 {
 			t.Errorf("%d are saved, want %d; %d wait", records, n, d.saver.pending())
 		}
@@ -302,7 +302,7 @@ func TestSaverBound(t *testing.T) {
 func TestSaverRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := newFakeFile()
-		d := newDesk(t, file)
+		d := newFixture(t, file)
 		over, said := d.post("over", 10*time.Second), d.post("said", time.Hour)
 		lapses, lasts := d.post("lapses", time.Minute), d.post("lasts", time.Hour)
 		time.Sleep(20 * time.Second)
@@ -312,7 +312,7 @@ func TestSaverRestart(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		file.records[7] = []byte("not an alert")
 
-		d = newDesk(t, file)
+		d = newFixture(t, file)
 		now := time.Now()
 		for _, c := range []struct {
 			a              alert.Alert
@@ -334,7 +334,7 @@ func TestSaverRestart(t *testing.T) {
 		// The source never resends the alert, so it is resolved at the next start.
 		time.Sleep(2 * time.Minute)
 		d.stop()
-		d = newDesk(t, file)
+		d = newFixture(t, file)
 		if r, ok := d.alerts.Get(lapses.Hash); !ok || !r.Load().Resolved(time.Now()) {
 			t.Error("an alert that was never resent is kept firing a second time")
 		}
@@ -346,20 +346,20 @@ func TestSaverCompacts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const n, each = 20, 60 << 10
-		d := newDesk(t, newFakeFile())
+		d := newFixture(t, newFakeFile())
 		for range 10 {
 			for i := range n {
 				d.post(strings.Repeat("x", each+i), time.Hour)
 			}
-			time.Sleep(sweepAlerts + time.Second)
+			time.Sleep(sweepInterval + time.Second)
 			if records, _ := d.file.count(); records != n || d.file.Size() > 3*n*each {
 				t.Fatalf("the file has %d alerts in %d bytes", records, d.file.Size())
 			}
 		}
 		time.Sleep(time.Hour + time.Minute)
 		d.saver.Collected(d.alerts.GC(time.Now()))
-		time.Sleep(2 * sweepAlerts)
-		if size := d.file.Size(); size > minCompact {
+		time.Sleep(2 * sweepInterval)
+		if size := d.file.Size(); size > minCompactBytes {
 			t.Errorf("%d bytes remain after all alerts were collected", size)
 		}
 	})

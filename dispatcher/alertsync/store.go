@@ -11,7 +11,7 @@ import (
 
 // urgentRefreshWindow determines which refreshes are sent immediately. If the previous end time was
 // this close, the alert could time out on a peer before the next periodic round.
-const soon = 15 * time.Second
+const urgentRefreshWindow = 15 * time.Second
 
 // Store implements [exchange.Store] on top of an alert store. It is safe for concurrent use.
 type Store struct {
@@ -28,19 +28,19 @@ func NewStore(alerts *alert.Store, merge func([]alert.Alert) alert.PutResult, no
 }
 
 // Subscribe forwards changes that originate on this node to x, until cancel is called.
-func (p *Store) Subscribe(x *exchange.Exchange) (cancel func()) {
-	return p.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
+func (s *Store) Subscribe(x *exchange.Exchange) (cancel func()) {
+	return s.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from != alert.Merged {
-			p.tell(x, changes)
+			s.forward(x, changes)
 		}
 	})
 }
 
 // forward sorts changes into transitions and refreshes, and passes them to x.
-func (p *Store) tell(x *exchange.Exchange, changes []alert.Change) {
+func (s *Store) forward(x *exchange.Exchange, changes []alert.Change) {
 	var transitions []uint64
 	refreshes := make([]uint64, 0, 256) // fits a typical Prometheus batch on the stack
-	urgent, near := false, p.now().Add(soon).UnixNano()
+	urgent, near := false, s.now().Add(urgentRefreshWindow).UnixNano()
 	for _, c := range changes {
 		if c.Kind != alert.Refreshed {
 			transitions = append(transitions, uint64(c.New.Hash))
@@ -55,10 +55,10 @@ func (p *Store) tell(x *exchange.Exchange, changes []alert.Change) {
 // Entries yields the state of every alert. A resolved alert is offered to peers only while a group
 // has yet to notify about it. An alert that a restart keeps firing past its end is never offered: a
 // peer that lacks it dropped it long ago.
-func (p *Store) Entries() iter.Seq[exchange.Entry] {
+func (s *Store) Entries() iter.Seq[exchange.Entry] {
 	return func(yield func(exchange.Entry) bool) {
-		now := p.now()
-		for r := range p.alerts.All() {
+		now := s.now()
+		for r := range s.alerts.All() {
 			a := r.Load()
 			offer := !a.Kept(now) && (!a.Resolved(now) || r.Holds() > 0)
 			if !yield(exchange.Entry{State: stateOf(a), Offer: offer}) {
@@ -69,8 +69,8 @@ func (p *Store) Entries() iter.Seq[exchange.Entry] {
 }
 
 // State returns the state of the alert with the given hash, if it is known.
-func (p *Store) State(hash uint64) (exchange.State, bool) {
-	r, ok := p.alerts.Get(model.AlertHash(hash))
+func (s *Store) State(hash uint64) (exchange.State, bool) {
+	r, ok := s.alerts.Get(model.AlertHash(hash))
 	if !ok {
 		return exchange.State{}, false
 	}
@@ -83,8 +83,8 @@ func stateOf(a *alert.Alert) exchange.State {
 
 // AppendBody appends the wire encoding of an alert to dst. It returns false if the alert is unknown
 // or too large to encode.
-func (p *Store) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool) {
-	r, ok := p.alerts.Get(model.AlertHash(hash))
+func (s *Store) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, bool) {
+	r, ok := s.alerts.Get(model.AlertHash(hash))
 	if !ok {
 		return dst, exchange.State{}, false
 	}
@@ -94,7 +94,7 @@ func (p *Store) AppendBody(dst []byte, hash uint64) ([]byte, exchange.State, boo
 }
 
 // Take merges alerts received from another node, and returns the number that could not be decoded.
-func (p *Store) Take(bodies [][]byte) (refused int) {
+func (s *Store) Take(bodies [][]byte) (refused int) {
 	batch := make([]alert.Alert, 0, len(bodies))
 	for _, b := range bodies {
 		a, err := alert.ReadWire(b)
@@ -104,23 +104,23 @@ func (p *Store) Take(bodies [][]byte) (refused int) {
 		}
 		batch = append(batch, a)
 	}
-	p.merge(batch)
+	s.merge(batch)
 	return refused
 }
 
 // Move applies refreshes received from another node. It ignores those whose content differs from
 // the local alert.
-func (p *Store) Move(states []exchange.State) {
+func (s *Store) Move(states []exchange.State) {
 	batch := make([]alert.Alert, 0, len(states))
-	for _, s := range states {
-		r, ok := p.alerts.Get(model.AlertHash(s.Hash))
+	for _, state := range states {
+		r, ok := s.alerts.Get(model.AlertHash(state.Hash))
 		if !ok {
 			continue
 		}
-		if a := *r.Load(); a.Checksum() == s.Sum {
-			a.UpdatedAt, a.EndsAt = s.Updated, s.Ends
+		if a := *r.Load(); a.Checksum() == state.Sum {
+			a.UpdatedAt, a.EndsAt = state.Updated, state.Ends
 			batch = append(batch, a)
 		}
 	}
-	p.merge(batch)
+	s.merge(batch)
 }

@@ -28,9 +28,9 @@ type swarm struct {
 
 type swarmNode struct {
 	*exchange.Exchange
-	port *Store
-	ip   string
-	skew time.Duration
+	store *Store
+	ip    string
+	skew  time.Duration
 }
 
 func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
@@ -40,16 +40,16 @@ func newSwarm(t rapid.TB, size int, skews []time.Duration) *swarm {
 	for i := range size {
 		n := &swarmNode{ip: fmt.Sprintf("10.0.0.%d", i+1), skew: skews[i]}
 		store := alert.NewStore(alert.Options{})
-		n.port = &Store{alerts: store, now: n.now, merge: func(as []alert.Alert) alert.PutResult { return hold(store.Merge(n.now(), as)) }}
+		n.store = &Store{alerts: store, now: n.now, merge: func(as []alert.Alert) alert.PutResult { return hold(store.Merge(n.now(), as)) }}
 		listener, err := s.net.Host(n.ip).Listen(9094)
 		if err != nil {
 			t.Fatal(err)
 		}
 		n.Exchange = exchange.New(exchange.Options{
-			Self: n.ip, Store: n.port, Dial: s.net.Host(n.ip).Dial, Listener: listener, Expected: true, Now: n.now,
+			Self: n.ip, Store: n.store, Dial: s.net.Host(n.ip).Dial, Listener: listener, Expected: true, Now: n.now,
 			Peers: func() []exchange.Peer { return s.peers(size) },
 		})
-		n.port.Subscribe(n.Exchange)
+		n.store.Subscribe(n.Exchange)
 		s.nodes = append(s.nodes, n)
 	}
 	for _, n := range s.nodes {
@@ -84,7 +84,7 @@ func (n *swarmNode) post(name string, ends time.Duration, text string) {
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": name}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"text": text})
 	a.StartsAt, a.EndsAt, a.UpdatedAt = now.Add(min(0, ends)).UnixNano(), now.Add(ends).UnixNano(), now.UnixNano()
-	hold(n.port.alerts.Put(now, []alert.Alert{a}))
+	hold(n.store.alerts.Put(now, []alert.Alert{a}))
 }
 
 // hold retains the changed alerts, as a group does until it has notified about them.
@@ -98,7 +98,7 @@ func hold(res alert.PutResult) alert.PutResult {
 // state describes each of the node's alerts, by name.
 func (n *swarmNode) state() map[string]string {
 	out := make(map[string]string)
-	for r := range n.port.alerts.All() {
+	for r := range n.store.alerts.All() {
 		a := r.Load()
 		out[a.Name()] = fmt.Sprintf("[%v, %v] updated %v %v %v", alert.Time(a.StartsAt), alert.Time(a.EndsAt), alert.Time(a.UpdatedAt), a.Timeout, a.Annotations.Map())
 	}
@@ -172,7 +172,7 @@ func drawSkews(t *rapid.T) []time.Duration {
 
 // All stores converge within seconds of the last heal, whatever the posts, partitions and clock
 // skews.
-func TestExchangedStoresEndEqual(t *testing.T) {
+func TestStoresConverge(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 0, true)
 		inBubble(t, rt, drawSkews(rt), func(s *swarm) error {
@@ -193,11 +193,11 @@ func TestExchangedStoresEndEqual(t *testing.T) {
 
 // If each post has time to replicate before the next, every node ends up like a single node that
 // received all posts.
-func TestExchangedStoresAreOne(t *testing.T) {
+func TestStoresMatchSingleNode(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawSteps(rt, 1100*time.Millisecond, false)
 		inBubble(t, rt, make([]time.Duration, 3), func(s *swarm) error {
-			one := &swarmNode{port: &Store{alerts: alert.NewStore(alert.Options{}), now: time.Now}}
+			one := &swarmNode{store: &Store{alerts: alert.NewStore(alert.Options{}), now: time.Now}}
 			for _, st := range steps {
 				one.post(st.name, st.ends, st.text)
 				s.do(st)
@@ -248,19 +248,19 @@ func TestRestartedNodesResolveNothing(t *testing.T) {
 		for i, n := range s.nodes {
 			at := time.Now().Add(-time.Hour + time.Duration(i)*time.Minute)
 			saved.StartsAt, saved.UpdatedAt, saved.EndsAt = 1, at.UnixNano(), at.Add(4*time.Minute).UnixNano()
-			n.port.merge([]alert.Alert{alert.Restore(saved, time.Now(), false)})
+			n.store.merge([]alert.Alert{alert.Restore(saved, time.Now(), false)})
 		}
 		// A kept alert is compared only if another alert of its bucket differs.
 		for i := 0; ; i++ {
 			if a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": fmt.Sprint(i)})); a.Hash>>48 == saved.Hash>>48 {
-				s.nodes[2].port.merge([]alert.Alert{a})
+				s.nodes[2].store.merge([]alert.Alert{a})
 				break
 			}
 		}
 		time.Sleep(3 * time.Minute)
 		compared := 0
 		for i, n := range s.nodes {
-			r, _ := n.port.alerts.Get(saved.Hash)
+			r, _ := n.store.alerts.Get(saved.Hash)
 			if r.Load().UpdatedAt == saved.UpdatedAt {
 				compared++
 			}
@@ -276,7 +276,7 @@ func TestRestartedNodesResolveNothing(t *testing.T) {
 
 // over reports whether the node has no firing alert.
 func (n *swarmNode) over() bool {
-	for r := range n.port.alerts.All() {
+	for r := range n.store.alerts.All() {
 		return r.Load().Resolved(n.now())
 	}
 	return true
