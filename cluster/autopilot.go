@@ -26,7 +26,7 @@ const (
 )
 
 // ErrAutopilot says that the autopilot's settings are out of range.
-var ErrAutopilot = errors.New("bad autopilot settings")
+var ErrAutopilot = model.Errorf(model.ErrInvalid, "bad autopilot settings")
 
 // AutopilotOf returns the autopilot's settings in a state.
 func AutopilotOf(v *fsm.View) model.Autopilot {

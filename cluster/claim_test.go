@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm/model"
 )
 
@@ -85,8 +85,8 @@ func TestClaimLifeCycle(t *testing.T) {
 		if err := n.Ledger.Release(ctx, model.Release{Key: k, Token: token(2), Node: n.ID()}); err != nil {
 			r.Errorf("release: %v", err)
 		}
-		if err := n.Ledger.Renew(ctx, k, token(2)); !errors.Is(err, cluster.ErrClaimNotLive) {
-			r.Errorf("renewing a released claim: %v, want ErrClaimNotLive", err)
+		if err := n.Ledger.Renew(ctx, k, token(2)); !errors.Is(err, consensus.ErrClaimNotLive) {
+			r.Errorf("renewing a released claim: %v, want consensus.ErrClaimNotLive", err)
 		}
 		stopAll(nodes...)
 	})

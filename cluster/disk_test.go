@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm/model"
 )
 
@@ -74,7 +75,7 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 		r.until(15*time.Second, "another leader (I15)", func() bool { return leaderOf(rest...) != nil })
 		r.Logf("another node leads %v after the disk hung", time.Since(begin))
 		rest[0].put("meanwhile")
-		if s := leader.Status(); s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, cluster.ErrStorage.Error()) || s.Cluster.Quorum.Held {
+		if s := leader.Status(); s.Node.State != model.StateStorage || !strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) || s.Cluster.Quorum.Held {
 			r.Errorf("the node with the hanging disk says %s, %v, quorum %v", s.Node.State, s.Node.Storage, s.Cluster.Quorum.Held)
 		}
 		for _, p := range rest[0].Peers.ListPeers() {
@@ -129,7 +130,7 @@ func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
 		rest[1].put("meanwhile")
 		r.until(5*time.Second, "it says so itself", func() bool {
 			s := leader.Status()
-			return s.Node.State == model.StateStorage && strings.Contains(s.Node.Storage, cluster.ErrStorage.Error()) && !s.Cluster.Quorum.Held
+			return s.Node.State == model.StateStorage && strings.Contains(s.Node.Storage, consensus.ErrStorage.Error()) && !s.Cluster.Quorum.Held
 		})
 		if s := leader.Status(); s.Node.State != model.StateStorage || s.Cluster.Quorum.Held {
 			r.Errorf("the node whose state file hangs says %s, quorum %v", s.Node.State, s.Cluster.Quorum.Held)

@@ -62,8 +62,8 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 		// A write there is refused at once, with what a client needs.
 		started := time.Now()
 		_, err := old.Raft.Propose(context.Background(), silence("minority"))
-		if !errors.Is(err, cluster.ErrNoQuorum) || time.Since(started) > 100*time.Millisecond {
-			r.Errorf("a write without a quorum: %v after %v, want ErrNoQuorum at once", err, time.Since(started))
+		if !errors.Is(err, consensus.ErrNoQuorum) || time.Since(started) > 100*time.Millisecond {
+			r.Errorf("a write without a quorum: %v after %v, want consensus.ErrNoQuorum at once", err, time.Since(started))
 		}
 		r.net.Heal()
 		r.until(20*time.Second, "the old leader catches up", func() bool { return old.has("majority2") && old.Peers.Quorum().Held })
@@ -160,9 +160,9 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 							if !n.has(id) {
 								r.Errorf("node %d does not see %s (I14)", n.i, id)
 							}
-						case errors.Is(err, cluster.ErrOutcomeUnknown), errors.Is(err, cluster.ErrBehind):
+						case errors.Is(err, consensus.ErrOutcomeUnknown), errors.Is(err, consensus.ErrBehind):
 							unknown++
-						case errors.Is(err, cluster.ErrNoQuorum):
+						case errors.Is(err, consensus.ErrNoQuorum):
 							refused++
 						default:
 							r.Errorf("%s: %v %v", id, rs, err)
@@ -273,8 +273,8 @@ func TestOversizedProposalIsRefused(t *testing.T) {
 		<-n.Ready()
 		s := silence("big").(command.PutSilence)
 		s.Silence.Comment = strings.Repeat("x", command.MaxSilenceBytes+1)
-		if _, err := n.Raft.Propose(context.Background(), s); !errors.Is(err, cluster.ErrTooLarge) {
-			r.Errorf("got %v, want ErrTooLarge", err)
+		if _, err := n.Raft.Propose(context.Background(), s); !errors.Is(err, consensus.ErrTooLarge) {
+			r.Errorf("got %v, want consensus.ErrTooLarge", err)
 		}
 		n.stop()
 	})

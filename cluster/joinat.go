@@ -20,18 +20,18 @@ import (
 // The errors of JoinAt.
 var (
 	// ErrJoinSelf says that a node was asked to join its own address.
-	ErrJoinSelf = errors.New("that is this node's own address; name another node's port between nodes")
+	ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; name another node's port between nodes")
 	// ErrIsMemberOf says that a node shares its cluster with other nodes.
-	ErrIsMemberOf = errors.New("this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data folder")
+	ErrIsMemberOf = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data folder")
 	// ErrWasRemoved says that the node was removed from its cluster.
-	ErrWasRemoved = errors.New("this node was removed from its cluster; stop it and start it with an empty data folder")
+	ErrWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data folder")
 )
 
 // JoinAt joins the cluster of the node at address, and returns what it did once this node is a member.
 // The only member of a cluster uses PrepareJoin instead.
 // A member whose certificate is no longer trusted gets a new one. The call may be repeated. text is a
 // join token, or empty if none is needed. Errors: ErrJoinSelf, ErrIsMemberOf, ErrWasRemoved,
-// ErrRefused with the other node's reason, and those of package pki.
+// consensus.ErrRefused with the other node's reason, and those of package pki.
 func (ms *membership) JoinAt(ctx context.Context, address, text string) (string, error) {
 	token, err := parseJoinToken(text)
 	if err != nil {
@@ -51,7 +51,7 @@ func (ms *membership) JoinAt(ctx context.Context, address, text string) (string,
 	ms.joinVia(address)
 	for !ms.raft.IsMember() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
-			return "", fmt.Errorf("%w: this node has its certificate, but is no member yet: it waits for %s", ErrRefused, ms.waitingFor().on)
+			return "", fmt.Errorf("%w: this node has its certificate, but is no member yet: it waits for %s", consensus.ErrRefused, ms.waitingFor().on)
 		}
 	}
 	return fmt.Sprintf("this node is a member of cluster %s now", ms.ca.Cluster()), nil
@@ -94,7 +94,7 @@ func (ms *membership) renewAt(ctx context.Context, address string, token *pki.To
 		return "", fmt.Errorf("%w (%s)", ErrIsMemberOf, ms.identity.Get().Cluster)
 	}
 	err := ms.ca.Enrol(ctx, address, token)
-	if errors.Is(err, ErrOtherCluster) {
+	if errors.Is(err, transport.ErrOtherCluster) {
 		return "", fmt.Errorf("%w: %w", ErrIsMemberOf, err)
 	}
 	if err != nil {
@@ -104,20 +104,20 @@ func (ms *membership) renewAt(ctx context.Context, address string, token *pki.To
 }
 
 func explainEnrol(address string, err error) error {
-	return fmt.Errorf("%w at %s: %s", ErrRefused, address, transport.WithNext(err))
+	return fmt.Errorf("%w at %s: %s", consensus.ErrRefused, address, transport.WithNext(err))
 }
 
 var (
 	// ErrAdmitAddress says that an address cannot be admitted.
-	ErrAdmitAddress = errors.New("name a member, or the address of a new node as IP:port, as it tells it to others (--cluster.advertise-address)")
+	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "name a member, or the address of a new node as IP:port, as it tells it to others (--cluster.advertise-address)")
 	// ErrClusterInSight says that there is a cluster already.
-	ErrClusterInSight = errors.New("this node has no cluster, and one of its peers has")
+	ErrClusterInSight = model.Errorf(model.ErrInvalid, "this node has no cluster, and one of its peers has")
 )
 
 // Admit lets the node at an address join within the next hour, and returns what it did. A node without
 // a cluster founds one first, because nodes that share no secret cannot found one together. Given a
 // member's ID or name, Admit confirms that member instead. Errors: ErrAdmitAddress, ErrClusterInSight,
-// ErrAmbiguous, *NoQuorumError, and those of enrol.CA.AdmitAddress.
+// ErrAmbiguous, *consensus.NoQuorumError, and those of enrol.CA.AdmitAddress.
 func (ms *membership) Admit(ctx context.Context, who model.Actor, address string) (string, error) {
 	if !ms.isEmpty() {
 		if err := ms.raft.CatchUp(ctx); err != nil {
@@ -126,7 +126,7 @@ func (ms *membership) Admit(ctx context.Context, who model.Actor, address string
 	}
 	if _, err := netip.ParseAddrPort(address); err != nil {
 		id, err := ms.FindPeer(address)
-		if errors.Is(err, ErrUnknownPeer) {
+		if errors.Is(err, consensus.ErrUnknownPeer) {
 			return "", fmt.Errorf("%w, not %.64q", ErrAdmitAddress, address)
 		}
 		if err != nil {
@@ -167,7 +167,7 @@ func (ms *membership) foundAlone(ctx context.Context) (did string, err error) {
 const finishTime = 10 * time.Second
 
 // MayLeave returns an error if this node cannot leave its cluster now. force allows it even if the
-// others lose their quorum. Errors: ErrNotMember, ErrRefused with the reason and what to do.
+// others lose their quorum. Errors: ErrNotMember, consensus.ErrRefused with the reason and what to do.
 func (ms *membership) MayLeave(force bool) error {
 	cfg, _ := ms.raft.Configuration()
 	self, _ := cfg.Find(ms.self)
@@ -176,22 +176,22 @@ func (ms *membership) MayLeave(force bool) error {
 		return ErrNotMember
 	case cfg.IsLastVoter(ms.self):
 		return fmt.Errorf("%w: this node has the only vote: without it there would be no cluster left. "+
-			"To end the cluster, stop the node; to move it, let another node join first", ErrRefused)
+			"To end the cluster, stop the node; to move it, let another node join first", consensus.ErrRefused)
 	case !ms.raft.HasQuorum():
 		_, missing := ms.voters(cfg, ms.self)
 		return fmt.Errorf("%w: without a quorum no node can leave. Bring back %s first; "+
-			"if they are gone for good, see `tocsin help recover`", ErrRefused, strings.Join(missing, " or "))
+			"if they are gone for good, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
 	}
 	var refusal *transport.Refusal
 	if errors.As(ms.checkQuorumWithout(cfg, self, force, "removing"), &refusal) {
-		return fmt.Errorf("%w: %s", ErrRefused, refusal.Text)
+		return fmt.Errorf("%w: %s", consensus.ErrRefused, refusal.Text)
 	}
 	return nil
 }
 
 // Leave removes this node from its cluster and returns what it did. It first finishes its
 // notifications and hands over leadership, so that no receiver is notified twice. On an error the node
-// stays a member. Errors: those of MayLeave, *NoQuorumError.
+// stays a member. Errors: those of MayLeave, *consensus.NoQuorumError.
 func (ms *membership) Leave(ctx context.Context, force bool) (did string, err error) {
 	if err := ms.MayLeave(force); err != nil {
 		return "", err

@@ -39,7 +39,7 @@ const (
 
 var (
 	// ErrClusteringOff reports that a node has no cluster port.
-	ErrClusteringOff = errors.New("clustering is disabled on this node; restart it without the empty --cluster.listen-address")
+	ErrClusteringOff = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
 
 	errJoiningOther = transport.Refuse("that node is joining another cluster itself; join a member of that cluster instead")
 )
@@ -74,7 +74,7 @@ func (ms *membership) IsAlone() bool {
 // at r.Address. After it succeeds the node keeps working but adds no members, and the caller must
 // restart it. After an error the node is unchanged. Calls must not overlap.
 //
-// Errors: ErrClusteringOff, ErrJoinSelf, ErrIsMemberOf, ErrRefused with the reason, those of package
+// Errors: ErrClusteringOff, ErrJoinSelf, ErrIsMemberOf, consensus.ErrRefused with the reason, those of package
 // pki and of the disk.
 func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error) {
 	token, err := parseJoinToken(r.Token)
@@ -107,7 +107,7 @@ func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Jo
 	case errors.Is(err, enrol.ErrSelf):
 		return datadir.Join{}, fmt.Errorf("%w (if that is another machine, its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
 	case errors.Is(err, enrol.ErrOwnCluster):
-		return datadir.Join{}, fmt.Errorf("%w at %s: %w, but is not a member; see `tocsin help recover`", ErrRefused, r.Address, err)
+		return datadir.Join{}, fmt.Errorf("%w at %s: %w, but is not a member; see `tocsin help recover`", consensus.ErrRefused, r.Address, err)
 	case err != nil:
 		return datadir.Join{}, fmt.Errorf("%w; this node is unchanged", explainEnrol(r.Address, err))
 	}
@@ -209,7 +209,7 @@ func (ms *membership) commitJoin(j datadir.Join, target model.ClusterID) error {
 	for _, e := range ms.expected {
 		// If two nodes join each other, each expects the other. The greater cluster ID moves.
 		if e.from != target || ms.identity.Get().Cluster < target {
-			return fmt.Errorf("%w: node %s is joining this node's cluster; if that join has failed, retry in a minute", ErrRefused, e.name)
+			return fmt.Errorf("%w: node %s is joining this node's cluster; if that join has failed, retry in a minute", consensus.ErrRefused, e.name)
 		}
 	}
 	if err := j.Save(ms.opts.DataDir); err != nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/enrol"
 	"tocsin/cluster/pki"
 	"tocsin/fsm/model"
 )
@@ -151,10 +153,10 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 			want    error
 			says    string
 		}{
-			"without a token":     {lost, a.RaftAddress(), "", cluster.ErrRefused, "the cluster is closed"},
-			"another cluster's":   {lost, a.RaftAddress(), wrong.Text(), cluster.ErrRefused, "the join token is wrong"},
+			"without a token":     {lost, a.RaftAddress(), "", consensus.ErrRefused, "the cluster is closed"},
+			"another cluster's":   {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
 			"at itself":           {lost, lost.RaftAddress(), token.Text(), cluster.ErrJoinSelf, ""},
-			"at nobody":           {lost, ip(88) + ":9094", token.Text(), cluster.ErrRefused, ip(88)},
+			"at nobody":           {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
 			"a member of another": {other, a.RaftAddress(), token.Text(), cluster.ErrIsMemberOf, "empty data folder"},
 		} {
 			if did, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
@@ -193,7 +195,7 @@ func TestWhatNodesNeedToJoin(t *testing.T) {
 		if changed, err := nodes[1].CA.Require(ctx, operator, model.RequireToken); changed || err != nil {
 			r.Errorf("close again: %v, %v", changed, err)
 		}
-		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, cluster.ErrRequirement) {
+		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, enrol.ErrRequirement) {
 			r.Errorf("require nonsense: %v", err)
 		}
 		stranger := r.start(4, secure, peers(1, 2, 3))

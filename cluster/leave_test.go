@@ -40,7 +40,7 @@ func TestLeave(t *testing.T) {
 				r.Errorf("once more: %v", err)
 			}
 		}
-		if _, err := nodes[0].leave(true); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), "no cluster left") {
+		if _, err := nodes[0].leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "no cluster left") {
 			r.Errorf("the last one: %v", err)
 		}
 		stopAll(all...)
@@ -56,7 +56,7 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 		dead.kill()
 		r.until(30*time.Second, "it is missed", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
-			if _, err := n.leave(false); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
+			if _, err := n.leave(false); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "bring back or remove node am") {
 				r.Errorf("node %d: %v", n.i, err)
 			}
 			n.put("still " + string(n.ID()))
@@ -64,7 +64,7 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 		r.until(consensus.QuorumInterval, "it takes turns with the leader", func() bool { rank, of := n.Peers.Rank(key("x")); return rank < of && of == 2 })
 		leader.kill()
 		r.until(30*time.Second, "no quorum", func() bool { return !n.Peers.Quorum().Held })
-		if _, err := n.leave(true); !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
+		if _, err := n.leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "Bring back node am") {
 			r.Errorf("without a quorum: %v", err)
 		}
 		n.stop()

@@ -39,7 +39,7 @@ type MemberChange struct {
 }
 
 // ChangeMember has the leader change a member, and returns what was done. Errors:
-// *NoQuorumError, ErrRefused with the reason and what to do.
+// *consensus.NoQuorumError, consensus.ErrRefused with the reason and what to do.
 func (ms *membership) ChangeMember(ctx context.Context, t MemberChange) (did string, err error) {
 	body, err := json.Marshal(t)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm/model"
 )
 
@@ -20,7 +21,7 @@ func (n *node) wantChange(t cluster.MemberChange, did, refused string) {
 	switch {
 	case refused == "" && (err != nil || !strings.Contains(got, did)):
 		n.rig.Errorf("%s %s: did %q, %v; want %q", t.Op, t.Node, got, err, did)
-	case refused != "" && (!errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), refused)):
+	case refused != "" && (!errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), refused)):
 		n.rig.Errorf("%s %s: did %q, %v; want to be refused with %q", t.Op, t.Node, got, err, refused)
 	}
 }

@@ -154,40 +154,8 @@ func (o *Options) wantsTLS() bool {
 	return o.Transports.Stream == nil || o.Security.OverInjected
 }
 
-// The errors of the parts, as a Node returns them.
-var (
-	ErrNoQuorum       = consensus.ErrNoQuorum
-	ErrOutcomeUnknown = consensus.ErrOutcomeUnknown
-	ErrLagging        = consensus.ErrLagging
-	ErrBehind         = consensus.ErrBehind
-	ErrBusy           = consensus.ErrBusy
-	ErrTooLarge       = consensus.ErrTooLarge
-	ErrTooNew         = consensus.ErrTooNew
-	ErrClaimNotLive   = consensus.ErrClaimNotLive
-	ErrRejected       = consensus.ErrRejected
-	ErrUnknownPeer    = consensus.ErrUnknownPeer
-	ErrRefused        = consensus.ErrRefused
-	ErrClosed         = consensus.ErrClosed
-	ErrStorage        = consensus.ErrStorage
-
-	ErrOtherCluster = transport.ErrOtherCluster
-	ErrOtherNode    = transport.ErrOtherNode
-
-	ErrOwnCertificates = enrol.ErrOwnCertificates
-	ErrKeysChanging    = enrol.ErrKeysChanging
-	ErrTooManyTokens   = enrol.ErrTooManyTokens
-	ErrKeyKind         = enrol.ErrKeyKind
-	ErrRequirement     = enrol.ErrRequirement
-	ErrAdmitPolicy     = enrol.ErrAdmitPolicy
-	ErrTooManyAdmitted = enrol.ErrTooManyAdmitted
-)
-
 // The types of the parts that a Node's callers use.
 type (
-	// NoQuorumError is ErrNoQuorum with what a client can do about it.
-	NoQuorumError = consensus.NoQuorumError
-	// TooNewError is ErrTooNew with what has to be done.
-	TooNewError = consensus.TooNewError
 	// Timing bounds elections, claims and faults.
 	Timing = consensus.Timing
 	// DiskFaults is called before every write, for tests.
@@ -198,9 +166,9 @@ type (
 
 var (
 	// ErrAmbiguous says that several nodes have the name that was given.
-	ErrAmbiguous = errors.New("several nodes have that name; give an ID")
+	ErrAmbiguous = model.Errorf(model.ErrInvalid, "several nodes have that name; give an ID")
 	// ErrNotMember says that this node is in no cluster.
-	ErrNotMember = errors.New("this node is no member of a cluster; to stop it, stop its service")
+	ErrNotMember = model.Errorf(model.ErrInvalid, "this node is no member of a cluster; to stop it, stop its service")
 
 	errLeftBehind = errors.New("the cluster was recovered without this node, which is still in an older generation of it; see `tocsin help recover`")
 )

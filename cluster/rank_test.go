@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -121,8 +122,8 @@ func TestLastVoterStays(t *testing.T) {
 	bubble(t, func(r *rig) {
 		n := r.start(1)
 		<-n.Ready()
-		if err := n.remove(n.ID()); !errors.Is(err, cluster.ErrRefused) {
-			r.Errorf("got %v, want ErrRefused", err)
+		if err := n.remove(n.ID()); !errors.Is(err, consensus.ErrRefused) {
+			r.Errorf("got %v, want consensus.ErrRefused", err)
 		}
 		n.stop()
 	})
@@ -137,8 +138,8 @@ func TestTransferLeadership(t *testing.T) {
 			r.Fatal(err)
 		}
 		r.until(2*time.Second, "the chosen node leads", func() bool { return leaderOf(nodes...) == next })
-		if err := next.Members.TransferLeadership(context.Background(), "nobody"); !errors.Is(err, cluster.ErrUnknownPeer) {
-			r.Errorf("got %v, want ErrUnknownPeer", err)
+		if err := next.Members.TransferLeadership(context.Background(), "nobody"); !errors.Is(err, consensus.ErrUnknownPeer) {
+			r.Errorf("got %v, want consensus.ErrUnknownPeer", err)
 		}
 		old.put("x")
 		stopAll(nodes...)

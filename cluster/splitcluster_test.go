@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/cluster/generation"
 	"tocsin/fsm/model"
 )
@@ -74,7 +74,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 				r.Errorf("node %d says %d times that it has stepped back, want once", n.i, got)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			if _, err := n.Raft.Propose(ctx, silence("x")); !errors.Is(err, cluster.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
+			if _, err := n.Raft.Propose(ctx, silence("x")); !errors.Is(err, consensus.ErrNoQuorum) || !strings.Contains(err.Error(), "recovered without") {
 				r.Errorf("node %d answers a write with: %v", n.i, err)
 			}
 			cancel()

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
@@ -105,9 +107,9 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_, err := n.Raft.Propose(ctx, silence("x"))
-		var noQuorum *cluster.NoQuorumError
+		var noQuorum *consensus.NoQuorumError
 		if !errors.As(err, &noQuorum) || noQuorum.RetryAfter < time.Second || !noQuorum.Outside {
-			r.Errorf("propose: %+v, want a NoQuorumError of a node outside", err)
+			r.Errorf("propose: %+v, want a consensus.NoQuorumError of a node outside", err)
 		}
 		n.stop()
 	})
@@ -249,8 +251,8 @@ func TestStateFileOfAnotherClusterIsRefused(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(r.dir(1), "state.db"), data, 0o600); err != nil {
 			r.Fatal(err)
 		}
-		if _, err := r.open(1); !errors.Is(err, cluster.ErrOtherCluster) {
-			r.Errorf("open: %v, want ErrOtherCluster", err)
+		if _, err := r.open(1); !errors.Is(err, transport.ErrOtherCluster) {
+			r.Errorf("open: %v, want transport.ErrOtherCluster", err)
 		}
 	})
 }

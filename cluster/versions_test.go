@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -92,7 +93,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 		ctx := context.Background()
 		for _, n := range nodes {
 			_, err := n.Raft.Propose(ctx, newer{})
-			if !errors.Is(err, cluster.ErrTooNew) || !strings.Contains(err.Error(), "am3") || strings.Contains(err.Error(), "am1") {
+			if !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") || strings.Contains(err.Error(), "am1") {
 				t.Errorf("node %d: %v", n.i, err)
 			}
 			if rs, err := n.Raft.Propose(ctx, silence(fmt.Sprint("s", n.i))); err != nil || !rs[0].Done() {
@@ -100,7 +101,7 @@ func TestAnOldMemberHoldsNewCommandsBack(t *testing.T) {
 			}
 		}
 		old.stop()
-		if _, err := nodes[0].Raft.Propose(ctx, newer{}); !errors.Is(err, cluster.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
+		if _, err := nodes[0].Raft.Propose(ctx, newer{}); !errors.Is(err, consensus.ErrTooNew) || !strings.Contains(err.Error(), "am3") {
 			t.Errorf("while the old one is away: %v", err)
 		}
 		nodes[2] = r.start(3, all...)

@@ -12,6 +12,7 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/answer"
 )
@@ -25,9 +26,8 @@ func plainFault(err error, c echo.Context) {
 		status = he.Code
 	}
 	text := http.StatusText(status)
-	var no *access.Refusal
-	if errors.As(err, &no) {
-		status, text = no.Status, no.Error()
+	if e, ok := model.AsError(err); ok && access.IsDenied(e) {
+		status, text = answer.Status(e.Kind), answer.WithHint(e)
 	}
 	if status == http.StatusNotFound {
 		text = "404 page not found"
@@ -108,8 +108,8 @@ func (s *Server) quorum(c echo.Context) error {
 	st := s.opts.Status().Cluster
 	leader := st.LeaderName()
 	if !st.Quorum.Held {
-		r := &answer.Refusal{Leader: leader}
-		c.Response().Header().Set("Retry-After", r.Header())
+		r := model.NoQuorum(leader)
+		answer.SetRetryAfter(c.Response(), r)
 		return text(c, http.StatusServiceUnavailable, r.Error()+"\n")
 	}
 	return text(c, http.StatusOK, fmt.Sprintf("OK: %s leads, %d of %d voters answer it.\n",
@@ -119,12 +119,11 @@ func (s *Server) quorum(c echo.Context) error {
 func (s *Server) reload(c echo.Context) error {
 	if err := s.opts.Reload(c.Request().Context()); err != nil {
 		status := http.StatusInternalServerError
-		if r, ok := answer.RefusalOf(err); ok {
-			status = http.StatusServiceUnavailable
-			c.Response().Header().Set("Retry-After", r.Header())
-		}
-		if errors.Is(err, answer.ErrConflict) {
-			status = http.StatusConflict // the file is good, and another version runs
+		// Alertmanager responds to every failed reload with 500. A conflict and a missing quorum
+		// get their own status, because the file is not at fault.
+		if e, ok := model.AsError(err); ok && (e.Temporary() || e.Kind == model.ErrConflict) {
+			status, err = answer.Status(e.Kind), e
+			answer.SetRetryAfter(c.Response(), e)
 		}
 		http.Error(c.Response(), fmt.Sprintf("failed to reload config: %s", err), status)
 	}

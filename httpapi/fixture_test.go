@@ -150,7 +150,7 @@ func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)     { r
 
 func (f *fakes) Try(context.Context, dispatcher.Trial) ([]dispatcher.Tried, error) { return nil, nil }
 
-func (f *fakes) Objections(context.Context, *model.ConfigVersion) []admin.Invalid {
+func (f *fakes) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
 	return nil
 }
 

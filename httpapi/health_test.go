@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 )
 
 func TestHealthy(t *testing.T) {
@@ -47,11 +46,11 @@ func TestQuorum(t *testing.T) {
 	}
 	n.status.Cluster.Quorum.Held = false
 	w := get(n, "/-/quorum")
-	if w.Code != http.StatusServiceUnavailable || !strings.HasPrefix(w.Body.String(), "no quorum: a leads") || w.Header().Get("Retry-After") == "" {
+	if w.Code != http.StatusServiceUnavailable || !strings.HasPrefix(w.Body.String(), "no quorum: the last known leader, a,") || w.Header().Get("Retry-After") == "" {
 		t.Errorf("got %d %q", w.Code, w.Body)
 	}
 	n.status.Cluster.Leader = nil
-	if w := get(n, "/-/quorum"); !strings.HasPrefix(w.Body.String(), "no quorum: nobody leads") {
+	if w := get(n, "/-/quorum"); !strings.HasPrefix(w.Body.String(), "no quorum: the cluster has no leader") {
 		t.Errorf("got %d %q", w.Code, w.Body)
 	}
 }
@@ -68,11 +67,11 @@ func TestReload(t *testing.T) {
 	if w := n.do("POST", "/-/reload", ""); w.Code != 500 || w.Body.String() != "failed to reload config: am.yml:3: no such receiver\n" {
 		t.Errorf("got %d %q", w.Code, w.Body)
 	}
-	n.reload = &answer.Denied{Reason: answer.ErrConflict, Text: "version 9 came since"}
+	n.reload = model.Errorf(model.ErrConflict, "version 9 came since")
 	if w := n.do("POST", "/-/reload", ""); w.Code != 409 || w.Body.String() != "failed to reload config: version 9 came since\n" {
 		t.Errorf("got %d %q", w.Code, w.Body)
 	}
-	n.reload = &answer.Refusal{}
+	n.reload = model.NoQuorum("")
 	if w := n.do("POST", "/-/reload", ""); w.Code != 503 || w.Header().Get("Retry-After") == "" {
 		t.Errorf("got %d %q", w.Code, w.Body)
 	}

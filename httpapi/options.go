@@ -80,13 +80,11 @@ type Options struct {
 	// Heartbeats serves the admin API and the Cluster page. Needed.
 	Heartbeats admin.Heartbeats
 	// CatchUp waits until this node's state includes every acknowledged write. Its error
-	// is an *answer.Refusal, or that of access.Reauthorize, which it calls afterwards. Needed.
+	// is a *model.Error, or that of access.Reauthorize, which it calls afterwards. Needed.
 	CatchUp func(context.Context) error
 	// LacksState reports whether this node has joined a cluster but does not have its access policy
 	// yet. It must not block. Nil means never.
 	LacksState func() bool
-	// Refused is for admin.Options.
-	Refused func(error) error
 	// Keys are the API tokens, and what those without one may do. Needed.
 	Keys *access.Keys
 	// Losses counts the posted alerts that are dropped or repaired; it may be nil.
@@ -239,7 +237,7 @@ func (o *Options) admin() admin.Options {
 		Versions: o.Versions, Planner: o.Planner, Teams: o.teams, Receivers: o.Receivers, Heartbeats: o.Heartbeats,
 		Groups: o.Dispatcher.Groups, Acks: o.acks(), Notes: o.Notes, Why: o.why(), Silences: o.Silences.Silences,
 		Ledger: o.Ledger, Partner: o.Partner, Audit: o.Audit, Keys: o.Keys, Posts: o.Posts,
-		Refused: o.Refused, Now: o.Now, Logger: o.Logger,
+		Now: o.Now, Logger: o.Logger,
 	}
 }
 

@@ -28,7 +28,6 @@
 package httpapi
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -38,9 +37,9 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/labstack/echo/v4/middleware"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/ui"
 	v2 "tocsin/httpapi/v2"
@@ -182,13 +181,12 @@ func (s *Server) fault(err error, c echo.Context) {
 			return
 		}
 	}
-	var no *access.Refusal
-	if errors.As(err, &no) && no.Page {
+	if no, ok := model.AsError(err); ok && access.OffersSignIn(c) {
 		if err = s.pages.Refuse(c, no); err == nil {
 			return
 		}
 	}
-	if _, unavailable := answer.RefusalOf(err); unavailable {
+	if model.IsTemporary(err) {
 		if err = s.pages.Unavailable(c, err); err == nil {
 			return
 		}
@@ -231,8 +229,8 @@ func (s *Server) refuseForeign(next echo.HandlerFunc) echo.HandlerFunc {
 	guard := http.NewCrossOriginProtection()
 	return func(c echo.Context) error {
 		if r := c.Request(); !s.inV2(r) && guard.Check(r) != nil && !s.ownOriginBehindProxy(r) {
-			return &access.Refusal{
-				Status: http.StatusForbidden, Text: "a web page of another origin may not do this",
+			return &model.Error{
+				Kind: model.ErrPermissionDenied, Message: "a web page of another origin may not do this",
 				Hint: "behind a reverse proxy, pass the Host header on, or set --web.external-url to the URL that browsers use",
 			}
 		}

@@ -112,30 +112,30 @@ var (
 	// ErrOutcomeUnknown says that time ran out while it was not known whether
 	// the commands were or will be applied. Proposing the same commands again
 	// is safe.
-	ErrOutcomeUnknown = errors.New("outcome unknown")
+	ErrOutcomeUnknown = model.Errorf(model.ErrUnknownOutcome, "%v", model.ErrUnknownOutcome)
 	// ErrBehind says that the commands were applied by the cluster, but this
 	// node's state has not got there in time. The results come with it.
-	ErrBehind = errors.New("applied, but this node is behind")
+	ErrBehind = model.Errorf(model.ErrUnknownOutcome, "the cluster applied the write, but this node has not caught up with it yet")
 	// ErrBusy says that nothing was applied because the queue is full.
-	ErrBusy = errors.New("proposal queue is full")
+	ErrBusy = model.Errorf(model.ErrUnavailable, "too many writes are waiting on this node; try again")
 	// ErrTooLarge says that one proposal is larger than a Raft entry may be.
-	ErrTooLarge = errors.New("proposal too large")
+	ErrTooLarge = model.Errorf(model.ErrInvalid, "proposal too large")
 	// ErrTooNew says that a command is newer than a member of the cluster. The error
 	// is a *TooNewError.
-	ErrTooNew = errors.New("not every node of the cluster knows this yet")
+	ErrTooNew = model.Errorf(model.ErrInvalid, "not every node of the cluster knows this yet")
 	// ErrClaimNotLive says that the claim to renew has ended.
 	ErrClaimNotLive = errors.New("claim is not live")
 	// ErrRejected says that the state machine turned a command down.
 	ErrRejected = errors.New("rejected by the state machine")
 	// ErrUnknownPeer says that no such node is in the Raft configuration.
-	ErrUnknownPeer = errors.New("no such node in the cluster")
+	ErrUnknownPeer = model.Errorf(model.ErrNotFound, "no such node in the cluster; `tocsin raft list-peers` shows the IDs and names of the members")
 	// ErrRefused says that another node would not do what it was asked.
-	ErrRefused = errors.New("refused")
+	ErrRefused = model.Errorf(model.ErrInvalid, "refused")
 	// ErrClosed says that the node is stopping or has stopped.
-	ErrClosed = errors.New("node is closed")
+	ErrClosed = model.Errorf(model.ErrUnavailable, "this node is stopping; use another node")
 	// ErrStorage says that this node's disk failed or hangs, so that it takes
 	// no part in Raft for now.
-	ErrStorage = errors.New("storage failed")
+	ErrStorage = model.Errorf(model.ErrUnavailable, "this node's disk failed, so the node has left Raft for now; use another node")
 )
 
 // NoQuorumError is ErrNoQuorum with what a client can do about it.
@@ -169,8 +169,20 @@ func (e *NoQuorumError) Error() string {
 // Is makes errors.Is(err, ErrNoQuorum) hold.
 func (e *NoQuorumError) Is(target error) bool { return target == ErrNoQuorum }
 
-// Unwrap is the last error met.
-func (e *NoQuorumError) Unwrap() error { return e.Cause }
+// Unwrap returns the error that clients see, a *model.Error that wraps e.Cause.
+func (e *NoQuorumError) Unwrap() error {
+	var public *model.Error
+	switch {
+	case e.Outside:
+		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is in no cluster, which silences and the configuration need; alerts are still accepted and notifications sent"}
+	case e.DiskFailed:
+		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node's disk has failed; use another node"}
+	default:
+		public = model.NoQuorum(cmp.Or(e.LeaderAPI, string(e.Leader)))
+	}
+	public.RetryAfter, public.Cause = e.RetryAfter, e.Cause
+	return public
+}
 
 // Command versions. The state says which one every member knows; nothing newer is
 // proposed, because a member that does not know a command has to stop.
@@ -194,8 +206,8 @@ func (e *TooNewError) Error() string {
 		ErrTooNew, e.Need, strings.Join(e.Old, " and "))
 }
 
-// Is makes errors.Is(err, ErrTooNew) hold.
-func (e *TooNewError) Is(target error) bool { return target == ErrTooNew }
+// Unwrap returns ErrTooNew.
+func (e *TooNewError) Unwrap() error { return ErrTooNew }
 
 // CommandVersion is the newest that may be proposed.
 func (r *Raft) CommandVersion() uint32 { return max(1, r.opts.Machine.View().MinVersion()) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -22,7 +21,7 @@ import (
 // the previous step. An unreachable member blocks the rotation until it returns or is removed.
 
 // ErrKeyKind says that there is no such kind of keys.
-var ErrKeyKind = errors.New("there is no such kind of keys")
+var ErrKeyKind = model.Errorf(model.ErrInvalid, "there is no such kind of keys")
 
 // keysInterval is how often the leader tries to advance a rotation. After errors it backs off up to
 // keysPause.

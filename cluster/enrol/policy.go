@@ -3,7 +3,6 @@ package enrol
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -26,11 +25,11 @@ const (
 
 var (
 	// ErrRequirement says that there is no such requirement.
-	ErrRequirement = errors.New("nodes can be required to have a token, the configuration or nothing")
+	ErrRequirement = model.Errorf(model.ErrInvalid, "nodes can be required to have a token, the configuration or nothing")
 	// ErrAdmitPolicy says that an admitted address would make no difference.
-	ErrAdmitPolicy = errors.New("addresses count only where nodes join by their configuration; see `tocsin raft token require`")
+	ErrAdmitPolicy = model.Errorf(model.ErrInvalid, "addresses count only where nodes join by their configuration; see `tocsin raft token require`")
 	// ErrTooManyAdmitted says that maxAdmitted addresses are admitted already.
-	ErrTooManyAdmitted = errors.New("too many addresses are admitted already; they expire after an hour")
+	ErrTooManyAdmitted = model.Errorf(model.ErrLimit, "too many addresses are admitted already; they expire after an hour")
 )
 
 func encodePolicy(p model.JoinPolicy) []byte {

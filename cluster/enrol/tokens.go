@@ -3,7 +3,6 @@ package enrol
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -26,11 +25,11 @@ const (
 var (
 	// ErrOwnCertificates says that the nodes have the operator's certificates,
 	// so that the cluster has neither tokens nor keys of its own.
-	ErrOwnCertificates = errors.New("the nodes have certificates of your own (--cluster.tls-config), so the cluster has no authority and no join tokens")
+	ErrOwnCertificates = model.Errorf(model.ErrInvalid, "the nodes have certificates of your own (--cluster.tls-config), so the cluster has no authority and no join tokens")
 	// ErrKeysChanging says that a rotation is in progress.
-	ErrKeysChanging = errors.New("a replacement is under way; `tocsin raft keys show` says what it waits for")
+	ErrKeysChanging = model.Errorf(model.ErrConflict, "a replacement is under way; `tocsin raft keys show` says what it waits for")
 	// ErrTooManyTokens says that the cluster has MaxJoinTokens tokens already.
-	ErrTooManyTokens = errors.New("there are too many join tokens; revoke some")
+	ErrTooManyTokens = model.Errorf(model.ErrLimit, "there are too many join tokens; revoke some")
 )
 
 // CreateJoinToken makes a token for a number of nodes, 0 for any, that expires

@@ -1,6 +1,10 @@
 package pki
 
-import "errors"
+import (
+	"errors"
+
+	"tocsin/fsm/model"
+)
 
 // The reasons for which a certificate is refused.
 var (
@@ -24,11 +28,11 @@ var (
 // The reasons for which a token is refused.
 var (
 	// ErrNotToken says that a text is no join token at all.
-	ErrNotToken = errors.New("this is not a join token")
+	ErrNotToken = model.Errorf(model.ErrInvalid, "this is not a join token")
 	// ErrMistyped says that a token was not copied whole or has a wrong letter.
-	ErrMistyped = errors.New("the join token has a typing error, or was not copied whole")
+	ErrMistyped = model.Errorf(model.ErrInvalid, "the join token has a typing error, or was not copied whole")
 	// ErrNewerToken says that a token was made by a newer version.
-	ErrNewerToken = errors.New("the join token was made by a newer version of Tocsin")
+	ErrNewerToken = model.Errorf(model.ErrInvalid, "the join token was made by a newer version of Tocsin")
 	// ErrWrongToken says that the two sides do not know the same secret.
 	ErrWrongToken = errors.New("the join token is wrong")
 	// ErrTokenExpired says that a token's time is over.

@@ -10,6 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
 )
 
 // Problem is one thing that is wrong with a configuration.
@@ -258,3 +259,21 @@ func edits(a, b string) int {
 	}
 	return last[len(b)]
 }
+
+// InvalidError reports that a node cannot load a proposed configuration.
+type InvalidError struct {
+	Problems Problems
+	// Node is the name of the node that rejected the configuration, or empty for the local node.
+	Node string
+}
+
+// Error returns a summary. The details are in e.Problems.
+func (e *InvalidError) Error() string {
+	if e.Node != "" {
+		return "node " + e.Node + " cannot load the configuration"
+	}
+	return "the configuration has problems"
+}
+
+// Unwrap returns model.ErrInvalid.
+func (e *InvalidError) Unwrap() error { return model.ErrInvalid }

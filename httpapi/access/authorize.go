@@ -73,7 +73,7 @@ type admissionKey struct{}
 
 // Reauthorize checks the request of ctx again, against the current tokens and policy. Call it
 // before a write if these may have changed since the request arrived: the node may have been
-// behind, or the client may have held back the body. It returns a *Refusal, or nil if the
+// behind, or the client may have held back the body. It returns a *model.Error, or nil if the
 // request is still allowed or ctx belongs to no request.
 func Reauthorize(ctx context.Context) error {
 	a, ok := ctx.Value(admissionKey{}).(admission)

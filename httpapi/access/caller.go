@@ -211,7 +211,7 @@ func forTeams(method, path string) bool {
 }
 
 // bind finds the team of a caller who has the role for a route, and says whether it may go on.
-func (g *Gate) bind(who *caller, need need) *Refusal {
+func (g *Gate) bind(who *caller, need need) *model.Error {
 	if who.team == nil || need.role == None || need.role == Viewer {
 		return nil
 	}
@@ -226,11 +226,11 @@ func (g *Gate) bind(who *caller, need need) *Refusal {
 	return nil
 }
 
-// NotTheTeams refuses what is beyond a team; reason ends the sentence.
-func NotTheTeams(t *config.Team, reason string) *Refusal {
-	return &Refusal{
-		Status: http.StatusForbidden, reason: reasonRole,
-		Text: fmt.Sprintf("this token is for the team %s, and %s", t.Name, reason), Hint: "see `tocsin help teams`",
+// NotTheTeams refuses what is beyond a team; detail ends the sentence.
+func NotTheTeams(t *config.Team, detail string) *model.Error {
+	return &model.Error{
+		Kind: model.ErrPermissionDenied, Cause: reason(reasonRole),
+		Message: fmt.Sprintf("this token is for the team %s, and %s", t.Name, detail), Hint: "see `tocsin help teams`",
 	}
 }
 
@@ -251,7 +251,7 @@ func TeamName(ctx context.Context) string {
 	return ""
 }
 
-// MayTest refuses a team's test of a receiver that is not in its file. The error is a *Refusal.
+// MayTest refuses a team's test of a receiver that is not in its file. The error is a *model.Error.
 func MayTest(ctx context.Context, receiver string) error {
 	if t := TeamOf(ctx); t != nil && !t.Owns(receiver) {
 		return NotTheTeams(t, "the names of its receivers begin with "+t.Name+"/")

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/answer"
 )
 
 // Options are what a Gate is made of; Keys and Now are needed.
@@ -116,11 +117,11 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		c.SetRequest(c.Request().WithContext(ctx))
 		if err != nil {
-			err.Page = need.page && strings.Contains(c.Request().Header.Get("Accept"), "text/html")
+			c.Set(signInKey, need.page && strings.Contains(c.Request().Header.Get("Accept"), "text/html"))
 			g.refuse(c, who, err)
 			if need.role == Ingest {
-				g.lost.WithLabelValues(err.reason).Inc()
-				g.posts.refuse(address(c.Request()), err.reason)
+				g.lost.WithLabelValues(reasonOf(err)).Inc()
+				g.posts.refuse(address(c.Request()), reasonOf(err))
 			}
 			return err
 		}
@@ -132,7 +133,7 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 }
 
 // admit finds out who asks, and whether he may.
-func (g *Gate) admit(r *http.Request, need need) (caller, *Refusal) {
+func (g *Gate) admit(r *http.Request, need need) (caller, *model.Error) {
 	n := g.keys.current()
 	who, err := g.identify(r, n, need)
 	if err != nil {
@@ -152,7 +153,7 @@ func (g *Gate) admit(r *http.Request, need need) (caller, *Refusal) {
 
 // identify finds out who asks. Credentials mean something only where there are
 // tokens: before that a node takes any, as Alertmanager does.
-func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *Refusal) {
+func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *model.Error) {
 	who := g.byPlace(r, n)
 	given := g.credentialOf(r)
 	if given.user != "" {
@@ -180,7 +181,7 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *Refusal)
 	if need.role == None || need.role == Ingest && n.policy.Anonymous.Allows(Ingest) {
 		// An alert that nobody in particular may post is not lost because the
 		// token that came with it has expired.
-		g.refused.WithLabelValues(refusal.reason).Inc()
+		g.refused.WithLabelValues(reasonOf(refusal)).Inc()
 		who.actor.Name = Anonymous
 		who.role, who.stranger = n.policy.Anonymous, true
 		return who, nil
@@ -204,21 +205,25 @@ func (g *Gate) tokenOf(r *http.Request, n *known, need need, secret string) (*To
 	}
 }
 
-func (g *Gate) refuse(c echo.Context, who caller, r *Refusal) {
-	g.refused.WithLabelValues(r.reason).Inc()
+func (g *Gate) refuse(c echo.Context, who caller, r *model.Error) {
+	g.refused.WithLabelValues(reasonOf(r)).Inc()
 	h := c.Response().Header()
-	switch r.Status {
-	case http.StatusUnauthorized:
-		if r.Page {
-			break // it has a form for that
-		}
+	if r.Kind == model.ErrUnauthenticated && !OffersSignIn(c) {
 		h.Add("WWW-Authenticate", `Basic realm="Tocsin: the password is a token", charset="UTF-8"`)
 		h.Add("WWW-Authenticate", `Bearer realm="Tocsin"`)
-	case http.StatusTooManyRequests:
-		h.Set("Retry-After", fmt.Sprint(int(failureEvery.Seconds())))
 	}
-	if r.reason != reasonNoToken && g.said.take(who.actor.Address) || r.Status == http.StatusForbidden && g.said.take(who.actor.Address) {
+	answer.SetRetryAfter(c.Response(), r)
+	if reasonOf(r) != reasonNoToken && g.said.take(who.actor.Address) || r.Kind == model.ErrPermissionDenied && g.said.take(who.actor.Address) {
 		g.logger.Warn("A request was refused", "method", c.Request().Method, "path", c.Path(),
-			"who", who.actor.Name, "from", address(c.Request()), "reason", r.reason)
+			"who", who.actor.Name, "from", address(c.Request()), "reason", reasonOf(r))
 	}
+}
+
+const signInKey = "access.signIn"
+
+// OffersSignIn reports whether the gate has rejected a browser's request for the web UI. The
+// response should then be the sign-in form.
+func OffersSignIn(c echo.Context) bool {
+	offer, _ := c.Get(signInKey).(bool)
+	return offer
 }

@@ -51,9 +51,8 @@ func newDoor(t *testing.T, webConfig string) *door {
 	})
 	d.gate = g
 	d.echo.HTTPErrorHandler = func(err error, c echo.Context) {
-		var no *access.Refusal
-		if errors.As(err, &no) {
-			_ = c.String(no.Status, no.Error())
+		if e, ok := model.AsError(err); ok {
+			_ = c.String(answer.Status(e.Kind), answer.WithHint(e))
 			return
 		}
 		_ = c.NoContent(http.StatusNotFound)
@@ -403,7 +402,7 @@ func TestPolicyIsChangedByTwo(t *testing.T) {
 			}
 			p.Anonymous = access.Viewer
 		})
-		if !errors.Is(err, answer.ErrConflict) {
+		if !errors.Is(err, model.ErrConflict) {
 			t.Errorf("the second of two changes: %v", err)
 		}
 	}
@@ -458,7 +457,7 @@ func TestNewTokens(t *testing.T) {
 	if err != nil || tok.Hash != nil || tok.CreatedBy != "token:boss" || tok.Expires != model.Millis(d.now.Add(time.Hour).UnixMilli()) {
 		t.Errorf("got %+v, %v", tok, err)
 	}
-	if _, _, err := d.keys.Create(ctx, access.NewToken{Name: "ann@x.org", Role: access.Viewer}); !errors.Is(err, answer.ErrConflict) {
+	if _, _, err := d.keys.Create(ctx, access.NewToken{Name: "ann@x.org", Role: access.Viewer}); !errors.Is(err, model.ErrConflict) {
 		t.Errorf("a second one of that name: %v", err)
 	}
 	all := d.keys.Tokens()

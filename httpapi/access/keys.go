@@ -28,12 +28,9 @@ type Records interface {
 // change is in the records of this node. Errors are those of package answer.
 // words are for the audit.
 type Writer interface {
-	PutRecord(ctx context.Context, r model.Record, words Words) error
-	DropRecord(ctx context.Context, r model.Record, words Words) error
+	PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
+	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 }
-
-// Words are what the audit says of a change.
-type Words struct{ Action, Detail string }
 
 // Keys are the tokens of the cluster, and what those without one may do. It is
 // safe for concurrent use.
@@ -165,7 +162,7 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 var ErrNewToken = errors.New("no token can be made of this")
 
 // Create makes a token and returns its secret, which is kept nowhere. Errors:
-// ErrNewToken, answer.ErrConflict if there is one of that name, those of Writer.
+// ErrNewToken, model.ErrConflict if there is one of that name, those of Writer.
 func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	switch {
 	case !tokenName.MatchString(n.Name):
@@ -190,7 +187,7 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 		detail += ", team " + t.Team
 	}
 	record := model.Record{Kind: model.RecordAPIToken, Name: t.Name, Body: t.body()}
-	if err := k.writer.PutRecord(ctx, record, Words{"token.create", detail}); err != nil {
+	if err := k.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "token.create", Detail: detail}); err != nil {
 		return Token{}, "", err
 	}
 	t.Hash = nil
@@ -203,7 +200,7 @@ func (k *Keys) Revoke(ctx context.Context, name string) (bool, error) {
 	if !ok {
 		return false, nil
 	}
-	return true, k.writer.DropRecord(ctx, r, Words{"token.revoke", ""})
+	return true, k.writer.DropRecord(ctx, Actor(ctx), r, model.AuditNote{Action: "token.revoke"})
 }
 
 // Policy is what those may do who show no token.
@@ -258,7 +255,7 @@ var (
 )
 
 // ChangePolicy changes what those may do who show no token. Errors: ErrAnonymous,
-// ErrLockedOut, those of Writer: answer.ErrConflict if somebody else has changed it
+// ErrLockedOut, those of Writer: model.ErrConflict if somebody else has changed it
 // since change was given it.
 func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	was := k.current()
@@ -279,7 +276,7 @@ func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	if p.LoopbackOff {
 		detail += ", so may who comes by loopback"
 	}
-	return k.writer.PutRecord(ctx, record, Words{"access.set", detail})
+	return k.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "access.set", Detail: detail})
 }
 
 // opensElsewhere reports whether an admin is left without loopback: the caller came by the

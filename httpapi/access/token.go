@@ -221,7 +221,7 @@ func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
 }
 
 // SignIn is the cookie that has a browser signed in with a token's secret. Its error is
-// a *Refusal.
+// a *model.Error.
 func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 	t, err := g.keys.find(g.keys.current(), strings.TrimSpace(secret))
 	if err != nil {
@@ -229,7 +229,7 @@ func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 		if !g.failures.take(address(r)) {
 			refusal = throttled()
 		}
-		g.refused.WithLabelValues(refusal.reason).Inc()
+		g.refused.WithLabelValues(reasonOf(refusal)).Inc()
 		return nil, refusal
 	}
 	c := g.cookie(r)

@@ -98,7 +98,7 @@ func (a *accessAPI) createToken(c echo.Context) error {
 	switch {
 	case errors.Is(err, access.ErrNewToken):
 		return badRequest(err.Error(), "")
-	case errors.Is(err, answer.ErrConflict):
+	case errors.Is(err, model.ErrConflict):
 		return &fault{http.StatusConflict, faultBody{
 			Error: fmt.Sprintf("there is a token %q already", n.Name), Hint: "revoke it first, or take another name",
 		}}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 )
 
 func TestTokens(t *testing.T) {
@@ -33,7 +32,7 @@ func TestTokens(t *testing.T) {
 	}
 	n.expect(t, "DELETE", "/tokens/nobody", "", 404, `{"error":"there is no such token","hint":"GET tokens lists them"}`)
 	n.expect(t, "DELETE", "/tokens/ci", "", 200, `{"tokens":[]}`)
-	n.records.Fail = &answer.Refusal{}
+	n.records.Fail = model.NoQuorum("")
 	if w := n.do("POST", "/tokens", `{"name":"x","role":"admin"}`); w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
 		t.Errorf("without a quorum: got %d %s", w.Code, w.Body)
 	}

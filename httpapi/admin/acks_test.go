@@ -10,8 +10,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 // fires puts an alert into a group of its name.
@@ -99,7 +99,7 @@ func TestRefusedAcks(t *testing.T) {
 	if w := n.do("DELETE", "/acks/x", ""); w.Code != 404 {
 		t.Errorf("got %d %s", w.Code, w.Body)
 	}
-	n.records.Fail = &answer.Refusal{}
+	n.records.Fail = model.NoQuorum("")
 	if w := n.do("POST", "/acks", `{"by":"ann","matchers":["alertname=DiskFull"]}`); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("without a quorum: got %d %s", w.Code, w.Body)
 	}

@@ -193,7 +193,7 @@ func (n *NewAck) chooses() (func(*dispatcher.GroupView, *alert.Alert) bool, erro
 
 func (a *alertsAPI) endAck(c echo.Context) error {
 	err := a.acks.End(c.Request().Context(), c.Param("id"))
-	if errors.Is(err, answer.ErrNotFound) {
+	if errors.Is(err, model.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "there is no acknowledgement " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
 	}
 	if err != nil {
@@ -309,7 +309,7 @@ func (a *alertsAPI) storiesOf(matchers []string) ([]*why.Story, error) {
 
 func (a *alertsAPI) removeNote(c echo.Context) error {
 	err := a.notes.Remove(c.Request().Context(), c.Param("id"))
-	if errors.Is(err, answer.ErrNotFound) {
+	if errors.Is(err, model.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "there is no note " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
 	}
 	if err != nil {

@@ -72,9 +72,6 @@ type Options struct {
 	Heartbeats Heartbeats
 	// Silences are all silences, as this node's state has them.
 	Silences func() iter.Seq[*model.Silence]
-	// Refused says with the errors of package answer why the cluster did not take a write,
-	// and leaves other errors as they are; nil: all are in these words.
-	Refused func(error) error
 	// Keys are the API tokens.
 	Keys *access.Keys
 	// Posts knows who posts alerts without a token; may be nil.

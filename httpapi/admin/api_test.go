@@ -9,8 +9,6 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 func TestStatus(t *testing.T) {
@@ -128,9 +126,9 @@ func TestProblems(t *testing.T) {
 	n.fake.problems = config.Problems{{File: "am.yml", Line: 3, Column: 5, Message: "no such receiver"}, {File: "t", Message: "bad"}}
 	list := `"problems":[{"file":"am.yml","line":3,"column":5,"message":"no such receiver"},{"file":"t","message":"bad"}]`
 	n.expect(t, "POST", "/config/check", `{"yaml":"x"}`, 200, `{`+list+`}`)
-	n.fake.refuse = fmt.Errorf("apply: %w", &admin.Invalid{Problems: n.fake.problems})
+	n.fake.refuse = fmt.Errorf("apply: %w", &config.InvalidError{Problems: n.fake.problems})
 	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"the configuration has problems","hint":"correct the problems that are listed, and try again",`+list+`}`)
-	n.fake.refuse = &admin.Invalid{Problems: n.fake.problems, Node: "b"}
+	n.fake.refuse = &config.InvalidError{Problems: n.fake.problems, Node: "b"}
 	n.expect(t, "POST", "/config", `{"yaml":"x"}`, 422, `{"error":"node b cannot load the configuration","hint":"correct the problems that are listed, and try again",`+list+`}`)
 }
 
@@ -140,15 +138,15 @@ func TestErrorsOfTheCluster(t *testing.T) {
 		status int
 		want   string
 	}{
-		{&answer.Refusal{Leader: "b", Cause: errors.New("hunter2")}, 503, `{"error":"no quorum: b leads as far as this node knows, but it did not confirm the write, so nothing was written; alerts are still taken and notified","hint":"` + "`tocsin status`" + ` shows which nodes are missing: start them; if most of them are gone for good, see ` + "`tocsin help recover`" + `"}`},
-		{answer.ErrConflict, 409, `{"error":"apply: it was changed by somebody else meanwhile","hint":"read it again, and base the change on what is there now"}`},
-		{&answer.Denied{Reason: answer.ErrConflict, Text: "version 5 is active, not 2"}, 409, `{"error":"version 5 is active, not 2","hint":"read it again, and base the change on what is there now"}`},
-		{&answer.Denied{Reason: answer.ErrNotFound, Text: "no node of this ID"}, 404, `{"error":"no node of this ID"}`},
-		{&answer.Denied{Reason: answer.ErrInvalid, Text: "the last voter cannot be removed"}, 422, `{"error":"the last voter cannot be removed"}`},
+		{fmt.Errorf("%w: hunter2", model.NoQuorum("b")), 503, `{"error":"` + model.NoQuorum("b").Message + `","hint":"` + model.NoQuorum("b").Hint + `"}`},
+		{model.ErrConflict, 409, `{"error":"changed concurrently","hint":"read it again, and base the change on what is there now"}`},
+		{model.Errorf(model.ErrConflict, "version 5 is active, not 2"), 409, `{"error":"version 5 is active, not 2","hint":"read it again, and base the change on what is there now"}`},
+		{model.Errorf(model.ErrNotFound, "no node of this ID"), 404, `{"error":"no node of this ID"}`},
+		{model.Errorf(model.ErrInvalid, "the last voter cannot be removed"), 422, `{"error":"the last voter cannot be removed"}`},
 		{errors.New("hunter2"), 500, `{"error":"internal error","hint":"the reason is in the node's log"}`},
 	} {
 		n := newNode(t)
-		n.fake.refuse = fmt.Errorf("apply: %w", tc.err)
+		n.fake.refuse = tc.err
 		n.expect(t, "POST", "/config", `{"yaml":"x"}`, tc.status, tc.want)
 		n.expect(t, "DELETE", "/raft/peers/x", "", tc.status, tc.want)
 		n.expect(t, "POST", "/raft/peers", `{"id":"x","address":"h:1"}`, tc.status, tc.want)

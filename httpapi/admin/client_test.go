@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"tocsin/httpapi/answer"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
 
@@ -20,10 +20,10 @@ func TestClientKnowsNoQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, x := range []struct {
-		refuse answer.Refusal
+		refuse error
 		want   bool
-	}{{answer.Refusal{}, true}, {answer.Refusal{Leader: "b"}, true}, {answer.Refusal{Why: "this node is stopping"}, false}} {
-		n.fake.refuse = &x.refuse
+	}{{model.NoQuorum(""), true}, {model.NoQuorum("b"), true}, {model.Errorf(model.ErrUnavailable, "this node is stopping"), false}} {
+		n.fake.refuse = x.refuse
 		if err := c.Snapshot(t.Context(), io.Discard, false); client.IsNoQuorum(err) != x.want {
 			t.Errorf("%v: want no quorum %v", err, x.want)
 		}

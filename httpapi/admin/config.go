@@ -29,24 +29,9 @@ type Versions interface {
 	// Check finds what is wrong with a version of which only texts are set.
 	Check(context.Context, *model.ConfigVersion) config.Problems
 	// Apply makes v the active version, if the active one is baseRev (0: any),
-	// and returns its number once this node runs it. Errors: *Invalid, a
-	// *answer.Refusal, or one that wraps a sentinel of package answer.
+	// and returns its number once this node runs it. Errors: *config.InvalidError, a
+	// *model.Error, or one that wraps a sentinel of package answer.
 	Apply(ctx context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error)
-}
-
-// Invalid is the error of a configuration with problems.
-type Invalid struct {
-	Problems config.Problems
-	// Node names the node that refused it; empty: this one.
-	Node string
-}
-
-// Error is a summary; the details are in Problems.
-func (e *Invalid) Error() string {
-	if e.Node != "" {
-		return "node " + e.Node + " cannot load the configuration"
-	}
-	return "the configuration has problems"
 }
 
 // configAPI serves the versions of the configuration.
@@ -102,7 +87,7 @@ type Template struct {
 }
 
 // errNoConfig is for a cluster that was not given a configuration yet.
-var errNoConfig = &answer.Denied{Reason: answer.ErrNotFound, Text: "there is no configuration yet"}
+var errNoConfig = model.Errorf(model.ErrNotFound, "there is no configuration yet")
 
 func (a *configAPI) getConfig(c echo.Context) error {
 	v := a.versions.Active()
@@ -130,7 +115,7 @@ func (a *configAPI) version(rev uint64) (*model.ConfigVersion, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, &answer.Denied{Reason: answer.ErrNotFound, Text: "there is no version " + strconv.FormatUint(rev, 10)}
+		return nil, &model.Error{Kind: model.ErrNotFound, Message: "there is no version " + strconv.FormatUint(rev, 10)}
 	}
 	return v, nil
 }

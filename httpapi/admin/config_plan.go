@@ -18,7 +18,7 @@ type Planner interface {
 	// nothing wrong with.
 	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
 	// Objections are the voters that could not load the version, with why.
-	Objections(context.Context, *model.ConfigVersion) []Invalid
+	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
 }
 
 // ConfigPlan is the answer of POST /config/plan.

@@ -10,7 +10,6 @@ import (
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 const (
@@ -50,7 +49,7 @@ func TestOvertaken(t *testing.T) {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
 	}
-	n.fake.refuse = answer.ErrConflict
+	n.fake.refuse = model.ErrConflict
 	w := n.do("POST", "/config", `{"yaml":"x","base_rev":3}`)
 	if w.Code != http.StatusConflict || n.fake.applied == nil {
 		t.Errorf("%d %s", w.Code, w.Body)
@@ -121,7 +120,7 @@ func TestPlan(t *testing.T) {
 			t.Errorf("%d %s, want %s", w.Code, w.Body, want)
 		}
 	}
-	n.fake.objects = []admin.Invalid{{Node: "b", Problems: config.Problems{{File: "f", Message: "m"}}}}
+	n.fake.objects = []config.InvalidError{{Node: "b", Problems: config.Problems{{File: "f", Message: "m"}}}}
 	w = n.do("POST", "/config/plan", `{"yaml":"route: {}"}`)
 	if !strings.Contains(w.Body.String(), `"changes":true,"diff":"--- version 1/`) || !strings.Contains(w.Body.String(), `"objections":[{"node":"b","problems":[{"file":"f","message":"m"}]}]`) {
 		t.Errorf("%d %s", w.Code, w.Body)

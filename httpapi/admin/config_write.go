@@ -88,10 +88,10 @@ func (a *configAPI) applyConfig(c echo.Context) error {
 		return err
 	}
 	out, err := a.apply(c, &p, base)
-	for i := 1; i < applyTries && base == 0 && errors.Is(err, answer.ErrConflict); i++ {
+	for i := 1; i < applyTries && base == 0 && errors.Is(err, model.ErrConflict); i++ {
 		out, err = a.apply(c, &p, base)
 	}
-	if base != 0 && errors.Is(err, answer.ErrConflict) {
+	if base != 0 && errors.Is(err, model.ErrConflict) {
 		return a.overtaken(base)
 	}
 	if err != nil {
@@ -105,7 +105,7 @@ func (a *configAPI) applyConfig(c echo.Context) error {
 const applyTries = 32
 
 // apply makes the version after the active one, and after no other: the files that p does not
-// have are taken from it. Error: answer.ErrConflict if another version was first.
+// have are taken from it. Error: model.ErrConflict if another version was first.
 func (a *configAPI) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, error) {
 	ctx, active := c.Request().Context(), a.versions.Active()
 	v, err := a.proposed(p, active)
@@ -113,7 +113,7 @@ func (a *configAPI) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersi
 	case err != nil:
 		return ConfigVersion{}, err
 	case base != 0 && revOf(active) != base:
-		return ConfigVersion{}, answer.ErrConflict
+		return ConfigVersion{}, model.ErrConflict
 	case active != nil && active.Sum() == v.Sum():
 		same := a.meta(active)
 		same.Unchanged, same.FileWarnings = true, p.warnings(v)

@@ -122,7 +122,7 @@ type fake struct {
 	auditRows  []model.AuditRow
 
 	plan     plan.Plan
-	objects  []admin.Invalid
+	objects  []config.InvalidError
 	planned  *model.ConfigVersion
 	backup   string
 	restored admin.RestoreOptions
@@ -175,7 +175,9 @@ func (f *fake) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error
 	return f.plan, f.refuse
 }
 
-func (f *fake) Objections(context.Context, *model.ConfigVersion) []admin.Invalid { return f.objects }
+func (f *fake) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
+	return f.objects
+}
 
 func (f *fake) Active() *model.ConfigVersion {
 	if len(f.versions) == 0 {

@@ -17,7 +17,7 @@ import (
 )
 
 // Members changes who is in the cluster. Errors are as with Versions.Apply;
-// answer.ErrNotFound is for a node that is not there.
+// model.ErrNotFound is for a node that is not there.
 type Members interface {
 	AddPeer(ctx context.Context, id model.NodeID, raftAddress string, voter bool) error
 	// ChangePeer changes a member, which is named by its ID or name, and says

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 func TestSnapshotIsStreamed(t *testing.T) {
@@ -20,7 +20,7 @@ func TestSnapshotIsStreamed(t *testing.T) {
 		}
 	}
 	// What fails before the first byte is told, what fails after it is cut off.
-	n.fake.refuse = &answer.Refusal{}
+	n.fake.refuse = model.NoQuorum("")
 	if w := n.do("GET", "/snapshot", ""); w.Code != 200 || w.Body.String() != "bytes" {
 		t.Errorf("broken off: %d %q", w.Code, w.Body)
 	}
@@ -40,7 +40,7 @@ func TestRestoreSnapshot(t *testing.T) {
 	}
 	n.expect(t, "POST", "/snapshot/restore?force=perhaps", "file", 400,
 		`{"error":"force must be true or false","hint":"leave it out for false"}`)
-	n.fake.refuse = &answer.Denied{Reason: answer.ErrInvalid, Text: "it is of cluster c9"}
+	n.fake.refuse = model.Errorf(model.ErrInvalid, "it is of cluster c9")
 	n.expect(t, "POST", "/snapshot/restore", "file", 422, `{"error":"it is of cluster c9"}`)
 	n.fake.refuse = errors.New("dial tcp: internals")
 	n.expect(t, "POST", "/snapshot/restore", "file", 500, `{"error":"internal error","hint":"the reason is in the node's log"}`)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 )
 
 // fakeTrust is a cluster's trust that takes down what it is asked.
@@ -75,7 +74,7 @@ func TestJoinTokensOverHTTP(t *testing.T) {
 	n.says(t, "POST", "/raft/join", `{"address":"10.0.0.1"}`, 400, "host:port")
 	n.says(t, "POST", "/raft/join", `{"address":"a:1","token":"`+strings.Repeat("x", 2000)+`"}`, 400, "no join token")
 	n.says(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 200, `"waits_for":["b"]`)
-	n.trust.err = &answer.Denied{Reason: answer.ErrConflict, Text: "under way"}
+	n.trust.err = model.Errorf(model.ErrConflict, "under way")
 	n.says(t, "POST", "/raft/keys/rotate", `{"kind":"ca"}`, 409, "under way")
 	want := []string{"create 1m0s 3", "create 1h0m0s 1", "admit 10.0.0.4:9094", "join 10.0.0.1:9094 x", "rotate ca", "rotate ca"}
 	if got := n.trust.asked; fmt.Sprint(got) != fmt.Sprint(want) {

@@ -71,7 +71,7 @@ func (n *node) unreachable(r request, err error) error {
 	err = reasonOf(err)
 	switch {
 	case r.method != http.MethodGet && !unsent:
-		return fmt.Errorf("%s took the request and did not answer it: %w: it may have taken effect, so look before you repeat it", n.shown, err)
+		return fmt.Errorf("%s took the request and did not answer it: %w: it may have taken effect, so check before you repeat it", n.shown, err)
 	case errors.Is(err, errLate):
 		return fmt.Errorf("no answer from %s in time: give more with --timeout, or ask another node with --address", n.shown)
 	}

@@ -85,7 +85,7 @@ func TestReadsGoOnElsewhere(t *testing.T) {
 		t.Error(err)
 	}
 	_, err := newClient(t, first.URL, second.URL).PutSilence(t.Context(), client.Silence{})
-	if err == nil || !strings.Contains(err.Error(), "look before you repeat it") || !strings.Contains(err.Error(), first.URL) {
+	if err == nil || !strings.Contains(err.Error(), "check before you repeat it") || !strings.Contains(err.Error(), first.URL) {
 		t.Errorf("a write that broke off: %v", err)
 	}
 	if n := second.calls.Load(); n != 1 {

@@ -17,7 +17,6 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // KnownAcks are the acknowledgements as this node's state has them. *ack.Acks is one.
@@ -33,13 +32,13 @@ type KnownAcks interface {
 type Acks struct {
 	Known  KnownAcks
 	Writer access.Writer
-	// CatchUp waits until Known includes every acknowledged write, or returns an *answer.Refusal.
+	// CatchUp waits until Known includes every acknowledged write, or returns a *model.Error.
 	CatchUp func(context.Context) error
 	Now     func() time.Time
 }
 
 // Add acknowledges alerts that fire now, for a time that may be 0 for the longest; with a team's
-// token only the team's. Errors: ack.ErrInvalidAck, *access.Refusal, and those of Writer.
+// token only the team's. Errors: ack.ErrInvalidAck, *model.Error, and those of Writer.
 func (s *Acks) Add(ctx context.Context, by, comment string, alerts []*alert.Alert, lasts time.Duration) (*model.Ack, error) {
 	alerts, err := ownAlerts(ctx, alerts)
 	if err != nil {
@@ -54,7 +53,7 @@ func (s *Acks) Add(ctx context.Context, by, comment string, alerts []*alert.Aler
 	if comment != "" {
 		detail += ": " + comment
 	}
-	if err := s.Writer.PutRecord(ctx, a.Record(), access.Words{Action: "ack.create", Detail: detail}); err != nil {
+	if err := s.Writer.PutRecord(ctx, access.Actor(ctx), a.Record(), model.AuditNote{Action: "ack.create", Detail: detail}); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -66,13 +65,13 @@ func (s *Acks) End(ctx context.Context, id string) error {
 	stale := s.CatchUp(ctx)
 	a := s.Known.Get(id)
 	if a == nil {
-		return cmp.Or(stale, answer.ErrNotFound)
+		return cmp.Or[error](stale, model.ErrNotFound)
 	}
 	if err := madeByTeam(ctx, a.Team); err != nil {
 		return err
 	}
 	r := model.Record{Kind: model.RecordAck, Name: a.ID, Rev: model.AnyRev}
-	return s.Writer.DropRecord(ctx, r, access.Words{Action: "ack.end", Detail: "by " + a.By})
+	return s.Writer.DropRecord(ctx, access.Actor(ctx), r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
 }
 
 // Bounds of notes. The cluster keeps model.MaxRecords of them.
@@ -161,7 +160,7 @@ func (s *Notes) Add(ctx context.Context, by, text string, at ...*why.Story) (*mo
 		}
 		n.Groups = append(n.Groups, group)
 	}
-	if err := s.Writer.PutRecord(ctx, n.Record(), access.Words{Action: "note.create", Detail: noteDetail(n)}); err != nil {
+	if err := s.Writer.PutRecord(ctx, access.Actor(ctx), n.Record(), model.AuditNote{Action: "note.create", Detail: noteDetail(n)}); err != nil {
 		return nil, err
 	}
 	return n, nil
@@ -175,10 +174,10 @@ func (s *Notes) Remove(ctx context.Context, id string) error {
 				return err
 			}
 			r := model.Record{Kind: model.RecordNote, Name: id, Rev: model.AnyRev}
-			return s.Writer.DropRecord(ctx, r, access.Words{Action: "note.remove", Detail: noteDetail(n)})
+			return s.Writer.DropRecord(ctx, access.Actor(ctx), r, model.AuditNote{Action: "note.remove", Detail: noteDetail(n)})
 		}
 	}
-	return answer.ErrNotFound
+	return model.ErrNotFound
 }
 
 // noteDetail is for the audit. It lacks the text, so that a password which somebody pasted

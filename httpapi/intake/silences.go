@@ -13,7 +13,6 @@ import (
 
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 )
 
 // KnownSilences are the silences as this node's state has them.
@@ -22,7 +21,7 @@ type KnownSilences interface {
 }
 
 // SilenceWriter changes the silences of the cluster. It returns once this node's own state
-// has the change (I14). Its errors are a *answer.Refusal, or wrap one of refusal's
+// has the change (I14). Its errors are a *model.Error, or wrap one of refusal's
 // sentinels.
 type SilenceWriter interface {
 	// WriteSilence carries out a plan. Where Put has no ID there is nothing to
@@ -36,7 +35,7 @@ type SilenceWriter interface {
 type Silences struct {
 	Known  KnownSilences
 	Writer SilenceWriter
-	// CatchUp waits until Known includes every acknowledged write, or returns an *answer.Refusal.
+	// CatchUp waits until Known includes every acknowledged write, or returns a *model.Error.
 	CatchUp func(context.Context) error
 	// MaxBytes bounds a silence's size; 0 or less: no bound.
 	MaxBytes int
@@ -114,7 +113,7 @@ const tries = 4
 func (s *Silences) retry(do func() error) error {
 	var err error
 	for range tries {
-		if err = do(); !errors.Is(err, answer.ErrConflict) {
+		if err = do(); !errors.Is(err, model.ErrConflict) {
 			return err
 		}
 	}

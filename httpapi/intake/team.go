@@ -16,7 +16,7 @@ import (
 )
 
 // The APIs and the pages all write through this package, so here a team's token is kept to the
-// team's alerts. The errors are *access.Refusal. Without a team nothing is refused or changed.
+// team's alerts. The errors are *model.Error. Without a team nothing is refused or changed.
 
 // refuseForeign moves the posted alerts that are not the team's to the invalid ones.
 func refuseForeign(ctx context.Context, b *alert.Batch) {
@@ -71,7 +71,7 @@ func madeByTeam(ctx context.Context, team string) error {
 	return nil
 }
 
-// MayWriteSilence returns an *access.Refusal if the caller in ctx belongs to a team and s is not
+// MayWriteSilence returns a *model.Error if the caller in ctx belongs to a team and s is not
 // limited to that team's alerts.
 func MayWriteSilence(ctx context.Context, s *model.Silence) error { return ownSilence(ctx, s) }
 

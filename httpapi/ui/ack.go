@@ -16,7 +16,6 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // unattended reports whether a critical alert fires on which nobody works.
@@ -117,7 +116,7 @@ func (p *Pages) acknowledge(c echo.Context) error {
 
 // endAck ends an acknowledgement.
 func (p *Pages) endAck(c echo.Context) error {
-	if err := p.opts.Acks.End(c.Request().Context(), c.QueryParam("ack")); err != nil && !errors.Is(err, answer.ErrNotFound) {
+	if err := p.opts.Acks.End(c.Request().Context(), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return p.refuseAck(c, err)
 	}
 	p.shared.forget()
@@ -210,7 +209,7 @@ func (p *Pages) postNote(c echo.Context) error {
 var errNoGroup = fmt.Errorf("%w: the group is not known any more", errForm)
 
 func (p *Pages) removeNote(c echo.Context) error {
-	if err := p.opts.Notes.Remove(c.Request().Context(), c.QueryParam("note")); err != nil && !errors.Is(err, answer.ErrNotFound) {
+	if err := p.opts.Notes.Remove(c.Request().Context(), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return p.refuseNote(c, err)
 	}
 	p.shared.forget()

@@ -12,7 +12,6 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // press posts the first button that says this, as a browser does, and returns the page that
@@ -137,7 +136,7 @@ func TestRefusedAcknowledgement(t *testing.T) {
 			t.Errorf("%s: %d", target, w.Code)
 		}
 	}
-	n.records.Fail = &answer.Refusal{}
+	n.records.Fail = model.NoQuorum("")
 	if w := post(h, "/ack?q=Down", ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("without a quorum: %d", w.Code)
 	}

@@ -17,7 +17,6 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/admin"
 )
 
 // configBody is what the template of the configuration shows.
@@ -280,7 +279,7 @@ func (p *Pages) rollBack(c echo.Context) error {
 	v.Author = who.Name
 	if _, err = p.opts.Versions.Apply(c.Request().Context(), v, base); err != nil {
 		status, text := p.reason(err)
-		if invalid := (*admin.Invalid)(nil); errors.As(err, &invalid) {
+		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
 			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."
 		}
 		return p.showConfig(c, status, &toast{Text: text})

@@ -65,23 +65,22 @@ func (p *Pages) Unavailable(c echo.Context, err error) error { return p.refuseAc
 
 // reason is an error of a change for people, and its status.
 func (p *Pages) reason(err error) (int, string) {
-	var denied *answer.Denied
-	var no *access.Refusal
-	switch r, refused := answer.RefusalOf(err); {
-	case refused:
+	r, public := model.AsError(err)
+	switch {
+	case public && r.Temporary():
 		p.opts.Logger.Warn("A change was not written", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
-	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
+	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence does not exist any more."
 	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
-	case errors.As(err, &no):
-		return no.Status, "Not saved: " + no.Text + "."
-	case errors.As(err, &denied):
-		return http.StatusBadRequest, "Not saved: " + denied.Error() + "."
-	case errors.Is(err, answer.ErrConflict):
+	case access.IsDenied(err):
+		return answer.Status(r.Kind), "Not saved: " + r.Message + "."
+	case public && err != model.ErrConflict:
+		return http.StatusBadRequest, "Not saved: " + r.Message + "."
+	case errors.Is(err, model.ErrConflict):
 		return http.StatusServiceUnavailable, "Not saved: others are changing this silence. Try again."
 	default:
 		p.opts.Logger.Error("A change was not written", "err", err)

@@ -29,7 +29,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/ui"
 )
@@ -106,7 +105,7 @@ func (n *node) Apply(_ context.Context, v *model.ConfigVersion, baseRev uint64) 
 		return 0, n.refused
 	}
 	if baseRev != 0 && baseRev != n.config.Rev {
-		return 0, &answer.Denied{Reason: answer.ErrConflict, Text: "the configuration was changed meanwhile"}
+		return 0, model.Errorf(model.ErrConflict, "the configuration was changed meanwhile")
 	}
 	n.applied = v
 	return n.config.Rev + 1, nil
@@ -132,7 +131,7 @@ func (n *node) Try(_ context.Context, t dispatcher.Trial) ([]dispatcher.Tried, e
 // SignIn takes the token "right".
 func (n *node) SignIn(_ *http.Request, secret string) (*http.Cookie, error) {
 	if secret != "right" {
-		return nil, &access.Refusal{Status: http.StatusUnauthorized, Text: "this token is not known here"}
+		return nil, &model.Error{Kind: model.ErrUnauthenticated, Message: "this token is not known here"}
 	}
 	return &http.Cookie{Name: "session", Value: "x"}, nil
 }

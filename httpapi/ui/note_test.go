@@ -9,8 +9,8 @@ import (
 
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 func TestNotes(t *testing.T) {
@@ -38,7 +38,7 @@ func TestNotes(t *testing.T) {
 		t.Error("the note is still there")
 	}
 	read(t, post(h, "/note?group=none", "comment=x")).says("#toast", "not known")
-	n.records.Fail = &answer.Refusal{}
+	n.records.Fail = model.NoQuorum("")
 	if w := post(h, "/note?group="+id, "comment=typed"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `value="typed"`) {
 		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
 	}

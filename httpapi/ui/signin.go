@@ -1,14 +1,15 @@
 package ui
 
 import (
-	"errors"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/answer"
 )
 
 // Sessions sign browsers in and out. *access.Gate is one.
@@ -42,8 +43,8 @@ func (p *Pages) postSignIn(c echo.Context) error {
 		return c.Redirect(http.StatusSeeOther, pageOf(next))
 	}
 	status, why := http.StatusUnauthorized, err.Error()
-	if r := (*access.Refusal)(nil); errors.As(err, &r) {
-		status, why = r.Status, r.Text
+	if r, ok := model.AsError(err); ok {
+		status, why = answer.Status(r.Kind), r.Message
 	}
 	return p.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + why + ".", Next: next, Form: true}})
 }
@@ -64,17 +65,17 @@ func pageOf(next string) string {
 }
 
 // Refuse answers who may not see a page, or not do what is on it, and offers to sign in.
-func (p *Pages) Refuse(c echo.Context, no *access.Refusal) error {
+func (p *Pages) Refuse(c echo.Context, no *model.Error) error {
 	r := c.Request()
-	b := signInBody{Why: no.Text + ".", Form: no.Status != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
+	b := signInBody{Why: no.Message + ".", Form: answer.Status(no.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
 	if !b.Form {
 		b.Why += " " + strings.ToUpper(no.Hint[:1]) + no.Hint[1:] + "."
 	}
-	f := frame{Status: no.Status, Title: "Sign in"}
+	f := frame{Status: answer.Status(no.Kind), Title: "Sign in"}
 	if r.Method == http.MethodGet {
 		b.Next = r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:] + "?" + r.URL.RawQuery
 	} else {
-		f.Toast = &toast{Text: "Not saved: " + no.Text + "."}
+		f.Toast = &toast{Text: "Not saved: " + no.Message + "."}
 	}
 	f.Body = b
 	return p.show(c, "sign-in", f)

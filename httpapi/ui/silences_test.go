@@ -10,7 +10,6 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 func matcher(name, value string) [][]model.Matcher {
@@ -118,7 +117,7 @@ func TestRefusedSilence(t *testing.T) {
 		}
 		read(t, w).says("#toast", want)
 	}
-	n.refused = &answer.Refusal{}
+	n.refused = model.NoQuorum("")
 	w := post(h, "/silences", "matcher=a%3Db&for=4h&comment=keep+this")
 	p := read(t, w)
 	p.says("#toast", "Not saved: no quorum")

@@ -245,8 +245,8 @@ func (a *API) Fault(err error, c echo.Context) {
 		answer.JSON(w, no.status, no.text)
 		return
 	}
-	if r, ok := answer.RefusalOf(err); ok {
-		w.Header().Set("Retry-After", r.Header())
+	if r, ok := model.AsError(err); ok && r.Temporary() {
+		answer.SetRetryAfter(w, r)
 		answer.JSON(w, http.StatusServiceUnavailable, r.Error())
 		return
 	}
@@ -260,9 +260,8 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 	if errors.As(err, &f) {
 		return f
 	}
-	var no *access.Refusal
-	if errors.As(err, &no) {
-		return faultf(no.Status, "%v", no)
+	if e, ok := model.AsError(err); ok && access.IsDenied(e) {
+		return faultf(answer.Status(e.Kind), "%s", answer.WithHint(e))
 	}
 	var he *echo.HTTPError
 	if !errors.As(err, &he) {

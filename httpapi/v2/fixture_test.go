@@ -24,7 +24,6 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
 	v2 "tocsin/httpapi/v2"
 )
@@ -234,7 +233,7 @@ func (f *fakeSilences) WriteSilence(_ context.Context, p silence.Change) error {
 		return err
 	}
 	if p.Put.ID != "" && p.BaseRev != 0 && f.all[p.Put.ID].Rev != p.BaseRev {
-		return fmt.Errorf("propose: %w", &answer.Denied{Reason: answer.ErrConflict})
+		return fmt.Errorf("propose: %w", &model.Error{Kind: model.ErrConflict})
 	}
 	f.rev++
 	if old := f.all[p.Expire]; old != nil {

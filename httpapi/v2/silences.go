@@ -137,7 +137,7 @@ func (a *API) deleteSilence(c echo.Context) error {
 	switch {
 	case err == nil:
 		return c.NoContent(http.StatusOK)
-	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
+	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return c.NoContent(http.StatusNotFound)
 	default:
 		return a.writeRefused(c, err)
@@ -146,34 +146,24 @@ func (a *API) deleteSilence(c echo.Context) error {
 
 // writeRefused turns the error of a write into an answer.
 func (a *API) writeRefused(c echo.Context, err error) error {
-	if r, ok := answer.RefusalOf(err); ok {
-		a.opts.Logger.Warn("A silence was not written", "from", c.RealIP(), "err", err, "cause", r.Cause)
-		c.Response().Header().Set("Retry-After", r.Header())
-		return refusef(http.StatusServiceUnavailable, "%v", r)
-	}
+	e, _ := model.AsError(err)
 	switch {
-	case errors.Is(err, silence.ErrNotFound), errors.Is(err, answer.ErrNotFound):
+	case model.IsTemporary(err):
+		a.opts.Logger.Warn("A silence was not written", "from", c.RealIP(), "err", e, "cause", e.Cause)
+		return e
+	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return refusef(http.StatusNotFound, "%v", silence.ErrNotFound)
-	case errors.As(err, new(*access.Refusal)):
+	case access.IsDenied(err):
 		return err
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
 		return refusef(http.StatusBadRequest, "%v", err)
-	case errors.Is(err, answer.ErrLimit), errors.Is(err, answer.ErrInvalid):
-		return refusef(http.StatusBadRequest, "%s", denial(err))
-	case errors.Is(err, answer.ErrConflict):
+	case errors.Is(err, model.ErrLimit), errors.Is(err, model.ErrInvalid):
+		return refusef(http.StatusBadRequest, "%v", err)
+	case errors.Is(err, model.ErrConflict):
 		c.Response().Header().Set("Retry-After", "1")
 		return refusef(http.StatusServiceUnavailable, "the silence is being changed by others; try again")
 	default:
 		a.opts.Logger.Error("A silence was not written", "from", c.RealIP(), "err", err)
 		return refusef(http.StatusInternalServerError, "the silence could not be written; the reason is in the log")
 	}
-}
-
-// denial is the cluster's own text, without what it was wrapped in.
-func denial(err error) string {
-	var d *answer.Denied
-	if errors.As(err, &d) {
-		return d.Error()
-	}
-	return err.Error()
 }

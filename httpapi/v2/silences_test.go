@@ -13,7 +13,6 @@ import (
 
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 )
 
 const (
@@ -276,7 +275,7 @@ func TestChangesOfOthersAreMet(t *testing.T) {
 		t.Errorf("planned %d times, want 3", len(n.silences.plans))
 	}
 	for range 10 {
-		n.silences.refuse = append(n.silences.refuse, answer.ErrConflict)
+		n.silences.refuse = append(n.silences.refuse, model.ErrConflict)
 	}
 	w := n.do("POST", "/api/v2/silences", body)
 	if w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") != "1" {
@@ -291,11 +290,11 @@ func TestWritesThatTheClusterRefuses(t *testing.T) {
 		want       string
 		retryAfter string
 	}{
-		{&answer.Refusal{}, 503, `"no quorum: nobody leads the cluster, so nothing can be written; alerts are still taken and notified"`, "2"},
-		{&answer.Refusal{Leader: "c", RetryAfter: 3500 * time.Millisecond}, 503, `"no quorum: c leads as far as this node knows, but it did not confirm the write, so nothing was written; alerts are still taken and notified"`, "4"},
-		{&answer.Refusal{Unknown: true, Cause: errors.New("secret internals")}, 503, `"the outcome is unknown: the cluster did not confirm the write in time, and it may still take effect; look before you repeat it"`, "2"},
-		{&answer.Denied{Reason: answer.ErrLimit, Text: "exceeded maximum number of silences: 5 (limit: 5)"}, 400, `"exceeded maximum number of silences: 5 (limit: 5)"`, ""},
-		{&answer.Denied{Reason: answer.ErrNotFound}, 404, `"silence not found"`, ""},
+		{model.NoQuorum(""), 503, `"no quorum: the cluster has no leader, so nothing was written; alerts are still accepted and notifications sent"`, "2"},
+		{&model.Error{Kind: model.ErrUnavailable, Message: model.NoQuorum("c").Message, RetryAfter: 3500 * time.Millisecond}, 503, `"no quorum: the last known leader, c, did not confirm the write, so nothing was written; alerts are still accepted and notifications sent"`, "4"},
+		{&model.Error{Kind: model.ErrUnknownOutcome, Cause: errors.New("secret internals")}, 503, `"the outcome is unknown: the cluster did not confirm the write in time, and it may still take effect; check before you repeat it"`, "2"},
+		{model.Errorf(model.ErrLimit, "exceeded maximum number of silences: 5 (limit: 5)"), 400, `"exceeded maximum number of silences: 5 (limit: 5)"`, ""},
+		{&model.Error{Kind: model.ErrNotFound}, 404, `"silence not found"`, ""},
 		{errors.New("secret internals"), 500, `"the silence could not be written; the reason is in the log"`, ""},
 	} {
 		n := newNode(t)
@@ -324,7 +323,7 @@ func TestDeleteSilence(t *testing.T) {
 	if fmt.Sprint(n.silences.plans) != fmt.Sprint(want) {
 		t.Errorf("got  %v\nwant %v", n.silences.plans, want)
 	}
-	n.silences.refuse = []error{&answer.Refusal{Leader: "c"}, answer.ErrNotFound, errors.New("disk")}
+	n.silences.refuse = []error{model.NoQuorum("c"), model.ErrNotFound, errors.New("disk")}
 	for _, status := range []int{503, 404, 500} {
 		if w := n.do("DELETE", "/api/v2/silence/"+idD, ""); w.Code != status {
 			t.Errorf("got %d %s, want %d", w.Code, w.Body, status)

@@ -65,7 +65,7 @@ type importer struct {
 	dir       string
 	retention time.Duration
 	machine   *fsm.Machine
-	propose   func(context.Context, ...command.Command) ([]command.Result, error)
+	propose   func(context.Context, model.Actor, ...command.Command) ([]command.Result, error)
 	ready     <-chan struct{}
 	// book is the configuration that the log is read with: the cluster's, or
 	// the file's where it has none yet.
@@ -311,12 +311,12 @@ func (t *importer) put(ctx context.Context, cmds []command.Command) error {
 			size += command.Size(cmds[n])
 			n++
 		}
-		results, err := t.propose(ctx, cmds[:n]...)
+		results, err := t.propose(ctx, model.Actor{}, cmds[:n]...)
 		if err != nil {
 			return err
 		}
 		for _, r := range results {
-			if err := resultError(r); err != nil {
+			if err := r.Err(); err != nil {
 				return err
 			}
 		}

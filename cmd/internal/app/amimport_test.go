@@ -152,11 +152,11 @@ func TestTakeoverWaitsForTheCluster(t *testing.T) {
 		var log bytes.Buffer
 		o := b.takeoverOf(oldFolder(t, time.Now(), "why", 1), &log)
 		healed := time.Now().Add(2 * time.Minute)
-		o.propose = func(ctx context.Context, cmds ...command.Command) ([]command.Result, error) {
+		o.propose = func(ctx context.Context, _ model.Actor, cmds ...command.Command) ([]command.Result, error) {
 			if time.Now().Before(healed) {
 				return nil, errors.New("no quorum")
 			}
-			return b.propose(ctx, cmds...)
+			return b.propose(ctx, model.Actor{}, cmds...)
 		}
 		began := time.Now()
 		ended := o.begin(t.Context())

@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"tocsin/dispatcher/config"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 	"tocsin/store"
 )
 
@@ -35,8 +35,8 @@ func (b backups) Write(ctx context.Context, w io.Writer, stale bool) error {
 		}
 	}
 	// A backup holds all secrets, so the audit records it if there is a quorum.
-	if _, err := b.n.propose(ctx, command.Note("snapshot.save", "", "")); err != nil && !stale {
-		return refused(err)
+	if _, err := b.n.propose(ctx, access.Actor(ctx), command.Note("snapshot.save", "", "")); err != nil && !stale {
+		return err
 	}
 	held, err := b.n.machine.Snapshot()
 	if err != nil {
@@ -69,7 +69,7 @@ func (b backups) Restore(ctx context.Context, r io.Reader, o admin.RestoreOption
 	own := b.n.machine.View().Cluster()
 	out.Foreign = m.Cluster != own
 	if out.Foreign && !o.Force {
-		return out, &answer.Denied{Reason: answer.ErrInvalid, Text: fmt.Sprintf(
+		return out, &model.Error{Kind: model.ErrInvalid, Message: fmt.Sprintf(
 			"the backup is of cluster %s, and this is cluster %s: to bring that configuration and those silences here all the same, give --force; "+
 				"to go on as cluster %s on new machines, restore it into an empty folder with --storage.path", m.Cluster, own, m.Cluster)}
 	}
@@ -158,7 +158,7 @@ func (b backups) restore(ctx context.Context, saved *fsm.Machine, out *admin.Res
 	if plan.Config != nil {
 		out.Changes++
 		if problems := (&versions{machine: b.n.machine, configs: b.n.configs, load: b.n.load}).Check(ctx, &plan.Config.Version); len(problems) > 0 {
-			return &admin.Invalid{Problems: problems}
+			return &config.InvalidError{Problems: problems}
 		}
 		if err := (ballots{b.n}).ballot(ctx, &plan.Config.Version); err != nil {
 			return err
@@ -184,11 +184,9 @@ func (b backups) carryOut(ctx context.Context, who model.Actor, plan backup.Plan
 		results, err := b.n.cluster.Raft.Propose(ctx, batch...)
 		if err == nil {
 			err = firstRefusal(results)
-		} else {
-			err = refused(err)
 		}
 		if err != nil && i > 0 {
-			return &answer.Denied{Reason: answer.ErrConflict, Text: fmt.Sprintf(
+			return &model.Error{Kind: model.ErrConflict, Message: fmt.Sprintf(
 				"%d of %d parts were restored, then: %v; run the same command again, it goes on from there", i, len(batches), err)}
 		}
 		if err != nil {
@@ -206,7 +204,7 @@ func (b backups) carryOut(ctx context.Context, who model.Actor, plan backup.Plan
 
 func firstRefusal(results []command.Result) error {
 	for _, r := range results {
-		if err := resultError(r); err != nil {
+		if err := r.Err(); err != nil {
 			return err
 		}
 	}
@@ -237,7 +235,7 @@ func badBackup(err error) error {
 		{backup.ErrDamaged, "take another backup; nothing was changed"},
 	} {
 		if errors.Is(err, is.reason) {
-			return &answer.Denied{Reason: answer.ErrInvalid, Text: err.Error() + ": " + is.next}
+			return &model.Error{Kind: model.ErrInvalid, Message: err.Error() + ": " + is.next}
 		}
 	}
 	return err

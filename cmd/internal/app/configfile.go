@@ -11,8 +11,6 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/doctor"
 )
 
@@ -61,7 +59,7 @@ func (c *configs) ownFiles(active, read *model.ConfigVersion) []ownFile {
 }
 
 // edited is the active version with the files that were changed after it came; active itself
-// if none was. Error: errConflict if it has overruled one of the files.
+// if none was. Error: model.ErrConflict if it has overruled one of the files.
 func (c *configs) edited(active, read *model.ConfigVersion) (*model.ConfigVersion, error) {
 	if active == nil {
 		return read, nil
@@ -100,7 +98,7 @@ func (c *configs) came(v *model.ConfigVersion) {
 // overruledBy is the answer to a reload of a file that an active version has
 // overruled.
 func overruledBy(active *model.ConfigVersion, file string) error {
-	return &answer.Denied{Reason: answer.ErrConflict, Text: fmt.Sprintf(
+	return &model.Error{Kind: model.ErrConflict, Message: fmt.Sprintf(
 		"%s was not applied: this node got version %d (made %s by %s) after the file was last changed, and the cluster goes on with that version. "+
 			"If the file is right, run `tocsin config apply %s`; `tocsin config plan %s` shows the difference. "+
 			"If version %d is right, copy the file from the node where it was changed",
@@ -143,7 +141,7 @@ func (c *configs) keepsTemplates(v *model.ConfigVersion) error {
 	if slices.ContainsFunc(all, func(old *model.ConfigVersion) bool { return old.Sum() == v.Sum() }) {
 		return nil
 	}
-	return &admin.Invalid{Problems: lost}
+	return &config.InvalidError{Problems: lost}
 }
 
 // A node that knows no version of a cluster runs its own file, as version 0, so that
@@ -167,7 +165,7 @@ func (c *configs) standIn() {
 		err = c.runFile(file)
 	}
 	switch {
-	case errors.Is(err, errConflict):
+	case errors.Is(err, model.ErrConflict):
 	case err != nil:
 		if c.settled(err) {
 			return // and said
@@ -186,13 +184,13 @@ func (c *configs) settled(err error) bool {
 	return c.failure != nil && c.failure.Error() == err.Error()
 }
 
-// runFile has the dispatcher run a file that is in no cluster. Error: errConflict, if
+// runFile has the dispatcher run a file that is in no cluster. Error: model.ErrConflict, if
 // the state has a version meanwhile.
 func (c *configs) runFile(file *model.ConfigVersion) error {
 	c.applying.Lock()
 	defer c.applying.Unlock()
 	if c.opts.Machine.View().Config() != nil {
-		return errConflict
+		return model.ErrConflict
 	}
 	loaded, err := c.load(file)
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
 )
 
@@ -23,14 +22,14 @@ const reloadWithin = 30 * time.Second
 // dispatcher runs what the file says, and never otherwise: a script that copies a
 // file and reloads must notice that something else runs.
 //
-// Errors: errConflict for a file that the active version has overruled, errUnconfirmed
+// Errors: model.ErrConflict for a file that the active version has overruled, errUnconfirmed
 // without a quorum, those of proposals.
 func (c *configs) Reload(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reloadWithin)
 	defer cancel()
 	c.opts.Logger.Info("Loading configuration file", "file", c.opts.File)
 	err := c.reload(ctx)
-	if !errors.Is(err, errConflict) && !errors.Is(err, errUnconfirmed) { // else the file is good, and so is what runs
+	if !errors.Is(err, model.ErrConflict) && !errors.Is(err, errUnconfirmed) { // else the file is good, and so is what runs
 		c.metrics.reloaded(err == nil)
 	}
 	if err != nil {
@@ -51,7 +50,7 @@ func (c *configs) reload(ctx context.Context) error {
 		return err
 	}
 	if c.opts.Machine.View().Cluster() == "" {
-		if err := c.runFile(file); !errors.Is(err, errConflict) {
+		if err := c.runFile(file); !errors.Is(err, model.ErrConflict) {
 			return err
 		}
 	}
@@ -60,9 +59,9 @@ func (c *configs) reload(ctx context.Context) error {
 		active := c.opts.Machine.View().Config()
 		next, err := c.edited(active, file)
 		switch {
-		case errors.As(stale, new(*access.Refusal)):
+		case stale != nil && !model.IsTemporary(stale):
 			return fmt.Errorf("%w: %w", errUnconfirmed, stale)
-		case stale != nil && (next == active || errors.Is(err, errConflict)):
+		case stale != nil && (next == active || errors.Is(err, model.ErrConflict)):
 			return fmt.Errorf("%w: %w", errUnconfirmed, stale)
 		case err != nil:
 			return err
@@ -73,21 +72,21 @@ func (c *configs) reload(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := c.proposeFile(ctx, active, next, file); !errors.Is(err, errConflict) {
+		if err := c.proposeFile(ctx, active, next, file); !errors.Is(err, model.ErrConflict) {
 			return err
 		}
 	}
 }
 
 // proposeFile makes next, which has the changes of this node's files, the version after
-// active. Error: errConflict if another one was first.
+// active. Error: model.ErrConflict if another one was first.
 func (c *configs) proposeFile(ctx context.Context, active, next, file *model.ConfigVersion) error {
 	next.Follow(active)
 	if next.Comment = "reload of " + filepath.Base(c.opts.File); next.MainRev != next.Rev {
 		next.Comment = "reload of " + config.ExtensionsFile
 	}
 	rev, err := c.put(ctx, command.PutConfig{Seed: active == nil, BaseRev: revOf(active), Token: newToken(), Version: *next})
-	if errors.Is(err, errConflict) {
+	if errors.Is(err, model.ErrConflict) {
 		return err
 	}
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/intake"
 )
 
@@ -44,7 +45,7 @@ type configOptions struct {
 	File    string
 	Machine *fsm.Machine
 	// Propose has the cluster apply a command.
-	Propose func(context.Context, ...command.Command) ([]command.Result, error)
+	Propose func(context.Context, model.Actor, ...command.Command) ([]command.Result, error)
 	// CatchUp waits until Machine includes every acknowledged write.
 	CatchUp func(context.Context) error
 	// Ballot is an error if another voter could not load the version.
@@ -160,7 +161,7 @@ func (c *configs) seed(ctx context.Context) {
 	// the first one does. A node whose own state is behind cannot know that the
 	// cluster has a configuration, and must not put its old file over it.
 	rev, err := c.propose(ctx, command.PutConfig{Seed: true, Token: seedToken(v.Cluster()), Version: *file})
-	if errors.Is(err, errConflict) {
+	if errors.Is(err, model.ErrConflict) {
 		return
 	}
 	if err != nil {
@@ -188,11 +189,11 @@ func (c *configs) put(ctx context.Context, p command.PutConfig) (uint64, error) 
 // propose has the cluster make a version the active one and returns its number.
 func (c *configs) propose(ctx context.Context, put command.PutConfig) (uint64, error) {
 	put.Version.Author = cmp.Or(put.Version.Author, c.opts.Author)
-	results, err := c.opts.Propose(ctx, put)
+	results, err := c.opts.Propose(ctx, access.Actor(ctx), put)
 	if err != nil {
 		return 0, err
 	}
-	return results[0].Rev, resultError(results[0])
+	return results[0].Rev, results[0].Err()
 }
 
 // follow loads the active version, if it is not what runs.

@@ -112,7 +112,7 @@ func (b *bench) start(local *store.Local) {
 // found gives the node a cluster.
 func (b *bench) found() {
 	b.t.Helper()
-	if _, err := b.propose(b.t.Context(), command.FoundCluster{ID: "bench"}); err != nil {
+	if _, err := b.propose(b.t.Context(), model.Actor{}, command.FoundCluster{ID: "bench"}); err != nil {
 		b.t.Fatal(err)
 	}
 	close(b.ready)
@@ -126,7 +126,7 @@ func (b *bench) write(yaml string) {
 }
 
 // propose applies commands at once, as a cluster of one does.
-func (b *bench) propose(_ context.Context, cmds ...command.Command) ([]command.Result, error) {
+func (b *bench) propose(_ context.Context, _ model.Actor, cmds ...command.Command) ([]command.Result, error) {
 	if b.down != nil {
 		return nil, b.down
 	}
@@ -152,7 +152,7 @@ func (b *bench) put(yaml string) {
 	b.t.Helper()
 	v := model.ConfigVersion{YAML: []byte(yaml)}
 	v.SHA256 = v.Sum()
-	results, err := b.propose(b.t.Context(), command.PutConfig{Token: newToken(), Version: v})
+	results, err := b.propose(b.t.Context(), model.Actor{}, command.PutConfig{Token: newToken(), Version: v})
 	if err != nil || results[0].Code != command.CodeOK {
 		b.t.Fatal(results, err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
-	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/transport"
 	"tocsin/dispatcher"
@@ -32,7 +32,7 @@ const stopDispatcher = 5 * time.Second
 // final reports whether an error of the ledger is an answer that no repetition
 // would change.
 func final(err error) bool {
-	return errors.Is(err, cluster.ErrRejected) || errors.Is(err, cluster.ErrTooLarge)
+	return errors.Is(err, consensus.ErrRejected) || errors.Is(err, consensus.ErrTooLarge)
 }
 
 // DegradedSince is since when the node has sent without a quorum; zero if it does
@@ -103,7 +103,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
 		Final:             final,
 		InStep:            func() bool { return n.exchange.InStep() },
-		Behind:            func(err error) bool { return errors.Is(err, cluster.ErrBehind) },
+		Behind:            func(err error) bool { return errors.Is(err, consensus.ErrBehind) },
 		Cluster:           func() model.ClusterID { return n.machine.View().Cluster() },
 		Started:           n.cluster.Now().Add(-time.Since(n.opts.Started)),
 		StartDelay:        s.Dispatch.StartDelay,

@@ -16,7 +16,6 @@ import (
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // A node that is the only member of its cluster joins another cluster in three steps (I25):
@@ -208,7 +207,7 @@ func (j *joiner) refuseWrites() error {
 	if !j.pending() {
 		return nil
 	}
-	return &answer.Refusal{Why: "nothing was written: this node is joining another cluster; retry, or use a member of that cluster"}
+	return model.Errorf(model.ErrUnavailable, "nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
 }
 
 // Join makes this node join the cluster of the node at r.Address. It is idempotent.
@@ -246,7 +245,7 @@ func admitted(record datadir.Join) model.JoinResult {
 // begin performs step 1.
 func (j *joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	if j.n.inherited.Load() != nil {
-		return model.JoinResult{}, &answer.Refusal{Why: "this node is still importing Alertmanager's data; retry in a moment"}
+		return model.JoinResult{}, model.Errorf(model.ErrUnavailable, "this node is still importing Alertmanager's data; retry in a moment")
 	}
 	record, err := j.n.cluster.PrepareJoin(ctx, r)
 	if err != nil {

@@ -160,9 +160,9 @@ func (im *joinImport) writes(ctx context.Context, token string, selected func(id
 			case command.CodeOK:
 				*w.count++
 			case command.CodeConflict, command.CodeNotFound:
-				return fmt.Errorf("%s %s changed during the import: %w", w.item.Kind, w.item.ID, errConflict)
+				return fmt.Errorf("%s %s changed during the import: %w", w.item.Kind, w.item.ID, model.ErrConflict)
 			default:
-				im.refuse(w.item, resultError(r))
+				im.refuse(w.item, r.Err())
 			}
 		}
 		allowed = allowed[len(batch):]

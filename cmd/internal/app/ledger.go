@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/cluster/offline"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 // ledger is what was sent to receivers, for the API.
@@ -71,7 +71,7 @@ type members struct {
 // AddPeer makes a node a member.
 func (m members) AddPeer(ctx context.Context, id model.NodeID, raftAddress string, voter bool) error {
 	if !voter {
-		return &answer.Denied{Reason: answer.ErrInvalid, Text: "a member without a vote cannot be added by hand: it gets its vote once it has caught up"}
+		return model.Errorf(model.ErrInvalid, "a member without a vote cannot be added by hand: it gets its vote once it has caught up")
 	}
 	return m.noted(ctx, command.Note("node.add", string(id), raftAddress), changeTime, func(ctx context.Context) error {
 		return m.node.Members.AddPeer(ctx, id, raftAddress)
@@ -82,7 +82,7 @@ func (m members) AddPeer(ctx context.Context, id model.NodeID, raftAddress strin
 func (m members) ChangePeer(ctx context.Context, idOrName string, change admin.PeerChange) (did string, err error) {
 	id, err := m.node.Members.FindPeer(idOrName)
 	if err != nil {
-		return "", refused(err)
+		return "", err
 	}
 	note := command.Note("node."+change.Verb, string(id), strings.TrimSpace(change.Address+" "+byForce(change.Force)))
 	err = m.noted(ctx, note, changeTime, func(ctx context.Context) (err error) {
@@ -97,7 +97,7 @@ func (m members) TransferLeadership(ctx context.Context, to model.NodeID) (strin
 	if to != "" {
 		var err error
 		if to, err = m.node.Members.FindPeer(string(to)); err != nil {
-			return "", refused(err)
+			return "", err
 		}
 	}
 	if to != "" && m.leader() == to {
@@ -119,7 +119,7 @@ func (m members) leader() model.NodeID {
 // Leave takes this node out of the cluster, and then stops it.
 func (m members) Leave(ctx context.Context, force bool) (did string, err error) {
 	if err := m.node.Members.MayLeave(force); err != nil {
-		return "", refused(err)
+		return "", err
 	}
 	note := command.Note("node.leave", string(m.node.ID()), byForce(force))
 	err = m.noted(ctx, note, leaveTime, func(ctx context.Context) error {
@@ -179,7 +179,7 @@ func (m members) noted(ctx context.Context, note command.Signed, within time.Dur
 	before := note.Target == string(m.node.ID()) && (note.Action == "node.remove" || note.Action == "node.leave")
 	if before {
 		if err := m.note(ctx, note); err != nil {
-			return refused(err)
+			return err
 		}
 	}
 	changing, cancel := context.WithTimeout(ctx, within)
@@ -188,7 +188,7 @@ func (m members) noted(ctx context.Context, note command.Signed, within time.Dur
 	switch {
 	case err != nil:
 		note.Action += suffixFailed
-		if errors.Is(err, cluster.ErrRefused) {
+		if errors.Is(err, consensus.ErrRefused) {
 			note.Action = strings.TrimSuffix(note.Action, suffixFailed) + suffixRefused
 		}
 		text := err.Error()
@@ -198,7 +198,7 @@ func (m members) noted(ctx context.Context, note command.Signed, within time.Dur
 	}
 	if err != nil {
 		_ = m.note(ctx, note) // the caller gets the error of the change
-		return refused(err)
+		return err
 	}
 	m.noteOrLog(ctx, note)
 	return nil
@@ -217,7 +217,7 @@ func (m members) noteOrLog(ctx context.Context, note command.Signed) {
 func (m members) note(ctx context.Context, note command.Signed) error {
 	ctx, cancel := context.WithTimeout(ctx, noteTime)
 	defer cancel()
-	if _, err := m.node.Raft.ProposeAs(ctx, access.Actor(ctx), note); !errors.Is(err, cluster.ErrBehind) {
+	if _, err := m.node.Raft.ProposeAs(ctx, access.Actor(ctx), note); !errors.Is(err, consensus.ErrBehind) {
 		return err
 	}
 	return nil

@@ -16,7 +16,6 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
-	"tocsin/httpapi/admin"
 )
 
 // checkFirst looks at the configuration file of a node that has no other
@@ -96,7 +95,7 @@ func (n *Node) importer() *importer {
 	load.Metrics = nil
 	return &importer{
 		dir: n.opts.Settings.DataDir, retention: n.opts.Settings.Retention,
-		machine: n.machine, propose: n.cluster.Raft.Propose, ready: n.cluster.Ready(),
+		machine: n.machine, propose: n.cluster.Raft.ProposeAs, ready: n.cluster.Ready(),
 		book: func() (*model.ConfigVersion, error) {
 			if active := n.machine.View().Config(); active != nil {
 				return active, nil
@@ -147,7 +146,7 @@ func withFiles(load config.Options) config.Options {
 }
 
 // ballot asks the other voters whether they can load a version. Error:
-// *admin.Invalid, naming the first node that cannot and why.
+// *config.InvalidError, naming the first node that cannot and why.
 func (b ballots) ballot(ctx context.Context, v *model.ConfigVersion) error {
 	return invalidFor(b.cluster.AskVoters(ctx, wire.Encode(v)))
 }
@@ -161,8 +160,8 @@ func invalidFor(objections []cluster.Objection) error {
 }
 
 // invalidOf is what another voter said of a version.
-func invalidOf(o cluster.Objection) admin.Invalid {
-	invalid := admin.Invalid{Node: o.Name}
+func invalidOf(o cluster.Objection) config.InvalidError {
+	invalid := config.InvalidError{Node: o.Name}
 	if json.Unmarshal([]byte(o.Text), &invalid.Problems) != nil || len(invalid.Problems) == 0 {
 		invalid.Problems = config.Problems{{File: proposedName, Message: o.Text}}
 	}
@@ -172,9 +171,9 @@ func invalidOf(o cluster.Objection) admin.Invalid {
 // spelledOut is err with its problems in its text, for the log and for
 // POST /-/reload. file is the name of the file that was proposed.
 func spelledOut(err error, file string) error {
-	var invalid *admin.Invalid
+	var invalid *config.InvalidError
 	if !errors.As(err, &invalid) {
-		return refused(err)
+		return err
 	}
 	text := err.Error()
 	for _, p := range invalid.Problems {

@@ -30,7 +30,7 @@ func (b *bench) wantOverruled(rev string) {
 	b.t.Helper()
 	synctest.Wait()
 	err := b.Reload(b.t.Context())
-	if !errors.Is(err, errConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "`tocsin config apply "+b.file+"`") {
+	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "`tocsin config apply "+b.file+"`") {
 		b.t.Errorf("a reload of an old file says %v", err)
 	}
 	if got := testutil.ToFloat64(b.metrics.success); got != 1 {
@@ -139,7 +139,7 @@ func TestReloadOnANewNode(t *testing.T) {
 		b := newBench(t, "route: {}")
 		b.write(firstYAML)
 		b.before = func() { b.put(secondYAML) }
-		if err := b.Reload(t.Context()); !errors.Is(err, errConflict) {
+		if err := b.Reload(t.Context()); !errors.Is(err, model.ErrConflict) {
 			t.Errorf("the reload says %v", err)
 		}
 		b.wantRuns(1, secondYAML)

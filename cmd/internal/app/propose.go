@@ -10,21 +10,19 @@ import (
 	"strings"
 	"time"
 
-	"tocsin/cluster"
-	"tocsin/cluster/offline"
-	"tocsin/cluster/pki"
+	"tocsin/cluster/consensus"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
-// propose has the cluster make changes in the name of the caller in ctx: each has a row in the
-// audit, unless the program acts by itself.
-func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error) {
-	if err := n.join.refuseWrites(); err != nil && access.Actor(ctx).Name != "" {
+// propose applies cmds through the cluster on behalf of actor. Each command gets an audit entry,
+// unless actor is zero, which stands for Tocsin itself. If ctx belongs to an HTTP request, propose
+// first checks that the request is still authorized.
+func (n *Node) propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
+	if err := n.join.refuseWrites(); err != nil && actor.Name != "" {
 		return nil, err
 	}
 	if err := n.reauthorize(ctx); err != nil {
@@ -34,20 +32,20 @@ func (n *Node) propose(ctx context.Context, cmds ...command.Command) ([]command.
 		_, target, _ := command.Describe(c)
 		n.cluster.Offline.Writes.Settle(ctx, target)
 	}
-	return n.cluster.Raft.ProposeAs(ctx, access.Actor(ctx), cmds...)
+	return n.cluster.Raft.ProposeAs(ctx, actor, cmds...)
 }
 
 // reauthorize checks the request of ctx against the leader's tokens and access policy, so that a
 // node that is behind does not accept a revoked token. It usually costs one request to the leader
-// and no log entry. Errors: *access.Refusal, *answer.Refusal, *cluster.NoQuorumError.
+// and no log entry. Errors: *model.Error, *model.Error, *consensus.NoQuorumError.
 func (n *Node) reauthorize(ctx context.Context) error {
 	if !access.Revocable(ctx) {
 		return nil
 	}
 	if !n.cluster.Raft.InStep(ctx) {
 		err := n.cluster.Raft.CatchUp(ctx)
-		if errors.Is(err, cluster.ErrLagging) { // the cluster has a quorum, so this is no emergency
-			return &answer.Refusal{Why: "nothing was written: this node is behind the cluster; retry, or use another node", Cause: cluster.ErrLagging}
+		if errors.Is(err, consensus.ErrLagging) { // the cluster has a quorum, so this is no emergency
+			return &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is behind the cluster; retry, or use another node", Cause: consensus.ErrLagging}
 		}
 		if err != nil {
 			return err
@@ -65,11 +63,11 @@ func (n *Node) authorizeWaiting() func(model.Actor, model.Millis) error {
 }
 
 // catchUp waits until this node's state includes every acknowledged write, and then checks
-// that this state still permits the request of ctx. The error is an *answer.Refusal or an
-// *access.Refusal.
+// that this state still permits the request of ctx. The error is a *model.Error or an
+// *model.Error.
 func (n *Node) catchUp(ctx context.Context) error {
 	if err := n.cluster.Raft.CatchUp(ctx); err != nil {
-		return refused(err)
+		return err
 	}
 	return access.Reauthorize(ctx)
 }
@@ -152,110 +150,31 @@ func (n *Node) keys() *access.Keys {
 
 // records changes the replicated records for the API.
 type records struct {
-	propose func(context.Context, ...command.Command) ([]command.Result, error)
+	propose func(context.Context, model.Actor, ...command.Command) ([]command.Result, error)
 	// alone takes an acknowledgement that is made or ended without a quorum; nil: none is.
 	alone func(context.Context, command.Signed) error
 }
 
 // PutRecord creates a record, or changes the one that it was read from.
-func (r records) PutRecord(ctx context.Context, rec model.Record, words access.Words) error {
-	return r.do(ctx, rec, words, command.PutRecord{Record: rec.Kind, Name: rec.Name, BaseRev: rec.Rev, Body: rec.Body})
+func (r records) PutRecord(ctx context.Context, actor model.Actor, rec model.Record, note model.AuditNote) error {
+	return r.do(ctx, actor, rec, note, command.PutRecord{Record: rec.Kind, Name: rec.Name, BaseRev: rec.Rev, Body: rec.Body})
 }
 
 // DropRecord drops the record that was read.
-func (r records) DropRecord(ctx context.Context, rec model.Record, words access.Words) error {
-	return r.do(ctx, rec, words, command.DropRecord{Record: rec.Kind, Name: rec.Name, BaseRev: rec.Rev})
+func (r records) DropRecord(ctx context.Context, actor model.Actor, rec model.Record, note model.AuditNote) error {
+	return r.do(ctx, actor, rec, note, command.DropRecord{Record: rec.Kind, Name: rec.Name, BaseRev: rec.Rev})
 }
 
-func (r records) do(ctx context.Context, rec model.Record, words access.Words, c command.Command) error {
-	signed := command.As(c, words.Action, rec.Name, words.Detail)
-	results, err := r.propose(ctx, signed)
-	if none := (*cluster.NoQuorumError)(nil); rec.Kind == model.RecordAck && r.alone != nil && errors.As(err, &none) {
-		return refused(r.alone(ctx, signed))
+func (r records) do(ctx context.Context, actor model.Actor, rec model.Record, note model.AuditNote, c command.Command) error {
+	signed := command.As(c, note.Action, rec.Name, note.Detail)
+	results, err := r.propose(ctx, actor, signed)
+	if none := (*consensus.NoQuorumError)(nil); rec.Kind == model.RecordAck && r.alone != nil && errors.As(err, &none) {
+		return r.alone(ctx, signed)
 	}
 	if err != nil {
-		return refused(err)
+		return err
 	}
-	return resultError(results[0])
-}
-
-// errConflict is a write that lost against another one.
-var errConflict = answer.ErrConflict
-
-// resultError is what the state machine said of a command, as the API says it.
-func resultError(r command.Result) error {
-	switch r.Code {
-	case command.CodeOK:
-		return nil
-	case command.CodeConflict:
-		return detailed(answer.ErrConflict, r.Detail)
-	case command.CodeNotFound:
-		return detailed(answer.ErrNotFound, r.Detail)
-	case command.CodeLimit:
-		return detailed(answer.ErrLimit, r.Detail)
-	default:
-		return detailed(answer.ErrInvalid, r.Detail)
-	}
-}
-
-// detailed is a reason with the state machine's own words for it, if it has any.
-func detailed(reason error, detail string) error {
-	return &answer.Denied{Reason: reason, Text: detail}
-}
-
-// refused is a cluster's error of a write as the API says it: without a quorum
-// nothing was written, and the client learns when to retry.
-func refused(err error) error {
-	if err == nil {
-		return nil
-	}
-	var none *cluster.NoQuorumError
-	switch {
-	case errors.As(err, &none) && none.Outside:
-		return &answer.Refusal{
-			Why:        "nothing was written: this node is in no cluster, which silences and the configuration need; alerts are still taken and notified",
-			RetryAfter: none.RetryAfter, Cause: err,
-		}
-	case errors.As(err, &none) && none.DiskFailed:
-		return &answer.Refusal{Why: "nothing was written: this node's disk has failed; use another node", RetryAfter: none.RetryAfter, Cause: err}
-	case errors.As(err, &none):
-		leader := none.LeaderAPI
-		if leader == "" {
-			leader = string(none.Leader)
-		}
-		return &answer.Refusal{Leader: leader, RetryAfter: none.RetryAfter, Cause: err}
-	case errors.Is(err, cluster.ErrOutcomeUnknown), errors.Is(err, cluster.ErrBehind), errors.Is(err, context.DeadlineExceeded):
-		return &answer.Refusal{Unknown: true, Cause: err}
-	case errors.Is(err, cluster.ErrBusy):
-		return &answer.Refusal{Why: "too many writes are waiting on this node: try again", Cause: err}
-	case errors.Is(err, cluster.ErrClosed):
-		return &answer.Refusal{Why: "this node is stopping: ask another one", Cause: err}
-	case errors.Is(err, cluster.ErrStorage):
-		return &answer.Refusal{Why: "this node's disk failed, so it takes no part in the cluster for now: ask another one", Cause: err}
-	case errors.Is(err, cluster.ErrUnknownPeer):
-		return detailed(answer.ErrNotFound, "there is no such node in the cluster; `tocsin raft list-peers` shows the IDs and names of those that there are")
-	}
-	for _, d := range denials {
-		if slices.ContainsFunc(d.errs, func(e error) bool { return errors.Is(err, e) }) {
-			return detailed(d.reason, err.Error())
-		}
-	}
-	return err
-}
-
-// denials are the cluster's errors that say themselves what is wrong.
-var denials = []struct {
-	reason error
-	errs   []error
-}{
-	{answer.ErrConflict, []error{cluster.ErrKeysChanging}},
-	{answer.ErrLimit, []error{cluster.ErrTooManyTokens, cluster.ErrTooManyAdmitted, offline.ErrTooManyWrites}},
-	{answer.ErrInvalid, []error{
-		offline.ErrRejected, offline.ErrNoMember,
-		cluster.ErrTooLarge, cluster.ErrRefused, cluster.ErrAmbiguous, cluster.ErrTooNew, cluster.ErrNotMember, cluster.ErrAutopilot,
-		cluster.ErrOwnCertificates, cluster.ErrKeyKind, cluster.ErrRequirement, cluster.ErrAdmitAddress, cluster.ErrAdmitPolicy, cluster.ErrClusterInSight,
-		cluster.ErrJoinSelf, cluster.ErrClusteringOff, cluster.ErrIsMemberOf, cluster.ErrWasRemoved, pki.ErrNotToken, pki.ErrNewerToken, pki.ErrMistyped,
-	}},
+	return results[0].Err()
 }
 
 // newToken names a proposal.

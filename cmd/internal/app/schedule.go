@@ -21,8 +21,8 @@ import (
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 // The record that the schedule is in, and its bounds.
@@ -275,7 +275,7 @@ func (b backups) SetSchedule(ctx context.Context, plan admin.Schedule) error {
 		plan.Keep, plan.Dir = cmp.Or(plan.Keep, defaultKeep), cmp.Or(plan.Dir, defaultFolder)
 	}
 	if err := checkSchedule(plan); err != nil {
-		return &answer.Denied{Reason: answer.ErrInvalid, Text: err.Error()}
+		return &model.Error{Kind: model.ErrInvalid, Message: err.Error()}
 	}
 	body, err := json.Marshal(plan)
 	if err != nil {
@@ -286,9 +286,9 @@ func (b backups) SetSchedule(ctx context.Context, plan admin.Schedule) error {
 		detail = fmt.Sprintf("every %v, keep %d, in %s", time.Duration(plan.EverySeconds)*time.Second, plan.Keep, plan.Dir)
 	}
 	put := command.PutRecord{Record: model.RecordBackup, Name: scheduleRecord, BaseRev: model.AnyRev, Body: body}
-	results, err := b.n.propose(ctx, command.As(put, "backup.schedule", scheduleRecord, detail))
+	results, err := b.n.propose(ctx, access.Actor(ctx), command.As(put, "backup.schedule", scheduleRecord, detail))
 	if err != nil {
-		return refused(err)
+		return err
 	}
 	return firstRefusal(results)
 }

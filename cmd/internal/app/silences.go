@@ -10,20 +10,19 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // silences are the cluster's silences for the API.
 type silences struct {
 	view    func() silenceView
-	propose func(context.Context, ...command.Command) ([]command.Result, error)
+	propose func(context.Context, model.Actor, ...command.Command) ([]command.Result, error)
 	max     uint32
 	// log gets a line for each change; nil: none.
 	log *slog.Logger
@@ -51,15 +50,15 @@ func (s *silences) WriteSilence(ctx context.Context, p silence.Change) error {
 	if p.Put.ID != "" {
 		cmds = append(cmds, described(command.PutSilence{Silence: p.Put, BaseRev: p.BaseRev, MaxSilences: s.max}))
 	}
-	results, err := s.propose(ctx, cmds...)
-	if none := (*cluster.NoQuorumError)(nil); errors.As(err, &none) {
+	results, err := s.propose(ctx, access.Actor(ctx), cmds...)
+	if none := (*consensus.NoQuorumError)(nil); errors.As(err, &none) {
 		p, err = s.writeWithoutQuorum(ctx, p)
 	}
 	if err != nil {
-		return refused(err)
+		return err
 	}
 	for _, r := range results {
-		if err := resultError(r); err != nil {
+		if err := r.Err(); err != nil {
 			return err
 		}
 	}
@@ -140,13 +139,13 @@ func (s *silences) writeWithoutQuorum(ctx context.Context, p silence.Change) (si
 
 func (s *silences) putWithoutQuorum(ctx context.Context, p *silence.Change) error {
 	if p.Put.Repeats() {
-		return &answer.Refusal{Why: "without a quorum a silence that repeats can only be expired; add an ordinary silence for now"}
+		return model.Errorf(model.ErrUnavailable, "without a quorum a silence that repeats can only be expired; add an ordinary silence for now")
 	}
 	action := "silence.change"
 	if p.BaseRev == 0 {
 		action = "silence.create"
 		if s.full() {
-			return detailed(answer.ErrLimit, "there are too many silences")
+			return model.Errorf(model.ErrLimit, "there are too many silences")
 		}
 	}
 	if err := s.shorten(&p.Put, model.MillisOf(s.now())); err != nil {
@@ -170,12 +169,12 @@ func (s *silences) shorten(put *model.Silence, now model.Millis) error {
 	latest := now + model.Millis(maxEmergency.Milliseconds())
 	if old, ok := s.view().Silence(put.ID); ok && old.EndsAt > latest {
 		if put.EndsAt > old.EndsAt {
-			return &answer.Refusal{Why: "without a quorum a silence can be extended to an hour from now at most, and this one ends later already; nothing was written"}
+			return model.Errorf(model.ErrUnavailable, "without a quorum a silence can be extended to an hour from now at most, and this one ends later already; nothing was written")
 		}
 		return nil // the cluster has agreed to this end, so the note would be false
 	}
 	if put.StartsAt >= latest {
-		return &answer.Refusal{Why: "without a quorum a silence lasts an hour at most, and this one would begin later; nothing was written"}
+		return model.Errorf(model.ErrUnavailable, "without a quorum a silence lasts an hour at most, and this one would begin later; nothing was written")
 	}
 	put.EndsAt = min(put.EndsAt, latest)
 	if !strings.HasSuffix(put.Comment, emergencyNote) {
@@ -251,11 +250,11 @@ func (r *silenceRules) apply(ctx context.Context) {
 func (r *silenceRules) write(ctx context.Context, s model.Silence) error {
 	ctx, cancel := context.WithTimeout(ctx, ruleTimeout)
 	defer cancel()
-	results, err := r.node.propose(ctx, command.PutSilence{Silence: s, BaseRev: s.Rev})
+	results, err := r.node.propose(ctx, access.Actor(ctx), command.PutSilence{Silence: s, BaseRev: s.Rev})
 	if err != nil {
 		return err
 	}
-	if err := resultError(results[0]); err != nil {
+	if err := results[0].Err(); err != nil {
 		return err
 	}
 	r.node.events.SilenceSet(&s, false)

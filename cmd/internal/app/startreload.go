@@ -9,7 +9,6 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // reloadAtStart reloads the configuration file if it was edited before the node started, because
@@ -25,8 +24,7 @@ func (c *configs) reloadAtStart(ctx context.Context, atStart *model.ConfigVersio
 			if !c.editPending(atStart) {
 				return
 			}
-			var unavailable *answer.Refusal
-			if err := c.Reload(ctx); !errors.As(err, &unavailable) {
+			if err := c.Reload(ctx); !model.IsTemporary(err) {
 				return // Reload has logged the outcome.
 			}
 		}

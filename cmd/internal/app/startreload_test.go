@@ -1,7 +1,6 @@
 package app
 
 import (
-	"errors"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -9,12 +8,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"tocsin/httpapi/answer"
+	"tocsin/fsm/model"
 	"tocsin/store"
 )
 
 func TestStartCountsAsAReload(t *testing.T) {
-	noQuorum := &answer.Refusal{Cause: errors.New("no quorum")}
+	noQuorum := model.NoQuorum("")
 	for _, tc := range []struct {
 		name string
 		// stopped runs while the node is down, started a minute after it has started.

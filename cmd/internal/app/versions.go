@@ -14,7 +14,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
 )
 
 // versions are the versions of the configuration for the API.
@@ -85,21 +84,21 @@ func (v *versions) Check(ctx context.Context, c *model.ConfigVersion) config.Pro
 // it.
 func (v *versions) Apply(ctx context.Context, c *model.ConfigVersion, baseRev uint64) (uint64, error) {
 	if problems := v.Check(ctx, c); len(problems) > 0 {
-		return 0, &admin.Invalid{Problems: problems}
+		return 0, &config.InvalidError{Problems: problems}
 	}
 	if active := v.machine.View().Config(); active != nil && active.Rev == baseRev {
 		c.Follow(active)
 	}
 	rev, err := v.configs.put(ctx, command.PutConfig{BaseRev: baseRev, Token: newToken(), Version: *c})
-	if errors.Is(err, answer.ErrConflict) {
-		return 0, &answer.Denied{Reason: answer.ErrConflict, Text: "the configuration was changed meanwhile"}
+	if errors.Is(err, model.ErrConflict) {
+		return 0, model.Errorf(model.ErrConflict, "the configuration was changed meanwhile")
 	}
-	var invalid *admin.Invalid
+	var invalid *config.InvalidError
 	if errors.As(err, &invalid) {
 		return 0, invalid
 	}
 	if err != nil {
-		return 0, refused(err)
+		return 0, err
 	}
 	return rev, v.configs.waitLoaded(ctx, rev)
 }
@@ -136,8 +135,8 @@ func (p *planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 }
 
 // Objections asks the other voters whether they can load a version.
-func (p *planner) Objections(ctx context.Context, v *model.ConfigVersion) []admin.Invalid {
-	var out []admin.Invalid
+func (p *planner) Objections(ctx context.Context, v *model.ConfigVersion) []config.InvalidError {
+	var out []config.InvalidError
 	for _, o := range p.node.cluster.AskVoters(ctx, wire.Encode(v)) {
 		out = append(out, invalidOf(o))
 	}

@@ -95,7 +95,6 @@ func (n *Node) webOptions() httpapi.Options {
 		CatchUp:         n.catchUp,
 		LacksState:      n.cluster.LacksState,
 		Joining:         joiningAPI{n.cluster.CA, n.join},
-		Refused:         refused,
 		Ledger:          ledger{n.machine, n.cluster},
 		Revision:        func() uint64 { return n.dispatch.Changes() + n.machine.View().Index() },
 		Partner:         partnership{n}.report,

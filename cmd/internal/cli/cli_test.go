@@ -125,7 +125,7 @@ func sameJSON(t *testing.T, got, want string) {
 
 func TestExitCodes(t *testing.T) {
 	refusing := newNode(t, map[string]answer{
-		"GET /api/v2/alerts":            {code: 503, body: `{"message":"no quorum: nobody leads"}`, head: http.Header{"Retry-After": {"2"}}},
+		"GET /api/v2/alerts":            {code: 503, body: `{"message":"no quorum: the cluster has no leader"}`, head: http.Header{"Retry-After": {"2"}}},
 		"GET /api/tocsin/v1/raft/peers": {code: 503},
 	})
 	for _, c := range []struct {
@@ -151,7 +151,7 @@ func TestExitCodes(t *testing.T) {
 		{[]string{"alert", "add"}, 2, "needs labels"},
 		{[]string{"silence", "add", "foo"}, 2, "a comment is needed: say why with -c"},
 		{[]string{"silence", "add", "foo", "-c", "x", "-d", "soon"}, 2, `--duration "soon"`},
-		{[]string{"alert", "query", "--address", refusing.URL}, 1, "no quorum: nobody leads: see what is missing with `tocsin status`, then try again"},
+		{[]string{"alert", "query", "--address", refusing.URL}, 1, "no quorum: the cluster has no leader: see what is missing with `tocsin status`, then try again"},
 		{[]string{"alert", "query", "--address", "127.0.0.1:1"}, 1, "check that the node runs, or name another one with --address or TOCSIN_ADDRESS"},
 		{[]string{"server", "--no-such"}, 1, "unknown flag: --no-such"},
 		{[]string{"server", "here"}, 1, `takes no arguments, not "here"`},

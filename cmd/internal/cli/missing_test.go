@@ -20,10 +20,10 @@ func TestNoQuorumNamesWhatToStart(t *testing.T) {
 			peers = append(peers, fmt.Sprintf(`{"id":"n%c","name":"node%c","voter":true,"alive":%t}`, i, i, strings.ContainsRune(alive, i)))
 		}
 		n := newNode(t, map[string]answer{
-			"POST /api/v2/silences":         {code: 503, body: `"no quorum: nobody leads"`},
+			"POST /api/v2/silences":         {code: 503, body: `"no quorum: the cluster has no leader"`},
 			"GET /api/tocsin/v1/raft/peers": {body: `{"peers":[` + strings.Join(peers, ",") + `]}`},
 		})
-		if got := n.run("silence", "add", "DiskFull", "-c", "x"); got.code != 1 || !strings.Contains(got.err, "no quorum: nobody leads: "+want) {
+		if got := n.run("silence", "add", "DiskFull", "-c", "x"); got.code != 1 || !strings.Contains(got.err, "no quorum: the cluster has no leader: "+want) {
 			t.Errorf("alive %s: %+v, want %q", alive, got, want)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 )
 
 // Records are records that nobody replicates. The zero value has none. They are
@@ -61,7 +60,7 @@ func (r *Records) Records(k model.RecordKind) iter.Seq[model.Record] {
 }
 
 // PutRecord changes a record as the state machine would.
-func (r *Records) PutRecord(ctx context.Context, rec model.Record, words access.Words) error {
+func (r *Records) PutRecord(_ context.Context, actor model.Actor, rec model.Record, words model.AuditNote) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Fail != nil {
@@ -69,7 +68,7 @@ func (r *Records) PutRecord(ctx context.Context, rec model.Record, words access.
 	}
 	i := r.index(rec.Kind, rec.Name)
 	if i < 0 && rec.Rev != 0 || i >= 0 && r.all[i].Rev != rec.Rev {
-		return answer.ErrConflict
+		return model.ErrConflict
 	}
 	r.rev++
 	rec.Rev = r.rev
@@ -78,12 +77,12 @@ func (r *Records) PutRecord(ctx context.Context, rec model.Record, words access.
 	} else {
 		r.all[i] = rec
 	}
-	r.say(ctx, rec, words)
+	r.say(actor, rec, words)
 	return nil
 }
 
 // DropRecord drops a record as the state machine would.
-func (r *Records) DropRecord(ctx context.Context, rec model.Record, words access.Words) error {
+func (r *Records) DropRecord(_ context.Context, actor model.Actor, rec model.Record, words model.AuditNote) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Fail != nil {
@@ -93,12 +92,12 @@ func (r *Records) DropRecord(ctx context.Context, rec model.Record, words access
 		r.all = slices.Delete(r.all, i, i+1)
 	}
 	r.rev++
-	r.say(ctx, rec, words)
+	r.say(actor, rec, words)
 	return nil
 }
 
-func (r *Records) say(ctx context.Context, rec model.Record, words access.Words) {
-	line := []string{access.Actor(ctx).Name, words.Action, rec.Name, words.Detail}
+func (r *Records) say(actor model.Actor, rec model.Record, words model.AuditNote) {
+	line := []string{actor.Name, words.Action, rec.Name, words.Detail}
 	r.said = append(r.said, strings.TrimSpace(strings.Join(line, " ")))
 }
 
