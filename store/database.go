@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"tocsin/store/atomicfile"
 )
 
 // database is a bbolt file that another can replace while it is being read: after a restore, or
@@ -144,7 +147,7 @@ func (d *database) replace(fill func(*bbolt.DB) error) error {
 	old := d.live
 	d.live = &handle{db: db, uses: 1}
 	d.mu.Unlock()
-	if err := errors.Join(syncFolder(d.path), d.release(old)); err != nil {
+	if err := errors.Join(atomicfile.SyncDir(filepath.Dir(d.path)), d.release(old)); err != nil {
 		d.o.logger().Warn("a file was replaced, but a power cut may bring the old one back", "file", d.path, "err", err)
 	}
 	return nil

@@ -19,6 +19,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"tocsin/store/atomicfile"
 )
 
 // Options say how to open a file. The zero value is right for production.
@@ -295,17 +297,8 @@ func SetAside(path string, now time.Time) (newPath string, err error) {
 	if err := os.Rename(path, newPath); err != nil {
 		return "", fmt.Errorf("set %s aside: %w", path, err)
 	}
-	if err := syncFolder(path); err != nil {
+	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
 		return newPath, fmt.Errorf("set %s aside: %w", path, err)
 	}
 	return newPath, nil
-}
-
-// syncFolder makes a rename in the folder of path survive a crash.
-func syncFolder(path string) error {
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"tocsin/store/atomicfile"
 )
 
 // OpenRaftDB checks and opens the file of Raft's entries and votes, and creates it if it is missing.
@@ -66,7 +69,7 @@ func createRaftDB(path string, o Options) error {
 	if err := os.Rename(draft, path); err != nil {
 		return err
 	}
-	return syncFolder(path)
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // checkRaftDB checks what raft-boltdb takes for granted: the pages, and its two buckets.

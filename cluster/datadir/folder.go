@@ -20,6 +20,7 @@ import (
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/store"
+	"tocsin/store/atomicfile"
 )
 
 // Folder is the data folder of a node that does not run. Its methods are for one
@@ -109,7 +110,7 @@ func (f Folder) found(state io.Reader) (out Founded, err error) {
 			return out, err
 		}
 	}
-	return out, errors.Join(f.chown(), Sync(f.Dir))
+	return out, errors.Join(f.chown(), atomicfile.SyncDir(f.Dir))
 }
 
 // foundIn makes the files of the first node in a folder of their own.

@@ -11,6 +11,7 @@ import (
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/store"
+	"tocsin/store/atomicfile"
 )
 
 // JoinFile records the move of a node from its single-node cluster into another cluster. Writing
@@ -80,7 +81,7 @@ func (j Join) Save(dir string) error {
 	if err != nil {
 		return err
 	}
-	return ReplaceFile(filepath.Join(dir, JoinFile), append(b, '\n'))
+	return atomicfile.Write(filepath.Join(dir, JoinFile), append(b, '\n'))
 }
 
 // ResumeJoin advances an admitted join to phase JoinImporting: it moves the files of the old
@@ -126,12 +127,12 @@ func (f Folder) moveAside(name string) error {
 			return err
 		}
 	}
-	return errors.Join(Sync(kept), Sync(f.Dir))
+	return errors.Join(atomicfile.SyncDir(kept), atomicfile.SyncDir(f.Dir))
 }
 
 func (f Folder) installIdentity(j Join) error {
 	if j.Credentials != nil {
-		if err := ReplaceFile(filepath.Join(f.Dir, CredentialsFile), j.Credentials); err != nil {
+		if err := atomicfile.Write(filepath.Join(f.Dir, CredentialsFile), j.Credentials); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
+	"tocsin/store/atomicfile"
 )
 
 // Recovery when most voters are lost for good. The node with the newest log becomes the only
@@ -231,7 +232,7 @@ func (f Folder) rejoin() (out Result, err error) {
 	if err := next.Save(f.Dir); err != nil {
 		return out, err
 	}
-	return out, errors.Join(os.RemoveAll(filepath.Join(f.Dir, Raft)), os.Remove(filepath.Join(f.Dir, StateFile)), Sync(f.Dir), f.chown())
+	return out, errors.Join(os.RemoveAll(filepath.Join(f.Dir, Raft)), os.Remove(filepath.Join(f.Dir, StateFile)), atomicfile.SyncDir(f.Dir), f.chown())
 }
 
 func (f Folder) has(name string) bool {
@@ -251,7 +252,7 @@ func (f Folder) keep(names ...string) (string, error) {
 			return "", fmt.Errorf("keep %s: %w", name, err)
 		}
 	}
-	return dir, errors.Join(Sync(dir), Sync(f.Dir))
+	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(f.Dir))
 }
 
 // copyTree copies a file or a folder, synced.

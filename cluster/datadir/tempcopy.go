@@ -4,16 +4,14 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
 
-	"github.com/google/renameio/v2"
-
 	"tocsin/store"
+	"tocsin/store/atomicfile"
 )
 
 // IsUnwritable reports whether err says that a file could not be written because its file system is
@@ -124,15 +122,7 @@ func replaceWithCopy(to, from string) error {
 		return err
 	}
 	defer src.Close()
-	dst, err := renameio.NewPendingFile(to, renameio.WithTempDir(filepath.Dir(to)), renameio.WithStaticPermissions(0o600))
-	if err != nil {
-		return err
-	}
-	defer dst.Cleanup()
-	if _, err := io.Copy(dst, src); err != nil {
-		return err
-	}
-	return dst.CloseAtomicallyReplace()
+	return atomicfile.Copy(to, src)
 }
 
 // BeforeWrite returns the error that made the copy necessary.

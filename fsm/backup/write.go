@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"tocsin/store"
+	"tocsin/store/atomicfile"
 )
 
 // State is a state held at one index: fsm.Snapshot. Writing it twice writes the
@@ -117,7 +118,7 @@ func Save(path string, k Key, write func(io.Writer) error) (Saved, error) {
 		_ = os.Remove(f.Name())
 		return Saved{}, fmt.Errorf("save a backup: %w", err)
 	}
-	if err := syncFolder(filepath.Dir(path)); err != nil {
+	if err := atomicfile.SyncDir(filepath.Dir(path)); err != nil {
 		return Saved{}, fmt.Errorf("save a backup: %w", err)
 	}
 	return s, nil
@@ -209,13 +210,4 @@ func (c *counter) Read(b []byte) (int, error) {
 	n, err := c.r.Read(b)
 	c.n += int64(n)
 	return n, err
-}
-
-// syncFolder makes a rename in dir survive a crash.
-func syncFolder(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

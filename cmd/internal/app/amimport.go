@@ -16,12 +16,12 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
+	"tocsin/store/atomicfile"
 )
 
 // The files of an Alertmanager's data folder, and ours that says which of them
@@ -347,7 +347,7 @@ func (t *importer) note(note imported, files map[string][]byte) error {
 	if err != nil {
 		return fmt.Errorf("note what was taken over: %w", err)
 	}
-	if err := datadir.ReplaceFile(filepath.Join(t.dir, importDone), append(text, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(t.dir, importDone), append(text, '\n')); err != nil {
 		return fmt.Errorf("note what was taken over: %w", err)
 	}
 	return nil

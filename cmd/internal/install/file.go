@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tocsin/cluster/datadir"
+	"tocsin/store/atomicfile"
 )
 
 // fileStep brings a file or folder about.
@@ -89,7 +89,7 @@ func (s fileStep) write(m *Machine, path string, before *remembered) error {
 			return err
 		}
 	case !s.IsDir():
-		if err := datadir.ReplaceFile(path, s.Text); err != nil {
+		if err := atomicfile.Write(path, s.Text); err != nil {
 			return err
 		}
 	}
@@ -170,7 +170,7 @@ func (r *remembered) restore(path string) error {
 		return err
 	}
 	if r.info.Mode().IsRegular() {
-		if err := datadir.ReplaceFile(path, r.text); err != nil {
+		if err := atomicfile.Write(path, r.text); err != nil {
 			return err
 		}
 	}
