@@ -183,7 +183,7 @@ func (b backups) carryOut(ctx context.Context, who model.Actor, plan backup.Plan
 	for i, batch := range batches {
 		results, err := b.n.cluster.Raft.Propose(ctx, batch...)
 		if err == nil {
-			err = firstRefusal(results)
+			err = command.FirstError(results)
 		}
 		if err != nil && i > 0 {
 			return &model.Error{Kind: model.ErrConflict, Message: fmt.Sprintf(
@@ -200,15 +200,6 @@ func (b backups) carryOut(ctx context.Context, who model.Actor, plan backup.Plan
 		return nil
 	}
 	return b.n.configs.waitLoaded(ctx, out.ConfigRev)
-}
-
-func firstRefusal(results []command.Result) error {
-	for _, r := range results {
-		if err := r.Err(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // delivery is a row of the living history.

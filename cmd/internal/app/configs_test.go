@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,7 +43,6 @@ type bench struct {
 	down       error
 	// objection is what another voter says of a version.
 	objection error
-	inherited atomic.Pointer[inherited]
 	stop      func()
 }
 

@@ -98,12 +98,12 @@ func (j *joiner) finish(ctx context.Context) error {
 		if err == nil {
 			break
 		}
-		if ctx.Err() == nil && time.Since(warned) >= importLogEvery {
+		if ctx.Err() == nil && time.Since(warned) >= importLogInterval {
 			n.opts.Logger.Warn("Failed to import data of the previous cluster; retrying", "err", err)
 			warned = time.Now()
 		}
 		select {
-		case <-time.After(importAgain):
+		case <-time.After(importRetryInterval):
 		case <-ctx.Done():
 			return nil
 		}

@@ -18,6 +18,15 @@ import (
 	"tocsin/httpapi/intake"
 )
 
+const (
+	// importRetryInterval is the time between attempts to import.
+	importRetryInterval = time.Second
+	// importLogInterval is the minimum time between warnings about a failing import.
+	importLogInterval = time.Minute
+	// maxRefusedImports limits the refused items that are reported individually.
+	maxRefusedImports = 100
+)
+
 // A joining node imports three things: silences, acknowledgements and the ledger. It never imports
 // tokens, access settings, claims, members or the configuration.
 //
@@ -108,7 +117,7 @@ func (j *joiner) importRefused(ctx context.Context, last model.JoinImport, token
 }
 
 func (j *joiner) recordImport(report model.JoinImport) error {
-	for _, r := range report.Refused[:min(len(report.Refused), maxLeftOut)] {
+	for _, r := range report.Refused[:min(len(report.Refused), maxRefusedImports)] {
 		j.n.opts.Logger.Warn("Import refused", "kind", r.Kind, "id", r.ID, "summary", r.Summary, "reason", r.Reason)
 	}
 	return j.update(func(to *datadir.Join) { to.Phase, to.ImportToken, to.Import = datadir.JoinDone, "", &report })
@@ -138,7 +147,7 @@ func (im *joinImport) writes(ctx context.Context, token string, selected func(id
 	for _, w := range slices.Concat(im.silences(v, now, selected), im.acks(v, now, selected)) {
 		err := denied
 		if err == nil {
-			err = errors.Join(w.check(caller), fits(w.command.Command))
+			err = errors.Join(w.check(caller), command.Validate(w.command.Command))
 		}
 		if err != nil {
 			im.refuse(w.item, err)
@@ -260,7 +269,7 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 				continue
 			}
 			merge := command.MergeOverlay{Overlay: overlay}
-			if err := fits(merge); err != nil {
+			if err := command.Validate(merge); err != nil {
 				tooLarge[old.Key] = true
 				im.refuse(model.RefusedImport{Kind: kindNotification, ID: old.Key.String()}, err)
 				continue
@@ -271,7 +280,7 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 			im.report.Notifications = len(entries) - len(tooLarge)
 			return nil
 		}
-		if err := im.n.importer().put(ctx, cmds); err != nil {
+		if err := command.ProposeInBatches(ctx, im.n.cluster.Raft.Propose, cmds); err != nil {
 			return err
 		}
 		if claimed {

@@ -98,14 +98,14 @@ func finalEntries(v *fsm.View, sends []model.Send, overlays []model.Overlay) []m
 }
 
 // inherited returns the silences, acknowledgements and notifications that count on this node until they are imported.
-func (p *previousCluster) inherited() *inherited {
-	in := inherit(nil)
-	in.acks = p.acks
+func (p *previousCluster) inherited() *model.Inherited {
+	in := model.NewInherited()
+	in.Acks = p.acks
 	for _, s := range p.silences {
-		in.silences[s.ID] = s
+		in.Silences[s.ID] = s
 	}
 	for _, e := range p.entries {
-		in.sent[e.Key], _ = rules.Import(model.Entry{}, e, p.state.Cluster())
+		in.Sent[e.Key], _ = rules.Import(model.Entry{}, e, p.state.Cluster())
 	}
 	return in
 }

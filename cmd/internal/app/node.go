@@ -38,6 +38,7 @@ import (
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tracing"
 	"tocsin/fsm"
+	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
@@ -74,7 +75,7 @@ type Node struct {
 	exchange   *exchange.Exchange
 	partner    *partner.Link
 	configs    *configs
-	inherited  atomic.Pointer[inherited] // nil: nothing
+	inherited  atomic.Pointer[model.Inherited] // nil: nothing
 	proofs     *proofs
 	sources    *doctor.Sources
 	posts      *access.Posts

@@ -12,6 +12,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/datadir"
+	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
@@ -67,7 +68,7 @@ func (n *Node) openConfigs() error {
 		CatchUp:  n.catchUp,
 		Ballot:   ballots{n}.ballot,
 		Ready:    n.cluster.Ready(),
-		First:    n.importer().begin,
+		First:    n.importer().Start,
 		Compared: func() bool { return n.cluster.Peers.Quorum().Voters > 1 },
 		Now:      n.cluster.Now,
 		Apply:    n.applyConfig,
@@ -89,21 +90,14 @@ func (n *Node) openConfigs() error {
 	return nil
 }
 
-// importer is the import of an Alertmanager's data folder.
-func (n *Node) importer() *importer {
-	load := n.load
-	load.Metrics = nil
-	return &importer{
-		dir: n.opts.Settings.DataDir, retention: n.opts.Settings.Retention,
-		machine: n.machine, propose: n.cluster.Raft.ProposeAs, ready: n.cluster.Ready(),
-		book: func() (*model.ConfigVersion, error) {
-			if active := n.machine.View().Config(); active != nil {
-				return active, nil
-			}
-			return config.Bundle(n.opts.Settings.ConfigFile)
-		},
-		load: load, here: n.inherited.Store, pending: n.cluster.Offline.Overlays, now: n.opts.Now, log: n.opts.Logger,
-	}
+// importer returns the importer for an Alertmanager's files in the data directory.
+func (n *Node) importer() *amimport.Importer {
+	s := &n.opts.Settings
+	return amimport.New(amimport.Options{
+		DataDir: s.DataDir, Retention: s.Retention, ConfigFile: s.ConfigFile, Load: n.load,
+		Machine: n.machine, Proposer: n.cluster.Raft, Overlays: n.cluster.Offline, Ready: n.cluster.Ready(),
+		Inherited: &n.inherited, Now: n.opts.Now, Logger: n.opts.Logger,
+	})
 }
 
 func (n *Node) loadOptions() config.Options {

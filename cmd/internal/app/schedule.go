@@ -290,7 +290,7 @@ func (b backups) SetSchedule(ctx context.Context, plan admin.Schedule) error {
 	if err != nil {
 		return err
 	}
-	return firstRefusal(results)
+	return command.FirstError(results)
 }
 
 func checkSchedule(plan admin.Schedule) error {

@@ -17,7 +17,7 @@ import (
 type silenceView struct {
 	*fsm.View
 	writes *offline.Changes
-	in     *inherited
+	in     *model.Inherited
 }
 
 func (n *Node) silenceView() silenceView {
@@ -56,7 +56,7 @@ func (v silenceView) extra() []map[string]*model.Silence {
 		out = append(out, v.writes.Silences)
 	}
 	if v.in != nil {
-		out = append(out, v.in.silences)
+		out = append(out, v.in.Silences)
 	}
 	return out
 }
@@ -122,7 +122,7 @@ func (v silenceView) SilenceRev() uint64 {
 type ackView struct {
 	*fsm.View
 	writes *offline.Changes
-	in     *inherited
+	in     *model.Inherited
 }
 
 func (n *Node) ackView() ack.RecordView {
@@ -154,7 +154,7 @@ func (v ackView) Records(kind model.RecordKind) iter.Seq[model.Record] {
 		if v.in == nil {
 			return
 		}
-		for _, r := range v.in.acks {
+		for _, r := range v.in.Acks {
 			if _, imported := v.Record(r.Kind, r.Name); r.Kind == kind && !imported && !yield(r) {
 				return
 			}

@@ -1,4 +1,4 @@
-package app
+package amimport
 
 import (
 	"bytes"
@@ -14,9 +14,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
-	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
@@ -40,19 +40,13 @@ const (
 	importLogEvery = time.Minute
 )
 
-// The bounds of one proposal of an import.
-const (
-	importBatch      = 256
-	importBatchBytes = 1 << 20
-)
-
 // maxOldFile bounds the size of a file that is taken over.
 const maxOldFile = 1 << 30
 
 // maxLeftOut bounds how many records that were not taken over are logged.
 const maxLeftOut = 100
 
-// importer brings what an Alertmanager left in the data folder into the cluster. Until
+// Importer brings what an Alertmanager left in the data folder into the cluster. Until
 // that is done it counts on this node, from before any configuration runs: nobody is to
 // be notified of what is silenced, or again of what the Alertmanager has sent.
 //
@@ -61,22 +55,47 @@ const maxLeftOut = 100
 // as between Alertmanagers. What it has done is noted by the files' sums, so that
 // a folder is taken over once, and again only if an Alertmanager has run on it
 // since.
-type importer struct {
-	dir       string
-	retention time.Duration
-	machine   *fsm.Machine
-	propose   func(context.Context, model.Actor, ...command.Command) ([]command.Result, error)
-	ready     <-chan struct{}
-	// book is the configuration that the log is read with: the cluster's, or
-	// the file's where it has none yet.
-	book func() (*model.ConfigVersion, error)
-	load config.Options
-	// here has the data count on this node, nil no longer; pending are the overlays of
-	// a key that are not in the ledger.
-	here    func(*inherited)
-	pending func(model.DeliveryKey) []model.Overlay
-	now     func() time.Time
-	log     *slog.Logger
+type Importer struct {
+	opts Options
+}
+
+// Proposer appends commands to the Raft log.
+type Proposer interface {
+	// Propose returns the result of each command once this node has applied them.
+	Propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error)
+}
+
+// Overlays holds the notifications that were sent without a quorum and are not in the ledger yet.
+type Overlays interface {
+	Overlays(model.DeliveryKey) []model.Overlay
+}
+
+// Options configures an [Importer]. All fields are required.
+type Options struct {
+	// DataDir is the directory that may contain Alertmanager's files.
+	DataDir string
+	// Retention is how long silences are kept after they end.
+	Retention time.Duration
+	// ConfigFile is used to interpret the notification log if the cluster has no configuration yet.
+	ConfigFile string
+	Load       config.Options
+
+	Machine  *fsm.Machine
+	Proposer Proposer
+	Overlays Overlays
+	// Ready is closed when the node is a member of a cluster and has caught up.
+	Ready <-chan struct{}
+	// Inherited holds Alertmanager's data from Start until the cluster has it, and is then set to nil.
+	Inherited *atomic.Pointer[model.Inherited]
+
+	Now    func() time.Time
+	Logger *slog.Logger
+}
+
+// New returns an Importer. It reads no file before Start is called.
+func New(o Options) *Importer {
+	o.Load.Metrics = nil // the importer's integrations never send
+	return &Importer{opts: o}
 }
 
 // imported is what the node's note says.
@@ -89,39 +108,39 @@ type imported struct {
 	LeftOut       int               `json:"left_out"`
 }
 
-// begin has the data count on this node, if there is any to take over, and starts the
+// Start has the data count on this node, if there is any to take over, and starts the
 // import. The returned channel is closed when that has ended.
-func (t *importer) begin(ctx context.Context) (ended <-chan struct{}) {
+func (t *Importer) Start(ctx context.Context) (ended <-chan struct{}) {
 	done := make(chan struct{})
 	files, err := t.files()
 	if err != nil {
-		t.log.Error("an Alertmanager's data lies in the data folder and cannot be read; it is not taken over", "folder", t.dir, "err", err)
+		t.opts.Logger.Error("an Alertmanager's data lies in the data folder and cannot be read; it is not taken over", "folder", t.opts.DataDir, "err", err)
 	}
 	if len(files) == 0 || t.noted(files) {
 		close(done)
 		return done
 	}
-	t.log.Info("an Alertmanager's data lies in the data folder and is taken over; the files stay as they are", "folder", t.dir)
+	t.opts.Logger.Info("an Alertmanager's data lies in the data folder and is taken over; the files stay as they are", "folder", t.opts.DataDir)
 	cmds, left, err := t.commands(files)
 	if err != nil {
-		t.log.Error("the Alertmanager's notification log cannot be read yet; what it has sent may be sent again", "err", err)
+		t.opts.Logger.Error("the Alertmanager's notification log cannot be read yet; what it has sent may be sent again", "err", err)
 	}
 	t.say(left)
-	t.here(inherit(cmds))
+	t.opts.Inherited.Store(inherit(cmds))
 	go func() {
 		defer close(done)
 		if err := t.run(ctx, files, left); err != nil && ctx.Err() == nil {
-			t.log.Error("it could not be noted that the Alertmanager's data was taken over; the next start does it again", "folder", t.dir, "err", err)
+			t.opts.Logger.Error("it could not be noted that the Alertmanager's data was taken over; the next start does it again", "folder", t.opts.DataDir, "err", err)
 		}
 	}()
 	return done
 }
 
 // files are the old files by name, whole.
-func (t *importer) files() (map[string][]byte, error) {
+func (t *Importer) files() (map[string][]byte, error) {
 	out := make(map[string][]byte)
 	for _, name := range []string{oldSilences, oldLog} {
-		text, err := readOld(filepath.Join(t.dir, name))
+		text, err := readOld(filepath.Join(t.opts.DataDir, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -147,8 +166,8 @@ func readOld(path string) ([]byte, error) {
 }
 
 // noted reports whether just these files were taken over before.
-func (t *importer) noted(files map[string][]byte) bool {
-	text, err := os.ReadFile(filepath.Join(t.dir, importDone))
+func (t *Importer) noted(files map[string][]byte) bool {
+	text, err := os.ReadFile(filepath.Join(t.opts.DataDir, importDone))
 	var note imported
 	if err != nil || json.Unmarshal(text, &note) != nil || len(note.Files) != len(files) {
 		return false
@@ -168,9 +187,9 @@ func sumOf(text []byte) string {
 
 // run takes the files over, and repeats it until the cluster has taken all. said is
 // what was said to be left out.
-func (t *importer) run(ctx context.Context, files map[string][]byte, said []amimport.LeftOut) error {
+func (t *Importer) run(ctx context.Context, files map[string][]byte, said []LeftOut) error {
 	select {
-	case <-t.ready:
+	case <-t.opts.Ready:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -178,15 +197,15 @@ func (t *importer) run(ctx context.Context, files map[string][]byte, said []amim
 	for {
 		note, left, err := t.once(ctx, files)
 		if err == nil {
-			t.here(nil)
+			t.opts.Inherited.Store(nil)
 			if !slices.Equal(left, said) { // the cluster has another configuration
 				t.say(left)
 			}
-			t.log.Info("the Alertmanager's data was taken over", "silences", note.Silences, "notifications", note.Notifications, "left_out", note.LeftOut)
+			t.opts.Logger.Info("the Alertmanager's data was taken over", "silences", note.Silences, "notifications", note.Notifications, "left_out", note.LeftOut)
 			return t.note(note, files)
 		}
 		if warned.IsZero() || time.Since(warned) >= importLogEvery {
-			t.log.Warn("the Alertmanager's data is not taken over yet; it is tried again", "err", err)
+			t.opts.Logger.Warn("the Alertmanager's data is not taken over yet; it is tried again", "err", err)
 			warned = time.Now()
 		}
 		select {
@@ -197,7 +216,7 @@ func (t *importer) run(ctx context.Context, files map[string][]byte, said []amim
 	}
 }
 
-func (t *importer) once(ctx context.Context, files map[string][]byte) (imported, []amimport.LeftOut, error) {
+func (t *Importer) once(ctx context.Context, files map[string][]byte) (imported, []LeftOut, error) {
 	cmds, left, err := t.commands(files)
 	if err != nil {
 		return imported{}, nil, err
@@ -210,12 +229,12 @@ func (t *importer) once(ctx context.Context, files map[string][]byte) (imported,
 			note.Notifications++
 		}
 	}
-	return note, left, t.put(ctx, cmds)
+	return note, left, command.ProposeInBatches(ctx, t.opts.Proposer.Propose, cmds)
 }
 
 // commands bring the files in. Error: there is no configuration to read the log with; the
 // silences are still returned.
-func (t *importer) commands(files map[string][]byte) ([]command.Command, []amimport.LeftOut, error) {
+func (t *Importer) commands(files map[string][]byte) ([]command.Command, []LeftOut, error) {
 	cmds, left := t.silences(files[oldSilences])
 	notifications, more, err := t.notifications(files[oldLog])
 	return append(cmds, notifications...), append(left, more...), err
@@ -223,12 +242,12 @@ func (t *importer) commands(files map[string][]byte) ([]command.Command, []amimp
 
 // silences are the commands that bring the old silences in, but for those that
 // the cluster knows as well or better.
-func (t *importer) silences(text []byte) ([]command.Command, []amimport.LeftOut) {
-	all, left, err := amimport.Silences(bytes.NewReader(text), t.millis(), model.Millis(t.retention.Milliseconds()))
+func (t *Importer) silences(text []byte) ([]command.Command, []LeftOut) {
+	all, left, err := Silences(bytes.NewReader(text), t.millis(), model.Millis(t.opts.Retention.Milliseconds()))
 	if err != nil {
-		left = append(left, amimport.LeftOut{What: "the end of the file " + oldSilences, Why: err.Error()})
+		left = append(left, LeftOut{What: "the end of the file " + oldSilences, Why: err.Error()})
 	}
-	view := t.machine.View()
+	view := t.opts.Machine.View()
 	var cmds []command.Command
 	for _, s := range all {
 		put := command.PutSilence{Silence: s}
@@ -238,8 +257,8 @@ func (t *importer) silences(text []byte) ([]command.Command, []amimport.LeftOut)
 			}
 			put.BaseRev = have.Rev
 		}
-		if err := fits(put); err != nil {
-			left = append(left, amimport.LeftOut{What: s.ID, Why: err.Error()})
+		if err := command.Validate(put); err != nil {
+			left = append(left, LeftOut{What: s.ID, Why: err.Error()})
 			continue
 		}
 		cmds = append(cmds, put)
@@ -248,33 +267,33 @@ func (t *importer) silences(text []byte) ([]command.Command, []amimport.LeftOut)
 }
 
 // notifications returns the commands that import Alertmanager's notification log.
-func (t *importer) notifications(text []byte) ([]command.Command, []amimport.LeftOut, error) {
+func (t *Importer) notifications(text []byte) ([]command.Command, []LeftOut, error) {
 	if len(text) == 0 {
 		return nil, nil, nil
 	}
-	v, err := t.book()
+	v, err := t.config()
 	if err != nil {
 		return nil, nil, err
 	}
-	loaded, err := config.Load(v, t.load)
+	loaded, err := config.Load(v, t.opts.Load)
 	if err != nil {
 		return nil, nil, fmt.Errorf("load the configuration to read %s with: %w", oldLog, err)
 	}
-	all, left, err := amimport.Log(bytes.NewReader(text), bookOf(loaded), t.millis())
+	all, left, err := Log(bytes.NewReader(text), bookOf(loaded), t.millis())
 	if err != nil {
-		left = append(left, amimport.LeftOut{What: "the end of the file " + oldLog, Why: err.Error()})
+		left = append(left, LeftOut{What: "the end of the file " + oldLog, Why: err.Error()})
 	}
-	view := t.machine.View()
+	view := t.opts.Machine.View()
 	var cmds []command.Command
 	for i := range all {
 		entry, _ := view.Entry(all[i].Key)
 		overlay, news := all[i].Overlay(entry)
-		if !news || newer(t.pending(all[i].Key), overlay) {
+		if !news || overlay.SupersededBy(t.opts.Overlays.Overlays(all[i].Key)) {
 			continue
 		}
 		merge := command.MergeOverlay{Overlay: overlay}
-		if err := fits(merge); err != nil {
-			left = append(left, amimport.LeftOut{What: all[i].Key.String(), Why: err.Error()})
+		if err := command.Validate(merge); err != nil {
+			left = append(left, LeftOut{What: all[i].Key.String(), Why: err.Error()})
 			continue
 		}
 		cmds = append(cmds, merge)
@@ -282,8 +301,8 @@ func (t *importer) notifications(text []byte) ([]command.Command, []amimport.Lef
 	return cmds, left, nil
 }
 
-func bookOf(c *config.Config) amimport.Book {
-	return amimport.Book{Routes: c.Routes, Identity: func(receiver, typ string, idx int) (string, bool) {
+func bookOf(c *config.Config) Book {
+	return Book{Routes: c.Routes, Identity: func(receiver, typ string, idx int) (string, bool) {
 		r := c.Receivers[receiver]
 		if r == nil {
 			return "", false
@@ -297,48 +316,20 @@ func bookOf(c *config.Config) amimport.Book {
 	}}
 }
 
-// fits is why the log would not carry a command.
-func fits(c command.Command) error {
-	_, err := command.Encode(command.Envelope{Proposer: "-", Commands: []command.Command{c}})
-	return err
-}
-
-// put has the cluster apply the commands, a bounded number at once.
-func (t *importer) put(ctx context.Context, cmds []command.Command) error {
-	for len(cmds) > 0 {
-		n, size := 0, 0
-		for n < len(cmds) && n < importBatch && (n == 0 || size < importBatchBytes) {
-			size += command.Size(cmds[n])
-			n++
-		}
-		results, err := t.propose(ctx, model.Actor{}, cmds[:n]...)
-		if err != nil {
-			return err
-		}
-		for _, r := range results {
-			if err := r.Err(); err != nil {
-				return err
-			}
-		}
-		cmds = cmds[n:]
-	}
-	return nil
-}
-
 // say logs what is not taken over.
-func (t *importer) say(left []amimport.LeftOut) {
+func (t *Importer) say(left []LeftOut) {
 	for i, l := range left {
 		if i == maxLeftOut {
-			t.log.Warn("more of the Alertmanager's data was not taken over", "count", len(left)-i)
+			t.opts.Logger.Warn("more of the Alertmanager's data was not taken over", "count", len(left)-i)
 			break
 		}
-		t.log.Warn("something of the Alertmanager's data was not taken over", "what", l.What, "why", l.Why)
+		t.opts.Logger.Warn("something of the Alertmanager's data was not taken over", "what", l.What, "why", l.Why)
 	}
 }
 
 // note writes down what was taken over.
-func (t *importer) note(note imported, files map[string][]byte) error {
-	note.At = t.now().UTC()
+func (t *Importer) note(note imported, files map[string][]byte) error {
+	note.At = t.opts.Now().UTC()
 	note.Files = make(map[string]string)
 	for name, text := range files {
 		note.Files[name] = sumOf(text)
@@ -347,10 +338,32 @@ func (t *importer) note(note imported, files map[string][]byte) error {
 	if err != nil {
 		return fmt.Errorf("note what was taken over: %w", err)
 	}
-	if err := atomicfile.Write(filepath.Join(t.dir, importDone), append(text, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(t.opts.DataDir, importDone), append(text, '\n')); err != nil {
 		return fmt.Errorf("note what was taken over: %w", err)
 	}
 	return nil
 }
 
-func (t *importer) millis() model.Millis { return model.MillisOf(t.now()) }
+func (t *Importer) millis() model.Millis { return model.MillisOf(t.opts.Now()) }
+
+// inherit is what the commands would bring into the cluster.
+func inherit(cmds []command.Command) *model.Inherited {
+	in := model.NewInherited()
+	for _, c := range cmds {
+		switch c := c.(type) {
+		case command.PutSilence:
+			in.Silences[c.Silence.ID] = &c.Silence
+		case command.MergeOverlay:
+			in.Sent[c.Overlay.Key] = c.Overlay
+		}
+	}
+	return in
+}
+
+// config returns the configuration with which to interpret the notification log.
+func (t *Importer) config() (*model.ConfigVersion, error) {
+	if active := t.opts.Machine.View().Config(); active != nil {
+		return active, nil
+	}
+	return config.Bundle(t.opts.ConfigFile)
+}

@@ -1,13 +1,13 @@
-package app
+package amimport
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"tocsin/dispatcher/config"
-	"tocsin/fsm/command"
+	"tocsin/fsm/fsmtest"
 	"tocsin/fsm/model"
 )
 
@@ -56,35 +56,53 @@ func writeRecords(t *testing.T, path string, records ...proto.Message) {
 	}
 }
 
-// takeoverOf takes a folder over into the bench's cluster.
-func (b *bench) takeoverOf(dir string, log *bytes.Buffer) *importer {
-	ready := make(chan struct{})
-	close(ready)
-	return &importer{
-		dir: dir, retention: time.Hour, machine: b.machine, propose: b.propose, ready: ready,
-		book: func() (*model.ConfigVersion, error) { return config.Bundle(b.file) },
-		load: config.Options{BaseDir: dir}, now: time.Now,
-		here: b.inherited.Store, pending: func(model.DeliveryKey) []model.Overlay { return nil },
-		log: slog.New(slog.NewTextHandler(log, nil)),
-	}
+// testCluster is a single-node cluster without a configuration.
+type testCluster struct {
+	Log       *fsmtest.Log
+	t         *testing.T
+	file      string
+	inherited atomic.Pointer[model.Inherited]
 }
 
-func (b *bench) expectInherited(comment string, firing model.AlertSet) {
-	b.t.Helper()
-	v := b.machine.View()
+func newTestCluster(t *testing.T, yaml string) *testCluster {
+	t.Helper()
+	c := &testCluster{Log: fsmtest.NewLog(t), t: t, file: filepath.Join(t.TempDir(), "alertmanager.yml")}
+	if err := os.WriteFile(c.file, []byte(yaml), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Log.Bootstrap("test")
+	return c
+}
+
+func (*testCluster) Overlays(model.DeliveryKey) []model.Overlay { return nil }
+
+// importerFor returns an Importer that imports dir into the cluster.
+func (c *testCluster) importerFor(dir string, log *bytes.Buffer) *Importer {
+	ready := make(chan struct{})
+	close(ready)
+	return New(Options{
+		DataDir: dir, Retention: time.Hour, ConfigFile: c.file, Load: config.Options{BaseDir: dir},
+		Machine: c.Log.Machine, Proposer: c.Log, Overlays: c, Ready: ready, Inherited: &c.inherited,
+		Now: time.Now, Logger: slog.New(slog.NewTextHandler(log, nil)),
+	})
+}
+
+func (c *testCluster) expectInherited(comment string, firing model.AlertSet) {
+	c.t.Helper()
+	v := c.Log.Machine.View()
 	s, ok := v.Silence("s1")
 	if !ok || s.Comment != comment || v.SilenceCount() != 1 {
-		b.t.Errorf("the silence is %+v, want one of %q", s, comment)
+		c.t.Errorf("the silence is %+v, want one of %q", s, comment)
 	}
 	n := 0
 	for e := range v.Entries() {
 		n++
 		if e.Key.Group != "{}:{}" || e.Key.Receiver != "a" || !strings.HasPrefix(e.Key.Integration, "webhook/") || !e.Must.Equal(firing) || len(e.Maybe) > 0 {
-			b.t.Errorf("the ledger has %+v, want %v firing", e, firing)
+			c.t.Errorf("the ledger has %+v, want %v firing", e, firing)
 		}
 	}
 	if n != 1 {
-		b.t.Errorf("the ledger has %d entries", n)
+		c.t.Errorf("the ledger has %d entries", n)
 	}
 }
 
@@ -96,7 +114,7 @@ func TestTakeover(t *testing.T) {
 		time.Sleep(time.Hour)
 		older, younger := oldFolder(t, start, "before", 1, 2), oldFolder(t, start.Add(time.Minute), "after", 2, 3)
 		for _, order := range [][]string{{older, younger}, {younger, older}} {
-			b := newBench(t, importYAML)
+			c := newTestCluster(t, importYAML)
 			var log bytes.Buffer
 			for _, dir := range order {
 				for range 2 { // the second time there is nothing to do
@@ -104,10 +122,10 @@ func TestTakeover(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					at := b.machine.View().Index()
-					first := !b.takeoverOf(dir, &log).noted(mustFiles(t, b.takeoverOf(dir, &log)))
-					<-b.takeoverOf(dir, &log).begin(t.Context())
-					if moved := b.machine.View().Index() > at; moved && !first {
+					at := c.Log.Machine.View().Index()
+					first := !c.importerFor(dir, &log).noted(mustFiles(t, c.importerFor(dir, &log)))
+					<-c.importerFor(dir, &log).Start(t.Context())
+					if moved := c.Log.Machine.View().Index() > at; moved && !first {
 						t.Error("a folder was taken over twice")
 					}
 					after, err := os.ReadFile(filepath.Join(dir, oldLog))
@@ -116,7 +134,7 @@ func TestTakeover(t *testing.T) {
 					}
 				}
 			}
-			b.expectInherited("after", model.AlertSet{model.ImportedHash(2), model.ImportedHash(3)})
+			c.expectInherited("after", model.AlertSet{model.ImportedHash(2), model.ImportedHash(3)})
 			for _, want := range []string{`notifications=1 left_out=1`, `what="{}:{} of gone/webhook[0]"`} {
 				if !strings.Contains(log.String(), want) {
 					t.Errorf("the log lacks %s:\n%s", want, &log)
@@ -135,7 +153,7 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
-func mustFiles(t *testing.T, o *importer) map[string][]byte {
+func mustFiles(t *testing.T, o *Importer) map[string][]byte {
 	t.Helper()
 	files, err := o.files()
 	if err != nil {
@@ -148,27 +166,22 @@ func mustFiles(t *testing.T, o *importer) map[string][]byte {
 // counts on this node.
 func TestTakeoverWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, importYAML)
+		c := newTestCluster(t, importYAML)
 		var log bytes.Buffer
-		o := b.takeoverOf(oldFolder(t, time.Now(), "why", 1), &log)
-		healed := time.Now().Add(2 * time.Minute)
-		o.propose = func(ctx context.Context, _ model.Actor, cmds ...command.Command) ([]command.Result, error) {
-			if time.Now().Before(healed) {
-				return nil, errors.New("no quorum")
-			}
-			return b.propose(ctx, model.Actor{}, cmds...)
-		}
+		o := c.importerFor(oldFolder(t, time.Now(), "why", 1), &log)
+		c.Log.Fail(errors.New("no quorum"))
+		time.AfterFunc(2*time.Minute-time.Millisecond, func() { c.Log.Fail(nil) })
 		began := time.Now()
-		ended := o.begin(t.Context())
+		ended := o.Start(t.Context())
 		if time.Since(began) > 0 {
 			t.Error("the node waits for the import")
 		}
-		if in := b.inherited.Load(); in == nil || in.silences["s1"] == nil || len(in.sent) != 1 {
+		if in := c.inherited.Load(); in == nil || in.Silences["s1"] == nil || len(in.Sent) != 1 {
 			t.Errorf("what counts here meanwhile: %+v", in)
 		}
 		<-ended
-		b.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
-		if b.inherited.Load() != nil {
+		c.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
+		if c.inherited.Load() != nil {
 			t.Error("it still counts here when the cluster has it")
 		}
 		if said := strings.Count(log.String(), "not taken over yet"); said != 2 {
@@ -180,7 +193,7 @@ func TestTakeoverWaitsForTheCluster(t *testing.T) {
 // TestTakeoverOfDamagedFiles takes what can be read, and says what not.
 func TestTakeoverOfDamagedFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, importYAML)
+		c := newTestCluster(t, importYAML)
 		dir := oldFolder(t, time.Now(), "why", 1)
 		f, err := os.OpenFile(filepath.Join(dir, oldSilences), os.O_APPEND|os.O_WRONLY, 0)
 		if err != nil {
@@ -190,8 +203,8 @@ func TestTakeoverOfDamagedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log bytes.Buffer
-		<-b.takeoverOf(dir, &log).begin(t.Context())
-		b.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
+		<-c.importerFor(dir, &log).Start(t.Context())
+		c.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
 		if !strings.Contains(log.String(), `what="the end of the file silences" why="the rest of the file cannot be read`) {
 			t.Errorf("the log does not say it:\n%s", &log)
 		}

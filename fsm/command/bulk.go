@@ -1,0 +1,47 @@
+package command
+
+import "context"
+
+// Limits of one proposal of ProposeInBatches. They are far below those of a log entry, so that a
+// bulk import does not delay other writes.
+const (
+	bulkCommands = 256
+	bulkBytes    = 1 << 20
+)
+
+// Validate returns the error that proposing c on its own would cause, for example because it is too large.
+func Validate(c Command) error {
+	_, err := Encode(Envelope{Proposer: "-", Commands: []Command{c}})
+	return err
+}
+
+// ProposeInBatches passes cmds to propose in batches of moderate size. It stops after the first
+// batch that fails or contains a rejected command; earlier batches remain applied.
+func ProposeInBatches(ctx context.Context, propose func(context.Context, ...Command) ([]Result, error), cmds []Command) error {
+	for len(cmds) > 0 {
+		n, size := 0, 0
+		for n < len(cmds) && n < bulkCommands && size < bulkBytes {
+			size += Size(cmds[n])
+			n++
+		}
+		results, err := propose(ctx, cmds[:n]...)
+		if err != nil {
+			return err
+		}
+		if err := FirstError(results); err != nil {
+			return err
+		}
+		cmds = cmds[n:]
+	}
+	return nil
+}
+
+// FirstError returns the error of the first rejected command, or nil if all succeeded.
+func FirstError(results []Result) error {
+	for _, r := range results {
+		if err := r.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
