@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/enrol"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/offline"
 	"tocsin/cluster/peers"
@@ -57,7 +57,7 @@ func (n *Node) connect(listeners []net.Listener) error {
 		Clock: n.clock, Client: n.Members.client, Raft: n.Raft, Member: n.Members, Logger: n.Members.log,
 		Changed: func() { n.Offline.QuorumChanged() },
 	})
-	n.CA = enrol.New(enrol.Options{
+	n.CA = enroll.New(enroll.Options{
 		Self: n.Members.self, Name: n.opts.Name, DataDir: n.opts.DataDir, Identity: n.Members.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
 		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals, Mux: n.mux, Dialer: dialer,
 		Port: n.Members.port, Client: n.Members.client, Raft: n.Raft, Others: n.Peers, Founding: n.Members, Now: n.Now, Logger: n.Members.log,

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tocsin/cluster/clustertest"
-	"tocsin/cluster/generation"
 	"tocsin/cluster/gossip"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm/model"
 )
 
@@ -79,7 +79,7 @@ func TestGossipSendsNobodyBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		stop := r.gossips(gossip.Meta{
-			ID: "stranger", Cluster: nodes[0].Status().Cluster.ID, Flags: gossip.FlagQuorum, Generation: generation.Generation{}.Next(time.Now()).Encode(),
+			ID: "stranger", Cluster: nodes[0].Status().Cluster.ID, Flags: gossip.FlagQuorum, Generation: incarnation.Generation{}.Next(time.Now()).Encode(),
 		})
 		time.Sleep(30 * time.Second)
 		for _, n := range nodes {
@@ -152,13 +152,13 @@ func TestNewerGenerationAmongMany(t *testing.T) {
 		<-n.Ready()
 		of := n.Status().Cluster.ID
 		for i := range 100 {
-			r.sayHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), of, generation.Generation{}.NextUnrelated(time.Now()))
+			r.sayHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), of, incarnation.Generation{}.NextUnrelated(time.Now()))
 			synctest.Wait() // only so many may be at the door
 		}
 		if got := len(n.Status().Cluster.SplitClusterNodes); got != 64 || n.Status().Node.State != model.StateLeader {
 			r.Errorf("it is %s and sees %d", n.Status().Node.State, got)
 		}
-		r.sayHello(1, "tocsin-rpc/1", "newer", of, generation.Generation{}.Next(time.Now()))
+		r.sayHello(1, "tocsin-rpc/1", "newer", of, incarnation.Generation{}.Next(time.Now()))
 		r.leftBehind(n)
 		n.stop()
 	})

@@ -117,7 +117,7 @@ var (
 // Admit lets the node at an address join within the next hour, and returns what it did. A node without
 // a cluster founds one first, because nodes that share no secret cannot found one together. Given a
 // member's ID or name, Admit confirms that member instead. Errors: ErrAdmitAddress, ErrClusterInSight,
-// ErrAmbiguous, *consensus.NoQuorumError, and those of enrol.CA.AdmitAddress.
+// ErrAmbiguous, *consensus.NoQuorumError, and those of enroll.CA.AdmitAddress.
 func (ms *membership) Admit(ctx context.Context, who model.Actor, address string) (string, error) {
 	if !ms.isEmpty() {
 		if err := ms.raft.CatchUp(ctx); err != nil {

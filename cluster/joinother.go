@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/enrol"
-	"tocsin/cluster/founding"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
@@ -104,9 +104,9 @@ func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Jo
 	}
 	target, err := n.applyTo(ctx, &j, token)
 	switch {
-	case errors.Is(err, enrol.ErrSelf):
+	case errors.Is(err, enroll.ErrSelf):
 		return datadir.Join{}, fmt.Errorf("%w (if that is another machine, its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
-	case errors.Is(err, enrol.ErrOwnCluster):
+	case errors.Is(err, enroll.ErrOwnCluster):
 		return datadir.Join{}, fmt.Errorf("%w at %s: %w, but is not a member; see `tocsin help recover`", consensus.ErrRefused, r.Address, err)
 	case err != nil:
 		return datadir.Join{}, fmt.Errorf("%w; this node is unchanged", explainEnrol(r.Address, err))
@@ -141,9 +141,9 @@ func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (
 	case err != nil:
 		return "", err
 	case who.ID == n.Members.self:
-		return "", enrol.ErrSelf
+		return "", enroll.ErrSelf
 	case who.Cluster == own:
-		return "", enrol.ErrOwnCluster
+		return "", enroll.ErrOwnCluster
 	case who.Cluster == "":
 		return "", errors.New("the node there is not a member of a cluster")
 	}
@@ -190,7 +190,7 @@ func (n *Node) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client 
 	return &transport.Client{Dial: port.DialRPC}
 }
 
-func askWho(ctx context.Context, client *transport.Client, address string) (who founding.Node, err error) {
+func askWho(ctx context.Context, client *transport.Client, address string) (who bootstrap.Node, err error) {
 	b, err := client.Call(ctx, address, transport.KindWho, nil)
 	if err != nil {
 		return who, err

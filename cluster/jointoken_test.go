@@ -10,7 +10,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/enrol"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/pki"
 	"tocsin/fsm/model"
 )
@@ -195,7 +195,7 @@ func TestWhatNodesNeedToJoin(t *testing.T) {
 		if changed, err := nodes[1].CA.Require(ctx, operator, model.RequireToken); changed || err != nil {
 			r.Errorf("close again: %v, %v", changed, err)
 		}
-		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, enrol.ErrRequirement) {
+		if _, err := nodes[1].CA.Require(ctx, operator, "nonsense"); !errors.Is(err, enroll.ErrRequirement) {
 			r.Errorf("require nonsense: %v", err)
 		}
 		stranger := r.start(4, secure, peers(1, 2, 3))

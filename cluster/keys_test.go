@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster/enrol"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/command"
@@ -80,7 +80,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 				r.Fatalf("rotate %s: %v", kind, err)
 			}
 			if kind != model.KeyCertificates {
-				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enrol.ErrKeysChanging) {
+				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enroll.ErrKeysChanging) {
 					r.Errorf("rotate %s again at once: %v", kind, err)
 				}
 			}

@@ -13,7 +13,7 @@ import (
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/enrol"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
@@ -43,7 +43,7 @@ type Options struct {
 	// GossipAdvertise is the advertised IP:port. Default: detected.
 	GossipAdvertise string
 	// Peers are host:port of the other nodes; this node may be among them.
-	// Package founding says how they make a cluster.
+	// Package bootstrap says how they make a cluster.
 	Peers []string
 	// BootstrapExpect is how many nodes are to found the cluster; 0: all that Peers
 	// name, and this one.
@@ -145,7 +145,7 @@ type Security struct {
 	// OverInjected switches TLS on over injected transports, too, which have
 	// none otherwise. For tests.
 	OverInjected bool
-	// Proofs is enrol.Options.Proofs.
+	// Proofs is enroll.Options.Proofs.
 	Proofs func() (active, file *Proof)
 }
 
@@ -161,7 +161,7 @@ type (
 	// DiskFaults is called before every write, for tests.
 	DiskFaults = consensus.DiskFaults
 	// Proof holds the secrets by which nodes prove that they have a configuration.
-	Proof = enrol.Proof
+	Proof = enroll.Proof
 )
 
 var (

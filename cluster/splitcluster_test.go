@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/generation"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm/model"
 )
 
@@ -194,7 +194,7 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 
 // sayHello opens a connection as a node of a generation would, of the first one without on,
 // and returns the answer.
-func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...generation.Generation) (answer struct {
+func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Generation) (answer struct {
 	Refused    bool
 	Why        string
 	Generation string `json:"line"`

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/generation"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
@@ -148,7 +148,7 @@ func (f Folder) foundIn(dir string, state io.Reader) (out Founded, err error) {
 	n.identity = Identity{ID: NewNodeID(), Cluster: out.Cluster, Member: true}
 	out.Node = n.identity.ID
 	cmds, doubted := backup.ForNewCluster(v)
-	next := generation.Record{Node: out.Node, Backup: true}
+	next := incarnation.Record{Node: out.Node, Backup: true}
 	begin, err := next.BeginNext(v, idsOf(members), f.now())
 	if err != nil {
 		return out, err

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/generation"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
@@ -106,7 +106,7 @@ func inspect(n *stopped, raft consensus.Contents) NodeState {
 	if raft.Last > 0 && raft.Last >= s.LastIndex {
 		s.LastTerm, s.LastIndex = raft.LastTerm, raft.Last
 	}
-	if r, ok := generation.Of(v); ok {
+	if r, ok := incarnation.Of(v); ok {
 		s.Generation = r.Generation.String()
 	}
 	voters := 0
@@ -172,7 +172,7 @@ func (f Folder) makeOnlyVoter() (out Result, err error) {
 		return out, err
 	}
 	cmds, doubted := backup.ForNewCluster(n.machine.View())
-	next := generation.Record{Node: s.Node, Name: s.Name}
+	next := incarnation.Record{Node: s.Node, Name: s.Name}
 	begin, err := next.BeginNext(n.machine.View(), idsOf(s.Members), f.now())
 	if err != nil {
 		return out, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"tocsin/cluster/generation"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
@@ -110,7 +110,7 @@ func has(v *fsm.View, kind model.RecordKind, name string) bool {
 // again, so it begins a new epoch.
 func selfOf(v *fsm.View) model.OverlayMark {
 	self := model.OverlayMark{Origin: model.PartnerOrigin(v.Cluster())}
-	if r, ok := generation.Of(v); ok && !r.Generation.IsFirst() {
+	if r, ok := incarnation.Of(v); ok && !r.Generation.IsFirst() {
 		self.Epoch = uint64(r.Generation.Begun().Unix())
 	}
 	return self

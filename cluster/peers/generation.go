@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"tocsin/cluster/clock"
-	"tocsin/cluster/generation"
 	"tocsin/cluster/gossip"
+	"tocsin/cluster/incarnation"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
-// The generation of the cluster that this node is in (see package generation). The replicated
+// The generation of the cluster that this node is in (see package incarnation). The replicated
 // state has it, so a joining node gets it before it is a member.
 //
 // Nodes of two generations exchange alerts, so that none is missed, and nothing else: each
@@ -34,12 +34,12 @@ var ErrOtherGeneration = errors.New("is of another generation of this cluster")
 
 // Generation is the generation that this node is a member in; false if it is no member, or
 // if its state does not say.
-func (ps *Peers) Generation() (generation.Record, bool) {
+func (ps *Peers) Generation() (incarnation.Record, bool) {
 	v := ps.opts.Machine.View()
 	if !ps.opts.Identity.Get().Member || v.Cluster() == "" {
-		return generation.Record{}, false
+		return incarnation.Record{}, false
 	}
-	return generation.Of(v)
+	return incarnation.Of(v)
 }
 
 // shownGeneration is the generation for people, nil for the first.
@@ -72,7 +72,7 @@ func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) 
 	if !ok || h.Cluster == "" || h.Cluster != ps.opts.Identity.Get().Cluster {
 		return "", nil
 	}
-	theirs, err := generation.DecodeHex(h.Generation)
+	theirs, err := incarnation.DecodeHex(h.Generation)
 	is := own.Generation.RelationOf(theirs)
 	switch {
 	case err != nil:
@@ -94,15 +94,15 @@ func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) 
 
 // generationOf returns the generation of a node that gossip shows, and how it relates to this
 // node's; Same if one of the two is in none.
-func (r *splitCluster) generationOf(own generation.Record, m *gossip.Member) (generation.Generation, model.Relation) {
+func (r *splitCluster) generationOf(own incarnation.Record, m *gossip.Member) (incarnation.Generation, model.Relation) {
 	if m.Generation == "" && own.Generation.IsFirst() {
-		return generation.Generation{}, model.GenerationSame
+		return incarnation.Generation{}, model.GenerationSame
 	}
 	member := m.Flags&(gossip.FlagQuorum|gossip.FlagDegraded) != 0
 	if m.Self || m.Cluster == "" || m.Cluster != r.ps.opts.Identity.Get().Cluster || !member {
-		return generation.Generation{}, model.GenerationSame
+		return incarnation.Generation{}, model.GenerationSame
 	}
-	theirs, err := generation.Decode(m.Generation)
+	theirs, err := incarnation.Decode(m.Generation)
 	switch {
 	case err != nil:
 		return theirs, model.GenerationUnrelated
@@ -155,7 +155,7 @@ type splitClusterNode struct {
 	Name string
 	// Address is that of its port between nodes, or the one that it connected from.
 	Address    string
-	Generation generation.Generation
+	Generation incarnation.Generation
 	// Relation is how its generation relates to this node's generation; Same for copied data folders.
 	Relation model.Relation
 	// Quorum: it reports that it has a quorum.

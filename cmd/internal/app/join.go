@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/enrol"
+	"tocsin/cluster/enroll"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -312,7 +312,7 @@ func (j *joiner) outcome(ctx context.Context, did, token string) (model.JoinResu
 
 // joiningAPI implements admin.Joining.
 type joiningAPI struct {
-	*enrol.CA
+	*enroll.CA
 	join *joiner
 }
 

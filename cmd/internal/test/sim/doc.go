@@ -13,7 +13,7 @@
 // Most runs begin with a cluster. In some the machines are off and their disks empty:
 // alerts fire from the first second, machines and their names come late, and founders
 // are killed between any two messages, some with their disks (drawFounding). There is no
-// TLS between nodes, so that nothing but the order of founding (cluster/founding,
+// TLS between nodes, so that nothing but the order of founding (cluster/bootstrap,
 // cluster/form.go, cluster/transport/hello.go) keeps them from founding two clusters.
 // With -sim.menu=found-cut the faults outlast the founding (drawCutFounding).
 //

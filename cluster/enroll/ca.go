@@ -1,4 +1,4 @@
-// Package enrol is this node's part in the cluster's certificate authority: it decides which nodes may
+// Package enroll is this node's part in the cluster's certificate authority: it decides which nodes may
 // join, gives them their certificates, and keeps the authority, the join tokens and the gossip keys, all
 // of which are records of the replicated state.
 //
@@ -12,7 +12,7 @@
 // expired certificates.
 //
 // It must not know how members are added, nor how a connection is vetted (packages transport and pki).
-package enrol
+package enroll
 
 import (
 	"context"
@@ -24,9 +24,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
+	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/founding"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
@@ -83,11 +83,11 @@ type Others interface {
 // Founding is what a CA needs to know of the cluster that this node may found.
 type Founding interface {
 	// Who is what this node answers a peer that has no cluster.
-	Who() founding.Node
+	Who() bootstrap.Node
 	// FoundingID is the ID of the cluster that this node is to found.
 	FoundingID() model.ClusterID
 	// PromiseTo promises to take part in a new cluster, or says why not.
-	PromiseTo(founding.Founders) error
+	PromiseTo(bootstrap.Founders) error
 	// IsPromised reports whether this node is still free to take part in it.
 	IsPromised(model.ClusterID) bool
 }

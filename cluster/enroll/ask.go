@@ -1,4 +1,4 @@
-package enrol
+package enroll
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"tocsin/cluster/founding"
+	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
@@ -293,7 +293,7 @@ func (ca *CA) Identify(ctx context.Context, address string) (model.NodeID, model
 
 // AskWho asks who the node at an address is. trusted reports whether it has proven the same token or
 // configuration, or there is nothing to prove.
-func (ca *CA) AskWho(ctx context.Context, address string) (who founding.Node, trusted bool, err error) {
+func (ca *CA) AskWho(ctx context.Context, address string) (who bootstrap.Node, trusted bool, err error) {
 	e, closeConn, err := ca.dialEnrol(ctx, address)
 	if err != nil {
 		return who, false, err

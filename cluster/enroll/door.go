@@ -1,4 +1,4 @@
-package enrol
+package enroll
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"time"
 	"unicode"
 
+	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/founding"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
@@ -80,7 +80,7 @@ func (d *door) answerEnrol(ctx context.Context, c net.Conn, strangers *transport
 	if err == nil {
 		return
 	}
-	busy := errors.Is(err, errNoAuthority) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, founding.ErrNotYet)
+	busy := errors.Is(err, errNoAuthority) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotYet)
 	if !busy {
 		d.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", shorten(string(from.question.Node)), "name", shorten(from.question.Name))
 		if from.question.Kind == enrolJoin {

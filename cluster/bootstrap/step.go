@@ -1,4 +1,4 @@
-// Package founding decides what a node does that has no cluster yet: join one, found
+// Package bootstrap decides what a node does that has no cluster yet: join one, found
 // one with its peers, or wait. It owns that rule and the form in which nodes tell each
 // other who they are meanwhile. It must not know how they are asked, what proves that a
 // peer may be trusted, or how Raft is started: it is given answers and returns the next
@@ -17,7 +17,7 @@
 //     without the third, and why three of five do not.
 //   - A node whose log has an entry of a leader takes part in no other founding, because that
 //     entry may be committed. A log with only the list of voters binds nobody.
-package founding
+package bootstrap
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package enrol
+package enroll
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/founding"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/command"
@@ -80,7 +80,7 @@ func (ca *CA) foundingGossip() pki.Ring {
 
 // Enlist gets another founder's promise and gives it its certificate. at is the address where it
 // answered.
-func (ca *CA) Enlist(ctx context.Context, at string, v founding.Founder, f founding.Founders) error {
+func (ca *CA) Enlist(ctx context.Context, at string, v bootstrap.Founder, f bootstrap.Founders) error {
 	a, err := ca.foundingAuthority(f.Cluster)
 	if err != nil {
 		return err

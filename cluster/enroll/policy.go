@@ -1,4 +1,4 @@
-package enrol
+package enroll
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/generation"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -56,7 +56,7 @@ func (ca *CA) JoinPolicy() model.JoinPolicy {
 
 // openUntil returns the end of a new cluster's open hour; zero if that is over.
 func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
-	if r, ok := generation.Of(state); ok && r.Backup && r.Generation.Number() != p.ClosedIn {
+	if r, ok := incarnation.Of(state); ok && r.Backup && r.Generation.Number() != p.ClosedIn {
 		// It was founded again from a backup, also by a node without peers.
 		p.OpenUntil = r.Generation.Begun().Add(openTime).UTC()
 	}
@@ -72,7 +72,7 @@ func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
 	if p, _ := ca.joinPolicy(); ca.IsOff() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
 	}
-	r, _ := generation.Of(ca.opts.Machine.View())
+	r, _ := incarnation.Of(ca.opts.Machine.View())
 	return ca.notePolicy(ctx, func(p *model.JoinPolicy) { p.OpenUntil, p.ClosedIn = time.Time{}, r.Generation.Number() })
 }
 
@@ -191,7 +191,7 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 		given, _, _ = g.Named()
 	}
 	cfg, _ := ca.opts.Raft.Configuration()
-	current, _ := generation.Of(ca.opts.Machine.View())
+	current, _ := incarnation.Of(ca.opts.Machine.View())
 	return slices.DeleteFunc(slices.Clone(all), func(u model.Unproven) bool {
 		s, member := cfg.Find(u.Node)
 		gone := ca.IsRemoved(u.Node) || !member && slices.Contains(current.Left, u.Node)

@@ -1,4 +1,4 @@
-// Package generation tells the generations of a cluster apart.
+// Package incarnation tells the generations of a cluster apart.
 //
 // A cluster stays in one generation as long as every state follows from the one before by
 // its log. A recovery ends that: one node is made the only voter, or the cluster is founded
@@ -13,7 +13,7 @@
 //
 // The package knows the record with the generation in the replicated state, and no files or
 // protocols.
-package generation
+package incarnation
 
 import (
 	"crypto/rand"

@@ -1,11 +1,11 @@
-package generation_test
+package incarnation_test
 
 import (
 	"errors"
 	"testing"
 	"time"
 
-	"tocsin/cluster/generation"
+	"tocsin/cluster/incarnation"
 	"tocsin/fsm/model"
 )
 
@@ -20,22 +20,22 @@ var opposite = map[model.Relation]model.Relation{
 // is, whatever its number and time; and the two sides never both take theirs for
 // the newer one.
 func TestWhichLineIsNewer(t *testing.T) {
-	var first generation.Generation
+	var first incarnation.Generation
 	second := first.Next(now)
 	third := second.Next(now.Add(time.Hour))
 	rival := first.Next(now) // the same number in the same second
 	later := rival.Next(now.Add(2 * time.Hour)).Next(now.Add(3 * time.Hour))
 	founded := first.NextUnrelated(now.Add(4 * time.Hour))
 	far := second
-	for range generation.MaxKept - 1 {
+	for range incarnation.MaxKept - 1 {
 		far = far.Next(now)
 	}
 	for name, c := range map[string]struct {
-		of, o generation.Generation
+		of, o incarnation.Generation
 		want  model.Relation
 	}{
 		"a generation and itself":                           {second, second, model.GenerationSame},
-		"two clusters that were never recovered":            {first, generation.Generation{}, model.GenerationSame},
+		"two clusters that were never recovered":            {first, incarnation.Generation{}, model.GenerationSame},
 		"recovered once":                                    {first, second, model.GenerationNewer},
 		"recovered twice":                                   {first, third, model.GenerationNewer},
 		"recovered again":                                   {second, third, model.GenerationNewer},
@@ -62,10 +62,10 @@ func TestWhichLineIsNewer(t *testing.T) {
 // TestWire: what is encoded comes back, the first generation is not told, and bytes from
 // elsewhere do no harm.
 func TestWire(t *testing.T) {
-	l := generation.Generation{}
-	for i := range 2 * generation.MaxKept {
+	l := incarnation.Generation{}
+	for i := range 2 * incarnation.MaxKept {
 		s := l.Encode()
-		got, err := generation.Decode(s)
+		got, err := incarnation.Decode(s)
 		if err != nil || got.RelationOf(l) != model.GenerationSame || got.Number() != l.Number() || got.Encode() != s || len(s) > 64 || (s == "") != (i == 0) {
 			t.Errorf("%v comes back from %d bytes as %v, %v", l, len(s), got, err)
 		}
@@ -73,7 +73,7 @@ func TestWire(t *testing.T) {
 	}
 	whole := l.Encode()
 	for _, s := range []string{"\x00", whole[:1], whole[:5], whole + "x", whole + whole[1:9], "\x01\x00\x00\x00\x00\x00\x00\x00\x00", "\xff\xff"} {
-		if got, err := generation.Decode(s); !errors.Is(err, generation.ErrMalformed) {
+		if got, err := incarnation.Decode(s); !errors.Is(err, incarnation.ErrMalformed) {
 			t.Errorf("%q is %v, %v", s, got, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package enrol
+package enroll
 
 import (
 	"crypto/tls"
@@ -9,7 +9,7 @@ import (
 	"io"
 	"net"
 
-	"tocsin/cluster/founding"
+	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
@@ -47,8 +47,8 @@ type enrolQuestion struct {
 	// Request is for a certificate, in DER.
 	Request []byte `json:"request,omitempty"`
 	// Founders is for enrolForm; Grant for enrolTake.
-	Founders *founding.Founders `json:"founders,omitempty"`
-	Grant    *enrolGrant        `json:"grant,omitempty"`
+	Founders *bootstrap.Founders `json:"founders,omitempty"`
+	Grant    *enrolGrant         `json:"grant,omitempty"`
 }
 
 // enrolAnswer is a response or a refusal.
@@ -62,8 +62,8 @@ type enrolAnswer struct {
 	Node  string `json:"node,omitempty"`
 	Share []byte `json:"share,omitempty"`
 	// Who is the answer to enrolWho.
-	Who   *founding.Node `json:"who,omitempty"`
-	Grant *enrolGrant    `json:"grant,omitempty"`
+	Who   *bootstrap.Node `json:"who,omitempty"`
+	Grant *enrolGrant     `json:"grant,omitempty"`
 	// Request is a founder's certificate request.
 	Request []byte `json:"request,omitempty"`
 }
