@@ -51,7 +51,7 @@ func TestAbsent(t *testing.T) {
 // no fault of the others.
 func TestAskedFromOutside(t *testing.T) {
 	a := trio()[0]
-	a.State, a.Quorum, a.Peers = "removed", false, nil
+	a.Node.State, a.Cluster.Quorum.Held, a.Peers = "removed", false, nil
 	checks := doctor.Diagnose([]doctor.Answer{{Facts: a}, {ID: "b", Error: "no"}, {ID: "c", Error: "no"}})
 	failed := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.Fail })
 	if len(failed) != 1 || failed[0].Name != doctor.CheckMember || !strings.Contains(failed[0].Finding, "was removed") {

@@ -13,7 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ports judges which nodes reach each other; stuck are the IDs of nodes that hang.
+// checkPorts reports the ports that nodes cannot reach on each other. hung holds the IDs of the
+// nodes that are hung.
 func ports(f *found, nodes []*Facts, stuck map[string]bool) {
 	udp := newPings(nodes)
 	udp.stuck = stuck
@@ -21,27 +22,27 @@ func ports(f *found, nodes []*Facts, stuck map[string]bool) {
 		for i := range n.Peers {
 			unreachable(f, n, &n.Peers[i], udp)
 		}
-		if n.Clustered && len(n.Peers) > 0 {
-			f.unlessSaid(CheckPorts, n.label(), fmt.Sprintf("it reaches the other %d", len(n.Peers)))
+		if n.Cluster.Enabled && len(n.Peers) > 0 {
+			f.unlessSaid(CheckPorts, n.label(), fmt.Sprintf("the node reaches all peers (%d)", len(n.Peers)))
 		}
 	}
 }
 
-// Explain's words for a port on which nobody listens, and for one that says nothing.
+// The results of DescribeNetError that checks depend on.
 const (
 	refused    = "connection refused"
-	unanswered = "no answer in time"
+	unanswered = "timed out"
 )
 
-// unreachable judges the ways from a node to another.
+// checkPeerPorts reports the ports of peer p that node n cannot reach.
 func unreachable(f *found, n *Facts, p *Reach, udp pings) {
 	peer := cmp.Or(p.Name, p.ID)
 	if p.Raft == "" {
-		f.unknown(CheckPorts, n.label(), "it does not know where "+peer+" is", "start "+peer+", or remove it with `tocsin raft remove-peer`")
+		f.unknown(CheckPorts, n.label(), "the address of "+peer+" is unknown", "start "+peer+", or remove it with `tocsin raft remove-peer`")
 		return
 	}
 	var ways, open []string
-	from, _, _ := net.SplitHostPort(n.Raft)
+	from, _, _ := net.SplitHostPort(n.Self.Raft)
 	for _, w := range []struct{ address, proto, err string }{
 		{p.Raft, "tcp", p.RaftTCP}, {p.Gossip, "tcp", p.GossipTCP}, {p.Gossip, "udp", p.GossipUDP},
 	} {
@@ -55,19 +56,19 @@ func unreachable(f *found, n *Facts, p *Reach, udp pings) {
 	if len(ways) == 0 {
 		return
 	}
-	fix := fmt.Sprintf("let it through on the machine of %s and between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(open, " && "))
-	finding := fmt.Sprintf("it does not reach %s at %s", peer, strings.Join(ways, ", "))
+	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(open, " && "))
+	finding := fmt.Sprintf("the node cannot reach %s at %s", peer, strings.Join(ways, ", "))
 	if p.onlyUDP() {
 		f.warn(CheckPorts, n.label(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
 		return
 	}
 	if p.RaftTCP == refused {
-		fix = fmt.Sprintf("nothing listens there: start %s, or see with `ss -lntu` on its machine which address it listens on", peer)
+		fix = fmt.Sprintf("nothing is listening there: start %s, or run `ss -lntu` on its machine to see its listen address", peer)
 	}
 	f.fail(CheckPorts, n.label(), finding, fix)
 }
 
-// versions judges whether all run the same.
+// checkVersions reports nodes that run different versions of Tocsin or of the configuration.
 func versions(f *found, nodes []*Facts) {
 	by := func(of func(*Facts) string) map[string][]string {
 		out := map[string][]string{}
@@ -88,77 +89,78 @@ func versions(f *found, nodes []*Facts) {
 	}
 	programs := by(func(n *Facts) string { return n.Version })
 	if len(programs) > 1 {
-		f.warn(CheckVersions, "", say(programs), "fine during an upgrade; afterwards bring all to the same version")
+		f.warn(CheckVersions, "", say(programs), "this is normal during an upgrade; finish it so that all nodes run the same version")
 	} else {
 		f.ok(CheckVersions, "", say(programs))
 	}
-	configs := by(func(n *Facts) string { return fmt.Sprintf("version %d", n.ConfigRev) })
+	configs := by(func(n *Facts) string { return fmt.Sprintf("version %d", n.Node.ConfigRev) })
 	if len(configs) > 1 {
-		f.fail(CheckConfig, "", say(configs), "ask again in a few seconds; if it stays so, the log of the node that is behind says why it cannot load the new one")
+		f.fail(CheckConfig, "", say(configs), "try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
 	} else {
 		f.ok(CheckConfig, "", say(configs))
 	}
 }
 
-// behindBy is how many changes a node may lack: facts are not of the same moment.
+// maxLag is the number of log entries by which a node may be behind. The facts of different nodes
+// are not collected at the same instant.
 const behindBy = 1000
 
-// lag judges whether all have the same state, about.
+// checkLag reports nodes that are far behind the newest applied index.
 func lag(f *found, nodes []*Facts) {
 	var newest uint64
 	for _, n := range nodes {
-		newest = max(newest, n.Applied)
+		newest = max(newest, n.Node.Applied)
 	}
 	for _, n := range nodes {
-		if missing := newest - n.Applied; missing > behindBy {
-			f.warn(CheckLag, n.label(), fmt.Sprintf("it lacks %d changes that another node has", missing), "if it does not catch up within a minute, see its checks of ports and disk")
+		if missing := newest - n.Node.Applied; missing > behindBy {
+			f.warn(CheckLag, n.label(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its ports and disk")
 		}
 	}
 	if len(nodes) > 1 {
-		f.unlessSaidAnywhere(CheckLag, fmt.Sprintf("all have what is agreed on, up to entry %d", newest))
+		f.unlessSaidAnywhere(CheckLag, fmt.Sprintf("all nodes are in sync, at index %d", newest))
 	}
 }
 
-// place is an address that messages go to.
+// endpoint is an address that notifications are sent to.
 type place struct {
 	address string
 	proxy   bool
 }
 
-// outcome is how nodes fared at a place.
+// endpointResult summarizes the connection attempts of all nodes to one endpoint.
 type outcome struct {
 	users  []string          // receiver/integration
 	failed map[string]string // error by node
 	nodes  int
 }
 
-// receivers judges whether messages could get to where they are to go.
+// checkReceivers reports the receiver addresses that nodes cannot connect to.
 func receivers(f *found, nodes []*Facts) {
 	places := tried(f, nodes)
 	for _, p := range slices.SortedFunc(maps.Keys(places), func(a, b place) int { return cmp.Compare(a.address, b.address) }) {
 		o := places[p]
 		what := strings.Join(o.users, ", ")
 		if p.proxy {
-			what += " by a proxy"
+			what += " through a proxy"
 		}
 		for _, node := range slices.Sorted(maps.Keys(o.failed)) {
-			finding := fmt.Sprintf("it does not reach %s (%s): %s", p.address, what, o.failed[node])
+			finding := fmt.Sprintf("the node cannot reach %s (%s): %s", p.address, what, o.failed[node])
 			if len(o.failed) < o.nodes {
 				f.fail(CheckReceivers, node, finding, "other nodes reach it: compare this machine's firewall, routes, DNS (/etc/resolv.conf) and proxy with theirs")
 			} else {
-				f.fail(CheckReceivers, node, finding, "no node reaches it: is the address right, does it run, is the way out open?")
+				f.fail(CheckReceivers, node, finding, "no node reaches it: check the address, that the service is running, and that outbound connections are allowed")
 			}
 		}
 	}
 	for _, n := range nodes {
 		if len(n.Receivers) > 0 {
-			f.unlessSaid(CheckReceivers, n.label(), "it reaches all addresses of the receivers")
+			f.unlessSaid(CheckReceivers, n.label(), "the node reaches all receivers")
 		}
 	}
 }
 
-// tried is how the nodes fared, by place. What has no address that can be determined
-// beforehand is only said.
+// groupByEndpoint groups the connection attempts by endpoint. It reports the integrations whose
+// address is not known in advance as Unknown.
 func tried(f *found, nodes []*Facts) map[place]*outcome {
 	places := map[place]*outcome{}
 	for _, n := range nodes {
@@ -166,7 +168,7 @@ func tried(f *found, nodes []*Facts) map[place]*outcome {
 		for _, t := range n.Receivers {
 			user := t.Receiver + "/" + t.Integration
 			if t.Address == "" {
-				f.unknown(CheckReceivers, n.label(), fmt.Sprintf("where %s sends is not known: %s", user, t.Error), "send a test alert: `tocsin alert add`")
+				f.unknown(CheckReceivers, n.label(), fmt.Sprintf("the address of %s is unknown: %s", user, t.Error), "send a test alert: `tocsin alert add`")
 				continue
 			}
 			p := place{t.Address, t.Proxy}
@@ -191,15 +193,15 @@ func tried(f *found, nodes []*Facts) map[place]*outcome {
 }
 
 const (
-	// enoughPosts is how often a source must have posted before its silence
-	// elsewhere means something: a load balancer spreads as many.
+	// minPosts is how often a source must have posted before it matters that a node has not
+	// received any of its posts.
 	enoughPosts = 20
-	// sourceSilent is after which time a source counts as gone.
+	// sourceTimeout is how long a source may be silent before it counts as gone.
 	sourceSilent = 5 * time.Minute
 )
 
-// sources judges whether those who post reach all nodes. What they send to one node
-// is passed on, so this costs nothing until that node fails.
+// checkSources reports sources that post to only some nodes. Nodes share their alerts, so this is
+// harmless until those nodes fail.
 func sources(f *found, nodes []*Facts) {
 	if len(nodes) < 2 {
 		return
@@ -212,28 +214,28 @@ func sources(f *found, nodes []*Facts) {
 		known = true
 		var missed []string
 		for _, n := range nodes {
-			at, known := by.at[n.ID]
-			// A node that was started a moment ago has had no chance.
-			if n.Time.Sub(n.Started) < sourceSilent && !known || known && by.last.Sub(at.Last) < sourceSilent {
+			at, known := by.at[string(n.Node.ID)]
+			// A node that has just started may not have received a post yet.
+			if n.Time.Sub(n.Node.Started.Time) < sourceSilent && !known || known && by.last.Sub(at.Last) < sourceSilent {
 				continue
 			}
 			missed = append(missed, n.label())
 		}
 		if len(missed) > 0 {
 			slices.Sort(missed)
-			f.warn(CheckSources, "", fmt.Sprintf("%s posts its alerts to some nodes, and not to %s", name, strings.Join(missed, ", ")),
-				"list every node under alerting.alertmanagers of that Prometheus, and let it through to port 9093; while only one node gets the alerts, that node must not fail")
+			f.warn(CheckSources, "", fmt.Sprintf("%s posts its alerts to some nodes, but not to %s", name, strings.Join(missed, ", ")),
+				"list every node under alerting.alertmanagers of that Prometheus, and allow it to reach port 9093; otherwise its alerts are lost when the nodes that receive them fail")
 		}
 	}
 	switch {
 	case known:
-		f.unlessSaid(CheckSources, "", "all that post reach all nodes")
+		f.unlessSaid(CheckSources, "", "all sources post to all nodes")
 	default:
-		f.unknown(CheckSources, "", "too little data yet: no Prometheus has sent enough batches", fmt.Sprintf("ask again when the sources have posted %d times, about as many minutes", enoughPosts))
+		f.unknown(CheckSources, "", "not enough data yet: no Prometheus has sent enough batches", fmt.Sprintf("try again in about %d minutes", enoughPosts))
 	}
 }
 
-// heard is where a source was heard.
+// sourceActivity summarizes the posts of one source to all nodes.
 type heard struct {
 	posts uint64
 	last  time.Time
@@ -245,7 +247,7 @@ func heardBy(nodes []*Facts) map[string]*heard {
 	for _, n := range nodes {
 		for _, s := range n.Sources {
 			if n.Time.Sub(s.Last) > sourceSilent*2 {
-				continue // gone everywhere, or here
+				continue // The source has stopped posting to this node.
 			}
 			h := out[s.Name]
 			if h == nil {
@@ -253,7 +255,7 @@ func heardBy(nodes []*Facts) map[string]*heard {
 				out[s.Name] = h
 			}
 			h.posts += s.Posts
-			h.at[n.ID] = s
+			h.at[string(n.Node.ID)] = s
 			if s.Last.After(h.last) {
 				h.last = s.Last
 			}
@@ -262,7 +264,7 @@ func heardBy(nodes []*Facts) map[string]*heard {
 	return out
 }
 
-// replicas judges labels that tell replicas of a Prometheus apart.
+// checkReplicaLabels reports labels that duplicate the alerts of replicated Prometheus servers.
 func replicas(f *found, nodes []*Facts) {
 	worst := map[string]Twin{}
 	for _, n := range nodes {
@@ -274,22 +276,23 @@ func replicas(f *found, nodes []*Facts) {
 	}
 	for _, label := range slices.Sorted(maps.Keys(worst)) {
 		t := worst[label]
-		f.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are there more than once because the label %s differs (%s), such as %s: people are notified twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
+		f.warn(CheckReplicas, "", fmt.Sprintf("%d alerts are duplicated because the label %s differs (%s), such as %s: people are notified twice", t.Alerts, label, strings.Join(t.Values, ", "), t.Example),
 			fmt.Sprintf("drop it in every Prometheus: alerting: { alert_relabel_configs: [{ action: labeldrop, regex: %s }] }", label))
 	}
 	if len(nodes) > 0 {
-		f.unlessSaid(CheckReplicas, "", "no alert is there twice because of a replica's label")
+		f.unlessSaid(CheckReplicas, "", "no alert is duplicated by a replica label")
 	}
 }
 
-// Forward is what an address that alerts are forwarded to answers to a post without alerts.
+// Forward is the result of posting an empty list of alerts to a forwarding target.
 type Forward struct {
 	Receiver string `json:"receiver"`
 	Address  string `json:"address"`
-	// Status is that of HTTP, 0 if there was no answer.
+	// Status is the HTTP status, or 0 if there was no response.
 	Status int    `json:"status,omitempty"`
 	Error  string `json:"error,omitempty"`
-	// Ahead is how far its clock is ahead, Valid how long alerts fire there, in seconds.
+	// Ahead is how far the target's clock is ahead, and Valid is how long a forwarded alert fires
+	// there. Both are in seconds.
 	Ahead float64 `json:"clock_ahead_seconds"`
 	Valid float64 `json:"valid_seconds"`
 }
@@ -301,20 +304,20 @@ const setClocks = "run NTP in both clusters: `timedatectl set-ntp true`"
 
 func offBy(ahead float64) time.Duration { return (time.Duration(ahead) * time.Second).Abs() }
 
-// forwards judges the clusters that a node forwards alerts to.
+// checkForwards reports problems with the clusters to which a node forwards alerts.
 func forwards(f *found, n *Facts) {
 	for _, t := range n.Forwards {
 		target := fmt.Sprintf("%s (receiver %s)", t.Address, t.Receiver)
 		off := offBy(t.Ahead)
 		switch {
 		case t.Status == http.StatusUnauthorized || t.Status == http.StatusForbidden:
-			f.fail(CheckForwards, n.label(), target+" refuses the token: "+t.Error,
+			f.fail(CheckForwards, n.label(), target+" rejects the token: "+t.Error,
 				"run `tocsin token create NAME --role ingest` there, and put the token into the file that forward.http_config names")
 		case t.Status == http.StatusNotFound:
 			f.fail(CheckForwards, n.label(), target+" has no /api/v2/alerts",
-				"give its base URL, with its route prefix if it has one; Alertmanager has this API since 0.16")
+				"configure its base URL, with its route prefix if it has one; Alertmanager has had this API since 0.16")
 		case t.Error != "":
-			f.fail(CheckForwards, n.label(), target+" takes no alerts: "+t.Error, "is the address right, does it run, is the way there open?")
+			f.fail(CheckForwards, n.label(), target+" does not accept alerts: "+t.Error, "check the address, that the target is running, and that the network allows the connection")
 		case off.Seconds() >= t.Valid/2:
 			f.fail(CheckForwards, n.label(), fmt.Sprintf("the clock of %s is %s off: alerts resolve there too early or too late", target, off), setClocks)
 		case off >= siteSkew:
@@ -323,41 +326,42 @@ func forwards(f *found, n *Facts) {
 	}
 	if n.Looped > 0 {
 		f.warn(CheckForwards, n.label(), fmt.Sprintf("forwarded alerts came back to this cluster, or were forwarded more than five times: %d dropped since the node started", n.Looped),
-			"have each cluster forward only its own alerts, and to no address of its own: `tocsin help forwarding`")
+			"make each cluster forward only its own alerts, and never to itself; see `tocsin help forwarding`")
 	}
 	if len(n.Forwards) > 0 {
-		f.unlessSaid(CheckForwards, n.label(), "all addresses that it forwards to take alerts")
+		f.unlessSaid(CheckForwards, n.label(), "all forwarding targets accept alerts")
 	}
 }
 
-// Partner is the partner cluster, and how its configuration fits this one's.
+// Partner describes the partner cluster, and how its configuration compares with this cluster's.
 type Partner struct {
 	model.PartnerStatus
-	// Mutual: it has a partner, too.
+	// Mutual is set if the partner has a partner configured too.
 	Mutual     bool `json:"mutual"`
 	SameRoutes bool `json:"same_routes"`
-	// HomeInBoth and HomeInNeither are the labels of one such group; empty if there is none.
+	// HomeInBoth and HomeInNeither hold the labels of one group that is at home in both clusters or
+	// in neither. Each is empty if there is no such group.
 	HomeInBoth    string `json:"home_in_both,omitempty"`
 	HomeInNeither string `json:"home_in_neither,omitempty"`
 }
 
-// partner judges a node's link to the partner cluster.
+// checkPartner reports problems with a node's link to the partner cluster.
 func partner(f *found, n *Facts) {
 	const opposite = `make partner.home of one cluster the opposite of the other's, such as region="us" and region!="us"`
 	switch p, node := n.Partner, n.label(); {
 	case p == nil:
 	case p.Error != "":
-		f.fail(CheckPartner, node, p.Name+" is not heard: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
+		f.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
 	case p.Heard.IsZero():
-		f.unknown(CheckPartner, node, p.Name+" has not answered yet", "ask again in a few seconds")
+		f.unknown(CheckPartner, node, p.Name+" has not responded yet", "try again in a few seconds")
 	case !p.Mutual:
 		f.fail(CheckPartner, node, p.Name+" has no partner, so it notifies this cluster's alerts, too", "add partner to its tocsin.yml")
 	case !p.SameRoutes:
-		f.warn(CheckPartner, node, p.Name+" has other routes or receivers: where they differ, both clusters notify", "apply the same alertmanager.yml in both")
+		f.warn(CheckPartner, node, p.Name+" has different routes or receivers: where they differ, both clusters notify", "apply the same alertmanager.yml in both")
 	case p.HomeInBoth != "":
 		f.warn(CheckPartner, node, "the group "+p.HomeInBoth+" is at home in both clusters, so it may be notified twice", opposite)
 	case p.HomeInNeither != "":
-		f.warn(CheckPartner, node, "the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and may be twice", opposite)
+		f.warn(CheckPartner, node, "the group "+p.HomeInNeither+" is at home in neither cluster, so it is notified late and possibly twice", opposite)
 	case offBy(p.ClockAhead) >= siteSkew:
 		f.warn(CheckPartner, node, fmt.Sprintf("the clock of %s is %s off: an older change of a silence may win", p.Name, offBy(p.ClockAhead)), setClocks)
 	default:

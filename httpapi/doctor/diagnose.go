@@ -13,29 +13,29 @@ import (
 
 // The names of the checks.
 const (
-	CheckNode         = "node answers"
-	CheckMember       = "member of the cluster"
+	CheckNode         = "node responds"
+	CheckMember       = "membership"
 	CheckQuorum       = "quorum"
-	CheckSplitCluster = "one cluster of this ID"
+	CheckSplitCluster = "split cluster"
 	CheckStorage      = "storage"
 	CheckPorts        = "port between nodes"
-	CheckPeers        = "peers given"
+	CheckPeers        = "configured peers"
 	CheckAddress      = "advertised address"
 	CheckClock        = "clock"
-	CheckVersions     = "same program"
+	CheckVersions     = "same version"
 	CheckConfig       = "same configuration"
 	CheckLag          = "same state"
 	CheckFile         = "configuration file"
 	CheckTeams        = "teams"
-	CheckLocalFiles   = "files that receivers need"
+	CheckLocalFiles   = "receiver files"
 	CheckReceivers    = "receivers"
 	CheckForwards     = "forwarding"
 	CheckPartner      = "partner"
 	CheckDeliveries   = "deliveries"
 	CheckPaused       = "notifications"
-	CheckJoinPolicy   = "who may join"
+	CheckJoinPolicy   = "join policy"
 	CheckSources      = "sources"
-	CheckRefused      = "posts of alerts"
+	CheckRefused      = "rejected alerts"
 	CheckDropped      = "dropped alerts"
 	CheckReplicas     = "replica labels"
 	CheckDisk         = "disk space"
@@ -46,27 +46,27 @@ const (
 	CheckBackup       = "backup"
 )
 
-// Answer is one node's facts, or why there are none.
+// Response holds the facts of one node, or the error that prevented collecting them.
 type Answer struct {
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name,omitempty"`
-	// Facts is nil where Error says why.
+	// Facts is nil if Error is set.
 	Facts *Facts `json:"facts,omitempty"`
 	Error string `json:"error,omitempty"`
-	// Silent: it did not refuse to answer, there was no answer in time. Removed: it is no
-	// member any more, and still runs.
-	Silent  bool `json:"silent,omitempty"`
+	// TimedOut is set if the node did not respond in time. Removed is set if it is still running
+	// but is no longer a member.
+	Silent  bool `json:"timed_out,omitempty"`
 	Removed bool `json:"removed,omitempty"`
 }
 
-// Diagnose judges what is known of the nodes of one cluster.
+// Diagnose runs all checks on the responses of one cluster's nodes. It performs no I/O.
 func Diagnose(answers []Answer) []Check {
 	var f found
 	var nodes []*Facts
 	for i := range answers {
 		if a := &answers[i]; a.Facts != nil {
 			nodes = append(nodes, a.Facts)
-			f.ok(CheckNode, a.Facts.label(), "it answers")
+			f.ok(CheckNode, a.Facts.label(), "the node responds")
 		}
 	}
 	stuck := map[string]bool{}
@@ -76,7 +76,7 @@ func Diagnose(answers []Answer) []Check {
 			stuck[a.ID] = fateOf(a, nodes) == hung
 		}
 	}
-	silent := !slices.ContainsFunc(nodes, func(n *Facts) bool { return n.PausedUntil.IsZero() })
+	silent := !slices.ContainsFunc(nodes, func(n *Facts) bool { return n.Node.PausedUntil.IsZero() })
 	for _, n := range nodes {
 		standing(&f, n)
 		paused(&f, n, silent)
@@ -109,113 +109,109 @@ func Diagnose(answers []Answer) []Check {
 	return f
 }
 
-func nameOf(a *Answer) string {
-	if a.Name != "" {
-		return a.Name
-	}
-	return a.ID
-}
+func nameOf(a *Answer) string { return cmp.Or(a.Name, a.ID) }
 
-// standing judges a node's part in the cluster.
+// checkMembership reports whether the node is a member, has a quorum and has working storage.
 func standing(f *found, n *Facts) {
-	me, next := n.label(), cmp.Or(n.Next, "see that --cluster.peer names the others, that they run, and that port 9094 is open between the nodes")
+	me, next := n.label(), cmp.Or(n.Next, "check that --cluster.peer names the other nodes, that they are running, and that port 9094 is open between the nodes")
 	switch {
-	case n.NoCluster != "":
-		f.fail(CheckMember, me, strings.TrimSuffix(n.NoCluster, "."), next)
-	case n.State == model.StateLeftBehind:
+	case n.Node.NoCluster != "":
+		f.fail(CheckMember, me, strings.TrimSuffix(n.Node.NoCluster, "."), next)
+	case n.Node.State == model.StateLeftBehind:
 		leftBehind(f, n)
-	case n.State == model.StateRemoved:
-		f.fail(CheckMember, me, cmp.Or(n.Waiting, "this node was removed from the cluster"), cmp.Or(n.Next, removedFix))
-	case n.Waiting != "":
-		f.fail(CheckMember, me, "it waits to become a member: "+n.Waiting, next)
+	case n.Node.State == model.StateRemoved:
+		f.fail(CheckMember, me, cmp.Or(n.Node.Waiting, "this node was removed from the cluster"), cmp.Or(n.Next, removedFix))
+	case n.Node.Waiting != "":
+		f.fail(CheckMember, me, "the node is waiting to become a member: "+n.Node.Waiting, next)
 	default:
 		if len(n.OtherClusterNodes) == 0 && len(n.DuplicateNodes) == 0 {
-			f.ok(CheckMember, me, string(n.State))
+			f.ok(CheckMember, me, string(n.Node.State))
 		}
 	}
-	switch spare := n.Reachable - (n.Voters/2 + 1); {
-	case n.Waiting != "" || n.State == model.StateLeftBehind || n.State == model.StateRemoved:
-	case !n.Quorum:
-		f.fail(CheckQuorum, me, fmt.Sprintf("it sees %d of %d voters and no leader: silences last an hour at most, the configuration cannot be changed, notifications are delayed by up to 20 s and may be duplicated", n.Reachable, n.Voters),
-			"start the nodes that are down; where they run, see the check of ports; if most of them are gone for good, `tocsin help recover`")
-	case n.Voters > 1 && spare < 1:
-		f.warn(CheckQuorum, me, fmt.Sprintf("%d of %d voters answer the leader: one more lost, and there is no quorum", n.Reachable, n.Voters),
-			"start the nodes that are down, and see the check of ports; a cluster of two needs a third to be able to lose one")
+	switch spare := n.Cluster.Quorum.Reachable - (n.Cluster.Quorum.Voters/2 + 1); {
+	case n.Node.Waiting != "" || n.Node.State == model.StateLeftBehind || n.Node.State == model.StateRemoved:
+	case !n.Cluster.Quorum.Held:
+		f.fail(CheckQuorum, me, fmt.Sprintf("the node reaches %d of %d voters and no leader: new silences last at most an hour, the configuration cannot be changed, and notifications are delayed by up to 20 s and may be duplicated", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
+			"start the nodes that are down; if they are running, see the \"port between nodes\" check; if a majority is permanently lost, see `tocsin help recover`")
+	case n.Cluster.Quorum.Voters > 1 && spare < 1:
+		f.warn(CheckQuorum, me, fmt.Sprintf("%d of %d voters respond to the leader: one more failure loses the quorum", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters),
+			"start the nodes that are down, and see the \"port between nodes\" check; a cluster needs three nodes to survive a failure")
 	default:
-		f.ok(CheckQuorum, me, fmt.Sprintf("%d of %d voters answer the leader", n.Reachable, n.Voters))
+		f.ok(CheckQuorum, me, fmt.Sprintf("%d of %d voters respond to the leader", n.Cluster.Quorum.Reachable, n.Cluster.Quorum.Voters))
 	}
-	if n.Storage != "" {
-		f.fail(CheckStorage, me, "its data folder is out of use: "+n.Storage, "free or replace the disk of "+n.Machine.Folder+"; the node comes back by itself")
+	if n.Node.Storage != "" {
+		f.fail(CheckStorage, me, "the data directory is unusable: "+n.Node.Storage, "free up or replace the disk of "+n.Machine.Folder+"; the node recovers automatically")
 	}
 }
 
-// given judges the peers that a node was given.
+// checkConfiguredPeers reports each --cluster.peer at which no node was found.
 func given(f *found, n *Facts) {
 	for _, p := range n.AbsentPeers {
 		f.warn(CheckPeers, n.label(), "--cluster.peer: "+p, "correct it in the node's flags, or remove it if that machine is gone; `tocsin status` lists the members' addresses")
 	}
-	if n.Clustered {
-		f.unlessSaid(CheckPeers, n.label(), "each leads to a node")
+	if n.Cluster.Enabled {
+		f.unlessSaid(CheckPeers, n.label(), "every --cluster.peer leads to a node")
 	}
 }
 
-// removedFix is the next step where a node was removed and still runs.
-const removedFix = "stop it; to let it join again, start it with an empty data folder"
+// removedFix is the fix for a node that was removed and is still running.
+const removedFix = "stop it; to let it join again, start it with an empty data directory"
 
-// paused judges whether a node sends notifications at all. silent: none of those that
-// answer does.
+// checkPaused reports a node that sends no notifications. allPaused is set if every node that
+// responded is paused.
 func paused(f *found, n *Facts, silent bool) {
-	const fix = "it ends by itself; a start delay ends at once if you restart the node without the flag"
-	text := strings.TrimSuffix(n.Paused, ".")
+	const fix = "wait for the pause to end; to end a start delay now, restart the node without the flag"
+	text := strings.TrimSuffix(n.Node.Paused, ".")
 	switch {
-	case n.Paused == "":
-		f.ok(CheckPaused, n.label(), "it sends them")
-	case n.PausedUntil.IsZero():
-		f.warn(CheckPaused, n.label(), text, cmp.Or(n.Next, "the other nodes send them; the check of the quorum says what to do"))
+	case n.Node.Paused == "":
+		f.ok(CheckPaused, n.label(), "the node sends notifications")
+	case n.Node.PausedUntil.IsZero():
+		f.warn(CheckPaused, n.label(), text, cmp.Or(n.Next, "the other nodes send the notifications; see the \"quorum\" check"))
 	case silent:
-		f.fail(CheckPaused, n.label(), text+". No other node that answers sends any", fix)
+		f.fail(CheckPaused, n.label(), text+". All other nodes that responded are paused too", fix)
 	default:
 		f.warn(CheckPaused, n.label(), text, fix)
 	}
 }
 
-// address judges what a node has the others call.
+// checkAdvertisedAddress reports advertised addresses that other nodes cannot use.
 func address(f *found, n *Facts, all []*Facts) {
-	if !n.Clustered {
+	if !n.Cluster.Enabled {
 		return
 	}
 	me := n.label()
-	for _, a := range []struct{ flag, address string }{{"--cluster.advertise-address", n.Gossip}, {"--raft.advertise-address", n.Raft}} {
+	for _, a := range []struct{ flag, address string }{{"--cluster.advertise-address", n.Self.Gossip}, {"--raft.advertise-address", n.Self.Raft}} {
 		ip, err := netip.ParseAddrPort(a.address)
-		if err != nil || a.address == n.Gossip && a.flag != "--cluster.advertise-address" {
-			continue // a name: the check of ports says whether it works; or the same once more
+		if err != nil || a.address == n.Self.Gossip && a.flag != "--cluster.advertise-address" {
+			continue // Host names are covered by checkPorts, and a shared address is checked once.
 		}
 		why := ""
 		switch host := ip.Addr(); {
 		case host.IsUnspecified():
-			why = "which is no machine's"
+			why = "which is not the address of any machine"
 		case host.IsLoopback() && !allLocal(all):
-			why = "which is each machine's own"
+			why = "which is a loopback address"
 		case host.IsLinkLocalUnicast():
-			why = "which does not leave its network link"
+			why = "which is a link-local address"
 		case host.IsMulticast():
-			why = "which is a group's"
+			why = "which is a multicast address"
 		}
 		if why != "" {
-			f.fail(CheckAddress, me, fmt.Sprintf("it advertises %s, %s", a.address, why),
-				fmt.Sprintf("start it with %s=IP:PORT, an address of this machine that the others reach (it has %s)", a.flag, strings.Join(useful(n.Own), ", ")))
+			f.fail(CheckAddress, me, fmt.Sprintf("the node advertises %s, %s", a.address, why),
+				fmt.Sprintf("start it with %s=IP:PORT, using an address that the other nodes can reach (its machine has %s)", a.flag, strings.Join(useful(n.OwnAddresses), ", ")))
 			continue
 		}
-		if !slices.Contains(n.Own, ip.Addr().String()) && unreached(n, all) {
-			f.fail(CheckAddress, me, fmt.Sprintf("it advertises %s, which is not an address of its machine, and the others do not reach it there", a.address),
-				fmt.Sprintf("restart it: it finds the address of its machine by itself (%s). Only if its flags name another, or if the others reach it through NAT, correct %s",
-					strings.Join(useful(n.Own), ", "), a.flag))
+		if !slices.Contains(n.OwnAddresses, ip.Addr().String()) && unreached(n, all) {
+			f.fail(CheckAddress, me, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", a.address),
+				fmt.Sprintf("restart it to detect its machine's address again (%s); if the address is set by a flag, or the node is behind NAT, correct %s",
+					strings.Join(useful(n.OwnAddresses), ", "), a.flag))
 		}
 	}
-	f.unlessSaid(CheckAddress, me, n.Gossip+", "+n.Raft)
+	f.unlessSaid(CheckAddress, me, n.Self.Gossip+", "+n.Self.Raft)
 }
 
-// allLocal reports whether the whole cluster is on one machine, by its addresses.
+// allLoopback reports whether every node advertises a loopback address, as a cluster on one machine
+// may.
 func allLocal(all []*Facts) bool {
 	for _, n := range all {
 		for _, p := range n.Peers {
@@ -223,14 +219,15 @@ func allLocal(all []*Facts) bool {
 				return false
 			}
 		}
-		if ip, err := netip.ParseAddrPort(n.Gossip); err != nil || !ip.Addr().IsLoopback() {
+		if ip, err := netip.ParseAddrPort(n.Self.Gossip); err != nil || !ip.Addr().IsLoopback() {
 			return false
 		}
 	}
 	return true
 }
 
-// useful are addresses that others may reach.
+// routableAddresses returns the addresses that other machines may be able to reach, for use in a
+// message.
 func useful(own []string) []string {
 	var out []string
 	for _, s := range own {
@@ -239,17 +236,17 @@ func useful(own []string) []string {
 		}
 	}
 	if len(out) == 0 {
-		return []string{"none but loopback"}
+		return []string{"only loopback addresses"}
 	}
 	return out
 }
 
-// unreached reports whether no other node reaches n.
+// unreachableFromAll reports whether other nodes probed n and all of them failed.
 func unreached(n *Facts, all []*Facts) bool {
 	asked := false
 	for _, other := range all {
 		for _, p := range other.Peers {
-			if p.ID != n.ID {
+			if p.ID != string(n.Node.ID) {
 				continue
 			}
 			if p.RaftTCP == "" {
@@ -261,7 +258,7 @@ func unreached(n *Facts, all []*Facts) bool {
 	return asked
 }
 
-// clockOff is from where on a clock is wrong, clockBad from where on badly.
+// Clock offsets above which the check warns or fails.
 const (
 	clockOff = time.Second
 	clockBad = 5 * time.Second
@@ -269,24 +266,24 @@ const (
 
 func clocks(f *found, n *Facts) {
 	me := n.label()
-	if n.Clock == nil {
-		if n.Voters > 1 {
-			f.unknown(CheckClock, me, "its clock was not compared with the others' yet", "ask again in a minute; it takes two other nodes to say which clock is right")
+	if n.Self.ClockSkew == nil {
+		if n.Cluster.Quorum.Voters > 1 {
+			f.unknown(CheckClock, me, "the clock has not been compared with the other nodes yet", "try again in a minute; the comparison needs two other nodes")
 		}
 		return
 	}
-	off := time.Duration(*n.Clock * float64(time.Second))
+	off := time.Duration(*n.Self.ClockSkew * float64(time.Second))
 	text := fmt.Sprintf("%v ahead of most nodes' clocks", off.Round(time.Millisecond))
 	switch {
 	case off.Abs() < 10*time.Millisecond:
-		text = "it agrees with most nodes' clocks"
+		text = "the clock agrees with most nodes' clocks"
 	case off < 0:
 		text = fmt.Sprintf("%v behind most nodes' clocks", -off.Round(time.Millisecond))
 	}
-	const fix = "set it and see why it is not kept right: `timedatectl`, `chronyc tracking`"
+	const fix = "set the clock and check time synchronization: `timedatectl`, `chronyc tracking`"
 	switch {
-	case n.ClockCorrected:
-		f.fail(CheckClock, me, text+"; the node goes by theirs meanwhile", fix)
+	case n.Self.ClockCorrected:
+		f.fail(CheckClock, me, text+"; the node uses their time until this is fixed", fix)
 	case off.Abs() > clockBad:
 		f.fail(CheckClock, me, text, fix)
 	case off.Abs() > clockOff:
@@ -297,44 +294,45 @@ func clocks(f *found, n *Facts) {
 }
 
 func file(f *found, n *Facts) {
-	// A copy of the shown text would be refused by every reload.
-	const masked = "never copy what `tocsin config show` prints over the file, its secrets are masked"
+	// Every reload would reject a copy of the masked text.
+	const masked = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
 	me, c := n.label(), &n.Config
 	for _, problem := range c.LeftOut {
-		f.fail(CheckTeams, me, problem, "correct the team's file, then `tocsin config apply --team TEAM FILE`")
+		f.fail(CheckTeams, me, problem, "correct the team's file, then run `tocsin config apply --team TEAM FILE`")
 	}
 	switch {
 	case c.Path == "":
 	case c.Error != "":
-		f.warn(CheckFile, me, c.Path+" cannot be read: "+c.Error, "it changes nothing as long as the cluster has a configuration; correct it, or put your own copy back, and "+masked)
+		f.warn(CheckFile, me, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+masked)
 	case c.Invalid:
 		f.warn(CheckFile, me, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
 	case c.Differs:
-		f.warn(CheckFile, me, c.Path+" is not what the cluster runs", "`tocsin config plan "+c.Path+"` shows the difference; then `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
+		f.warn(CheckFile, me, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
 	default:
-		f.ok(CheckFile, me, c.Path+" is what the cluster runs")
+		f.ok(CheckFile, me, c.Path+" matches the cluster's configuration")
 	}
 }
 
-// What is too old, or ends too soon.
+// Thresholds of the backup and certificate checks.
 const (
 	backupOld       = 48 * time.Hour
 	certificateSoon = 7 * 24 * time.Hour
 )
 
-// aging judges certificates and backups, where there are any.
+// checkCertificatesAndBackup reports certificates that are unusable or expire soon, and backups
+// that are too old.
 func aging(f *found, n *Facts) {
 	me := n.label()
 	if n.TLSProblem != "" {
-		f.fail(CheckCertificate, me, n.TLSProblem, "put the files in place; they are read for each connection, so the node need not be started again")
+		f.fail(CheckCertificate, me, n.TLSProblem, "restore the files; they are read for each connection, so no restart is needed")
 	}
 	if n.Certificate != nil {
 		left := n.Certificate.Sub(n.Time)
-		switch text := "the first of its certificates ends " + n.Certificate.UTC().Format("2006-01-02 15:04 MST"); {
+		switch text := "the node's earliest certificate expiry is " + n.Certificate.UTC().Format("2006-01-02 15:04 MST"); {
 		case left <= 0:
-			f.fail(CheckCertificate, me, text, "the others refuse it: see its log, and `tocsin help security-nodes`")
+			f.fail(CheckCertificate, me, text, "the other nodes reject the certificate; see this node's log and `tocsin help security-nodes`")
 		case left < certificateSoon:
-			f.warn(CheckCertificate, me, text, "nodes renew theirs by themselves: see its log for what keeps this one from it")
+			f.warn(CheckCertificate, me, text, "certificates are renewed automatically; see the node's log for why this one was not")
 		default:
 			f.ok(CheckCertificate, me, text)
 		}
@@ -342,7 +340,7 @@ func aging(f *found, n *Facts) {
 	if n.Backup != nil {
 		age := n.Time.Sub(*n.Backup).Round(time.Minute)
 		if age > backupOld {
-			f.warn(CheckBackup, me, fmt.Sprintf("the last backup that succeeded is %v old", age), "see its log for why there is none since; `tocsin snapshot save FILE` makes one now")
+			f.warn(CheckBackup, me, fmt.Sprintf("the last successful backup is %v old", age), "see the node's log for backup errors; `tocsin snapshot save FILE` creates a backup now")
 		} else {
 			f.ok(CheckBackup, me, fmt.Sprintf("%v old", age))
 		}

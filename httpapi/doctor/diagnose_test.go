@@ -19,9 +19,10 @@ func trio() []*doctor.Facts {
 		host := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 		skew := 0.002
 		f := &doctor.Facts{
-			ID: id, Name: id, Version: "1.0", Time: now, Started: now.Add(-time.Hour), State: "follower",
-			Clustered: true, Quorum: true, Voters: 3, Reachable: 3, ConfigRev: 4, Applied: 9000,
-			Gossip: host[id] + ":9094", Raft: host[id] + ":9094", Own: []string{"127.0.0.1", host[id], "fe80::1"}, Clock: &skew,
+			Node:    model.NodeStatus{ID: model.NodeID(id), Name: id, State: model.StateFollower, Started: model.At(now.Add(-time.Hour)), ConfigRev: 4, Applied: 9000},
+			Cluster: model.ClusterStatus{Enabled: true, Quorum: model.Quorum{Held: true, Voters: 3, Reachable: 3}},
+			Self:    model.Peer{Gossip: host[id] + ":9094", Raft: host[id] + ":9094", ClockSkew: &skew},
+			Version: "1.0", Time: now, OwnAddresses: []string{"127.0.0.1", host[id], "fe80::1"},
 			Receivers: []doctor.Target{{Receiver: "ops", Integration: "webhook[0]", Address: "hook.test:443", TLS: true}},
 			Sources:   []doctor.Source{{Name: "prom1:9090", Posts: 60, First: now.Add(-time.Hour), Last: now.Add(-time.Minute)}},
 			Machine: doctor.Machine{
@@ -75,7 +76,7 @@ func TestTrouble(t *testing.T) {
 		fix     string // part of it
 	}{
 		"has no cluster": {func(a, _, _ *doctor.Facts) {
-			a.State, a.Quorum, a.Waiting, a.NoCluster = "waiting", false, "the others", "This node has no cluster. It pages by its own file."
+			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It pages by its own file."
 		}, doctor.CheckMember, "a", doctor.Fail, "It pages by its own file", "--cluster.peer"},
 		"open to strangers": {
 			func(a, b, _ *doctor.Facts) {
@@ -86,7 +87,7 @@ func TestTrouble(t *testing.T) {
 		},
 		"a forgotten start delay": {
 			func(a, _, _ *doctor.Facts) {
-				a.Paused, a.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", now.Add(time.Hour)
+				a.Node.Paused, a.Node.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", model.At(now.Add(time.Hour))
 			},
 			doctor.CheckPaused, "a", doctor.Warn, "This node sends no notifications until 12:00:00 UTC", "restart the node without the flag",
 		},
@@ -125,22 +126,22 @@ func TestTrouble(t *testing.T) {
 		},
 		"leaves notifications to others": {
 			func(a, _, _ *doctor.Facts) {
-				a.Paused = "This node has no quorum and leaves notifications to the other nodes."
+				a.Node.Paused = "This node has no quorum and leaves notifications to the other nodes."
 			},
 			doctor.CheckPaused, "a", doctor.Warn, "leaves notifications to the other nodes", "the check of the quorum",
 		},
 		"refused newcomer": {
 			func(a, b, _ *doctor.Facts) {
-				a.Newcomers = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
-				b.Newcomers = a.Newcomers
+				a.RefusedNodes = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
+				b.RefusedNodes = a.RefusedNodes
 			},
 			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 wants to join the cluster and is refused: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
 		},
 		"waits, and it is known why": {
-			func(a, _, _ *doctor.Facts) { a.Waiting, a.Next = "a certificate", "copy the file" },
+			func(a, _, _ *doctor.Facts) { a.Node.Waiting, a.Next = "a certificate", "copy the file" },
 			doctor.CheckMember, "a", doctor.Fail, "a certificate", "copy the file",
 		},
-		"waits": {func(a, _, _ *doctor.Facts) { a.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waits to become", "--cluster.peer"},
+		"waits": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waits to become", "--cluster.peer"},
 		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) is of another cluster (c9)", "empty data folder"},
@@ -151,43 +152,43 @@ func TestTrouble(t *testing.T) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},
 		"own certificates": {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "put the files in place"},
-		"no quorum":        {func(a, _, _ *doctor.Facts) { a.Quorum, a.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
-		"no spare":         {func(a, _, _ *doctor.Facts) { a.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more lost", "start the nodes"},
+		"no quorum":        {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
+		"no spare":         {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more lost", "start the nodes"},
 		"left behind": {func(a, _, _ *doctor.Facts) {
-			a.State, a.Quorum = "left-behind", false
-			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
+			a.Node.State, a.Cluster.Quorum.Held = "left-behind", false
+			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer generation of it (generation 2, begun 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
-		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.State, a.Quorum = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "none of the others is reachable", "restart this node"},
+		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.Node.State, a.Cluster.Quorum.Held = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "none of the others is reachable", "restart this node"},
 		"newer generation, by gossip only": {func(a, _, _ *doctor.Facts) {
-			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2}, Relation: "newer", Quorum: true}}
+			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "TCP does not get through to it", "TCP 9094"},
 		"older generation": {func(a, _, _ *doctor.Facts) {
-			a.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "older"}}
+			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "older"}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older generation of this cluster (generation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
 		"two generations": {func(_, b, _ *doctor.Facts) {
-			b.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
+			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
 		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters of this ID: n2", "stop all nodes of the one that is to go"},
 		"outside leader": {func(_, b, _ *doctor.Facts) {
-			b.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "same", Quorum: true}}
+			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "same", Quorum: true}}
 		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters of this ID: n2", "--rejoin"},
-		"two leaders":       {func(a, _, c *doctor.Facts) { a.State, c.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all lead", "tocsin help recover"},
-		"storage":           {func(a, _, _ *doctor.Facts) { a.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
+		"two leaders":       {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all lead", "tocsin help recover"},
+		"storage":           {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
 		"blocked":           {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "no answer in time" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
 		"udp blocked":       {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
 		"nobody listens":    {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
-		"loopback told":     {func(a, _, _ *doctor.Facts) { a.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "each machine's own", "--cluster.advertise-address=IP:PORT, an address of this machine that the others reach (it has 10.0.0.1)"},
-		"any told":          {func(a, _, _ *doctor.Facts) { a.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "no machine's", "--raft.advertise-address"},
-		"clock off":         {func(a, _, _ *doctor.Facts) { a.Clock = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
-		"clock wrong":       {func(a, _, _ *doctor.Facts) { a.Clock, a.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
-		"clock unknown":     {func(a, _, _ *doctor.Facts) { a.Clock = nil }, doctor.CheckClock, "a", doctor.Unknown, "not compared", "ask again"},
+		"loopback told":     {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "each machine's own", "--cluster.advertise-address=IP:PORT, an address of this machine that the others reach (it has 10.0.0.1)"},
+		"any told":          {func(a, _, _ *doctor.Facts) { a.Self.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "no machine's", "--raft.advertise-address"},
+		"clock off":         {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
+		"clock wrong":       {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
+		"clock unknown":     {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not compared", "ask again"},
 		"file is invalid":   {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
 		"file differs":      {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "not what the cluster runs", "tocsin config apply"},
 		"other program":     {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
-		"behind":            {func(a, _, _ *doctor.Facts) { a.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "lacks 8900 changes", "ports and disk"},
-		"other config":      {func(a, _, _ *doctor.Facts) { a.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
+		"behind":            {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "lacks 8900 changes", "ports and disk"},
+		"other config":      {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
 		"receiver from one": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "no answer in time" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
 		"nothing through": {func(_, b, _ *doctor.Facts) {
-			b.Applied, b.Failing = b.Applied+1, []doctor.Failing{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
+			b.Node.Applied, b.Failing = b.Node.Applied+1, []doctor.Failing{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
 		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times: status 403", "tocsin deliveries --outcome failed"},
 		"slow send": {func(_, b, _ *doctor.Facts) {
 			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
@@ -255,7 +256,7 @@ func TestRemovedAndRunning(t *testing.T) {
 func TestNobodySends(t *testing.T) {
 	nodes := trio()
 	for _, n := range nodes {
-		n.Paused, n.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", now.Add(time.Hour)
+		n.Node.Paused, n.Node.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", model.At(now.Add(time.Hour))
 	}
 	if checks := doctor.Diagnose(answers(nodes)); doctor.ExitCode(checks) != 2 {
 		t.Errorf("got %+v", checks)
@@ -265,7 +266,7 @@ func TestNobodySends(t *testing.T) {
 // TestNotYet: what is too young to tell is no trouble.
 func TestNotYet(t *testing.T) {
 	nodes := trio()
-	nodes[1].Sources, nodes[1].Started = nil, now.Add(-time.Minute)
+	nodes[1].Sources, nodes[1].Node.Started = nil, model.At(now.Add(-time.Minute))
 	for _, c := range doctor.Diagnose(answers(nodes)) {
 		if c.Result != doctor.OK {
 			t.Errorf("a node that was just started: %+v", c)
@@ -297,7 +298,7 @@ func TestFilesOfTwoRounds(t *testing.T) {
 func TestOneMachine(t *testing.T) {
 	nodes := trio()
 	for i, n := range nodes {
-		n.Gossip, n.Raft = "127.0.0.1:"+[]string{"1", "2", "3"}[i], "127.0.0.1:"+[]string{"4", "5", "6"}[i]
+		n.Self.Gossip, n.Self.Raft = "127.0.0.1:"+[]string{"1", "2", "3"}[i], "127.0.0.1:"+[]string{"4", "5", "6"}[i]
 		for j := range n.Peers {
 			n.Peers[j].Gossip, n.Peers[j].Raft = "127.0.0.1:1", "127.0.0.1:4"
 		}
@@ -311,7 +312,7 @@ func TestOneMachine(t *testing.T) {
 
 func TestBehindNAT(t *testing.T) {
 	nodes := trio()
-	nodes[0].Gossip, nodes[0].Raft = "192.0.2.1:9094", "192.0.2.1:9094"
+	nodes[0].Self.Gossip, nodes[0].Self.Raft = "192.0.2.1:9094", "192.0.2.1:9094"
 	if i := slices.IndexFunc(doctor.Diagnose(answers(nodes)), func(c doctor.Check) bool { return c.Result != doctor.OK }); i >= 0 {
 		t.Error("an address that the others reach is called wrong")
 	}

@@ -5,7 +5,7 @@ package doctor
 func checkDivergence(f *found, nodes []*Facts) {
 	reported := make(map[string]bool)
 	for _, n := range nodes {
-		if d := n.Divergence; d != nil && !reported[d.Problem] {
+		if d := n.Cluster.Divergence; d != nil && !reported[d.Problem] {
 			reported[d.Problem] = true
 			f.fail(CheckLag, "", d.Problem, d.Repair)
 		}

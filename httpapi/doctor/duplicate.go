@@ -7,7 +7,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Duplicate describes two processes that use the same node ID, and the fix.
+// DescribeDuplicate returns the finding and the fix for two processes that use the same node ID.
 func Duplicate(d model.DuplicateNode) (finding, fix string) {
 	return fmt.Sprintf("node %s runs at %s, and a process at %s has used the same node ID in the last five minutes",
 			cmp.Or(d.Name, string(d.ID)), d.Address, d.OtherAddress),

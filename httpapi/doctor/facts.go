@@ -7,99 +7,75 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Facts are what one node knows of itself and of what it reaches.
+// Facts describes one node: its state, its machine, and the peers and receivers that it can reach.
 type Facts struct {
-	ID      string    `json:"id"`
-	Name    string    `json:"name"`
-	Version string    `json:"version"`
-	Time    time.Time `json:"time"`
-	Started time.Time `json:"started"`
-	// State is its standing in a word; Waiting says what it waits for, and Next what to do
-	// about it, if more is known than that the others have to be there.
-	State   model.NodeState `json:"state"`
-	Waiting string          `json:"waiting,omitempty"`
-	Next    string          `json:"next,omitempty"`
-	// NoCluster is what people read of a node that has no cluster; empty for others.
-	NoCluster string `json:"no_cluster,omitempty"`
-	// JoinWarnings says who may join that should perhaps not, and who has.
+	// Node, Cluster and Self are taken from the node's model.Status. Self is the node's own entry in the list of peers.
+	Node    model.NodeStatus    `json:"node"`
+	Cluster model.ClusterStatus `json:"cluster"`
+	Self    model.Peer          `json:"self"`
+	Version string              `json:"version"`
+	// Time is the node's wall clock when it collected the facts.
+	Time time.Time `json:"time"`
+	// Next is the suggested fix for a node that is not a member, if one is known.
+	Next string `json:"next,omitempty"`
+	// JoinWarnings describes weak join policies, and members that joined without a proof.
 	JoinWarnings []string `json:"join_warnings,omitempty"`
-	// Newcomers are nodes that want to join the cluster and that it refuses.
-	Newcomers []model.RefusedNode `json:"newcomers_refused,omitempty"`
-	// Paused is why it holds all notifications back on purpose, PausedUntil until when;
-	// zero while it leaves them to other nodes.
-	Paused      string    `json:"paused,omitempty"`
-	PausedUntil time.Time `json:"paused_until,omitzero"`
-	Storage     string    `json:"storage_error,omitempty"`
-	// TLSProblem is what is wrong with the certificates of --cluster.tls-config.
+	// RefusedNodes have asked to join the cluster and were refused.
+	RefusedNodes []model.RefusedNode `json:"refused_nodes,omitempty"`
+	// TLSProblem is set if --cluster.tls-config cannot be used.
 	TLSProblem string `json:"tls_problem,omitempty"`
-	// Clustered is false for a node that is configured to run alone.
-	Clustered bool `json:"clustered"`
-	Quorum    bool `json:"quorum"`
-	Voters    int  `json:"voters"`
-	Reachable int  `json:"voters_reachable"`
-	// Applied is the log index of its state, ConfigRev the version it runs.
-	Applied   uint64 `json:"applied_index"`
-	ConfigRev uint64 `json:"config_rev"`
-	// Gossip and Raft are the advertised addresses; Own are the
-	// addresses of this machine.
-	Gossip string   `json:"gossip_address"`
-	Raft   string   `json:"raft_address"`
-	Own    []string `json:"own_addresses,omitempty"`
-	// Clock: ahead of most clocks by so many seconds; nil if not known.
-	Clock          *float64 `json:"clock_skew_seconds,omitempty"`
-	ClockCorrected bool     `json:"clock_corrected,omitempty"`
-
-	// SplitClusterNodes are the nodes of a second cluster with the same ID.
-	SplitClusterNodes []model.SplitClusterNode `json:"split_cluster_nodes,omitempty"`
-	// Divergence is nil unless the node has found members with different states.
-	Divergence *model.Divergence `json:"divergence,omitempty"`
+	// OwnAddresses are the IP addresses of the node's machine.
+	OwnAddresses []string `json:"own_addresses,omitempty"`
 
 	Peers []Reach `json:"peers,omitempty"`
-	// AbsentPeers say what is wrong with each --cluster.peer that no node was found at.
+	// AbsentPeers describes each --cluster.peer at which no node was found.
 	AbsentPeers []string `json:"absent_peers,omitempty"`
-	// OtherClusterNodes are nodes of other clusters that it meets.
+	// OtherClusterNodes gossip with this node but belong to another cluster.
 	OtherClusterNodes []model.OtherClusterNode `json:"other_cluster_nodes,omitempty"`
 	// DuplicateNodes are members whose ID a second process uses.
 	DuplicateNodes []model.DuplicateNode `json:"duplicate_nodes,omitempty"`
 	Receivers      []Target              `json:"receivers,omitempty"`
-	// Forwards are the addresses that it forwards alerts to. Looped counts the forwarded alerts
-	// that it has dropped.
+	// Forwards are the addresses to which the node forwards alerts. Looped counts the forwarded
+	// alerts that it dropped because they were in a loop.
 	Forwards []Forward `json:"forwards,omitempty"`
 	Looped   int       `json:"forwards_looped,omitempty"`
-	// Partner is nil without a partner cluster.
+	// Partner is nil if no partner cluster is configured.
 	Partner *Partner `json:"partner,omitempty"`
-	// Files are marked so that they can be compared within one Round of questions.
+	// Round identifies the key of the digests in Files. Only digests of the same round can be
+	// compared.
 	Round   string      `json:"round,omitempty"`
 	Files   []LocalFile `json:"files,omitempty"`
 	Sources []Source    `json:"sources,omitempty"`
-	// Refused are whose posts of alerts it refused within the last minutes.
-	Refused []Refused `json:"posts_refused,omitempty"`
-	// Losses are the posted alerts that it dropped or repaired within the last hour.
+	// Rejected lists the senders whose alerts the node rejected in the last five minutes, newest
+	// first.
+	Refused []Refused `json:"rejected_senders,omitempty"`
+	// Losses are the posted alerts that the node dropped or repaired in the last hour.
 	Losses  []model.Loss `json:"alerts_dropped,omitempty"`
-	Twins   []Twin       `json:"twins,omitempty"`
+	Twins   []Twin       `json:"replica_labels,omitempty"`
 	Machine Machine      `json:"machine"`
 	Config  File         `json:"config_file"`
-	// Failing are the integrations that nothing gets through to.
+	// Failing lists the integrations whose recent notifications have failed.
 	Failing []Failing `json:"failing,omitempty"`
-	// SlowSends are the integrations whose response this node has long been waiting for.
+	// SlowSends lists the integrations that are slow to respond to this node.
 	SlowSends []SlowSend `json:"slow_sends,omitempty"`
-	// Applying is how long the slowest hundredth of changes took to be on disk,
-	// in seconds; 0 if there were few.
+	// ApplyP99 is a lower limit for the 99th percentile of the time to apply a batch of log
+	// entries, in seconds. It is 0 if there are too few samples.
 	Applying float64 `json:"apply_p99_seconds,omitempty"`
-	// Certificate is when the first of its certificates ends, Backup when the
-	// last backup succeeded; nil where it has none.
-	Certificate *time.Time `json:"certificate_ends,omitempty"`
-	Backup      *time.Time `json:"backup,omitempty"`
+	// CertificateExpiry is the earliest expiry of the node's certificates, and LastBackup is the
+	// time of its last successful backup. Each is nil if there is none.
+	Certificate *time.Time `json:"certificate_expiry,omitempty"`
+	Backup      *time.Time `json:"last_backup,omitempty"`
 }
 
-// label is the node for people.
-func (f *Facts) label() string { return cmp.Or(f.Name, f.ID) }
+// name returns the node's name, or its ID if it has no name.
+func (f *Facts) label() string { return cmp.Or(f.Node.Name, string(f.Node.ID)) }
 
-// Reach is how another member is reached. The errors are empty where it is.
+// PeerProbe is the result of probing another member's ports. An empty error means that the probe
+// succeeded.
 type Reach struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Alive: gossip sees it.
+	// Alive is set if gossip sees the peer.
 	Alive     bool   `json:"alive"`
 	Raft      string `json:"raft_address"`
 	Gossip    string `json:"gossip_address"`
@@ -108,19 +84,19 @@ type Reach struct {
 	GossipUDP string `json:"gossip_udp_error,omitempty"`
 }
 
-// Target is where a receiver's messages go, as far as a connection gets.
+// Target is the result of connecting to the address of an integration.
 type Target struct {
 	Receiver    string `json:"receiver"`
 	Integration string `json:"integration"`
 	// Address is host:port.
 	Address string `json:"address,omitempty"`
 	TLS     bool   `json:"tls,omitempty"`
-	// Proxy: the address is that of a proxy.
+	// Proxy is set if Address is the address of a proxy.
 	Proxy bool   `json:"proxy,omitempty"`
 	Error string `json:"error,omitempty"`
 }
 
-// Source is somebody who posts alerts to the node.
+// Source is a Prometheus, or another client, that posts alerts to the node.
 type Source struct {
 	// Name is the host of the alerts' generator URLs.
 	Name  string    `json:"name"`
@@ -129,29 +105,31 @@ type Source struct {
 	Last  time.Time `json:"last"`
 }
 
-// Twin is a label in which alerts differ that are the same otherwise.
+// ReplicaLabel is a label that makes the replicas of a Prometheus send the same alert under
+// different identities.
 type Twin struct {
 	Label string `json:"label"`
-	// Values are some of it, ascending; Alerts is how many alerts there would
-	// be less without the label.
+	// Values holds some of the label's values, sorted. Alerts is the number of duplicates that the
+	// label causes.
 	Values  []string `json:"values"`
 	Alerts  int      `json:"alerts"`
 	Example string   `json:"example"`
 }
 
-// Machine is the computer that a node runs on.
+// Machine describes the host of a node.
 type Machine struct {
-	Folder string `json:"folder"`
+	Folder string `json:"data_dir"`
 	Disks  []Disk `json:"disks,omitempty"`
 	Sync   Sync   `json:"sync"`
-	// Modes are files and folders that others on the machine may read.
+	// Modes lists the files and directories that other users can access.
 	Modes []Mode `json:"modes,omitempty"`
-	// Files are open ones of the process, and its limit; 0: not known.
+	// OpenFiles is the number of files that the process has open, and FilesLimit is its limit. Each
+	// is 0 if unknown.
 	OpenFiles  int    `json:"open_files,omitempty"`
 	FilesLimit uint64 `json:"files_limit,omitempty"`
 }
 
-// Disk is a file system.
+// Disk describes the file system that holds Path.
 type Disk struct {
 	Path       string `json:"path"`
 	Free       uint64 `json:"free_bytes"`
@@ -161,7 +139,7 @@ type Disk struct {
 	Error      string `json:"error,omitempty"`
 }
 
-// Sync is how long the disk took for small writes with a sync, in seconds.
+// SyncLatency is the duration of a small write followed by fsync, in seconds.
 type Sync struct {
 	Median float64 `json:"median_seconds"`
 	Worst  float64 `json:"worst_seconds"`
@@ -169,40 +147,40 @@ type Sync struct {
 	Error  string  `json:"error,omitempty"`
 }
 
-// Mode is a file or folder and its permissions.
+// FileMode holds the actual and the recommended permissions of a path, in octal.
 type Mode struct {
 	Path string `json:"path"`
 	Mode string `json:"mode"`
 	Want string `json:"want"`
 }
 
-// File is a node's configuration file.
+// ConfigFile compares a node's configuration file with the active version.
 type File struct {
 	Path string `json:"path"`
-	// LeftOut says which teams' files of the version in force do not run, and why.
+	// LeftOut describes the team files of the active version that do not load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
-	// Differs: from the version in force.
+	// Differs is set if the file differs from the active version.
 	Differs bool `json:"differs"`
-	// Invalid: it differs, and a reload would refuse it.
+	// Invalid is set if the file differs and a reload would reject it.
 	Invalid bool   `json:"invalid,omitempty"`
 	Error   string `json:"error,omitempty"`
 }
 
-// fate is why a node gives no facts, as far as the others' connections to it show.
+// failureMode is the reason why a node does not respond, as inferred from the probes of the other
+// nodes.
 type fate uint8
 
 const (
 	fateUnknown fate = iota
-	// down: its machine is there, and nobody listens on its port.
+	// nodeDown means that the machine is up, but no process listens on the port.
 	down
-	// hung: its ports take connections, which the kernel does, and nothing is
-	// answered on them.
+	// nodeHung means that the kernel accepts connections, but the process does not respond.
 	hung
-	// cutOff: nothing comes back from its port.
+	// nodeUnreachable means that connection attempts time out.
 	cutOff
 )
 
-// fateOf is that of the node of an answer without facts.
+// inferFailure returns the failure mode of a node that sent no facts.
 func fateOf(a *Answer, nodes []*Facts) fate {
 	out := fateUnknown
 	for _, n := range nodes {
@@ -222,37 +200,37 @@ func fateOf(a *Answer, nodes []*Facts) fate {
 	return out
 }
 
-// absent judges a node that gives no facts.
+// checkUnresponsive reports a node that sent no facts.
 func absent(f *found, a *Answer, nodes []*Facts) {
 	const logs = "`systemctl status tocsin`, `journalctl -u tocsin -n 50`"
 	name := nameOf(a)
 	if a.Removed {
-		f.warn(CheckNode, name, "it was removed from the cluster and still runs", removedFix)
+		f.warn(CheckNode, name, "the node was removed from the cluster but is still running", removedFix)
 		return
 	}
 	switch fateOf(a, nodes) {
 	case down:
-		f.fail(CheckNode, name, "it is down: no process listens on its port ("+a.Error+")",
-			"start it: on its machine `systemctl start tocsin`; if it does not stay up, "+logs)
+		f.fail(CheckNode, name, "the node is down: no process listens on its port ("+a.Error+")",
+			"run `systemctl start tocsin` on its machine; if it does not stay up, see "+logs)
 	case hung:
-		f.fail(CheckNode, name, "it hangs or is stopped: its ports take connections, and nothing is answered on them ("+a.Error+")",
-			"no firewall is in the way: on its machine see the process's state (`systemctl status tocsin`, `ps -o stat,wchan -C tocsin`: T is stopped, `kill -CONT PID`; D waits for the disk), or restart it")
+		f.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+a.Error+")",
+			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
 	case cutOff:
-		f.fail(CheckNode, name, "nothing comes back from it: its machine is down, or its ports are blocked ("+a.Error+")",
-			"see whether the machine is up; if it is, the check of ports says what to let through")
+		f.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
+			"check that the machine is up; if it is, open the ports that the \"port between nodes\" check lists")
 	default:
 		if outside(nodes) {
-			f.unknown(CheckNode, name, "it gives no facts to a node that is not a member: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
+			f.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
 			return
 		}
-		f.fail(CheckNode, name, "it gave no facts: "+a.Error, "on that machine: "+logs+", then `tocsin doctor` there")
+		f.fail(CheckNode, name, "the node sent no diagnostics: "+a.Error, "on its machine, run "+logs+" and `tocsin doctor`")
 	}
 }
 
-// outside reports whether all that gave facts are no members of the cluster.
+// allNonMembers reports whether there are nodes and none of them is a member of the cluster.
 func outside(nodes []*Facts) bool {
 	for _, n := range nodes {
-		if n.Waiting == "" && n.State != model.StateRemoved && n.State != model.StateLeftBehind {
+		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved && n.Node.State != model.StateLeftBehind {
 			return false
 		}
 	}

@@ -7,13 +7,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// stillLosing is how long after the last dropped alert the check fails rather than warns.
+// ongoingLossWindow is how long after the last dropped alert the check fails rather than warns.
 const stillLosing = 5 * time.Minute
 
 // checkLosses reports the posted alerts that a node dropped or repaired.
 func checkLosses(f *found, n *Facts) {
 	if len(n.Losses) == 0 {
-		f.ok(CheckDropped, n.label(), "none was dropped in the last hour")
+		f.ok(CheckDropped, n.label(), "no alerts were dropped in the last hour")
 	}
 	for _, l := range n.Losses {
 		what, fix := lossWords(l.Reason)

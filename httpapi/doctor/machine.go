@@ -13,17 +13,16 @@ import (
 )
 
 const (
-	// syncWrites of syncBytes are what is measured of a disk, for syncTime at
-	// most.
+	// The disk test makes syncWrites writes of syncBytes each, and stops early after syncTimeout.
 	syncWrites = 10
 	syncBytes  = 4096
 	syncTime   = 2 * time.Second
-	// maxModes bounds the files that are named.
+	// maxModes limits the number of paths in Machine.Modes.
 	maxModes = 20
 )
 
-// Examine looks at the machine of the node with that data folder. Whatever
-// cannot be looked at says so in its place.
+// InspectMachine measures the host of the node with the given data directory. It writes a temporary
+// file there. Errors are recorded in the result.
 func Examine(ctx context.Context, folder string) Machine {
 	m := Machine{Folder: folder, Sync: measureSync(ctx, folder), Modes: modes(folder)}
 	seen := map[uint64]bool{}
@@ -48,7 +47,7 @@ func disk(path string) Disk {
 	return Disk{Path: path, Free: st.Bavail * unit, Size: st.Blocks * unit, InodesFree: st.Ffree, Inodes: st.Files}
 }
 
-// measureSync writes and syncs a temporary file.
+// measureSync times synced writes to a temporary file.
 func measureSync(ctx context.Context, folder string) Sync {
 	f, err := os.CreateTemp(folder, ".doctor-*")
 	if err != nil {
@@ -69,14 +68,14 @@ func measureSync(ctx context.Context, folder string) Sync {
 		took = append(took, time.Since(start))
 	}
 	if len(took) == 0 {
-		return Sync{Error: "there was no time to measure"}
+		return Sync{Error: "timed out before the first write"}
 	}
 	slices.Sort(took)
 	return Sync{Median: took[len(took)/2].Seconds(), Worst: took[len(took)-1].Seconds(), Writes: len(took)}
 }
 
-// modes are the files and folders below folder that others may read or write. A
-// configuration that an operator keeps there is the operator's.
+// findLooseModes returns the paths below dir that other users can access. It skips configuration
+// files and templates, which belong to the operator.
 func modes(folder string) []Mode {
 	var out []Mode
 	_ = filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
@@ -99,10 +98,10 @@ func modes(folder string) []Mode {
 	return out
 }
 
-// openFiles are those of this process, and how many it may have.
+// countOpenFiles returns the number of files that this process has open, and its limit.
 func openFiles() (open int, limit uint64) {
 	if entries, err := os.ReadDir("/proc/self/fd"); err == nil {
-		open = len(entries) - 1 // the folder itself
+		open = len(entries) - 1 // Do not count the descriptor of the directory itself.
 	}
 	var r syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err == nil {
@@ -111,22 +110,22 @@ func openFiles() (open int, limit uint64) {
 	return open, limit
 }
 
-// The bounds of what a machine must have.
+// Thresholds of the machine checks.
 const (
 	gib = 1 << 30
-	// A disk is too full below both of a pair.
+	// Free space is compared with an absolute size and with a fraction of the disk; see
+	// checkDiskSpace.
 	diskFail, diskFailPart = gib / 8, 0.02
 	diskWarn, diskWarnPart = 20 * gib, 0.10
 	inodesPart             = 0.05
-	// syncSlow is noticed in the time that a page takes, syncBad is too slow
-	// for a cluster.
+	// syncSlow delays notifications noticeably, and syncBad is too slow for a cluster.
 	syncSlow, syncBad = 50 * time.Millisecond, 500 * time.Millisecond
-	// filesLow is a limit of open files that a storm may reach.
+	// An alert storm may exhaust a limit of open files below filesLow.
 	filesLow  = 4096
 	filesPart = 0.8
 )
 
-// DiagnoseMachine judges a machine whose node does not run.
+// DiagnoseMachine runs the checks that do not need a running node.
 func DiagnoseMachine(name string, m *Machine) []Check {
 	var f found
 	machine(&f, name, m)
@@ -143,17 +142,17 @@ func machine(f *found, name string, m *Machine) {
 		for _, one := range m.Modes[:min(len(m.Modes), 3)] {
 			fixes = append(fixes, "chmod "+one.Want+" "+one.Path)
 		}
-		f.warn(CheckModes, name, fmt.Sprintf("others on the machine may get at %d files or folders, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
-			"`"+strings.Join(fixes, " && ")+"`: there may be secrets in them")
+		f.warn(CheckModes, name, fmt.Sprintf("other users can access %d files or directories, such as %s (%s)", len(m.Modes), m.Modes[0].Path, m.Modes[0].Mode),
+			"run `"+strings.Join(fixes, " && ")+"`; they may contain secrets")
 	} else if m.Folder != "" && m.Sync.Error == "" {
-		f.ok(CheckModes, name, "nobody else may read "+m.Folder)
+		f.ok(CheckModes, name, "no other user can read "+m.Folder)
 	}
 	switch {
 	case m.FilesLimit == 0:
 	case m.FilesLimit < filesLow:
-		f.warn(CheckFiles, name, fmt.Sprintf("the process may open %d files, which a storm of alerts may need", m.FilesLimit), "LimitNOFILE=65536 in the unit, or `ulimit -n 65536` before it is started")
+		f.warn(CheckFiles, name, fmt.Sprintf("the process may open only %d files, which an alert storm can exhaust", m.FilesLimit), "set LimitNOFILE=65536 in the unit, or run `ulimit -n 65536` before starting the node")
 	case float64(m.OpenFiles) > filesPart*float64(m.FilesLimit):
-		f.fail(CheckFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "LimitNOFILE=65536 in the unit, and see with `ss -tp` who keeps so many connections")
+		f.fail(CheckFiles, name, fmt.Sprintf("the process has %d of %d files open", m.OpenFiles, m.FilesLimit), "set LimitNOFILE=65536 in the unit, and run `ss -tp` to find the open connections")
 	default:
 		f.ok(CheckFiles, name, fmt.Sprintf("%d of %d", m.OpenFiles, m.FilesLimit))
 	}
@@ -161,22 +160,22 @@ func machine(f *found, name string, m *Machine) {
 
 func space(f *found, name string, d *Disk) {
 	if d.Error != "" {
-		f.fail(CheckDisk, name, d.Path+": "+d.Error, "see that the data folder is there and its disk is mounted")
+		f.fail(CheckDisk, name, d.Path+": "+d.Error, "check that the data directory exists and its disk is mounted")
 		return
 	}
 	part := 1.0
 	if d.Size > 0 {
 		part = float64(d.Free) / float64(d.Size)
 	}
-	text := fmt.Sprintf("%s of %s are free below %s", bytes(d.Free), bytes(d.Size), d.Path)
-	const fix = "free some: `du -xh --max-depth=2 / | sort -h | tail`; a node whose disk is full leaves the cluster, and pages on"
+	text := fmt.Sprintf("%s of %s are free in %s", bytes(d.Free), bytes(d.Size), d.Path)
+	const fix = "free up space: `du -xh --max-depth=2 / | sort -h | tail`; a node whose disk is full leaves Raft but keeps notifying"
 	switch {
 	case d.Free < diskFail || part < diskFailPart && d.Free < diskWarn:
 		f.fail(CheckDisk, name, text, fix)
 	case part < diskWarnPart && d.Free < diskWarn:
 		f.warn(CheckDisk, name, text, fix)
 	case d.Inodes > 0 && float64(d.InodesFree) < inodesPart*float64(d.Inodes):
-		f.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free below %s", d.InodesFree, d.Inodes, d.Path), "remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
+		f.warn(CheckDisk, name, fmt.Sprintf("%d of %d inodes are free in %s", d.InodesFree, d.Inodes, d.Path), "remove small files: `du --inodes -x --max-depth=2 / | sort -n | tail`")
 	default:
 		f.ok(CheckDisk, name, text)
 	}
@@ -185,7 +184,7 @@ func space(f *found, name string, d *Disk) {
 func speed(f *found, name string, m *Machine) {
 	s := &m.Sync
 	if s.Error != "" {
-		f.fail(CheckSync, name, "a file could not be written and synced in "+m.Folder+": "+s.Error, "see that the folder is there, writable by the user that runs this, and its disk not full or read-only")
+		f.fail(CheckSync, name, "a file could not be written and synced in "+m.Folder+": "+s.Error, "check that the directory exists, is writable by this user, and is not on a full or read-only disk")
 		return
 	}
 	if s.Writes == 0 {
@@ -193,7 +192,7 @@ func speed(f *found, name string, m *Machine) {
 	}
 	median := time.Duration(s.Median * float64(time.Second))
 	text := fmt.Sprintf("a synced write to %s takes %v (worst of %d: %v)", m.Folder, median.Round(time.Microsecond), s.Writes, time.Duration(s.Worst*float64(time.Second)).Round(time.Microsecond))
-	const fix = "put the data folder on a local SSD, and look for what else writes to it: `iostat -x 1`"
+	const fix = "put the data directory on a local SSD, and check for other writers: `iostat -x 1`"
 	switch {
 	case median > syncBad:
 		f.fail(CheckSync, name, text, fix)
@@ -204,15 +203,15 @@ func speed(f *found, name string, m *Machine) {
 	}
 }
 
-// applying judges what the node itself measured of its disk.
+// checkApplyLatency reports slow writes that the node has measured in normal operation.
 func applying(f *found, n *Facts) {
 	if took := time.Duration(n.Applying * float64(time.Second)); took > syncBad {
-		f.warn(CheckSync, n.label(), fmt.Sprintf("one change of a hundred took %v or more to be on disk since the node was started", took.Round(time.Millisecond)),
-			"put the data folder on a local SSD, and look for what else writes to it: `iostat -x 1`")
+		f.warn(CheckSync, n.label(), fmt.Sprintf("since the node started, 1%% of writes took %v or more to reach the disk", took.Round(time.Millisecond)),
+			"put the data directory on a local SSD, and check for other writers: `iostat -x 1`")
 	}
 }
 
-// bytes is a number of bytes for people.
+// formatBytes formats n in MiB or GiB.
 func bytes(n uint64) string {
 	switch {
 	case n >= 10*gib:
@@ -224,26 +223,26 @@ func bytes(n uint64) string {
 	}
 }
 
-// LocalFile is a file that the configuration names and that each node has of its own,
-// such as one with a password.
+// LocalFile is a file that the configuration refers to and that each node reads from its own disk,
+// such as a password file.
 type LocalFile struct {
 	Path string `json:"path"`
-	// Name is the same on all nodes, whatever folder their configuration is in.
+	// Name identifies the file across nodes, whose configuration directories may differ.
 	Name string `json:"name"`
-	// Mark is equal on two nodes of the same round if the file says the same there.
-	// It is empty if each node may have another, or if there is an Error.
-	Mark  string `json:"mark,omitempty"`
+	// Digest is equal on two nodes if their files have the same content and Facts.Round is equal.
+	// It is empty if the content may differ between nodes, or if Error is set.
+	Mark  string `json:"digest,omitempty"`
 	Error string `json:"error,omitempty"`
 }
 
-// localFiles judges whether all nodes have the same files.
+// checkLocalFiles reports local files that are unreadable or differ between nodes.
 func localFiles(f *found, nodes []*Facts) {
 	type place struct{ round, name string }
 	files := map[place]*copies{}
 	for _, n := range nodes {
 		for _, file := range n.Files {
 			if file.Error != "" {
-				f.fail(CheckLocalFiles, n.label(), "it cannot read a file that the configuration names: "+file.Error, "put the file there, readable by the user that tocsin runs as")
+				f.fail(CheckLocalFiles, n.label(), "the node cannot read a file that the configuration refers to: "+file.Error, "create the file, and make it readable by the user that runs Tocsin")
 			}
 			if file.Mark == "" {
 				continue
@@ -263,14 +262,14 @@ func localFiles(f *found, nodes []*Facts) {
 	}
 	slices.Sort(differ)
 	for _, text := range slices.Compact(differ) {
-		f.warn(CheckLocalFiles, "", text, "copy the right file to all nodes; it is read for each message, so nothing has to be reloaded")
+		f.warn(CheckLocalFiles, "", text, "copy the right file to all nodes; it is read for each notification, so no reload is needed")
 	}
 	if len(files) > 0 {
-		f.unlessSaidAnywhere(CheckLocalFiles, "all nodes have the same")
+		f.unlessSaidAnywhere(CheckLocalFiles, "all nodes have the same files")
 	}
 }
 
-// copies are the nodes that have a file, by what it says there.
+// fileCopies groups the nodes that have a file by its digest.
 type copies struct {
 	path  string
 	nodes map[string][]string

@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// dialTime bounds one connection, TLS included.
+// dialTimeout limits one connection attempt, including the TLS handshake.
 const dialTime = 3 * time.Second
 
-// Dial connects to address and hangs up, with TLS after its handshake, and
-// returns what went wrong; "" if nothing did. It does not judge certificates: who
-// is trusted is a matter of the configuration.
+// dial connects to address, performs a TLS handshake if withTLS is set, and closes the connection.
+// It returns a description of the error, or "". It does not verify certificates, because the
+// trusted CAs depend on the integration.
 func Dial(ctx context.Context, address string, withTLS bool) string {
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
@@ -39,13 +39,13 @@ func Dial(ctx context.Context, address string, withTLS bool) string {
 	return ""
 }
 
-// Silence reports whether err says that there was no answer in time.
+// isTimeout reports whether err is a timeout.
 func Silence(err error) bool {
 	var late interface{ Timeout() bool }
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &late) && late.Timeout()
 }
 
-// Explain is a network error in few words; "" for none.
+// DescribeNetError returns a short description of a network error, or "" if err is nil.
 func Explain(err error) string {
 	if err == nil {
 		return ""
@@ -66,11 +66,10 @@ func Explain(err error) string {
 	return err.Error()
 }
 
-// maxDials bounds the connections under way.
+// maxDials limits the number of concurrent connection attempts.
 const maxDials = 16
 
-// DialAll connects to each of the targets, to the same address once, and notes
-// the errors.
+// dialTargets connects to each distinct address once, and stores the errors in targets.
 func DialAll(ctx context.Context, targets []Target) {
 	type place struct {
 		address string
@@ -99,7 +98,7 @@ func DialAll(ctx context.Context, targets []Target) {
 	}
 }
 
-// OwnAddresses are the IP addresses of this machine, ascending.
+// OwnAddresses returns the IP addresses of this machine, sorted.
 func OwnAddresses() []string {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
@@ -114,29 +113,26 @@ func OwnAddresses() []string {
 	return out
 }
 
-// A ping over udp that stays without an answer says that it or its answer was dropped: the
-// firewall of either machine may be the one. The other nodes' missed pings distinguish the
-// two.
-
-// pair is the way from one node to another, by ID.
+// link is the direction from one node to another, by ID.
 type pair struct{ from, to string }
 
-// pings are the ways that only udp does not get through on.
+// udpLosses records the links on which only UDP fails. A lost ping does not show which machine
+// dropped it, or its reply, but the losses of the other nodes often do.
 type pings struct {
 	lost map[pair]bool
-	// asked are the nodes whose facts are there.
+	// responded holds the facts of the nodes that responded, by ID.
 	asked map[string]*Facts
-	// stuck are the IDs of nodes that hang: no ping is answered by them.
+	// hung holds the IDs of the nodes that are hung, and therefore reply to no ping.
 	stuck map[string]bool
 }
 
 func newPings(nodes []*Facts) pings {
 	p := pings{lost: map[pair]bool{}, asked: map[string]*Facts{}}
 	for _, n := range nodes {
-		p.asked[n.ID] = n
+		p.asked[string(n.Node.ID)] = n
 		for i := range n.Peers {
 			if r := &n.Peers[i]; r.onlyUDP() {
-				p.lost[pair{n.ID, r.ID}] = true
+				p.lost[pair{string(n.Node.ID), r.ID}] = true
 			}
 		}
 	}
@@ -145,7 +141,7 @@ func newPings(nodes []*Facts) pings {
 
 func (r *Reach) onlyUDP() bool { return r.GossipUDP != "" && r.GossipTCP == "" && r.RaftTCP == "" }
 
-// elsewhere reports whether udp is lost between a node and others than the one.
+// lostElsewhere reports whether UDP is lost between node and any peer except other.
 func (p pings) elsewhere(node, other string) bool {
 	for way := range p.lost {
 		if way.from == node && way.to != other || way.to == node && way.from != other {
@@ -155,14 +151,13 @@ func (p pings) elsewhere(node, other string) bool {
 	return false
 }
 
-// answered reports whether a node says that its own pings to another are answered.
+// pingSucceeded reports whether node from has reported a reply from node to.
 func (p pings) answered(from, to string) bool {
 	n := p.asked[from]
 	return n != nil && slices.ContainsFunc(n.Peers, func(r Reach) bool { return r.ID == to && r.GossipUDP == "" })
 }
 
-// fix is what to do about a ping that was lost on the way from n to its peer, whose
-// name is given, or on the way back.
+// fix returns the fix for a ping that was lost between n and the peer with the given name.
 func (p pings) fix(n *Facts, r *Reach, peer string) string {
 	let := func(from, to string) string {
 		host, _, _ := net.SplitHostPort(from)
@@ -170,18 +165,18 @@ func (p pings) fix(n *Facts, r *Reach, peer string) string {
 		return fmt.Sprintf("`ufw allow proto udp from %s to any port %s`", host, port)
 	}
 	if p.stuck[r.ID] {
-		return fmt.Sprintf("%s hangs, so it answers no ping: see the check that it answers", peer)
+		return fmt.Sprintf("%s is hung, so it does not reply to pings; see the \"node responds\" check", peer)
 	}
 	const firewalld = " (with firewalld: `firewall-cmd --permanent --add-port=PORT/udp`)"
-	there, here := let(n.Gossip, r.Gossip), let(r.Gossip, n.Gossip)
-	heard := p.answered(r.ID, n.ID) // so answers get back
-	mine, theirs := p.elsewhere(n.ID, r.ID), p.elsewhere(r.ID, n.ID)
+	there, here := let(n.Self.Gossip, r.Gossip), let(r.Gossip, n.Self.Gossip)
+	heard := p.answered(r.ID, string(n.Node.ID)) // The path from the peer to n works.
+	mine, theirs := p.elsewhere(string(n.Node.ID), r.ID), p.elsewhere(r.ID, string(n.Node.ID))
 	switch {
 	case heard, theirs && !mine:
-		return fmt.Sprintf("let it through on the machine of %s and between: %s%s", peer, there, firewalld)
+		return fmt.Sprintf("open the port on the machine of %s and on any firewall in between: %s%s", peer, there, firewalld)
 	case mine && !theirs:
-		return fmt.Sprintf("pings are lost between this node and others, and not between those: let them, and the answers to its own, in on the machine of %s itself: %s%s", n.label(), here, firewalld)
+		return fmt.Sprintf("only pings to and from this node are lost: allow incoming UDP on the machine of %s itself: %s%s", n.label(), here, firewalld)
 	default:
-		return fmt.Sprintf("the ping or its answer is lost: let udp through on both machines and between: on that of %s %s, on that of %s %s%s", peer, there, n.label(), here, firewalld)
+		return fmt.Sprintf("the ping or its reply is lost: allow UDP on both machines and in between: on %s run %s, on %s run %s%s", peer, there, n.label(), here, firewalld)
 	}
 }

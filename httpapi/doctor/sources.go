@@ -13,24 +13,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Sources remembers who posts alerts to this node. Safe for concurrent use.
+// Sources tracks the clients that post alerts to this node. It is safe for concurrent use.
 type Sources struct {
 	mu   sync.Mutex // guards seen
 	seen map[string]*Source
 }
 
-// maxSources bounds those that are remembered; the one that was silent longest
-// goes.
+// maxSources limits the number of tracked sources. The least recently seen source is evicted.
 const maxSources = 512
 
-// NewSources knows nobody yet.
+// NewSources returns an empty Sources.
 func NewSources() *Sources { return &Sources{seen: make(map[string]*Source)} }
 
-// Posted notes a message of alerts. It takes what one of them says of its source:
-// one message is one source's.
+// Record counts one request, given any of its alerts. All alerts of a request come from the same
+// source.
 func (s *Sources) Posted(a *alert.Alert, now time.Time) {
 	if a.GeneratorURL == "" {
-		return // not every sender says where an alert comes from
+		return // The generator URL is optional.
 	}
 	name := host(a.GeneratorURL)
 	if name == "" {
@@ -61,7 +60,7 @@ func (s *Sources) makeRoom() {
 	delete(s.seen, oldest.Name)
 }
 
-// List is all of them by name.
+// List returns all sources, sorted by name.
 func (s *Sources) List() []Source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +72,8 @@ func (s *Sources) List() []Source {
 	return out
 }
 
-// host is the host:port of a URL, "" if it has none, without an allocation.
+// hostOf returns the host and port of a URL, or "" if it has none. Unlike url.Parse, it does not
+// allocate.
 func host(url string) string {
 	_, rest, ok := strings.Cut(url, "://")
 	if !ok {
@@ -92,28 +92,27 @@ func host(url string) string {
 }
 
 const (
-	// maxTwins bounds the alerts that are compared: what a misconfigured
-	// source does it does to all of its alerts.
+	// maxComparedAlerts limits the work. A sample is enough, because a misconfigured source labels
+	// all of its alerts.
 	maxTwins = 5000
-	// maxValues bounds the values that are named.
+	// maxValues limits the number of label values in a finding.
 	maxValues = 5
 )
 
-// twinKey is an alert without one of its labels.
+// duplicateKey identifies an alert without one of its labels.
 type twinKey struct {
 	label string
 	rest  uint64
 }
 
-// twins are the alerts of one key.
+// duplicates describes the alerts that share a duplicateKey.
 type twins struct {
 	values  []string
 	example string
 }
 
-// FindTwins looks for labels in which alerts differ that are the same otherwise,
-// where that can only be a mistake: the label names the replica of a Prometheus.
-// Prometheus's alert_relabel_configs are there to drop such a label.
+// findReplicaLabels returns the replica labels in which otherwise identical alerts differ, most
+// duplicates first. Prometheus should drop such labels with alert_relabel_configs.
 func FindTwins(alerts iter.Seq[*alert.Alert]) []Twin {
 	groups := map[twinKey]*twins{}
 	n := 0
@@ -150,7 +149,7 @@ func FindTwins(alerts iter.Seq[*alert.Alert]) []Twin {
 	return out
 }
 
-// add puts the alert without one of its labels where its twins are.
+// addDuplicate adds a to its group if name is a replica label.
 func add(groups map[twinKey]*twins, a *alert.Alert, name, value string) {
 	if !namesReplica(name) {
 		return
@@ -171,30 +170,29 @@ func insert(list []string, s string) []string {
 	return append(list, s)
 }
 
-// namesReplica reports whether a label is one of those that tell the replicas of
-// the same Prometheus apart. Others, such as instance or cluster, tell different
-// things apart, also where two alerts differ in nothing else.
+// isReplicaLabel reports whether label is commonly used to distinguish Prometheus replicas. Labels
+// such as instance or cluster are not: alerts that differ only in them are about different things.
 func namesReplica(label string) bool {
 	label = strings.ToLower(label)
 	return strings.Contains(label, "replica") ||
 		slices.Contains([]string{"prometheus", "prometheus_server", "prometheus_instance", "prom", "ruler", "scraper"}, label)
 }
 
-// Refused is an address whose posts of alerts a node refused because it had no token or
-// of a role, within access.PostsWindow.
+// RejectedSender is an address whose alerts a node recently rejected for lack of permission.
 type Refused struct {
 	Address string `json:"address"`
-	// Posts is how often, Last when last, Reason why as the metrics have it.
+	// Posts counts the rejected requests, and Last is the time of the latest. Reason has the same
+	// values as the metric's label.
 	Posts  int       `json:"posts"`
 	Last   time.Time `json:"last"`
 	Reason string    `json:"reason"`
 }
 
-// namedRefused is how many addresses are named.
+// maxNamedSenders limits the number of addresses in a finding.
 const namedRefused = 3
 
-// refusedWords are what is wrong and the next step, where posts were refused, which
-// are given the newest first.
+// describeRejected returns the finding and the fix for rejected senders, which must be sorted
+// newest first.
 func refusedWords(all []Refused) (finding, fix string) {
 	posts := 0
 	var from, reasons []string
@@ -208,25 +206,25 @@ func refusedWords(all []Refused) (finding, fix string) {
 	if more := len(all) - namedRefused; more > 0 {
 		from = append(from, fmt.Sprintf("%d more", more))
 	}
-	finding = fmt.Sprintf("%d posts of alerts were refused in the last 5 minutes, the last at %s, from %s: no one is notified of their alerts",
+	finding = fmt.Sprintf("%d requests with alerts were rejected in the last 5 minutes, the last at %s, from %s: nobody is notified of these alerts",
 		posts, all[0].Last.UTC().Format("15:04:05 MST"), strings.Join(from, ", "))
-	return finding, "if that is a Prometheus, " + IngestFix(reasons...)
+	return finding, "if the sender is a Prometheus, " + IngestFix(reasons...)
 }
 
-// IngestFix is how a Prometheus gets a token whose posts are refused for one of these reasons;
-// without any, because it had no token. Permissions for requests without a token do not help a
-// sender whose token has the wrong role.
+// IngestFix explains how to give a token to a Prometheus that is rejected for the given reasons. No
+// reasons means that it has no token. Anonymous access is not suggested if all senders have a token
+// with the wrong role, because it would not help them.
 func IngestFix(reasons ...string) string {
-	fix := "`tocsin token create prometheus --role ingest --to prometheus.token` on a node makes its token; " +
-		"put the file on its machine, and `authorization: {credentials_file: FILE}` below alertmanagers in prometheus.yml"
+	fix := "run `tocsin token create prometheus --role ingest --to prometheus.token` on a node, " +
+		"copy the file to the Prometheus machine, and add `authorization: {credentials_file: FILE}` under alertmanagers in prometheus.yml"
 	if len(reasons) == 0 || slices.ContainsFunc(reasons, func(r string) bool { return r != reasonRole }) {
-		fix += ". Until then `tocsin access set --anonymous operator` takes alerts from all who have no valid token, " +
-			"and lets everybody read and change silences, too"
+		fix += ". Until then, `tocsin access set --anonymous operator` accepts alerts without a valid token, " +
+			"but also lets anyone read and change silences"
 	}
 	return fix
 }
 
-// reasonRole is that of a token or user of another role.
+// reasonRole is the reason for rejecting a token or user that has the wrong role.
 const reasonRole = "role"
 
 func reasonText(reason string) string {
@@ -234,36 +232,36 @@ func reasonText(reason string) string {
 	case "no_token":
 		return "no token"
 	case reasonRole:
-		return "a token or user of another role"
+		return "wrong role"
 	case "expired_token":
 		return "an expired token"
 	case "unknown_token":
 		return "an unknown token"
 	case "throttled":
-		return "too many wrong tokens"
+		return "too many invalid tokens"
 	default:
 		return reason
 	}
 }
 
-// refusals judges whether somebody's alerts are refused.
+// checkRejected reports senders whose alerts are rejected.
 func refusals(f *found, n *Facts) {
 	if len(n.Refused) == 0 {
-		f.ok(CheckRefused, n.label(), "none was refused in the last 5 minutes")
+		f.ok(CheckRefused, n.label(), "no alerts were rejected in the last 5 minutes")
 		return
 	}
 	finding, fix := refusedWords(n.Refused)
 	f.fail(CheckRefused, n.label(), finding, fix)
 }
 
-// Failing is an integration of a receiver to which nothing gets through lately.
+// FailingIntegration is an integration whose recent notifications have failed.
 type Failing struct {
 	Receiver    string `json:"receiver"`
 	Integration string `json:"integration"`
-	// Partly: messages do get through, but not to everybody or not whole.
+	// Partly is set if notifications are delivered, but truncated or not to all recipients.
 	Partly bool `json:"partly,omitempty"`
-	// Times is how often sending failed since it last succeeded, as far as the
-	// rows go back that were looked at; Since is the first of these times.
+	// Times counts the failures since the last success, within the inspected history. Since is the
+	// time of the first of them.
 	Times int       `json:"times"`
 	Since time.Time `json:"since"`
 	Error string    `json:"error"`
@@ -278,15 +276,14 @@ type SlowSend struct {
 	Seconds int `json:"seconds"`
 }
 
-// failingFor is how old the newest failure may be: retries come every few
-// minutes at the most.
+// failureWindow is the maximum age of the latest failure. Retries are at most a few minutes apart.
 const failingFor = 15 * time.Minute
 
-// partlyFor is the same for a message that did not reach everybody: the next one may
-// be a repetition.
+// partialFailureWindow replaces failureWindow for partial failures, which are not retried until the
+// next repeat.
 const partlyFor = 24 * time.Hour
 
-// FindFailing looks through rows of the delivery history, newest first.
+// findFailing returns the failing integrations in a delivery history that is sorted newest first.
 func FindFailing(rows []model.Delivery, now time.Time) []Failing {
 	type way struct{ receiver, integration string }
 	through, failing := map[way]bool{}, map[way]*Failing{}
@@ -321,20 +318,20 @@ func FindFailing(rows []model.Delivery, now time.Time) []Failing {
 	return out
 }
 
-// deliveries judges what became of messages. All nodes have the same history, so
-// the one that has most of it speaks for all.
+// checkDeliveries reports failing and slow integrations. The delivery history is replicated, so
+// failures are taken from the node with the highest applied index.
 func deliveries(f *found, nodes []*Facts) {
 	if len(nodes) == 0 {
 		return
 	}
-	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Applied, b.Applied) })
+	newest := slices.MaxFunc(nodes, func(a, b *Facts) int { return cmp.Compare(a.Node.Applied, b.Node.Applied) })
 	for _, x := range newest.Failing {
 		since := fmt.Sprintf("%s/%s since %s, %d times: %s", x.Receiver, x.Integration, x.Since.UTC().Format(time.DateTime+" UTC"), x.Times, x.Error)
 		if x.Partly {
-			f.warn(CheckDeliveries, "", "messages are shortened, or do not reach everybody, at "+since, "`tocsin deliveries` has every message")
+			f.warn(CheckDeliveries, "", "notifications are truncated or miss some recipients at "+since, "`tocsin deliveries` lists every notification")
 			continue
 		}
-		f.fail(CheckDeliveries, "", "nothing gets through to "+since, "`tocsin deliveries --outcome failed` has every try; what is due goes on being tried")
+		f.fail(CheckDeliveries, "", "notifications have been failing for "+since, "`tocsin deliveries --outcome failed` lists every attempt; Tocsin keeps retrying")
 	}
 	for _, n := range nodes {
 		for _, s := range n.SlowSends {
@@ -342,5 +339,5 @@ func deliveries(f *found, nodes []*Facts) {
 				"check the receiver; a send that reaches its deadline is retried, and `tocsin deliveries` shows it")
 		}
 	}
-	f.unlessSaidAnywhere(CheckDeliveries, "what was sent lately got through")
+	f.unlessSaidAnywhere(CheckDeliveries, "recent notifications were delivered")
 }

@@ -29,7 +29,7 @@ func TestWhoDropsPings(t *testing.T) {
 			for _, way := range c.lost {
 				for _, n := range nodes {
 					for i := range n.Peers {
-						if p := &n.Peers[i]; n.ID == way[:1] && p.ID == way[1:2] {
+						if p := &n.Peers[i]; string(n.Node.ID) == way[:1] && p.ID == way[1:2] {
 							p.GossipUDP = "no answer to a ping"
 							if way[2:] == "!" {
 								p.GossipTCP, p.RaftTCP = "no answer in time", "no answer in time"

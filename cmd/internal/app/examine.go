@@ -166,7 +166,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	f.Sources = e.sources.List()
 	f.Refused = e.refusedPosts()
 	f.Losses = append(e.losses.Recent(), e.dispatch.Overflows()...)
-	f.Own = doctor.OwnAddresses()
+	f.OwnAddresses = doctor.OwnAddresses()
 	f.Config = e.configs.examineFile()
 	f.Failing = e.failing()
 	for _, s := range e.dispatch.SlowSends() {
@@ -205,14 +205,11 @@ func (e examiner) failing() []doctor.Failing {
 func (e examiner) standing() *doctor.Facts {
 	s := e.cluster.Status()
 	f := &doctor.Facts{
-		ID: string(s.Node.ID), Name: s.Node.Name, Version: Version(), Time: e.opts.Now(), Started: e.opts.Started,
-		State: s.Node.State, Waiting: s.Node.Waiting, Next: s.Node.Next, Clustered: s.Cluster.Enabled,
-		Storage: s.Node.Storage, Newcomers: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes,
-		AbsentPeers: s.AbsentPeers, SplitClusterNodes: s.Cluster.SplitClusterNodes, Divergence: s.Cluster.Divergence,
-		Quorum: s.Cluster.Quorum.Held, Voters: s.Cluster.Quorum.Voters, Reachable: s.Cluster.Quorum.Reachable,
-		Applied: s.Node.Applied, ConfigRev: s.Node.ConfigRev,
+		Node: s.Node, Cluster: s.Cluster, Version: Version(), Time: e.opts.Now(), Next: s.Node.Next,
+		RefusedNodes: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes, AbsentPeers: s.AbsentPeers,
 	}
-	f.Paused, f.PausedUntil = reporter(e).paused(), reporter(e).pausedUntil()
+	f.Node.Started = model.At(e.opts.Started)
+	f.Node.Paused, f.Node.PausedUntil = reporter(e).paused(), model.At(reporter(e).pausedUntil())
 	if !e.cluster.CA.OwnCertificates() {
 		policy := e.cluster.CA.JoinPolicy()
 		f.JoinWarnings = joinWarnings(policy, e.cluster.Now())
@@ -222,17 +219,17 @@ func (e examiner) standing() *doctor.Facts {
 		}
 	}
 	if s.Node.State == model.StateWaiting {
-		f.NoCluster = reporter(e).withoutCluster(s.Node.Waiting)
+		f.Node.NoCluster = reporter(e).withoutCluster(s.Node.Waiting)
 	}
 	f.TLSProblem = e.tlsFile.wrong()
 	if c := e.configs.running.Load(); c != nil {
-		f.ConfigRev = c.Rev
+		f.Node.ConfigRev = c.Rev
 	}
 	for _, p := range s.Peers {
 		if !p.Self {
 			continue
 		}
-		f.Gossip, f.Raft, f.Clock, f.ClockCorrected = p.Gossip, p.Raft, p.ClockSkew, p.ClockCorrected
+		f.Self = p
 	}
 	return f
 }

@@ -128,7 +128,7 @@ func unheard(err error) string {
 func merge(answers []doctor.Answer) []doctor.Answer {
 	id := func(a doctor.Answer) string {
 		if a.Facts != nil {
-			return a.Facts.ID
+			return string(a.Facts.Node.ID)
 		}
 		return a.ID
 	}
