@@ -167,9 +167,9 @@ func (c *Client) AddPeer(ctx context.Context, p NewPeer) ([]model.Peer, error) {
 }
 
 // Doctor is the facts of all nodes of the cluster, as this one gathers them.
-func (c *Client) Doctor(ctx context.Context) ([]doctor.Answer, error) {
+func (c *Client) Doctor(ctx context.Context) ([]doctor.Response, error) {
 	var out struct {
-		Nodes []doctor.Answer `json:"nodes"`
+		Nodes []doctor.Response `json:"nodes"`
 	}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "doctor"}}, &out)
 	return out.Nodes, err

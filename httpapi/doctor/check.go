@@ -49,33 +49,68 @@ func Sort(checks []Check) {
 }
 
 // report collects the results of checks.
-type found []Check
+type report []Check
 
-func (f *found) ok(name, node, finding string) { *f = append(*f, Check{name, node, OK, finding, ""}) }
+func (f *report) ok(name, node, finding string) { *f = append(*f, Check{name, node, OK, finding, ""}) }
 
-func (f *found) warn(name, node, finding, fix string) {
+func (f *report) warn(name, node, finding, fix string) {
 	*f = append(*f, Check{name, node, Warn, finding, fix})
 }
 
-func (f *found) fail(name, node, finding, fix string) {
+func (f *report) fail(name, node, finding, fix string) {
 	*f = append(*f, Check{name, node, Fail, finding, fix})
 }
 
-func (f *found) unknown(name, node, finding, fix string) {
+func (f *report) unknown(name, node, finding, fix string) {
 	*f = append(*f, Check{name, node, Unknown, finding, fix})
 }
 
 // okIfUnreported adds an OK result unless the check already has a result for the node.
-func (f *found) unlessSaid(name, node, finding string) {
-	said := slices.ContainsFunc(*f, func(c Check) bool { return c.Name == name && c.Node == node })
-	if !said {
+func (f *report) okIfUnreported(name, node, finding string) {
+	reported := slices.ContainsFunc(*f, func(c Check) bool { return c.Name == name && c.Node == node })
+	if !reported {
 		f.ok(name, node, finding)
 	}
 }
 
 // okIfUnreportedAnywhere adds an OK result for the cluster unless the check already has a result.
-func (f *found) unlessSaidAnywhere(name, finding string) {
+func (f *report) okIfUnreportedAnywhere(name, finding string) {
 	if !slices.ContainsFunc(*f, func(c Check) bool { return c.Name == name }) {
 		f.ok(name, "", finding)
 	}
 }
+
+// The names of the checks.
+const (
+	CheckNode         = "node responds"
+	CheckMember       = "membership"
+	CheckQuorum       = "quorum"
+	CheckSplitCluster = "split cluster"
+	CheckStorage      = "storage"
+	CheckPorts        = "port between nodes"
+	CheckPeers        = "configured peers"
+	CheckAddress      = "advertised address"
+	CheckClock        = "clock"
+	CheckVersions     = "same version"
+	CheckConfig       = "same configuration"
+	CheckLag          = "same state"
+	CheckFile         = "configuration file"
+	CheckTeams        = "teams"
+	CheckLocalFiles   = "receiver files"
+	CheckReceivers    = "receivers"
+	CheckForwards     = "forwarding"
+	CheckPartner      = "partner"
+	CheckDeliveries   = "deliveries"
+	CheckPaused       = "notifications"
+	CheckJoinPolicy   = "join policy"
+	CheckSources      = "sources"
+	CheckRejected     = "rejected alerts"
+	CheckDropped      = "dropped alerts"
+	CheckReplicas     = "replica labels"
+	CheckDisk         = "disk space"
+	CheckSync         = "disk speed"
+	CheckModes        = "permissions"
+	CheckFiles        = "open files"
+	CheckCertificate  = "certificates"
+	CheckBackup       = "backup"
+)

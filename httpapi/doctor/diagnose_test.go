@@ -12,8 +12,8 @@ import (
 
 var now = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
 
-// trio are three healthy nodes.
-func trio() []*doctor.Facts {
+// healthyNodes are three healthy nodes.
+func healthyNodes() []*doctor.Facts {
 	var out []*doctor.Facts
 	for _, id := range []string{"a", "b", "c"} {
 		host := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
@@ -26,32 +26,32 @@ func trio() []*doctor.Facts {
 			Receivers: []doctor.Target{{Receiver: "ops", Integration: "webhook[0]", Address: "hook.test:443", TLS: true}},
 			Sources:   []doctor.Source{{Name: "prom1:9090", Posts: 60, First: now.Add(-time.Hour), Last: now.Add(-time.Minute)}},
 			Machine: doctor.Machine{
-				Folder: "/var/lib/tocsin", Disks: []doctor.Disk{{Path: "/var/lib/tocsin", Free: 40 << 30, Size: 50 << 30, Inodes: 1000, InodesFree: 900}},
-				Sync: doctor.Sync{Median: .001, Worst: .004, Writes: 10}, OpenFiles: 60, FilesLimit: 65536,
+				DataDir: "/var/lib/tocsin", Disks: []doctor.Disk{{Path: "/var/lib/tocsin", Free: 40 << 30, Size: 50 << 30, Inodes: 1000, InodesFree: 900}},
+				Sync: doctor.SyncLatency{Median: .001, Worst: .004, Writes: 10}, OpenFiles: 60, FilesLimit: 65536,
 			},
-			Config: doctor.File{Path: "/etc/tocsin/alertmanager.yml"},
+			Config: doctor.ConfigFile{Path: "/etc/tocsin/alertmanager.yml"},
 		}
 		for other, h := range host {
 			if other != id {
-				f.Peers = append(f.Peers, doctor.Reach{ID: other, Name: other, Alive: true, Raft: h + ":9094", Gossip: h + ":9094"})
+				f.Peers = append(f.Peers, doctor.PeerProbe{ID: other, Name: other, Alive: true, Raft: h + ":9094", Gossip: h + ":9094"})
 			}
 		}
-		slices.SortFunc(f.Peers, func(x, y doctor.Reach) int { return strings.Compare(x.ID, y.ID) })
+		slices.SortFunc(f.Peers, func(x, y doctor.PeerProbe) int { return strings.Compare(x.ID, y.ID) })
 		out = append(out, f)
 	}
 	return out
 }
 
-func answers(nodes []*doctor.Facts) []doctor.Answer {
-	var out []doctor.Answer
+func responses(nodes []*doctor.Facts) []doctor.Response {
+	var out []doctor.Response
 	for _, f := range nodes {
-		out = append(out, doctor.Answer{Facts: f})
+		out = append(out, doctor.Response{Facts: f})
 	}
 	return out
 }
 
 func TestHealthy(t *testing.T) {
-	checks := doctor.Diagnose(answers(trio()))
+	checks := doctor.Diagnose(responses(healthyNodes()))
 	for _, c := range checks {
 		if c.Result != doctor.OK || c.Fix != "" {
 			t.Errorf("%+v", c)
@@ -62,9 +62,9 @@ func TestHealthy(t *testing.T) {
 	}
 }
 
-// TestTrouble makes one trouble at a time: that check speaks, with its node and a
+// TestEachProblemIsReportedOnce makes one trouble at a time: that check speaks, with its node and a
 // fix, and no other does.
-func TestTrouble(t *testing.T) {
+func TestEachProblemIsReportedOnce(t *testing.T) {
 	at := func(d time.Duration) *time.Time { x := now.Add(d); return &x }
 	float := func(f float64) *float64 { return &f }
 	for name, c := range map[string]struct {
@@ -92,13 +92,13 @@ func TestTrouble(t *testing.T) {
 			doctor.CheckPaused, "a", doctor.Warn, "This node sends no notifications until 12:00:00 UTC", "restart the node without the flag",
 		},
 		"refuses alerts": {func(a, _, _ *doctor.Facts) {
-			a.Refused = []doctor.Refused{
+			a.Rejected = []doctor.RejectedSender{
 				{Address: "10.0.0.9", Posts: 4, Last: now, Reason: "no_token"},
 				{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"},
 				{Address: "x", Posts: 1, Last: now, Reason: "no_token"},
 				{Address: "y", Posts: 1, Last: now, Reason: "no_token"},
 			}
-		}, doctor.CheckRefused, "a", doctor.Fail, "7 posts of alerts were refused in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (a token or user of another role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
+		}, doctor.CheckRejected, "a", doctor.Fail, "7 posts of alerts were refused in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (a token or user of another role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
 		"drops alerts": {func(a, _, _ *doctor.Facts) {
 			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: model.At(now), Last: model.At(now), From: "10.0.0.8", Example: `alert "A" of team db`}}
 		}, doctor.CheckDropped, "a", doctor.Fail, `08:00:00 UTC from 10.0.0.8 (alert "A" of team db)`, "max_alerts"},
@@ -106,8 +106,8 @@ func TestTrouble(t *testing.T) {
 			a.Losses = []model.Loss{{Reason: model.LossRepaired, Count: 2, First: model.At(now), Last: model.At(now)}}
 		}, doctor.CheckDropped, "a", doctor.Warn, "an invalid field dropped or corrected: 2 since", "fix the sender"},
 		"refuses a role": {func(a, _, _ *doctor.Facts) {
-			a.Refused = []doctor.Refused{{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"}}
-		}, doctor.CheckRefused, "a", doctor.Fail, "from 10.0.0.8 (a token or user of another role)", "below alertmanagers in prometheus.yml"},
+			a.Rejected = []doctor.RejectedSender{{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"}}
+		}, doctor.CheckRejected, "a", doctor.Fail, "from 10.0.0.8 (a token or user of another role)", "below alertmanagers in prometheus.yml"},
 		"file cannot be read": {
 			func(a, _, _ *doctor.Facts) {
 				a.Files = []doctor.LocalFile{{Path: "/x", Error: "open /x: no such file"}}
@@ -116,7 +116,7 @@ func TestTrouble(t *testing.T) {
 		},
 		"files differ": {
 			func(a, b, c *doctor.Facts) {
-				a.Files, b.Files, c.Files = []doctor.LocalFile{{Path: "/x", Name: "x", Mark: "1"}}, []doctor.LocalFile{{Path: "/x", Name: "x", Mark: "2"}}, []doctor.LocalFile{{Path: "/x", Name: "x", Mark: "1"}}
+				a.Files, b.Files, c.Files = []doctor.LocalFile{{Path: "/x", Name: "x", Digest: "1"}}, []doctor.LocalFile{{Path: "/x", Name: "x", Digest: "2"}}, []doctor.LocalFile{{Path: "/x", Name: "x", Digest: "1"}}
 			},
 			doctor.CheckLocalFiles, "", doctor.Warn, "/x has one content on a and c, another on b", "copy the right file",
 		},
@@ -188,7 +188,7 @@ func TestTrouble(t *testing.T) {
 		"other config":      {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
 		"receiver from one": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "no answer in time" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
 		"nothing through": {func(_, b, _ *doctor.Facts) {
-			b.Node.Applied, b.Failing = b.Node.Applied+1, []doctor.Failing{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
+			b.Node.Applied, b.Failing = b.Node.Applied+1, []doctor.FailingIntegration{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
 		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times: status 403", "tocsin deliveries --outcome failed"},
 		"slow send": {func(_, b, _ *doctor.Facts) {
 			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
@@ -196,37 +196,37 @@ func TestTrouble(t *testing.T) {
 		"source of one": {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, and not to b, c", "alerting.alertmanagers"},
 		"source lost":   {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
 		"replicas": {func(a, _, _ *doctor.Facts) {
-			a.Twins = []doctor.Twin{{Label: "prometheus_replica", Values: []string{"p1", "p2"}, Alerts: 7, Example: "Down"}}
+			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "prometheus_replica", Values: []string{"p1", "p2"}, Alerts: 7, Example: "Down"}}
 		}, doctor.CheckReplicas, "", doctor.Warn, "7 alerts", "labeldrop, regex: prometheus_replica"},
 		"disk full":        {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 90 << 20 }, doctor.CheckDisk, "a", doctor.Fail, "90 MiB of 50 GiB", "free some"},
 		"disk nearly full": {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 4 << 30 }, doctor.CheckDisk, "a", doctor.Warn, "4.0 GiB of 50 GiB", "free some"},
 		"inodes":           {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].InodesFree = 10 }, doctor.CheckDisk, "a", doctor.Warn, "10 of 1000 inodes", "small files"},
 		"slow":             {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .08 }, doctor.CheckSync, "a", doctor.Warn, "takes 80ms", "SSD"},
 		"very slow":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .8 }, doctor.CheckSync, "a", doctor.Fail, "takes 800ms", "iostat"},
-		"slow to apply":    {func(a, _, _ *doctor.Facts) { a.Applying = 1.024 }, doctor.CheckSync, "a", doctor.Warn, "1.024s", "SSD"},
-		"read-only":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync = doctor.Sync{Error: "read-only file system"} }, doctor.CheckSync, "a", doctor.Fail, "read-only", "writable"},
+		"slow to apply":    {func(a, _, _ *doctor.Facts) { a.ApplyP99 = 1.024 }, doctor.CheckSync, "a", doctor.Warn, "1.024s", "SSD"},
+		"read-only":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync = doctor.SyncLatency{Error: "read-only file system"} }, doctor.CheckSync, "a", doctor.Fail, "read-only", "writable"},
 		"modes": {func(a, _, _ *doctor.Facts) {
-			a.Machine.Modes = []doctor.Mode{{Path: "/var/lib/tocsin/state.db", Mode: "0644", Want: "0600"}}
+			a.Machine.Modes = []doctor.FileMode{{Path: "/var/lib/tocsin/state.db", Mode: "0644", Want: "0600"}}
 		}, doctor.CheckModes, "a", doctor.Warn, "state.db (0644)", "chmod 0600 /var/lib/tocsin/state.db"},
 		"few files":        {func(a, _, _ *doctor.Facts) { a.Machine.FilesLimit = 1024 }, doctor.CheckFiles, "a", doctor.Warn, "1024 files", "LimitNOFILE"},
 		"files used up":    {func(a, _, _ *doctor.Facts) { a.Machine.OpenFiles = 60000 }, doctor.CheckFiles, "a", doctor.Fail, "60000 of 65536", "LimitNOFILE"},
-		"certificate ends": {func(a, _, _ *doctor.Facts) { a.Certificate = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "log"},
-		"certificate over": {func(a, _, _ *doctor.Facts) { a.Certificate = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
-		"backup old":       {func(a, _, _ *doctor.Facts) { a.Backup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
+		"certificate ends": {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(48 * time.Hour) }, doctor.CheckCertificate, "a", doctor.Warn, "2026-11-23", "log"},
+		"certificate over": {func(a, _, _ *doctor.Facts) { a.CertificateExpiry = at(-time.Hour) }, doctor.CheckCertificate, "a", doctor.Fail, "2026-11-21", "tocsin help security-nodes"},
+		"backup old":       {func(a, _, _ *doctor.Facts) { a.LastBackup = at(-72 * time.Hour) }, doctor.CheckBackup, "a", doctor.Warn, "72h0m0s old", "tocsin snapshot save"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := trio()
+			nodes := healthyNodes()
 			c.breaks(nodes[0], nodes[1], nodes[2])
-			var said []doctor.Check
-			for _, got := range doctor.Diagnose(answers(nodes)) {
+			var reported []doctor.Check
+			for _, got := range doctor.Diagnose(responses(nodes)) {
 				if got.Result != doctor.OK {
-					said = append(said, got)
+					reported = append(reported, got)
 				}
 			}
-			if len(said) != 1 {
-				t.Fatalf("%d checks speak: %+v", len(said), said)
+			if len(reported) != 1 {
+				t.Fatalf("%d checks speak: %+v", len(reported), reported)
 			}
-			got := said[0]
+			got := reported[0]
 			if got.Name != c.check || got.Node != c.node || got.Result != c.result || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
 				t.Errorf("got %+v", got)
 			}
@@ -234,8 +234,8 @@ func TestTrouble(t *testing.T) {
 	}
 }
 
-func TestUnanswered(t *testing.T) {
-	checks := doctor.Diagnose([]doctor.Answer{{ID: "x", Name: "n3", Error: "it does not answer"}})
+func TestUnresponsiveNode(t *testing.T) {
+	checks := doctor.Diagnose([]doctor.Response{{ID: "x", Name: "n3", Error: "it does not answer"}})
 	if len(checks) != 1 || checks[0].Node != "n3" || checks[0].Result != doctor.Fail || !strings.Contains(checks[0].Fix, "journalctl") || doctor.ExitCode(checks) != 2 {
 		t.Errorf("got %+v", checks)
 	}
@@ -243,7 +243,7 @@ func TestUnanswered(t *testing.T) {
 
 // TestRemovedAndRunning: a member that was removed refuses nobody, the others refuse it.
 func TestRemovedAndRunning(t *testing.T) {
-	all := append(answers(trio()), doctor.Answer{ID: "x", Name: "n4", Error: "the node was removed from the cluster", Removed: true})
+	all := append(responses(healthyNodes()), doctor.Response{ID: "x", Name: "n4", Error: "the node was removed from the cluster", Removed: true})
 	for _, c := range doctor.Diagnose(all) {
 		if c.Node == "n4" && (c.Result != doctor.Warn || !strings.Contains(c.Finding, "was removed from the cluster and still runs") || !strings.Contains(c.Fix, "stop it")) ||
 			c.Node != "n4" && c.Result != doctor.OK {
@@ -252,22 +252,22 @@ func TestRemovedAndRunning(t *testing.T) {
 	}
 }
 
-// TestNobodySends: one node that waits is a warning, all of them are a failure.
-func TestNobodySends(t *testing.T) {
-	nodes := trio()
+// TestAllNodesPaused: one node that waits is a warning, all of them are a failure.
+func TestAllNodesPaused(t *testing.T) {
+	nodes := healthyNodes()
 	for _, n := range nodes {
 		n.Node.Paused, n.Node.PausedUntil = "This node sends no notifications until 12:00:00 UTC.", model.At(now.Add(time.Hour))
 	}
-	if checks := doctor.Diagnose(answers(nodes)); doctor.ExitCode(checks) != 2 {
+	if checks := doctor.Diagnose(responses(nodes)); doctor.ExitCode(checks) != 2 {
 		t.Errorf("got %+v", checks)
 	}
 }
 
-// TestNotYet: what is too young to tell is no trouble.
-func TestNotYet(t *testing.T) {
-	nodes := trio()
+// TestTooLittleDataIsNoProblem: what is too young to tell is no trouble.
+func TestTooLittleDataIsNoProblem(t *testing.T) {
+	nodes := healthyNodes()
 	nodes[1].Sources, nodes[1].Node.Started = nil, model.At(now.Add(-time.Minute))
-	for _, c := range doctor.Diagnose(answers(nodes)) {
+	for _, c := range doctor.Diagnose(responses(nodes)) {
 		if c.Result != doctor.OK {
 			t.Errorf("a node that was just started: %+v", c)
 		}
@@ -275,7 +275,7 @@ func TestNotYet(t *testing.T) {
 	for _, n := range nodes {
 		n.Sources = nil
 	}
-	checks := doctor.Diagnose(answers(nodes))
+	checks := doctor.Diagnose(responses(nodes))
 	if i := slices.IndexFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.OK }); checks[i].Name != doctor.CheckSources || checks[i].Result != doctor.Unknown || doctor.ExitCode(checks) != 0 {
 		t.Errorf("nobody posts: %+v", checks[i])
 	}
@@ -283,11 +283,11 @@ func TestNotYet(t *testing.T) {
 
 // TestFilesOfTwoRounds: marks under different keys say nothing.
 func TestFilesOfTwoRounds(t *testing.T) {
-	nodes := trio()
+	nodes := healthyNodes()
 	for i, n := range nodes {
-		n.Round, n.Files = []string{"r", "r", "s"}[i], []doctor.LocalFile{{Path: "/x", Name: "x", Mark: []string{"1", "1", "2"}[i]}, {Path: "/own"}}
+		n.Round, n.Files = []string{"r", "r", "s"}[i], []doctor.LocalFile{{Path: "/x", Name: "x", Digest: []string{"1", "1", "2"}[i]}, {Path: "/own"}}
 	}
-	for _, c := range doctor.Diagnose(answers(nodes)) {
+	for _, c := range doctor.Diagnose(responses(nodes)) {
 		if c.Result != doctor.OK {
 			t.Errorf("%+v", c)
 		}
@@ -296,14 +296,14 @@ func TestFilesOfTwoRounds(t *testing.T) {
 
 // TestOneMachine: a cluster on one machine may use loopback.
 func TestOneMachine(t *testing.T) {
-	nodes := trio()
+	nodes := healthyNodes()
 	for i, n := range nodes {
 		n.Self.Gossip, n.Self.Raft = "127.0.0.1:"+[]string{"1", "2", "3"}[i], "127.0.0.1:"+[]string{"4", "5", "6"}[i]
 		for j := range n.Peers {
 			n.Peers[j].Gossip, n.Peers[j].Raft = "127.0.0.1:1", "127.0.0.1:4"
 		}
 	}
-	for _, c := range doctor.Diagnose(answers(nodes)) {
+	for _, c := range doctor.Diagnose(responses(nodes)) {
 		if c.Result != doctor.OK {
 			t.Errorf("%+v", c)
 		}
@@ -311,15 +311,15 @@ func TestOneMachine(t *testing.T) {
 }
 
 func TestBehindNAT(t *testing.T) {
-	nodes := trio()
+	nodes := healthyNodes()
 	nodes[0].Self.Gossip, nodes[0].Self.Raft = "192.0.2.1:9094", "192.0.2.1:9094"
-	if i := slices.IndexFunc(doctor.Diagnose(answers(nodes)), func(c doctor.Check) bool { return c.Result != doctor.OK }); i >= 0 {
+	if i := slices.IndexFunc(doctor.Diagnose(responses(nodes)), func(c doctor.Check) bool { return c.Result != doctor.OK }); i >= 0 {
 		t.Error("an address that the others reach is called wrong")
 	}
 	for _, n := range nodes[1:] {
 		n.Peers[0].RaftTCP = "no answer in time"
 	}
-	checks := doctor.Diagnose(answers(nodes))
+	checks := doctor.Diagnose(responses(nodes))
 	if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
 		return c.Name == doctor.CheckAddress && c.Node == "a" && c.Result == doctor.Fail && strings.Contains(c.Finding, "not an address of its machine") &&
 			strings.HasPrefix(c.Fix, "restart it")

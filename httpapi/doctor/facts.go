@@ -27,7 +27,7 @@ type Facts struct {
 	// OwnAddresses are the IP addresses of the node's machine.
 	OwnAddresses []string `json:"own_addresses,omitempty"`
 
-	Peers []Reach `json:"peers,omitempty"`
+	Peers []PeerProbe `json:"peers,omitempty"`
 	// AbsentPeers describes each --cluster.peer at which no node was found.
 	AbsentPeers []string `json:"absent_peers,omitempty"`
 	// OtherClusterNodes gossip with this node but belong to another cluster.
@@ -48,31 +48,31 @@ type Facts struct {
 	Sources []Source    `json:"sources,omitempty"`
 	// Rejected lists the senders whose alerts the node rejected in the last five minutes, newest
 	// first.
-	Refused []Refused `json:"rejected_senders,omitempty"`
+	Rejected []RejectedSender `json:"rejected_senders,omitempty"`
 	// Losses are the posted alerts that the node dropped or repaired in the last hour.
-	Losses  []model.Loss `json:"alerts_dropped,omitempty"`
-	Twins   []Twin       `json:"replica_labels,omitempty"`
-	Machine Machine      `json:"machine"`
-	Config  File         `json:"config_file"`
+	Losses        []model.Loss   `json:"alerts_dropped,omitempty"`
+	ReplicaLabels []ReplicaLabel `json:"replica_labels,omitempty"`
+	Machine       Machine        `json:"machine"`
+	Config        ConfigFile     `json:"config_file"`
 	// Failing lists the integrations whose recent notifications have failed.
-	Failing []Failing `json:"failing,omitempty"`
+	Failing []FailingIntegration `json:"failing,omitempty"`
 	// SlowSends lists the integrations that are slow to respond to this node.
 	SlowSends []SlowSend `json:"slow_sends,omitempty"`
 	// ApplyP99 is a lower limit for the 99th percentile of the time to apply a batch of log
 	// entries, in seconds. It is 0 if there are too few samples.
-	Applying float64 `json:"apply_p99_seconds,omitempty"`
+	ApplyP99 float64 `json:"apply_p99_seconds,omitempty"`
 	// CertificateExpiry is the earliest expiry of the node's certificates, and LastBackup is the
 	// time of its last successful backup. Each is nil if there is none.
-	Certificate *time.Time `json:"certificate_expiry,omitempty"`
-	Backup      *time.Time `json:"last_backup,omitempty"`
+	CertificateExpiry *time.Time `json:"certificate_expiry,omitempty"`
+	LastBackup        *time.Time `json:"last_backup,omitempty"`
 }
 
 // name returns the node's name, or its ID if it has no name.
-func (f *Facts) label() string { return cmp.Or(f.Node.Name, string(f.Node.ID)) }
+func (f *Facts) name() string { return cmp.Or(f.Node.Name, string(f.Node.ID)) }
 
 // PeerProbe is the result of probing another member's ports. An empty error means that the probe
 // succeeded.
-type Reach struct {
+type PeerProbe struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	// Alive is set if gossip sees the peer.
@@ -107,7 +107,7 @@ type Source struct {
 
 // ReplicaLabel is a label that makes the replicas of a Prometheus send the same alert under
 // different identities.
-type Twin struct {
+type ReplicaLabel struct {
 	Label string `json:"label"`
 	// Values holds some of the label's values, sorted. Alerts is the number of duplicates that the
 	// label causes.
@@ -118,11 +118,11 @@ type Twin struct {
 
 // Machine describes the host of a node.
 type Machine struct {
-	Folder string `json:"data_dir"`
-	Disks  []Disk `json:"disks,omitempty"`
-	Sync   Sync   `json:"sync"`
+	DataDir string      `json:"data_dir"`
+	Disks   []Disk      `json:"disks,omitempty"`
+	Sync    SyncLatency `json:"sync"`
 	// Modes lists the files and directories that other users can access.
-	Modes []Mode `json:"modes,omitempty"`
+	Modes []FileMode `json:"modes,omitempty"`
 	// OpenFiles is the number of files that the process has open, and FilesLimit is its limit. Each
 	// is 0 if unknown.
 	OpenFiles  int    `json:"open_files,omitempty"`
@@ -140,7 +140,7 @@ type Disk struct {
 }
 
 // SyncLatency is the duration of a small write followed by fsync, in seconds.
-type Sync struct {
+type SyncLatency struct {
 	Median float64 `json:"median_seconds"`
 	Worst  float64 `json:"worst_seconds"`
 	Writes int     `json:"writes"`
@@ -148,14 +148,14 @@ type Sync struct {
 }
 
 // FileMode holds the actual and the recommended permissions of a path, in octal.
-type Mode struct {
+type FileMode struct {
 	Path string `json:"path"`
 	Mode string `json:"mode"`
 	Want string `json:"want"`
 }
 
 // ConfigFile compares a node's configuration file with the active version.
-type File struct {
+type ConfigFile struct {
 	Path string `json:"path"`
 	// LeftOut describes the team files of the active version that do not load.
 	LeftOut []string `json:"teams_left_out,omitempty"`
@@ -166,73 +166,15 @@ type File struct {
 	Error   string `json:"error,omitempty"`
 }
 
-// failureMode is the reason why a node does not respond, as inferred from the probes of the other
-// nodes.
-type fate uint8
-
-const (
-	fateUnknown fate = iota
-	// nodeDown means that the machine is up, but no process listens on the port.
-	down
-	// nodeHung means that the kernel accepts connections, but the process does not respond.
-	hung
-	// nodeUnreachable means that connection attempts time out.
-	cutOff
-)
-
-// inferFailure returns the failure mode of a node that sent no facts.
-func fateOf(a *Answer, nodes []*Facts) fate {
-	out := fateUnknown
-	for _, n := range nodes {
-		for i := range n.Peers {
-			p := &n.Peers[i]
-			switch {
-			case p.ID != a.ID:
-			case p.RaftTCP == refused:
-				return down
-			case p.RaftTCP == "" && a.Silent:
-				return hung
-			case p.RaftTCP == unanswered:
-				out = cutOff
-			}
-		}
-	}
-	return out
-}
-
-// checkUnresponsive reports a node that sent no facts.
-func absent(f *found, a *Answer, nodes []*Facts) {
-	const logs = "`systemctl status tocsin`, `journalctl -u tocsin -n 50`"
-	name := nameOf(a)
-	if a.Removed {
-		f.warn(CheckNode, name, "the node was removed from the cluster but is still running", removedFix)
-		return
-	}
-	switch fateOf(a, nodes) {
-	case down:
-		f.fail(CheckNode, name, "the node is down: no process listens on its port ("+a.Error+")",
-			"run `systemctl start tocsin` on its machine; if it does not stay up, see "+logs)
-	case hung:
-		f.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+a.Error+")",
-			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
-	case cutOff:
-		f.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
-			"check that the machine is up; if it is, open the ports that the \"port between nodes\" check lists")
-	default:
-		if outside(nodes) {
-			f.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
-			return
-		}
-		f.fail(CheckNode, name, "the node sent no diagnostics: "+a.Error, "on its machine, run "+logs+" and `tocsin doctor`")
-	}
-}
-
-// allNonMembers reports whether there are nodes and none of them is a member of the cluster.
-func outside(nodes []*Facts) bool {
-	for _, n := range nodes {
-		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved && n.Node.State != model.StateLeftBehind {
-			return false
-		}
-	}
-	return len(nodes) > 0
+// Response holds the facts of one node, or the error that prevented collecting them.
+type Response struct {
+	ID   string `json:"id,omitempty"`
+	Name string `json:"name,omitempty"`
+	// Facts is nil if Error is set.
+	Facts *Facts `json:"facts,omitempty"`
+	Error string `json:"error,omitempty"`
+	// TimedOut is set if the node did not respond in time. Removed is set if it is still running
+	// but is no longer a member.
+	TimedOut bool `json:"timed_out,omitempty"`
+	Removed  bool `json:"removed,omitempty"`
 }

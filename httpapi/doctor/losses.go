@@ -8,26 +8,26 @@ import (
 )
 
 // ongoingLossWindow is how long after the last dropped alert the check fails rather than warns.
-const stillLosing = 5 * time.Minute
+const ongoingLossWindow = 5 * time.Minute
 
 // checkLosses reports the posted alerts that a node dropped or repaired.
-func checkLosses(f *found, n *Facts) {
+func checkLosses(f *report, n *Facts) {
 	if len(n.Losses) == 0 {
-		f.ok(CheckDropped, n.label(), "no alerts were dropped in the last hour")
+		f.ok(CheckDropped, n.name(), "no alerts were dropped in the last hour")
 	}
 	for _, l := range n.Losses {
-		what, fix := lossWords(l.Reason)
+		what, fix := describeLoss(l.Reason)
 		finding := fmt.Sprintf("%s: %d since %s, the last at %s from %s (%s)", what, l.Count,
 			l.First.UTC().Format(time.DateTime+" UTC"), l.Last.UTC().Format(time.TimeOnly+" UTC"), l.From, l.Example)
-		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last.Time) < stillLosing {
-			f.fail(CheckDropped, n.label(), finding, fix)
+		if l.Reason != model.LossRepaired && n.Time.Sub(l.Last.Time) < ongoingLossWindow {
+			f.fail(CheckDropped, n.name(), finding, fix)
 		} else {
-			f.warn(CheckDropped, n.label(), finding, fix)
+			f.warn(CheckDropped, n.name(), finding, fix)
 		}
 	}
 }
 
-func lossWords(reason model.LossReason) (what, fix string) {
+func describeLoss(reason model.LossReason) (what, fix string) {
 	switch reason {
 	case model.LossRequest:
 		return "requests with alerts that were dropped as unreadable", "make the sender post a JSON array with Content-Type: application/json, within --web.max-body-bytes"

@@ -228,7 +228,7 @@ func (e examiner) markFiles(key []byte) (round string, marks []doctor.LocalFile)
 		case err != nil:
 			m.Error = err.Error()
 		case !f.Own:
-			m.Mark = mark
+			m.Digest = mark
 		}
 		marks = append(marks, m)
 	}

@@ -161,7 +161,7 @@ func (c *configs) compare() {
 }
 
 // examineFile is lookAtFile, and also checks a file that differs.
-func (c *configs) examineFile() doctor.File {
+func (c *configs) examineFile() doctor.ConfigFile {
 	f := c.lookAtFile()
 	if f.Differs {
 		if _, err := readConfig(c.opts.File, c.opts.Machine.View().Config(), c.opts.Load); err != nil {
@@ -172,8 +172,8 @@ func (c *configs) examineFile() doctor.File {
 }
 
 // lookAtFile compares the file with the active version, if there is one.
-func (c *configs) lookAtFile() doctor.File {
-	f := doctor.File{Path: c.opts.File, LeftOut: c.teams().SkippedFiles()}
+func (c *configs) lookAtFile() doctor.ConfigFile {
+	f := doctor.ConfigFile{Path: c.opts.File, LeftOut: c.teams().SkippedFiles()}
 	active := c.opts.Machine.View().Config()
 	file, err := config.Bundle(c.opts.File)
 	switch {

@@ -17,6 +17,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/doctor"
+	"tocsin/httpapi/health"
 	"tocsin/httpapi/intake"
 )
 
@@ -59,12 +60,12 @@ func (e *factsCache) take(ctx context.Context) error {
 
 // hearSources remembers who posts to this node.
 func (n *Node) hearSources() {
-	n.sources = doctor.NewSources()
+	n.sources = health.NewSources()
 	n.posts = access.NewPosts(n.cluster.Now)
 	n.losses = intake.NewLosses(n.cluster.Now, n.opts.Registerer)
 	cancel := n.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from == alert.Posted && len(changes) > 0 {
-			n.sources.Posted(changes[0].New, n.cluster.Now())
+			n.sources.Record(changes[0].New, n.cluster.Now())
 		}
 	})
 	n.closers.push("sources", closeFile, func(context.Context) error { cancel(); return nil })
@@ -83,29 +84,29 @@ func (n *Node) Examine(ctx context.Context) any {
 	var others []cluster.Examination
 	var wg sync.WaitGroup
 	wg.Go(func() { others = n.cluster.Examine(ctx, key) })
-	out := []doctor.Answer{examiner{n}.answerSelf(ctx, key)}
+	out := []doctor.Response{examiner{n}.answerSelf(ctx, key)}
 	wg.Wait()
 	for _, x := range others {
-		a := doctor.Answer{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
+		a := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
 		err := x.Err
 		if err == nil {
 			err = json.Unmarshal(x.Body, &a.Facts)
 		}
 		if err != nil {
 			a.Facts, a.Error = nil, err.Error()
-			a.Silent = doctor.Silence(err)
+			a.TimedOut = health.Silence(err)
 		}
 		out = append(out, a)
 	}
 	return out
 }
 
-func (e examiner) answerSelf(ctx context.Context, key []byte) doctor.Answer {
+func (e examiner) answerSelf(ctx context.Context, key []byte) doctor.Response {
 	facts, err := e.examineSelf(ctx, key)
 	if err != nil {
-		return doctor.Answer{ID: string(e.cluster.ID()), Name: e.cluster.Name(), Error: err.Error()}
+		return doctor.Response{ID: string(e.cluster.ID()), Name: e.cluster.Name(), Error: err.Error()}
 	}
-	return doctor.Answer{Facts: facts}
+	return doctor.Response{Facts: facts}
 }
 
 // examineForOther is this node's facts for another one, which sent a key for the
@@ -153,7 +154,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	defer cancel()
 	f := e.standing()
 	var wg sync.WaitGroup
-	wg.Go(func() { f.Machine = doctor.Examine(ctx, e.opts.storagePath()) })
+	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, e.opts.storagePath()) })
 	wg.Go(func() {
 		for _, r := range e.cluster.ReachPeers(ctx) {
 			f.Peers = append(f.Peers, reachOf(&r))
@@ -161,10 +162,10 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	})
 	wg.Go(func() { f.Receivers = e.targets(ctx) })
 	wg.Go(func() { f.Forwards = e.forwards(ctx) })
-	wg.Go(func() { f.Twins = doctor.FindTwins(e.firing()) })
+	wg.Go(func() { f.ReplicaLabels = health.FindTwins(e.firing()) })
 	f.Partner = partnership(e).facts()
 	f.Sources = e.sources.List()
-	f.Refused = e.refusedPosts()
+	f.Rejected = e.refusedPosts()
 	f.Losses = append(e.losses.Recent(), e.dispatch.Overflows()...)
 	f.OwnAddresses = doctor.OwnAddresses()
 	f.Config = e.configs.examineFile()
@@ -178,10 +179,10 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 }
 
 // refusedPosts are whose alerts this node refused lately.
-func (e examiner) refusedPosts() []doctor.Refused {
-	var out []doctor.Refused
+func (e examiner) refusedPosts() []doctor.RejectedSender {
+	var out []doctor.RejectedSender
 	for _, p := range e.posts.Refused() {
-		out = append(out, doctor.Refused{Address: p.Address, Posts: p.Posts, Last: p.Last, Reason: p.Reason})
+		out = append(out, doctor.RejectedSender{Address: p.Address, Posts: p.Posts, Last: p.Last, Reason: p.Reason})
 	}
 	return out
 }
@@ -189,14 +190,14 @@ func (e examiner) refusedPosts() []doctor.Refused {
 // failing are the integrations of the running configuration that nothing gets through
 // to, by the newest rows of the history. One that was taken out of it or got another
 // address is not tried again.
-func (e examiner) failing() []doctor.Failing {
+func (e examiner) failing() []doctor.FailingIntegration {
 	rows, err := e.machine.History(model.HistoryQuery{Limit: examineRows})
 	if err != nil {
 		e.opts.Logger.Warn("the history of deliveries could not be looked at", "err", err)
 		return nil
 	}
 	running := e.configs.running.Load()
-	return slices.DeleteFunc(doctor.FindFailing(rows, e.opts.Now()), func(f doctor.Failing) bool {
+	return slices.DeleteFunc(health.FindFailing(rows, e.opts.Now()), func(f doctor.FailingIntegration) bool {
 		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
 	})
 }
@@ -234,10 +235,10 @@ func (e examiner) standing() *doctor.Facts {
 	return f
 }
 
-func reachOf(r *cluster.Reach) doctor.Reach {
-	return doctor.Reach{
+func reachOf(r *cluster.Reach) doctor.PeerProbe {
+	return doctor.PeerProbe{
 		ID: string(r.Peer.ID), Name: r.Peer.Name, Alive: r.Peer.Alive, Raft: r.Peer.Raft, Gossip: r.Peer.Gossip,
-		RaftTCP: doctor.Explain(r.RaftTCP), GossipTCP: doctor.Explain(r.GossipTCP), GossipUDP: doctor.Explain(r.GossipUDP),
+		RaftTCP: doctor.DescribeNetError(r.RaftTCP), GossipTCP: doctor.DescribeNetError(r.GossipTCP), GossipUDP: doctor.DescribeNetError(r.GossipUDP),
 	}
 }
 
@@ -253,7 +254,7 @@ func (e examiner) targets(ctx context.Context) []doctor.Target {
 			Receiver: t.Receiver, Integration: t.Integration, Address: t.Address, TLS: t.TLS, Proxy: t.Proxy, Error: t.Problem,
 		})
 	}
-	doctor.DialAll(ctx, out)
+	health.DialAll(ctx, out)
 	return out
 }
 
@@ -290,19 +291,19 @@ func (e examiner) measured(f *doctor.Facts) {
 		for _, m := range family.GetMetric() {
 			switch family.GetName() {
 			case certificateMetric:
-				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 && (f.Certificate == nil || at.Before(*f.Certificate)) {
-					f.Certificate = &at
+				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 && (f.CertificateExpiry == nil || at.Before(*f.CertificateExpiry)) {
+					f.CertificateExpiry = &at
 				}
 			case backupMetric:
 				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 {
-					f.Backup = &at
+					f.LastBackup = &at
 				}
 			case loopedMetric:
 				f.Looped = int(m.GetCounter().GetValue())
 			case applyMetric:
 				for _, b := range m.GetHistogram().GetBucket() {
 					if total := m.GetHistogram().GetSampleCount(); total >= enoughApplied && float64(b.GetCumulativeCount()) <= 0.99*float64(total) {
-						f.Applying = b.GetUpperBound()
+						f.ApplyP99 = b.GetUpperBound()
 					}
 				}
 			}

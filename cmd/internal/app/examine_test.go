@@ -47,7 +47,7 @@ func TestExamineMayBeGivenUp(t *testing.T) {
 	defer c.Close()
 	gone, giveUp := context.WithCancel(t.Context())
 	giveUp()
-	answers, ok := n.Examine(gone).([]doctor.Answer)
+	answers, ok := n.Examine(gone).([]doctor.Response)
 	if !ok || len(answers) != 1 || answers[0].Facts != nil || !strings.Contains(answers[0].Error, "for somebody else") {
 		t.Errorf("%+v", answers)
 	}
@@ -55,7 +55,7 @@ func TestExamineMayBeGivenUp(t *testing.T) {
 
 func receiverOf(ctx context.Context, t *testing.T, n *app.Node) doctor.Target {
 	t.Helper()
-	answers, ok := n.Examine(ctx).([]doctor.Answer)
+	answers, ok := n.Examine(ctx).([]doctor.Response)
 	if !ok || len(answers) != 1 || answers[0].Facts == nil || len(answers[0].Facts.Receivers) != 1 {
 		t.Fatalf("%+v", answers)
 	}

@@ -34,7 +34,7 @@ receivers:
 		})
 		var marks []string
 		for range 2 {
-			answers, ok := l.nodes[0].Examine(t.Context()).([]doctor.Answer)
+			answers, ok := l.nodes[0].Examine(t.Context()).([]doctor.Response)
 			if !ok || len(answers) != 3 {
 				t.Fatalf("%+v", answers)
 			}
@@ -48,7 +48,7 @@ receivers:
 			if err != nil || strings.Contains(string(body), "-token") {
 				t.Errorf("the answer shows what is in the file (%v):\n%s", err, body)
 			}
-			marks = append(marks, answers[0].Facts.Files[0].Mark)
+			marks = append(marks, answers[0].Facts.Files[0].Digest)
 		}
 		if marks[0] == marks[1] {
 			t.Error("the marks stay the same")

@@ -41,7 +41,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/doctor"
+	"tocsin/httpapi/health"
 	"tocsin/httpapi/intake"
 	"tocsin/store"
 )
@@ -77,7 +77,7 @@ type Node struct {
 	configs    *configs
 	inherited  atomic.Pointer[model.Inherited] // nil: nothing
 	proofs     *proofs
-	sources    *doctor.Sources
+	sources    *health.Sources
 	posts      *access.Posts
 	losses     *intake.Losses
 	factsCache factsCache

@@ -58,7 +58,7 @@ func TestOwnCertificatesThatAreMissing(t *testing.T) {
 	if b, err = start(); err != nil {
 		t.Fatalf("a member does not start without the file: %v", err)
 	}
-	told, ok := b.Examine(t.Context()).([]doctor.Answer)
+	told, ok := b.Examine(t.Context()).([]doctor.Response)
 	if !ok || len(told) == 0 || told[0].Facts == nil || !strings.Contains(told[0].Facts.TLSProblem, "tls-b.yml") || told[0].Facts.Cluster.Quorum.Held {
 		t.Errorf("it tells the doctor %+v", told)
 	}

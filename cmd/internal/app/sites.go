@@ -69,7 +69,7 @@ func (e examiner) forwards(ctx context.Context) []doctor.Forward {
 			for _, i := range running.Receivers[name].Integrations {
 				for _, p := range i.Probe(ctx, e.cluster.Now) {
 					out[at] = append(out[at], doctor.Forward{
-						Receiver: name, Address: p.Host, Status: p.Status, Error: doctor.Explain(p.Err),
+						Receiver: name, Address: p.Host, Status: p.Status, Error: doctor.DescribeNetError(p.Err),
 						Ahead: p.Ahead.Seconds(), Valid: i.ForwardTTL().Seconds(),
 					})
 				}

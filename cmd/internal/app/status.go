@@ -38,7 +38,7 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
 	}
 	for _, r := range s.RefusedNodes {
-		all = append(all, fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", r.Address, withNext(r.Reason, doctor.IfYours(r.Next))))
+		all = append(all, fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", r.Address, withNext(r.Reason, doctor.RefusedNodeFix(r.Next))))
 	}
 	if !r.cluster.CA.OwnCertificates() {
 		all = append(all, joinWarnings(r.cluster.CA.JoinPolicy(), r.cluster.Now())...)
@@ -66,11 +66,11 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 // history. The status shows that result and waits for no disk (I15). The zero value knows of
 // none.
 type unreached struct {
-	last atomic.Pointer[[]doctor.Failing]
+	last atomic.Pointer[[]doctor.FailingIntegration]
 }
 
 // follow looks again and again until ctx ends.
-func (u *unreached) follow(ctx context.Context, look func() []doctor.Failing) error {
+func (u *unreached) follow(ctx context.Context, look func() []doctor.FailingIntegration) error {
 	every(ctx, lookEvery, func() {
 		found := look()
 		u.last.Store(&found)

@@ -19,11 +19,11 @@ func TestUnreachedReceiversAreWarnedOf(t *testing.T) {
 		var broken atomic.Bool
 		broken.Store(true)
 		go func() {
-			_ = u.follow(ctx, func() []doctor.Failing {
+			_ = u.follow(ctx, func() []doctor.FailingIntegration {
 				if !broken.Load() {
 					return nil
 				}
-				return []doctor.Failing{{Receiver: "team", Integration: "webhook[0]", Times: 24, Since: time.Now(), Error: "refused"}}
+				return []doctor.FailingIntegration{{Receiver: "team", Integration: "webhook[0]", Times: 24, Since: time.Now(), Error: "refused"}}
 			})
 		}()
 		if got := u.warnings(); got != nil {

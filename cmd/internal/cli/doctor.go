@@ -78,7 +78,7 @@ func (r *remote) doctor(cmd *cobra.Command, addresses []string, f *doctorFlags) 
 // consulted is what came of asking nodes: their answers, and what is wrong with
 // those that gave none. nobody: not even a refusal came back.
 type consulted struct {
-	answers []doctor.Answer
+	answers []doctor.Response
 	checks  []doctor.Check
 	nobody  bool
 }
@@ -125,16 +125,16 @@ func unheard(err error) string {
 }
 
 // merge is one answer a node: facts before errors.
-func merge(answers []doctor.Answer) []doctor.Answer {
-	id := func(a doctor.Answer) string {
+func merge(answers []doctor.Response) []doctor.Response {
+	id := func(a doctor.Response) string {
 		if a.Facts != nil {
 			return string(a.Facts.Node.ID)
 		}
 		return a.ID
 	}
-	var out []doctor.Answer
+	var out []doctor.Response
 	for _, a := range answers {
-		i := slices.IndexFunc(out, func(b doctor.Answer) bool { return id(a) == id(b) })
+		i := slices.IndexFunc(out, func(b doctor.Response) bool { return id(a) == id(b) })
 		switch {
 		case i < 0:
 			out = append(out, a)
@@ -156,7 +156,7 @@ func (f *doctorFlags) look(ctx context.Context) []doctor.Check {
 			Fix: "say where it is with --storage.path, as the unit file does",
 		})
 	default:
-		m := doctor.Examine(ctx, f.folder)
+		m := doctor.InspectMachine(ctx, f.folder)
 		m.OpenFiles, m.FilesLimit = 0, 0 // of this command, not of the node
 		checks = append(checks, doctor.DiagnoseMachine(here, &m)...)
 	}

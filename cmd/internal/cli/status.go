@@ -63,12 +63,12 @@ func statusText(st *model.Status, verbose bool) string {
 		line("Generation", "%s", generationText(l))
 	}
 	for i := range st.Cluster.SplitClusterNodes {
-		finding, fix := doctor.SplitCluster(&st.Cluster.SplitClusterNodes[i], st.Node.State)
+		finding, fix := doctor.DescribeSplitCluster(&st.Cluster.SplitClusterNodes[i], st.Node.State)
 		line("WRONG", "%s", finding)
 		line("Next", "%s", fix)
 	}
 	for _, d := range st.DuplicateNodes {
-		finding, fix := doctor.Duplicate(d)
+		finding, fix := doctor.DescribeDuplicate(d)
 		line("DUPLICATE", "%s", finding)
 		line("Next", "%s", fix)
 	}
@@ -81,7 +81,7 @@ func statusText(st *model.Status, verbose bool) string {
 	}
 	line("Leader", "%s", cmp.Or(st.Cluster.LeaderName(), "none known"))
 	for i := range st.OtherClusterNodes {
-		finding, fix := doctor.OtherCluster(&st.OtherClusterNodes[i])
+		finding, fix := doctor.DescribeOtherCluster(&st.OtherClusterNodes[i])
 		line("Stranger", "%s: %s", finding, fix)
 	}
 	if st.Partner != nil {

@@ -1,9 +1,6 @@
 package doctor_test
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,9 +8,9 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestAbsent: a node that does not run, one that hangs and one that is cut off are
+// TestFailureModes: a node that does not run, one that hangs and one that is cut off are
 // told apart, and no firewall is blamed for the first two.
-func TestAbsent(t *testing.T) {
+func TestFailureModes(t *testing.T) {
 	type reach struct{ raft, gossip, udp string }
 	for name, c := range map[string]struct {
 		reach        reach
@@ -28,12 +25,12 @@ func TestAbsent(t *testing.T) {
 		"udp":    {reach{"", "", "no answer to a ping"}, false, "it gave no facts: because", "journalctl", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := trio()
+			nodes := healthyNodes()
 			for _, n := range nodes[:2] {
 				p := &n.Peers[len(n.Peers)-1]
 				p.RaftTCP, p.GossipTCP, p.GossipUDP = c.reach.raft, c.reach.gossip, c.reach.udp
 			}
-			all := append(answers(nodes[:2]), doctor.Answer{ID: "c", Name: "c", Error: "because", Silent: c.silent})
+			all := append(responses(nodes[:2]), doctor.Response{ID: "c", Name: "c", Error: "because", TimedOut: c.silent})
 			checks := doctor.Diagnose(all)
 			i := slices.IndexFunc(checks, func(x doctor.Check) bool { return x.Name == doctor.CheckNode && x.Node == "c" })
 			if got := checks[i]; got.Result != doctor.Fail || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
@@ -47,20 +44,14 @@ func TestAbsent(t *testing.T) {
 	}
 }
 
-// TestAskedFromOutside: that the cluster tells a node nothing that is not of it is
+// TestDiagnoseOnNonMember: that the cluster tells a node nothing that is not of it is
 // no fault of the others.
-func TestAskedFromOutside(t *testing.T) {
-	a := trio()[0]
+func TestDiagnoseOnNonMember(t *testing.T) {
+	a := healthyNodes()[0]
 	a.Node.State, a.Cluster.Quorum.Held, a.Peers = "removed", false, nil
-	checks := doctor.Diagnose([]doctor.Answer{{Facts: a}, {ID: "b", Error: "no"}, {ID: "c", Error: "no"}})
+	checks := doctor.Diagnose([]doctor.Response{{Facts: a}, {ID: "b", Error: "no"}, {ID: "c", Error: "no"}})
 	failed := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Result != doctor.Fail })
 	if len(failed) != 1 || failed[0].Name != doctor.CheckMember || !strings.Contains(failed[0].Finding, "was removed") {
 		t.Errorf("got %+v", failed)
-	}
-}
-
-func TestSilence(t *testing.T) {
-	if !doctor.Silence(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || doctor.Silence(errors.New("no")) || doctor.Silence(nil) {
-		t.Error("what is silence and what is not")
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestWhoDropsPings: a ping without an answer is not the other machine's fault by
+// TestUDPLossIsAttributed: a ping without an answer is not the other machine's fault by
 // itself.
-func TestWhoDropsPings(t *testing.T) {
+func TestUDPLossIsAttributed(t *testing.T) {
 	const onB, onA = "from 10.0.0.1 to any port 9094", "from 10.0.0.2 to any port 9094"
 	for name, c := range map[string]struct {
 		lost []string // ways, as from and to, and ! where no port is reached
@@ -25,7 +25,7 @@ func TestWhoDropsPings(t *testing.T) {
 		"a drops what is not its own": {[]string{"ab", "ba", "ac"}, []string{"machine of a itself", onA}, []string{onB}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := trio()
+			nodes := healthyNodes()
 			for _, way := range c.lost {
 				for _, n := range nodes {
 					for i := range n.Peers {
@@ -38,7 +38,7 @@ func TestWhoDropsPings(t *testing.T) {
 					}
 				}
 			}
-			for _, got := range doctor.Diagnose(answers(nodes)) {
+			for _, got := range doctor.Diagnose(responses(nodes)) {
 				if got.Node != "a" || !strings.Contains(got.Finding, "10.0.0.2:9094/udp") {
 					continue
 				}
@@ -58,9 +58,9 @@ func TestWhoDropsPings(t *testing.T) {
 		})
 	}
 	// A node that does not answer cannot say what it hears.
-	nodes := trio()
+	nodes := healthyNodes()
 	nodes[0].Peers[0].GossipUDP = "no answer to a ping"
-	for _, got := range doctor.Diagnose(answers(nodes[:1])) {
+	for _, got := range doctor.Diagnose(responses(nodes[:1])) {
 		if strings.Contains(got.Finding, "9094/udp") && !strings.Contains(got.Fix, "both machines") {
 			t.Errorf("without b's word: %q", got.Fix)
 		}

@@ -9,10 +9,10 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// findsOnly wants one check of a name, whose result and finding have the text.
-func findsOnly(t *testing.T, facts *doctor.Facts, name, want string) {
+// wantOneCheck wants one check of a name, whose result and finding have the text.
+func wantOneCheck(t *testing.T, facts *doctor.Facts, name, want string) {
 	t.Helper()
-	got := slices.DeleteFunc(doctor.Diagnose([]doctor.Answer{{Facts: facts}}), func(c doctor.Check) bool { return c.Name != name })
+	got := slices.DeleteFunc(doctor.Diagnose([]doctor.Response{{Facts: facts}}), func(c doctor.Check) bool { return c.Name != name })
 	result, text, _ := strings.Cut(want, ": ")
 	if len(got) != 1 || string(got[0].Result) != result || !strings.Contains(got[0].Finding, text) {
 		t.Errorf("got %+v, want %s", got, want)
@@ -29,7 +29,7 @@ func TestForwardTargets(t *testing.T) {
 		"fail: takes no alerts":       {Error: "timeout"},
 	} {
 		target.Valid = 900
-		findsOnly(t, &doctor.Facts{Forwards: []doctor.Forward{target}}, doctor.CheckForwards, want)
+		wantOneCheck(t, &doctor.Facts{Forwards: []doctor.Forward{target}}, doctor.CheckForwards, want)
 	}
 }
 
@@ -45,6 +45,6 @@ func TestPartner(t *testing.T) {
 	} {
 		p := &doctor.Partner{PartnerStatus: model.PartnerStatus{Heard: model.AtMillis(1)}, Mutual: true, SameRoutes: true}
 		change(p)
-		findsOnly(t, &doctor.Facts{Partner: p}, doctor.CheckPartner, want)
+		wantOneCheck(t, &doctor.Facts{Partner: p}, doctor.CheckPartner, want)
 	}
 }

@@ -1,4 +1,4 @@
-package doctor_test
+package health
 
 import (
 	"testing"
@@ -20,7 +20,7 @@ func TestFindFailing(t *testing.T) {
 		}
 		return d
 	}
-	got := doctor.FindFailing([]model.Delivery{
+	got := FindFailing([]model.Delivery{
 		row("broken", model.OutcomeFailed, time.Minute),
 		row("mended", model.OutcomeSent, 2*time.Minute),
 		row("mended", model.OutcomeFailed, 3*time.Minute),
@@ -30,7 +30,7 @@ func TestFindFailing(t *testing.T) {
 		row("broken", model.OutcomeFailed, 40*time.Minute),
 		row("long ago", model.OutcomeFailed, time.Hour),
 	}, now)
-	want := doctor.Failing{Receiver: "broken", Integration: "webhook[0]", Times: 2, Since: now.Add(-20 * time.Minute), Error: "no route to broken"}
+	want := doctor.FailingIntegration{Receiver: "broken", Integration: "webhook[0]", Times: 2, Since: now.Add(-20 * time.Minute), Error: "no route to broken"}
 	if len(got) != 1 || !got[0].Since.Equal(want.Since) {
 		t.Fatalf("failing: %+v, want %+v", got, want)
 	}
@@ -47,7 +47,7 @@ func TestFindPartlyFailing(t *testing.T) {
 			Stamp: model.Millis(now.Add(-ago).UnixMilli()), Error: problem,
 		}
 	}
-	got := doctor.FindFailing([]model.Delivery{
+	got := FindFailing([]model.Delivery{
 		row("mended", "", time.Hour), row("mended", "not gone@example.org", 2*time.Hour),
 		row("dead", "not gone@example.org", 4*time.Hour), row("dead", "not gone@example.org", 8*time.Hour), row("dead", "", 12*time.Hour),
 		row("old", "not gone@example.org", 48*time.Hour),
@@ -56,3 +56,5 @@ func TestFindPartlyFailing(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+var now = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)

@@ -1,0 +1,108 @@
+package doctor
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// checkAdvertisedAddress reports advertised addresses that other nodes cannot use.
+func checkAdvertisedAddress(f *report, n *Facts, all []*Facts) {
+	if !n.Cluster.Enabled {
+		return
+	}
+	name := n.name()
+	for _, a := range []struct{ flag, address string }{{"--cluster.advertise-address", n.Self.Gossip}, {"--raft.advertise-address", n.Self.Raft}} {
+		ip, err := netip.ParseAddrPort(a.address)
+		if err != nil || a.address == n.Self.Gossip && a.flag != "--cluster.advertise-address" {
+			continue // Host names are covered by checkPorts, and a shared address is checked once.
+		}
+		reason := ""
+		switch host := ip.Addr(); {
+		case host.IsUnspecified():
+			reason = "which is not the address of any machine"
+		case host.IsLoopback() && !allLoopback(all):
+			reason = "which is a loopback address"
+		case host.IsLinkLocalUnicast():
+			reason = "which is a link-local address"
+		case host.IsMulticast():
+			reason = "which is a multicast address"
+		}
+		if reason != "" {
+			f.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, %s", a.address, reason),
+				fmt.Sprintf("start it with %s=IP:PORT, using an address that the other nodes can reach (its machine has %s)", a.flag, strings.Join(routableAddresses(n.OwnAddresses), ", ")))
+			continue
+		}
+		if !slices.Contains(n.OwnAddresses, ip.Addr().String()) && unreachableFromAll(n, all) {
+			f.fail(CheckAddress, name, fmt.Sprintf("the node advertises %s, which is not an address of its machine, and the other nodes cannot reach it there", a.address),
+				fmt.Sprintf("restart it to detect its machine's address again (%s); if the address is set by a flag, or the node is behind NAT, correct %s",
+					strings.Join(routableAddresses(n.OwnAddresses), ", "), a.flag))
+		}
+	}
+	f.okIfUnreported(CheckAddress, name, n.Self.Gossip+", "+n.Self.Raft)
+}
+
+// allLoopback reports whether every node advertises a loopback address, as a cluster on one machine
+// may.
+func allLoopback(all []*Facts) bool {
+	for _, n := range all {
+		for _, p := range n.Peers {
+			if ip, err := netip.ParseAddrPort(p.Gossip); err != nil || !ip.Addr().IsLoopback() {
+				return false
+			}
+		}
+		if ip, err := netip.ParseAddrPort(n.Self.Gossip); err != nil || !ip.Addr().IsLoopback() {
+			return false
+		}
+	}
+	return true
+}
+
+// routableAddresses returns the addresses that other machines may be able to reach, for use in a
+// message.
+func routableAddresses(own []string) []string {
+	var out []string
+	for _, s := range own {
+		if ip, err := netip.ParseAddr(s); err == nil && !ip.IsLoopback() && !ip.IsLinkLocalUnicast() {
+			out = append(out, s)
+		}
+	}
+	if len(out) == 0 {
+		return []string{"only loopback addresses"}
+	}
+	return out
+}
+
+// unreachableFromAll reports whether other nodes probed n and all of them failed.
+func unreachableFromAll(n *Facts, all []*Facts) bool {
+	probed := false
+	for _, other := range all {
+		for _, p := range other.Peers {
+			if p.ID != string(n.Node.ID) {
+				continue
+			}
+			if p.RaftTCP == "" {
+				return false
+			}
+			probed = true
+		}
+	}
+	return probed
+}
+
+// OwnAddresses returns the IP addresses of this machine, sorted.
+func OwnAddresses() []string {
+	addresses, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil
+	}
+	var out []string
+	for _, a := range addresses {
+		ip, _, _ := strings.Cut(a.String(), "/")
+		out = append(out, ip)
+	}
+	slices.Sort(out)
+	return out
+}

@@ -1,0 +1,88 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+func checkConfigFile(f *report, n *Facts) {
+	// Every reload would reject a copy of the masked text.
+	const masked = "do not overwrite it with the output of `tocsin config show`, in which secrets are masked"
+	name, c := n.name(), &n.Config
+	for _, problem := range c.LeftOut {
+		f.fail(CheckTeams, name, problem, "correct the team's file, then run `tocsin config apply --team TEAM FILE`")
+	}
+	switch {
+	case c.Path == "":
+	case c.Error != "":
+		f.warn(CheckFile, name, c.Path+" cannot be read: "+c.Error, "the cluster keeps its configuration; correct or restore the file, but "+masked)
+	case c.Invalid:
+		f.warn(CheckFile, name, c.Path+" is not valid, so the node runs the cluster's configuration without its changes", "`tocsin config check "+c.Path+"` lists the problems; correct them and reload")
+	case c.Differs:
+		f.warn(CheckFile, name, c.Path+" differs from the cluster's configuration", "`tocsin config plan "+c.Path+"` shows the difference; then run `tocsin config apply "+c.Path+"`, or edit the file by hand; "+masked)
+	default:
+		f.ok(CheckFile, name, c.Path+" matches the cluster's configuration")
+	}
+}
+
+// LocalFile is a file that the configuration refers to and that each node reads from its own disk,
+// such as a password file.
+type LocalFile struct {
+	Path string `json:"path"`
+	// Name identifies the file across nodes, whose configuration directories may differ.
+	Name string `json:"name"`
+	// Digest is equal on two nodes if their files have the same content and Facts.Round is equal.
+	// It is empty if the content may differ between nodes, or if Error is set.
+	Digest string `json:"digest,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// checkLocalFiles reports local files that are unreadable or differ between nodes.
+func checkLocalFiles(f *report, nodes []*Facts) {
+	type place struct{ round, name string }
+	files := map[place]*fileCopies{}
+	for _, n := range nodes {
+		for _, file := range n.Files {
+			if file.Error != "" {
+				f.fail(CheckLocalFiles, n.name(), "the node cannot read a file that the configuration refers to: "+file.Error, "create the file, and make it readable by the user that runs Tocsin")
+			}
+			if file.Digest == "" {
+				continue
+			}
+			p := place{n.Round, file.Name}
+			if files[p] == nil {
+				files[p] = &fileCopies{path: file.Path, nodes: map[string][]string{}}
+			}
+			files[p].nodes[file.Digest] = append(files[p].nodes[file.Digest], n.name())
+		}
+	}
+	var differ []string
+	for _, c := range files {
+		if len(c.nodes) > 1 {
+			differ = append(differ, c.String())
+		}
+	}
+	slices.Sort(differ)
+	for _, text := range slices.Compact(differ) {
+		f.warn(CheckLocalFiles, "", text, "copy the right file to all nodes; it is read for each notification, so no reload is needed")
+	}
+	if len(files) > 0 {
+		f.okIfUnreportedAnywhere(CheckLocalFiles, "all nodes have the same files")
+	}
+}
+
+// fileCopies groups the nodes that have a file by its digest.
+type fileCopies struct {
+	path  string
+	nodes map[string][]string
+}
+
+func (c *fileCopies) String() string {
+	var groups []string
+	for _, names := range c.nodes {
+		groups = append(groups, strings.Join(names, " and "))
+	}
+	slices.Sort(groups)
+	return fmt.Sprintf("%s has one content on %s", c.path, strings.Join(groups, ", another on "))
+}

@@ -1,0 +1,73 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// checkVersions reports nodes that run different versions of Tocsin or of the configuration.
+func checkVersions(f *report, nodes []*Facts) {
+	by := func(of func(*Facts) string) map[string][]string {
+		out := map[string][]string{}
+		for _, n := range nodes {
+			out[of(n)] = append(out[of(n)], n.name())
+		}
+		return out
+	}
+	describe := func(groups map[string][]string) string {
+		var out []string
+		for _, v := range slices.Sorted(maps.Keys(groups)) {
+			out = append(out, v+" on "+strings.Join(groups[v], " and "))
+		}
+		return strings.Join(out, ", ")
+	}
+	if len(nodes) < 2 {
+		return
+	}
+	programs := by(func(n *Facts) string { return n.Version })
+	if len(programs) > 1 {
+		f.warn(CheckVersions, "", describe(programs), "this is normal during an upgrade; finish it so that all nodes run the same version")
+	} else {
+		f.ok(CheckVersions, "", describe(programs))
+	}
+	configs := by(func(n *Facts) string { return fmt.Sprintf("version %d", n.Node.ConfigRev) })
+	if len(configs) > 1 {
+		f.fail(CheckConfig, "", describe(configs), "try again in a few seconds; if this persists, see the log of the node that is behind for why it cannot load the new version")
+	} else {
+		f.ok(CheckConfig, "", describe(configs))
+	}
+}
+
+// maxLag is the number of log entries by which a node may be behind. The facts of different nodes
+// are not collected at the same instant.
+const maxLag = 1000
+
+// checkLag reports nodes that are far behind the newest applied index.
+func checkLag(f *report, nodes []*Facts) {
+	var newest uint64
+	for _, n := range nodes {
+		newest = max(newest, n.Node.Applied)
+	}
+	for _, n := range nodes {
+		if missing := newest - n.Node.Applied; missing > maxLag {
+			f.warn(CheckLag, n.name(), fmt.Sprintf("the node is %d log entries behind", missing), "if it does not catch up within a minute, check its ports and disk")
+		}
+	}
+	if len(nodes) > 1 {
+		f.okIfUnreportedAnywhere(CheckLag, fmt.Sprintf("all nodes are in sync, at index %d", newest))
+	}
+}
+
+// checkDivergence reports states that differ at the same log index. Each node compares for itself,
+// so equal findings are reported once.
+func checkDivergence(f *report, nodes []*Facts) {
+	reported := make(map[string]bool)
+	for _, n := range nodes {
+		if d := n.Cluster.Divergence; d != nil && !reported[d.Problem] {
+			reported[d.Problem] = true
+			f.fail(CheckLag, "", d.Problem, d.Repair)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+)
+
+const (
+	// The disk test makes syncWrites writes of syncBytes each, and stops early after syncTimeout.
+	syncWrites  = 10
+	syncBytes   = 4096
+	syncTimeout = 2 * time.Second
+	// maxModes limits the number of paths in Machine.Modes.
+	maxModes = 20
+)
+
+// InspectMachine measures the host of the node with the given data directory. It writes a temporary
+// file there. Errors are recorded in the result.
+func InspectMachine(ctx context.Context, dir string) Machine {
+	m := Machine{DataDir: dir, Sync: measureSync(ctx, dir), Modes: findLooseModes(dir)}
+	seen := map[uint64]bool{}
+	for _, path := range []string{dir, filepath.Join(dir, "raft")} {
+		var st syscall.Stat_t
+		if err := syscall.Stat(path, &st); err == nil && seen[st.Dev] || err != nil && path != dir {
+			continue
+		}
+		seen[st.Dev] = true
+		m.Disks = append(m.Disks, inspectDisk(path))
+	}
+	m.OpenFiles, m.FilesLimit = countOpenFiles()
+	return m
+}
+
+func inspectDisk(path string) Disk {
+	var st syscall.Statfs_t
+	if err := syscall.Statfs(path, &st); err != nil {
+		return Disk{Path: path, Error: err.Error()}
+	}
+	unit := uint64(st.Bsize)
+	return Disk{Path: path, Free: st.Bavail * unit, Size: st.Blocks * unit, InodesFree: st.Ffree, Inodes: st.Files}
+}
+
+// measureSync times synced writes to a temporary file.
+func measureSync(ctx context.Context, dir string) SyncLatency {
+	f, err := os.CreateTemp(dir, ".doctor-*")
+	if err != nil {
+		return SyncLatency{Error: err.Error()}
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	var took []time.Duration
+	began := time.Now()
+	for len(took) < syncWrites && time.Since(began) < syncTimeout && ctx.Err() == nil {
+		start := time.Now()
+		if _, err := f.Write(make([]byte, syncBytes)); err != nil {
+			return SyncLatency{Error: err.Error()}
+		}
+		if err := f.Sync(); err != nil {
+			return SyncLatency{Error: err.Error()}
+		}
+		took = append(took, time.Since(start))
+	}
+	if len(took) == 0 {
+		return SyncLatency{Error: "timed out before the first write"}
+	}
+	slices.Sort(took)
+	return SyncLatency{Median: took[len(took)/2].Seconds(), Worst: took[len(took)-1].Seconds(), Writes: len(took)}
+}
+
+// findLooseModes returns the paths below dir that other users can access. It skips configuration
+// files and templates, which belong to the operator.
+func findLooseModes(dir string) []FileMode {
+	var out []FileMode
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || len(out) >= maxModes {
+			return nil
+		}
+		info, err := d.Info()
+		if err != nil || !d.IsDir() && !info.Mode().IsRegular() || slices.Contains([]string{".yml", ".yaml", ".tmpl"}, filepath.Ext(path)) {
+			return nil
+		}
+		if perm := info.Mode().Perm(); perm&0o077 != 0 {
+			want := "0600"
+			if d.IsDir() {
+				want = "0700"
+			}
+			out = append(out, FileMode{Path: path, Mode: fmt.Sprintf("%04o", perm), Want: want})
+		}
+		return nil
+	})
+	return out
+}
+
+// countOpenFiles returns the number of files that this process has open, and its limit.
+func countOpenFiles() (open int, limit uint64) {
+	if entries, err := os.ReadDir("/proc/self/fd"); err == nil {
+		open = len(entries) - 1 // Do not count the descriptor of the directory itself.
+	}
+	var r syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err == nil {
+		limit = uint64(r.Cur)
+	}
+	return open, limit
+}

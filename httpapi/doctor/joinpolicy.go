@@ -1,0 +1,41 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+)
+
+// RefusedNodeFix returns the fix for a node that was refused admission. next is the step that the
+// refusing node suggested, if any.
+func RefusedNodeFix(next string) string {
+	if next == "" {
+		return "if it is yours, see the log of the node that refuses it"
+	}
+	return "if it is yours, " + next
+}
+
+// checkRefusedNodes reports each node that was refused admission, once for all members.
+func checkRefusedNodes(f *report, nodes []*Facts) {
+	named := map[string]bool{}
+	for _, n := range nodes {
+		for _, c := range n.RefusedNodes {
+			if !named[c.Address] {
+				f.warn(CheckJoinPolicy, "", fmt.Sprintf("a node at %s was refused admission to the cluster: %s", c.Address, c.Reason), RefusedNodeFix(c.Next))
+			}
+			named[c.Address] = true
+		}
+	}
+}
+
+// checkJoinPolicy reports a weak join policy and members that joined without a proof. Equal
+// warnings from several nodes are reported once.
+func checkJoinPolicy(f *report, n *Facts) {
+	for _, text := range n.JoinWarnings {
+		if !slices.ContainsFunc(*f, func(c Check) bool { return c.Name == CheckJoinPolicy && c.Finding == text }) {
+			f.warn(CheckJoinPolicy, n.name(), text, "see `tocsin help security-nodes`")
+		}
+	}
+	if len(n.JoinWarnings) == 0 {
+		f.ok(CheckJoinPolicy, n.name(), "only authorized nodes can join")
+	}
+}

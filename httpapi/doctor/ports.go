@@ -1,0 +1,157 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// checkPorts reports the ports that nodes cannot reach on each other. hung holds the IDs of the
+// nodes that are hung.
+func checkPorts(f *report, nodes []*Facts, hung map[string]bool) {
+	udp := findUDPLosses(nodes)
+	udp.hung = hung
+	for _, n := range nodes {
+		for i := range n.Peers {
+			checkPeerPorts(f, n, &n.Peers[i], udp)
+		}
+		if n.Cluster.Enabled && len(n.Peers) > 0 {
+			f.okIfUnreported(CheckPorts, n.name(), fmt.Sprintf("the node reaches all peers (%d)", len(n.Peers)))
+		}
+	}
+}
+
+// The results of DescribeNetError that checks depend on.
+const (
+	connectionRefused = "connection refused"
+	timedOut          = "timed out"
+)
+
+// checkPeerPorts reports the ports of peer p that node n cannot reach.
+func checkPeerPorts(f *report, n *Facts, p *PeerProbe, udp udpLosses) {
+	peer := cmp.Or(p.Name, p.ID)
+	if p.Raft == "" {
+		f.unknown(CheckPorts, n.name(), "the address of "+peer+" is unknown", "start "+peer+", or remove it with `tocsin raft remove-peer`")
+		return
+	}
+	var failures, open []string
+	from, _, _ := net.SplitHostPort(n.Self.Raft)
+	for _, w := range []struct{ address, proto, err string }{
+		{p.Raft, "tcp", p.RaftTCP}, {p.Gossip, "tcp", p.GossipTCP}, {p.Gossip, "udp", p.GossipUDP},
+	} {
+		if w.err == "" {
+			continue
+		}
+		_, port, _ := net.SplitHostPort(w.address)
+		failures = append(failures, fmt.Sprintf("%s/%s (%s)", w.address, w.proto, w.err))
+		open = append(open, fmt.Sprintf("ufw allow proto %s from %s to any port %s", w.proto, from, port))
+	}
+	if len(failures) == 0 {
+		return
+	}
+	fix := fmt.Sprintf("open the port on the machine of %s and on any firewall in between: `%s` (with firewalld: `firewall-cmd --permanent --add-port=PORT/PROTOCOL`)", peer, strings.Join(open, " && "))
+	finding := fmt.Sprintf("the node cannot reach %s at %s", peer, strings.Join(failures, ", "))
+	if p.onlyUDP() {
+		f.warn(CheckPorts, n.name(), finding+"; TCP is enough, but gossip is faster with both", udp.fix(n, p, peer))
+		return
+	}
+	if p.RaftTCP == connectionRefused {
+		fix = fmt.Sprintf("nothing is listening there: start %s, or run `ss -lntu` on its machine to see its listen address", peer)
+	}
+	f.fail(CheckPorts, n.name(), finding, fix)
+}
+
+// DescribeNetError returns a short description of a network error, or "" if err is nil.
+func DescribeNetError(err error) string {
+	if err == nil {
+		return ""
+	}
+	var dns *net.DNSError
+	switch {
+	case errors.As(err, &dns):
+		return "the name " + dns.Name + " cannot be resolved"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return timedOut
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return connectionRefused
+	}
+	var op *net.OpError
+	if errors.As(err, &op) && op.Err != nil {
+		return op.Err.Error()
+	}
+	return err.Error()
+}
+
+// link is the direction from one node to another, by ID.
+type link struct{ from, to string }
+
+// udpLosses records the links on which only UDP fails. A lost ping does not show which machine
+// dropped it, or its reply, but the losses of the other nodes often do.
+type udpLosses struct {
+	lost map[link]bool
+	// responded holds the facts of the nodes that responded, by ID.
+	responded map[string]*Facts
+	// hung holds the IDs of the nodes that are hung, and therefore reply to no ping.
+	hung map[string]bool
+}
+
+func findUDPLosses(nodes []*Facts) udpLosses {
+	p := udpLosses{lost: map[link]bool{}, responded: map[string]*Facts{}}
+	for _, n := range nodes {
+		p.responded[string(n.Node.ID)] = n
+		for i := range n.Peers {
+			if r := &n.Peers[i]; r.onlyUDP() {
+				p.lost[link{string(n.Node.ID), r.ID}] = true
+			}
+		}
+	}
+	return p
+}
+
+func (r *PeerProbe) onlyUDP() bool { return r.GossipUDP != "" && r.GossipTCP == "" && r.RaftTCP == "" }
+
+// lostElsewhere reports whether UDP is lost between node and any peer except other.
+func (p udpLosses) lostElsewhere(node, other string) bool {
+	for l := range p.lost {
+		if l.from == node && l.to != other || l.to == node && l.from != other {
+			return true
+		}
+	}
+	return false
+}
+
+// pingSucceeded reports whether node from has reported a reply from node to.
+func (p udpLosses) pingSucceeded(from, to string) bool {
+	n := p.responded[from]
+	return n != nil && slices.ContainsFunc(n.Peers, func(r PeerProbe) bool { return r.ID == to && r.GossipUDP == "" })
+}
+
+// fix returns the fix for a ping that was lost between n and the peer with the given name.
+func (p udpLosses) fix(n *Facts, r *PeerProbe, peer string) string {
+	allow := func(from, to string) string {
+		host, _, _ := net.SplitHostPort(from)
+		_, port, _ := net.SplitHostPort(to)
+		return fmt.Sprintf("`ufw allow proto udp from %s to any port %s`", host, port)
+	}
+	if p.hung[r.ID] {
+		return fmt.Sprintf("%s is hung, so it does not reply to pings; see the \"node responds\" check", peer)
+	}
+	const firewalld = " (with firewalld: `firewall-cmd --permanent --add-port=PORT/udp`)"
+	there, here := allow(n.Self.Gossip, r.Gossip), allow(r.Gossip, n.Self.Gossip)
+	returnPathOK := p.pingSucceeded(r.ID, string(n.Node.ID)) // The path from the peer to n works.
+	mine, theirs := p.lostElsewhere(string(n.Node.ID), r.ID), p.lostElsewhere(r.ID, string(n.Node.ID))
+	switch {
+	case returnPathOK, theirs && !mine:
+		return fmt.Sprintf("open the port on the machine of %s and on any firewall in between: %s%s", peer, there, firewalld)
+	case mine && !theirs:
+		return fmt.Sprintf("only pings to and from this node are lost: allow incoming UDP on the machine of %s itself: %s%s", n.name(), here, firewalld)
+	default:
+		return fmt.Sprintf("the ping or its reply is lost: allow UDP on both machines and in between: on %s run %s, on %s run %s%s", peer, there, n.name(), here, firewalld)
+	}
+}

@@ -1,0 +1,80 @@
+package doctor
+
+import (
+	"cmp"
+
+	"tocsin/fsm/model"
+)
+
+// failureMode is the reason why a node does not respond, as inferred from the probes of the other
+// nodes.
+type failureMode uint8
+
+const (
+	failureUnknown failureMode = iota
+	// nodeDown means that the machine is up, but no process listens on the port.
+	nodeDown
+	// nodeHung means that the kernel accepts connections, but the process does not respond.
+	nodeHung
+	// nodeUnreachable means that connection attempts time out.
+	nodeUnreachable
+)
+
+// inferFailure returns the failure mode of a node that sent no facts.
+func inferFailure(a *Response, nodes []*Facts) failureMode {
+	out := failureUnknown
+	for _, n := range nodes {
+		for i := range n.Peers {
+			p := &n.Peers[i]
+			switch {
+			case p.ID != a.ID:
+			case p.RaftTCP == connectionRefused:
+				return nodeDown
+			case p.RaftTCP == "" && a.TimedOut:
+				return nodeHung
+			case p.RaftTCP == timedOut:
+				out = nodeUnreachable
+			}
+		}
+	}
+	return out
+}
+
+// checkUnresponsive reports a node that sent no facts.
+func checkUnresponsive(f *report, a *Response, nodes []*Facts) {
+	const logs = "`systemctl status tocsin`, `journalctl -u tocsin -n 50`"
+	name := nameOf(a)
+	if a.Removed {
+		f.warn(CheckNode, name, "the node was removed from the cluster but is still running", removedFix)
+		return
+	}
+	switch inferFailure(a, nodes) {
+	case nodeDown:
+		f.fail(CheckNode, name, "the node is down: no process listens on its port ("+a.Error+")",
+			"run `systemctl start tocsin` on its machine; if it does not stay up, see "+logs)
+	case nodeHung:
+		f.fail(CheckNode, name, "the node is hung or suspended: its ports accept connections, but it does not respond ("+a.Error+")",
+			"restart it, or run `ps -o stat,wchan -C tocsin` on its machine: in state T, resume it with `kill -CONT PID`; in state D, it is waiting for the disk")
+	case nodeUnreachable:
+		f.fail(CheckNode, name, "the node is unreachable: its machine is down, or its ports are blocked ("+a.Error+")",
+			"check that the machine is up; if it is, open the ports that the \"port between nodes\" check lists")
+	default:
+		if allNonMembers(nodes) {
+			f.unknown(CheckNode, name, "the node responds only to members: "+a.Error, "ask a member of the cluster: `tocsin doctor http://MEMBER:9093`")
+			return
+		}
+		f.fail(CheckNode, name, "the node sent no diagnostics: "+a.Error, "on its machine, run "+logs+" and `tocsin doctor`")
+	}
+}
+
+// allNonMembers reports whether there are nodes and none of them is a member of the cluster.
+func allNonMembers(nodes []*Facts) bool {
+	for _, n := range nodes {
+		if n.Node.Waiting == "" && n.Node.State != model.StateRemoved && n.Node.State != model.StateLeftBehind {
+			return false
+		}
+	}
+	return len(nodes) > 0
+}
+
+func nameOf(a *Response) string { return cmp.Or(a.Name, a.ID) }

@@ -1,0 +1,75 @@
+package health
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"tocsin/httpapi/doctor"
+)
+
+// dialTimeout limits one connection attempt, including the TLS handshake.
+const dialTimeout = 3 * time.Second
+
+// dial connects to address, performs a TLS handshake if withTLS is set, and closes the connection.
+// It returns a description of the error, or "". It does not verify certificates, because the
+// trusted CAs depend on the integration.
+func Dial(ctx context.Context, address string, withTLS bool) string {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return doctor.DescribeNetError(err)
+	}
+	defer conn.Close()
+	if !withTLS {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(address)
+	secure := tls.Client(conn, &tls.Config{ServerName: host, InsecureSkipVerify: true}) //nolint:gosec // nothing is sent
+	if err := secure.HandshakeContext(ctx); err != nil {
+		return "TLS: " + doctor.DescribeNetError(err)
+	}
+	return ""
+}
+
+// isTimeout reports whether err is a timeout.
+func Silence(err error) bool {
+	var late interface{ Timeout() bool }
+	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &late) && late.Timeout()
+}
+
+// maxDials limits the number of concurrent connection attempts.
+const maxDials = 16
+
+// dialTargets connects to each distinct address once, and stores the errors in targets.
+func DialAll(ctx context.Context, targets []doctor.Target) {
+	type place struct {
+		address string
+		tls     bool
+	}
+	results := map[place]*string{}
+	for i := range targets {
+		if t := &targets[i]; t.Address != "" && t.Error == "" {
+			results[place{t.Address, t.TLS}] = new(string)
+		}
+	}
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, maxDials)
+	for p, result := range results {
+		wg.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			*result = Dial(ctx, p.address, p.tls)
+		})
+	}
+	wg.Wait()
+	for i := range targets {
+		if r := results[place{targets[i].Address, targets[i].TLS}]; r != nil && targets[i].Error == "" {
+			targets[i].Error = *r
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"tocsin/httpapi/doctor"
+)
+
+func TestDial(t *testing.T) {
+	plain, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer plain.Close()
+	secure := httptest.NewTLSServer(nil)
+	defer secure.Close()
+	closed, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	closed.Close()
+	go func() { // answers TLS with nonsense
+		for {
+			c, err := plain.Accept()
+			if err != nil {
+				return
+			}
+			fmt.Fprint(c, "220 mail.test ESMTP\r\n")
+			c.Close()
+		}
+	}()
+	targets := []doctor.Target{
+		{Address: plain.Addr().String()},
+		{Address: secure.Listener.Addr().String(), TLS: true},
+		{Address: closed.Addr().String()},
+		{Address: closed.Addr().String(), Error: "was wrong before"},
+		{Address: plain.Addr().String(), TLS: true},
+		{Error: "its address is a template"},
+	}
+	DialAll(t.Context(), targets)
+	for i, want := range []string{"", "", "connection refused", "was wrong before", "TLS: ", "its address is a template"} {
+		if got := targets[i].Error; got != want && !(want == "TLS: " && strings.HasPrefix(got, want)) {
+			t.Errorf("%d: %q, want %q", i, got, want)
+		}
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got := Dial(ctx, "127.0.0.1:1", false); got == "" {
+		t.Error("a call that was given up went well")
+	}
+}
+
+func TestIsTimeout(t *testing.T) {
+	if !Silence(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || Silence(errors.New("no")) || Silence(nil) {
+		t.Error("what is silence and what is not")
+	}
+}

@@ -1,0 +1,52 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+// failureWindow is the maximum age of the latest failure. Retries are at most a few minutes apart.
+const failureWindow = 15 * time.Minute
+
+// partialFailureWindow replaces failureWindow for partial failures, which are not retried until the
+// next repeat.
+const partialFailureWindow = 24 * time.Hour
+
+// findFailing returns the failing integrations in a delivery history that is sorted newest first.
+func FindFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegration {
+	type way struct{ receiver, integration string }
+	resolved, failing := map[way]bool{}, map[way]*doctor.FailingIntegration{}
+	for i := range history {
+		d := &history[i]
+		w := way{d.Key.Receiver, d.Key.Integration}
+		if resolved[w] {
+			continue
+		}
+		at, f := d.Stamp.Time(), failing[w]
+		switch partly := d.Outcome == model.OutcomeSent && d.Error != ""; {
+		case d.Outcome == model.OutcomeExpired:
+			continue
+		case d.Outcome == model.OutcomeSent && !partly, f != nil && f.Partly != partly:
+			resolved[w] = true
+			continue
+		case f == nil && now.Sub(at) > failureWindow && !(partly && now.Sub(at) <= partialFailureWindow):
+			continue
+		case f == nil:
+			f = &doctor.FailingIntegration{Receiver: w.receiver, Integration: w.integration, Partly: partly, Error: d.Error}
+			failing[w] = f
+		}
+		f.Times, f.Since = f.Times+1, at
+	}
+	out := make([]doctor.FailingIntegration, 0, len(failing))
+	for _, f := range failing {
+		out = append(out, *f)
+	}
+	slices.SortFunc(out, func(a, b doctor.FailingIntegration) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
+	})
+	return out
+}

@@ -1,0 +1,100 @@
+package health
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/httpapi/doctor"
+)
+
+const (
+	// maxComparedAlerts limits the work. A sample is enough, because a misconfigured source labels
+	// all of its alerts.
+	maxComparedAlerts = 5000
+	// maxValues limits the number of label values in a finding.
+	maxValues = 5
+)
+
+// duplicateKey identifies an alert without one of its labels.
+type duplicateKey struct {
+	label string
+	rest  uint64
+}
+
+// duplicates describes the alerts that share a duplicateKey.
+type duplicateSet struct {
+	values  []string
+	example string
+}
+
+// findReplicaLabels returns the replica labels in which otherwise identical alerts differ, most
+// duplicates first. Prometheus should drop such labels with alert_relabel_configs.
+func FindTwins(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
+	groups := map[duplicateKey]*duplicateSet{}
+	n := 0
+	for a := range alerts {
+		if n++; n > maxComparedAlerts {
+			break
+		}
+		for name, value := range a.Labels.All() {
+			addDuplicate(groups, a, name, value)
+		}
+	}
+	found := map[string]*doctor.ReplicaLabel{}
+	for key, g := range groups {
+		if len(g.values) < 2 {
+			continue
+		}
+		t := found[key.label]
+		if t == nil {
+			t = &doctor.ReplicaLabel{Label: key.label, Example: g.example}
+			found[key.label] = t
+		}
+		t.Alerts += len(g.values) - 1
+		t.Example = min(t.Example, g.example)
+		t.Values = append(t.Values, g.values...)
+		slices.Sort(t.Values)
+		t.Values = slices.Compact(t.Values)
+		t.Values = t.Values[:min(len(t.Values), maxValues)]
+	}
+	var out []doctor.ReplicaLabel
+	for _, t := range found {
+		out = append(out, *t)
+	}
+	slices.SortFunc(out, func(a, b doctor.ReplicaLabel) int {
+		return cmp.Or(cmp.Compare(b.Alerts, a.Alerts), cmp.Compare(a.Label, b.Label))
+	})
+	return out
+}
+
+// addDuplicate adds a to its group if name is a replica label.
+func addDuplicate(groups map[duplicateKey]*duplicateSet, a *alert.Alert, name, value string) {
+	if !isReplicaLabel(name) {
+		return
+	}
+	key := duplicateKey{name, uint64(a.Labels.HashSelected(func(n string) bool { return n != name }))}
+	g := groups[key]
+	if g == nil {
+		g = &duplicateSet{example: a.Name()}
+		groups[key] = g
+	}
+	g.values = appendValue(g.values, value)
+}
+
+func appendValue(list []string, s string) []string {
+	if slices.Contains(list, s) || len(list) > 64 {
+		return list
+	}
+	return append(list, s)
+}
+
+// isReplicaLabel reports whether label is commonly used to distinguish Prometheus replicas. Labels
+// such as instance or cluster are not: alerts that differ only in them are about different things.
+func isReplicaLabel(label string) bool {
+	label = strings.ToLower(label)
+	return strings.Contains(label, "replica") ||
+		slices.Contains([]string{"prometheus", "prometheus_server", "prometheus_instance", "prom", "ruler", "scraper"}, label)
+}

@@ -1,0 +1,30 @@
+package health
+
+import (
+	"slices"
+	"testing"
+
+	"tocsin/dispatcher/alert"
+)
+
+func TestFindReplicaLabels(t *testing.T) {
+	list := []*alert.Alert{
+		newAlert(t, "http://p1/graph", "alertname", "Down", "instance", "a", "replica", "p1"),
+		newAlert(t, "http://p2/graph", "alertname", "Down", "instance", "a", "replica", "p2"),
+		newAlert(t, "http://p1/graph", "alertname", "Down", "instance", "b", "replica", "p1"),
+		newAlert(t, "http://p2/graph", "alertname", "Down", "instance", "b", "replica", "p2"),
+		newAlert(t, "http://p1/graph", "alertname", "Down", "instance", "c", "replica", "p1"),
+		// Two of these are two troubles.
+		newAlert(t, "http://p1/graph", "alertname", "Full", "instance", "a"),
+		newAlert(t, "http://p2/graph", "alertname", "Full", "instance", "b"),
+		newAlert(t, "http://p1/graph", "alertname", "Watchdog", "cluster", "eu"),
+		newAlert(t, "http://p2/graph", "alertname", "Watchdog", "cluster", "us"),
+	}
+	got := FindTwins(slices.Values(list))
+	if len(got) != 1 || got[0].Label != "replica" || !slices.Equal(got[0].Values, []string{"p1", "p2"}) || got[0].Alerts != 2 || got[0].Example != "Down" {
+		t.Errorf("got %+v", got)
+	}
+	if got := FindTwins(slices.Values(list[5:])); len(got) != 0 {
+		t.Errorf("where there is nothing: %+v", got)
+	}
+}
