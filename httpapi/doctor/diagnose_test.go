@@ -68,7 +68,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 	at := func(d time.Duration) *time.Time { x := now.Add(d); return &x }
 	float := func(f float64) *float64 { return &f }
 	for name, c := range map[string]struct {
-		breaks  func(a, b, c *doctor.Facts)
+		mutate  func(a, b, c *doctor.Facts)
 		check   string
 		node    string
 		result  doctor.Result
@@ -98,7 +98,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 				{Address: "x", Posts: 1, Last: now, Reason: "no_token"},
 				{Address: "y", Posts: 1, Last: now, Reason: "no_token"},
 			}
-		}, doctor.CheckRejected, "a", doctor.Fail, "7 posts of alerts were refused in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (a token or user of another role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
+		}, doctor.CheckRejected, "a", doctor.Fail, "7 requests with alerts were rejected in the last 5 minutes, the last at 08:00:00 UTC, from 10.0.0.9 (no token), 10.0.0.8 (wrong role), x (no token), 1 more", "tocsin token create prometheus --role ingest"},
 		"drops alerts": {func(a, _, _ *doctor.Facts) {
 			a.Losses = []model.Loss{{Reason: model.LossTeamLimit, Count: 7, First: model.At(now), Last: model.At(now), From: "10.0.0.8", Example: `alert "A" of team db`}}
 		}, doctor.CheckDropped, "a", doctor.Fail, `08:00:00 UTC from 10.0.0.8 (alert "A" of team db)`, "max_alerts"},
@@ -107,12 +107,12 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		}, doctor.CheckDropped, "a", doctor.Warn, "an invalid field dropped or corrected: 2 since", "fix the sender"},
 		"refuses a role": {func(a, _, _ *doctor.Facts) {
 			a.Rejected = []doctor.RejectedSender{{Address: "10.0.0.8", Posts: 1, Last: now, Reason: "role"}}
-		}, doctor.CheckRejected, "a", doctor.Fail, "from 10.0.0.8 (a token or user of another role)", "below alertmanagers in prometheus.yml"},
+		}, doctor.CheckRejected, "a", doctor.Fail, "from 10.0.0.8 (wrong role)", "under alertmanagers in prometheus.yml"},
 		"file cannot be read": {
 			func(a, _, _ *doctor.Facts) {
 				a.Files = []doctor.LocalFile{{Path: "/x", Error: "open /x: no such file"}}
 			},
-			doctor.CheckLocalFiles, "a", doctor.Fail, "open /x: no such file", "put the file there",
+			doctor.CheckLocalFiles, "a", doctor.Fail, "open /x: no such file", "create the file",
 		},
 		"files differ": {
 			func(a, b, c *doctor.Facts) {
@@ -128,78 +128,78 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 			func(a, _, _ *doctor.Facts) {
 				a.Node.Paused = "This node has no quorum and leaves notifications to the other nodes."
 			},
-			doctor.CheckPaused, "a", doctor.Warn, "leaves notifications to the other nodes", "the check of the quorum",
+			doctor.CheckPaused, "a", doctor.Warn, "leaves notifications to the other nodes", "\"quorum\" check",
 		},
 		"refused newcomer": {
 			func(a, b, _ *doctor.Facts) {
 				a.RefusedNodes = []model.RefusedNode{{Address: "10.0.0.4:9094", Reason: "nobody has admitted it", Next: "run `tocsin raft admit 10.0.0.4:9094` on a member"}}
 				b.RefusedNodes = a.RefusedNodes
 			},
-			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 wants to join the cluster and is refused: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
+			doctor.CheckJoinPolicy, "", doctor.Warn, "a node at 10.0.0.4:9094 was refused admission to the cluster: nobody has admitted it", "if it is yours, run `tocsin raft admit 10.0.0.4:9094`",
 		},
 		"waits, and it is known why": {
 			func(a, _, _ *doctor.Facts) { a.Node.Waiting, a.Next = "a certificate", "copy the file" },
 			doctor.CheckMember, "a", doctor.Fail, "a certificate", "copy the file",
 		},
-		"waits": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waits to become", "--cluster.peer"},
+		"waits": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waiting to become", "--cluster.peer"},
 		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094", Peer: true}}
-		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) is of another cluster (c9)", "empty data folder"},
+		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) belongs to another cluster (c9)", "empty data folder"},
 		"called from another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094"}}
-		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) is of another cluster (c9) and calls", "start it with an empty data folder"},
+		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "start it with an empty data folder"},
 		"peer with another key": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},
-		"own certificates": {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "put the files in place"},
+		"own certificates": {func(a, _, _ *doctor.Facts) { a.TLSProblem = "--cluster.tls-config cannot be used" }, doctor.CheckCertificate, "a", doctor.Fail, "tls-config", "restore the files"},
 		"no quorum":        {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Held, a.Cluster.Quorum.Reachable = false, 1 }, doctor.CheckQuorum, "a", doctor.Fail, "1 of 3 voters", "start the nodes"},
-		"no spare":         {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more lost", "start the nodes"},
+		"no spare":         {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},
 		"left behind": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held = "left-behind", false
 			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
-		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer generation of it (generation 2, begun 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
-		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.Node.State, a.Cluster.Quorum.Held = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "none of the others is reachable", "restart this node"},
+		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer incarnation (incarnation 2, started 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
+		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.Node.State, a.Cluster.Quorum.Held = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "no other node is reachable", "restart this node"},
 		"newer generation, by gossip only": {func(a, _, _ *doctor.Facts) {
 			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2}, Relation: "newer", Quorum: true}}
-		}, doctor.CheckSplitCluster, "a", doctor.Fail, "TCP does not get through to it", "TCP 9094"},
+		}, doctor.CheckSplitCluster, "a", doctor.Fail, "unreachable over TCP", "TCP 9094"},
 		"older generation": {func(a, _, _ *doctor.Facts) {
 			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "older"}}
-		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older generation of this cluster (generation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
+		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older incarnation of this cluster (incarnation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
 		"two generations": {func(_, b, _ *doctor.Facts) {
 			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
-		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters of this ID: n2", "stop all nodes of the one that is to go"},
+		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "stop all nodes of the cluster that you discard"},
 		"outside leader": {func(_, b, _ *doctor.Facts) {
 			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "same", Quorum: true}}
-		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters of this ID: n2", "--rejoin"},
-		"two leaders":       {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all lead", "tocsin help recover"},
-		"storage":           {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
-		"blocked":           {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "no answer in time" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
-		"udp blocked":       {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
-		"nobody listens":    {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
-		"loopback told":     {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "each machine's own", "--cluster.advertise-address=IP:PORT, an address of this machine that the others reach (it has 10.0.0.1)"},
-		"any told":          {func(a, _, _ *doctor.Facts) { a.Self.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "no machine's", "--raft.advertise-address"},
-		"clock off":         {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
-		"clock wrong":       {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
-		"clock unknown":     {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not compared", "ask again"},
-		"file is invalid":   {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
-		"file differs":      {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "not what the cluster runs", "tocsin config apply"},
-		"other program":     {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
-		"behind":            {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "lacks 8900 changes", "ports and disk"},
-		"other config":      {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
-		"receiver from one": {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "no answer in time" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
+		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "--rejoin"},
+		"two leaders":         {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all claim to be the leader", "tocsin help recover"},
+		"storage":             {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},
+		"blocked":             {func(a, _, _ *doctor.Facts) { a.Peers[0].RaftTCP = "timed out" }, doctor.CheckPorts, "a", doctor.Fail, "b at 10.0.0.2:9094/tcp", "ufw allow proto tcp from 10.0.0.1 to any port 9094"},
+		"udp blocked":         {func(_, _, c *doctor.Facts) { c.Peers[1].GossipUDP = "no answer to a ping" }, doctor.CheckPorts, "c", doctor.Warn, "10.0.0.2:9094/udp", "proto udp"},
+		"nobody listens":      {func(a, _, _ *doctor.Facts) { a.Peers[1].RaftTCP = "connection refused" }, doctor.CheckPorts, "a", doctor.Fail, "c at", "start c"},
+		"advertises loopback": {func(a, _, _ *doctor.Facts) { a.Self.Gossip = "127.0.0.1:9094" }, doctor.CheckAddress, "a", doctor.Fail, "a loopback address", "--cluster.advertise-address=IP:PORT, using an address that the other nodes can reach (its machine has 10.0.0.1)"},
+		"advertises any":      {func(a, _, _ *doctor.Facts) { a.Self.Raft = "0.0.0.0:9094" }, doctor.CheckAddress, "a", doctor.Fail, "not the address of any machine", "--raft.advertise-address"},
+		"clock off":           {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = float(-2) }, doctor.CheckClock, "a", doctor.Warn, "2s behind", "timedatectl"},
+		"clock wrong":         {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew, a.Self.ClockCorrected = float(3600), true }, doctor.CheckClock, "a", doctor.Fail, "1h0m0s ahead", "chronyc"},
+		"clock unknown":       {func(a, _, _ *doctor.Facts) { a.Self.ClockSkew = nil }, doctor.CheckClock, "a", doctor.Unknown, "not been compared", "try again"},
+		"file is invalid":     {func(a, _, _ *doctor.Facts) { a.Config.Differs, a.Config.Invalid = true, true }, doctor.CheckFile, "a", doctor.Warn, "is not valid", "tocsin config check"},
+		"file differs":        {func(a, _, _ *doctor.Facts) { a.Config.Differs = true }, doctor.CheckFile, "a", doctor.Warn, "differs from the cluster's configuration", "tocsin config apply"},
+		"other program":       {func(a, _, _ *doctor.Facts) { a.Version = "0.9" }, doctor.CheckVersions, "", doctor.Warn, "0.9 on a, 1.0 on b and c", "upgrade"},
+		"behind":              {func(a, _, _ *doctor.Facts) { a.Node.Applied = 100 }, doctor.CheckLag, "a", doctor.Warn, "8900 log entries behind", "ports and disk"},
+		"other config":        {func(a, _, _ *doctor.Facts) { a.Node.ConfigRev = 3 }, doctor.CheckConfig, "", doctor.Fail, "version 3 on a", "log"},
+		"receiver from one":   {func(_, b, _ *doctor.Facts) { b.Receivers[0].Error = "timed out" }, doctor.CheckReceivers, "b", doctor.Fail, "hook.test:443 (ops/webhook[0])", "other nodes reach it"},
 		"nothing through": {func(_, b, _ *doctor.Facts) {
 			b.Node.Applied, b.Failing = b.Node.Applied+1, []doctor.FailingIntegration{{Receiver: "ops", Integration: "webhook[0]", Times: 7, Since: now, Error: "status 403"}}
 		}, doctor.CheckDeliveries, "", doctor.Fail, "ops/webhook[0] since 2026-11-21 08:00:00 UTC, 7 times: status 403", "tocsin deliveries --outcome failed"},
 		"slow send": {func(_, b, _ *doctor.Facts) {
 			b.SlowSends = []doctor.SlowSend{{Receiver: "ops", Integration: "webhook[0]", Sends: 2, Seconds: 40}}
 		}, doctor.CheckDeliveries, "b", doctor.Warn, "ops/webhook[0] has not responded for 40 s", "check the receiver"},
-		"source of one": {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, and not to b, c", "alerting.alertmanagers"},
+		"source of one": {func(_, b, c *doctor.Facts) { b.Sources, c.Sources = nil, nil }, doctor.CheckSources, "", doctor.Warn, "prom1:9090 posts its alerts to some nodes, but not to b, c", "alerting.alertmanagers"},
 		"source lost":   {func(_, _, c *doctor.Facts) { c.Sources[0].Last = now.Add(-9 * time.Minute) }, doctor.CheckSources, "", doctor.Warn, "not to c", "9093"},
 		"replicas": {func(a, _, _ *doctor.Facts) {
 			a.ReplicaLabels = []doctor.ReplicaLabel{{Label: "prometheus_replica", Values: []string{"p1", "p2"}, Alerts: 7, Example: "Down"}}
 		}, doctor.CheckReplicas, "", doctor.Warn, "7 alerts", "labeldrop, regex: prometheus_replica"},
-		"disk full":        {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 90 << 20 }, doctor.CheckDisk, "a", doctor.Fail, "90 MiB of 50 GiB", "free some"},
-		"disk nearly full": {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 4 << 30 }, doctor.CheckDisk, "a", doctor.Warn, "4.0 GiB of 50 GiB", "free some"},
+		"disk full":        {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 90 << 20 }, doctor.CheckDisk, "a", doctor.Fail, "90 MiB of 50 GiB", "free up space"},
+		"disk nearly full": {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].Free = 4 << 30 }, doctor.CheckDisk, "a", doctor.Warn, "4.0 GiB of 50 GiB", "free up space"},
 		"inodes":           {func(a, _, _ *doctor.Facts) { a.Machine.Disks[0].InodesFree = 10 }, doctor.CheckDisk, "a", doctor.Warn, "10 of 1000 inodes", "small files"},
 		"slow":             {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .08 }, doctor.CheckSync, "a", doctor.Warn, "takes 80ms", "SSD"},
 		"very slow":        {func(a, _, _ *doctor.Facts) { a.Machine.Sync.Median = .8 }, doctor.CheckSync, "a", doctor.Fail, "takes 800ms", "iostat"},
@@ -216,7 +216,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := healthyNodes()
-			c.breaks(nodes[0], nodes[1], nodes[2])
+			c.mutate(nodes[0], nodes[1], nodes[2])
 			var reported []doctor.Check
 			for _, got := range doctor.Diagnose(responses(nodes)) {
 				if got.Result != doctor.OK {
@@ -224,7 +224,7 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 				}
 			}
 			if len(reported) != 1 {
-				t.Fatalf("%d checks speak: %+v", len(reported), reported)
+				t.Fatalf("%d checks report a problem: %+v", len(reported), reported)
 			}
 			got := reported[0]
 			if got.Name != c.check || got.Node != c.node || got.Result != c.result || !strings.Contains(got.Finding, c.finding) || !strings.Contains(got.Fix, c.fix) {
@@ -245,7 +245,7 @@ func TestUnresponsiveNode(t *testing.T) {
 func TestRemovedAndRunning(t *testing.T) {
 	all := append(responses(healthyNodes()), doctor.Response{ID: "x", Name: "n4", Error: "the node was removed from the cluster", Removed: true})
 	for _, c := range doctor.Diagnose(all) {
-		if c.Node == "n4" && (c.Result != doctor.Warn || !strings.Contains(c.Finding, "was removed from the cluster and still runs") || !strings.Contains(c.Fix, "stop it")) ||
+		if c.Node == "n4" && (c.Result != doctor.Warn || !strings.Contains(c.Finding, "was removed from the cluster but is still running") || !strings.Contains(c.Fix, "stop it")) ||
 			c.Node != "n4" && c.Result != doctor.OK {
 			t.Errorf("got %+v", c)
 		}
@@ -314,10 +314,10 @@ func TestBehindNAT(t *testing.T) {
 	nodes := healthyNodes()
 	nodes[0].Self.Gossip, nodes[0].Self.Raft = "192.0.2.1:9094", "192.0.2.1:9094"
 	if i := slices.IndexFunc(doctor.Diagnose(responses(nodes)), func(c doctor.Check) bool { return c.Result != doctor.OK }); i >= 0 {
-		t.Error("an address that the others reach is called wrong")
+		t.Error("an address that the others reach is reported as wrong")
 	}
 	for _, n := range nodes[1:] {
-		n.Peers[0].RaftTCP = "no answer in time"
+		n.Peers[0].RaftTCP = "timed out"
 	}
 	checks := doctor.Diagnose(responses(nodes))
 	if !slices.ContainsFunc(checks, func(c doctor.Check) bool {
@@ -327,6 +327,6 @@ func TestBehindNAT(t *testing.T) {
 		t.Errorf("got %+v", checks)
 	}
 	if twice := slices.DeleteFunc(checks, func(c doctor.Check) bool { return c.Name != doctor.CheckAddress || c.Node != "a" }); len(twice) != 1 {
-		t.Errorf("it is said %d times", len(twice))
+		t.Errorf("reported %d times", len(twice))
 	}
 }

@@ -21,12 +21,12 @@ func wantOneCheck(t *testing.T, facts *doctor.Facts, name, want string) {
 
 func TestForwardTargets(t *testing.T) {
 	for want, target := range map[string]doctor.Forward{
-		"ok: take alerts":             {Status: 200, Ahead: 1},
-		"warn: 10s off":               {Status: 200, Ahead: 10},
-		"fail: 7m30s off":             {Status: 200, Ahead: -450},
-		"fail: refuses the token":     {Status: 403, Error: "403"},
-		"fail: has no /api/v2/alerts": {Status: 404, Error: "404"},
-		"fail: takes no alerts":       {Error: "timeout"},
+		"ok: accept alerts":            {Status: 200, Ahead: 1},
+		"warn: 10s off":                {Status: 200, Ahead: 10},
+		"fail: 7m30s off":              {Status: 200, Ahead: -450},
+		"fail: rejects the token":      {Status: 403, Error: "403"},
+		"fail: has no /api/v2/alerts":  {Status: 404, Error: "404"},
+		"fail: does not accept alerts": {Error: "timeout"},
 	} {
 		target.Valid = 900
 		wantOneCheck(t, &doctor.Facts{Forwards: []doctor.Forward{target}}, doctor.CheckForwards, want)
@@ -35,13 +35,13 @@ func TestForwardTargets(t *testing.T) {
 
 func TestPartner(t *testing.T) {
 	for want, change := range map[string]func(*doctor.Partner){
-		"ok: is connected":     func(*doctor.Partner) {},
-		"fail: is not heard":   func(p *doctor.Partner) { p.Error = "timeout" },
-		"fail: has no partner": func(p *doctor.Partner) { p.Mutual = false },
-		"warn: other routes":   func(p *doctor.Partner) { p.SameRoutes = false },
-		"warn: in both":        func(p *doctor.Partner) { p.HomeInBoth = "{}" },
-		"warn: in neither":     func(p *doctor.Partner) { p.HomeInNeither = "{}" },
-		"warn: 1m0s off":       func(p *doctor.Partner) { p.ClockAhead = -60 },
+		"ok: is connected":       func(*doctor.Partner) {},
+		"fail: is unreachable":   func(p *doctor.Partner) { p.Error = "timeout" },
+		"fail: has no partner":   func(p *doctor.Partner) { p.Mutual = false },
+		"warn: different routes": func(p *doctor.Partner) { p.SameRoutes = false },
+		"warn: in both":          func(p *doctor.Partner) { p.HomeInBoth = "{}" },
+		"warn: in neither":       func(p *doctor.Partner) { p.HomeInNeither = "{}" },
+		"warn: 1m0s off":         func(p *doctor.Partner) { p.ClockAhead = -60 },
 	} {
 		p := &doctor.Partner{PartnerStatus: model.PartnerStatus{Heard: model.AtMillis(1)}, Mutual: true, SameRoutes: true}
 		change(p)

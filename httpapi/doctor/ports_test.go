@@ -32,7 +32,7 @@ func TestUDPLossIsAttributed(t *testing.T) {
 						if p := &n.Peers[i]; string(n.Node.ID) == way[:1] && p.ID == way[1:2] {
 							p.GossipUDP = "no answer to a ping"
 							if way[2:] == "!" {
-								p.GossipTCP, p.RaftTCP = "no answer in time", "no answer in time"
+								p.GossipTCP, p.RaftTCP = "timed out", "timed out"
 							}
 						}
 					}
@@ -54,7 +54,7 @@ func TestUDPLossIsAttributed(t *testing.T) {
 				}
 				return
 			}
-			t.Error("nothing is said")
+			t.Error("the lost ping is not reported")
 		})
 	}
 	// A node that does not answer cannot say what it hears.
@@ -62,7 +62,7 @@ func TestUDPLossIsAttributed(t *testing.T) {
 	nodes[0].Peers[0].GossipUDP = "no answer to a ping"
 	for _, got := range doctor.Diagnose(responses(nodes[:1])) {
 		if strings.Contains(got.Finding, "9094/udp") && !strings.Contains(got.Fix, "both machines") {
-			t.Errorf("without b's word: %q", got.Fix)
+			t.Errorf("without the facts of b: %q", got.Fix)
 		}
 	}
 }

@@ -18,11 +18,11 @@ func TestFailureModes(t *testing.T) {
 		finding, fix string
 		firewall     bool
 	}{
-		"down":   {reach{"connection refused", "connection refused", "no answer to a ping"}, false, "it is down", "systemctl start tocsin", false},
-		"hung":   {reach{"", "", "no answer to a ping"}, true, "it hangs or is stopped", "kill -CONT", false},
-		"cut":    {reach{"no answer in time", "no answer in time", "no answer to a ping"}, true, "nothing comes back", "check of ports", true},
-		"refuse": {reach{"", "", ""}, false, "it gave no facts: because", "journalctl", false},
-		"udp":    {reach{"", "", "no answer to a ping"}, false, "it gave no facts: because", "journalctl", true},
+		"down":   {reach{"connection refused", "connection refused", "no answer to a ping"}, false, "the node is down", "systemctl start tocsin", false},
+		"hung":   {reach{"", "", "no answer to a ping"}, true, "hung or suspended", "kill -CONT", false},
+		"cut":    {reach{"timed out", "timed out", "no answer to a ping"}, true, "unreachable", "port between nodes", true},
+		"refuse": {reach{"", "", ""}, false, "sent no diagnostics: because", "journalctl", false},
+		"udp":    {reach{"", "", "no answer to a ping"}, false, "sent no diagnostics: because", "journalctl", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := healthyNodes()

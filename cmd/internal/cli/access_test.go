@@ -188,7 +188,7 @@ func TestAccessCutsOff(t *testing.T) {
 		"Refused without a token from now on: posting alerts (any Prometheus that sends no token); changing silences.\n",
 		"CUT OFF: 10.0.0.7 posted alerts to this node without a token, 5 times", "REFUSED: 10.0.0.8, 2 posts",
 		"tocsin token create prometheus --role ingest --to", "credentials_file",
-		"tocsin access set --anonymous operator` takes alerts from all who have no valid token, and lets everybody read and change silences",
+		"tocsin access set --anonymous operator` accepts alerts without a valid token, but also lets anyone read and change silences",
 	} {
 		if got.code != 0 || !strings.Contains(got.out, want) {
 			t.Errorf("%q is missing: %+v", want, got)

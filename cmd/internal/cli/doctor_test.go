@@ -24,7 +24,7 @@ func TestDoctorIsRefused(t *testing.T) {
 func TestDoctorOfAnotherFile(t *testing.T) {
 	for _, file := range []string{`"differs":true`, `"error":"no such file"`} {
 		n := newNode(t, map[string]answer{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"id":"n1","facts":{"id":"n1","config_file":{"path":"/etc/a.yml",` + file + `}}}]}`}})
-		if got := n.run("doctor"); !strings.Contains(got.out, "never copy what `tocsin config show` prints over the file") ||
+		if got := n.run("doctor"); !strings.Contains(got.out, "do not overwrite it with the output of `tocsin config show`") ||
 			strings.Contains(file, "differs") != strings.Contains(got.out, "`tocsin config plan /etc/a.yml` shows the difference") {
 			t.Errorf("%s: %+v", file, got)
 		}

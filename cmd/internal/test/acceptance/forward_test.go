@@ -19,7 +19,7 @@ func TestHelpForwarding(t *testing.T) {
 		t.Errorf("%+v arrived as %+v", here, there)
 	}
 	d.says("eu2", "tocsin why DatabaseDown", "Forwarded to global again")
-	d.says("eu2", "tocsin doctor --all", "all addresses that it forwards to take alerts")
+	d.says("eu2", "tocsin doctor --all", "all forwarding targets accept alerts")
 
 	d.nodes["eu1"].Kill()
 	d.nodes["global1"].Kill()
@@ -41,7 +41,7 @@ func TestHelpFederation(t *testing.T) {
 		return at > 0
 	})
 	d.must("central1", "tocsin token create other --role viewer && tocsin token revoke shop --yes")
-	d.says("shop1", "tocsin doctor", "refuses the token")
+	d.says("shop1", "tocsin doctor", "rejects the token")
 }
 
 // forwardAll has a cluster forward all alerts to a machine.
@@ -84,7 +84,7 @@ func TestForwardToAlertmanager(t *testing.T) {
 	if !there.StartsAt.Equal(*here.StartsAt) || there.GeneratorURL != here.GeneratorURL || there.Annotations["summary"] != "it is down" {
 		t.Errorf("%+v arrived as %+v", here, there)
 	}
-	d.says("eu1", "tocsin doctor --all", "all addresses that it forwards to take alerts")
+	d.says("eu1", "tocsin doctor --all", "all forwarding targets accept alerts")
 	for i := range 299 {
 		resolved = append(resolved, resolvedAlert("Down", "instance", fmt.Sprint(i)))
 	}

@@ -141,7 +141,7 @@ func TestDoctor(t *testing.T) {
 		time.Sleep(4 * time.Second) // facts are told again for three
 		found, code := c.ask("n3")
 		c.has(found, doctor.CheckModes, "n1", doctor.Warn, state+" (0644)")
-		c.has(found, doctor.CheckFile, "n3", doctor.Warn, "is not what the cluster runs")
+		c.has(found, doctor.CheckFile, "n3", doctor.Warn, "differs from the cluster's configuration")
 		c.has(found, doctor.CheckDisk, "n2", doctor.Fail, "are free")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
@@ -162,8 +162,8 @@ func TestDoctor(t *testing.T) {
 		c.drop("n1", c.addr(13), "udp", "9094")
 		time.Sleep(4 * time.Second)
 		found, _ := c.ask("n1")
-		c.has(found, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.addr(13)+":9094/tcp (no answer in time), "+c.addr(13)+":9094/udp")
-		c.has(found, doctor.CheckReceivers, "n2", doctor.Fail, "it does not reach "+c.addr(1)+":"+port+" (hook/webhook[0])")
+		c.has(found, doctor.CheckPorts, "n1", doctor.Fail, "n3 at "+c.addr(13)+":9094/tcp (timed out), "+c.addr(13)+":9094/udp")
+		c.has(found, doctor.CheckReceivers, "n2", doctor.Fail, "cannot reach "+c.addr(1)+":"+port+" (hook/webhook[0])")
 		c.has(found, doctor.CheckReplicas, "", doctor.Warn, "prometheus_replica differs (p1, p2), such as Twice")
 		if slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckReceivers && d.Node != "n2" }) {
 			t.Errorf("who else does not reach the receiver? %+v", found)
@@ -175,7 +175,7 @@ func TestDoctor(t *testing.T) {
 		c.nodes[2].Kill()
 		time.Sleep(4 * time.Second)
 		found, code := c.ask("n1")
-		c.has(found, doctor.CheckNode, "n3", doctor.Fail, "it is down")
+		c.has(found, doctor.CheckNode, "n3", doctor.Fail, "the node is down")
 		c.has(found, doctor.CheckPorts, "n1", doctor.Fail, "connection refused")
 		if code != 2 {
 			t.Errorf("exit code %d, want 2", code)
@@ -206,5 +206,5 @@ func TestDoctorAddress(t *testing.T) {
 		found, _ = c.ask("n1")
 		return slices.ContainsFunc(found, func(d doctor.Check) bool { return d.Name == doctor.CheckAddress })
 	})
-	c.has(found, doctor.CheckAddress, "n1", doctor.Fail, "127.0.0.1:9094, which is each machine's own")
+	c.has(found, doctor.CheckAddress, "n1", doctor.Fail, "127.0.0.1:9094, which is a loopback address")
 }
