@@ -12,7 +12,7 @@ import (
 
 var now = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
 
-// healthyNodes are three healthy nodes.
+// healthyNodes returns the facts of three healthy nodes.
 func healthyNodes() []*doctor.Facts {
 	var out []*doctor.Facts
 	for _, id := range []string{"a", "b", "c"} {
@@ -62,8 +62,8 @@ func TestHealthy(t *testing.T) {
 	}
 }
 
-// TestEachProblemIsReportedOnce makes one trouble at a time: that check speaks, with its node and a
-// fix, and no other does.
+// TestEachProblemIsReportedOnce introduces one problem at a time, and expects exactly one
+// finding, with the right node and a fix.
 func TestEachProblemIsReportedOnce(t *testing.T) {
 	at := func(d time.Duration) *time.Time { x := now.Add(d); return &x }
 	float := func(f float64) *float64 { return &f }
@@ -72,8 +72,8 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		check   string
 		node    string
 		result  doctor.Result
-		finding string // part of it
-		fix     string // part of it
+		finding string // substring
+		fix     string // substring
 	}{
 		"has no cluster": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held, a.Node.Waiting, a.Node.NoCluster = "waiting", false, "the others", "This node has no cluster. It pages by its own file."
@@ -144,10 +144,10 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"waits": {func(a, _, _ *doctor.Facts) { a.Node.Waiting = "the others" }, doctor.CheckMember, "a", doctor.Fail, "waiting to become", "--cluster.peer"},
 		"peer of another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094", Peer: true}}
-		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) belongs to another cluster (c9)", "empty data folder"},
+		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 (am9) belongs to another cluster (c9)", "empty data directory"},
 		"called from another cluster": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{ID: "x", Name: "am9", Cluster: "c9", Address: "10.0.0.9:9094"}}
-		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "start it with an empty data folder"},
+		}, doctor.CheckMember, "a", doctor.Warn, "node 10.0.0.9:9094 (am9) belongs to another cluster (c9) and contacts", "start it with an empty data directory"},
 		"peer with another key": {func(a, _, _ *doctor.Facts) {
 			a.OtherClusterNodes = []model.OtherClusterNode{{Address: "10.0.0.9:9094", Peer: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "peer 10.0.0.9:9094 gossips with a key", "--cluster.join-token-file"},
@@ -241,7 +241,7 @@ func TestUnresponsiveNode(t *testing.T) {
 	}
 }
 
-// TestRemovedAndRunning: a member that was removed refuses nobody, the others refuse it.
+// A removed node that is still running causes a warning about that node only.
 func TestRemovedAndRunning(t *testing.T) {
 	all := append(responses(healthyNodes()), doctor.Response{ID: "x", Name: "n4", Error: "the node was removed from the cluster", Removed: true})
 	for _, c := range doctor.Diagnose(all) {
@@ -252,7 +252,7 @@ func TestRemovedAndRunning(t *testing.T) {
 	}
 }
 
-// TestAllNodesPaused: one node that waits is a warning, all of them are a failure.
+// One paused node is a warning, but the check fails if all nodes are paused.
 func TestAllNodesPaused(t *testing.T) {
 	nodes := healthyNodes()
 	for _, n := range nodes {
@@ -263,7 +263,6 @@ func TestAllNodesPaused(t *testing.T) {
 	}
 }
 
-// TestTooLittleDataIsNoProblem: what is too young to tell is no trouble.
 func TestTooLittleDataIsNoProblem(t *testing.T) {
 	nodes := healthyNodes()
 	nodes[1].Sources, nodes[1].Node.Started = nil, model.At(now.Add(-time.Minute))
@@ -281,7 +280,7 @@ func TestTooLittleDataIsNoProblem(t *testing.T) {
 	}
 }
 
-// TestFilesOfTwoRounds: marks under different keys say nothing.
+// Digests under different keys are not compared.
 func TestFilesOfTwoRounds(t *testing.T) {
 	nodes := healthyNodes()
 	for i, n := range nodes {
@@ -294,7 +293,7 @@ func TestFilesOfTwoRounds(t *testing.T) {
 	}
 }
 
-// TestOneMachine: a cluster on one machine may use loopback.
+// A cluster on one machine may advertise loopback addresses.
 func TestOneMachine(t *testing.T) {
 	nodes := healthyNodes()
 	for i, n := range nodes {

@@ -9,7 +9,7 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// wantOneCheck wants one check of a name, whose result and finding have the text.
+// wantOneCheck expects exactly one check with the given name. want is "RESULT: part of the finding".
 func wantOneCheck(t *testing.T, facts *doctor.Facts, name, want string) {
 	t.Helper()
 	got := slices.DeleteFunc(doctor.Diagnose([]doctor.Response{{Facts: facts}}), func(c doctor.Check) bool { return c.Name != name })

@@ -7,13 +7,12 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestUDPLossIsAttributed: a ping without an answer is not the other machine's fault by
-// itself.
+// One lost ping does not prove that the peer's machine dropped it.
 func TestUDPLossIsAttributed(t *testing.T) {
 	const onB, onA = "from 10.0.0.1 to any port 9094", "from 10.0.0.2 to any port 9094"
 	for name, c := range map[string]struct {
-		lost []string // ways, as from and to, and ! where no port is reached
-		want []string // in what a is told of b
+		lost []string // links as "FROM TO"; a trailing ! also blocks TCP
+		want []string // substrings of the fix that a reports for b
 		not  []string
 	}{
 		"one way":                     {[]string{"ab"}, []string{"machine of b", onB}, []string{onA}},
@@ -57,7 +56,7 @@ func TestUDPLossIsAttributed(t *testing.T) {
 			t.Error("the lost ping is not reported")
 		})
 	}
-	// A node that does not answer cannot say what it hears.
+	// Without the facts of b, either machine may be the cause.
 	nodes := healthyNodes()
 	nodes[0].Peers[0].GossipUDP = "no answer to a ping"
 	for _, got := range doctor.Diagnose(responses(nodes[:1])) {

@@ -8,8 +8,8 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestFailureModes: a node that does not run, one that hangs and one that is cut off are
-// told apart, and no firewall is blamed for the first two.
+// A stopped, a hung and a partitioned node get different findings, and no firewall is blamed
+// for the first two.
 func TestFailureModes(t *testing.T) {
 	type reach struct{ raft, gossip, udp string }
 	for name, c := range map[string]struct {
@@ -44,8 +44,7 @@ func TestFailureModes(t *testing.T) {
 	}
 }
 
-// TestDiagnoseOnNonMember: that the cluster tells a node nothing that is not of it is
-// no fault of the others.
+// Members that refuse to respond to a removed node are not reported as failed.
 func TestDiagnoseOnNonMember(t *testing.T) {
 	a := healthyNodes()[0]
 	a.Node.State, a.Cluster.Quorum.Held, a.Peers = "removed", false, nil

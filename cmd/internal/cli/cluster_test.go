@@ -59,7 +59,7 @@ func TestStatus(t *testing.T) {
 
 	apart := newNode(t, map[string]answer{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""),
 		`"peers":`, `"other_cluster_nodes":[{"id":"n9","name":"am9","cluster":"c9","address":"10.0.0.9:9094","peer":true}],"peers":`, 1)}})
-	if got, want := apart.run("status"), "Stranger   peer 10.0.0.9:9094 (am9) is of another cluster (c9): to join it, start this node with an empty data folder"; !strings.Contains(got.out, want) {
+	if got, want := apart.run("status"), "Stranger   peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to join it, start this node with an empty data directory"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q in\n%s", want, got.out)
 	}
 }

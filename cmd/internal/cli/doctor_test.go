@@ -23,7 +23,7 @@ func TestDoctorIsRefused(t *testing.T) {
 // What is shown of the configuration has no secrets, and is no text for the file.
 func TestDoctorOfAnotherFile(t *testing.T) {
 	for _, file := range []string{`"differs":true`, `"error":"no such file"`} {
-		n := newNode(t, map[string]answer{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"id":"n1","facts":{"id":"n1","config_file":{"path":"/etc/a.yml",` + file + `}}}]}`}})
+		n := newNode(t, map[string]answer{"GET /api/tocsin/v1/doctor": {body: `{"nodes":[{"id":"n1","facts":{"node":{"id":"n1"},"config_file":{"path":"/etc/a.yml",` + file + `}}}]}`}})
 		if got := n.run("doctor"); !strings.Contains(got.out, "do not overwrite it with the output of `tocsin config show`") ||
 			strings.Contains(file, "differs") != strings.Contains(got.out, "`tocsin config plan /etc/a.yml` shows the difference") {
 			t.Errorf("%s: %+v", file, got)
@@ -34,9 +34,9 @@ func TestDoctorOfAnotherFile(t *testing.T) {
 // A quorum is not lost where a node has none to lose.
 func TestStatusOutside(t *testing.T) {
 	for node, want := range map[string]string{
-		`{"id":"n1","state":"removed"}`:                     "this node was removed",
-		`{"id":"n1","state":"left-behind"}`:                 "recovered without this node",
-		`{"id":"n1","state":"waiting","waiting":"a token"}`: "waits to become a member",
+		`{"node":{"id":"n1","state":"removed"}}`:                     "this node was removed",
+		`{"node":{"id":"n1","state":"left-behind"}}`:                 "recovered without this node",
+		`{"node":{"id":"n1","state":"waiting","waiting":"a token"}}`: "is waiting to become a member",
 	} {
 		n := newNode(t, map[string]answer{"GET /api/tocsin/v1/status": {body: `{"node":` + node + `,"cluster":{"id":"c1","enabled":true,
 			"quorum":{"held":false,"reachable":3,"voters":3,"lost_at":"2026-11-20T08:00:00.000Z"}}}`}})

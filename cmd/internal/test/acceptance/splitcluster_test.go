@@ -81,7 +81,7 @@ func TestTheLostComeBack(t *testing.T) {
 	if !testkit.Eventually(5*time.Second, 50*time.Millisecond, func() bool { return told() > 0 }) {
 		t.Error("what only a node knows that was left behind is not told")
 	}
-	for n, want := range map[*testkit.Node]string{first: "the cluster was recovered without this node: n2", survivor: "still in an older generation"} {
+	for n, want := range map[*testkit.Node]string{first: "the cluster was recovered without this node: n2", survivor: "still in an older incarnation"} {
 		out, err := tool(t, "doctor", "--address", n.Base)
 		if err == nil || !strings.Contains(out, want) || !strings.Contains(out, "tocsin raft recover --rejoin") {
 			t.Errorf("doctor at %s: %v\n%s", n.Name, err, out)
