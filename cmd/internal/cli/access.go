@@ -27,7 +27,7 @@ func newAccess(s Streams) *cobra.Command {
 func newAccessShow(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
-		Short: "Show what those without a token may do",
+		Short: "Show the access policy for anonymous requests",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -45,18 +45,17 @@ func newAccessSet(r *remote) *cobra.Command {
 	var anonymous, loopback string
 	cmd := &cobra.Command{
 		Use:   "set",
-		Short: "Say what those without a token may do",
-		Long: `Say what those without a token may do, on all nodes. Before it is said, they may
-do what Alertmanager lets everybody do: read, post alerts, change silences. The
-nodes' own machines, by loopback or the admin socket, may do all whatever is said.
-
-With --loopback off, loopback is as good as any other address, and only the admin
-socket and tokens say who it is. That is for a machine on which a proxy, or
-somebody who may do less, reaches the node's port by 127.0.0.1.
-
-With none or viewer a Prometheus that sends no token is refused, and no one is notified
-of its alerts: give it one of the role ingest first. The answer says what is
-refused from now on, and who posted to this node without a token lately.`,
+		Short: "Set the access policy for anonymous requests",
+		Long: `Set the access policy for anonymous requests on all nodes. By default, they have
+		the operator role, as in Alertmanager: they can read, post alerts and change
+		silences. Requests over loopback or the admin socket have the admin role.
+		
+		With --loopback off, loopback is treated like any other address. Use this if a
+		proxy or a less privileged user can reach the node's port on 127.0.0.1.
+		
+		Warning: with --anonymous none or viewer, Tocsin rejects alerts from any Prometheus
+		that sends no token. Give each Prometheus an ingest token first. The command lists
+		the senders that recently posted to this node without one.`,
 		Example: "  tocsin access set --anonymous viewer\n  sudo tocsin access set --loopback off",
 		Args:    nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -74,8 +73,8 @@ refused from now on, and who posted to this node without a token lately.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&anonymous, "anonymous", "", "What they may do: none, ingest, viewer or operator.")
-	cmd.Flags().StringVar(&loopback, "loopback", "", "Whether who asks by loopback may do all: on or off.")
+	cmd.Flags().StringVar(&anonymous, "anonymous", "", "Role of anonymous requests: none, ingest, viewer or operator.")
+	cmd.Flags().StringVar(&loopback, "loopback", "", "Admin access for loopback requests: on or off.")
 	return cmd
 }
 
@@ -87,13 +86,13 @@ func accessChange(anonymous, loopback string) (admin.AccessChange, error) {
 	switch loopback {
 	case "":
 		if anonymous == "" {
-			return c, errors.New("give --anonymous (none, ingest, viewer or operator) or --loopback (on or off)")
+			return c, errors.New("specify --anonymous (none, ingest, viewer or operator) or --loopback (on or off)")
 		}
 	case "on", "off":
 		on := loopback == "on"
 		c.Loopback = &on
 	default:
-		return c, fmt.Errorf("--loopback is on or off, not %q", loopback)
+		return c, fmt.Errorf("--loopback must be on or off, not %q", loopback)
 	}
 	return c, nil
 }
@@ -102,59 +101,59 @@ func (con *console) showAccess(a admin.Access) error {
 	if con.output == asJSON {
 		return printJSON(con.Out, a)
 	}
-	fmt.Fprintf(con.Out, "Without a token: %s. Tokens: %d.\n", a.Anonymous, a.Tokens)
+	fmt.Fprintf(con.Out, "Anonymous role: %s. Tokens: %d.\n", a.Anonymous, a.Tokens)
 	if !a.Loopback {
-		fmt.Fprintln(con.Out, "Loopback: as without a token. The admin socket (sudo tocsin ... on a node) may do all.")
+		fmt.Fprintln(con.Out, "Loopback requests are anonymous. The admin socket (sudo tocsin ... on a node) has the admin role.")
 	}
 	con.showPosters(&a)
 	if a.Anonymous != access.Operator && a.Tokens == 0 {
-		fmt.Fprintln(con.Out, "Nobody has a token, so from other machines nobody may do more: `tocsin token create` makes one.")
+		fmt.Fprintln(con.Out, "No tokens exist, so remote clients are limited to this role. Create one with `tocsin token create`.")
 	}
 	return nil
 }
 
-// sayNo says what those without a token are refused, where that was just said.
+// printDenied lists the anonymous requests that a newly set policy denies.
 func (con *console) sayNo(a *admin.Access) {
 	var no []string
 	if losesAlerts(a) {
 		no = append(no, "posting alerts (any Prometheus that sends no token)")
 	}
 	if a.Anonymous == access.None || a.Anonymous == access.Ingest {
-		no = append(no, "reading (also Prometheus scraping /metrics, amtool, Grafana, the web page)")
+		no = append(no, "reading (also Prometheus scraping /metrics, amtool, Grafana, the web UI)")
 	}
 	if a.Anonymous != access.Operator {
 		no = append(no, "changing silences")
-		con.printf("Refused without a token from now on: %s.\n", strings.Join(no, "; "))
+		con.printf("Anonymous requests are now denied for: %s.\n", strings.Join(no, "; "))
 	}
 	if losesAlerts(a) && len(a.CutOff)+len(a.Refused) == 0 {
-		con.printf("Next, unless every Prometheus has a token: %s. `tocsin doctor` shows which senders the nodes refuse.\n", doctor.IngestFix())
+		con.printf("Hint: unless every Prometheus has a token, %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix())
 	}
 }
 
-// losesAlerts reports whether a Prometheus without a token is refused.
+// rejectsAnonymousAlerts reports whether a rejects alerts that are posted without a token.
 func losesAlerts(a *admin.Access) bool {
 	return a.Anonymous == access.None || a.Anonymous == access.Viewer
 }
 
-// showPosters names those whose alerts are lost.
+// printRejectedSenders lists the senders whose alerts are being rejected.
 func (con *console) showPosters(a *admin.Access) {
 	var reasons []string
 	for _, p := range a.CutOff {
 		reasons = append(reasons, p.Reason)
-		con.printf("CUT OFF: %s posted alerts to this node without a token, %d times in the last 5 minutes, the last at %s. It is refused now, and no one is notified of its alerts.\n",
-			p.Address, p.Posts, when(p.Last))
+		con.printf("CUT OFF: %s posted alerts to this node without a token %s in the last 5 minutes, most recently at %s. Its alerts are now rejected, and no one is notified of them.\n",
+			p.Address, count(int(p.Posts), "time"), when(p.Last))
 	}
 	for _, p := range a.Refused {
 		reasons = append(reasons, p.Reason)
-		con.printf("REFUSED: %s, %d posts of alerts to this node in the last 5 minutes, the last at %s.\n", p.Address, p.Posts, when(p.Last))
+		con.printf("REFUSED: %s posted alerts to this node %s in the last 5 minutes, most recently at %s.\n", p.Address, count(int(p.Posts), "time"), when(p.Last))
 	}
 	if len(reasons) > 0 {
-		con.printf("Next: %s. `tocsin doctor` shows which senders the nodes refuse.\n", doctor.IngestFix(reasons...))
+		con.printf("Hint: %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(reasons...))
 	}
 }
 
 func newAudit(s Streams) *cobra.Command {
-	cmd, r := attach(group("audit", "Show who changed what"), s)
+	cmd, r := attach(group("audit", "Show the audit log"), s)
 	cmd.AddCommand(newAuditList(r))
 	return cmd
 }
@@ -164,7 +163,7 @@ func newAuditList(r *remote) *cobra.Command {
 	var since, before string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List what people changed, newest first",
+		Short: "List audit log entries, newest first",
 		Example: `  tocsin audit list --since 24h
   tocsin audit list --who ann --action silence`,
 		Args: nothing,
@@ -189,17 +188,18 @@ func newAuditList(r *remote) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&q.Who, "who", "", "Only what this one did: a token's or a user's name, or local.")
-	fs.StringVar(&q.Action, "action", "", "Only this: an action such as silence.create, or its noun.")
-	fs.StringVar(&q.Target, "target", "", "Only what was done to this: a silence's ID, a token's name.")
-	fs.StringVar(&since, "since", "", "Only since then: a time (RFC 3339), or how long ago, such as 24h or 7d.")
-	fs.StringVar(&before, "until", "", "Only before then, in the same words.")
-	fs.Uint64Var(&q.Before, "before", 0, "Only those before this number: the last of the page before.")
-	fs.IntVarP(&q.Limit, "limit", "n", 50, "How many, from 1 to 1000.")
+	fs.StringVar(&q.Who, "who", "", "Filter by actor: a token name, a user name or local.")
+	fs.StringVar(&q.Action, "action", "", "Filter by action, such as silence.create, or by its prefix, such as silence.")
+	fs.StringVar(&q.Target, "target", "", "Filter by target, such as a silence ID or a token name.")
+	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
+	fs.StringVar(&before, "until", "", "End of the time range, in the same format as --since.")
+	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
+	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000.")
 	return cmd
 }
 
-// moment is a time, or how long ago it was; zero for nothing.
+// parseTimeOrAge parses an RFC 3339 time or a duration before now. It returns the zero time if text
+// is empty.
 func (con *console) moment(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -209,7 +209,7 @@ func (con *console) moment(flag, text string) (time.Time, error) {
 	}
 	d, err := model.ParseDuration(text)
 	if err != nil {
-		return time.Time{}, usagef("%s must be a time such as 2026-01-02T15:04:05Z, or how long ago, such as 24h; not %q", flag, text)
+		return time.Time{}, usagef("%s must be a time such as 2026-01-02T15:04:05Z or an age such as 24h, not %q", flag, text)
 	}
 	return con.now().Add(-time.Duration(d)), nil
 }

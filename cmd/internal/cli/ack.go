@@ -19,10 +19,11 @@ func newAck(s Streams) *cobra.Command {
 	var lasts string
 	cmd, r := attach(&cobra.Command{
 		Use:   "ack MATCHER...",
-		Short: "Say that you work on alerts, so that they are not repeated",
-		Long: "Acknowledge the alerts that fire now and that all given matchers match: others see\n" +
-			"that you are on it, and these alerts are not repeated. New alerts notify as ever,\n" +
-			"and so does the end of these. It ends with its alerts, or after 8 hours.\n\n" + matcherForms,
+		Short: "Acknowledge alerts to stop repeat notifications",
+		Long: "Acknowledge the firing alerts that match all matchers. Others can see that you are\n" +
+			"working on them, and their notifications are not repeated. New and resolved alerts\n" +
+			"are still notified. The acknowledgement ends when its alerts resolve, or after\n" +
+			"--duration.\n\n" + matcherForms,
 		Example: `  tocsin ack DiskFull -c "deleting old logs"
   tocsin ack DiskFull instance=db1 -d 2h
   tocsin ack list`,
@@ -30,9 +31,9 @@ func newAck(s Streams) *cobra.Command {
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	fs.StringVarP(&n.Comment, "comment", "c", "", "What others should know.")
-	fs.StringVarP(&lasts, "duration", "d", "8h", "How long it lasts at most, as 30m or 2h.")
-	fs.StringVarP(&n.By, "author", "a", "", "Who works on it. Without this it is who the token belongs to, or else you by your name on this machine.")
+	fs.StringVarP(&n.Comment, "comment", "c", "", "Comment to show with the acknowledgement.")
+	fs.StringVarP(&lasts, "duration", "d", "8h", "Maximum duration, such as 30m or 2h.")
+	fs.StringVarP(&n.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := model.ParseDuration(lasts)
 		if err != nil || d <= 0 {
@@ -60,14 +61,14 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, n admin.NewAck) e
 	if err := r.print(a, func(t *table) { t.row(a.ID) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Err, "%s is on it. Alerts that are not repeated: %d, until %s at the latest. New ones notify as ever\n", a.By, a.Firing, when(a.Until))
+	fmt.Fprintf(r.Err, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", a.By, count(a.Firing, "alert"), when(a.Until))
 	return nil
 }
 
 func newAckList(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Show who works on which alerts, newest first",
+		Short: "List acknowledgements, newest first",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -86,7 +87,7 @@ func newAckList(r *remote) *cobra.Command {
 	}
 }
 
-// ackedNames names the first alert with its labels, and counts the others.
+// formatAckedAlerts returns the labels of the first alert and the number of other alerts.
 func ackedNames(a *admin.Ack) string {
 	if len(a.Alerts) == 0 {
 		return "-"
@@ -101,8 +102,8 @@ func ackedNames(a *admin.Ack) string {
 func newAckEnd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "end ID...",
-		Short: "Say that you do not work on these alerts any more",
-		Args:  between(1, -1, "the IDs that `tocsin ack list` shows"),
+		Short: "End acknowledgements",
+		Args:  between(1, -1, "at least one ID from `tocsin ack list`"),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				var errs []error
@@ -118,7 +119,7 @@ func newAckEnd(r *remote) *cobra.Command {
 }
 
 func newNote(s Streams) *cobra.Command {
-	cmd, r := attach(group("note", "Write down what the next person should know about an alert"), s)
+	cmd, r := attach(group("note", "Add, list and remove notes on alerts"), s)
 	cmd.AddCommand(newNoteAdd(r), newNoteList(r), newNoteRemove(r))
 	return cmd
 }
@@ -127,18 +128,18 @@ func newNoteAdd(r *remote) *cobra.Command {
 	var n admin.NewNote
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
-		Short: "Add a note to the group of an alert and print its ID",
-		Long: "Add a note to the groups that `tocsin why` shows for the same matchers. It is part of\n" +
-			"their story for 30 days, also when they fire again. It changes no notification.\n\n" + matcherForms,
+		Short: "Add a note to an alert's group and print its ID",
+		Long: "Add a note to the groups that `tocsin why` shows for the same matchers. The note stays\n" +
+			"in their timeline for 30 days, even if they fire again. Notifications are not affected.\n\n" + matcherForms,
 		Example:           `  tocsin note add DiskFull instance=db1 -c "old WAL files, see OPS-412"`,
 		Args:              between(1, -1, "at least one matcher"),
 		ValidArgsFunction: r.completeAlerts(),
 	}
-	cmd.Flags().StringVarP(&n.Text, "comment", "c", "", "The text of the note.")
-	cmd.Flags().StringVarP(&n.By, "author", "a", "", "Who writes it. Without this it is who the token belongs to, or else you by your name on this machine.")
+	cmd.Flags().StringVarP(&n.Text, "comment", "c", "", "Text of the note.")
+	cmd.Flags().StringVarP(&n.By, "author", "a", "", "Author of the note. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if n.Text == "" {
-			return usagef("give the text of the note with -c")
+			return usagef("the note has no text\nHint: pass it with -c")
 		}
 		if _, err := parseMatchers(args); err != nil {
 			return err
@@ -152,7 +153,7 @@ func newNoteAdd(r *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(r.Err, "Noted at the group of %s\n", made.About)
+			fmt.Fprintf(r.Err, "Added a note to the group of %s\n", made.About)
 			return r.print(made, func(t *table) { t.row(made.ID) })
 		})
 	}
@@ -162,7 +163,7 @@ func newNoteAdd(r *remote) *cobra.Command {
 func newNoteList(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Show the notes, newest first",
+		Short: "List notes, newest first",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -185,7 +186,7 @@ func newNoteRemove(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID...",
 		Short: "Remove notes",
-		Args:  between(1, -1, "the IDs that `tocsin note list` shows"),
+		Args:  between(1, -1, "at least one ID from `tocsin note list`"),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				var errs []error

@@ -17,7 +17,7 @@ import (
 )
 
 func newAlert(s Streams) *cobra.Command {
-	cmd, r := attach(group("alert", "Show and add alerts"), s)
+	cmd, r := attach(group("alert", "List and add alerts"), s)
 	cmd.AddCommand(newAlertQuery(r), newAlertAdd(r))
 	return cmd
 }
@@ -28,10 +28,10 @@ func newAlertAdd(r *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add LABEL...",
 		Short: "Add an alert",
-		Long: "Add an alert with the given labels, each name=value. A first argument without\n" +
-			"\"=\" is the alertname. Without --end it resolves after the configuration's\n" +
+		Long: "Add an alert with the given name=value labels. If the first argument has no \"=\", it\n" +
+			"is the alertname. Without --end, the alert resolves after the configured\n" +
 			"resolve_timeout.",
-		Args: between(1, -1, "labels: name=value"),
+		Args: between(1, -1, "at least one name=value label"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := postable(args, annotations, start, end)
 			if err != nil {
@@ -44,10 +44,10 @@ func newAlertAdd(r *remote) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringArrayVar(&annotations, "annotation", nil, "Annotation, name=value (may be repeated).")
-	fs.StringVar(&start, "start", "", "When the alert began to fire, as 2006-01-02T15:04:05Z.")
-	fs.StringVar(&end, "end", "", "When the alert stops firing, as 2006-01-02T15:04:05Z.")
-	fs.StringVar(&generator, "generator-url", "", "URL of what generated the alert.")
+	fs.StringArrayVar(&annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
+	fs.StringVar(&start, "start", "", "Start time of the alert, such as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&end, "end", "", "End time of the alert, such as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&generator, "generator-url", "", "URL of the alert's source.")
 	return cmd
 }
 
@@ -67,7 +67,7 @@ func postable(labels, annotations []string, start, end string) (client.PostableA
 	return a, err
 }
 
-// parseTime reads RFC 3339; the empty text is the zero time.
+// parseTime parses an RFC 3339 time. It returns the zero time if text is empty.
 func parseTime(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -79,16 +79,15 @@ func parseTime(flag, text string) (time.Time, error) {
 	return t, nil
 }
 
-// markMuted gives alerts the time intervals that mute them. Only groups know these:
-// an alert that is routed to several receivers may be muted for some of them, and is
-// then held back from those alone.
+// markMuted sets the time intervals that mute each alert, which the API reports only for groups. An
+// alert becomes suppressed only if it is muted for all its receivers.
 func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
 	if len(alerts) == 0 {
 		return nil
 	}
 	groups, err := c.Groups(ctx, q.Receiver, q.Filter)
 	if err != nil {
-		return fmt.Errorf("ask which alerts are muted: %w", err)
+		return fmt.Errorf("list alert groups: %w", err)
 	}
 	by, notified := make(map[string][]string), make(map[string]bool)
 	for _, g := range groups {
@@ -112,10 +111,10 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 	return nil
 }
 
-// suppressed is the API's state of alerts that are held back by anything.
+// stateSuppressed is the API state of a silenced, inhibited or muted alert.
 const suppressed = "suppressed"
 
-// alertState is an alert's state; for one that is held back, the first reason.
+// alertState returns an alert's state or, if it is suppressed, the first reason.
 func alertState(s *client.AlertStatus) string {
 	switch {
 	case s.State != suppressed:
@@ -129,7 +128,8 @@ func alertState(s *client.AlertStatus) string {
 	}
 }
 
-// heldBy is why no notification, or no repeated one, is sent for an alert.
+// formatSuppressors lists the silences, alerts, time intervals and acknowledgements that suppress
+// notifications for a.
 func (con *console) heldBy(a *client.Alert, k *known) string {
 	s := &a.Status
 	var inhibiting []string
@@ -152,14 +152,15 @@ func (con *console) heldBy(a *client.Alert, k *known) string {
 	return strings.Join(by, "; ")
 }
 
-// known is what others of the cluster say about alerts, by fingerprints.
+// suppressors holds display names, keyed by alert fingerprint.
 type known struct {
-	// causes are the names of alerts that inhibit others, acked is who works on an alert.
+	// causes holds the name and labels of inhibiting alerts.
 	causes map[string]string
-	acked  map[string][]string
+	// acked holds the authors of each alert's acknowledgements.
+	acked map[string][]string
 }
 
-// ackedBy says who works on which alerts.
+// ackAuthors returns the authors of acks by alert fingerprint.
 func ackedBy(acks []admin.Ack) map[string][]string {
 	out := make(map[string][]string)
 	for i := range acks {
@@ -170,15 +171,15 @@ func ackedBy(acks []admin.Ack) map[string][]string {
 	return out
 }
 
-// causesOf are the names and labels of the alerts that inhibit those given, by their
-// fingerprints, which nobody can look up.
+// fetchAlertNames returns the name and labels of every alert by fingerprint, so that inhibiting
+// alerts can be shown by name. It returns nil if none of alerts is inhibited.
 func causesOf(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
 	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
 		return nil, nil
 	}
 	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
 	if err != nil {
-		return nil, fmt.Errorf("ask which alerts inhibit others: %w", err)
+		return nil, fmt.Errorf("list inhibiting alerts: %w", err)
 	}
 	out := make(map[string]string, len(all))
 	for i := range all {
@@ -187,7 +188,6 @@ func causesOf(ctx context.Context, c *client.Client, alerts []client.Alert) (map
 	return out, nil
 }
 
-// alertname is the label that is an alert's name.
 const alertname = "alertname"
 
 func newAlertQuery(r *remote) *cobra.Command {
@@ -195,14 +195,13 @@ func newAlertQuery(r *remote) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "query [MATCHER...]",
-		Short: "List alerts, the worst first",
-		Long: "List the alerts that all given matchers match: critical ones first, then warnings,\n" +
-			"then the rest, and the newest first among those. Shows active alerts unless you\n" +
-			"select other states. Under the table it says how many there are of these.\n\n" +
-			"BY shows why no notification is sent: silence, inhibiting alert or mute time\n" +
-			"interval, or who has acknowledged it, so that it is not repeated. An alert muted for\n" +
-			"only some receivers is still shown as active.\n\n" +
-			"In a terminal, lines are cut to its width; -o wide shows them whole.\n\n" + matcherForms,
+		Short: "List alerts, most severe first",
+		Long: "List the alerts that match all matchers, ordered by severity and then newest first.\n" +
+			"By default, only active alerts are listed, and the others are counted below the table.\n\n" +
+			"The BY column shows the silence, inhibiting alert, time interval or acknowledgement\n" +
+			"that suppresses notifications. An alert that is muted for only some receivers is\n" +
+			"shown as active.\n\n" +
+			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherForms,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := parseMatchers(args); err != nil {
 				return err
@@ -221,12 +220,12 @@ func newAlertQuery(r *remote) *cobra.Command {
 	}
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	fs.BoolVarP(&all, "all", "A", false, "Show alerts of all states.")
+	fs.BoolVarP(&all, "all", "A", false, "Show alerts in all states.")
 	fs.BoolVarP(&q.Active, "active", "a", false, "Show active alerts.")
 	fs.BoolVarP(&q.Silenced, "silenced", "s", false, "Show silenced alerts.")
 	fs.BoolVarP(&q.Inhibited, "inhibited", "i", false, "Show inhibited alerts.")
 	fs.BoolVarP(&q.Unprocessed, "unprocessed", "u", false, "Show alerts that were received but not yet grouped.")
-	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Show alerts of the receivers that this regular expression matches.")
+	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver (regular expression).")
 	return cmd
 }
 
@@ -244,30 +243,29 @@ func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.Ale
 	return r.alertTable(ctx, c, q, alerts)
 }
 
-// alertTable shows alerts, and says how many more there are.
+// printAlertTable prints alerts, followed by the number of alerts that q hides.
 func (r *remote) alertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
 	causes, err := causesOf(ctx, c, alerts)
 	if err != nil {
 		return err
 	}
-	// Nodes of the release before know of no acknowledgements.
 	acks, err := c.Acks(ctx)
-	if err != nil && !client.IsNotFound(err) {
-		return fmt.Errorf("ask who works on them: %w", err)
+	if err != nil {
+		return fmt.Errorf("list acknowledgements: %w", err)
 	}
 	slices.SortStableFunc(alerts, byUrgency)
 	if err := r.list(nil, func(t *table) { r.alertRows(t, alerts, &known{causes, ackedBy(acks)}) }); err != nil {
 		return err
 	}
-	// An alert that is active looks as if somebody had been notified. A caller that may not see
-	// the status still gets the alerts.
+	// Warn if notifications are paused, because an active alert suggests that someone was notified.
+	// Ignore errors: the caller may lack permission to read the status.
 	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
 		fmt.Fprintln(r.Err, st.Node.Paused)
 	}
 	return r.sayHidden(ctx, c, q)
 }
 
-// byUrgency is the order of the pages.
+// byUrgency orders alerts as the web UI does.
 func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
 
 func rankOf(a *client.Alert) alert.Rank {
@@ -290,15 +288,15 @@ func (con *console) alertRows(t *table, alerts []client.Alert, k *known) {
 	}
 }
 
-// otherLabels tell alerts of one name apart.
+// formatOtherLabels formats all labels of a except alertname.
 func otherLabels(a *client.Alert) string {
 	of := maps.Clone(a.Labels)
 	delete(of, alertname)
 	return labelWords(of)
 }
 
-// sayHidden says how many alerts q leaves out because of their state: an empty table alone
-// says that nothing fires. It goes to standard error, so that scripts can count lines.
+// printHiddenCounts prints how many alerts q excludes by state, so that an empty table is not
+// mistaken for "nothing is firing". It writes to stderr so that scripts can count lines.
 func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.AlertQuery) error {
 	if q.Active && q.Silenced && q.Inhibited {
 		return nil
@@ -307,7 +305,7 @@ func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.Alert
 	all.Active, all.Silenced, all.Inhibited = !q.Active, true, true
 	found, err := c.Alerts(ctx, all)
 	if err != nil {
-		return fmt.Errorf("ask for those of other states: %w", err)
+		return fmt.Errorf("count hidden alerts: %w", err)
 	}
 	if text := hiddenText(found, q); text != "" {
 		fmt.Fprintln(r.Err, text)
@@ -315,8 +313,8 @@ func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.Alert
 	return nil
 }
 
-// hiddenText counts those of found that q leaves out; empty for none. An alert that is
-// both inhibited and silenced counts as inhibited, as on the pages.
+// formatHiddenCounts counts the alerts that q excludes, or returns "" if there are none. As in the
+// web UI, an alert that is both inhibited and silenced counts as inhibited.
 func hiddenText(found []client.Alert, q client.AlertQuery) string {
 	var active, silenced, inhibited int
 	for i := range found {
@@ -344,5 +342,5 @@ func hiddenText(found []client.Alert, q client.AlertQuery) string {
 	if len(are) == 0 {
 		return ""
 	}
-	return strings.Join(are, ", ") + " not shown: -A shows them"
+	return strings.Join(are, ", ") + " not shown (use -A to show them)"
 }

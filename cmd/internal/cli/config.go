@@ -30,8 +30,8 @@ func newConfigShow(r *remote) *cobra.Command {
 	var rev uint64
 	cmd := &cobra.Command{
 		Use:   "show [REV]",
-		Short: "Show what the cluster runs, or an older version, secrets masked",
-		Args:  between(0, 1, "the number of one version"),
+		Short: "Show the active configuration or an older version, with secrets masked",
+		Args:  between(0, 1, "at most one version number"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				var err error
@@ -56,11 +56,12 @@ func newConfigShow(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().Uint64Var(&rev, "rev", 0, "Another version than the active one.")
+	cmd.Flags().Uint64Var(&rev, "rev", 0, "Version to show. Defaults to the active version.")
 	return cmd
 }
 
-// furtherFiles are those of a version that only Tocsin reads.
+// extensionFiles returns the files of v that Alertmanager does not read: tocsin.yml and the team
+// files.
 func furtherFiles(v *admin.ConfigVersion) []admin.Template {
 	var files []admin.Template
 	if v.Tocsin != "" {
@@ -72,18 +73,19 @@ func furtherFiles(v *admin.ConfigVersion) []admin.Template {
 	return files
 }
 
-// sayFileDiffers says how to have the cluster run the node's file instead of v.
+// warnIfFileDiffers warns if the configuration file on the responding node differs from v.
 func (con *console) sayFileDiffers(v *admin.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
-		fmt.Fprintf(con.Err, "%s on the node that answered says something else: `tocsin config apply %s` there has the cluster run it, `tocsin config plan %s` shows the difference\n", f, f, f)
+		fmt.Fprintf(con.Err, "Warning: %s on the responding node differs from this version.\n"+
+			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config apply %s` to apply it.\n", f, f, f)
 	}
 }
 
-// parseRev reads the number of a version.
+// parseRev parses a configuration version number.
 func parseRev(text string) (uint64, error) {
 	rev, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || rev == 0 {
-		return 0, usagef("%q is not the number of a version: `tocsin config history` lists them", text)
+		return 0, usagef("invalid version number %q\nHint: `tocsin config history` lists the versions", text)
 	}
 	return rev, nil
 }
@@ -92,7 +94,7 @@ func newConfigHistory(r *remote) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "history",
-		Short: "List the versions of the configuration, newest first",
+		Short: "List configuration versions, newest first",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > 1000 {
@@ -107,7 +109,7 @@ func newConfigHistory(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&limit, "limit", "n", 20, "How many, from 1 to 1000.")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 20, "Maximum number of versions, from 1 to 1000.")
 	return cmd
 }
 
@@ -122,12 +124,12 @@ func versionRows(t *table, versions []admin.ConfigVersion) {
 func newConfigExport(r *remote) *cobra.Command {
 	var rev uint64
 	cmd := &cobra.Command{
-		Use:   "export FOLDER",
-		Short: "Write what the cluster runs into a folder, as Alertmanager reads it",
-		Long: "Write the active version into a folder: alertmanager.yml, which Alertmanager reads\n" +
-			"too, its templates and tocsin.yml. Secrets are masked, since nodes never give them\n" +
-			"out: put them in before you use it.",
-		Args: between(1, 1, "a folder"),
+		Use:   "export DIRECTORY",
+		Short: "Export the active configuration to a directory",
+		Long: "Export the active configuration to a directory: alertmanager.yml, its templates and\n" +
+			"tocsin.yml. Secrets are masked because nodes never reveal them. Fill them in before\n" +
+			"you use the files.",
+		Args: between(1, 1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				v, err := c.Config(ctx, rev)
@@ -147,12 +149,12 @@ func newConfigExport(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().Uint64Var(&rev, "rev", 0, "Another version than the active one.")
+	cmd.Flags().Uint64Var(&rev, "rev", 0, "Version to export. Defaults to the active version.")
 	return cmd
 }
 
-// export writes a version's files into folder, over none that is there, and
-// returns their names.
+// exportConfig writes the files of v to dir and returns their paths. It fails rather than overwrite
+// a file.
 func export(v *admin.ConfigVersion, folder string) ([]string, error) {
 	files := append([]admin.Template{{Name: config.MainFile, Text: v.YAML}}, furtherFiles(v)...)
 	for _, t := range v.Templates {
@@ -185,19 +187,18 @@ func newConfigCheck(r *remote) *cobra.Command {
 	var team string
 	cmd := &cobra.Command{
 		Use:   "check FILE...",
-		Short: "Find all that is wrong with configuration files, without a node",
-		Long: "Find all that is wrong with configuration files, without a node. A main file and\n" +
-			"the tocsin.yml beside it are checked together.\n\n" +
-			"Files that a configuration names (url_file, password_file, ca_file, templates) are\n" +
-			"looked for on this machine, as the user that you are. It cannot know what is on the\n" +
-			"nodes, so one that cannot be read here is a warning on the standard error\n" +
-			"(\"missing_files\" with -o json) and does not change the exit code. A node that is\n" +
-			"to found a cluster refuses it, and so do `tocsin config apply` and `tocsin config\n" +
-			"plan`, which ask the nodes.\n\n" +
-			"What is valid and cannot work is a warning, too (\"warnings\"): mail addresses that\n" +
-			"nothing can be sent to, placeholders such as ${NAME} that are not filled in, a second\n" +
-			"document in the file, and calls of missing templates where no receiver needs them.",
-		Args: between(1, -1, "configuration files"),
+		Short: "Validate configuration files offline",
+		Long: "Validate configuration files without contacting a node. A main file is checked\n" +
+			"together with the tocsin.yml in the same directory.\n\n" +
+			"Referenced files (url_file, password_file, ca_file, templates) are read on this\n" +
+			"machine as the current user. They may exist only on the nodes, so an unreadable\n" +
+			"file is a warning (\"missing_files\" with -o json) and does not affect the exit code.\n" +
+			"It is an error for `tocsin config apply`, `tocsin config plan` and a node that\n" +
+			"bootstraps a cluster.\n\n" +
+			"Settings that are valid but cannot work are also warnings (\"warnings\"): undeliverable\n" +
+			"email addresses, unexpanded placeholders such as ${NAME}, a second YAML document,\n" +
+			"and references to missing templates that no receiver uses.",
+		Args: between(1, -1, "at least one configuration file"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := config.InitMode(config.ModeDefault, nil); err != nil {
 				return err
@@ -216,7 +217,7 @@ func newConfigCheck(r *remote) *cobra.Command {
 				}
 			}
 			if bad > 0 {
-				return fmt.Errorf("%d of %d files cannot be used", bad, len(args))
+				return fmt.Errorf("validation failed for %d of %s", bad, count(len(args), "file"))
 			}
 			return nil
 		},
@@ -228,7 +229,7 @@ func newConfigCheck(r *remote) *cobra.Command {
 func (r *remote) checkTeam(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return fmt.Errorf("read the team's file: %w", err)
+		return fmt.Errorf("read team file: %w", err)
 	}
 	if err := config.CheckTeam(file, text).Err(); err != nil {
 		return err
@@ -236,7 +237,7 @@ func (r *remote) checkTeam(file string) error {
 	return r.goodAlone(file, "its matchers and templates")
 }
 
-// check says what is in a file; the error is all that is wrong with it.
+// checkConfigFile validates file and prints a summary. The error lists all problems.
 func (r *remote) check(file string) error {
 	if text, ok := extensionsIn(file); ok {
 		return r.checkExtensions(file, text)
@@ -257,25 +258,27 @@ func (r *remote) check(file string) error {
 	r.warn("warning: on this machine: ", missing)
 	r.warn("warning: ", warnings)
 	return r.print(summary(file, v, loaded, missing, warnings), func(t *table) {
-		t.row(fmt.Sprintf("%s: good: %d receivers, %d inhibit rules, %d templates",
-			file, len(loaded.ReceiverNames), len(loaded.InhibitRules), len(v.Templates)))
+		t.row(fmt.Sprintf("%s: valid: %s, %s, %s", file,
+			count(len(loaded.ReceiverNames), "receiver"), count(len(loaded.InhibitRules), "inhibit rule"), count(len(v.Templates), "template")))
 		if e := &loaded.Extensions; v.Tocsin != nil {
-			t.row(fmt.Sprintf("%s: good: %d receivers, %d heartbeats, %d pings, %d teams",
-				config.ExtensionsPath(file), len(e.Receivers), len(e.Heartbeats), len(e.Pings), len(e.Teams)))
+			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", config.ExtensionsPath(file),
+				count(len(e.Receivers), "receiver"), count(len(e.Heartbeats), "heartbeat"), count(len(e.Pings), "ping"), count(len(e.Teams), "team")))
 		}
 	})
 }
 
-// misnamed warns of a tocsin.yaml beside a main file; main may be empty.
+// misnamedExtensions returns a warning if there is a tocsin.yaml next to the main file, whose path
+// may be empty.
 func misnamed(main string) config.Problems {
 	file := filepath.Join(filepath.Dir(main), "tocsin.yaml")
 	if text, err := os.ReadFile(file); main == "" || err != nil || config.HasRoute(text) {
 		return nil
 	}
-	return config.Problems{{File: file, Message: "this file is not read; name it " + config.ExtensionsFile}}
+	return config.Problems{{File: file, Message: "this file is ignored; rename it to " + config.ExtensionsFile}}
 }
 
-// checkExtensions checks a tocsin.yml with the main file beside it, or else alone.
+// checkExtensionsFile validates a tocsin.yml, together with the main file in the same directory if
+// there is one.
 func (r *remote) checkExtensions(file, text string) error {
 	main := filepath.Join(filepath.Dir(file), config.MainFile)
 	if _, err := os.Stat(main); err == nil {
@@ -287,14 +290,14 @@ func (r *remote) checkExtensions(file, text string) error {
 	return r.goodAlone(file, "the names of its receivers")
 }
 
-// goodAlone says that a file is good, but for what only the cluster can check.
+// printPartialCheck reports that file is valid, apart from what only the cluster can check.
 func (con *console) goodAlone(file, unchecked string) error {
 	return con.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
-		t.row(fmt.Sprintf("%s: good by itself; `tocsin config plan` also checks %s", file, unchecked))
+		t.row(fmt.Sprintf("%s: valid on its own; `tocsin config plan` also checks %s", file, unchecked))
 	})
 }
 
-// warn writes problems that do not keep a configuration from being used.
+// printWarnings prints non-fatal problems to stderr, unless the output format is JSON.
 func (con *console) warn(kind string, ps config.Problems) {
 	for _, p := range ps {
 		if con.output != asJSON {
@@ -304,13 +307,13 @@ func (con *console) warn(kind string, ps config.Problems) {
 	}
 }
 
-// badFile is a file that cannot be used, for programs.
+// invalidFile is the JSON output for a file that failed validation.
 type badFile struct {
 	File     string          `json:"file"`
 	Problems config.Problems `json:"problems"`
 }
 
-// printProblems writes what is wrong with a file where the output is JSON.
+// printProblemsJSON prints the problems in err if the output format is JSON.
 func (con *console) printProblems(file string, err error) error {
 	if con.output != asJSON {
 		return nil
@@ -322,8 +325,8 @@ func (con *console) printProblems(file string, err error) error {
 	return printJSON(con.Out, out)
 }
 
-// missingFiles are the files that a good configuration names and that cannot be read
-// here, each where it is named.
+// missingFiles returns a problem for each file that a valid configuration references and that is
+// unreadable on this machine.
 func missingFiles(file string, v *model.ConfigVersion, o config.Options) config.Problems {
 	o.NeedFiles, o.Elsewhere = true, false
 	return config.CheckVersion(file, v, o)

@@ -20,11 +20,12 @@ func newConfigApply(r *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply [FILE [tocsin.yml]]",
 		Short: "Apply a configuration file and its templates to all nodes",
-		Long: "Apply a configuration file and the templates that it names to all nodes, or with\n" +
-			"--from-rev an older version again. All nodes change at once. A file that\n" +
-			"says what runs already changes nothing and makes no version.\n\n" +
-			"A tocsin.yml beside the file is applied with it. You can also name one, alone or as\n" +
-			"the second file. A file that is not given stays as it is; an empty tocsin.yml removes.",
+		Long: "Apply a configuration file and its templates to all nodes at once, or reapply an\n" +
+			"older version with --from-rev. If nothing differs from the active version, no new\n" +
+			"version is created.\n\n" +
+			"A tocsin.yml in the same directory is applied too. You can also pass one explicitly,\n" +
+			"alone or as the second file. A file that you omit stays unchanged. To remove\n" +
+			"tocsin.yml, apply an empty one.",
 		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from, err := propose(&p, args)
@@ -35,22 +36,22 @@ func newConfigApply(r *remote) *cobra.Command {
 		},
 	}
 	applyFlags(cmd, &p)
-	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Bring this older version back instead of applying a file.")
+	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Older version to apply instead of a file.")
 	return cmd
 }
 
 func newConfigReload(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reload",
-		Short: "Have a node read its own configuration file again, and say what came of it",
-		Long: "Have a node read its own configuration file (--config.file) again. If the file was\n" +
-			"changed, the whole cluster runs it. The exit code is 0 only if the node then runs\n" +
-			"what the file says. `systemctl reload tocsin` does this; `tocsin help config` says\n" +
-			"when a file is taken for old.",
+		Short: "Reload a node's configuration file",
+		Long: "Reload a node's configuration file (--config.file). If the file has changed, it is\n" +
+			"applied to the whole cluster. The exit code is 0 only if the active configuration\n" +
+			"then matches the file. `systemctl reload tocsin` runs this command. See\n" +
+			"`tocsin help config` for when a file is considered stale.",
 		Args: nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				done := r.waiting("the nodes are asked whether they can load it")
+				done := r.waiting("validating the configuration on all nodes")
 				err := c.Reload(ctx)
 				done()
 				if err != nil {
@@ -58,7 +59,7 @@ func newConfigReload(r *remote) *cobra.Command {
 				}
 				return r.print(struct {
 					Reloaded bool `json:"reloaded"`
-				}{true}, func(t *table) { t.row("the node runs what its configuration file says") })
+				}{true}, func(t *table) { t.row("the active configuration matches the node's file") })
 			})
 		},
 	}
@@ -71,9 +72,9 @@ func newConfigRollback(r *remote) *cobra.Command {
 		Short: "Roll back to an older version",
 		Long: "Roll back to an older version. This creates a new version, so you can undo it.\n" +
 			"`tocsin config history` lists the versions.\n\n" +
-			"Change the nodes' configuration files as well: after the next edit of one, a reload\n" +
-			"proposes all that it says, and undoes the rollback.",
-		Args: between(1, 1, "the number of a version"),
+			"Update the nodes' configuration files too. Otherwise, the next time one is edited and\n" +
+			"reloaded, it is applied in full and undoes the rollback.",
+		Args: between(1, 1, "a version number"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if p.FromRev, err = parseRev(args[0]); err != nil {
@@ -89,33 +90,33 @@ func newConfigRollback(r *remote) *cobra.Command {
 	return cmd
 }
 
-// applyFlags are those of the commands that change the configuration.
+// addApplyFlags adds the flags shared by apply and rollback.
 func applyFlags(cmd *cobra.Command, p *admin.Proposal) {
 	fs := cmd.Flags()
-	fs.StringVarP(&p.Author, "author", "a", username(), "Who applies it.")
-	fs.StringVarP(&p.Comment, "message", "m", "", "Why.")
-	fs.Uint64Var(&p.BaseRev, "if-version", 0, "Only if this version is active now.")
+	fs.StringVarP(&p.Author, "author", "a", username(), "Author of the change.")
+	fs.StringVarP(&p.Comment, "message", "m", "", "Description of the change.")
+	fs.Uint64Var(&p.BaseRev, "if-version", 0, "Version that must be active for the change to apply.")
 	teamFlag(cmd, &p.Team)
-	// The names of before.
-	fs.StringVarP(&p.Comment, "comment", "c", "", "The same as --message.")
-	fs.Uint64Var(&p.BaseRev, "if-rev", 0, "The same as --if-version.")
+	// Hidden aliases, for consistency with --comment of other commands and with --from-rev.
+	fs.StringVarP(&p.Comment, "comment", "c", "", "Alias for --message.")
+	fs.Uint64Var(&p.BaseRev, "if-rev", 0, "Alias for --if-version.")
 	for _, old := range []string{"comment", "if-rev"} {
 		fs.Lookup(old).Hidden = true
 	}
 }
 
 func teamFlag(cmd *cobra.Command, team *string) {
-	cmd.Flags().StringVar(team, "team", "", "Only the file of this team: see \"tocsin help teams\".")
+	cmd.Flags().StringVar(team, "team", "", "Team whose file to use. See \"tocsin help teams\".")
 }
 
-// fileStays is printed when an older version runs again: a file does not follow.
-const fileStays = "The nodes' configuration files were not changed. Change them as well: after the next edit of one, a reload proposes all that\n" +
-	"it says, which undoes this. `tocsin config diff` shows what this changed"
+// rollbackWarning is printed after an older version is applied.
+const rollbackWarning = "The nodes' configuration files were not changed. Update them too, or the next edit and reload will undo this.\n" +
+	"Hint: `tocsin config diff` shows what changed."
 
-// apply has the cluster run a proposal.
+// applyConfig submits p and prints the resulting version.
 func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		done := r.waiting("the nodes are asked whether they can load it")
+		done := r.waiting("validating the configuration on all nodes")
 		v, err := c.ApplyConfig(ctx, p)
 		done()
 		if err != nil {
@@ -124,26 +125,25 @@ func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error
 		r.warnOfFiles(v.FileWarnings, from)
 		err = r.print(v, func(t *table) {
 			if v.Unchanged {
-				t.row(fmt.Sprintf("nothing to change: version %d says this already", v.Rev))
+				t.row(fmt.Sprintf("nothing to change: version %d is identical", v.Rev))
 				return
 			}
 			t.row(fmt.Sprintf("version %d is active", v.Rev))
 		})
 		if p.FromRev != 0 && p.Team == "" && !v.Unchanged {
-			fmt.Fprintln(r.Err, fileStays)
+			fmt.Fprintln(r.Err, rollbackWarning)
 		}
 		return err
 	})
 }
 
-// sources are the paths that the user gave, by the names that the files have in a version.
+// sourcePaths maps the file names within a configuration version to the paths that the user passed.
 type sources map[string]string
 
-// propose fills p with the files that the arguments name, unless it has the number
-// of a version: one of the two.
+// readProposal reads the files named by args into p. Exactly one of args and p.FromRev must be set.
 func propose(p *admin.Proposal, args []string) (sources, error) {
 	if (len(args) > 0) == (p.FromRev != 0) {
-		return nil, usagef("give a configuration file or --from-rev, one of them")
+		return nil, usagef("specify either a configuration file or --from-rev")
 	}
 	if p.Team != "" && len(args) > 0 {
 		return proposeTeam(p, args)
@@ -155,7 +155,7 @@ func propose(p *admin.Proposal, args []string) (sources, error) {
 			name, p.Tocsin = config.ExtensionsFile, &text
 		}
 		if from[name] != "" {
-			return nil, usagef("of two files one is the main file, and the other is named %s", config.ExtensionsFile)
+			return nil, usagef("expected one main file and one file named %s", config.ExtensionsFile)
 		}
 		from[name] = file
 	}
@@ -171,13 +171,14 @@ func proposeTeam(p *admin.Proposal, args []string) (sources, error) {
 	}
 	text, err := os.ReadFile(args[0])
 	if err != nil {
-		return nil, fmt.Errorf("read the team's file: %w", err)
+		return nil, fmt.Errorf("read team file: %w", err)
 	}
 	p.YAML = string(text)
 	return sources{config.TeamFile(p.Team): args[0]}, nil
 }
 
-// extensionsIn is the text of a file, if that is a tocsin.yml. It reads no other: that may be a pipe.
+// readExtensionsFile returns the contents of file if it is a tocsin.yml. It does not open other
+// files, which may be pipes that can be read only once.
 func extensionsIn(file string) (string, bool) {
 	if filepath.Base(file) != config.ExtensionsFile {
 		return "", false
@@ -186,7 +187,8 @@ func extensionsIn(file string) (string, bool) {
 	return string(text), err == nil && !config.HasRoute(text)
 }
 
-// bundle fills p with the main file, its templates and, unless p has one, the tocsin.yml beside it.
+// readMainFile reads the main file and its templates into p, and also the tocsin.yml next to it
+// unless p already has one.
 func bundle(p *admin.Proposal, from sources) error {
 	file := from[config.MainFile]
 	v, err := config.Bundle(file)
@@ -194,7 +196,7 @@ func bundle(p *admin.Proposal, from sources) error {
 		return err
 	}
 	if len(v.YAML) == 0 {
-		return config.Check(file, nil) // a node would take it for one that was not given
+		return config.Check(file, nil) // a node would treat an empty file as omitted
 	}
 	p.YAML = string(v.YAML)
 	for _, t := range v.Templates {
@@ -209,15 +211,15 @@ func bundle(p *admin.Proposal, from sources) error {
 	return nil
 }
 
-// refusal is why a node refused something, for programs.
+// rejectedConfig is the JSON output for a configuration that a node rejected.
 type refusal struct {
 	Error    string           `json:"error"`
 	Hint     string           `json:"hint,omitempty"`
 	Problems []config.Problem `json:"problems,omitempty"`
 }
 
-// withProblems writes the problems of a refused configuration, one a line, with
-// the names of the files as the user gave them; all of it where the output is JSON.
+// printRejection prints the problems of a rejected configuration, using the paths that the user
+// passed, and returns err.
 func (con *console) withProblems(err error, from sources) error {
 	var refused *client.Error
 	if !errors.As(err, &refused) {
@@ -237,7 +239,7 @@ func (con *console) withProblems(err error, from sources) error {
 	return err
 }
 
-// warnOfFiles writes a node's warnings as `config check` would.
+// printFileWarnings prints a node's warnings in the format of config check.
 func (con *console) warnOfFiles(warnings config.Problems, from sources) {
 	all := misnamed(from[config.MainFile])
 	for _, p := range warnings {
@@ -247,5 +249,5 @@ func (con *console) warnOfFiles(warnings config.Problems, from sources) {
 	con.warn("warning: ", all)
 }
 
-// path is where the user has the file that a node knows by name.
+// path returns the user's path for the file called name.
 func (s sources) path(name string) string { return cmp.Or(s[name], name) }

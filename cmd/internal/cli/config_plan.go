@@ -17,19 +17,18 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// errNoPlan says that an apply would be refused.
 var errNoPlan = errors.New("this configuration cannot be applied")
 
 func newConfigPlan(r *remote) *cobra.Command {
 	var p admin.Proposal
 	cmd := &cobra.Command{
 		Use:   "plan [FILE [tocsin.yml]]",
-		Short: "Show what a configuration would change for the alerts firing now",
-		Long: "Show what would change if the cluster ran a configuration file now, and change\n" +
-			"nothing: the difference, alerts that would go elsewhere, notifications that would be\n" +
-			"sent because of it, receivers that would miss a resolved notification, and whether\n" +
-			"all nodes can load it. With --from-rev the same for a rollback.\n\n" +
-			"Exit codes: 0 nothing changes, 2 something does, 1 it cannot be applied.",
+		Short: "Preview the effect of a configuration on firing alerts",
+		Long: "Preview a configuration without applying it. The plan shows the diff, the alerts that\n" +
+			"would be routed differently, the notifications that would be sent, the receivers that\n" +
+			"would miss a resolved notification, and whether all nodes can load the configuration.\n" +
+			"Use --from-rev to preview a rollback.\n\n" +
+			"Exit codes: 0 if nothing would change, 2 if something would, 1 on error.",
 		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from, err := propose(&p, args)
@@ -40,14 +39,14 @@ func newConfigPlan(r *remote) *cobra.Command {
 		},
 	}
 	teamFlag(cmd, &p.Team)
-	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Look at this older version instead of a file.")
+	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Older version to preview instead of a file.")
 	return cmd
 }
 
 func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error {
 	var found admin.ConfigPlan
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		done := r.waiting("the nodes are asked whether they can load it")
+		done := r.waiting("validating the configuration on all nodes")
 		defer done()
 		var err error
 		found, err = c.PlanConfig(ctx, p)
@@ -67,7 +66,8 @@ func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error 
 	return r.verdict(&found, from)
 }
 
-// verdict is the exit code of a plan, with what is in the way of an apply.
+// reportPlanProblems prints the problems that would prevent applying a plan, and returns the error
+// that sets the exit code.
 func (con *console) verdict(found *admin.ConfigPlan, from sources) error {
 	say := func(problems config.Problems, node string) {
 		for _, p := range problems {
@@ -92,7 +92,7 @@ func (con *console) printPlan(p *admin.ConfigPlan) {
 	con.printDiff(&p.Diff)
 	if !p.Changes {
 		if !p.Silent && len(p.Problems) == 0 {
-			con.printf("nothing to change: version %d says this already\n", p.Base)
+			con.printf("nothing to change: version %d is identical\n", p.Base)
 		}
 		return
 	}
@@ -101,9 +101,9 @@ func (con *console) printPlan(p *admin.ConfigPlan) {
 		what  string
 		names []string
 	}{
-		{"new receivers", p.Receivers.Added},
-		{"receivers that go", p.Receivers.Removed},
-		{"receivers that are notified in another way", p.Receivers.Changed},
+		{"added receivers", p.Receivers.Added},
+		{"removed receivers", p.Receivers.Removed},
+		{"changed receivers", p.Receivers.Changed},
 	} {
 		if len(list.names) > 0 {
 			con.printf("%s: %s\n", list.what, strings.Join(list.names, ", "))
@@ -115,7 +115,7 @@ func (con *console) printPlan(p *admin.ConfigPlan) {
 		con.printf("%s.\n", w)
 	}
 	if p.More {
-		con.printf("there is more than is shown\n")
+		con.printf("(output truncated)\n")
 	}
 }
 
@@ -124,7 +124,7 @@ func (con *console) printMoves(p *admin.ConfigPlan) {
 		con.printf("No change for the %s firing now.\n", count(p.Alerts, "alert"))
 		return
 	}
-	con.printf("of %d alerts that fire now\n", p.Alerts)
+	con.printf("Routing changes among the %s firing now:\n", count(p.Alerts, "alert"))
 	for i := range p.Moves {
 		m := &p.Moves[i]
 		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, labelText(m.Example), placeText(m.From), placeText(m.To))
@@ -150,7 +150,7 @@ func (con *console) printNotifications(p *admin.ConfigPlan) {
 	}
 	for i := range p.LeftOpen {
 		o := &p.LeftOpen[i]
-		con.printf("  %s (%s): %d alerts such as %s\n", o.Receiver, o.Integration, o.Alerts, labelText(o.Example))
+		con.printf("  %s (%s): %s such as %s\n", o.Receiver, o.Integration, count(o.Alerts, "alert"), labelText(o.Example))
 	}
 }
 
@@ -182,10 +182,11 @@ func labelText(labels map[string]string) string {
 func newConfigDiff(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff [REV [REV]]",
-		Short: "Show what changed between two versions, templates included, secrets masked",
-		Long: "Show what changed from one version to another as a unified diff: from the one before\n" +
-			"to the active one, from REV to the active one, or from the first REV to the second.\n" +
-			"Secrets are masked, and named where they differ; remarks are left out.",
+		Short: "Show the difference between two configuration versions",
+		Long: "Show a unified diff between two versions, including templates. Without arguments, it\n" +
+			"compares the previous version with the active one. With one argument, it compares\n" +
+			"REV with the active version. Comments are ignored. Secrets are masked, and those that\n" +
+			"differ are listed.",
 		Args: between(0, 2, "at most two versions"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revs [2]uint64
@@ -216,6 +217,6 @@ func (con *console) printDiff(d *config.Diff) {
 		con.printf("secrets that differ: %s\n", strings.Join(d.Secrets, ", "))
 	}
 	if d.Silent {
-		fmt.Fprintln(con.Out, "only remarks or the layout differ")
+		fmt.Fprintln(con.Out, "only comments or formatting differ")
 	}
 }

@@ -16,21 +16,20 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// ErrReceivers says that an alert goes elsewhere than was expected.
-var ErrReceivers = errors.New("the alert does not reach the receivers that were expected")
+var ErrReceivers = errors.New("the alert is not routed to the expected receivers")
 
 func newConfigRoutes(r *remote) *cobra.Command {
 	var source routeSource
-	cmd := group("routes", "Show the routing tree, and try it",
+	cmd := group("routes", "Show and test the routing tree",
 		newRoutesShow(r, &source), newRoutesTest(r, &source))
 	fs := cmd.PersistentFlags()
-	fs.StringVar(&source.file, "config.file", "", "Look at this file instead of what the cluster runs; no node is needed.")
-	fs.Uint64Var(&source.rev, "rev", 0, "Look at an older version.")
+	fs.StringVar(&source.file, "config.file", "", "Configuration file to use instead of the active version. No node is contacted.")
+	fs.Uint64Var(&source.rev, "rev", 0, "Older version to use instead of the active version.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return r.showRoutes(cmd, &source) }
 	return cmd
 }
 
-// routeSource says whose routes are looked at.
+// routeSource selects a configuration: a local file, a version or, by default, the active version.
 type routeSource struct {
 	file string
 	rev  uint64
@@ -51,10 +50,10 @@ func newRoutesTest(r *remote, source *routeSource) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "test [LABEL=VALUE...]",
 		Short: "Show which receivers get an alert with these labels",
-		Long: "Show which receivers get an alert with these labels, in the order of the\n" +
-			"configuration; without labels, the default receiver. In a terminal the routes are\n" +
-			"shown as well, elsewhere with --tree. With --verify.receivers the exit code is 1 if\n" +
-			"the receivers are others.",
+		Long: "Show which receivers get an alert with these labels, in configuration order. Without\n" +
+			"labels, it shows the default receiver. The matching routes are also shown in a\n" +
+			"terminal or with --tree. With --verify.receivers, the exit code is 1 if the\n" +
+			"receivers differ.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, a := range args {
 				if i := strings.IndexByte(a, '='); i < 1 {
@@ -74,8 +73,8 @@ func newRoutesTest(r *remote, source *routeSource) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringSliceVar(&verify, "verify.receivers", nil, "The receivers that are expected, in this order.")
-	cmd.Flags().BoolVar(&tree, "tree", false, "Show the routes that are taken, with who is notified and when, and the group that the alert falls into.")
+	cmd.Flags().StringSliceVar(&verify, "verify.receivers", nil, "Expected receivers, in order.")
+	cmd.Flags().BoolVar(&tree, "tree", false, "Show each matching route with its integrations, timing and alert group.")
 	return cmd
 }
 
@@ -118,7 +117,8 @@ func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 	return nil
 }
 
-// drawRoute draws a route and those below it.
+// drawRoute prints route and its children. first prefixes the route's own line, and rest the lines
+// of its children.
 func drawRoute(w io.Writer, route *admin.Route, first, rest string) {
 	name := "{" + strings.Join(route.Matchers, ",") + "}"
 	if name == "{}" {
@@ -154,7 +154,7 @@ func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []st
 	return out, err
 }
 
-// routesOf is the routing tree of a file.
+// loadRoutes returns the routing tree of a configuration file.
 func routesOf(file string) (*route.Tree, error) {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func routesOf(file string) (*route.Tree, error) {
 	return tree, err
 }
 
-// taken says where labels go in a tree.
+// matchRoutes returns the routes of tree that match labels, given as name=value.
 func taken(tree *route.Tree, labels []string) admin.Taken {
 	set := make(map[string]string)
 	for _, l := range labels {

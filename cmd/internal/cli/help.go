@@ -17,12 +17,11 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// newHelp makes the command that explains the others and shows the pages for
-// operators.
+// newHelpCmd replaces Cobra's help command with one that also shows help topics.
 func newHelp(s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND | TOPIC]",
-		Short: "Explain a command, or show a page on a topic",
+		Short: "Show help for a command or topic",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			if len(args) == 0 {
@@ -45,17 +44,16 @@ func newHelp(s Streams) *cobra.Command {
 	}
 }
 
-// showTopic writes a page.
 func showTopic(s Streams, args []string) error {
 	page, err := docs.Find(strings.Join(args, "-"))
 	if err != nil {
-		return usagef("there is no command and no topic %q: `tocsin help` lists them", strings.Join(args, " "))
+		return usagef("unknown command or help topic %q\nHint: run `tocsin help` for a list", strings.Join(args, " "))
 	}
 	_, err = fmt.Fprint(s.Out, page.Text)
 	return err
 }
 
-// alsoTopic writes the page that has the name of a command, if there is one.
+// showTopicIfExists prints the topic that has the same name as a command, if there is one.
 func alsoTopic(s Streams, args []string) error {
 	page, err := docs.Find(strings.Join(args, "-"))
 	if errors.Is(err, docs.ErrNoTopic) {
@@ -73,7 +71,7 @@ func listTopics(s Streams) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "\nTopics, shown by `tocsin help TOPIC`:\n")
+	fmt.Fprintf(s.Out, "\nHelp topics (run `tocsin help TOPIC`):\n")
 	list := newTable(s.Out)
 	for _, t := range topics {
 		list.row("  "+t.Name, t.Title)
@@ -81,7 +79,7 @@ func listTopics(s Streams) error {
 	return list.flush()
 }
 
-// completeHelp offers commands and topics to the shell.
+// completeHelp completes command and topic names.
 func completeHelp(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 	at, _, err := cmd.Root().Find(args)
 	if err != nil {
@@ -106,8 +104,7 @@ func completeHelp(cmd *cobra.Command, args []string, begun string) ([]string, co
 	return out, cobra.ShellCompDirectiveNoFileComp
 }
 
-// Docs are what the command line knows about itself: a manual page for every
-// command, and completion for shells.
+// Docs generates the shell completion scripts and a man page for every command.
 func Docs() ([]install.Doc, error) {
 	root := newRoot(Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
 	var docs []install.Doc
@@ -122,7 +119,7 @@ func Docs() ([]install.Doc, error) {
 	} {
 		var b bytes.Buffer
 		if err := c.write(&b); err != nil {
-			return nil, fmt.Errorf("write the %s: %w", c.kind, err)
+			return nil, fmt.Errorf("generate %s: %w", c.kind, err)
 		}
 		docs = append(docs, install.Doc{Kind: c.kind, Name: c.name, Text: b.Bytes()})
 	}
@@ -135,7 +132,7 @@ func manPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
 	date := buildDate()
 	header := &doc.GenManHeader{Section: "1", Source: "Tocsin " + app.Version(), Manual: "Tocsin", Date: &date}
 	if err := doc.GenMan(cmd, header, &b); err != nil {
-		return nil, fmt.Errorf("write the manual page of %s: %w", cmd.CommandPath(), err)
+		return nil, fmt.Errorf("generate man page for %s: %w", cmd.CommandPath(), err)
 	}
 	docs = append(docs, install.Doc{
 		Kind: install.ManPage,
@@ -154,8 +151,7 @@ func manPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
 	return docs, nil
 }
 
-// buildDate is the date on the pages: that of the build, so that writing them
-// again gives the same.
+// buildDate returns the date for man pages. Using the build date keeps them reproducible.
 func buildDate() time.Time {
 	t, err := time.Parse("20060102-15:04:05", version.BuildDate)
 	if err != nil {
@@ -165,7 +161,7 @@ func buildDate() time.Time {
 }
 
 func newMonitoring(s Streams) *cobra.Command {
-	return group("monitoring", "Print rules and a dashboard for your Prometheus and Grafana", newMonitoringRules(s), newMonitoringDashboard(s))
+	return group("monitoring", "Print Prometheus rules and a Grafana dashboard that monitor Tocsin", newMonitoringRules(s), newMonitoringDashboard(s))
 }
 
 func newMonitoringRules(s Streams) *cobra.Command {
@@ -173,8 +169,8 @@ func newMonitoringRules(s Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rules",
 		Short: "Print alerting rules for Prometheus",
-		Long: "Print alerting rules about this program, for rule_files of Prometheus. Alerts that\n" +
-			"Alertmanager has too keep their names and meaning.",
+		Long: "Print alerting rules that monitor Tocsin, for use in Prometheus's rule_files. Alerts\n" +
+			"that also exist for Alertmanager keep their names and meaning.",
 		Args: nothing,
 		RunE: func(*cobra.Command, []string) error {
 			text, err := docs.Rules(job)
@@ -185,7 +181,7 @@ func newMonitoringRules(s Streams) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&job, "job", "", "Name of the scrape job of the nodes; empty: alertmanager or tocsin.")
+	cmd.Flags().StringVar(&job, "job", "", "Name of the job that scrapes the nodes. By default, the rules match alertmanager and tocsin.")
 	return cmd
 }
 
@@ -193,7 +189,7 @@ func newMonitoringDashboard(s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dashboard",
 		Short: "Print a dashboard for Grafana",
-		Long:  "Print a dashboard as JSON, for Grafana's import or a provisioning folder.",
+		Long:  "Print a dashboard as JSON, to import into Grafana or to save in a provisioning directory.",
 		Args:  nothing,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprint(s.Out, docs.Dashboard())

@@ -2,5 +2,5 @@
 
 package cli
 
-// keepPrivate does nothing where files have no modes.
+// restrictUmask does nothing on systems without Unix file modes.
 func keepPrivate() {}

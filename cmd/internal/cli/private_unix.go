@@ -4,6 +4,6 @@ package cli
 
 import "syscall"
 
-// keepPrivate sets the umask so that only the owner can read new files: the libraries that
-// write the log's snapshots rely on it.
+// restrictUmask makes new files accessible to their owner only. The library that writes Raft
+// snapshots relies on the umask for this.
 func keepPrivate() { syscall.Umask(0o077) }

@@ -24,52 +24,59 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// remote is what all commands that speak to a node have in common: where it
-// is, how long to wait, and how to print.
+// remote holds the flags shared by all commands that call a node's API.
 type remote struct {
-	console
+	*console
 	address string
 	timeout time.Duration
-	// tokenFile has the secret of an API token; empty: none.
+	// tokenFile is the path of a file that contains an API token. It may be empty.
 	tokenFile string
 }
 
-// console prints for a person or a program, and asks. It cannot reach a node.
+// console prints output in the selected format and prompts for confirmation.
 type console struct {
-	Streams
+	In  io.Reader
+	Out io.Writer
+	Err io.Writer
+	// Width is 0 if stdout is not a terminal.
+	Width  int
 	output string
-	// utc: times are shown as they are, not as how long ago they were.
+	// utc selects absolute timestamps instead of relative ones.
 	utc bool
 	now func() time.Time
 }
 
-// The output forms.
+func newConsole(s Streams) *console {
+	return &console{In: s.In, Out: s.Out, Err: s.Err, Width: s.Width, now: time.Now}
+}
+
+// Output formats.
 const (
 	asTable = "table"
-	// asWide is a table whose lines are not cut to the terminal.
+	// formatWide is a table that is not truncated to the terminal's width.
 	asWide = "wide"
 	asJSON = "json"
 )
 
 const defaultAddress = "http://127.0.0.1:9093"
 
-// attach gives cmd and all below it the common flags.
+// withRemoteFlags adds the flags of a remote to cmd and its subcommands.
 func attach(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
-	r := &remote{console: console{Streams: s, now: time.Now}}
+	r := &remote{console: newConsole(s)}
 	address := os.Getenv("TOCSIN_ADDRESS")
 	if address == "" {
 		address = defaultAddress
 	}
 	fs := cmd.PersistentFlags()
-	fs.StringVar(&r.address, "address", address, "Address of a node's API, or unix:///PATH. Of several, with commas between them, the first that answers is asked. The environment's TOCSIN_ADDRESS changes the default. With neither, this machine's admin socket is used if it is there.")
-	fs.StringVar(&r.tokenFile, "token-file", os.Getenv("TOCSIN_TOKEN_FILE"), "File with an API token; the environment's TOCSIN_TOKEN_FILE changes the default.")
-	fs.StringVarP(&r.output, "output", "o", asTable, "Output: table, wide (lines are not cut to the terminal) or json.")
-	fs.BoolVar(&r.utc, "utc", false, "Show times as they are, in UTC, not how long ago they were.")
-	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "How long to wait for answers.")
+	fs.StringVar(&r.address, "address", address, "Address of a node's API, or unix:///PATH. Separate several addresses with commas to fail over. Defaults to $TOCSIN_ADDRESS, then to the local admin socket if it is reachable.")
+	fs.StringVar(&r.tokenFile, "token-file", os.Getenv("TOCSIN_TOKEN_FILE"), "File containing an API token. Defaults to $TOCSIN_TOKEN_FILE.")
+	fs.StringVarP(&r.output, "output", "o", asTable, "Output format: table, wide (no truncation) or json.")
+	fs.BoolVar(&r.utc, "utc", false, "Show absolute times in UTC instead of relative times.")
+	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
 	return cmd, r
 }
 
-// call runs do with a client and a bounded context.
+// call runs do with a client and a context that expires after --timeout.
 func (r *remote) call(cmd *cobra.Command, do func(context.Context, *client.Client) error) error {
 	if r.output != asTable && r.output != asWide && r.output != asJSON {
 		return usagef("--output must be table, wide or json, not %q", r.output)
@@ -83,7 +90,7 @@ func (r *remote) call(cmd *cobra.Command, do func(context.Context, *client.Clien
 	return nameMissing(ctx, c, do(ctx, c))
 }
 
-// client speaks to the nodes that the flags name.
+// client returns a client for the nodes selected by the flags.
 func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	token, err := readAPIToken(r.tokenFile)
 	if err != nil {
@@ -96,22 +103,21 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	return c, nil
 }
 
-// typeYes asks whether to go on with what was just said on the error stream; an
-// error is no.
+// confirm prompts on stderr and returns an error unless the user types "yes".
 func (con *console) typeYes() error {
-	fmt.Fprint(con.Err, "Type yes to go on: ")
+	fmt.Fprint(con.Err, "Type yes to continue: ")
 	line, err := bufio.NewReader(con.In).ReadString('\n')
 	if err != nil && line == "" {
 		fmt.Fprintln(con.Err)
-		return errors.New("nothing was changed: nobody typed yes; give --yes where nobody can type")
+		return errors.New("nothing was changed: confirmation required\nHint: pass --yes to skip the prompt")
 	}
 	if strings.TrimSpace(line) != "yes" {
-		return fmt.Errorf("nothing was changed: %q is not yes", strings.TrimSpace(line))
+		return fmt.Errorf("nothing was changed: expected yes, got %q", strings.TrimSpace(line))
 	}
 	return nil
 }
 
-// print writes v as JSON, or the table that rows fill.
+// print writes v as JSON or calls rows to write a table, depending on the output format.
 func (con *console) print(v any, rows func(*table)) error {
 	if con.output == asJSON {
 		return printJSON(con.Out, v)
@@ -121,7 +127,7 @@ func (con *console) print(v any, rows func(*table)) error {
 	return t.flush()
 }
 
-// printf writes a line for people; nothing where the output is JSON.
+// printf writes to stdout unless the output format is JSON.
 func (con *console) printf(format string, args ...any) {
 	if con.output != asJSON {
 		fmt.Fprintf(con.Out, format, args...)
@@ -135,11 +141,11 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// maxTokenBytes bounds a file with a token.
+// maxTokenBytes limits how much of a token file is read.
 const maxTokenBytes = 4 << 10
 
-// target is the address to ask: the one that was given or, if none was, the admin
-// socket of this machine's node if it answers.
+// resolveAddress returns the address set by flag or environment. If there is none, it prefers the
+// admin socket of a local node to the default address.
 func (r *remote) target(cmd *cobra.Command) string {
 	given := os.Getenv("TOCSIN_ADDRESS") != "" || r.address != defaultAddress
 	if f := cmd.Flag("address"); f != nil {
@@ -157,7 +163,7 @@ func (r *remote) target(cmd *cobra.Command) string {
 	return r.address
 }
 
-// answers reports whether this user reaches a process at the socket.
+// isSocketReachable reports whether the current user can connect to the Unix socket at path.
 func answers(path string) bool {
 	c, err := net.DialTimeout("unix", path, time.Second)
 	if err != nil {
@@ -167,42 +173,42 @@ func answers(path string) bool {
 	return true
 }
 
-// readAPIToken reads the secret in a file.
+// readAPIToken returns the token in file, or "" if file is empty.
 func readAPIToken(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return "", fmt.Errorf("read the token: %w", err)
+		return "", fmt.Errorf("read API token: %w", err)
 	}
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxTokenBytes))
 	if err != nil {
-		return "", fmt.Errorf("read the token: %w", err)
+		return "", fmt.Errorf("read API token: %w", err)
 	}
 	token := strings.TrimSpace(string(text))
 	if token == "" || strings.ContainsAny(token, " \n\r\t") {
-		return "", fmt.Errorf("read the token in %s: %w", file, errNoToken)
+		return "", fmt.Errorf("read API token from %s: %w", file, errNoToken)
 	}
 	return token, nil
 }
 
-var errNoToken = errors.New("it is not one token on one line: `tocsin token create` makes one")
+var errNoToken = errors.New("the file must contain exactly one token\nHint: create a token with `tocsin token create`")
 
-// controls reports whether a character does something to a terminal, or to how others look
-// there: one that turns the direction has the rest of a line read backwards.
+// isControl reports whether r is a control character. This includes bidirectional controls, which
+// can reverse the rest of a line.
 func controls(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 
-// visible is an output on which the control characters of texts from others, such as labels
-// and comments, do nothing to a terminal: they are written as \u and four hex digits. In JSON
-// that is the same text. Tabs and the ends of lines stay.
+// escapingWriter replaces control characters with \uXXXX escapes, so that untrusted text cannot
+// control the terminal. It preserves tabs and line endings. In JSON, the escaped string decodes to
+// the original.
 type visible struct{ io.Writer }
 
 // Write implements io.Writer.
 func (v visible) Write(p []byte) (int, error) {
 	var out []byte
-	kept := 0 // up to here p is in out
+	kept := 0 // p[:kept] has been copied to out
 	for i := 0; i < len(p); {
 		r, n := utf8.DecodeRune(p[i:])
 		if controls(r) && r != '\t' && r != '\n' && !bytes.HasPrefix(p[i:], []byte("\r\n")) {

@@ -1,16 +1,3 @@
-// Package cli is the command tree of tocsin: the server, the demonstration,
-// and the client commands that speak to a node's HTTP API.
-//
-// It owns names, arguments, tables and exit codes. It must not know how a node
-// works, nor how an answer travels: that is app's and client's.
-//
-// All that it writes goes through visible, so that texts from others cannot control a
-// terminal.
-//
-// Exit codes of the client commands: 0 for done, 1 for a refusal or a failure,
-// 2 for a command line that makes no sense. The server exits with 1 for every
-// failure, its command line included, as Alertmanager does. For config plan 2
-// means that something changes, and 1 all that went wrong.
 package cli
 
 import (
@@ -31,26 +18,26 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// Streams are where a command reads and writes.
+// Streams holds the standard streams of a command.
 type Streams struct {
 	In  io.Reader
 	Out io.Writer
 	Err io.Writer
-	// Width is how many characters fit on a line of Out; 0 if it is no terminal.
+	// Width is the width of Out in columns, or 0 if Out is not a terminal.
 	Width int
 }
 
-// The exit codes.
+// Exit codes.
 const (
 	exitOK     = 0
 	exitFailed = 1
 	exitUsage  = 2
 )
 
-// errUsage marks a command line that makes no sense.
+// errUsage marks an invalid command line.
 var errUsage = errors.New("usage")
 
-// usageError keeps errUsage out of the text.
+// usageError matches errUsage without adding to the message.
 type usageError struct{ error }
 
 func (usageError) Is(target error) bool { return target == errUsage }
@@ -60,20 +47,18 @@ func usagef(format string, args ...any) error {
 	return usageError{fmt.Errorf(format, args...)}
 }
 
-// errReported is for a failure that was reported already: in the log, or line by line.
+// errReported marks a failure that has already been logged or printed.
 var errReported = errors.New("reported already")
 
-// exitChanges is that of a plan that changes something; there a bad command line
-// is exitFailed.
+// exitChanges is the exit code of a plan that would change the configuration.
 const exitChanges = exitCode(2)
 
-// exitCode ends the program with that code; the reason is printed already.
+// exitCodeError makes the process exit with a specific code and print nothing more.
 type exitCode int
 
-// Error is for a log.
 func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
-// Main runs the command that args name and returns the process's exit code.
+// Main runs the command given by args and returns the exit code.
 func Main(args []string, s Streams) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -90,6 +75,7 @@ func Main(args []string, s Streams) int {
 	return explain(cmd, err, s.Err)
 }
 
+// reportError prints err and returns its exit code.
 func explain(cmd *cobra.Command, err error, w io.Writer) int {
 	if code := exitCode(0); errors.As(err, &code) {
 		return int(code)
@@ -99,7 +85,7 @@ func explain(cmd *cobra.Command, err error, w io.Writer) int {
 		fmt.Fprintf(w, "tocsin: %v\n", err)
 	}
 	if usage {
-		fmt.Fprintf(w, "See `%s --help`.\n", cmd.CommandPath())
+		fmt.Fprintf(w, "Run `%s --help` for usage.\n", cmd.CommandPath())
 	}
 	if usage && cmd.Name() != "server" && cmd.Name() != "plan" {
 		return exitUsage
@@ -110,9 +96,9 @@ func explain(cmd *cobra.Command, err error, w io.Writer) int {
 func newRoot(s Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "tocsin",
-		Short: "An alerting appliance for three machines",
-		Long: "Tocsin receives alerts from Prometheus and notifies people, from three machines that\n" +
-			"share their configuration, silences and notification history.",
+		Short: "A highly available replacement for Prometheus Alertmanager",
+		Long: "Tocsin receives alerts from Prometheus and sends notifications. Its nodes replicate\n" +
+			"the configuration, silences and notification history through Raft.",
 		Version:       app.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -125,17 +111,27 @@ func newRoot(s Streams) *cobra.Command {
 	root.SetVersionTemplate(version.Print("tocsin") + "\n")
 	root.SetFlagErrorFunc(badFlag)
 	root.SetHelpCommand(newHelp(s))
-	root.AddCommand(
-		newServer(s), newDev(s), newVersion(s),
-		newStatus(s), newConfig(s), newAlert(s), newAck(s), newNote(s), newSilence(s), newRaft(s), newMigrate(s), newSnapshot(s), newDeliveries(s), newWhy(s),
-		newToken(s), newAccess(s), newAudit(s),
-		newMonitoring(s), newInstall(s), newUninstall(s), newLeave(s), newDoctor(s),
-		newReceiver(s), newHeartbeat(s), newReport(s), newTop(s),
-	)
+	addSection(root, "Alerts and notifications",
+		newAlert(s), newSilence(s), newAck(s), newNote(s), newWhy(s), newDeliveries(s), newTop(s), newReport(s))
+	addSection(root, "Configuration", newConfig(s), newReceiver(s), newHeartbeat(s))
+	addSection(root, "Cluster operations",
+		newStatus(s), newDoctor(s), newRaft(s), newLeave(s), newSnapshot(s), newMonitoring(s))
+	addSection(root, "Access control", newToken(s), newAccess(s), newAudit(s))
+	addSection(root, "Running a node", newServer(s), newDev(s), newInstall(s), newUninstall(s), newMigrate(s))
+	root.AddCommand(newVersion(s))
 	return root
 }
 
-// group makes a command that only holds others.
+// addSection adds cmds to root and lists them under title in its help.
+func addSection(root *cobra.Command, title string, cmds ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, cmd := range cmds {
+		cmd.GroupID = title
+	}
+	root.AddCommand(cmds...)
+}
+
+// newParentCmd returns a command that only holds subcommands.
 func group(use, short string, children ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   use,
@@ -147,8 +143,8 @@ func group(use, short string, children ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// badFlag is err, or what is wrong with the word before the flag: a misspelt command
-// has none of the flags of the one that was meant.
+// flagError converts a flag parsing error to a usage error. If the subcommand is misspelled, it
+// reports that instead, because that is why the flag is unknown.
 func badFlag(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() {
 		if unknown := cmd.Args(cmd, cmd.Flags().Args()); unknown != nil {
@@ -158,41 +154,41 @@ func badFlag(cmd *cobra.Command, err error) error {
 	return usageError{err}
 }
 
-// knownCommand refuses arguments of a command that only holds others: they are
-// misspelt commands.
+// rejectUnknownCommand validates the arguments of a parent command. Any argument is an unknown
+// subcommand.
 func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	cmd.SuggestionsMinimumDistance = 2
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		return usagef("%s has no command %q, did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))
+		return usagef("unknown command %q for %q\nHint: did you mean %s?", args[0], cmd.CommandPath(), strings.Join(near, " or "))
 	}
-	return usagef("%s has no command %q", cmd.CommandPath(), args[0])
+	return usagef("unknown command %q for %q", args[0], cmd.CommandPath())
 }
 
-// between checks the number of arguments; most < 0 is no limit.
+// argsBetween requires from minArgs to maxArgs arguments; a negative maxArgs means no limit. want
+// describes the arguments in error messages.
 func between(least, most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < least:
-			return usagef("%s needs %s", cmd.CommandPath(), what)
+			return usagef("%s requires %s", cmd.CommandPath(), what)
 		case most >= 0 && len(args) > most:
-			return usagef("%s takes %s, not also %q", cmd.CommandPath(), what, args[most])
+			return usagef("unexpected argument %q: %s takes %s", args[most], cmd.CommandPath(), what)
 		}
 		return nil
 	}
 }
 
-// nothing is for commands that take no arguments.
 func nothing(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usagef("%s takes no arguments, not %q", cmd.CommandPath(), args[0])
+		return usagef("unexpected argument %q: %s takes no arguments", args[0], cmd.CommandPath())
 	}
 	return nil
 }
 
-// nameMissing adds which nodes to start to a refusal without a quorum. Other errors stay.
+// addQuorumHint adds the nodes to start to a no-quorum error. It returns other errors unchanged.
 func nameMissing(ctx context.Context, c *client.Client, err error) error {
 	var refused *client.Error
 	if !client.IsNoQuorum(err) || !errors.As(err, &refused) {
@@ -203,12 +199,13 @@ func nameMissing(ctx context.Context, c *client.Client, err error) error {
 		return err
 	}
 	if next := toStart(peers); next != "" {
-		refused.Next = next + "; `tocsin help failures` says what to do until then"
+		refused.Next = next + "; until then, see `tocsin help failures`"
 	}
 	return err
 }
 
-// toStart says which voters have to be started for a quorum; "" if enough are there.
+// quorumHint names the voters to start in order to restore the quorum. It returns "" if enough
+// voters are alive.
 func toStart(peers []model.Peer) string {
 	var gone []string
 	voters := 0

@@ -24,7 +24,7 @@ func newServer(s Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "server",
 		Short:   "Run a node",
-		Long:    "Run a node. It takes Alertmanager's flags with Alertmanager's meaning.",
+		Long:    "Run a node. Alertmanager's flags are accepted and have the same meaning.",
 		Version: app.Version(),
 		Args:    nothing,
 	}
@@ -40,7 +40,7 @@ func newServer(s Streams) *cobra.Command {
 	return cmd
 }
 
-// serve runs the node until a signal ends ctx.
+// serve runs the node until ctx is canceled.
 func serve(ctx context.Context, s Streams, fs *app.Flags) error {
 	logger := fs.Log.Logger(s.Err)
 	if os.Getenv("DEBUG") != "" {
@@ -73,39 +73,38 @@ func serve(ctx context.Context, s Streams, fs *app.Flags) error {
 	return nil
 }
 
-// complain logs why the node stops; of a bad configuration every problem on a
-// line of its own.
+// logFatalError logs the error that stopped the node. Each configuration problem gets its own line.
 func complain(logger *slog.Logger, err error) {
 	var problems config.Problems
 	if errors.As(err, &problems) {
 		for _, p := range problems {
 			logger.Error(p.String())
 		}
-		err = fmt.Errorf("the configuration has %d problems, which are listed above", len(problems))
+		err = fmt.Errorf("the configuration has %s, listed above", count(len(problems), "problem"))
 	}
-	logger.Error("Tocsin stops with an error", "err", err)
+	logger.Error("Exiting because of an error", "err", err)
 }
 
 func newDev(s Streams) *cobra.Command {
 	o := dev.Options{Out: s.Out, Err: s.Err}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run three nodes on this machine, with something to try",
-		Long: "Run a cluster of three nodes on this machine, with temporary data, a demonstration\n" +
-			"configuration, receivers that print what they get, and a small incident. Keys kill\n" +
-			"and start the nodes. Ctrl-C stops them and removes their data.",
+		Short: "Run a three-node demo cluster on this machine",
+		Long: "Run a three-node demo cluster with temporary data, receivers that print their\n" +
+			"notifications, and a simulated incident. Use the keyboard to kill and restart nodes.\n" +
+			"Ctrl-C stops the cluster and removes its data.",
 		Args: nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Program, o.Keys = os.Args[0], s.In
 			return dev.Run(cmd.Context(), o)
 		},
 	}
-	cmd.Flags().BoolVar(&o.Quiet, "quiet", false, "Play no incident")
+	cmd.Flags().BoolVar(&o.Quiet, "quiet", false, "Do not simulate an incident.")
 	cmd.Flags().StringVar(&o.LogLevel, "log.level", "error", "Only log messages with the given severity or above. One of: debug, info, warn, error")
 	return cmd
 }
 
-// build is what this binary says of itself.
+// buildInfo is the JSON output of the version command.
 type build struct {
 	Version   string `json:"version"`
 	Revision  string `json:"revision"`
@@ -118,7 +117,7 @@ func newVersion(s Streams) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Show the version of this program",
+		Short: "Show version information",
 		Args:  nothing,
 		RunE: func(*cobra.Command, []string) error {
 			if output == asJSON {
@@ -131,6 +130,6 @@ func newVersion(s Streams) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", asTable, "Output: table or json.")
+	cmd.Flags().StringVarP(&output, "output", "o", asTable, "Output format: table or json.")
 	return cmd
 }

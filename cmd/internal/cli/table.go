@@ -12,7 +12,7 @@ import (
 	"github.com/charmbracelet/x/term"
 )
 
-// table writes columns.
+// table writes aligned columns.
 type table struct{ w *tabwriter.Writer }
 
 func newTable(w io.Writer) *table {
@@ -28,7 +28,7 @@ func (t *table) row(cells ...string) {
 
 func (t *table) flush() error { return t.w.Flush() }
 
-// oneLine keeps a cell from breaking the table.
+// flattenRune maps tabs and line breaks to spaces.
 func oneLine(r rune) rune {
 	if r == '\n' || r == '\t' || r == '\r' {
 		return ' '
@@ -36,8 +36,7 @@ func oneLine(r rune) rune {
 	return r
 }
 
-// list is print for tables that may be wider than the terminal: the ends of their lines
-// matter least, and are cut there.
+// printTruncated is like print, but truncates table rows to the terminal's width.
 func (con *console) list(v any, rows func(*table)) error {
 	if con.Width == 0 || con.output != asTable {
 		return con.print(v, rows)
@@ -56,7 +55,7 @@ func (con *console) list(v any, rows func(*table)) error {
 	return nil
 }
 
-// widthOf is how many characters fit on a line of the terminal; 0 if w is none.
+// terminalWidth returns the width of w in columns, or 0 if w is not a terminal.
 func widthOf(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok {
@@ -64,7 +63,7 @@ func widthOf(w io.Writer) int {
 	}
 	width, _, err := term.GetSize(f.Fd())
 	if err != nil {
-		return 0 // no terminal
+		return 0 // not a terminal
 	}
 	return width
 }
@@ -75,7 +74,7 @@ type instant interface {
 	UTC() time.Time
 }
 
-// when is a time for people, in UTC.
+// formatTime formats t in UTC, or returns "-" if t is zero.
 func when(t instant) string {
 	if t.IsZero() {
 		return "-"
@@ -83,7 +82,7 @@ func when(t instant) string {
 	return t.UTC().Format("2006-01-02 15:04:05 MST")
 }
 
-// when is a time in a list: how long ago it was, unless --utc is given.
+// formatTime formats t relative to now, or as an absolute time if --utc is set.
 func (con *console) when(t instant) string {
 	if con.utc || t.IsZero() {
 		return when(t)
@@ -91,7 +90,7 @@ func (con *console) when(t instant) string {
 	return con.relative(t)
 }
 
-// relative is how long ago a time was, or in what time it will be.
+// formatRelative formats t as "in 5m" or "5m ago".
 func (con *console) relative(t instant) string {
 	left := t.UTC().Sub(con.now())
 	if left > 0 {
@@ -100,7 +99,7 @@ func (con *console) relative(t instant) string {
 	return span(-left) + " ago"
 }
 
-// span is a duration in one unit.
+// formatDuration rounds d to a single unit.
 func span(d time.Duration) string {
 	switch {
 	case d < 90*time.Second:
@@ -114,7 +113,7 @@ func span(d time.Duration) string {
 	}
 }
 
-// count is a number with its noun.
+// pluralize returns "1 noun" or "n nouns".
 func count(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
