@@ -23,24 +23,24 @@ func newDeliveries(s Streams) *cobra.Command {
 	var since string
 	cmd, r := attach(&cobra.Command{
 		Use:   "deliveries [MATCHER...]",
-		Short: "Show what was sent to which receiver, by which node, newest first",
-		Long: "Show what was sent to which receiver, by which node, newest first; with matchers, only of\n" +
-			"groups whose labels all of them match, or that have a matching alert now.\n\n" +
-			"The history has groups, not alerts: a group's labels are those of its route's\n" +
-			"group_by. What was left out because its group lacks a label is counted below the\n" +
-			"table, with what to ask for instead.\n\n" + matcherForms,
+		Short: "List sent notifications, newest first",
+		Long: "List sent notifications with their receiver and sending node, newest first. Matchers\n" +
+			"select the groups whose labels match, or that currently contain a matching alert.\n\n" +
+			"The history records groups, not alerts, and a group has only the labels in its\n" +
+			"route's group_by. Notifications whose group lacks a matcher's label are counted below\n" +
+			"the table, along with a command that lists them.\n\n" + matcherForms,
 		Example: `  tocsin deliveries DiskFull
   tocsin deliveries cluster=~"eu-.*" --outcome failed`,
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Only of this receiver.")
-	fs.StringVar(&q.Group, "group", "", "Only for this group (GROUP column).")
-	fs.StringVar(&q.Integration, "integration", "", "Only of this integration.")
-	fs.StringVar(&q.Outcome, "outcome", "", "Only of this outcome: sent, failed or expired.")
-	fs.StringVar(&since, "since", "", "Only since then: a time (RFC 3339), or how long ago, such as 24h or 7d.")
-	fs.Uint64Var(&q.Before, "before", 0, "Only those before this number: the last of the page before.")
-	fs.IntVarP(&q.Limit, "limit", "n", 20, "How many, from 1 to 1000.")
+	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver.")
+	fs.StringVar(&q.Group, "group", "", "Filter by group key, as shown in the GROUP column.")
+	fs.StringVar(&q.Integration, "integration", "", "Filter by integration.")
+	fs.StringVar(&q.Outcome, "outcome", "", "Filter by outcome: sent, failed or expired.")
+	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
+	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
+	fs.IntVarP(&q.Limit, "limit", "n", 20, "Maximum number of entries, from 1 to 1000.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ms, err := parseMatchers(args)
 		if err != nil {
@@ -80,18 +80,17 @@ func newDeliveries(s Streams) *cobra.Command {
 	return cmd
 }
 
-// onlyReceiver reports whether nothing is asked for but a receiver: with another
-// filter, no rows say nothing of it.
+// filtersByReceiverOnly reports whether the receiver is the only filter in q. Only then does an
+// empty result suggest a misspelled receiver.
 func onlyReceiver(q client.DeliveryQuery) bool {
 	return q.Receiver != "" && q == client.DeliveryQuery{Receiver: q.Receiver, Limit: q.Limit}
 }
 
-// knownReceiver is an error if the configuration has no receiver of that name, of
-// which the history has nothing.
+// checkReceiverExists returns an error if the configuration has no receiver called name.
 func knownReceiver(ctx context.Context, c *client.Client, name string) error {
 	receivers, err := c.Receivers(ctx)
 	if err != nil {
-		return fmt.Errorf("ask which receivers there are: %w", err)
+		return fmt.Errorf("list receivers: %w", err)
 	}
 	var names []string
 	for _, there := range receivers {
@@ -100,7 +99,7 @@ func knownReceiver(ctx context.Context, c *client.Client, name string) error {
 		}
 		names = append(names, there.Name)
 	}
-	return fmt.Errorf("no receiver is called %q, in the configuration or in the history: there are %s", name, strings.Join(names, ", "))
+	return fmt.Errorf("receiver %q not found in the configuration or the history\nHint: the receivers are %s", name, strings.Join(names, ", "))
 }
 
 func (con *console) deliveryRows(t *table, rows []admin.Delivery) {
@@ -132,25 +131,24 @@ func deliveryNotes(d *admin.Delivery) string {
 	return dash(strings.Join(notes, ": "))
 }
 
-// sought chooses deliveries by matchers of alerts. The history has groups only, and
-// a group shows of its alerts what its labels say, and which ones are in it now.
+// deliveryFilter selects deliveries by alert matchers. The history records only groups, so a
+// delivery matches if its group's labels match or the group contains a matching alert now.
 type sought struct {
 	matchers []*labels.Matcher
-	// now are the groups that a matching alert is in.
+	// currentGroups holds the IDs of the groups that contain a matching alert.
 	now map[string]bool
-	// unsure counts the rows that were left out though a matching alert may have been
-	// in their group; lacking are the labels that would decide, instead the arguments
-	// that choose such groups, newest first.
-	unsure  int
+	// undecided counts the deliveries that were skipped because their group lacks a matcher's label.
+	unsure int
+	// missingLabels holds the names of those labels.
 	lacking map[string]bool
+	// suggestions holds arguments that select the skipped groups, newest first.
 	instead []string
 }
 
-// matchPage is how many rows are asked for at once where they are chosen here: the
-// most that a node gives.
+// deliveryPageSize is the page size for filtering on the client. It is the API's maximum.
 const matchPage = 1000
 
-// seek asks which groups the matching alerts are in.
+// newDeliveryFilter returns a filter for ms. It fetches the groups that contain matching alerts.
 func seek(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*sought, error) {
 	s := &sought{matchers: ms, now: make(map[string]bool), lacking: make(map[string]bool)}
 	if len(ms) == 0 {
@@ -162,7 +160,7 @@ func seek(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*sought,
 	}
 	groups, err := c.Groups(ctx, "", filter)
 	if err != nil {
-		return nil, fmt.Errorf("ask which groups the alerts are in: %w", err)
+		return nil, fmt.Errorf("list alert groups: %w", err)
 	}
 	for _, g := range groups {
 		s.now[groupOf(g.Receiver.Name, g.Labels)] = true
@@ -170,12 +168,12 @@ func seek(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*sought,
 	return s, nil
 }
 
-// groupOf tells groups apart: the API of groups does not give their keys.
+// groupID identifies a group by receiver and labels, because the v2 API does not return group keys.
 func groupOf(receiver string, of map[string]string) string {
 	return receiver + "\n" + labelWords(of)
 }
 
-// deliveries are the rows of q that are sought.
+// fetch returns up to q.Limit deliveries that match both q and the filter.
 func (s *sought) deliveries(ctx context.Context, c *client.Client, q client.DeliveryQuery) ([]admin.Delivery, error) {
 	if len(s.matchers) == 0 {
 		return c.Deliveries(ctx, q)
@@ -202,7 +200,8 @@ func (s *sought) deliveries(ctx context.Context, c *client.Client, q client.Deli
 	}
 }
 
-// takes reports whether a row is sought, and counts it where that cannot be known.
+// matches reports whether d matches the filter. It records deliveries for which this cannot be
+// decided.
 func (s *sought) takes(d *admin.Delivery) bool {
 	of := route.ParseKeyLabels(d.Group)
 	var lacking []string
@@ -233,24 +232,23 @@ func (s *sought) takes(d *admin.Delivery) bool {
 	return false
 }
 
-// leftOut says what was left out because a label is missing, so that it is not taken for
-// "nothing was sent"; empty if nothing was.
+// undecidedNotice describes the undecided deliveries, so that an empty table is not mistaken for
+// "nothing was sent". It returns "" if there are none.
 func (s *sought) leftOut() string {
 	if s.unsure == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Notifications are per group, and groups without the label %s may have had this alert: %d of their notifications are not shown. Ask for their group: `tocsin deliveries %s`",
-		strings.Join(slices.Sorted(maps.Keys(s.lacking)), ", "), s.unsure, strings.Join(s.instead, "`, `tocsin deliveries "))
+	return fmt.Sprintf("Not shown: %s for groups that lack the label %s and may have contained this alert.\nHint: query by group with `tocsin deliveries %s`",
+		count(s.unsure, "notification"), strings.Join(slices.Sorted(maps.Keys(s.lacking)), ", "), strings.Join(s.instead, "`, `tocsin deliveries "))
 }
 
 func newWhy(s Streams) *cobra.Command {
 	cmd, r := attach(&cobra.Command{
 		Use:   "why ALERT [MATCHER...]",
-		Short: "Explain why somebody was notified of an alert, or why no one was",
-		Long: "Explain why somebody was notified of an alert, or why no one was: when it came and from\n" +
-			"where, which route it took, what muted it, who was notified, and what comes next.\n" +
-			"Times are in UTC.\n\n" +
-			"If nothing like it fires, the story is of what ended in the last 24 hours.\n\n" + matcherForms,
+		Short: "Explain why an alert was or was not notified",
+		Long: "Show the timeline of an alert: when and from where it arrived, which route it took,\n" +
+			"what muted it, who was notified, and what happens next. Times are in UTC.\n\n" +
+			"If no matching alert is firing, it shows those that resolved in the last 24 hours.\n\n" + matcherForms,
 		Example: `  tocsin why DiskFull
   tocsin why DiskFull instance=db1`,
 		Args: between(1, -1, "an alertname or a matcher"),

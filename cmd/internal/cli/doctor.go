@@ -19,7 +19,7 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// doctorFlags say where to look where the node does not answer.
+// doctorFlags holds the flags of the doctor command. The paths are used only if no node responds.
 type doctorFlags struct {
 	folder, config string
 	all            bool
@@ -28,23 +28,23 @@ type doctorFlags struct {
 func newDoctor(s Streams) *cobra.Command {
 	cmd, r := attach(&cobra.Command{
 		Use:   "doctor [URL...]",
-		Short: "Find what is wrong with the nodes and their machines, and say what to do",
-		Long: `Ask a node how all nodes of its cluster are, and judge what they say: ports,
-addresses, clocks, receivers that one node does not reach, sources that reach one
-node only, replica labels, disks, permissions. With URLs these nodes are asked.
-A node that does not answer is looked at from outside, as far as this machine
-shows: run it on the machine of that node. Nothing is changed, and nothing is
-sent to a receiver.
-
-The exit code is 2 if something is broken, 1 if something should be looked at, and
-0 otherwise.`,
-		Args: between(0, 64, "up to 64 URLs of nodes"),
+		Short: "Diagnose problems with the cluster and suggest fixes",
+		Long: `Check all nodes of a cluster for problems with ports, addresses, clocks, disks,
+		permissions and replica labels, for receivers that a node cannot reach, and for
+		alert sources that reach only one node. Pass URLs to query specific nodes.
+		
+		If no node responds, the local data directory and configuration file are checked
+		instead, so run the command on the affected machine. It changes nothing and sends
+		no notifications.
+		
+		Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
+		Args: between(0, 64, "at most 64 node URLs"),
 	}, s)
 	defaults := app.DefaultSettings()
 	var f doctorFlags
-	cmd.Flags().StringVar(&f.folder, "storage.path", defaults.DataDir, "Data folder of this machine's node, to look at if it does not answer.")
-	cmd.Flags().StringVar(&f.config, "config.file", defaults.ConfigFile, "Configuration file of this machine's node, to look at if it does not answer.")
-	cmd.Flags().BoolVar(&f.all, "all", false, "Also show what is well.")
+	cmd.Flags().StringVar(&f.folder, "storage.path", defaults.DataDir, "Data directory of the local node, checked if the node does not respond.")
+	cmd.Flags().StringVar(&f.config, "config.file", defaults.ConfigFile, "Configuration file of the local node, checked if the node does not respond.")
+	cmd.Flags().BoolVar(&f.all, "all", false, "Also show the checks that passed.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			args = []string{r.address}
@@ -54,8 +54,8 @@ The exit code is 2 if something is broken, 1 if something should be looked at, a
 	return cmd
 }
 
-// doctor asks the nodes at the addresses, or looks at this machine if none
-// answers, and says what it makes of it.
+// runDoctor queries the nodes at addresses, or checks this machine if none responds, and prints the
+// results.
 func (r *remote) doctor(cmd *cobra.Command, addresses []string, f *doctorFlags) error {
 	heard, err := r.consult(cmd, addresses)
 	if err != nil {
@@ -75,16 +75,17 @@ func (r *remote) doctor(cmd *cobra.Command, addresses []string, f *doctorFlags) 
 	return nil
 }
 
-// consulted is what came of asking nodes: their answers, and what is wrong with
-// those that gave none. nobody: not even a refusal came back.
+// doctorResponses holds the results of querying nodes.
 type consulted struct {
 	answers []doctor.Response
-	checks  []doctor.Check
-	nobody  bool
+	// checks has a failed check for each node that returned an error.
+	checks []doctor.Check
+	// unreachable is set if no node responded, not even with an error.
+	nobody bool
 }
 
-// consult asks nodes how they and their peers are. That one does not answer is a
-// check; an error is a mistake of the command line.
+// queryDoctor collects facts from the nodes at addresses. A failed request becomes a failed check;
+// only usage errors are returned.
 func (r *remote) consult(cmd *cobra.Command, addresses []string) (consulted, error) {
 	out := consulted{nobody: true}
 	for _, address := range addresses {
@@ -108,7 +109,7 @@ func (r *remote) consult(cmd *cobra.Command, addresses []string) (consulted, err
 	return out, nil
 }
 
-// unheard is what to do about a node that gave no facts. One that refuses to, runs.
+// fixForRequestError returns the advice for a node whose doctor request failed with err.
 func unheard(err error) string {
 	var no *client.Error
 	if !errors.As(err, &no) {
@@ -116,15 +117,15 @@ func unheard(err error) string {
 	}
 	switch no.Status {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return "the node runs, and does not let you ask: give a token of the role operator or admin with --token-file FILE or TOCSIN_TOKEN_FILE (`tocsin token list` on a node shows those that are valid), or run it with sudo on the node itself"
+		return "the node is running but denied the request: pass an operator or admin token with --token-file FILE or TOCSIN_TOKEN_FILE, or run the command with sudo on the node"
 	case http.StatusTooManyRequests:
-		return "the node runs, and too many wrong tokens came from here: ask again in a minute with a right one, --token-file FILE"
+		return "the node is running but received too many invalid tokens from this address: retry in a minute with a valid token in --token-file FILE"
 	default:
-		return "the node runs: `journalctl -u tocsin -n 50` on its machine says why it does not answer this"
+		return "the node is running but the request failed: check `journalctl -u tocsin -n 50` on its machine"
 	}
 }
 
-// merge is one answer a node: facts before errors.
+// dedupeByNode keeps one response per node, preferring facts to errors.
 func merge(answers []doctor.Response) []doctor.Response {
 	id := func(a doctor.Response) string {
 		if a.Facts != nil {
@@ -145,19 +146,19 @@ func merge(answers []doctor.Response) []doctor.Response {
 	return out
 }
 
-// look is what this machine shows of a node that does not answer.
+// checkLocalNode checks the data directory and configuration file of a node that does not respond.
 func (f *doctorFlags) look(ctx context.Context) []doctor.Check {
 	const here = "this machine"
 	var checks []doctor.Check
 	switch _, err := os.Stat(f.folder); {
 	case err != nil:
 		checks = append(checks, doctor.Check{
-			Name: doctor.CheckDisk, Node: here, Result: doctor.Unknown, Finding: "there is no data folder " + f.folder + " to look at: " + err.Error(),
-			Fix: "say where it is with --storage.path, as the unit file does",
+			Name: doctor.CheckDisk, Node: here, Result: doctor.Unknown, Finding: "cannot check data directory " + f.folder + ": " + err.Error(),
+			Fix: "pass the same --storage.path as the unit file",
 		})
 	default:
 		m := doctor.InspectMachine(ctx, f.folder)
-		m.OpenFiles, m.FilesLimit = 0, 0 // of this command, not of the node
+		m.OpenFiles, m.FilesLimit = 0, 0 // these describe this process, not the node
 		checks = append(checks, doctor.DiagnoseMachine(here, &m)...)
 	}
 	return append(checks, f.lookAtConfig())
@@ -167,18 +168,19 @@ func (f *doctorFlags) lookAtConfig() doctor.Check {
 	c := doctor.Check{Name: doctor.CheckFile, Node: "this machine", Result: doctor.OK, Finding: f.config + " can be loaded"}
 	file, err := config.Bundle(f.config)
 	if err != nil {
-		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "say where it is with --config.file, as the unit file does"
+		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "pass the same --config.file as the unit file"
 		return c
 	}
 	problems := config.CheckVersion(f.config, file, config.Options{BaseDir: filepath.Dir(f.config)})
 	if err := problems.Err(); err != nil {
-		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%d problems, the first: %s", len(problems), problems[0])
-		c.Fix = "`tocsin config check " + f.config + "` shows all; a node that is to found a cluster does not start with it"
+		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", count(len(problems), "problem"), problems[0])
+		c.Fix = "`tocsin config check " + f.config + "` lists all problems; a node cannot bootstrap a cluster with this file"
 	}
 	return c
 }
 
-// printChecks shows a table with the next steps below it, or JSON.
+// printChecks prints a table of checks, followed by their fixes. Passed checks are only counted
+// unless all is set.
 func (con *console) printChecks(checks []doctor.Check, all bool) error {
 	if con.output == asJSON {
 		return con.print(checks, nil)
@@ -200,7 +202,7 @@ func (con *console) printChecks(checks []doctor.Check, all bool) error {
 	}
 	con.printf("\n")
 	if well > 0 {
-		con.printf("%d checks passed (show them with --all).\n", well)
+		con.printf("%s passed (show them with --all).\n", count(well, "check"))
 	}
 	said := map[string]bool{}
 	for i := range checks {

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"math"
 
 	prommodel "github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
@@ -14,7 +13,7 @@ import (
 )
 
 func newHeartbeat(s Streams) *cobra.Command {
-	cmd, r := attach(group("heartbeat", "Show, call and forget heartbeats"), s)
+	cmd, r := attach(group("heartbeat", "List, call and forget heartbeats"), s)
 	cmd.AddCommand(newHeartbeatList(r), newHeartbeatCall(r), newHeartbeatForget(r))
 	return cmd
 }
@@ -22,7 +21,7 @@ func newHeartbeat(s Streams) *cobra.Command {
 func newHeartbeatList(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List when each heartbeat was last heard, and each ping last sent",
+		Short: "List heartbeats and pings with their last activity",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -53,10 +52,10 @@ func heartbeatRows(r *remote, t *table, all model.Heartbeats) {
 func newHeartbeatCall(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:     "call NAME",
-		Short:   "Say that a job has run",
-		Long:    "Say that a job has run. It prints nothing, so that cron sends no mail.",
+		Short:   "Send a heartbeat",
+		Long:    "Send a heartbeat to report that a job has run. It prints nothing, so cron sends no mail.",
 		Example: "  ./backup.sh && tocsin heartbeat call nightly-backup",
-		Args:    between(1, 1, "the name of a heartbeat"),
+		Args:    between(1, 1, "a heartbeat name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error { return c.Beat(ctx, args[0]) })
 		},
@@ -65,13 +64,14 @@ func newHeartbeatCall(r *remote) *cobra.Command {
 
 func newHeartbeatForget(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use:   "forget NAME [LABEL=VALUE…]",
-		Short: "Stop watching a source that is gone for good",
-		Long: "Stop watching the sources of a heartbeat that have these labels, or all of them, and\n" +
-			"resolve their alerts. A source that is heard again is watched again. A heartbeat\n" +
-			"that has no source left pages when its time has passed: remove it from tocsin.yml.",
+		Use:   "forget NAME [LABEL=VALUE...]",
+		Short: "Stop monitoring a decommissioned heartbeat source",
+		Long: "Stop monitoring the sources of a heartbeat that have these labels, or all its sources,\n" +
+			"and resolve their alerts. A source is monitored again if it sends another heartbeat.\n" +
+			"A heartbeat without sources still fires after its timeout; to prevent that, remove it\n" +
+			"from tocsin.yml.",
 		Example: "  tocsin heartbeat forget prometheus cluster=old",
-		Args:    between(1, math.MaxInt, "the name of a heartbeat, and labels"),
+		Args:    between(1, -1, "a heartbeat name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			labels, err := parsePairs("label", args[1:])
 			if err != nil {

@@ -18,16 +18,15 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// installer is what install and uninstall have in common.
+// installer holds the state shared by the install and uninstall commands.
 type installer struct {
-	Streams
+	con      *console
 	root     string
 	dryRun   bool
-	output   string
 	reported []reportedStep
 }
 
-// reportedStep is a step in the JSON output.
+// reportedStep is the JSON output for one step.
 type reportedStep struct {
 	Step    string `json:"step"`
 	Outcome string `json:"outcome"`
@@ -36,43 +35,44 @@ type reportedStep struct {
 
 func (i *installer) flags(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.BoolVar(&i.dryRun, "dry-run", false, "Only show what would be done.")
-	fs.StringVar(&i.root, "root", "", "Folder to install into instead of this machine, for images. Nothing is started.")
-	fs.StringVarP(&i.output, "output", "o", asTable, "Output: table or json.")
+	fs.BoolVar(&i.dryRun, "dry-run", false, "Show the steps without running them.")
+	fs.StringVar(&i.root, "root", "", "Alternative root directory, for building images. No service is started.")
+	fs.StringVarP(&i.con.output, "output", "o", asTable, "Output format: table or json.")
 }
 
-const installLong = `Make this machine a node: user, folders, unit file, first configuration, firewall
-rules (ufw, firewalld), shell completion and manual pages; then start it. What is
-there already stays. If a step fails, what was done is taken back.
+const installLong = `Install Tocsin as a systemd service and start it. This creates the user, directories,
+unit file, initial configuration, firewall rules (ufw, firewalld), shell completion
+and man pages. Existing configuration and data are kept. If a step fails, the
+earlier steps are rolled back.
 
-The same line and the same configuration on all three machines make the cluster:
+To form a cluster, use the same configuration and command on all three machines:
 
   tocsin install --peers 10.0.0.1,10.0.0.2,10.0.0.3
 
-Without --peers the machine is a cluster of its own, or keeps the flags that it
-has: so this is also how a new version of the program is put in place.
-Flags of your own go into ` + install.EnvFile + `.`
+Without --peers, a new machine becomes a single-node cluster and an installed one
+keeps its flags, so the same command also upgrades the binary.
+Put additional flags in ` + install.EnvFile + `.`
 
 func newInstall(s Streams) *cobra.Command {
-	i := &installer{Streams: s}
+	i := &installer{con: newConsole(s)}
 	var o install.Options
 	var tokenFile string
 	cmd := &cobra.Command{
 		Use:     "install",
-		Short:   "Make this machine a node, as a service",
+		Short:   "Install Tocsin as a systemd service",
 		Long:    installLong,
 		Example: "  tocsin install --dry-run\n  tocsin install --peers 10.0.0.1,10.0.0.2,10.0.0.3",
 		Args:    nothing,
 	}
 	i.flags(cmd)
 	fs := cmd.Flags()
-	fs.StringSliceVar(&o.Peers, "peers", nil, "The nodes of the cluster, host or host:port of their gossip, with commas between; this machine may be among them.")
-	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port by which the others reach this node; by default it is found at each start.")
-	fs.StringVar(&tokenFile, "join-token-file", "", "File with the join token, - for standard input; it is copied to "+install.TokenFile+".")
-	fs.BoolVar(&o.NoStart, "no-start", false, "Neither start the service nor have it started with the machine.")
-	fs.BoolVar(&o.NoFirewall, "no-firewall", false, "Leave the firewall alone.")
+	fs.StringSliceVar(&o.Peers, "peers", nil, "Comma-separated cluster addresses (host or host:port) of the nodes. May include this machine.")
+	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port to advertise to other nodes. By default, it is detected at each start.")
+	fs.StringVar(&tokenFile, "join-token-file", "", "File containing the join token, or - for standard input. It is copied to "+install.TokenFile+".")
+	fs.BoolVar(&o.NoStart, "no-start", false, "Do not start or enable the service.")
+	fs.BoolVar(&o.NoFirewall, "no-firewall", false, "Do not change the firewall.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		token, err := readJoinToken(tokenFile, i.In)
+		token, err := readJoinToken(tokenFile, i.con.In)
 		if err != nil {
 			return err
 		}
@@ -95,14 +95,14 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find the running program: %w", err)
+		return fmt.Errorf("locate the running binary: %w", err)
 	}
 	if program, err = filepath.EvalSymlinks(program); err != nil {
-		return fmt.Errorf("find the running program: %w", err)
+		return fmt.Errorf("locate the running binary: %w", err)
 	}
 	binary, err := os.ReadFile(program)
 	if err != nil {
-		return fmt.Errorf("read the running program: %w", err)
+		return fmt.Errorf("read the running binary: %w", err)
 	}
 	m := &install.Machine{Root: i.root}
 	facts, err := install.Look(ctx, m, &o, program)
@@ -117,12 +117,12 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	if err := i.carryOut(ctx, m, install.Make(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.Live {
 		return err
 	}
-	i.sayf("\nThe node %s. `tocsin status` shows more.\n", install.Says(ctx, m))
+	i.con.printf("\nThe node %s. `tocsin status` shows more.\n", install.Says(ctx, m))
 	return nil
 }
 
-// checkSeed refuses a configuration that a cluster could not begin with, while
-// nothing is done yet. That there is none is good: one is written.
+// checkInitialConfig returns an error if a cluster could not be bootstrapped with file. A missing
+// file is fine, because install creates a default one.
 func checkSeed(file string) error {
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -135,28 +135,28 @@ func checkSeed(file string) error {
 		return err
 	}
 	if err := config.CheckVersion(file, v, config.Options{BaseDir: filepath.Dir(file)}).Err(); err != nil {
-		return fmt.Errorf("nothing was installed, because no cluster can begin with this configuration: %w", err)
+		return fmt.Errorf("nothing was installed: invalid configuration: %w", err)
 	}
 	return nil
 }
 
 func newUninstall(s Streams) *cobra.Command {
-	i := &installer{Streams: s}
+	i := &installer{con: newConsole(s)}
 	var r install.Removal
 	var confirm string
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "uninstall",
-		Short: "Take the service off this machine; its data stays",
-		Long: "Have the node leave its cluster, stop the service, and remove what `tocsin install` put on\n" +
-			"this machine. The configuration, the data and the user stay, unless --purge is given and the\n" +
-			"machine's name is typed.",
+		Short: "Remove the systemd service, keeping its data",
+		Long: "Remove this node from its cluster, stop the service, and remove the files that\n" +
+			"`tocsin install` created. The configuration, data and user are kept unless you pass\n" +
+			"--purge and confirm with the host name.",
 		Args: nothing,
 	}
 	i.flags(cmd)
-	cmd.Flags().BoolVar(&r.Purge, "purge", false, "Also remove "+install.ConfigDir+", "+install.DataDir+" and the user. This cannot be taken back.")
+	cmd.Flags().BoolVar(&r.Purge, "purge", false, "Also remove "+install.ConfigDir+", "+install.DataDir+" and the user. This cannot be undone.")
 	cmd.Flags().BoolVar(&force, "force", false, forceLeave)
-	cmd.Flags().StringVar(&confirm, "confirm", "", "The machine's name, for --purge without a question.")
+	cmd.Flags().StringVar(&confirm, "confirm", "", "Host name of this machine, to confirm --purge without a prompt.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if r.Purge && !i.dryRun {
 			if err := i.confirm(confirm); err != nil {
@@ -168,24 +168,25 @@ func newUninstall(s Streams) *cobra.Command {
 	return cmd
 }
 
-// confirm has the operator type which machine it is that loses its data.
+// confirmPurge requires the host name of the machine whose data will be deleted. It prompts if
+// typed is empty.
 func (i *installer) confirm(typed string) error {
 	want, err := os.Hostname()
 	if err != nil {
-		return fmt.Errorf("find this machine's name: %w", err)
+		return fmt.Errorf("get host name: %w", err)
 	}
 	if i.root != "" {
 		want = i.root
 	}
 	if typed == "" {
-		fmt.Fprintf(i.Err, "This removes the configuration, the data and the history of this node, for good.\n"+
-			"Type %q to go on: ", want)
-		if _, err := fmt.Fscanln(i.In, &typed); err != nil && typed == "" {
+		fmt.Fprintf(i.con.Err, "This permanently deletes the configuration, data and history of this node.\n"+
+			"Type %q to continue: ", want)
+		if _, err := fmt.Fscanln(i.con.In, &typed); err != nil && typed == "" {
 			return errors.New("nothing was removed")
 		}
 	}
 	if typed != want {
-		return fmt.Errorf("%q is not %q: nothing was removed", typed, want)
+		return fmt.Errorf("nothing was removed: expected %q, got %q", want, typed)
 	}
 	return nil
 }
@@ -209,25 +210,25 @@ func (i *installer) uninstall(ctx context.Context, r install.Removal, force bool
 	return i.carryOut(ctx, m, p)
 }
 
-// carryOut does what was planned, or shows it.
+// runPlan runs p, or only prints its steps with --dry-run.
 func (i *installer) carryOut(ctx context.Context, m *install.Machine, p install.Plan) error {
-	if i.output != asTable && i.output != asJSON {
-		return usagef("--output must be table or json, not %q", i.output)
+	if err := i.con.checkOutput(); err != nil {
+		return err
 	}
 	var err error
 	switch {
 	case i.dryRun:
 		err = install.DryRun(ctx, m, p.Steps, i.report)
 	case os.Geteuid() != 0 && i.root == "":
-		return errors.New("this needs root: run it with sudo, or look with --dry-run")
+		return errors.New("this command requires root\nHint: run it with sudo, or preview it with --dry-run")
 	default:
 		err = install.Run(ctx, m, p.Steps, i.report)
 	}
 	for _, n := range p.Notes {
-		i.sayf("note: %s\n", n)
+		i.con.printf("note: %s\n", n)
 	}
-	if i.output == asJSON {
-		err = errors.Join(err, printJSON(i.Out, struct {
+	if i.con.output == asJSON {
+		err = errors.Join(err, printJSON(i.con.Out, struct {
 			Steps []reportedStep `json:"steps"`
 			Notes []string       `json:"notes"`
 		}{i.reported, append([]string{}, p.Notes...)}))
@@ -236,7 +237,7 @@ func (i *installer) carryOut(ctx context.Context, m *install.Machine, p install.
 }
 
 func (i *installer) report(s install.Step, o install.Outcome, err error) {
-	i.sayf("%-14s  %s\n", o, s)
+	i.con.printf("%-14s  %s\n", o, s)
 	t := reportedStep{Step: s.String(), Outcome: string(o)}
 	if err != nil {
 		t.Error = err.Error()
@@ -244,34 +245,27 @@ func (i *installer) report(s install.Step, o install.Outcome, err error) {
 	i.reported = append(i.reported, t)
 }
 
-// sayf writes for people; nothing where the output is JSON.
-func (i *installer) sayf(format string, args ...any) {
-	if i.output == asTable {
-		fmt.Fprintf(i.Out, format, args...)
-	}
-}
-
 func newMigrate(s Streams) *cobra.Command {
-	return group("migrate", "Come from Alertmanager", newMigrateCheck(s))
+	return group("migrate", "Migrate from Alertmanager", newMigrateCheck(s))
 }
 
 func newMigrateCheck(s Streams) *cobra.Command {
-	r := &remote{console: console{Streams: s, now: time.Now}}
+	r := &remote{console: newConsole(s)}
 	source := install.AlertmanagerSource{Transport: http.DefaultTransport, Proc: "/proc"}
 	var address string
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Say what changes when an Alertmanager is replaced by Tocsin",
-		Long: "Read a running Alertmanager and say what stays the same, what will be different and\n" +
-			"what is to be done first. Nothing is changed. Its flags are read from its\n" +
-			"/debug/pprof/cmdline or, on the same machine, from the list of processes.\n\n" +
-			"`tocsin help migrating` walks through replacing a cluster.\n\n" +
-			"Exit codes: 0 nothing is to be done, 2 something is, 1 something is in the way or\n" +
-			"nothing could be read.",
+		Short: "Check what changes when Tocsin replaces an Alertmanager",
+		Long: "Inspect a running Alertmanager and report what stays the same, what changes, and what\n" +
+			"you must do first. The command changes nothing. It reads Alertmanager's flags from\n" +
+			"/debug/pprof/cmdline or, on the same machine, from the process list.\n\n" +
+			"See `tocsin help migrating` for the full procedure.\n\n" +
+			"Exit codes: 0 if no action is needed, 2 if action is needed, 1 if the migration is\n" +
+			"blocked or the check failed.",
 		Args: nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if r.output != asTable && r.output != asJSON {
-				return usagef("--output must be table or json, not %q", r.output)
+			if err := r.checkOutput(); err != nil {
+				return err
 			}
 			if address == "" && source.ConfigFile == "" && source.Flags == "" {
 				address = defaultAddress
@@ -288,11 +282,11 @@ func newMigrateCheck(s Streams) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&address, "url", "", "The Alertmanager, with its route prefix if it has one. Default http://127.0.0.1:9093, unless --config or --flags are given: then none is asked.")
-	fs.StringVar(&source.ConfigFile, "config", "", "Its configuration file; without it, what its API shows is looked at.")
-	fs.StringVar(&source.Flags, "flags", "", "Its command line, such as the ExecStart= of its unit file, in place of what can be found out.")
-	fs.StringVarP(&r.output, "output", "o", asTable, "Output: table or json.")
-	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "How long to wait for answers.")
+	fs.StringVar(&address, "url", "", "URL of the Alertmanager, including any route prefix. Defaults to http://127.0.0.1:9093 unless --config or --flags is set.")
+	fs.StringVar(&source.ConfigFile, "config", "", "Alertmanager's configuration file. By default, the configuration is read from its API.")
+	fs.StringVar(&source.Flags, "flags", "", "Alertmanager's command line, such as ExecStart= from its unit file. By default, it is detected.")
+	fs.StringVarP(&r.output, "output", "o", asTable, "Output format: table or json.")
+	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
 	return cmd
 }
 

@@ -17,12 +17,11 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// matcherForms says how matchers are given on a command line.
+// matcherHelp is appended to the help of commands that take matchers.
 const matcherForms = `A matcher is name=value, name!=value, name=~regex or name!~regex. A first
 argument without any of these operators is an alertname.`
 
-// withAlertname turns a first argument that is no matcher into one of the
-// alertname.
+// withAlertname returns args with a bare first argument converted to an alertname matcher.
 func withAlertname(args []string) []string {
 	if len(args) == 0 {
 		return nil
@@ -36,7 +35,7 @@ func withAlertname(args []string) []string {
 
 func isMatcher(arg string) bool { return strings.Contains(arg, "=") || strings.Contains(arg, "!~") }
 
-// parseMatchers reads one matcher an argument, in Alertmanager's syntax.
+// parseMatchers parses each argument as one matcher in Alertmanager's syntax.
 func parseMatchers(args []string) ([]*labels.Matcher, error) {
 	parse := compat.FallbackMatcherParser(promslog.NewNopLogger())
 	var out []*labels.Matcher
@@ -50,7 +49,7 @@ func parseMatchers(args []string) ([]*labels.Matcher, error) {
 	return out, nil
 }
 
-// silenceMatchers are the API's form of ms.
+// toAPIMatchers converts ms to their API representation.
 func silenceMatchers(ms []*labels.Matcher) []client.Matcher {
 	out := make([]client.Matcher, 0, len(ms))
 	for _, m := range ms {
@@ -61,7 +60,7 @@ func silenceMatchers(ms []*labels.Matcher) []client.Matcher {
 	return out
 }
 
-// matcherText shows a silence's matchers.
+// formatMatchers formats a silence's matchers, separated by spaces.
 func matcherText(ms []client.Matcher) string {
 	var out []string
 	for _, m := range ms {
@@ -79,8 +78,8 @@ func matcherText(ms []client.Matcher) string {
 	return strings.Join(out, " ")
 }
 
-// labelWords shows labels in the order of their names, as words that a shell and
-// the commands take as matchers.
+// formatLabelArgs formats labels, sorted by name, as shell arguments that can be passed as
+// matchers.
 func labelWords(of map[string]string) string {
 	words := make([]string, 0, len(of))
 	for _, name := range slices.Sorted(maps.Keys(of)) {
@@ -93,7 +92,7 @@ func labelWords(of map[string]string) string {
 	return strings.Join(words, " ")
 }
 
-// shellWord quotes text where a shell would not take it as one word.
+// shellQuote quotes text if a shell would otherwise split or expand it.
 func shellWord(text string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_=.:/@%+-"
 	if text != "" && strings.Trim(text, plain) == "" {
@@ -102,7 +101,7 @@ func shellWord(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// parsePairs reads name=value arguments, as annotations are given.
+// parsePairs parses name=value arguments. kind names them in error messages.
 func parsePairs(what string, args []string) (map[string]string, error) {
 	if len(args) == 0 {
 		return nil, nil
@@ -118,8 +117,7 @@ func parsePairs(what string, args []string) (map[string]string, error) {
 	return out, nil
 }
 
-// parseLabels reads an alert's labels; a first argument without "=" is its
-// alertname.
+// parseLabels parses an alert's labels. A first argument without "=" is the alertname.
 func parseLabels(args []string) (map[string]string, error) {
 	ms, err := parseMatchers(args)
 	if err != nil {
@@ -128,7 +126,7 @@ func parseLabels(args []string) (map[string]string, error) {
 	out := make(map[string]string, len(ms))
 	for _, m := range ms {
 		if m.Type != labels.MatchEqual {
-			return nil, usagef("label %q: an alert's labels are name=value", fmt.Sprint(m))
+			return nil, usagef("label %q is not name=value", fmt.Sprint(m))
 		}
 		out[m.Name] = m.Value
 	}
@@ -142,10 +140,10 @@ func unquoted(s string) string {
 	return s
 }
 
-// completeWithin is how long a shell waits for a node's answer.
+// completionTimeout limits how long shell completion waits for a node.
 const completeWithin = 2 * time.Second
 
-// complete completes arguments by what a node says; by nothing if it does not answer.
+// completeFromAPI returns a completion function that fetches its candidates from a node.
 func (r *remote) complete(ask func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		var out []string
@@ -161,7 +159,7 @@ func (r *remote) complete(ask func(context.Context, *client.Client) ([]string, e
 	}
 }
 
-// completeAlerts completes the names of the alerts that fire.
+// completeAlerts completes the names of firing alerts.
 func (r *remote) completeAlerts() cobra.CompletionFunc {
 	return r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
 		alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})

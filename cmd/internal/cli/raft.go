@@ -21,7 +21,7 @@ import (
 )
 
 func newRaft(s Streams) *cobra.Command {
-	cmd, r := attach(group("raft", "Show and change who is in the cluster"), s)
+	cmd, r := attach(group("raft", "Manage cluster membership, join tokens and keys"), s)
 	cmd.AddCommand(newListPeers(r), newJoin(r), newRemovePeer(r), newTransfer(r),
 		newPromote(r), newDemote(r), newSetAddress(r), newAutopilot(r), newRecover(r))
 	cmd.AddCommand(newJoinAt(r), newAdmit(r), newJoinToken(r), newKeys(r))
@@ -32,30 +32,25 @@ func newJoin(r *remote) *cobra.Command {
 	var p client.NewPeer
 	return &cobra.Command{
 		Use:   "add-peer ID ADDRESS",
-		Short: "Make a node a member, by its ID and Raft address",
-		Long: "Make a node a member, by its ID and its Raft address (host:port). A node that is\n" +
-			"started with --cluster.peer does this by itself; the command is for a node that\n" +
-			"cannot find the others by gossip, and for one whose Raft address has changed.",
-		Args: between(2, 2, "a node's ID and its Raft address"),
+		Short: "Add a node by its ID and Raft address",
+		Long: "Add a node to the cluster by its ID and Raft address (host:port). A node started with\n" +
+			"--cluster.peer joins automatically. Use this command if the node cannot discover the\n" +
+			"cluster by gossip, or if its Raft address has changed.",
+		Args: between(2, 2, "a node ID and a Raft address"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.ID, p.Address = model.NodeID(args[0]), args[1]
-			return r.peers(cmd, func(ctx context.Context, c *client.Client) ([]model.Peer, error) { return c.AddPeer(ctx, p) })
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				peers, err := c.AddPeer(ctx, p)
+				if err != nil {
+					return err
+				}
+				return r.print(peers, func(t *table) { peerRows(t, peers) })
+			})
 		},
 	}
 }
 
-// peers runs do and prints the nodes that it answers.
-func (r *remote) peers(cmd *cobra.Command, do func(context.Context, *client.Client) ([]model.Peer, error)) error {
-	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		peers, err := do(ctx, c)
-		if err != nil {
-			return err
-		}
-		return r.print(peers, func(t *table) { peerRows(t, peers) })
-	})
-}
-
-// defaultNodePort is that of the port between nodes.
+// defaultClusterPort is the default port for traffic between nodes.
 const defaultNodePort = "9094"
 
 func withPort(address string) string {
@@ -65,7 +60,8 @@ func withPort(address string) string {
 	return net.JoinHostPort(strings.Trim(address, "[]"), defaultNodePort)
 }
 
-// readJoinToken reads and checks a join token; no file is no token.
+// readJoinToken reads and validates a join token from file, or from stdin if file is "-". It
+// returns "" if file is empty.
 func readJoinToken(file string, stdin io.Reader) (string, error) {
 	if file == "" {
 		return "", nil
@@ -74,22 +70,22 @@ func readJoinToken(file string, stdin io.Reader) (string, error) {
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
-			return "", fmt.Errorf("read the join token: %w", err)
+			return "", fmt.Errorf("read join token: %w", err)
 		}
 		defer f.Close()
 		in = f
 	}
 	b, err := io.ReadAll(io.LimitReader(in, pki.MaxTokenText+1))
 	if err != nil {
-		return "", fmt.Errorf("read the join token: %w", err)
+		return "", fmt.Errorf("read join token: %w", err)
 	}
 	if _, err := pki.ParseToken(string(b)); err != nil {
-		return "", fmt.Errorf("read the join token in %s: %w; %s", file, err, pki.Next(err))
+		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", file, err, pki.Next(err))
 	}
 	return strings.TrimSpace(string(b)), nil
 }
 
-// requirements are the words of `raft token require`, as people type them.
+// joinRequirements maps the arguments of `raft token require` to their API values.
 var requirements = map[string]model.Requirement{
 	"on": model.RequireToken, "configuration": model.RequireConfiguration, "off": model.RequireNothing,
 }
@@ -97,20 +93,20 @@ var requirements = map[string]model.Requirement{
 func newJoinTokenRequire(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "require on|configuration|off",
-		Short: "Say what a node needs to join: a token, the configuration, or nothing",
-		Long: "Say what a node needs to join the cluster.\n\n" +
+		Short: "Set what a node needs in order to join",
+		Long: "Set what a node needs in order to join the cluster.\n\n" +
 			"  on             a join token\n" +
-			"  configuration  a join token, or the secrets of the configuration that the cluster\n" +
-			"                 runs, in its own --config.file (the default)\n" +
-			"  off            nothing: whoever reaches the port between nodes may join, and gets\n" +
-			"                 all secrets of the configuration\n\n" +
-			"`tocsin help security-nodes` has the details.",
+			"  configuration  a join token, or a --config.file that contains the secrets of the\n" +
+			"                 active configuration (the default)\n" +
+			"  off            nothing: anyone who can reach the cluster port can join and read\n" +
+			"                 all secrets in the configuration\n\n" +
+			"See `tocsin help security-nodes`.",
 		Args:      between(1, 1, "on, configuration or off"),
 		ValidArgs: []string{"on", "configuration", "off"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			what, ok := requirements[strings.ToLower(args[0])]
 			if !ok {
-				return usagef("%s needs on, configuration or off, not %q", cmd.CommandPath(), args[0])
+				return usagef("%s requires on, configuration or off, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				changed, err := c.Require(ctx, what)
@@ -131,24 +127,24 @@ func requireText(what model.Requirement, changed bool) string {
 	}
 	text := joinText(model.JoinPolicy{Require: what})
 	if what != model.RequireNothing {
-		text += " Members stay members. If you do not know all of them, look at `tocsin raft list-peers`, remove the strangers, " +
+		text += " Existing members are not affected. If `tocsin raft list-peers` shows unknown nodes, remove them " +
 			"and run `tocsin raft keys rotate ca`."
 	}
 	return text
 }
 
-// joinText says who may join.
+// formatJoinPolicy describes which nodes may join.
 func joinText(p model.JoinPolicy) string {
 	var text string
 	switch {
 	case p.Require == model.RequireToken:
 		text = "Nodes need a join token."
 	case p.Require == model.RequireNothing:
-		text = "Whoever reaches the port between nodes may join and gets all secrets of the configuration. " +
-			"`tocsin raft token require configuration` closes the cluster."
+		text = "Anyone who can reach the cluster port can join and read all secrets in the configuration. " +
+			"To prevent this, run `tocsin raft token require configuration`."
 	case !p.OpenUntil.IsZero():
 		text = fmt.Sprintf("Nodes need the secrets of the configuration or a join token. If it has too few secrets, nodes may join from anywhere until %s or "+
-			"until there are three, because this cluster was founded by a node without --cluster.peer.", when(p.OpenUntil))
+			"until there are three, because this cluster was bootstrapped by a node without --cluster.peer.", when(p.OpenUntil))
 	default:
 		text = "Nodes need the secrets of the configuration, or a join token."
 	}
@@ -158,7 +154,7 @@ func joinText(p model.JoinPolicy) string {
 		}
 	}
 	for _, u := range p.Unproven {
-		text += fmt.Sprintf(" Node %s joined from %s without a proof.", u.Name, u.Address)
+		text += fmt.Sprintf(" Node %s joined from %s without credentials.", u.Name, u.Address)
 	}
 	return text
 }
@@ -166,12 +162,13 @@ func joinText(p model.JoinPolicy) string {
 func newAdmit(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "admit ADDRESS|ID|NAME",
-		Short: "Let the node at an address join, or say that a member is yours",
-		Long: "Let one node join that answers at ADDRESS, within the next hour: IP:port, as the node\n" +
-			"advertises it to others. It is for nodes at new addresses, where the configuration has too\n" +
-			"few secrets to know them by. On a node that has no cluster yet, it founds one.\n\n" +
-			"Given a member's ID or name, it ends the warning that this node joined without a proof.",
-		Args: between(1, 1, "the address of a new node, as IP:port, or a member's ID or name"),
+		Short: "Allow the node at an address to join, or mark a member as trusted",
+		Long: "Allow one node to join from ADDRESS, its advertised IP:port, within the next hour. Use\n" +
+			"this for a node at a new address if the configuration has too few secrets to\n" +
+			"authenticate it. On a node that has no cluster yet, the command bootstraps one.\n\n" +
+			"Given a member's ID or name, it clears the warning that the member joined without\n" +
+			"credentials.",
+		Args: between(1, 1, "a new node's IP:port, or a member's ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				did, err := c.Admit(ctx, args[0])
@@ -184,16 +181,17 @@ func newAdmit(r *remote) *cobra.Command {
 	}
 }
 
-const forceLeave = "Although the nodes that stay would have no quorum."
+const forceLeave = "Proceed even if the remaining nodes would have no quorum."
 
 func newLeave(s Streams) *cobra.Command {
 	cmd, r := attach(&cobra.Command{
-		Use: "leave", Short: "Take this node out of its cluster, and stop it",
-		Long: "Take this node out of its cluster, and stop it. Before, it finishes what it is sending,\n" +
-			"and another node leads. It is refused where the nodes that stay would have no quorum.\n\n" +
-			"The service stays stopped until the machine starts again or somebody starts it. Then the\n" +
-			"node says that it was removed. To let it join again, start it with an empty data folder.\n" +
-			"`tocsin uninstall` does all this, and takes the service off the machine.",
+		Use:   "leave",
+		Short: "Remove this node from its cluster and stop it",
+		Long: "Remove this node from its cluster and stop it. The node first finishes the notifications\n" +
+			"in flight and transfers leadership. The command fails if the remaining nodes would\n" +
+			"have no quorum.\n\n" +
+			"If the service is started again, the node reports that it was removed. To rejoin, start\n" +
+			"it with an empty data directory. To remove the service too, use `tocsin uninstall`.",
 		Args: nothing,
 	}, s)
 	force := cmd.Flags().Bool("force", false, forceLeave)
@@ -203,16 +201,15 @@ func newLeave(s Streams) *cobra.Command {
 	return cmd
 }
 
-// leaveTime bounds leaving a cluster.
 const leaveTime = 30 * time.Second
 
-// leaveStep has this machine's node leave its cluster.
+// leaveStep is the uninstall step that removes the local node from its cluster.
 type leaveStep struct {
 	node  *client.Client
 	force bool
 }
 
-func (leaveStep) String() string { return "this node is no member of a cluster" }
+func (leaveStep) String() string { return "this node is not a cluster member" }
 
 // Done implements install.Step.
 func (leaveStep) Done(context.Context, *install.Machine) (bool, error) { return false, nil }
@@ -225,12 +222,12 @@ func (s leaveStep) Do(ctx context.Context, _ *install.Machine) (func(context.Con
 	return nil, err
 }
 
-// leaveFirst has a plan begin with leaving the cluster. Where that is not possible, the
-// plan says what is left to do.
+// prependLeaveStep makes p start by leaving the cluster. If the node is not running, it adds a note
+// on how to remove the node manually.
 func (i *installer) leaveFirst(ctx context.Context, p *install.Plan, force bool) error {
 	socket := filepath.Join(install.DataDir, app.DefaultAdminSocket)
 	if !answers(socket) {
-		p.Notes = append(p.Notes, "this node does not run, so it cannot leave its cluster: if it is in one, run `tocsin raft remove-peer NAME` on another node")
+		p.Notes = append(p.Notes, "this node is not running, so it cannot leave its cluster: if it is a member of one, run `tocsin raft remove-peer NAME` on another node")
 		return nil
 	}
 	c, err := client.New("unix://"+socket, client.Options{Transport: http.DefaultTransport})
@@ -241,7 +238,7 @@ func (i *installer) leaveFirst(ctx context.Context, p *install.Plan, force bool)
 	defer cancel()
 	st, err := c.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("ask this node for its cluster: %w", err)
+		return fmt.Errorf("get node status: %w", err)
 	}
 	if st.Cluster.Quorum.Voters > 1 && st.Node.State != "removed" && st.Node.State != "waiting" {
 		p.Steps = append([]install.Step{leaveStep{c, force}}, p.Steps...)

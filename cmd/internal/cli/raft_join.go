@@ -29,7 +29,7 @@ func newJoinAt(r *remote) *cobra.Command {
 			"alerts that they muted are notified.\n\n" +
 			"The command also renews the certificate of a member that the others no longer trust.\n" +
 			"See `tocsin help join`.",
-		Args: between(1, 1, "the address of a member's port between nodes; `raft add-peer ID ADDRESS` adds another node by hand"),
+		Args: between(1, 1, "a member's cluster address (to add another node manually, use `raft add-peer ID ADDRESS`)"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			request := model.JoinRequest{Address: withPort(args[0])}
 			if request.Token, err = readJoinToken(tokenFile, r.In); err != nil {
@@ -49,12 +49,12 @@ func newJoinAt(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&tokenFile, "token-file", "", "File with the join token that 'tocsin raft token create' made, - for standard input. (For the API's own token set TOCSIN_TOKEN_FILE.)")
-	cmd.Flags().StringVar(&importFile, "import-token-file", "", "File with an operator API token of the cluster, for importing silences and acknowledgements.")
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "File containing a join token from 'tocsin raft token create', or - for standard input.")
+	cmd.Flags().StringVar(&importFile, "import-token-file", "", "File containing an operator API token of the cluster, for importing silences and acknowledgements.")
 	return cmd
 }
 
-// joinRetry is the pause between requests for the outcome of a pending join.
+// joinPollInterval is the interval between requests for the outcome of a pending join.
 const joinRetry = 200 * time.Millisecond
 
 // awaitJoin repeats the request until the join is no longer pending. The node restarts meanwhile,

@@ -13,15 +13,15 @@ import (
 	"tocsin/httpapi/client"
 )
 
-const idOrName = "a node's ID or name, which list-peers shows"
+const idOrName = "a node ID or name from list-peers"
 
 func newListPeers(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list-peers",
-		Short: "List the nodes of the cluster as one node sees them",
-		Long: "List the nodes of the cluster as one node sees them, whether or not there is a\n" +
-			"leader. LAG is in log entries behind the newest state, CONTACT how long ago the\n" +
-			"node last answered; MODE is quorum, or degraded where a node pages without one.",
+		Short: "List the nodes of the cluster",
+		Long: "List the nodes of the cluster as the responding node sees them. This works without a\n" +
+			"leader. LAG is the number of log entries that a node is behind, and CONTACT is when it\n" +
+			"last responded. MODE is degraded if the node is sending without a quorum.",
 		Args: nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -38,9 +38,9 @@ func newListPeers(r *remote) *cobra.Command {
 	}
 }
 
-// leaderless says that nobody leads, if so.
+// noLeaderWarning returns a warning if peers has no leader, and "" otherwise.
 func leaderless(peers []model.Peer) string {
-	self := "the node that answered"
+	self := "the responding node"
 	for i := range peers {
 		if peers[i].Role == model.RoleLeader {
 			return ""
@@ -49,7 +49,8 @@ func leaderless(peers []model.Peer) string {
 			self = "node " + peers[i].DisplayName()
 		}
 	}
-	return "nobody leads: this is what " + self + " knows by itself. Nodes page without a quorum; if most voters are gone for good, see `tocsin help recover`"
+	return "Warning: the cluster has no leader, so this is the local view of " + self + ". Nodes notify without a quorum.\n" +
+		"Hint: if most voters are permanently lost, see `tocsin help recover`."
 }
 
 func memberRows(t *table, peers []model.Peer, now time.Time) {
@@ -77,7 +78,7 @@ func stateOf(p *model.Peer) string {
 	}
 }
 
-// modeOf says how a node that is there sends.
+// peerMode returns the mode in which p sends notifications.
 func modeOf(p *model.Peer) string {
 	switch {
 	case !p.Alive || !p.Member():
@@ -115,7 +116,7 @@ func memberNotes(p *model.Peer) string {
 	return strings.Join(out, ", ")
 }
 
-// changeMember changes a member and says what was done.
+// changeMember runs a membership change and prints its result.
 func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (client.Did, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.waiting("waiting for the cluster")
@@ -132,6 +133,8 @@ func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *clie
 	})
 }
 
+// withPeerChange makes c apply verb to the node named by its first argument. If force is not empty,
+// it adds a --force flag with that help text.
 func newChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
 	change := admin.PeerChange{Verb: verb}
 	if force != "" {
@@ -153,43 +156,47 @@ func newChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
 
 func newRemovePeer(r *remote) *cobra.Command {
 	return newChange(r, &cobra.Command{
-		Use: "remove-peer ID|NAME", Short: "Take a node out of the cluster, running or not",
-		Long: "Take a node out of the cluster, running or not. The last voter is never removed,\n" +
-			"and one without which there would be no quorum only with --force: then nothing can\n" +
-			"be written before enough nodes are back.",
-	}, "remove", "Although those that stay would be no quorum.")
+		Use:   "remove-peer ID|NAME",
+		Short: "Remove a node from the cluster",
+		Long: "Remove a node from the cluster, whether or not it is running. The last voter cannot be\n" +
+			"removed. Removing a voter that the quorum depends on requires --force, and blocks\n" +
+			"writes until enough nodes are back.",
+	}, "remove", forceLeave)
 }
 
 func newPromote(r *remote) *cobra.Command {
 	return newChange(r, &cobra.Command{
-		Use: "promote ID|NAME", Short: "Give a node its vote, at once or when it has caught up",
-		Long: "Give a node its vote, at once or when it has caught up. Nodes get their votes by\n" +
-			"themselves; the command is for one that was demoted.",
+		Use:   "promote ID|NAME",
+		Short: "Promote a node to voter",
+		Long: "Promote a node to voter as soon as it has caught up. New nodes are promoted\n" +
+			"automatically, so this is needed only after demote.",
 	}, "promote", "")
 }
 
 func newDemote(r *remote) *cobra.Command {
 	return newChange(r, &cobra.Command{
-		Use: "demote ID|NAME", Short: "Make a node non-voting",
-		Long: "Make a node non-voting. It goes on following and paging.",
-	}, "demote", "Although those that stay would be no quorum.")
+		Use:   "demote ID|NAME",
+		Short: "Demote a node to non-voter",
+		Long:  "Demote a node to non-voter. It still replicates the log and sends notifications.",
+	}, "demote", forceLeave)
 }
 
 func newSetAddress(r *remote) *cobra.Command {
 	return newChange(r, &cobra.Command{
-		Use: "set-address ID|NAME ADDRESS", Short: "Set the address of a node's cluster port",
-		Long: "Set the address of a node's cluster port (host:port). A node that is\n" +
-			"running advertises its address by itself, from --raft.advertise-address; the command is for\n" +
-			"one that cannot be reached at the address that the cluster has.",
-		Args: between(2, 2, "a node's ID or name, and host:port"),
-	}, "address", "Although the node says another address.")
+		Use:   "set-address ID|NAME ADDRESS",
+		Short: "Set a node's cluster address",
+		Long: "Set a node's cluster address (host:port). A running node advertises its own address\n" +
+			"(--raft.advertise-address), so this is needed only if the node is unreachable at the\n" +
+			"address that the cluster has on record.",
+		Args: between(2, 2, "a node ID or name, and host:port"),
+	}, "address", "Proceed even if the node advertises a different address.")
 }
 
 func newTransfer(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer-leadership [ID|NAME]",
-		Short: "Have another node lead",
-		Args:  between(0, 1, "at most one node's ID or name"),
+		Short: "Transfer leadership to another node",
+		Args:  between(0, 1, "at most one node ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to := strings.Join(args, "")
 			return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.TransferLeadership(ctx, to) })
@@ -199,12 +206,14 @@ func newTransfer(r *remote) *cobra.Command {
 
 func newAutopilot(r *remote) *cobra.Command {
 	get := &cobra.Command{
-		Use: "get", Short: "Show when dead nodes are removed automatically", Args: nothing,
+		Use:   "get",
+		Short: "Show the autopilot settings",
+		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.pilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) { return c.Autopilot(ctx) })
 		},
 	}
-	return group("autopilot", "Automatic removal of dead nodes", get, newAutopilotSet(r))
+	return group("autopilot", "Configure automatic removal of dead nodes", get, newAutopilotSet(r))
 }
 
 func newAutopilotSet(r *remote) *cobra.Command {
@@ -212,20 +221,20 @@ func newAutopilotSet(r *remote) *cobra.Command {
 	var after time.Duration
 	cmd := &cobra.Command{
 		Use:   "set",
-		Short: "Change the automatic removal of dead nodes; what is not given stays",
-		Long: "Change the automatic removal of dead nodes; what is not given stays. It is off by\n" +
-			"default: a member that was removed comes back only with an\n" +
-			"empty data folder. It never leaves fewer voters than --min-quorum, nor a cluster\n" +
-			"without a quorum, and waits while any node is catching up.",
+		Short: "Change the autopilot settings",
+		Long: "Change the settings for automatic removal of dead nodes. Omitted settings are unchanged.\n\n" +
+			"Removal is off by default, because a removed node can rejoin only with an empty data\n" +
+			"directory. Autopilot never leaves fewer voters than --min-quorum, never breaks the\n" +
+			"quorum, and waits while any node is catching up.",
 		Args: nothing,
 	}
 	fs := cmd.Flags()
-	fs.BoolVar(&want.Cleanup, "cleanup-dead-servers", false, "Remove members that are gone for long.")
-	fs.DurationVar(&after, "dead-after", 24*time.Hour, "How long a member must be gone; at least 10m.")
-	fs.IntVar(&want.MinQuorum, "min-quorum", 3, "How many voters must be left.")
+	fs.BoolVar(&want.Cleanup, "cleanup-dead-servers", false, "Remove members that have been down for --dead-after.")
+	fs.DurationVar(&after, "dead-after", 24*time.Hour, "Downtime after which a member is removed. At least 10m.")
+	fs.IntVar(&want.MinQuorum, "min-quorum", 3, "Minimum number of voters to keep.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !fs.Changed("cleanup-dead-servers") && !fs.Changed("dead-after") && !fs.Changed("min-quorum") {
-			return usagef("nothing to set: give --cleanup-dead-servers, --dead-after or --min-quorum")
+			return usagef("nothing to set: specify --cleanup-dead-servers, --dead-after or --min-quorum")
 		}
 		return r.pilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) {
 			a, err := c.CurrentAutopilot(ctx)
@@ -256,7 +265,7 @@ func (r *remote) pilot(cmd *cobra.Command, do func(context.Context, *client.Clie
 		return r.print(a, func(t *table) {
 			t.row("Remove dead members", yesNo(a.Cleanup))
 			t.row("Dead after", (time.Duration(a.DeadAfterSeconds) * time.Second).String())
-			t.row("Least voters left", fmt.Sprint(a.MinQuorum))
+			t.row("Minimum voters", fmt.Sprint(a.MinQuorum))
 		})
 	})
 }

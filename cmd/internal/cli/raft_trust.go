@@ -18,11 +18,11 @@ import (
 )
 
 func newJoinToken(r *remote) *cobra.Command {
-	return group("token", "Make, list and revoke join tokens, and say whether nodes need one",
+	return group("token", "Create, list, revoke and require join tokens",
 		newJoinTokenCreate(r), newJoinTokenList(r), newJoinTokenRevoke(r), newJoinTokenRequire(r))
 }
 
-// joinTokenOrder is what is asked for.
+// joinTokenFlags holds the flags of `raft token create`.
 type joinTokenOrder struct {
 	ttl     time.Duration
 	uses    int
@@ -34,19 +34,19 @@ func newJoinTokenCreate(r *remote) *cobra.Command {
 	var o joinTokenOrder
 	cmd := &cobra.Command{
 		Use:   "create",
-		Short: "Make a join token, and print it",
-		Long: "Make a join token, and print it: this once, nothing keeps it. It names the\n" +
-			"cluster's authority, so that its holder joins no other cluster, and has a secret.\n\n" +
-			"With --offline it is made without a cluster, for the nodes that found one: give\n" +
-			"all of them the same file with --cluster.join-token-file. The cluster is closed\n" +
-			"then, and others join with the same token until it ends or is revoked.",
+		Short: "Create a join token",
+		Long: "Create a join token and print it. The token cannot be shown again. It contains a secret\n" +
+			"and the fingerprint of the cluster's CA, so its holder joins only this cluster.\n\n" +
+			"Use --offline to create a token before the cluster exists, and pass it to all initial\n" +
+			"members with --cluster.join-token-file. The cluster then requires a token, and accepts\n" +
+			"this one until it expires or is revoked.",
 		Args: nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.offline {
 				return r.createOffline(cmd, o)
 			}
 			if o.ttl < time.Second {
-				return usagef("--ttl must be a second or more, not %v", o.ttl)
+				return usagef("--ttl must be at least 1s, not %v", o.ttl)
 			}
 			out, err := openSecret("--out", o.out)
 			if err != nil {
@@ -62,17 +62,17 @@ func newJoinTokenCreate(r *remote) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.DurationVar(&o.ttl, "ttl", time.Hour, "How long it is good. With --offline it does not end unless this is given.")
-	fs.IntVar(&o.uses, "uses", 1, "How many nodes may join with it; 0 = any number. Not with --offline: that is for any number.")
-	fs.BoolVar(&o.offline, "offline", false, "Make a token for a cluster that is not founded yet. No node is asked.")
-	fs.StringVar(&o.out, "out", "", "Write the token into this new file, which only you can read, instead of printing it.")
+	fs.DurationVar(&o.ttl, "ttl", time.Hour, "Lifetime of the token. With --offline, the token never expires by default.")
+	fs.IntVar(&o.uses, "uses", 1, "Number of nodes that may join with the token, or 0 for no limit. Not valid with --offline.")
+	fs.BoolVar(&o.offline, "offline", false, "Create a token for a cluster that does not exist yet. No node is contacted.")
+	fs.StringVar(&o.out, "out", "", "New file to write the token to, with mode 0600, instead of printing it.")
 	return cmd
 }
 
-// createOffline makes a token for a cluster that is not founded yet.
+// createOfflineJoinToken creates a token for a cluster that does not exist yet.
 func (r *remote) createOffline(cmd *cobra.Command, o joinTokenOrder) error {
 	if cmd.Flags().Changed("uses") {
-		return usagef("--uses and --offline exclude each other: a token of --offline is for any number of nodes")
+		return usagef("--uses and --offline are mutually exclusive: an offline token admits any number of nodes")
 	}
 	var expires time.Time
 	if cmd.Flags().Changed("ttl") {
@@ -89,7 +89,7 @@ func (r *remote) createOffline(cmd *cobra.Command, o joinTokenOrder) error {
 func (con *console) showJoinToken(t model.JoinToken, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Text); err != nil {
-			return fmt.Errorf("%w: the join token %s is made, and its text lost; revoke it with `tocsin raft token revoke %s`", err, t.ID, t.ID)
+			return fmt.Errorf("join token %s was created but not saved: %w\nHint: revoke it with `tocsin raft token revoke %s`", t.ID, err, t.ID)
 		}
 		fmt.Fprintf(con.Err, "Join token %s is in %s.\n", t.ID, out.path)
 		return nil
@@ -124,7 +124,7 @@ func untilText(t model.Time) string {
 func newJoinTokenList(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the join tokens, without their secrets",
+		Short: "List join tokens",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -151,7 +151,7 @@ func (con *console) printJoinTokens(all client.JoinTokens) error {
 			case k.Expired:
 				expires = "expired"
 			case k.Void:
-				expires = "void: the authority was replaced"
+				expires = "void: the CA was replaced"
 			}
 			of, last := "", "-"
 			if k.Uses > 0 {
@@ -168,8 +168,9 @@ func (con *console) printJoinTokens(all client.JoinTokens) error {
 func newJoinTokenRevoke(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke ID",
-		Short: "Revoke a join token; nodes that have joined stay",
-		Args:  between(1, 1, "a join token's ID, which `tocsin raft token list` shows"),
+		Short: "Revoke a join token",
+		Long:  "Revoke a join token. Nodes that have already joined with it remain members.",
+		Args:  between(1, 1, "a join token ID from `tocsin raft token list`"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				all, err := c.RevokeJoinToken(ctx, args[0])
@@ -187,13 +188,13 @@ func newJoinTokenRevoke(r *remote) *cobra.Command {
 }
 
 func newKeys(r *remote) *cobra.Command {
-	return group("keys", "Show and replace the keys and certificates between nodes", newKeysShow(r), newKeysRotate(r))
+	return group("keys", "Show and rotate the cluster's keys and certificates", newKeysShow(r), newKeysRotate(r))
 }
 
 func newKeysShow(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
-		Short: "Show how the nodes know each other, and until when",
+		Short: "Show certificates and gossip keys, with their expiry",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -222,7 +223,7 @@ func (con *console) printSecurity(s model.Security) error {
 		t.row("Between nodes", "TLS")
 		t.row("To join", joinText(s.Join))
 		t.row("This node's certificate expires", when(own.Ends)+", renewed on "+when(own.Due))
-		t.row("The authority expires", when(s.AuthorityEnds))
+		t.row("The CA expires", when(s.AuthorityEnds))
 		for _, k := range s.Keys {
 			t.row("In use: "+string(k.Kind), keyText(k))
 		}
@@ -236,7 +237,6 @@ func keyText(k model.KeyStatus) string {
 	return fmt.Sprintf("%s, being replaced: %s (%s)", k.Using, k.Step, strings.Join(k.Waits, ", "))
 }
 
-// keysPoll is how often a command that waits looks.
 const keysPoll = 500 * time.Millisecond
 
 func newKeysRotate(r *remote) *cobra.Command {
@@ -244,18 +244,18 @@ func newKeysRotate(r *remote) *cobra.Command {
 	kinds := []string{"gossip", "ca", "certs"}
 	cmd := &cobra.Command{
 		Use:   "rotate gossip|ca|certs",
-		Short: "Replace the key of the gossip, the authority with all certificates, or all certificates",
-		Long: "Replace the key of the gossip, the authority with all certificates, or all\n" +
-			"certificates alone, without interruption: all nodes accept the new one, then all\n" +
-			"use it, then the old one is dropped. A member that is away holds it up until it\n" +
-			"is back or removed. Join tokens that were made before `rotate ca` are no good\n" +
-			"after it.\n\n" +
-			"After removing a node that may have fallen into wrong hands, rotate ca and\ngossip: every member holds the authority's key.",
+		Short: "Rotate the gossip key, the CA or the node certificates",
+		Long: "Rotate the gossip key, the CA and all certificates, or only the certificates, without\n" +
+			"downtime. All nodes first accept the new key, then use it, then drop the old one. An\n" +
+			"unreachable member blocks the rotation until it returns or is removed. Rotating the\n" +
+			"CA invalidates all existing join tokens.\n\n" +
+			"After removing a compromised node, rotate both ca and gossip: every member holds the\n" +
+			"CA's private key.",
 		Args:      between(1, 1, "gossip, ca or certs"),
 		ValidArgs: kinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(kinds, args[0]) {
-				return usagef("%s needs gossip, ca or certs, not %q", cmd.CommandPath(), args[0])
+				return usagef("%s requires gossip, ca or certs, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				s, err := c.RotateKeys(ctx, model.KeyKind(args[0]))
@@ -269,11 +269,11 @@ func newKeysRotate(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "Do not wait until all nodes have followed.")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "Do not wait for the rotation to finish.")
 	return cmd
 }
 
-// awaitKeys waits until nothing is being replaced any more.
+// awaitRotation polls until no key is being rotated.
 func (r *remote) awaitKeys(ctx context.Context, c *client.Client, s model.Security) (model.Security, error) {
 	changing := func(k model.KeyStatus) bool { return k.Changing }
 	for slices.ContainsFunc(s.Keys, changing) {
@@ -281,7 +281,7 @@ func (r *remote) awaitKeys(ctx context.Context, c *client.Client, s model.Securi
 		case <-time.After(keysPoll):
 		case <-ctx.Done():
 			k := s.Keys[slices.IndexFunc(s.Keys, changing)]
-			return s, fmt.Errorf("the replacement goes on, but not within --timeout: %s: %s (%s); `tocsin raft keys show` says how it stands",
+			return s, fmt.Errorf("the rotation did not finish within --timeout: %s: %s (%s)\nHint: it continues in the background; check it with `tocsin raft keys show`",
 				k.Kind, k.Step, strings.Join(k.Waits, ", "))
 		}
 		next, err := c.Security(ctx)

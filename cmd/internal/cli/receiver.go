@@ -15,7 +15,7 @@ import (
 )
 
 func newReceiver(s Streams) *cobra.Command {
-	cmd, r := attach(group("receiver", "Show and test receivers"), s)
+	cmd, r := attach(group("receiver", "List and test receivers"), s)
 	cmd.AddCommand(newReceiverList(r), newReceiverTest(r))
 	return cmd
 }
@@ -23,7 +23,7 @@ func newReceiver(s Streams) *cobra.Command {
 func newReceiverList(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List receivers with their integrations and the routes that lead there",
+		Short: "List receivers with their integrations and routes",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -46,13 +46,13 @@ func newReceiverTest(r *remote) *cobra.Command {
 	var test admin.ReceiverTest
 	cmd := &cobra.Command{
 		Use:   "test RECEIVER",
-		Short: "Send a test message and show what each service answers",
-		Long: "Send a message that looks like that of a critical alert, and says that it is a\n" +
-			"test, through all integrations of a receiver. Services such as PagerDuty open an\n" +
-			"incident for it: --resolved closes that again.\n\n" +
-			"The exit code is 1 if a service did not take the message.",
+		Short: "Send a test notification to a receiver",
+		Long: "Send a notification for a critical test alert through all integrations of a receiver,\n" +
+			"and show each service's response. Services such as PagerDuty open an incident; close\n" +
+			"it with --resolved.\n\n" +
+			"The exit code is 1 if any integration fails.",
 		Example: "  tocsin receiver test shop\n  tocsin receiver test shop --resolved",
-		Args:    between(1, 1, "the name of a receiver"),
+		Args:    between(1, 1, "a receiver name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				tried, err := c.TestReceiver(ctx, args[0], test)
@@ -66,7 +66,7 @@ func newReceiverTest(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&test.Resolved, "resolved", false, "Send the resolved notification of the test.")
+	cmd.Flags().BoolVar(&test.Resolved, "resolved", false, "Send the resolved notification for the test alert.")
 	cmd.ValidArgsFunction = r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
 		all, err := c.ReceiverList(ctx)
 		var out []string
@@ -79,13 +79,13 @@ func newReceiverTest(r *remote) *cobra.Command {
 }
 
 func triedRows(t *table, tried []admin.Tried) {
-	t.row("INTEGRATION", "RESULT", "LATENCY", "ANSWER")
+	t.row("INTEGRATION", "RESULT", "LATENCY", "RESPONSE")
 	for i := range tried {
 		one := &tried[i]
 		result, status := "ok", ""
 		switch {
 		case one.Skipped:
-			result = "not sent, it wants no resolved notifications"
+			result = "skipped (send_resolved is false)"
 		case !one.OK:
 			result = "FAILED"
 		}
@@ -97,7 +97,7 @@ func triedRows(t *table, tried []admin.Tried) {
 	}
 }
 
-// judged is an error if somebody would not have been notified.
+// checkTestResults returns an error if the receiver has no integrations or any of them failed.
 func judged(receiver string, tried []admin.Tried) error {
 	failed := 0
 	for i := range tried {
@@ -109,7 +109,7 @@ func judged(receiver string, tried []admin.Tried) error {
 	case len(tried) == 0:
 		return fmt.Errorf("receiver %s has no integrations: no one is notified", receiver)
 	case failed > 0:
-		return fmt.Errorf("%d of %d integrations of receiver %s did not take the message", failed, len(tried), receiver)
+		return fmt.Errorf("%d of %d integrations of receiver %s failed", failed, len(tried), receiver)
 	}
 	return nil
 }

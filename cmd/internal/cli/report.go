@@ -20,16 +20,15 @@ func newReport(s Streams) *cobra.Command {
 	var since, until string
 	cmd, r := attach(&cobra.Command{
 		Use:   "report",
-		Short: "Report what happened on a shift, as Markdown to paste into a chat",
-		Long: "Report what happened on a shift: the notifications and the noisiest groups, what\n" +
-			"failed, which silences are active, and who changed what. It is Markdown, to be\n" +
-			"pasted into a chat.",
+		Short: "Summarize an on-call shift as Markdown",
+		Long: "Summarize an on-call shift: notifications, the noisiest groups, failures, active\n" +
+			"silences and changes. The output is Markdown, for pasting into a chat.",
 		Example: "  tocsin report --since 12h\n  tocsin report --since 2026-01-02T18:00:00Z --until 2026-01-03T06:00:00Z",
 		Args:    nothing,
 	}, s)
 	fs := cmd.Flags()
-	fs.StringVar(&since, "since", "12h", "The beginning: a time (RFC 3339), or how long ago, such as 12h or 7d.")
-	fs.StringVar(&until, "until", "", "The end, in the same words; without it, now.")
+	fs.StringVar(&since, "since", "12h", "Start of the shift: an RFC 3339 time, or an age such as 12h or 7d.")
+	fs.StringVar(&until, "until", "", "End of the shift, in the same format as --since. Defaults to now.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		from, err := r.moment("--since", since)
 		if err != nil {
@@ -54,10 +53,10 @@ func newReport(s Streams) *cobra.Command {
 	return cmd
 }
 
-// noisiest is how many groups are named.
+// maxNoisyGroups is the number of groups listed under "Noisiest".
 const noisiest = 5
 
-// markdown is a report for a chat.
+// formatReport renders r as Markdown.
 func markdown(r *admin.Report) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -68,13 +67,13 @@ func markdown(r *admin.Report) string {
 		line("%s for %s, and %s.", count(r.Firing, "notification"), count(r.Groups, "group"), count(r.Resolved, "resolved notification"))
 	}
 	if r.Truncated {
-		line("There were more: the oldest are not counted.")
+		line("The history was truncated, so the oldest notifications are not counted.")
 	}
 	section(&b, "Noisiest", r.Noisiest[:min(len(r.Noisiest), noisiest)], func(g admin.ReportGroup) string {
 		return fmt.Sprintf("%s: %s to %s, last at %s", code(groupWords(g.Group)), count(g.Times, "time"), oneLined(g.Receiver), hour(g.Last))
 	})
 	section(&b, "Failed notifications", r.Failed, func(f admin.ReportFailure) string {
-		now := "**nothing got through since**"
+		now := "**still failing**"
 		if f.Works {
 			now = "works again"
 		}
@@ -99,7 +98,7 @@ func markdown(r *admin.Report) string {
 	return b.String()
 }
 
-// section is a heading with a list; nothing if the list is empty.
+// writeSection writes a heading and a list, or nothing if rows is empty.
 func section[T any](b *strings.Builder, title string, rows []T, text func(T) string) {
 	if len(rows) == 0 {
 		return
@@ -112,7 +111,7 @@ func section[T any](b *strings.Builder, title string, rows []T, text func(T) str
 
 func hour(t model.Time) string { return t.UTC().Format("15:04") }
 
-// groupWords are a group's labels from its key.
+// formatGroupKey formats the labels in a group key, alertname first.
 func groupWords(key string) string {
 	of := route.ParseKeyLabels(key)
 	if of == nil {
@@ -123,8 +122,8 @@ func groupWords(key string) string {
 	return cmp.Or(strings.TrimSpace(name+" "+labelWords(of)), "all alerts of a route")
 }
 
-// oneLined is a text of others on one line.
+// singleLine trims text and replaces its tabs and line breaks with spaces.
 func oneLined(text string) string { return strings.Map(oneLine, strings.TrimSpace(text)) }
 
-// code is a text of others that Markdown shows as it is.
+// codeSpan formats untrusted text as Markdown inline code.
 func code(text string) string { return "`" + strings.ReplaceAll(oneLined(text), "`", "'") + "`" }

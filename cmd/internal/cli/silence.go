@@ -18,24 +18,24 @@ import (
 )
 
 func newSilence(s Streams) *cobra.Command {
-	cmd, r := attach(group("silence", "Show, add, change and end silences"), s)
+	cmd, r := attach(group("silence", "List, add, update and expire silences"), s)
 	cmd.AddCommand(newSilenceAdd(r), newSilenceQuery(r), newSilenceUpdate(r), newSilenceExtend(r), newSilenceExpire(r), newSilenceImport(r),
 		newSilenceNext(r), newSilenceSkip(r))
 	return cmd
 }
 
-// times are when a silence is to begin and end, as the command line says it.
+// silenceTimeFlags holds the flags that set when a silence starts and ends.
 type times struct{ start, end, duration string }
 
 func (sp *times) register(cmd *cobra.Command, duration string) {
 	fs := cmd.Flags()
-	fs.StringVarP(&sp.duration, "duration", "d", duration, "How long the silence lasts from now, or from its start if that is still to come, as 1h30m or 2d.")
-	fs.StringVar(&sp.start, "start", "", "When the silence begins, as 2006-01-02T15:04:05Z.")
-	fs.StringVar(&sp.end, "end", "", "When the silence ends, as 2006-01-02T15:04:05Z; overrules --duration.")
+	fs.StringVarP(&sp.duration, "duration", "d", duration, "Duration of the silence, such as 1h30m or 2d, from now or from a future start.")
+	fs.StringVar(&sp.start, "start", "", "Start time of the silence, such as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&sp.end, "end", "", "End time of the silence, such as 2006-01-02T15:04:05Z. Overrides --duration.")
 }
 
-// over changes the times of s; what is not said stays as it is. A duration counts from now: a
-// person who changes a silence that began yesterday thinks of the time that is left.
+// apply sets the times of s that the flags specify. For a silence that has already started, a
+// duration counts from now, because users think of the time remaining.
 func (sp *times) over(s *client.Silence, now time.Time) error {
 	start, err := parseTime("--start", sp.start)
 	if err != nil {
@@ -68,7 +68,7 @@ func (sp *times) over(s *client.Silence, now time.Time) error {
 	return nil
 }
 
-// addition is a silence as the command line says it.
+// silenceAddFlags holds the flags of `silence add`.
 type addition struct {
 	times
 	author, comment string
@@ -82,8 +82,8 @@ func newSilenceAdd(r *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
 		Short: "Add a silence and print its ID",
-		Long: "Silence the alerts that all given matchers match. With --dry-run these are listed,\n" +
-			"and nothing is silenced. `tocsin help maintenance` covers silences that repeat.\n\n" + matcherForms,
+		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
+			"See `tocsin help maintenance` for recurring silences.\n\n" + matcherForms,
 		Args: between(1, -1, "at least one matcher"),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
 	}
@@ -91,10 +91,10 @@ func newSilenceAdd(r *remote) *cobra.Command {
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
 	n.rule.register(fs, &n.duration)
-	fs.BoolVar(&n.dryRun, "dry-run", false, "List the alerts that it would silence now, and silence nothing.")
-	fs.StringVarP(&n.author, "author", "a", username(), "Who adds the silence.")
-	fs.StringVarP(&n.comment, "comment", "c", "", "Why the silence is added.")
-	fs.StringArrayVar(&n.annotations, "annotation", nil, "Annotation, name=value (may be repeated).")
+	fs.BoolVar(&n.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
+	fs.StringVarP(&n.author, "author", "a", username(), "Author of the silence.")
+	fs.StringVarP(&n.comment, "comment", "c", "", "Reason for the silence.")
+	fs.StringArrayVar(&n.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
 	return cmd
 }
 
@@ -112,7 +112,7 @@ func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) erro
 		})
 	}
 	if n.comment == "" {
-		return usagef("a comment is needed: say why with -c")
+		return usagef("a comment is required\nHint: give the reason with -c")
 	}
 	now := r.now().UTC()
 	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: silenceMatchers(ms)}
@@ -131,20 +131,20 @@ func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) erro
 	})
 }
 
-// putSilence stores s and prints its ID. Then s has the times that the node gave it: those
-// of its first window, or an hour without a quorum.
+// putSilence stores s and prints its ID. It updates s with the times that the node assigned: the
+// first window of a recurring silence, or at most an hour without a quorum.
 func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
 	id, err := c.PutSilence(ctx, *s)
 	if err != nil {
 		return err
 	}
-	if stored, err := c.Silence(ctx, id); err == nil { // it is stored even if this fails
+	if stored, err := c.Silence(ctx, id); err == nil { // the silence is stored even if this fails
 		*s = stored
 	}
 	return r.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
 }
 
-// activeText says when a silence is active.
+// formatActivePeriod describes when s is active.
 func (con *console) activeText(s *client.Silence) string {
 	text := "Active until " + when(s.EndsAt) + " (" + con.relative(s.EndsAt) + ")"
 	if s.StartsAt.After(con.now()) {
@@ -159,15 +159,14 @@ func (con *console) activeText(s *client.Silence) string {
 	return text
 }
 
-// sayMatched says until when a new silence is active, and how many alerts it silences: one
-// with a typo is as valid as any. The silence is there, so that to fail at this is no
-// failure of the command.
+// printSilenceEffect prints when a new silence is active and how many alerts it matches, which
+// helps to catch typos. It returns no error, because the silence already exists.
 func (r *remote) sayMatched(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
 	active := r.activeText(s)
 	alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter})
 	switch {
 	case err != nil:
-		fmt.Fprintf(r.Err, "%s. How many alerts it matches is not known: %v\n", active, err)
+		fmt.Fprintf(r.Err, "%s. Failed to count the matching alerts: %v\n", active, err)
 	case len(alerts) == 0:
 		fmt.Fprintf(r.Err, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
 	case len(alerts) == 1:
@@ -178,7 +177,7 @@ func (r *remote) sayMatched(ctx context.Context, c *client.Client, s *client.Sil
 	r.warnBroad(ctx, c, alerts)
 }
 
-// warnBroad warns of a silence that matches critical alerts, or nearly all.
+// warnIfBroad warns if a silence matches critical alerts or nearly all alerts.
 func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
 	critical := 0
 	for i := range matched {
@@ -187,18 +186,18 @@ func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []clie
 		}
 	}
 	if critical > 0 {
-		fmt.Fprintf(r.Err, "Warning: it matches critical alerts: %d.\n", critical)
+		fmt.Fprintf(r.Err, "Warning: the silence matches %s.\n", count(critical, "critical alert"))
 	}
 	if len(matched) <= silence.FewAlerts {
 		return
 	}
 	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
 	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
-		fmt.Fprintf(r.Err, "Warning: it matches nearly all alerts, %d of %d.\n", len(matched), len(all))
+		fmt.Fprintf(r.Err, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
 	}
 }
 
-// username is the local user's name; under sudo, that of the user who called sudo.
+// username returns the name of the current user or, under sudo, of the invoking user.
 func username() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
 		return name
@@ -210,7 +209,7 @@ func username() string {
 	return u.Username
 }
 
-// silenceQuery chooses silences of those that the node lists.
+// silenceQueryFlags holds the flags of `silence query`, which are applied on the client.
 type silenceQuery struct {
 	expired, idsOnly bool
 	createdBy, id    string
@@ -252,13 +251,13 @@ func newSilenceQuery(r *remote) *cobra.Command {
 	fs := cmd.Flags()
 	fs.BoolVar(&q.expired, "expired", false, "Show expired silences instead.")
 	fs.BoolVarP(&q.idsOnly, "quiet", "q", false, "Only show IDs.")
-	fs.StringVar(&q.createdBy, "created-by", "", "Show silences of this author.")
-	fs.StringVar(&q.id, "id", "", "Show the silence of this ID.")
-	fs.StringVar(&q.within, "within", "", "Show silences that end, or with --expired have ended, within this time.")
+	fs.StringVar(&q.createdBy, "created-by", "", "Filter by author.")
+	fs.StringVar(&q.id, "id", "", "Filter by ID.")
+	fs.StringVar(&q.within, "within", "", "Show only silences that end within this duration or, with --expired, ended within it.")
 	return cmd
 }
 
-// keep is the predicate of the query's flags at now.
+// predicate returns a function that reports whether a silence passes the filters at now.
 func (q *silenceQuery) keep(now time.Time) (func(client.Silence) bool, error) {
 	var within time.Duration
 	if q.within != "" {
@@ -301,7 +300,7 @@ func (con *console) silenceRows(t *table, silences []client.Silence) {
 	}
 }
 
-// shortID is what a person types of an ID.
+// shortID abbreviates a silence ID for tables on a terminal.
 func (con *console) shortID(id string) string {
 	if con.Width == 0 || con.output != asTable {
 		return id

@@ -18,18 +18,17 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// silenceForms says how silences are named on a command line.
-const silenceForms = `Name a silence by its ID or the beginning of it, as far as no other pending or
-active silence has the same. Matchers choose all silences that contain them, as
-in tocsin silence query.`
+// silenceForms is appended to the help of commands that select silences.
+const silenceForms = `Select a silence by its ID, or by a prefix that is unique among pending and active
+silences. Matchers select all silences that contain them, as in tocsin silence query.`
 
 func newSilenceUpdate(r *remote) *cobra.Command {
 	var sp times
 	var comment string
 	cmd := &cobra.Command{
 		Use:   "update ID...",
-		Short: "Change when silences begin or end, or their comment",
-		Long:  "Change when silences begin or end, or their comment.\n\n" + silenceForms,
+		Short: "Update the start, end or comment of silences",
+		Long:  "Update the start, end or comment of silences.\n\n" + silenceForms,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if comment != "" {
@@ -43,21 +42,21 @@ func newSilenceUpdate(r *remote) *cobra.Command {
 		},
 	}
 	sp.register(cmd, "")
-	cmd.Flags().StringVarP(&comment, "comment", "c", "", "The new comment.")
+	cmd.Flags().StringVarP(&comment, "comment", "c", "", "New comment.")
 	return r.namesSilences(cmd)
 }
 
 func newSilenceExtend(r *remote) *cobra.Command {
 	return r.namesSilences(&cobra.Command{
 		Use:     "extend ID... +DURATION",
-		Short:   "Let silences expire later",
+		Short:   "Extend silences",
 		Long:    "Add time to the end of silences.\n\n" + silenceForms,
 		Example: "  tocsin silence extend 2080 +2h\n  tocsin silence extend cluster=eu-west-1 +30m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last := len(args) - 1
 			by, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
 			if err != nil || by <= 0 || last == 0 {
-				return usagef("say which silences, and by how much at the end, such as: tocsin silence extend 2080 +2h")
+				return usagef("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
 			}
 			return r.changeSilences(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				s.EndsAt = s.EndsAt.Add(time.Duration(by))
@@ -74,8 +73,8 @@ func newSilenceExtend(r *remote) *cobra.Command {
 func newSilenceExpire(r *remote) *cobra.Command {
 	return r.namesSilences(&cobra.Command{
 		Use:     "expire ID...",
-		Short:   "End silences now",
-		Long:    "End silences now. One that repeats gets no further window.\n\n" + silenceForms,
+		Short:   "Expire silences",
+		Long:    "Expire silences now. A recurring silence does not recur again.\n\n" + silenceForms,
 		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
@@ -92,9 +91,9 @@ func newSilenceExpire(r *remote) *cobra.Command {
 	})
 }
 
-// namesSilences is for commands whose arguments name silences.
+// withSilenceArgs adds validation and completion to a command whose arguments select silences.
 func (r *remote) namesSilences(cmd *cobra.Command) *cobra.Command {
-	cmd.Args = between(1, -1, "the silences: IDs or matchers")
+	cmd.Args = between(1, -1, "at least one silence ID or matcher")
 	cmd.ValidArgsFunction = r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
 		all, err := c.Silences(ctx, nil)
 		var out []string
@@ -108,8 +107,8 @@ func (r *remote) namesSilences(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// changeSilences does something with each silence that is named. What fails for one does
-// not keep it from the others.
+// forEachSilence calls do for each silence that names selects. It continues after a failure and
+// returns all errors.
 func (r *remote) changeSilences(cmd *cobra.Command, names []string, do func(context.Context, *client.Client, *client.Silence) error) error {
 	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !isMatcher(n) })); err != nil {
 		return err
@@ -126,14 +125,15 @@ func (r *remote) changeSilences(cmd *cobra.Command, names []string, do func(cont
 	})
 }
 
-// chooseSilences finds the silences that are named; the error is about names of none.
+// selectSilences returns the silences that names select, and an error for each name that selects
+// none.
 func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]client.Silence, error) {
 	var matchers []string
 	var out []client.Silence
 	var errs []error
 	all, err := c.CurrentSilences(ctx)
 	var stale error
-	if client.IsUnavailable(err) { // the silences that this node knows can be changed in an emergency
+	if client.IsUnavailable(err) { // without a quorum, fall back to the silences that this node knows
 		stale = err
 		all, err = c.Silences(ctx, nil)
 	}
@@ -156,7 +156,7 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 		having, err := c.Silences(ctx, matchers)
 		having = slices.DeleteFunc(having, func(s client.Silence) bool { return expired(&s) })
 		if err == nil && len(having) == 0 {
-			err = fmt.Errorf("no pending or active silence contains %s: `tocsin silence query` lists them", strings.Join(matchers, " "))
+			err = fmt.Errorf("no pending or active silence contains %s\nHint: `tocsin silence query` lists the silences", strings.Join(matchers, " "))
 		}
 		out, errs = append(out, having...), append(errs, err)
 	}
@@ -166,8 +166,8 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 	return out, err
 }
 
-// silenceNamed is the silence with that ID, or the only one that has not expired and
-// whose ID begins so.
+// findSilence returns the silence whose ID is name, or the only unexpired silence whose ID starts
+// with name.
 func silenceNamed(all []client.Silence, name string) (client.Silence, error) {
 	var found []client.Silence
 	for _, s := range all {
@@ -182,9 +182,9 @@ func silenceNamed(all []client.Silence, name string) (client.Silence, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return client.Silence{}, fmt.Errorf("no silence has the ID %s: `tocsin silence query` lists them", name)
+		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: `tocsin silence query` lists the silences", name)
 	default:
-		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s: give more of it", len(found), name, found[0].ID, found[1].ID)
+		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), name, found[0].ID, found[1].ID)
 	}
 }
 
@@ -192,7 +192,7 @@ func expired(s *client.Silence) bool {
 	return s.Status != nil && s.Status.State == "expired" && !ruled(s).Repeats()
 }
 
-// silenceImport puts the silences of a JSON array, several at a time.
+// silenceImporter stores silences concurrently.
 type silenceImport struct {
 	force   bool
 	workers int
@@ -202,10 +202,9 @@ func newSilenceImport(r *remote) *cobra.Command {
 	var im silenceImport
 	cmd := &cobra.Command{
 		Use:   "import [FILE]",
-		Short: "Add silences from a JSON array",
-		Long: "Add the silences of a JSON array, as `silence query -o json` writes it, from a\n" +
-			"file or from standard input. A silence whose ID is known is changed; one whose\n" +
-			"ID is not known gets a new one.",
+		Short: "Import silences from JSON",
+		Long: "Import a JSON array of silences, as printed by `silence query -o json`, from a file or\n" +
+			"standard input. A silence with a known ID is updated; any other gets a new ID.",
 		Args: between(0, 1, "at most one file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if im.workers < 1 {
@@ -221,7 +220,7 @@ func newSilenceImport(r *remote) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&im.force, "force", "f", false, "Give every silence a new ID.")
-	cmd.Flags().IntVarP(&im.workers, "worker", "w", 8, "How many silences are put at a time.")
+	cmd.Flags().IntVarP(&im.workers, "worker", "w", 8, "Number of concurrent requests.")
 	return cmd
 }
 
@@ -270,7 +269,7 @@ func (im *silenceImport) run(ctx context.Context, c *client.Client, r *remote, s
 	if failed > 0 {
 		return fmt.Errorf("couldn't import %d out of %d silences", failed, len(silences))
 	}
-	r.printf("imported %d silences\n", len(silences))
+	r.printf("imported %s\n", count(len(silences), "silence"))
 	return nil
 }
 

@@ -16,33 +16,34 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// ruleFlags are the rule of a new silence, as the command line says it. The node checks it.
+// ruleFlags holds the flags that make a silence recur or last until its alerts resolve. The node
+// validates the rule.
 type ruleFlags struct {
 	every, rrule, zone string
 	untilResolved      bool
 }
 
 func (f *ruleFlags) register(fs *pflag.FlagSet, duration *string) {
-	fs.StringVar(&f.every, "every", "", `Repeat it: "tue 22:00", "mon-fri 02:30", "sat,sun 06:00" or "day 03:00".`)
-	fs.StringVar(&f.rrule, "rrule", "", `Repeat it by a rule of RFC 5545, such as "FREQ=MONTHLY;BYDAY=2TU;BYHOUR=22".`)
-	fs.StringVar(duration, "for", *duration, "How long each window lasts. The same as --duration.")
-	fs.StringVar(&f.zone, "zone", "", "The time zone of --every or --rrule, such as Europe/Berlin. Without this it is UTC.")
-	fs.BoolVar(&f.untilResolved, "until-resolved", false, "Expire it when nothing that it matches has fired for 10m, or else after 7d or --duration.")
+	fs.StringVar(&f.every, "every", "", `Weekly or daily schedule, such as "tue 22:00", "mon-fri 02:30", "sat,sun 06:00" or "day 03:00".`)
+	fs.StringVar(&f.rrule, "rrule", "", `Schedule as an RFC 5545 rule, such as "FREQ=MONTHLY;BYDAY=2TU;BYHOUR=22".`)
+	fs.StringVar(duration, "for", *duration, "Length of each window. Alias for --duration.")
+	fs.StringVar(&f.zone, "zone", "", "Time zone for --every or --rrule, such as Europe/Berlin. Defaults to UTC.")
+	fs.BoolVar(&f.untilResolved, "until-resolved", false, "Expire the silence once no matching alert has fired for 10m, and after 7d or --duration at the latest.")
 }
 
-// addRule turns the flags of a rule into annotations and a duration.
+// applyRule converts the rule flags to annotations and a duration.
 func (n *addition) addRule(fs *pflag.FlagSet) error {
 	f := &n.rule
 	repeat := cmp.Or(f.every, f.rrule)
 	switch {
 	case f.every != "" && f.rrule != "", repeat != "" && f.untilResolved:
-		return usagef("give only one of --every, --rrule and --until-resolved")
+		return usagef("specify only one of --every, --rrule and --until-resolved")
 	case repeat == "" && f.zone != "":
-		return usagef("--zone needs --every or --rrule")
+		return usagef("--zone requires --every or --rrule")
 	case repeat != "" && n.end != "":
-		return usagef("--end does not fit a silence that repeats: give --for, and for a last day UNTIL in --rrule")
+		return usagef("--end is not valid for a recurring silence\nHint: use --for for the length of a window, and UNTIL in --rrule for the last day")
 	case f.rrule != "" && n.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
-		return usagef("--rrule needs a time of day: add ;BYHOUR=22 to it, or give --start")
+		return usagef("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
 	case repeat != "":
 		n.annotations = append(n.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+cmp.Or(f.zone, "UTC"))
 	case f.untilResolved:
@@ -54,7 +55,7 @@ func (n *addition) addRule(fs *pflag.FlagSet) error {
 	return nil
 }
 
-// ruled is as much of a silence as reading its rule needs.
+// toModelSilence converts the fields of s that define its rule.
 func ruled(s *client.Silence) *model.Silence {
 	out := &model.Silence{StartsAt: model.MillisOf(s.StartsAt), EndsAt: model.MillisOf(s.EndsAt), UpdatedAt: model.MillisOf(s.UpdatedAt)}
 	for name, value := range s.Annotations {
@@ -63,7 +64,7 @@ func ruled(s *client.Silence) *model.Silence {
 	return out
 }
 
-// commentWithRule is the comment of a silence in a list.
+// commentWithRule returns the comment of s, followed by its rule if it has one.
 func commentWithRule(s *client.Silence) string {
 	if rule := silence.RuleText(ruled(s)); rule != "" {
 		return strings.TrimSpace(s.Comment) + " (" + rule + ")"
@@ -71,7 +72,7 @@ func commentWithRule(s *client.Silence) string {
 	return strings.TrimSpace(s.Comment)
 }
 
-// window is a row of `silence next`.
+// silenceWindow is one entry in the output of `silence next`.
 type window struct {
 	ID       string    `json:"id"`
 	StartsAt time.Time `json:"startsAt"`
@@ -86,8 +87,8 @@ func newSilenceNext(r *remote) *cobra.Command {
 	var each int
 	cmd := &cobra.Command{
 		Use:   "next [MATCHER...]",
-		Short: "List the next windows of silences that repeat or start later",
-		Long: "List the next windows of silences that repeat or start later, in local time. MATCHER\n" +
+		Short: "List the upcoming windows of recurring and pending silences",
+		Long: "List the upcoming windows of recurring and pending silences, in local time. MATCHER\n" +
 			"selects silences that contain exactly this matcher.\n\n" + matcherForms,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if each < 1 || each > maxWindows {
@@ -106,7 +107,7 @@ func newSilenceNext(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&each, "count", "n", 3, "How many windows of each silence.")
+	cmd.Flags().IntVarP(&each, "count", "n", 3, "Number of windows per silence.")
 	return cmd
 }
 
@@ -142,8 +143,8 @@ func (con *console) windowRows(t *table, rows []window) {
 func newSilenceSkip(r *remote) *cobra.Command {
 	return r.namesSilences(&cobra.Command{
 		Use:   "skip ID...",
-		Short: "Leave out one window of silences that repeat",
-		Long:  "End the active window, or leave out the next one. Later windows stay.\n\n" + silenceForms,
+		Short: "Skip one window of recurring silences",
+		Long:  "End the active window, or skip the next one. Later windows are not affected.\n\n" + silenceForms,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				next, err := silence.Skip(*ruled(s), r.now())

@@ -16,18 +16,18 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// snapshotTime is the default of --timeout here: states may be large.
+// snapshotTimeout is the default --timeout of the snapshot commands. The state can be large.
 const snapshotTime = 10 * time.Minute
 
 func newSnapshot(s Streams) *cobra.Command {
-	cmd, r := attach(group("snapshot", "Back up the cluster's state, look into backups, bring them back"), s)
+	cmd, r := attach(group("snapshot", "Save, inspect and restore backups"), s)
 	r.timeout = snapshotTime
 	cmd.PersistentFlags().Lookup("timeout").DefValue = snapshotTime.String()
 	cmd.AddCommand(newSnapshotSave(r), newSnapshotInspect(r), newSnapshotRestore(r), newSnapshotSchedule(r))
 	return cmd
 }
 
-// keyFlags are the flags that say how a backup is sealed or opened.
+// keyFlags holds the flags for encrypting or decrypting a backup.
 type keyFlags struct {
 	passphrase, identity string
 	recipients           []string
@@ -36,15 +36,15 @@ type keyFlags struct {
 func (k *keyFlags) register(cmd *cobra.Command, seals bool) {
 	fs := cmd.Flags()
 	if seals {
-		fs.StringVar(&k.passphrase, "passphrase-file", "", "Encrypt the file with the passphrase that is in this file.")
-		fs.StringArrayVar(&k.recipients, "recipient", nil, "Encrypt the file for a public key of age, age1… (may be repeated).")
+		fs.StringVar(&k.passphrase, "passphrase-file", "", "File containing a passphrase to encrypt the backup with.")
+		fs.StringArrayVar(&k.recipients, "recipient", nil, "Public age key (age1...) to encrypt the backup for. May be repeated.")
 		return
 	}
-	fs.StringVar(&k.passphrase, "passphrase-file", "", "Open the file with the passphrase that is in this file.")
-	fs.StringVar(&k.identity, "identity-file", "", "Open the file with the secret key of age that is in this file.")
+	fs.StringVar(&k.passphrase, "passphrase-file", "", "File containing the passphrase that decrypts the backup.")
+	fs.StringVar(&k.identity, "identity-file", "", "File containing the private age key that decrypts the backup.")
 }
 
-// maxKeyFile bounds what is read of a passphrase or key file.
+// maxKeyFileBytes limits the size of a passphrase or key file.
 const maxKeyFile = 64 << 10
 
 func (k *keyFlags) key() (backup.Key, error) {
@@ -88,15 +88,15 @@ func newSnapshotSave(r *remote) *cobra.Command {
 	var stale bool
 	cmd := &cobra.Command{
 		Use:   "save FILE",
-		Short: "Save a backup of the cluster's state in a file",
-		Long: "Save a backup of the cluster's state in a file: configuration, silences, what was\n" +
-			"sent, history, audit, settings, keys. Writes go on meanwhile. The file takes its\n" +
-			"name when it is whole: written, synced and read back. It holds every secret of\n" +
-			"the configuration; encrypt it where others can read it.",
-		Args: between(1, 1, "the name of a file"),
+		Short: "Save a backup of the cluster's state to a file",
+		Long: "Save a backup of the configuration, silences, notification state, history, audit log,\n" +
+			"settings and keys. Writes continue during the backup. FILE appears only after the\n" +
+			"backup has been written, synced and verified.\n\n" +
+			"The backup contains every secret in the configuration. Encrypt it if others can read it.",
+		Args: between(1, 1, "a file name"),
 	}
 	key.register(cmd, true)
-	cmd.Flags().BoolVar(&stale, "stale", false, "Take what the asked node has, also without a quorum.")
+	cmd.Flags().BoolVar(&stale, "stale", false, "Back up the node's local state, which may be stale. Works without a quorum.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		k, err := key.key()
 		if err != nil {
@@ -107,7 +107,7 @@ func newSnapshotSave(r *remote) *cobra.Command {
 			saved, err := backup.Save(args[0], k, func(w io.Writer) error { return c.Snapshot(ctx, w, stale) })
 			done()
 			if client.IsNoQuorum(err) && !stale {
-				return fmt.Errorf("%w. A backup of what this node has, without the others: the same with --stale", err)
+				return fmt.Errorf("%w\nHint: pass --stale to back up this node's local state", err)
 			}
 			if err != nil {
 				return explainBackup(args[0], err)
@@ -123,7 +123,7 @@ func (con *console) printSaved(s backup.Saved, k backup.Key) error {
 	if k.Seals() {
 		sealed = ", encrypted"
 	}
-	con.printf("saved %s: %d bytes%s, read back and whole\n\n", s.Path, s.Bytes, sealed)
+	con.printf("saved %s: %d bytes%s, verified\n\n", s.Path, s.Bytes, sealed)
 	return con.print(struct {
 		File     string          `json:"file"`
 		Bytes    int64           `json:"bytes"`
@@ -136,8 +136,8 @@ func newSnapshotInspect(r *remote) *cobra.Command {
 	var key keyFlags
 	cmd := &cobra.Command{
 		Use:   "inspect FILE",
-		Short: "Check a backup and show what it holds; needs no node",
-		Args:  between(1, 1, "the name of a file"),
+		Short: "Verify a backup offline and show its contents",
+		Args:  between(1, 1, "a file name"),
 	}
 	key.register(cmd, false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -150,8 +150,8 @@ func newSnapshotInspect(r *remote) *cobra.Command {
 	return cmd
 }
 
-// readBackup reads a backup to its end, before anything is done with it, and
-// returns the key that opens it and what it holds.
+// verifyBackup reads and verifies the whole backup at path. It returns the decryption key and the
+// manifest.
 func (r *remote) readBackup(path string, flags *keyFlags) (backup.Key, backup.Manifest, error) {
 	var none backup.Manifest
 	if err := r.checkOutput(); err != nil {
@@ -174,7 +174,7 @@ func (r *remote) readBackup(path string, flags *keyFlags) (backup.Key, backup.Ma
 
 func manifestRows(t *table, m *backup.Manifest) {
 	t.row("Cluster", string(m.Cluster))
-	t.row("Made", when(m.Created)+" by node "+dash(m.Node)+", Tocsin "+dash(m.Version))
+	t.row("Created", when(m.Created)+" by node "+dash(m.Node)+", Tocsin "+dash(m.Version))
 	t.row("State", fmt.Sprintf("index %d, term %d, hash %s", m.Index, m.Term, m.StateHash))
 	t.row("Versions", fmt.Sprintf("file %d, schema %d, commands %d", m.Format, m.Schema, m.Commands))
 	t.row("Config", fmt.Sprintf("version %s, %d kept", number(m.ConfigRev), m.Counts["configs"]))
@@ -183,28 +183,27 @@ func manifestRows(t *table, m *backup.Manifest) {
 	t.row("History", fmt.Sprintf("%d deliveries", m.Counts["history"]))
 	t.row("Nodes", fmt.Sprint(m.Counts["nodes"]))
 	t.row("Records", fmt.Sprint(m.Counts["records"]))
-	t.row("Audit", fmt.Sprintf("%d rows", m.Counts["audit"]))
+	t.row("Audit", fmt.Sprintf("%d entries", m.Counts["audit"]))
 	for _, p := range m.Parts {
 		t.row("Part", fmt.Sprintf("%s, %d bytes, sha256 %s", p.Name, p.Bytes, p.SHA256))
 	}
 }
 
-// explainBackup says what to do about a backup that cannot be used. Of an error
-// with several reasons the first of the list counts: what looks damaged may be so
-// for one of the others.
+// withBackupHint adds advice to an error from reading a backup. The order of the list matters: a
+// backup can appear damaged because of any of the earlier causes.
 func explainBackup(path string, err error) error {
 	for _, is := range []struct {
 		reason error
 		next   string
 	}{
-		{backup.ErrTooNew, "use the tocsin that made it, or a newer one"},
-		{backup.ErrSealed, "give --passphrase-file or --identity-file"},
-		{backup.ErrWrongKey, "give the passphrase or key that it was encrypted with"},
-		{backup.ErrNotArchive, "give a file that `tocsin snapshot save` made"},
+		{backup.ErrTooNew, "use the version of Tocsin that created it, or a newer one"},
+		{backup.ErrSealed, "pass --passphrase-file or --identity-file"},
+		{backup.ErrWrongKey, "pass the passphrase or key that it was encrypted with"},
+		{backup.ErrNotArchive, "pass a file created by `tocsin snapshot save`"},
 		{backup.ErrDamaged, "use another backup, or save a new one"},
 	} {
 		if errors.Is(err, is.reason) {
-			return fmt.Errorf("%s: %w: %s", path, err, is.next)
+			return fmt.Errorf("%s: %w\nHint: %s", path, err, is.next)
 		}
 	}
 	return err
@@ -216,22 +215,22 @@ func newSnapshotSchedule(r *remote) *cobra.Command {
 	var off bool
 	cmd := &cobra.Command{
 		Use:   "schedule",
-		Short: "Show or change how every node backs up its state by itself",
+		Short: "Show or set the schedule for automatic backups",
 		Args:  nothing,
 	}
 	fs := cmd.Flags()
-	fs.DurationVar(&every, "every", 0, "Time between two backups, at least a minute.")
-	fs.IntVar(&s.Keep, "keep", 24, "How many files to keep on each node.")
-	fs.StringVar(&s.Dir, "dir", "backups", "Folder on each node; below the node's data folder, if it is not a whole path.")
-	fs.StringArrayVar(&s.Recipients, "recipient", nil, "Encrypt the files for a public key of age, age1… (may be repeated).")
-	fs.BoolVar(&off, "off", false, "Make no more backups by schedule. Files that are there stay.")
+	fs.DurationVar(&every, "every", 0, "Interval between backups. At least 1m.")
+	fs.IntVar(&s.Keep, "keep", 24, "Number of backups to keep on each node.")
+	fs.StringVar(&s.Dir, "dir", "backups", "Backup directory on each node. A relative path is resolved against the data directory.")
+	fs.StringArrayVar(&s.Recipients, "recipient", nil, "Public age key (age1...) to encrypt the backups for. May be repeated.")
+	fs.BoolVar(&off, "off", false, "Disable scheduled backups. Existing files are kept.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		changes := fs.Changed("keep") || fs.Changed("dir") || fs.Changed("recipient")
 		switch {
 		case off && (every > 0 || changes):
-			return usagef("--off excludes the other flags")
+			return usagef("--off cannot be combined with other schedule flags")
 		case every == 0 && changes:
-			return usagef("--every is needed with the other flags: a schedule is set as a whole")
+			return usagef("--every is required, because the command replaces the whole schedule")
 		case every != 0 && every < time.Minute:
 			return usagef("--every must be at least 1m")
 		}
@@ -252,19 +251,19 @@ func newSnapshotSchedule(r *remote) *cobra.Command {
 
 func scheduleRows(t *table, s *admin.Scheduled) {
 	if s.EverySeconds == 0 {
-		t.row("Schedule", "no backups are made; `tocsin snapshot schedule --every 1h` has every node make them")
+		t.row("Schedule", "off; enable it with `tocsin snapshot schedule --every 1h`")
 		return
 	}
 	t.row("Every", (time.Duration(s.EverySeconds) * time.Second).String())
 	t.row("Keep", fmt.Sprint(s.Keep))
-	t.row("Folder", s.Dir)
+	t.row("Directory", s.Dir)
 	if len(s.Recipients) > 0 {
 		t.row("Encrypted", "for "+strings.Join(s.Recipients, ", "))
 	}
 	if s.Last.File != "" {
-		t.row("Last here", fmt.Sprintf("%s, %d bytes, %s", s.Last.At, s.Last.Bytes, s.Last.File))
+		t.row("Last on this node", fmt.Sprintf("%s, %d bytes, %s", s.Last.At, s.Last.Bytes, s.Last.File))
 	} else {
-		t.row("Last here", "none yet")
+		t.row("Last on this node", "none yet")
 	}
 	if s.Last.Error != "" {
 		t.row("Failed", s.Last.Error)

@@ -24,26 +24,26 @@ func newSnapshotRestore(r *remote) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Restore a backup to a running cluster, or start a new cluster from it",
-		Long: "Restore a backup to the running cluster: its configuration becomes a new\n" +
-			"version, its silences and settings are those of the backup. The cluster's nodes,\n" +
-			"CA, history and audit stay, and so does what it knows of what was sent. What would\n" +
-			"change is shown, and asked about; --yes goes on without a question.\n\n" +
-			"With --storage.path the nodes of the backup are asked only whether they still\n" +
-			"run, which is refused then: an empty data folder becomes that of the\n" +
-			"first node of a cluster that goes on where the backup ends, under the same cluster\n" +
-			"ID. Start that node, then the others, empty, with --cluster.peer. What was sent\n" +
-			"after the backup is not known then, so firing groups are notified again.\n\n" +
-			"Until a backup was read and checked to its end nothing is changed.",
-		Args: between(1, 1, "the name of a file"),
+		Short: "Restore a backup to a running cluster, or bootstrap a cluster from it",
+		Long: "Restore a backup to the running cluster. The backup's configuration becomes a new\n" +
+			"version, and its silences and settings replace the current ones. The members, CA,\n" +
+			"history, audit log and notification state are kept. The command shows the changes\n" +
+			"and asks for confirmation unless you pass --yes.\n\n" +
+			"With --storage.path, the command instead bootstraps the first node of a cluster in an\n" +
+			"empty data directory, with the backup's cluster ID. It fails if a node listed in the\n" +
+			"backup is still running. Start the restored node, then start the others with empty\n" +
+			"data directories and --cluster.peer. Notifications sent after the backup are unknown,\n" +
+			"so firing groups are notified again.\n\n" +
+			"The whole backup is verified before anything is changed.",
+		Args: between(1, 1, "a file name"),
 	}
 	key.register(cmd, false)
 	fs := cmd.Flags()
-	fs.BoolVar(&o.Force, "force", false, "Take a backup of another cluster. With --storage.path: although a member still runs that has no quorum, or does not say whether there is one.")
-	fs.BoolVar(&yes, "yes", false, "Do not ask before a running cluster is changed.")
-	fs.BoolVar(&o.DryRun, "dry-run", false, "Show what would be changed, and change nothing.")
-	fs.BoolVar(&o.Tokens, "api-tokens", false, "Bring back API tokens that were removed since.")
-	fs.StringVar(&dir, "storage.path", "", "Found a cluster from the backup in this empty data folder instead.")
+	fs.BoolVar(&o.Force, "force", false, "Accept a backup from another cluster. With --storage.path, proceed even if a member is running, unless it reports a quorum.")
+	fs.BoolVar(&yes, "yes", false, "Do not prompt for confirmation.")
+	fs.BoolVar(&o.DryRun, "dry-run", false, "Show the changes without applying them.")
+	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
+	fs.StringVar(&dir, "storage.path", "", "Empty data directory in which to bootstrap a cluster from the backup.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		k, m, err := r.readBackup(args[0], &key)
 		if err != nil {
@@ -68,7 +68,7 @@ func newSnapshotRestore(r *remote) *cobra.Command {
 	return cmd
 }
 
-// checkOutput refuses an --output that there is not.
+// checkOutput validates --output for commands that support only table and json.
 func (con *console) checkOutput() error {
 	if con.output != asTable && con.output != asJSON {
 		return usagef("--output must be table or json, not %q", con.output)
@@ -76,8 +76,8 @@ func (con *console) checkOutput() error {
 	return nil
 }
 
-// agree shows what the backup would change and asks whether it shall: silences made
-// since it end, and what they kept quiet pages.
+// confirmRestore shows what a restore would change and asks for confirmation. A restore expires
+// newer silences, which can trigger notifications.
 func (r *remote) agree(cmd *cobra.Command, path string, k backup.Key, o admin.RestoreOptions) error {
 	o.DryRun = true
 	var would admin.Restored
@@ -90,12 +90,12 @@ func (r *remote) agree(cmd *cobra.Command, path string, k backup.Key, o admin.Re
 	}
 	fmt.Fprint(r.Err, restoredText(&would))
 	if would.SilencesExpired > 0 {
-		fmt.Fprintf(r.Err, "silences end that were made since (%d): their alerts are notified from then on\n", would.SilencesExpired)
+		fmt.Fprintf(r.Err, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", count(would.SilencesExpired, "silence"))
 	}
 	return r.typeYes()
 }
 
-// restore sends the backup, opened, to a node.
+// uploadBackup decrypts the backup at path and sends it to a node to restore.
 func (r *remote) restore(ctx context.Context, c *client.Client, path string, k backup.Key, o admin.RestoreOptions) (admin.Restored, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *remote) restore(ctx context.Context, c *client.Client, path string, k b
 	}
 	what := "restoring the backup"
 	if o.DryRun {
-		what = "looking at what the backup changes"
+		what = "comparing the backup with the cluster"
 	}
 	defer r.waiting(what)()
 	return c.Restore(ctx, in, o)
@@ -129,7 +129,7 @@ func restoredText(d *admin.Restored) string {
 		did = "would be restored"
 	}
 	if d.Changes == 0 {
-		fmt.Fprintf(&b, "nothing to do: the cluster goes by the backup of %s already\n", when(d.Created))
+		fmt.Fprintf(&b, "nothing to do: the cluster already matches the backup of %s\n", when(d.Created))
 		return b.String()
 	}
 	fmt.Fprintf(&b, "%s: the backup of %s, index %d, of cluster %s\n", did, when(d.Created), d.Index, d.Cluster)
@@ -139,7 +139,7 @@ func restoredText(d *admin.Restored) string {
 	case d.ConfigFrom > 0:
 		fmt.Fprintf(&b, "configuration: version %d of the backup becomes the active one\n", d.ConfigFrom)
 	default:
-		b.WriteString("configuration: the same\n")
+		b.WriteString("configuration: unchanged\n")
 	}
 	fmt.Fprintf(&b, "silences: %d created, %d changed, %d ended\n", d.SilencesCreated, d.SilencesChanged, d.SilencesExpired)
 	for _, s := range d.Settings {
@@ -149,25 +149,25 @@ func restoredText(d *admin.Restored) string {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}
 	if d.Foreign || d.OtherGeneration {
-		fmt.Fprintf(&b, "notifications: %d groups in doubt; those that fire are notified again\n", d.Doubted)
+		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", count(d.Doubted, "group"))
 	} else {
-		b.WriteString("notification history: kept as this cluster knows it, which is more than the backup\n")
+		b.WriteString("notification history: kept, because it is newer than the backup\n")
 	}
 	return b.String()
 }
 
-// founding is what to make of which backup.
+// bootstrapOptions holds the arguments of `snapshot restore --storage.path`.
 type founding struct {
 	dir, path  string
 	force, dry bool
 }
 
-// found makes a data folder of a backup, unless the cluster that it is of lives:
-// there would be two of one ID, and both would notify.
+// bootstrapFromBackup creates a data directory from a backup. It fails if the original cluster is
+// still running, because two clusters with the same ID would both notify.
 func (r *remote) found(ctx context.Context, o founding, k backup.Key, m *backup.Manifest) error {
 	dir, path := o.dir, o.path
 	if o.dry {
-		return usagef("--dry-run is for a running cluster: `tocsin snapshot inspect` shows what would be in %s", dir)
+		return usagef("--dry-run cannot be combined with --storage.path\nHint: `tocsin snapshot inspect` shows what would be restored to %s", dir)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -175,12 +175,12 @@ func (r *remote) found(ctx context.Context, o founding, k backup.Key, m *backup.
 	}
 	defer f.Close()
 	keepPrivate()
-	done := r.waiting("founding the cluster")
+	done := r.waiting("bootstrapping the cluster")
 	var got datadir.Founded
 	var silent []string
 	_, err = backup.Read(f, k, func(_ backup.Manifest, state io.Reader) (err error) {
 		got, err = datadir.Folder{Dir: dir, By: atTheMachine(), Permit: func(id model.ClusterID, old []datadir.Member) (err error) {
-			silent, err = r.refuseLiving(ctx, &datadir.NodeState{Cluster: id, Members: old}, o.force, "a machine joins it with an empty data folder and --cluster.peer; to bring it the backup, leave --storage.path out")
+			silent, err = r.refuseLiving(ctx, &datadir.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
 		}}.Found(state)
 		return err
@@ -188,7 +188,7 @@ func (r *remote) found(ctx context.Context, o founding, k backup.Key, m *backup.
 	done()
 	switch {
 	case errors.Is(err, datadir.ErrFolderUsed):
-		return fmt.Errorf("%w: give an empty folder; to bring this backup to a running cluster, leave --storage.path out", err)
+		return fmt.Errorf("%w\nHint: use an empty directory, or omit --storage.path to restore to a running cluster", err)
 	case err != nil:
 		return explainBackup(path, err)
 	}
@@ -196,18 +196,18 @@ func (r *remote) found(ctx context.Context, o founding, k backup.Key, m *backup.
 		return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", got.Index, hash, m.Index, m.StateHash)
 	}
 	if len(silent) > 0 {
-		fmt.Fprintf(r.Err, "no answer from %s: make sure that they are stopped before this node is started. "+
-			"Nodes that still run are a second cluster of the same ID, and both notify.\n", strings.Join(silent, ", "))
+		fmt.Fprintf(r.Err, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
+			"Otherwise, two clusters with the same ID will both send notifications.\n", strings.Join(silent, ", "))
 	}
 	return r.printFounded(dir, &got)
 }
 
-// printFounded says what was made, and what comes next.
+// printBootstrapped prints the result of bootstrapFromBackup and the next steps.
 func (r *remote) printFounded(dir string, got *datadir.Founded) error {
 	hash := fmt.Sprintf("%016x", got.StateHash)
-	r.printf("founded in %s: the first node of cluster %s, which goes on after index %d, hash %s, as in the backup\n"+
-		"the %d nodes of the old cluster are forgotten; %d groups are in doubt, so those that fire are notified again\n"+
-		"next: start this node without --cluster.peer and without --raft.bootstrap-expect, then the others with empty data folders and --cluster.peer naming it\n",
+	r.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
+		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
+		"next: start this node without --cluster.peer and without --raft.bootstrap-expect, then the others with empty data directories and --cluster.peer naming it\n",
 		dir, got.Cluster, got.Index, hash, got.Nodes, got.Doubted)
 	if r.output == asJSON {
 		return printJSON(r.Out, struct {

@@ -20,10 +20,10 @@ import (
 func newStatus(s Streams) *cobra.Command {
 	cmd, r := attach(&cobra.Command{
 		Use:   "status",
-		Short: "Show a node and its cluster on one screen",
+		Short: "Show the status of a node and its cluster",
 		Args:  nothing,
 	}, s)
-	verbose := cmd.Flags().BoolP("verbose", "v", false, "Show the index and the hash of the replicated state, too.")
+	verbose := cmd.Flags().BoolP("verbose", "v", false, "Also show the index and hash of the replicated state.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			st, err := c.Status(ctx)
@@ -37,7 +37,7 @@ func newStatus(s Streams) *cobra.Command {
 	return cmd
 }
 
-// statusText is what comes above the table of nodes.
+// formatStatus returns the summary that is printed above the table of nodes.
 func statusText(st *model.Status, verbose bool) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
@@ -60,7 +60,7 @@ func statusText(st *model.Status, verbose bool) string {
 	}
 	line("Quorum", "%s", quorumText(st))
 	if l := st.Cluster.Generation; l != nil {
-		line("Generation", "%s", generationText(l))
+		line("Recovered", "%s", generationText(l))
 	}
 	for i := range st.Cluster.SplitClusterNodes {
 		finding, fix := doctor.DescribeSplitCluster(&st.Cluster.SplitClusterNodes[i], st.Node.State)
@@ -82,7 +82,7 @@ func statusText(st *model.Status, verbose bool) string {
 	line("Leader", "%s", cmp.Or(st.Cluster.LeaderName(), "none known"))
 	for i := range st.OtherClusterNodes {
 		finding, fix := doctor.DescribeOtherCluster(&st.OtherClusterNodes[i])
-		line("Stranger", "%s: %s", finding, fix)
+		line("Foreign", "%s: %s", finding, fix)
 	}
 	if st.Partner != nil {
 		line("Partner", "%s", st.Partner)
@@ -96,7 +96,7 @@ func statusText(st *model.Status, verbose bool) string {
 	return b.String()
 }
 
-// pendingText says which notifications are still to be sent, or to be recorded.
+// formatPending counts the notifications that have not been sent or recorded yet.
 func pendingText(n *model.NodeStatus) string {
 	text := "no notifications"
 	if n.PendingDeliveries > 0 {
@@ -108,16 +108,16 @@ func pendingText(n *model.NodeStatus) string {
 	return text
 }
 
-// generationText says how a generation began, if it is not the first.
+// formatIncarnation describes the recovery that started the cluster's current incarnation.
 func generationText(l *model.Generation) string {
 	how := "when %s was made the only voter"
 	if l.FromBackup {
-		how = "when the cluster was founded from a backup on %s"
+		how = "when the cluster was bootstrapped from a backup on %s"
 	}
-	return fmt.Sprintf("%d, begun %s, "+how, l.Number, when(l.Begun), cmp.Or(l.By, "a node"))
+	return fmt.Sprintf("incarnation %d began at %s, "+how, l.Number, when(l.Begun), cmp.Or(l.By, "a node"))
 }
 
-// electing is how long a lost quorum may be no more than an election.
+// electionGracePeriod is how long a lost quorum is attributed to an election in progress.
 const electing = 5 * time.Second
 
 func quorumText(st *model.Status) string {
@@ -128,16 +128,16 @@ func quorumText(st *model.Status) string {
 	case st.Node.State == model.StateRemoved:
 		return "none here: this node was removed from the cluster"
 	case st.Node.State == model.StateLeftBehind:
-		return "none here: the cluster was recovered without this node, and goes on without it. See WRONG and Next, or `tocsin doctor`"
+		return "none here: the cluster was recovered without this node. See WRONG and Next, or `tocsin doctor`"
 	case st.Node.Waiting != "":
-		return "none yet: this node waits to become a member, see Waiting"
+		return "none yet: this node is waiting to become a member, see Waiting"
 	case !q.Held:
-		next := "start the nodes that are missing; if most are gone for good, `tocsin help recover`"
+		next := "start the missing nodes; if most are permanently lost, see `tocsin help recover`"
 		switch there := q.Reachable > q.Voters/2; {
 		case there && time.Since(q.LostAt.Time) < electing:
-			next = "they choose a new leader; ask again in a few seconds"
+			next = "an election is in progress; retry in a few seconds"
 		case there:
-			next = "they are there, and this node reaches no leader: `tocsin doctor` shows which ports are blocked"
+			next = "enough voters are up, but this node cannot reach a leader: `tocsin doctor` shows which ports are blocked"
 		}
 		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so silences last an hour at most and the configuration cannot be changed: %s", when(q.LostAt), q.Reachable, q.Voters, next)
 	}
@@ -178,7 +178,7 @@ func notes(p *model.Peer) string {
 		out = append(out, "no quorum")
 	}
 	if p.Unanswering {
-		out = append(out, "does not answer the leader")
+		out = append(out, "not responding to the leader")
 	}
 	if p.StorageFailed {
 		out = append(out, "storage failed")
@@ -192,7 +192,7 @@ func notes(p *model.Peer) string {
 	return strings.Join(out, ", ")
 }
 
-// clockText is a word about a clock that is off by more than a second.
+// formatClockSkew describes p's clock skew if it exceeds one second.
 func clockText(p *model.Peer) string {
 	if p.ClockSkew == nil || math.Abs(*p.ClockSkew) <= 1 {
 		return ""
@@ -204,7 +204,7 @@ func clockText(p *model.Peer) string {
 	}
 	text := fmt.Sprintf("clock %s %s", off, way)
 	if p.ClockCorrected {
-		text += " (goes by the others')"
+		text += " (using cluster time)"
 	}
 	return text
 }
@@ -225,13 +225,10 @@ func number(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// waitingSince is after how long a command says what it waits for, and how often
-// it says so again.
 const waitingSince = time.Second
 
-// waiting says every second what is waited for, on the error stream, so that
-// outputs for programs stay clean. It says nothing of what is done within the
-// first second. The function that it returns ends it.
+// startProgress prints message to stderr once a second until done is called. Operations that take
+// less than a second print nothing.
 func (con *console) waiting(what string) (done func()) {
 	stop := make(chan struct{})
 	var said sync.WaitGroup

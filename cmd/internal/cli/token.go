@@ -16,15 +16,15 @@ import (
 )
 
 func newToken(s Streams) *cobra.Command {
-	cmd, r := attach(group("token", "Make, list and revoke API tokens"), s)
-	cmd.Long = `Make, list and revoke API tokens. A token has a role: ingest posts alerts, viewer
-reads, operator also changes silences and reads the audit, admin does all, partner is for
-a partner cluster. See "tocsin help access".`
+	cmd, r := attach(group("token", "Create, list and revoke API tokens"), s)
+	cmd.Long = `Create, list and revoke API tokens. Each token has a role: ingest can post alerts,
+	viewer can read, operator can also change silences and read the audit log, admin can
+	do everything, and partner is for a partner cluster. See "tocsin help access".`
 	cmd.AddCommand(newTokenCreate(r), newTokenList(r), newTokenRevoke(r))
 	return cmd
 }
 
-// tokenFlags are what a token is made of.
+// tokenFlags holds the flags of `token create`.
 type tokenFlags struct {
 	name, role, team, ttl, to string
 }
@@ -33,10 +33,11 @@ func newTokenCreate(r *remote) *cobra.Command {
 	var f tokenFlags
 	cmd := &cobra.Command{
 		Use:   "create [NAME]",
-		Short: "Make an API token; its secret is shown once",
+		Short: "Create an API token",
+		Long:  "Create an API token and print its secret. The secret cannot be shown again.",
 		Example: `  tocsin token create prometheus --role ingest --to /etc/prometheus/tocsin.token
   tocsin token create --name ann --role operator --ttl 90d`,
-		Args: between(0, 1, "the token's name"),
+		Args: between(0, 1, "at most one token name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				f.name = args[0]
@@ -45,20 +46,20 @@ func newTokenCreate(r *remote) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&f.name, "name", "", "Name of the token, for people: who or what has it.")
-	fs.StringVar(&f.role, "role", "", "What it may do: ingest, viewer, operator, admin or partner.")
-	fs.StringVar(&f.team, "team", "", "Let it change only what is this team's: see \"tocsin help teams\".")
-	fs.StringVar(&f.ttl, "ttl", "0", "How long it is valid, such as 90d; 0 is for ever.")
-	fs.StringVar(&f.to, "to", "", "File to write the secret to, rather than to show it. It must not be there yet, and gets mode 0600.")
+	fs.StringVar(&f.name, "name", "", "Name of the token, such as the user or service that holds it.")
+	fs.StringVar(&f.role, "role", "", "Role of the token: ingest, viewer, operator, admin or partner.")
+	fs.StringVar(&f.team, "team", "", "Team to restrict the token's changes to. See \"tocsin help teams\".")
+	fs.StringVar(&f.ttl, "ttl", "0", "Lifetime of the token, such as 90d. With 0, it never expires.")
+	fs.StringVar(&f.to, "to", "", "New file to write the secret to, with mode 0600, instead of printing it.")
 	return cmd
 }
 
 func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 	if f.name == "" {
-		return usagef("%s needs a name: who or what is to have the token", cmd.CommandPath())
+		return usagef("%s requires a name, such as the user or service that will hold the token", cmd.CommandPath())
 	}
 	if f.role == "" {
-		return usagef("%s needs --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
+		return usagef("%s requires --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
 	}
 	ttl, err := model.ParseDuration(f.ttl)
 	if err != nil {
@@ -80,14 +81,15 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 	})
 }
 
-// warnOfAnonymous says if a team can do more without its token than with it.
+// warnIfAnonymousCanWrite warns if a team could bypass its token's restrictions by sending no
+// token.
 func (r *remote) warnOfAnonymous(ctx context.Context, c *client.Client) {
 	if a, err := c.Access(ctx); err == nil && a.Anonymous.Allows(access.Ingest) {
-		fmt.Fprintf(r.Err, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to close that.\n", a.Anonymous)
+		fmt.Fprintf(r.Err, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", a.Anonymous)
 	}
 }
 
-// roleOf is a token's role, with its team.
+// formatRole returns the role of t, with its team if it has one.
 func roleOf(t admin.Token) string {
 	if t.Team == "" {
 		return t.Role.String()
@@ -98,13 +100,13 @@ func roleOf(t admin.Token) string {
 func (con *console) showToken(t admin.Token, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Secret); err != nil {
-			return fmt.Errorf("%w: the token %s is made, and its secret lost; revoke it with `tocsin token revoke %s`", err, t.Name, t.Name)
+			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, t.Name)
 		}
 		t.Secret = ""
-		con.printf("The token %s of the role %s is made, valid %s. Its secret is in %s.\n", t.Name, roleOf(t), until(t), out.path)
+		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, roleOf(t), until(t), out.path)
 	} else {
-		con.printf("The token %s of the role %s is made, valid %s.\n"+
-			"This is its secret, which is shown this once:\n\n%s\n", t.Name, roleOf(t), until(t), t.Secret)
+		con.printf("Created token %s with role %s. It %s.\n"+
+			"Save its secret now; it cannot be shown again:\n\n%s\n", t.Name, roleOf(t), until(t), t.Secret)
 	}
 	if con.output == asJSON {
 		return printJSON(con.Out, t)
@@ -114,13 +116,13 @@ func (con *console) showToken(t admin.Token, out *secretFile) error {
 
 func until(t admin.Token) string {
 	if t.Expires.IsZero() {
-		return "for ever"
+		return "never expires"
 	}
-	return "until " + when(t.Expires)
+	return "expires at " + when(t.Expires)
 }
 
-// secretFile is where a secret goes. It is opened before there is a secret, so
-// that none is made that cannot be kept. A nil one is no file.
+// secretFile is the destination of a new secret. It is created first, so that no token is issued
+// that cannot be saved. A nil *secretFile means that the secret is printed.
 type secretFile struct {
 	path string
 	file *os.File
@@ -145,7 +147,7 @@ func (s *secretFile) write(secret string) error {
 	return err
 }
 
-// giveUp takes the empty file away again.
+// discard removes the empty file and returns err.
 func (s *secretFile) giveUp(err error) error {
 	if s != nil {
 		_ = s.file.Close()
@@ -157,7 +159,7 @@ func (s *secretFile) giveUp(err error) error {
 func newTokenList(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the API tokens, without their secrets",
+		Short: "List API tokens",
 		Args:  nothing,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -189,11 +191,10 @@ func newTokenRevoke(r *remote) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End an API token at once, on all nodes",
-		Long: `End an API token at once, on all nodes. Where alerts may not be posted without a
-token, it says so of one of the role ingest and asks; --yes goes on without a
-question.`,
-		Args: between(1, 1, "a token's name, which `tocsin token list` shows"),
+		Short: "Revoke an API token",
+		Long: `Revoke an API token immediately on all nodes. If it is an ingest token and anonymous
+		requests cannot post alerts, the command asks for confirmation unless you pass --yes.`,
+		Args: between(1, 1, "a token name from `tocsin token list`"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !yes {
 				if err := r.agreeToRevoke(cmd, args[0]); err != nil {
@@ -203,22 +204,22 @@ question.`,
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				err := c.RevokeToken(ctx, args[0])
 				if client.IsNotFound(err) {
-					return fmt.Errorf("there is no token %q: `tocsin token list` shows those that are there", args[0])
+					return fmt.Errorf("token %q not found\nHint: `tocsin token list` lists the tokens", args[0])
 				}
 				if err != nil {
 					return err
 				}
-				r.printf("The token %s is revoked.\n", args[0])
+				r.printf("Revoked token %s.\n", args[0])
 				return nil
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "Do not ask before alerts may be lost.")
+	cmd.Flags().BoolVar(&yes, "yes", false, "Do not prompt for confirmation.")
 	return cmd
 }
 
-// agreeToRevoke asks before a token ends without which alerts are lost. Its users are not
-// known, so it asks as if the token were in use.
+// confirmRevoke asks for confirmation if revoking the token could cause alerts to be rejected.
+// Token usage is not tracked, so it assumes that the token is in use.
 func (r *remote) agreeToRevoke(cmd *cobra.Command, name string) error {
 	ask := false
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -233,7 +234,7 @@ func (r *remote) agreeToRevoke(cmd *cobra.Command, name string) error {
 	if err != nil || !ask {
 		return err
 	}
-	fmt.Fprintf(r.Err, "Alerts that are posted with the token %s are refused from then on, and no one is notified of them.\n"+
-		"First give each Prometheus that has it another: `tocsin token create NAME --role ingest --to FILE`.\n", name)
+	fmt.Fprintf(r.Err, "Alerts posted with token %s will be rejected, and no one will be notified of them.\n"+
+		"First give each Prometheus that uses it a new token: `tocsin token create NAME --role ingest --to FILE`.\n", name)
 	return r.typeYes()
 }

@@ -23,16 +23,15 @@ import (
 func newTop(s Streams) *cobra.Command {
 	cmd, r := attach(&cobra.Command{
 		Use:   "top",
-		Short: "Watch what fires, the worst first, and silence it",
-		Long: "Watch the groups of alerts live in the terminal, in the order of the pages: the\n" +
-			"worst first, then the newest. Of several addresses the next one is asked when a\n" +
-			"node dies.\n\n" + topKeys,
+		Short: "Watch, silence and acknowledge alerts interactively",
+		Long: "Show a live list of alert groups, ordered by severity and then newest first. If\n" +
+			"--address lists several nodes, it fails over between them.\n\n" + topKeys,
 		Example: "  tocsin top --address node1:9093,node2:9093,node3:9093",
 		Args:    nothing,
 	}, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if r.Width == 0 {
-			return errors.New("top needs a terminal: `tocsin alert query` prints the list")
+			return errors.New("top requires a terminal\nHint: use `tocsin alert query` in scripts")
 		}
 		c, err := r.client(cmd)
 		if err != nil {
@@ -40,18 +39,18 @@ func newTop(s Streams) *cobra.Command {
 		}
 		program := tea.NewProgram(newTopList(cmd.Context(), c, r), tea.WithContext(cmd.Context()), tea.WithInput(r.In), tea.WithOutput(terminal(r.Out)))
 		if _, err := program.Run(); err != nil && cmd.Context().Err() == nil && !errors.Is(err, tea.ErrInterrupted) {
-			return fmt.Errorf("show the list: %w", err)
+			return fmt.Errorf("run terminal UI: %w", err)
 		}
 		return nil
 	}
 	return cmd
 }
 
-const topKeys = `Keys: j and k or the arrows move, / filters by words, s silences the group (it asks
-for how long and why), a says that you are on it, w shows why somebody was notified
-or why no one was, q quits.`
+const topKeys = `Keys: j and k or the arrow keys move, / filters, s silences the selected group,
+a acknowledges it, w explains why it was or was not notified, q quits.`
 
-// terminal is the output below visible: the list takes control characters out by itself.
+// unescaped returns the writer underneath an escapingWriter. The terminal UI must write escape
+// sequences, and sanitizes untrusted text itself.
 func terminal(w io.Writer) io.Writer {
 	if v, ok := w.(visible); ok {
 		return v.Writer
@@ -59,13 +58,12 @@ func terminal(w io.Writer) io.Writer {
 	return w
 }
 
-// topEvery is how often the list is read, topWithin how long that may take.
 const (
 	topEvery  = 2 * time.Second
 	topWithin = 10 * time.Second
 )
 
-// topNode is what the list needs of a node.
+// topClient is the part of the API client that top uses.
 type topNode interface {
 	Groups(ctx context.Context, receiver string, filter []string) ([]client.AlertGroup, error)
 	PutSilence(context.Context, client.Silence) (string, error)
@@ -75,29 +73,29 @@ type topNode interface {
 	Address() string
 }
 
-// topList is the live list. Bubble Tea calls its methods one at a time.
+// topModel is the Bubble Tea model of top. Bubble Tea calls Update and View sequentially.
 type topList struct {
 	ctx  context.Context
 	node topNode
 	r    *remote
 
 	width, height int
-	// rows are all groups, shown those that the filter takes, and at is the place of the
-	// chosen one among them.
-	rows, shown []topRow
-	at          int
-	filter      string
-	counts      string
-	// acked says who works on an alert, by its fingerprint.
+	rows          []topRow // all groups
+	shown         []topRow // the groups that match filter
+	at            int      // index into shown
+	filter        string
+	counts        string
+	// acked holds the authors of acknowledgements by alert fingerprint.
 	acked map[string][]string
-	// story is what is shown instead of the list; nil: the list is.
+	// timeline, if not nil, is shown instead of the list.
 	story *story
-	// question is what is being typed; nil: nothing.
+	// prompt, if not nil, is the input line being edited.
 	question *question
-	// note is the outcome of the last action.
+	// notice is the outcome of the last action.
 	note string
-	// read is when the list was read; lost is why it could not be read since.
+	// refreshedAt is the time of the last successful refresh.
 	read time.Time
+	// refreshErr is set if the latest refresh failed.
 	lost error
 }
 
@@ -105,7 +103,7 @@ func newTopList(ctx context.Context, node topNode, r *remote) *topList {
 	return &topList{ctx: ctx, node: node, r: r, width: r.Width, height: 24}
 }
 
-// The messages of the list to itself.
+// Messages that commands send to Update.
 type (
 	topRead struct {
 		groups []client.AlertGroup
@@ -117,7 +115,7 @@ type (
 	topStory struct{ lines []string }
 )
 
-// Init reads the list for the first time.
+// Init implements tea.Model. It starts the first refresh.
 func (t *topList) Init() tea.Cmd { return t.load }
 
 func (t *topList) load() tea.Msg {
@@ -128,13 +126,10 @@ func (t *topList) load() tea.Msg {
 		return topRead{err: err}
 	}
 	acks, err := t.node.Acks(ctx)
-	if client.IsNotFound(err) { // a node of the release before knows of none
-		err = nil
-	}
 	return topRead{groups, acks, err}
 }
 
-// Update takes a key, an answer of the node, or a new size.
+// Update implements tea.Model.
 func (t *topList) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
@@ -164,8 +159,8 @@ func (t *topList) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return t, nil
 }
 
-// take shows a new list, and stays at the group that was chosen. Without one the last list
-// stays.
+// applyRefresh replaces the list and keeps the selection. If the refresh failed, it keeps the
+// previous list.
 func (t *topList) take(m topRead) {
 	t.lost = m.err
 	if m.err != nil {
@@ -211,17 +206,16 @@ func (t *topList) search(text string) {
 	t.choose(chosen)
 }
 
-// question is a line that is being typed below the list.
+// prompt is an input line below the list.
 type question struct {
 	label, text string
-	// typed is called with the text at each change; nil: nobody looks at it.
+	// onChange, if not nil, is called after each edit.
 	typed func(string)
-	// done is called with the whole text; nil: nothing is left to do. It may ask the next
-	// question.
+	// onSubmit, if not nil, is called when the user presses Enter. It may open another prompt.
 	done func(string) tea.Cmd
 }
 
-// answer takes a key into the question. Escape takes it back.
+// handlePromptKey edits, submits or cancels the prompt.
 func (t *topList) answer(key tea.KeyPressMsg) tea.Cmd {
 	q := t.question
 	switch key.String() {
@@ -247,7 +241,7 @@ func (t *topList) answer(key tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// type1 adds text that was typed or pasted.
+// appendInput appends typed or pasted text to the prompt.
 func (t *topList) type1(text string) { t.retype(t.question.text + strings.Map(oneLine, text)) }
 
 func (t *topList) retype(text string) {
@@ -257,7 +251,7 @@ func (t *topList) retype(text string) {
 	}
 }
 
-// askSilence asks for how long and why, and makes a silence of the chosen group then.
+// promptSilence asks for a duration and a reason, then silences the selected group.
 func (t *topList) askSilence() {
 	if t.at >= len(t.shown) {
 		return
@@ -272,7 +266,7 @@ func (t *topList) askSilence() {
 		}
 		t.question = &question{label: what + " for " + text + ". Reason: ", done: func(reason string) tea.Cmd {
 			if reason == "" {
-				t.note = "Not silenced: a reason is needed"
+				t.note = "Not silenced: a reason is required"
 				return nil
 			}
 			return t.silence(of, time.Duration(d), reason)
@@ -296,7 +290,7 @@ func (t *topList) silence(of map[string]string, lasts time.Duration, reason stri
 	}
 }
 
-// matchersOf match what has all the labels.
+// equalityMatchers returns an equality matcher for each label, sorted by name.
 func matchersOf(of map[string]string) []*labels.Matcher {
 	var out []*labels.Matcher
 	for _, name := range slices.Sorted(maps.Keys(of)) {

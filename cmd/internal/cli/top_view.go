@@ -15,7 +15,7 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// The looks of a line: a terminal's own colours, which people have chosen.
+// ANSI styles. They use the terminal's own palette, so they follow the user's theme.
 const (
 	plainLook  = ""
 	faintLook  = "\x1b[2m"
@@ -25,7 +25,7 @@ const (
 	endLook    = "\x1b[0m"
 )
 
-// View shows the list.
+// View implements tea.Model.
 func (t *topList) View() tea.View {
 	v := tea.NewView(strings.Join(t.lines(), "\n"))
 	v.AltScreen = true
@@ -33,7 +33,7 @@ func (t *topList) View() tea.View {
 	return v
 }
 
-// lines are as many as fit: the counts, the groups, and what is said or asked below them.
+// renderLines returns one screen: the header, the visible groups and the footer.
 func (t *topList) lines() []string {
 	if t.story != nil {
 		return t.storyLines()
@@ -55,9 +55,9 @@ func (t *topList) head() string {
 	case t.lost != nil && t.read.IsZero():
 		return t.lost.Error()
 	case t.lost != nil:
-		return "As it was " + t.r.relative(t.read) + ": " + t.lost.Error()
+		return "Last updated " + t.r.relative(t.read) + ": " + t.lost.Error()
 	case t.read.IsZero():
-		return "Asking " + t.node.Address() + "…"
+		return "Connecting to " + t.node.Address() + "…"
 	}
 	text := t.counts
 	if t.filter != "" {
@@ -95,16 +95,16 @@ func (t *topList) rowLine(row *topRow, chosen bool) string {
 func (t *topList) foot() string {
 	if t.question != nil {
 		text := tame(t.question.label + t.question.text)
-		// The end is what is being typed.
+		// Keep the end of the input visible.
 		return ansi.TruncateLeft(text, max(0, ansi.StringWidth(text)-t.width+1), "") + "█"
 	}
 	if t.note != "" {
 		return t.line(plainLook, t.note)
 	}
-	return t.line(faintLook, "j/k move  / filter  s silence  a on it  w why  q quit")
+	return t.line(faintLook, "j/k move  / filter  s silence  a ack  w why  q quit")
 }
 
-// line is text that fits, in a look.
+// renderLine sanitizes text, truncates it to the terminal's width and applies style.
 func (t *topList) line(look, text string) string {
 	text = ansi.Truncate(tame(text), t.width, "…")
 	if look == plainLook {
@@ -113,7 +113,7 @@ func (t *topList) line(look, text string) string {
 	return look + text + endLook
 }
 
-// tame takes out what would control a terminal.
+// sanitize replaces control characters with spaces.
 func tame(text string) string {
 	return strings.Map(func(r rune) rune {
 		if controls(r) {
@@ -123,16 +123,16 @@ func tame(text string) string {
 	}, text)
 }
 
-// topRow is a group on the live list.
+// topRow is an alert group in the list.
 type topRow struct {
 	client.AlertGroup
-	// lead is the alert that stands for the group: the first by urgency.
+	// lead is the most urgent alert, which represents the group.
 	lead client.Alert
-	// text is all that a filter looks at, in lower case.
+	// searchText is the lowercase text that the filter is matched against.
 	text string
 }
 
-// topRows orders groups by urgency, and counts their alerts.
+// buildTopRows returns the groups ordered by urgency, and a summary of their alerts.
 func topRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 	alerts := make(map[string]*client.Alert)
 	for _, g := range groups {
@@ -153,7 +153,7 @@ func topRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 	return rows, countWords(alerts)
 }
 
-// countWords says how many alerts there are of each kind, the most urgent first.
+// formatAlertCounts counts alerts by severity or suppression, most urgent first.
 func countWords(alerts map[string]*client.Alert) string {
 	kinds := []string{"critical", "warning", "info", "inhibited", "silenced", "muted"}
 	of := make(map[string]int)
@@ -171,20 +171,20 @@ func countWords(alerts map[string]*client.Alert) string {
 		}
 	}
 	if len(out) == 0 {
-		return "nothing fires"
+		return "no alerts"
 	}
 	return strings.Join(out, " · ")
 }
 
 func (row *topRow) id() string { return groupOf(row.Receiver.Name, row.Labels) }
 
-// matches reports whether the group has all the words.
+// matches reports whether the row contains all words.
 func (row *topRow) matches(words []string) bool {
 	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row.text, w) })
 }
 
-// silenced are the labels that a silence of the group matches: its own, or those of its
-// alert where the route does not group by any.
+// silenceLabels returns the labels that a silence for the group should match: the group's labels
+// or, if it has none, those of its lead alert.
 func (row *topRow) silenced() map[string]string {
 	if len(row.Labels) > 0 {
 		return maps.Clone(row.Labels)
@@ -192,7 +192,7 @@ func (row *topRow) silenced() map[string]string {
 	return maps.Clone(row.lead.Labels)
 }
 
-// chosen names the group that is chosen; empty if there is none.
+// selectedID returns the ID of the selected group, or "" if there is none.
 func (t *topList) chosen() string {
 	if t.at < len(t.shown) {
 		return t.shown[t.at].id()
@@ -200,7 +200,7 @@ func (t *topList) chosen() string {
 	return ""
 }
 
-// choose filters the rows, and goes to the group of that name if it is still there.
+// filterAndSelect applies the filter and selects the group with id if it is still shown.
 func (t *topList) choose(id string) {
 	words := strings.Fields(strings.ToLower(t.filter))
 	t.shown = nil
@@ -215,14 +215,14 @@ func (t *topList) choose(id string) {
 	t.at = max(0, min(t.at, len(t.shown)-1))
 }
 
-// story is a text that is read instead of the list. at is its first line on the screen.
+// timeline is the scrollable output of why.
 type story struct {
 	lines []string
-	at    int
+	at    int // index of the first visible line
 }
 
-// filterOf chooses the alerts that a silence of the chosen group would match; nil if none
-// is chosen.
+// selectedMatchers returns matchers for the alerts of the selected group, or nil if no group is
+// selected.
 func (t *topList) filterOf() []string {
 	if t.at >= len(t.shown) {
 		return nil
@@ -234,29 +234,29 @@ func (t *topList) filterOf() []string {
 	return out
 }
 
-// askWhy reads the story of the chosen group.
+// fetchTimeline returns a command that fetches the timeline of the selected group.
 func (t *topList) askWhy() tea.Cmd {
 	filter := t.filterOf()
 	if filter == nil {
 		return nil
 	}
-	t.note = "Asking why…"
+	t.note = "Loading timeline…"
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(t.ctx, topWithin)
 		defer cancel()
 		answer, err := t.node.Why(ctx, filter)
 		if err != nil {
-			return topDone{"Not known: " + err.Error()}
+			return topDone{"Failed to load timeline: " + err.Error()}
 		}
 		var b strings.Builder
 		if err := answer.Write(&b); err != nil {
-			return topDone{"Not known: " + err.Error()}
+			return topDone{"Failed to load timeline: " + err.Error()}
 		}
 		return topStory{strings.Split(strings.TrimSpace(b.String()), "\n")}
 	}
 }
 
-// leaf takes a key while a story is shown.
+// handleTimelineKey scrolls or closes the timeline.
 func (t *topList) leaf(key string) tea.Cmd {
 	switch last := max(0, len(t.story.lines)-t.height+1); key {
 	case "ctrl+c":
@@ -271,7 +271,7 @@ func (t *topList) leaf(key string) tea.Cmd {
 	return nil
 }
 
-// storyLines are as many lines of the story as fit.
+// renderTimeline returns the visible lines of the timeline.
 func (t *topList) storyLines() []string {
 	out := make([]string, 0, t.height)
 	for _, line := range t.story.lines[t.story.at:] {
@@ -285,7 +285,7 @@ func (t *topList) storyLines() []string {
 	return append(out, t.line(faintLook, "j/k scroll  q back to the list"))
 }
 
-// ack says that who looks at the list works on the chosen group.
+// acknowledge returns a command that acknowledges the selected group.
 func (t *topList) ack() tea.Cmd {
 	n := admin.NewAck{Matchers: t.filterOf()}
 	if n.Matchers == nil {
