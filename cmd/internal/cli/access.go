@@ -18,30 +18,30 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-func newAccess(s Streams) *cobra.Command {
-	cmd, r := attach(group("access", "Show or set permissions for requests without a token"), s)
-	cmd.AddCommand(newAccessShow(r), newAccessSet(r))
+func newAccessCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("access", "Show or set permissions for requests without a token"), s)
+	cmd.AddCommand(newAccessShowCmd(r), newAccessSetCmd(r))
 	return cmd
 }
 
-func newAccessShow(r *remote) *cobra.Command {
+func newAccessShowCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
 		Short: "Show the access policy for anonymous requests",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				a, err := c.Access(ctx)
 				if err != nil {
 					return err
 				}
-				return r.showAccess(a)
+				return r.con.printAccess(a)
 			})
 		},
 	}
 }
 
-func newAccessSet(r *remote) *cobra.Command {
+func newAccessSetCmd(r *remote) *cobra.Command {
 	var anonymous, loopback string
 	cmd := &cobra.Command{
 		Use:   "set",
@@ -57,19 +57,19 @@ func newAccessSet(r *remote) *cobra.Command {
 		that sends no token. Give each Prometheus an ingest token first. The command lists
 		the senders that recently posted to this node without one.`,
 		Example: "  tocsin access set --anonymous viewer\n  sudo tocsin access set --loopback off",
-		Args:    nothing,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			change, err := accessChange(anonymous, loopback)
+			change, err := parseAccessChange(anonymous, loopback)
 			if err != nil {
-				return usagef("%s: %w", cmd.CommandPath(), err)
+				return usageErrorf("%s: %w", cmd.CommandPath(), err)
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				a, err := c.SetAccess(ctx, change)
 				if err != nil {
 					return err
 				}
-				r.sayNo(&a)
-				return r.showAccess(a)
+				r.con.printDenied(&a)
+				return r.con.printAccess(a)
 			})
 		},
 	}
@@ -78,7 +78,7 @@ func newAccessSet(r *remote) *cobra.Command {
 	return cmd
 }
 
-func accessChange(anonymous, loopback string) (admin.AccessChange, error) {
+func parseAccessChange(anonymous, loopback string) (admin.AccessChange, error) {
 	var c admin.AccessChange
 	if anonymous != "" {
 		c.Anonymous = &anonymous
@@ -97,85 +97,85 @@ func accessChange(anonymous, loopback string) (admin.AccessChange, error) {
 	return c, nil
 }
 
-func (con *console) showAccess(a admin.Access) error {
-	if con.output == asJSON {
-		return printJSON(con.Out, a)
+func (con *console) printAccess(a admin.Access) error {
+	if con.output == formatJSON {
+		return printJSON(con.stdout, a)
 	}
-	fmt.Fprintf(con.Out, "Anonymous role: %s. Tokens: %d.\n", a.Anonymous, a.Tokens)
+	fmt.Fprintf(con.stdout, "Anonymous role: %s. Tokens: %d.\n", a.Anonymous, a.Tokens)
 	if !a.Loopback {
-		fmt.Fprintln(con.Out, "Loopback requests are anonymous. The admin socket (sudo tocsin ... on a node) has the admin role.")
+		fmt.Fprintln(con.stdout, "Loopback requests are anonymous. The admin socket (sudo tocsin ... on a node) has the admin role.")
 	}
-	con.showPosters(&a)
+	con.printRejectedSenders(&a)
 	if a.Anonymous != access.Operator && a.Tokens == 0 {
-		fmt.Fprintln(con.Out, "No tokens exist, so remote clients are limited to this role. Create one with `tocsin token create`.")
+		fmt.Fprintln(con.stdout, "No tokens exist, so remote clients are limited to this role. Create one with `tocsin token create`.")
 	}
 	return nil
 }
 
 // printDenied lists the anonymous requests that a newly set policy denies.
-func (con *console) sayNo(a *admin.Access) {
-	var no []string
-	if losesAlerts(a) {
-		no = append(no, "posting alerts (any Prometheus that sends no token)")
+func (con *console) printDenied(a *admin.Access) {
+	var denied []string
+	if rejectsAnonymousAlerts(a) {
+		denied = append(denied, "posting alerts (any Prometheus that sends no token)")
 	}
 	if a.Anonymous == access.None || a.Anonymous == access.Ingest {
-		no = append(no, "reading (also Prometheus scraping /metrics, amtool, Grafana, the web UI)")
+		denied = append(denied, "reading (also Prometheus scraping /metrics, amtool, Grafana, the web UI)")
 	}
 	if a.Anonymous != access.Operator {
-		no = append(no, "changing silences")
-		con.printf("Anonymous requests are now denied for: %s.\n", strings.Join(no, "; "))
+		denied = append(denied, "changing silences")
+		con.printf("Anonymous requests are now denied for: %s.\n", strings.Join(denied, "; "))
 	}
-	if losesAlerts(a) && len(a.CutOff)+len(a.Refused) == 0 {
+	if rejectsAnonymousAlerts(a) && len(a.CutOff)+len(a.Refused) == 0 {
 		con.printf("Hint: unless every Prometheus has a token, %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix())
 	}
 }
 
 // rejectsAnonymousAlerts reports whether a rejects alerts that are posted without a token.
-func losesAlerts(a *admin.Access) bool {
+func rejectsAnonymousAlerts(a *admin.Access) bool {
 	return a.Anonymous == access.None || a.Anonymous == access.Viewer
 }
 
 // printRejectedSenders lists the senders whose alerts are being rejected.
-func (con *console) showPosters(a *admin.Access) {
+func (con *console) printRejectedSenders(a *admin.Access) {
 	var reasons []string
 	for _, p := range a.CutOff {
 		reasons = append(reasons, p.Reason)
 		con.printf("CUT OFF: %s posted alerts to this node without a token %s in the last 5 minutes, most recently at %s. Its alerts are now rejected, and no one is notified of them.\n",
-			p.Address, count(int(p.Posts), "time"), when(p.Last))
+			p.Address, pluralize(int(p.Posts), "time"), formatTime(p.Last))
 	}
 	for _, p := range a.Refused {
 		reasons = append(reasons, p.Reason)
-		con.printf("REFUSED: %s posted alerts to this node %s in the last 5 minutes, most recently at %s.\n", p.Address, count(int(p.Posts), "time"), when(p.Last))
+		con.printf("REFUSED: %s posted alerts to this node %s in the last 5 minutes, most recently at %s.\n", p.Address, pluralize(int(p.Posts), "time"), formatTime(p.Last))
 	}
 	if len(reasons) > 0 {
 		con.printf("Hint: %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(reasons...))
 	}
 }
 
-func newAudit(s Streams) *cobra.Command {
-	cmd, r := attach(group("audit", "Show the audit log"), s)
-	cmd.AddCommand(newAuditList(r))
+func newAuditCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("audit", "Show the audit log"), s)
+	cmd.AddCommand(newAuditListCmd(r))
 	return cmd
 }
 
-func newAuditList(r *remote) *cobra.Command {
+func newAuditListCmd(r *remote) *cobra.Command {
 	var q client.AuditQuery
-	var since, before string
+	var since, until string
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List audit log entries, newest first",
 		Example: `  tocsin audit list --since 24h
   tocsin audit list --who ann --action silence`,
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if q.Limit < 1 || q.Limit > 1000 {
-				return usagef("--limit must be from 1 to 1000, not %d", q.Limit)
+				return usageErrorf("--limit must be from 1 to 1000, not %d", q.Limit)
 			}
 			var err error
-			if q.Since, err = r.moment("--since", since); err != nil {
+			if q.Since, err = r.con.parseTimeOrAge("--since", since); err != nil {
 				return err
 			}
-			if q.Until, err = r.moment("--until", before); err != nil {
+			if q.Until, err = r.con.parseTimeOrAge("--until", until); err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -183,7 +183,7 @@ func newAuditList(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return r.print(rows, func(t *table) { r.auditRows(t, rows) })
+				return r.con.print(rows, func(t *table) { r.con.writeAuditRows(t, rows) })
 			})
 		},
 	}
@@ -192,7 +192,7 @@ func newAuditList(r *remote) *cobra.Command {
 	fs.StringVar(&q.Action, "action", "", "Filter by action, such as silence.create, or by its prefix, such as silence.")
 	fs.StringVar(&q.Target, "target", "", "Filter by target, such as a silence ID or a token name.")
 	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
-	fs.StringVar(&before, "until", "", "End of the time range, in the same format as --since.")
+	fs.StringVar(&until, "until", "", "End of the time range, in the same format as --since.")
 	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
 	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000.")
 	return cmd
@@ -200,7 +200,7 @@ func newAuditList(r *remote) *cobra.Command {
 
 // parseTimeOrAge parses an RFC 3339 time or a duration before now. It returns the zero time if text
 // is empty.
-func (con *console) moment(flag, text string) (time.Time, error) {
+func (con *console) parseTimeOrAge(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
@@ -209,16 +209,16 @@ func (con *console) moment(flag, text string) (time.Time, error) {
 	}
 	d, err := model.ParseDuration(text)
 	if err != nil {
-		return time.Time{}, usagef("%s must be a time such as 2026-01-02T15:04:05Z or an age such as 24h, not %q", flag, text)
+		return time.Time{}, usageErrorf("%s must be a time such as 2026-01-02T15:04:05Z or an age such as 24h, not %q", flag, text)
 	}
 	return con.now().Add(-time.Duration(d)), nil
 }
 
-func (con *console) auditRows(t *table, rows []admin.AuditRow) {
+func (con *console) writeAuditRows(t *table, rows []admin.AuditRow) {
 	t.row("#", "TIME", "WHO", "FROM", "NODE", "ACTION", "TARGET", "OUTCOME", "DETAIL")
 	for i := range rows {
 		a := &rows[i]
-		t.row(strconv.FormatUint(a.Seq, 10), con.when(a.At), dash(a.Who), dash(a.From), dash(cmp.Or(a.NodeName, a.Node)),
-			a.Action, dash(a.Target), a.Outcome, dash(a.Detail))
+		t.row(strconv.FormatUint(a.Seq, 10), con.formatTime(a.At), orDash(a.Who), orDash(a.From), orDash(cmp.Or(a.NodeName, a.Node)),
+			a.Action, orDash(a.Target), a.Outcome, orDash(a.Detail))
 	}
 }

@@ -14,30 +14,30 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newAck(s Streams) *cobra.Command {
+func newAckCmd(s Streams) *cobra.Command {
 	var n admin.NewAck
-	var lasts string
-	cmd, r := attach(&cobra.Command{
+	var duration string
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "ack MATCHER...",
 		Short: "Acknowledge alerts to stop repeat notifications",
 		Long: "Acknowledge the firing alerts that match all matchers. Others can see that you are\n" +
 			"working on them, and their notifications are not repeated. New and resolved alerts\n" +
 			"are still notified. The acknowledgement ends when its alerts resolve, or after\n" +
-			"--duration.\n\n" + matcherForms,
+			"--duration.\n\n" + matcherHelp,
 		Example: `  tocsin ack DiskFull -c "deleting old logs"
   tocsin ack DiskFull instance=db1 -d 2h
   tocsin ack list`,
-		Args: between(1, -1, "at least one matcher"),
+		Args: argsBetween(1, -1, "at least one matcher"),
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
 	fs.StringVarP(&n.Comment, "comment", "c", "", "Comment to show with the acknowledgement.")
-	fs.StringVarP(&lasts, "duration", "d", "8h", "Maximum duration, such as 30m or 2h.")
+	fs.StringVarP(&duration, "duration", "d", "8h", "Maximum duration, such as 30m or 2h.")
 	fs.StringVarP(&n.By, "author", "a", "", "Author of the acknowledgement. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		d, err := model.ParseDuration(lasts)
+		d, err := model.ParseDuration(duration)
 		if err != nil || d <= 0 {
-			return usagef("--duration %q is not a duration such as 30m or 2h", lasts)
+			return usageErrorf("--duration %q is not a duration such as 30m or 2h", duration)
 		}
 		if _, err := parseMatchers(args); err != nil {
 			return err
@@ -48,7 +48,7 @@ func newAck(s Streams) *cobra.Command {
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error { return r.addAck(ctx, c, n) })
 	}
-	cmd.AddCommand(newAckList(r), newAckEnd(r))
+	cmd.AddCommand(newAckListCmd(r), newAckEndCmd(r))
 	return cmd
 }
 
@@ -58,28 +58,28 @@ func (r *remote) addAck(ctx context.Context, c *client.Client, n admin.NewAck) e
 	if err != nil {
 		return err
 	}
-	if err := r.print(a, func(t *table) { t.row(a.ID) }); err != nil {
+	if err := r.con.print(a, func(t *table) { t.row(a.ID) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Err, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", a.By, count(a.Firing, "alert"), when(a.Until))
+	fmt.Fprintf(r.con.stderr, "%s acknowledged %s until %s at the latest. New alerts are still notified.\n", a.By, pluralize(a.Firing, "alert"), formatTime(a.Until))
 	return nil
 }
 
-func newAckList(r *remote) *cobra.Command {
+func newAckListCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List acknowledgements, newest first",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				acks, err := c.Acks(ctx)
 				if err != nil {
 					return err
 				}
-				return r.list(acks, func(t *table) {
+				return r.con.printTruncated(acks, func(t *table) {
 					t.row("ID", "BY", "SINCE", "UNTIL", "FIRING", "ALERTS", "COMMENT")
 					for _, a := range acks {
-						t.row(a.ID, a.By, r.when(a.At), r.when(a.Until), strconv.Itoa(a.Firing), ackedNames(&a), a.Comment)
+						t.row(a.ID, a.By, r.con.formatTime(a.At), r.con.formatTime(a.Until), strconv.Itoa(a.Firing), formatAckedAlerts(&a), a.Comment)
 					}
 				})
 			})
@@ -88,22 +88,22 @@ func newAckList(r *remote) *cobra.Command {
 }
 
 // formatAckedAlerts returns the labels of the first alert and the number of other alerts.
-func ackedNames(a *admin.Ack) string {
+func formatAckedAlerts(a *admin.Ack) string {
 	if len(a.Alerts) == 0 {
 		return "-"
 	}
-	text := labelWords(a.Alerts[0].Labels)
+	text := formatLabelArgs(a.Alerts[0].Labels)
 	if a.Firing > 1 {
 		text += fmt.Sprintf(" and %d more", a.Firing-1)
 	}
 	return text
 }
 
-func newAckEnd(r *remote) *cobra.Command {
+func newAckEndCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "end ID...",
 		Short: "End acknowledgements",
-		Args:  between(1, -1, "at least one ID from `tocsin ack list`"),
+		Args:  argsBetween(1, -1, "at least one ID from `tocsin ack list`"),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				var errs []error
@@ -118,28 +118,28 @@ func newAckEnd(r *remote) *cobra.Command {
 	}
 }
 
-func newNote(s Streams) *cobra.Command {
-	cmd, r := attach(group("note", "Add, list and remove notes on alerts"), s)
-	cmd.AddCommand(newNoteAdd(r), newNoteList(r), newNoteRemove(r))
+func newNoteCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("note", "Add, list and remove notes on alerts"), s)
+	cmd.AddCommand(newNoteAddCmd(r), newNoteListCmd(r), newNoteRemoveCmd(r))
 	return cmd
 }
 
-func newNoteAdd(r *remote) *cobra.Command {
+func newNoteAddCmd(r *remote) *cobra.Command {
 	var n admin.NewNote
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
 		Short: "Add a note to an alert's group and print its ID",
 		Long: "Add a note to the groups that `tocsin why` shows for the same matchers. The note stays\n" +
-			"in their timeline for 30 days, even if they fire again. Notifications are not affected.\n\n" + matcherForms,
+			"in their timeline for 30 days, even if they fire again. Notifications are not affected.\n\n" + matcherHelp,
 		Example:           `  tocsin note add DiskFull instance=db1 -c "old WAL files, see OPS-412"`,
-		Args:              between(1, -1, "at least one matcher"),
+		Args:              argsBetween(1, -1, "at least one matcher"),
 		ValidArgsFunction: r.completeAlerts(),
 	}
 	cmd.Flags().StringVarP(&n.Text, "comment", "c", "", "Text of the note.")
 	cmd.Flags().StringVarP(&n.By, "author", "a", "", "Author of the note. Defaults to the token's name, or to your user name.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if n.Text == "" {
-			return usagef("the note has no text\nHint: pass it with -c")
+			return usageErrorf("the note has no text\nHint: pass it with -c")
 		}
 		if _, err := parseMatchers(args); err != nil {
 			return err
@@ -149,32 +149,32 @@ func newNoteAdd(r *remote) *cobra.Command {
 			n.By = username()
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			made, err := c.AddNote(ctx, n)
+			note, err := c.AddNote(ctx, n)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(r.Err, "Added a note to the group of %s\n", made.About)
-			return r.print(made, func(t *table) { t.row(made.ID) })
+			fmt.Fprintf(r.con.stderr, "Added a note to the group of %s\n", note.About)
+			return r.con.print(note, func(t *table) { t.row(note.ID) })
 		})
 	}
 	return cmd
 }
 
-func newNoteList(r *remote) *cobra.Command {
+func newNoteListCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List notes, newest first",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				notes, err := c.Notes(ctx)
 				if err != nil {
 					return err
 				}
-				return r.list(notes, func(t *table) {
+				return r.con.printTruncated(notes, func(t *table) {
 					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
 					for _, n := range notes {
-						t.row(n.ID, r.when(n.At), n.By, n.About, n.Text)
+						t.row(n.ID, r.con.formatTime(n.At), n.By, n.About, n.Text)
 					}
 				})
 			})
@@ -182,11 +182,11 @@ func newNoteList(r *remote) *cobra.Command {
 	}
 }
 
-func newNoteRemove(r *remote) *cobra.Command {
+func newNoteRemoveCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID...",
 		Short: "Remove notes",
-		Args:  between(1, -1, "at least one ID from `tocsin note list`"),
+		Args:  argsBetween(1, -1, "at least one ID from `tocsin note list`"),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				var errs []error

@@ -16,13 +16,13 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newAlert(s Streams) *cobra.Command {
-	cmd, r := attach(group("alert", "List and add alerts"), s)
-	cmd.AddCommand(newAlertQuery(r), newAlertAdd(r))
+func newAlertCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("alert", "List and add alerts"), s)
+	cmd.AddCommand(newAlertQueryCmd(r), newAlertAddCmd(r))
 	return cmd
 }
 
-func newAlertAdd(r *remote) *cobra.Command {
+func newAlertAddCmd(r *remote) *cobra.Command {
 	var annotations []string
 	var start, end, generator string
 	cmd := &cobra.Command{
@@ -31,9 +31,9 @@ func newAlertAdd(r *remote) *cobra.Command {
 		Long: "Add an alert with the given name=value labels. If the first argument has no \"=\", it\n" +
 			"is the alertname. Without --end, the alert resolves after the configured\n" +
 			"resolve_timeout.",
-		Args: between(1, -1, "at least one name=value label"),
+		Args: argsBetween(1, -1, "at least one name=value label"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := postable(args, annotations, start, end)
+			a, err := parseAlert(args, annotations, start, end)
 			if err != nil {
 				return err
 			}
@@ -51,7 +51,7 @@ func newAlertAdd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func postable(labels, annotations []string, start, end string) (client.PostableAlert, error) {
+func parseAlert(labels, annotations []string, start, end string) (client.PostableAlert, error) {
 	var a client.PostableAlert
 	var err error
 	if a.Labels, err = parseLabels(labels); err != nil {
@@ -74,7 +74,7 @@ func parseTime(flag, text string) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return time.Time{}, usagef("%s %q is not a time such as 2006-01-02T15:04:05Z", flag, text)
+		return time.Time{}, usageErrorf("%s %q is not a time such as 2006-01-02T15:04:05Z", flag, text)
 	}
 	return t, nil
 }
@@ -105,19 +105,19 @@ func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alert
 		slices.Sort(by[a.Fingerprint])
 		a.Status.MutedBy = slices.Compact(by[a.Fingerprint])
 		if !notified[a.Fingerprint] {
-			a.Status.State = suppressed
+			a.Status.State = stateSuppressed
 		}
 	}
 	return nil
 }
 
 // stateSuppressed is the API state of a silenced, inhibited or muted alert.
-const suppressed = "suppressed"
+const stateSuppressed = "suppressed"
 
 // alertState returns an alert's state or, if it is suppressed, the first reason.
 func alertState(s *client.AlertStatus) string {
 	switch {
-	case s.State != suppressed:
+	case s.State != stateSuppressed:
 		return s.State
 	case len(s.InhibitedBy) > 0:
 		return "inhibited"
@@ -130,7 +130,7 @@ func alertState(s *client.AlertStatus) string {
 
 // formatSuppressors lists the silences, alerts, time intervals and acknowledgements that suppress
 // notifications for a.
-func (con *console) heldBy(a *client.Alert, k *known) string {
+func (con *console) formatSuppressors(a *client.Alert, k *suppressors) string {
 	s := &a.Status
 	var inhibiting []string
 	for _, id := range s.InhibitedBy {
@@ -153,7 +153,7 @@ func (con *console) heldBy(a *client.Alert, k *known) string {
 }
 
 // suppressors holds display names, keyed by alert fingerprint.
-type known struct {
+type suppressors struct {
 	// causes holds the name and labels of inhibiting alerts.
 	causes map[string]string
 	// acked holds the authors of each alert's acknowledgements.
@@ -161,7 +161,7 @@ type known struct {
 }
 
 // ackAuthors returns the authors of acks by alert fingerprint.
-func ackedBy(acks []admin.Ack) map[string][]string {
+func ackAuthors(acks []admin.Ack) map[string][]string {
 	out := make(map[string][]string)
 	for i := range acks {
 		for _, a := range acks[i].Alerts {
@@ -173,7 +173,7 @@ func ackedBy(acks []admin.Ack) map[string][]string {
 
 // fetchAlertNames returns the name and labels of every alert by fingerprint, so that inhibiting
 // alerts can be shown by name. It returns nil if none of alerts is inhibited.
-func causesOf(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
+func fetchAlertNames(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
 	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
 		return nil, nil
 	}
@@ -183,14 +183,14 @@ func causesOf(ctx context.Context, c *client.Client, alerts []client.Alert) (map
 	}
 	out := make(map[string]string, len(all))
 	for i := range all {
-		out[all[i].Fingerprint] = strings.TrimSpace(all[i].Labels[alertname] + " " + otherLabels(&all[i]))
+		out[all[i].Fingerprint] = strings.TrimSpace(all[i].Labels[alertnameLabel] + " " + formatOtherLabels(&all[i]))
 	}
 	return out, nil
 }
 
-const alertname = "alertname"
+const alertnameLabel = "alertname"
 
-func newAlertQuery(r *remote) *cobra.Command {
+func newAlertQueryCmd(r *remote) *cobra.Command {
 	var q client.AlertQuery
 	var all bool
 	cmd := &cobra.Command{
@@ -201,7 +201,7 @@ func newAlertQuery(r *remote) *cobra.Command {
 			"The BY column shows the silence, inhibiting alert, time interval or acknowledgement\n" +
 			"that suppresses notifications. An alert that is muted for only some receivers is\n" +
 			"shown as active.\n\n" +
-			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherForms,
+			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := parseMatchers(args); err != nil {
 				return err
@@ -237,15 +237,15 @@ func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.Ale
 	if err := markMuted(ctx, c, q, alerts); err != nil {
 		return err
 	}
-	if r.output == asJSON {
-		return printJSON(r.Out, alerts)
+	if r.con.output == formatJSON {
+		return printJSON(r.con.stdout, alerts)
 	}
-	return r.alertTable(ctx, c, q, alerts)
+	return r.printAlertTable(ctx, c, q, alerts)
 }
 
 // printAlertTable prints alerts, followed by the number of alerts that q hides.
-func (r *remote) alertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
-	causes, err := causesOf(ctx, c, alerts)
+func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
+	causes, err := fetchAlertNames(ctx, c, alerts)
 	if err != nil {
 		return err
 	}
@@ -254,22 +254,22 @@ func (r *remote) alertTable(ctx context.Context, c *client.Client, q client.Aler
 		return fmt.Errorf("list acknowledgements: %w", err)
 	}
 	slices.SortStableFunc(alerts, byUrgency)
-	if err := r.list(nil, func(t *table) { r.alertRows(t, alerts, &known{causes, ackedBy(acks)}) }); err != nil {
+	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{causes, ackAuthors(acks)}) }); err != nil {
 		return err
 	}
 	// Warn if notifications are paused, because an active alert suggests that someone was notified.
 	// Ignore errors: the caller may lack permission to read the status.
 	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
-		fmt.Fprintln(r.Err, st.Node.Paused)
+		fmt.Fprintln(r.con.stderr, st.Node.Paused)
 	}
-	return r.sayHidden(ctx, c, q)
+	return r.printHiddenCounts(ctx, c, q)
 }
 
 // byUrgency orders alerts as the web UI does.
 func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
 
 func rankOf(a *client.Alert) alert.Rank {
-	return alert.Rank{Muted: a.Status.State == suppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
+	return alert.Rank{Muted: a.Status.State == stateSuppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
 }
 
 func severityOf(a *client.Alert) alert.Severity {
@@ -280,24 +280,24 @@ func titleOf(a *client.Alert) string {
 	return alert.Title(alert.NewLabels(a.Labels), alert.NewAnnotations(a.Annotations))
 }
 
-func (con *console) alertRows(t *table, alerts []client.Alert, k *known) {
+func (con *console) writeAlertRows(t *table, alerts []client.Alert, k *suppressors) {
 	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
 	for i := range alerts {
 		a := &alerts[i]
-		t.row(severityOf(a).String(), con.when(a.StartsAt), a.Labels[alertname], alertState(&a.Status), titleOf(a), dash(con.heldBy(a, k)), dash(otherLabels(a)))
+		t.row(severityOf(a).String(), con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, k)), orDash(formatOtherLabels(a)))
 	}
 }
 
 // formatOtherLabels formats all labels of a except alertname.
-func otherLabels(a *client.Alert) string {
+func formatOtherLabels(a *client.Alert) string {
 	of := maps.Clone(a.Labels)
-	delete(of, alertname)
-	return labelWords(of)
+	delete(of, alertnameLabel)
+	return formatLabelArgs(of)
 }
 
 // printHiddenCounts prints how many alerts q excludes by state, so that an empty table is not
 // mistaken for "nothing is firing". It writes to stderr so that scripts can count lines.
-func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
 	if q.Active && q.Silenced && q.Inhibited {
 		return nil
 	}
@@ -307,15 +307,15 @@ func (r *remote) sayHidden(ctx context.Context, c *client.Client, q client.Alert
 	if err != nil {
 		return fmt.Errorf("count hidden alerts: %w", err)
 	}
-	if text := hiddenText(found, q); text != "" {
-		fmt.Fprintln(r.Err, text)
+	if text := formatHiddenCounts(found, q); text != "" {
+		fmt.Fprintln(r.con.stderr, text)
 	}
 	return nil
 }
 
 // formatHiddenCounts counts the alerts that q excludes, or returns "" if there are none. As in the
 // web UI, an alert that is both inhibited and silenced counts as inhibited.
-func hiddenText(found []client.Alert, q client.AlertQuery) string {
+func formatHiddenCounts(found []client.Alert, q client.AlertQuery) string {
 	var active, silenced, inhibited int
 	for i := range found {
 		s := &found[i].Status
@@ -330,17 +330,17 @@ func hiddenText(found []client.Alert, q client.AlertQuery) string {
 			active++
 		}
 	}
-	var are []string
+	var counts []string
 	for _, of := range []struct {
 		n    int
 		what string
 	}{{active, "active"}, {inhibited, "inhibited"}, {silenced, "silenced"}} {
 		if of.n > 0 {
-			are = append(are, fmt.Sprintf("%d %s", of.n, of.what))
+			counts = append(counts, fmt.Sprintf("%d %s", of.n, of.what))
 		}
 	}
-	if len(are) == 0 {
+	if len(counts) == 0 {
 		return ""
 	}
-	return strings.Join(are, ", ") + " not shown (use -A to show them)"
+	return strings.Join(counts, ", ") + " not shown (use -A to show them)"
 }

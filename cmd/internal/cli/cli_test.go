@@ -34,7 +34,7 @@ func run(in string, args ...string) result {
 type node struct {
 	t       *testing.T
 	answers map[string]answer // by "METHOD /path"
-	asked   []asked
+	asked   []memberProbe
 	*httptest.Server
 }
 
@@ -44,7 +44,7 @@ type answer struct {
 	head http.Header
 }
 
-type asked struct {
+type memberProbe struct {
 	what string
 	body string
 }
@@ -66,7 +66,7 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request) {
 		n.t.Error(err)
 	}
 	what := r.Method + " " + r.URL.Path
-	n.asked = append(n.asked, asked{r.Method + " " + r.URL.RequestURI(), string(body)})
+	n.asked = append(n.asked, memberProbe{r.Method + " " + r.URL.RequestURI(), string(body)})
 	a, ok := n.answers[what]
 	if !ok {
 		n.t.Errorf("nobody expected %s", what)

@@ -17,21 +17,21 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newConfig(s Streams) *cobra.Command {
-	cmd, r := attach(group("config", "Check, show and change the cluster's configuration"), s)
+func newConfigCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("config", "Check, show and change the cluster's configuration"), s)
 	cmd.AddCommand(
-		newConfigCheck(r), newConfigPlan(r), newConfigApply(r), newConfigReload(r), newConfigRollback(r),
-		newConfigShow(r), newConfigHistory(r), newConfigDiff(r), newConfigRoutes(r), newConfigExport(r),
+		newConfigCheckCmd(r), newConfigPlanCmd(r), newConfigApplyCmd(r), newConfigReloadCmd(r), newConfigRollbackCmd(r),
+		newConfigShowCmd(r), newConfigHistoryCmd(r), newConfigDiffCmd(r), newConfigRoutesCmd(r), newConfigExportCmd(r),
 	)
 	return cmd
 }
 
-func newConfigShow(r *remote) *cobra.Command {
+func newConfigShowCmd(r *remote) *cobra.Command {
 	var rev uint64
 	cmd := &cobra.Command{
 		Use:   "show [REV]",
 		Short: "Show the active configuration or an older version, with secrets masked",
-		Args:  between(0, 1, "at most one version number"),
+		Args:  argsBetween(0, 1, "at most one version number"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				var err error
@@ -44,13 +44,13 @@ func newConfigShow(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				r.printf("# version %d, %s, by %s: %s\n%s", v.Rev, when(v.At), dash(v.Author), dash(v.Comment), v.YAML)
-				for _, f := range furtherFiles(&v) {
-					r.printf("---\n# %s\n%s", f.Name, f.Text)
+				r.con.printf("# version %d, %s, by %s: %s\n%s", v.Rev, formatTime(v.At), orDash(v.Author), orDash(v.Comment), v.YAML)
+				for _, f := range extensionFiles(&v) {
+					r.con.printf("---\n# %s\n%s", f.Name, f.Text)
 				}
-				r.sayFileDiffers(&v)
-				if r.output == asJSON {
-					return printJSON(r.Out, v)
+				r.con.warnIfFileDiffers(&v)
+				if r.con.output == formatJSON {
+					return printJSON(r.con.stdout, v)
 				}
 				return nil
 			})
@@ -62,7 +62,7 @@ func newConfigShow(r *remote) *cobra.Command {
 
 // extensionFiles returns the files of v that Alertmanager does not read: tocsin.yml and the team
 // files.
-func furtherFiles(v *admin.ConfigVersion) []admin.Template {
+func extensionFiles(v *admin.ConfigVersion) []admin.Template {
 	var files []admin.Template
 	if v.Tocsin != "" {
 		files = append(files, admin.Template{Name: config.ExtensionsFile, Text: v.Tocsin})
@@ -74,9 +74,9 @@ func furtherFiles(v *admin.ConfigVersion) []admin.Template {
 }
 
 // warnIfFileDiffers warns if the configuration file on the responding node differs from v.
-func (con *console) sayFileDiffers(v *admin.ConfigVersion) {
+func (con *console) warnIfFileDiffers(v *admin.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
-		fmt.Fprintf(con.Err, "Warning: %s on the responding node differs from this version.\n"+
+		fmt.Fprintf(con.stderr, "Warning: %s on the responding node differs from this version.\n"+
 			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config apply %s` to apply it.\n", f, f, f)
 	}
 }
@@ -85,27 +85,27 @@ func (con *console) sayFileDiffers(v *admin.ConfigVersion) {
 func parseRev(text string) (uint64, error) {
 	rev, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || rev == 0 {
-		return 0, usagef("invalid version number %q\nHint: `tocsin config history` lists the versions", text)
+		return 0, usageErrorf("invalid version number %q\nHint: `tocsin config history` lists the versions", text)
 	}
 	return rev, nil
 }
 
-func newConfigHistory(r *remote) *cobra.Command {
+func newConfigHistoryCmd(r *remote) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "List configuration versions, newest first",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > 1000 {
-				return usagef("--limit must be from 1 to 1000, not %d", limit)
+				return usageErrorf("--limit must be from 1 to 1000, not %d", limit)
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				versions, err := c.ConfigHistory(ctx, limit)
 				if err != nil {
 					return err
 				}
-				return r.print(versions, func(t *table) { versionRows(t, versions) })
+				return r.con.print(versions, func(t *table) { writeVersionRows(t, versions) })
 			})
 		},
 	}
@@ -113,15 +113,15 @@ func newConfigHistory(r *remote) *cobra.Command {
 	return cmd
 }
 
-func versionRows(t *table, versions []admin.ConfigVersion) {
+func writeVersionRows(t *table, versions []admin.ConfigVersion) {
 	t.row("REV", "ACTIVE", "HASH", "AT", "AUTHOR", "COMMENT")
 	for i := range versions {
 		v := &versions[i]
-		t.row(strconv.FormatUint(v.Rev, 10), yesNo(v.Active), v.Hash, when(v.At), dash(v.Author), dash(v.Comment))
+		t.row(strconv.FormatUint(v.Rev, 10), yesNo(v.Active), v.Hash, formatTime(v.At), orDash(v.Author), orDash(v.Comment))
 	}
 }
 
-func newConfigExport(r *remote) *cobra.Command {
+func newConfigExportCmd(r *remote) *cobra.Command {
 	var rev uint64
 	cmd := &cobra.Command{
 		Use:   "export DIRECTORY",
@@ -129,19 +129,19 @@ func newConfigExport(r *remote) *cobra.Command {
 		Long: "Export the active configuration to a directory: alertmanager.yml, its templates and\n" +
 			"tocsin.yml. Secrets are masked because nodes never reveal them. Fill them in before\n" +
 			"you use the files.",
-		Args: between(1, 1, "a directory"),
+		Args: argsBetween(1, 1, "a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				v, err := c.Config(ctx, rev)
 				if err != nil {
 					return err
 				}
-				files, err := export(&v, args[0])
+				files, err := exportConfig(&v, args[0])
 				if err != nil {
 					return err
 				}
-				r.sayFileDiffers(&v)
-				return r.print(files, func(t *table) {
+				r.con.warnIfFileDiffers(&v)
+				return r.con.print(files, func(t *table) {
 					for _, f := range files {
 						t.row(f)
 					}
@@ -155,15 +155,15 @@ func newConfigExport(r *remote) *cobra.Command {
 
 // exportConfig writes the files of v to dir and returns their paths. It fails rather than overwrite
 // a file.
-func export(v *admin.ConfigVersion, folder string) ([]string, error) {
-	files := append([]admin.Template{{Name: config.MainFile, Text: v.YAML}}, furtherFiles(v)...)
+func exportConfig(v *admin.ConfigVersion, dir string) ([]string, error) {
+	files := append([]admin.Template{{Name: config.MainFile, Text: v.YAML}}, extensionFiles(v)...)
 	for _, t := range v.Templates {
 		files = append(files, admin.Template{Name: filepath.Base(t.Name), Text: t.Text})
 	}
 	var written []string
 	for _, f := range files {
-		name := filepath.Join(folder, f.Name)
-		if err := writeNew(name, f.Text); err != nil {
+		name := filepath.Join(dir, f.Name)
+		if err := writeNewFile(name, f.Text); err != nil {
 			return nil, fmt.Errorf("export configuration: %w", err)
 		}
 		written = append(written, name)
@@ -171,7 +171,7 @@ func export(v *admin.ConfigVersion, folder string) ([]string, error) {
 	return written, nil
 }
 
-func writeNew(name, text string) error {
+func writeNewFile(name, text string) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func writeNew(name, text string) error {
 	return cmp.Or(err, f.Close())
 }
 
-func newConfigCheck(r *remote) *cobra.Command {
+func newConfigCheckCmd(r *remote) *cobra.Command {
 	var team string
 	cmd := &cobra.Command{
 		Use:   "check FILE...",
@@ -198,35 +198,35 @@ func newConfigCheck(r *remote) *cobra.Command {
 			"Settings that are valid but cannot work are also warnings (\"warnings\"): undeliverable\n" +
 			"email addresses, unexpanded placeholders such as ${NAME}, a second YAML document,\n" +
 			"and references to missing templates that no receiver uses.",
-		Args: between(1, -1, "at least one configuration file"),
+		Args: argsBetween(1, -1, "at least one configuration file"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := config.InitMode(config.ModeDefault, nil); err != nil {
 				return err
 			}
-			bad, check := 0, r.check
+			bad, check := 0, r.checkConfigFile
 			if team != "" {
-				check = r.checkTeam
+				check = r.checkTeamFile
 			}
 			for _, file := range args {
 				if err := check(file); err != nil {
-					fmt.Fprintln(r.Err, err)
+					fmt.Fprintln(r.con.stderr, err)
 					bad++
-					if err := r.printProblems(file, err); err != nil {
+					if err := r.con.printProblemsJSON(file, err); err != nil {
 						return err
 					}
 				}
 			}
 			if bad > 0 {
-				return fmt.Errorf("validation failed for %d of %s", bad, count(len(args), "file"))
+				return fmt.Errorf("validation failed for %d of %s", bad, pluralize(len(args), "file"))
 			}
 			return nil
 		},
 	}
-	teamFlag(cmd, &team)
+	addTeamFlag(cmd, &team)
 	return cmd
 }
 
-func (r *remote) checkTeam(file string) error {
+func (r *remote) checkTeamFile(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return fmt.Errorf("read team file: %w", err)
@@ -234,13 +234,13 @@ func (r *remote) checkTeam(file string) error {
 	if err := config.CheckTeam(file, text).Err(); err != nil {
 		return err
 	}
-	return r.goodAlone(file, "its matchers and templates")
+	return r.con.printPartialCheck(file, "its matchers and templates")
 }
 
 // checkConfigFile validates file and prints a summary. The error lists all problems.
-func (r *remote) check(file string) error {
-	if text, ok := extensionsIn(file); ok {
-		return r.checkExtensions(file, text)
+func (r *remote) checkConfigFile(file string) error {
+	if text, ok := readExtensionsFile(file); ok {
+		return r.checkExtensionsFile(file, text)
 	}
 	v, err := config.Bundle(file)
 	if err != nil {
@@ -254,22 +254,22 @@ func (r *remote) check(file string) error {
 	if err != nil {
 		return err
 	}
-	missing, warnings := missingFiles(file, v, o), append(config.Warnings(file, v), misnamed(file)...)
-	r.warn("warning: on this machine: ", missing)
-	r.warn("warning: ", warnings)
-	return r.print(summary(file, v, loaded, missing, warnings), func(t *table) {
+	missing, warnings := missingFiles(file, v, o), append(config.Warnings(file, v), misnamedExtensions(file)...)
+	r.con.printWarnings("warning: on this machine: ", missing)
+	r.con.printWarnings("warning: ", warnings)
+	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
 		t.row(fmt.Sprintf("%s: valid: %s, %s, %s", file,
-			count(len(loaded.ReceiverNames), "receiver"), count(len(loaded.InhibitRules), "inhibit rule"), count(len(v.Templates), "template")))
+			pluralize(len(loaded.ReceiverNames), "receiver"), pluralize(len(loaded.InhibitRules), "inhibit rule"), pluralize(len(v.Templates), "template")))
 		if e := &loaded.Extensions; v.Tocsin != nil {
 			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", config.ExtensionsPath(file),
-				count(len(e.Receivers), "receiver"), count(len(e.Heartbeats), "heartbeat"), count(len(e.Pings), "ping"), count(len(e.Teams), "team")))
+				pluralize(len(e.Receivers), "receiver"), pluralize(len(e.Heartbeats), "heartbeat"), pluralize(len(e.Pings), "ping"), pluralize(len(e.Teams), "team")))
 		}
 	})
 }
 
 // misnamedExtensions returns a warning if there is a tocsin.yaml next to the main file, whose path
 // may be empty.
-func misnamed(main string) config.Problems {
+func misnamedExtensions(main string) config.Problems {
 	file := filepath.Join(filepath.Dir(main), "tocsin.yaml")
 	if text, err := os.ReadFile(file); main == "" || err != nil || config.HasRoute(text) {
 		return nil
@@ -279,50 +279,50 @@ func misnamed(main string) config.Problems {
 
 // checkExtensionsFile validates a tocsin.yml, together with the main file in the same directory if
 // there is one.
-func (r *remote) checkExtensions(file, text string) error {
+func (r *remote) checkExtensionsFile(file, text string) error {
 	main := filepath.Join(filepath.Dir(file), config.MainFile)
 	if _, err := os.Stat(main); err == nil {
-		return r.check(main)
+		return r.checkConfigFile(main)
 	}
 	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
 		return err
 	}
-	return r.goodAlone(file, "the names of its receivers")
+	return r.con.printPartialCheck(file, "the names of its receivers")
 }
 
 // printPartialCheck reports that file is valid, apart from what only the cluster can check.
-func (con *console) goodAlone(file, unchecked string) error {
+func (con *console) printPartialCheck(file, unchecked string) error {
 	return con.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
 		t.row(fmt.Sprintf("%s: valid on its own; `tocsin config plan` also checks %s", file, unchecked))
 	})
 }
 
 // printWarnings prints non-fatal problems to stderr, unless the output format is JSON.
-func (con *console) warn(kind string, ps config.Problems) {
+func (con *console) printWarnings(prefix string, ps config.Problems) {
 	for _, p := range ps {
-		if con.output != asJSON {
-			p.Message = kind + p.Message
-			fmt.Fprintln(con.Err, p)
+		if con.output != formatJSON {
+			p.Message = prefix + p.Message
+			fmt.Fprintln(con.stderr, p)
 		}
 	}
 }
 
 // invalidFile is the JSON output for a file that failed validation.
-type badFile struct {
+type invalidFile struct {
 	File     string          `json:"file"`
 	Problems config.Problems `json:"problems"`
 }
 
 // printProblemsJSON prints the problems in err if the output format is JSON.
-func (con *console) printProblems(file string, err error) error {
-	if con.output != asJSON {
+func (con *console) printProblemsJSON(file string, err error) error {
+	if con.output != formatJSON {
 		return nil
 	}
-	out := badFile{File: file}
+	out := invalidFile{File: file}
 	if !errors.As(err, &out.Problems) {
 		out.Problems = config.Problems{{File: file, Message: err.Error()}}
 	}
-	return printJSON(con.Out, out)
+	return printJSON(con.stdout, out)
 }
 
 // missingFiles returns a problem for each file that a valid configuration references and that is
@@ -332,7 +332,7 @@ func missingFiles(file string, v *model.ConfigVersion, o config.Options) config.
 	return config.CheckVersion(file, v, o)
 }
 
-func summary(file string, v *model.ConfigVersion, c *config.Config, missing, warnings config.Problems) any {
+func checkSummary(file string, v *model.ConfigVersion, c *config.Config, missing, warnings config.Problems) any {
 	return struct {
 		File         string          `json:"file"`
 		Receivers    int             `json:"receivers"`

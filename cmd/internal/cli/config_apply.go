@@ -15,7 +15,7 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newConfigApply(r *remote) *cobra.Command {
+func newConfigApplyCmd(r *remote) *cobra.Command {
 	var p admin.Proposal
 	cmd := &cobra.Command{
 		Use:   "apply [FILE [tocsin.yml]]",
@@ -26,21 +26,21 @@ func newConfigApply(r *remote) *cobra.Command {
 			"A tocsin.yml in the same directory is applied too. You can also pass one explicitly,\n" +
 			"alone or as the second file. A file that you omit stays unchanged. To remove\n" +
 			"tocsin.yml, apply an empty one.",
-		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
+		Args: argsBetween(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := propose(&p, args)
+			paths, err := readProposal(&p, args)
 			if err != nil {
 				return err
 			}
-			return r.apply(cmd, p, from)
+			return r.applyConfig(cmd, p, paths)
 		},
 	}
-	applyFlags(cmd, &p)
+	addApplyFlags(cmd, &p)
 	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Older version to apply instead of a file.")
 	return cmd
 }
 
-func newConfigReload(r *remote) *cobra.Command {
+func newConfigReloadCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reload",
 		Short: "Reload a node's configuration file",
@@ -48,16 +48,16 @@ func newConfigReload(r *remote) *cobra.Command {
 			"applied to the whole cluster. The exit code is 0 only if the active configuration\n" +
 			"then matches the file. `systemctl reload tocsin` runs this command. See\n" +
 			"`tocsin help config` for when a file is considered stale.",
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				done := r.waiting("validating the configuration on all nodes")
+				done := r.con.startProgress("validating the configuration on all nodes")
 				err := c.Reload(ctx)
 				done()
 				if err != nil {
 					return err
 				}
-				return r.print(struct {
+				return r.con.print(struct {
 					Reloaded bool `json:"reloaded"`
 				}{true}, func(t *table) { t.row("the active configuration matches the node's file") })
 			})
@@ -65,7 +65,7 @@ func newConfigReload(r *remote) *cobra.Command {
 	}
 }
 
-func newConfigRollback(r *remote) *cobra.Command {
+func newConfigRollbackCmd(r *remote) *cobra.Command {
 	var p admin.Proposal
 	cmd := &cobra.Command{
 		Use:   "rollback REV",
@@ -74,7 +74,7 @@ func newConfigRollback(r *remote) *cobra.Command {
 			"`tocsin config history` lists the versions.\n\n" +
 			"Update the nodes' configuration files too. Otherwise, the next time one is edited and\n" +
 			"reloaded, it is applied in full and undoes the rollback.",
-		Args: between(1, 1, "a version number"),
+		Args: argsBetween(1, 1, "a version number"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if p.FromRev, err = parseRev(args[0]); err != nil {
@@ -83,29 +83,29 @@ func newConfigRollback(r *remote) *cobra.Command {
 			if p.Comment == "" {
 				p.Comment = "rollback to version " + args[0]
 			}
-			return r.apply(cmd, p, nil)
+			return r.applyConfig(cmd, p, nil)
 		},
 	}
-	applyFlags(cmd, &p)
+	addApplyFlags(cmd, &p)
 	return cmd
 }
 
 // addApplyFlags adds the flags shared by apply and rollback.
-func applyFlags(cmd *cobra.Command, p *admin.Proposal) {
+func addApplyFlags(cmd *cobra.Command, p *admin.Proposal) {
 	fs := cmd.Flags()
 	fs.StringVarP(&p.Author, "author", "a", username(), "Author of the change.")
 	fs.StringVarP(&p.Comment, "message", "m", "", "Description of the change.")
 	fs.Uint64Var(&p.BaseRev, "if-version", 0, "Version that must be active for the change to apply.")
-	teamFlag(cmd, &p.Team)
+	addTeamFlag(cmd, &p.Team)
 	// Hidden aliases, for consistency with --comment of other commands and with --from-rev.
 	fs.StringVarP(&p.Comment, "comment", "c", "", "Alias for --message.")
 	fs.Uint64Var(&p.BaseRev, "if-rev", 0, "Alias for --if-version.")
-	for _, old := range []string{"comment", "if-rev"} {
-		fs.Lookup(old).Hidden = true
+	for _, alias := range []string{"comment", "if-rev"} {
+		fs.Lookup(alias).Hidden = true
 	}
 }
 
-func teamFlag(cmd *cobra.Command, team *string) {
+func addTeamFlag(cmd *cobra.Command, team *string) {
 	cmd.Flags().StringVar(team, "team", "", "Team whose file to use. See \"tocsin help teams\".")
 }
 
@@ -114,16 +114,16 @@ const rollbackWarning = "The nodes' configuration files were not changed. Update
 	"Hint: `tocsin config diff` shows what changed."
 
 // applyConfig submits p and prints the resulting version.
-func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error {
+func (r *remote) applyConfig(cmd *cobra.Command, p admin.Proposal, paths sourcePaths) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		done := r.waiting("validating the configuration on all nodes")
+		done := r.con.startProgress("validating the configuration on all nodes")
 		v, err := c.ApplyConfig(ctx, p)
 		done()
 		if err != nil {
-			return r.withProblems(err, from)
+			return r.con.printRejection(err, paths)
 		}
-		r.warnOfFiles(v.FileWarnings, from)
-		err = r.print(v, func(t *table) {
+		r.con.printFileWarnings(v.FileWarnings, paths)
+		err = r.con.print(v, func(t *table) {
 			if v.Unchanged {
 				t.row(fmt.Sprintf("nothing to change: version %d is identical", v.Rev))
 				return
@@ -131,55 +131,55 @@ func (r *remote) apply(cmd *cobra.Command, p admin.Proposal, from sources) error
 			t.row(fmt.Sprintf("version %d is active", v.Rev))
 		})
 		if p.FromRev != 0 && p.Team == "" && !v.Unchanged {
-			fmt.Fprintln(r.Err, rollbackWarning)
+			fmt.Fprintln(r.con.stderr, rollbackWarning)
 		}
 		return err
 	})
 }
 
 // sourcePaths maps the file names within a configuration version to the paths that the user passed.
-type sources map[string]string
+type sourcePaths map[string]string
 
 // readProposal reads the files named by args into p. Exactly one of args and p.FromRev must be set.
-func propose(p *admin.Proposal, args []string) (sources, error) {
+func readProposal(p *admin.Proposal, args []string) (sourcePaths, error) {
 	if (len(args) > 0) == (p.FromRev != 0) {
-		return nil, usagef("specify either a configuration file or --from-rev")
+		return nil, usageErrorf("specify either a configuration file or --from-rev")
 	}
 	if p.Team != "" && len(args) > 0 {
-		return proposeTeam(p, args)
+		return readTeamProposal(p, args)
 	}
-	from := make(sources)
+	paths := make(sourcePaths)
 	for _, file := range args {
 		name := config.MainFile
-		if text, ok := extensionsIn(file); ok {
+		if text, ok := readExtensionsFile(file); ok {
 			name, p.Tocsin = config.ExtensionsFile, &text
 		}
-		if from[name] != "" {
-			return nil, usagef("expected one main file and one file named %s", config.ExtensionsFile)
+		if paths[name] != "" {
+			return nil, usageErrorf("expected one main file and one file named %s", config.ExtensionsFile)
 		}
-		from[name] = file
+		paths[name] = file
 	}
-	if from[config.MainFile] == "" {
-		return from, nil
+	if paths[config.MainFile] == "" {
+		return paths, nil
 	}
-	return from, bundle(p, from)
+	return paths, readMainFile(p, paths)
 }
 
-func proposeTeam(p *admin.Proposal, args []string) (sources, error) {
+func readTeamProposal(p *admin.Proposal, args []string) (sourcePaths, error) {
 	if len(args) > 1 {
-		return nil, usagef("--team takes one file")
+		return nil, usageErrorf("--team takes one file")
 	}
 	text, err := os.ReadFile(args[0])
 	if err != nil {
 		return nil, fmt.Errorf("read team file: %w", err)
 	}
 	p.YAML = string(text)
-	return sources{config.TeamFile(p.Team): args[0]}, nil
+	return sourcePaths{config.TeamFile(p.Team): args[0]}, nil
 }
 
 // readExtensionsFile returns the contents of file if it is a tocsin.yml. It does not open other
 // files, which may be pipes that can be read only once.
-func extensionsIn(file string) (string, bool) {
+func readExtensionsFile(file string) (string, bool) {
 	if filepath.Base(file) != config.ExtensionsFile {
 		return "", false
 	}
@@ -189,8 +189,8 @@ func extensionsIn(file string) (string, bool) {
 
 // readMainFile reads the main file and its templates into p, and also the tocsin.yml next to it
 // unless p already has one.
-func bundle(p *admin.Proposal, from sources) error {
-	file := from[config.MainFile]
+func readMainFile(p *admin.Proposal, paths sourcePaths) error {
+	file := paths[config.MainFile]
 	v, err := config.Bundle(file)
 	if err != nil {
 		return err
@@ -202,17 +202,17 @@ func bundle(p *admin.Proposal, from sources) error {
 	for _, t := range v.Templates {
 		p.Templates = append(p.Templates, admin.Template{Name: t.Name, Text: string(t.Text)})
 		if !filepath.IsAbs(t.Name) {
-			from[t.Name] = filepath.Join(filepath.Dir(file), filepath.FromSlash(t.Name))
+			paths[t.Name] = filepath.Join(filepath.Dir(file), filepath.FromSlash(t.Name))
 		}
 	}
 	if text := string(v.Tocsin); v.Tocsin != nil && p.Tocsin == nil {
-		p.Tocsin, from[config.ExtensionsFile] = &text, config.ExtensionsPath(file)
+		p.Tocsin, paths[config.ExtensionsFile] = &text, config.ExtensionsPath(file)
 	}
 	return nil
 }
 
 // rejectedConfig is the JSON output for a configuration that a node rejected.
-type refusal struct {
+type rejectedConfig struct {
 	Error    string           `json:"error"`
 	Hint     string           `json:"hint,omitempty"`
 	Problems []config.Problem `json:"problems,omitempty"`
@@ -220,19 +220,19 @@ type refusal struct {
 
 // printRejection prints the problems of a rejected configuration, using the paths that the user
 // passed, and returns err.
-func (con *console) withProblems(err error, from sources) error {
-	var refused *client.Error
-	if !errors.As(err, &refused) {
+func (con *console) printRejection(err error, paths sourcePaths) error {
+	var apiErr *client.Error
+	if !errors.As(err, &apiErr) {
 		return err
 	}
-	out := refusal{Error: refused.Message, Hint: refused.Next}
-	for _, p := range refused.Problems {
-		p.File = from.path(p.File)
+	out := rejectedConfig{Error: apiErr.Message, Hint: apiErr.Next}
+	for _, p := range apiErr.Problems {
+		p.File = paths.path(p.File)
 		out.Problems = append(out.Problems, config.Problem(p))
-		fmt.Fprintln(con.Err, config.Problem(p))
+		fmt.Fprintln(con.stderr, config.Problem(p))
 	}
-	if con.output == asJSON {
-		if err := printJSON(con.Out, out); err != nil {
+	if con.output == formatJSON {
+		if err := printJSON(con.stdout, out); err != nil {
 			return err
 		}
 	}
@@ -240,14 +240,14 @@ func (con *console) withProblems(err error, from sources) error {
 }
 
 // printFileWarnings prints a node's warnings in the format of config check.
-func (con *console) warnOfFiles(warnings config.Problems, from sources) {
-	all := misnamed(from[config.MainFile])
+func (con *console) printFileWarnings(warnings config.Problems, paths sourcePaths) {
+	all := misnamedExtensions(paths[config.MainFile])
 	for _, p := range warnings {
-		p.File = from.path(p.File)
+		p.File = paths.path(p.File)
 		all = append(all, p)
 	}
-	con.warn("warning: ", all)
+	con.printWarnings("warning: ", all)
 }
 
 // path returns the user's path for the file called name.
-func (s sources) path(name string) string { return cmp.Or(s[name], name) }
+func (s sourcePaths) path(name string) string { return cmp.Or(s[name], name) }

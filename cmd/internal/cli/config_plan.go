@@ -17,9 +17,9 @@ import (
 	"tocsin/httpapi/client"
 )
 
-var errNoPlan = errors.New("this configuration cannot be applied")
+var errInvalidPlan = errors.New("this configuration cannot be applied")
 
-func newConfigPlan(r *remote) *cobra.Command {
+func newConfigPlanCmd(r *remote) *cobra.Command {
 	var p admin.Proposal
 	cmd := &cobra.Command{
 		Use:   "plan [FILE [tocsin.yml]]",
@@ -29,60 +29,60 @@ func newConfigPlan(r *remote) *cobra.Command {
 			"would miss a resolved notification, and whether all nodes can load the configuration.\n" +
 			"Use --from-rev to preview a rollback.\n\n" +
 			"Exit codes: 0 if nothing would change, 2 if something would, 1 on error.",
-		Args: between(0, 2, "a configuration file, tocsin.yml or both"),
+		Args: argsBetween(0, 2, "a configuration file, tocsin.yml or both"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := propose(&p, args)
+			paths, err := readProposal(&p, args)
 			if err != nil {
 				return err
 			}
-			return r.plan(cmd, p, from)
+			return r.planConfig(cmd, p, paths)
 		},
 	}
-	teamFlag(cmd, &p.Team)
+	addTeamFlag(cmd, &p.Team)
 	cmd.Flags().Uint64Var(&p.FromRev, "from-rev", 0, "Older version to preview instead of a file.")
 	return cmd
 }
 
-func (r *remote) plan(cmd *cobra.Command, p admin.Proposal, from sources) error {
-	var found admin.ConfigPlan
+func (r *remote) planConfig(cmd *cobra.Command, p admin.Proposal, paths sourcePaths) error {
+	var result admin.ConfigPlan
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		done := r.waiting("validating the configuration on all nodes")
+		done := r.con.startProgress("validating the configuration on all nodes")
 		defer done()
 		var err error
-		found, err = c.PlanConfig(ctx, p)
+		result, err = c.PlanConfig(ctx, p)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if r.output == asJSON {
-		if err := printJSON(r.Out, found); err != nil {
+	if r.con.output == formatJSON {
+		if err := printJSON(r.con.stdout, result); err != nil {
 			return err
 		}
 	} else {
-		r.printPlan(&found)
+		r.con.printPlan(&result)
 	}
-	r.warnOfFiles(found.FileWarnings, from)
-	return r.verdict(&found, from)
+	r.con.printFileWarnings(result.FileWarnings, paths)
+	return r.con.reportPlanProblems(&result, paths)
 }
 
 // reportPlanProblems prints the problems that would prevent applying a plan, and returns the error
 // that sets the exit code.
-func (con *console) verdict(found *admin.ConfigPlan, from sources) error {
-	say := func(problems config.Problems, node string) {
+func (con *console) reportPlanProblems(result *admin.ConfigPlan, paths sourcePaths) error {
+	printProblems := func(problems config.Problems, node string) {
 		for _, p := range problems {
-			p.File = from.path(p.File)
-			fmt.Fprintf(con.Err, "%s%v\n", node, config.Problem(p))
+			p.File = paths.path(p.File)
+			fmt.Fprintf(con.stderr, "%s%v\n", node, config.Problem(p))
 		}
 	}
-	say(found.Problems, "")
-	for _, o := range found.Objections {
-		say(o.Problems, "node "+o.Node+": ")
+	printProblems(result.Problems, "")
+	for _, o := range result.Objections {
+		printProblems(o.Problems, "node "+o.Node+": ")
 	}
 	switch {
-	case len(found.Problems)+len(found.Objections) > 0:
-		return fmt.Errorf("%w: fix the problems above", errNoPlan)
-	case found.Changes:
+	case len(result.Problems)+len(result.Objections) > 0:
+		return fmt.Errorf("%w: fix the problems above", errInvalidPlan)
+	case result.Changes:
 		return exitChanges
 	}
 	return nil
@@ -121,13 +121,13 @@ func (con *console) printPlan(p *admin.ConfigPlan) {
 
 func (con *console) printMoves(p *admin.ConfigPlan) {
 	if len(p.Moves) == 0 {
-		con.printf("No change for the %s firing now.\n", count(p.Alerts, "alert"))
+		con.printf("No change for the %s firing now.\n", pluralize(p.Alerts, "alert"))
 		return
 	}
-	con.printf("Routing changes among the %s firing now:\n", count(p.Alerts, "alert"))
+	con.printf("Routing changes among the %s firing now:\n", pluralize(p.Alerts, "alert"))
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, labelText(m.Example), placeText(m.From), placeText(m.To))
+		con.printf("  %d such as %s\n    from %s\n      to %s\n", m.Alerts, formatLabelSet(m.Example), formatPlaces(m.From), formatPlaces(m.To))
 	}
 }
 
@@ -140,21 +140,21 @@ func (con *console) printNotifications(p *admin.ConfigPlan) {
 	for i := range p.Notifications {
 		n := &p.Notifications[i]
 		if notify.IsForward(n.Integration) {
-			con.printf("  %s would be forwarded to %s, such as %s\n", count(n.Firing, "alert"), n.Receiver, labelText(n.Example))
+			con.printf("  %s would be forwarded to %s, such as %s\n", pluralize(n.Firing, "alert"), n.Receiver, formatLabelSet(n.Example))
 			continue
 		}
-		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, labelText(n.Example))
+		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, formatLabelSet(n.Example))
 	}
 	if len(p.LeftOpen) > 0 {
 		con.printf("Receivers that would never get the resolved notification: %d\n", len(p.LeftOpen))
 	}
 	for i := range p.LeftOpen {
 		o := &p.LeftOpen[i]
-		con.printf("  %s (%s): %s such as %s\n", o.Receiver, o.Integration, count(o.Alerts, "alert"), labelText(o.Example))
+		con.printf("  %s (%s): %s such as %s\n", o.Receiver, o.Integration, pluralize(o.Alerts, "alert"), formatLabelSet(o.Example))
 	}
 }
 
-func placeText(places []plan.Place) string {
+func formatPlaces(places []plan.Place) string {
 	if len(places) == 0 {
 		return "nowhere"
 	}
@@ -168,7 +168,7 @@ func placeText(places []plan.Place) string {
 	return strings.Join(texts, ", ")
 }
 
-func labelText(labels map[string]string) string {
+func formatLabelSet(labels map[string]string) string {
 	var b strings.Builder
 	for i, name := range slices.Sorted(maps.Keys(labels)) {
 		if i > 0 {
@@ -179,7 +179,7 @@ func labelText(labels map[string]string) string {
 	return "{" + b.String() + "}"
 }
 
-func newConfigDiff(r *remote) *cobra.Command {
+func newConfigDiffCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff [REV [REV]]",
 		Short: "Show the difference between two configuration versions",
@@ -187,7 +187,7 @@ func newConfigDiff(r *remote) *cobra.Command {
 			"compares the previous version with the active one. With one argument, it compares\n" +
 			"REV with the active version. Comments are ignored. Secrets are masked, and those that\n" +
 			"differ are listed.",
-		Args: between(0, 2, "at most two versions"),
+		Args: argsBetween(0, 2, "at most two versions"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var revs [2]uint64
 			for i, arg := range args {
@@ -201,10 +201,10 @@ func newConfigDiff(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if r.output == asJSON {
-					return printJSON(r.Out, d)
+				if r.con.output == formatJSON {
+					return printJSON(r.con.stdout, d)
 				}
-				r.printDiff(&d.Diff)
+				r.con.printDiff(&d.Diff)
 				return nil
 			})
 		},
@@ -217,6 +217,6 @@ func (con *console) printDiff(d *config.Diff) {
 		con.printf("secrets that differ: %s\n", strings.Join(d.Secrets, ", "))
 	}
 	if d.Silent {
-		fmt.Fprintln(con.Out, "only comments or formatting differ")
+		fmt.Fprintln(con.stdout, "only comments or formatting differ")
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"tocsin/httpapi/client"
 )
 
-var ErrReceivers = errors.New("the alert is not routed to the expected receivers")
+var errUnexpectedReceivers = errors.New("the alert is not routed to the expected receivers")
 
-func newConfigRoutes(r *remote) *cobra.Command {
+func newConfigRoutesCmd(r *remote) *cobra.Command {
 	var source routeSource
-	cmd := group("routes", "Show and test the routing tree",
-		newRoutesShow(r, &source), newRoutesTest(r, &source))
+	cmd := newParentCmd("routes", "Show and test the routing tree",
+		newConfigRoutesShowCmd(r, &source), newConfigRoutesTestCmd(r, &source))
 	fs := cmd.PersistentFlags()
 	fs.StringVar(&source.file, "config.file", "", "Configuration file to use instead of the active version. No node is contacted.")
 	fs.Uint64Var(&source.rev, "rev", 0, "Older version to use instead of the active version.")
@@ -35,16 +35,16 @@ type routeSource struct {
 	rev  uint64
 }
 
-func newRoutesShow(r *remote, source *routeSource) *cobra.Command {
+func newConfigRoutesShowCmd(r *remote, source *routeSource) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
 		Short: "Show the routing tree",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return r.showRoutes(cmd, source) },
 	}
 }
 
-func newRoutesTest(r *remote, source *routeSource) *cobra.Command {
+func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 	var verify []string
 	var tree bool
 	cmd := &cobra.Command{
@@ -57,18 +57,18 @@ func newRoutesTest(r *remote, source *routeSource) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, a := range args {
 				if i := strings.IndexByte(a, '='); i < 1 {
-					return usagef("%q is not LABEL=VALUE", a)
+					return usageErrorf("%q is not LABEL=VALUE", a)
 				}
 			}
-			taken, err := r.testRoutes(cmd, source, args)
+			matched, err := r.testRoutes(cmd, source, args)
 			if err != nil {
 				return err
 			}
-			if err := r.showTaken(&taken, tree || r.Width > 0, source); err != nil {
+			if err := r.con.printMatchedRoutes(&matched, tree || r.con.width > 0, source); err != nil {
 				return err
 			}
-			if got := strings.Join(taken.Receivers, ","); len(verify) > 0 && got != strings.Join(verify, ",") {
-				return fmt.Errorf("%w: expected %s, got %s", ErrReceivers, strings.Join(verify, ","), got)
+			if got := strings.Join(matched.Receivers, ","); len(verify) > 0 && got != strings.Join(verify, ",") {
+				return fmt.Errorf("%w: expected %s, got %s", errUnexpectedReceivers, strings.Join(verify, ","), got)
 			}
 			return nil
 		},
@@ -78,19 +78,19 @@ func newRoutesTest(r *remote, source *routeSource) *cobra.Command {
 	return cmd
 }
 
-func (con *console) showTaken(taken *admin.Taken, tree bool, source *routeSource) error {
+func (con *console) printMatchedRoutes(matched *admin.Taken, tree bool, source *routeSource) error {
 	if !tree {
-		return con.print(taken, func(t *table) { t.row(strings.Join(taken.Receivers, ",")) })
+		return con.print(matched, func(t *table) { t.row(strings.Join(matched.Receivers, ",")) })
 	}
-	return con.list(taken, func(t *table) {
+	return con.printTruncated(matched, func(t *table) {
 		t.row("RECEIVER", "NOTIFIES", "WAITS", "REPEATS", "MUTED IN", "ROUTE", "GROUP")
-		for i := range taken.Routes {
-			by := &taken.Routes[i]
+		for i := range matched.Routes {
+			by := &matched.Routes[i]
 			notifies := strings.Join(by.Integrations, ", ")
 			if notifies == "" && source.file == "" && source.rev == 0 {
 				notifies = "no one: it has no integrations"
 			}
-			t.row(by.Receiver, dash(notifies), by.GroupWait, "every "+by.RepeatInterval, dash(strings.Join(by.MutedIn, ", ")), by.ID, by.GroupKey)
+			t.row(by.Receiver, orDash(notifies), by.GroupWait, "every "+by.RepeatInterval, orDash(strings.Join(by.MutedIn, ", ")), by.ID, by.GroupKey)
 		}
 	})
 }
@@ -98,7 +98,7 @@ func (con *console) showTaken(taken *admin.Taken, tree bool, source *routeSource
 func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 	var root admin.Route
 	if source.file != "" {
-		tree, err := routesOf(source.file)
+		tree, err := loadRoutes(source.file)
 		if err != nil {
 			return err
 		}
@@ -109,11 +109,11 @@ func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 	}); err != nil {
 		return err
 	}
-	if r.output == asJSON {
-		return printJSON(r.Out, root)
+	if r.con.output == formatJSON {
+		return printJSON(r.con.stdout, root)
 	}
-	fmt.Fprintln(r.Out, "Routing tree:\n.")
-	drawRoute(r.Out, &root, "└── ", "    ")
+	fmt.Fprintln(r.con.stdout, "Routing tree:\n.")
+	drawRoute(r.con.stdout, &root, "└── ", "    ")
 	return nil
 }
 
@@ -140,11 +140,11 @@ func drawRoute(w io.Writer, route *admin.Route, first, rest string) {
 
 func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []string) (admin.Taken, error) {
 	if source.file != "" {
-		tree, err := routesOf(source.file)
+		tree, err := loadRoutes(source.file)
 		if err != nil {
 			return admin.Taken{}, err
 		}
-		return taken(tree, labels), nil
+		return matchRoutes(tree, labels), nil
 	}
 	var out admin.Taken
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
@@ -155,7 +155,7 @@ func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []st
 }
 
 // loadRoutes returns the routing tree of a configuration file.
-func routesOf(file string) (*route.Tree, error) {
+func loadRoutes(file string) (*route.Tree, error) {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func routesOf(file string) (*route.Tree, error) {
 	var problems config.Problems
 	if errors.As(err, &problems) {
 		for i := range problems {
-			problems[i].File = sources{config.MainFile: file}.path(problems[i].File)
+			problems[i].File = sourcePaths{config.MainFile: file}.path(problems[i].File)
 		}
 		return nil, problems
 	}
@@ -175,7 +175,7 @@ func routesOf(file string) (*route.Tree, error) {
 }
 
 // matchRoutes returns the routes of tree that match labels, given as name=value.
-func taken(tree *route.Tree, labels []string) admin.Taken {
+func matchRoutes(tree *route.Tree, labels []string) admin.Taken {
 	set := make(map[string]string)
 	for _, l := range labels {
 		if name, value, _ := strings.Cut(l, "="); value != "" {

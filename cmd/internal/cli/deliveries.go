@@ -18,17 +18,17 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newDeliveries(s Streams) *cobra.Command {
+func newDeliveriesCmd(s Streams) *cobra.Command {
 	var q client.DeliveryQuery
 	var since string
-	cmd, r := attach(&cobra.Command{
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "deliveries [MATCHER...]",
 		Short: "List sent notifications, newest first",
 		Long: "List sent notifications with their receiver and sending node, newest first. Matchers\n" +
 			"select the groups whose labels match, or that currently contain a matching alert.\n\n" +
 			"The history records groups, not alerts, and a group has only the labels in its\n" +
 			"route's group_by. Notifications whose group lacks a matcher's label are counted below\n" +
-			"the table, along with a command that lists them.\n\n" + matcherForms,
+			"the table, along with a command that lists them.\n\n" + matcherHelp,
 		Example: `  tocsin deliveries DiskFull
   tocsin deliveries cluster=~"eu-.*" --outcome failed`,
 	}, s)
@@ -47,32 +47,32 @@ func newDeliveries(s Streams) *cobra.Command {
 			return err
 		}
 		if q.Limit < 1 || q.Limit > 1000 {
-			return usagef("--limit must be from 1 to 1000, not %d", q.Limit)
+			return usageErrorf("--limit must be from 1 to 1000, not %d", q.Limit)
 		}
-		from, err := r.moment("--since", since)
+		from, err := r.con.parseTimeOrAge("--since", since)
 		if err != nil {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			sought, err := seek(ctx, c, ms)
+			filter, err := newDeliveryFilter(ctx, c, ms)
 			if err != nil {
 				return err
 			}
-			rows, err := sought.deliveries(ctx, c, q)
+			rows, err := filter.fetch(ctx, c, q)
 			if err != nil {
 				return err
 			}
 			rows = slices.DeleteFunc(rows, func(d admin.Delivery) bool { return d.At.Before(from) })
-			if len(rows) == 0 && since == "" && len(ms) == 0 && onlyReceiver(q) {
-				if err := knownReceiver(ctx, c, q.Receiver); err != nil {
+			if len(rows) == 0 && since == "" && len(ms) == 0 && filtersByReceiverOnly(q) {
+				if err := checkReceiverExists(ctx, c, q.Receiver); err != nil {
 					return err
 				}
 			}
-			if err := r.print(rows, func(t *table) { r.deliveryRows(t, rows) }); err != nil {
+			if err := r.con.print(rows, func(t *table) { r.con.writeDeliveryRows(t, rows) }); err != nil {
 				return err
 			}
-			if text := sought.leftOut(); text != "" {
-				fmt.Fprintln(r.Err, text)
+			if text := filter.undecidedNotice(); text != "" {
+				fmt.Fprintln(r.con.stderr, text)
 			}
 			return nil
 		})
@@ -82,42 +82,42 @@ func newDeliveries(s Streams) *cobra.Command {
 
 // filtersByReceiverOnly reports whether the receiver is the only filter in q. Only then does an
 // empty result suggest a misspelled receiver.
-func onlyReceiver(q client.DeliveryQuery) bool {
+func filtersByReceiverOnly(q client.DeliveryQuery) bool {
 	return q.Receiver != "" && q == client.DeliveryQuery{Receiver: q.Receiver, Limit: q.Limit}
 }
 
 // checkReceiverExists returns an error if the configuration has no receiver called name.
-func knownReceiver(ctx context.Context, c *client.Client, name string) error {
+func checkReceiverExists(ctx context.Context, c *client.Client, name string) error {
 	receivers, err := c.Receivers(ctx)
 	if err != nil {
 		return fmt.Errorf("list receivers: %w", err)
 	}
 	var names []string
-	for _, there := range receivers {
-		if there.Name == name {
+	for _, receiver := range receivers {
+		if receiver.Name == name {
 			return nil
 		}
-		names = append(names, there.Name)
+		names = append(names, receiver.Name)
 	}
 	return fmt.Errorf("receiver %q not found in the configuration or the history\nHint: the receivers are %s", name, strings.Join(names, ", "))
 }
 
-func (con *console) deliveryRows(t *table, rows []admin.Delivery) {
+func (con *console) writeDeliveryRows(t *table, rows []admin.Delivery) {
 	t.row("#", "TIME", "OUTCOME", "RECEIVER", "INTEGRATION", "GROUP", "FIRING", "RESOLVED", "REASON", "NODE", "LATENCY", "NOTES")
 	for i := range rows {
 		d := &rows[i]
-		no := "-"
+		seq := "-"
 		if d.Seq != 0 {
-			no = strconv.FormatUint(d.Seq, 10)
+			seq = strconv.FormatUint(d.Seq, 10)
 		}
 		took := (time.Duration(d.TookMillis) * time.Millisecond).String()
-		t.row(no, con.when(d.At), d.Outcome, d.Receiver, d.Integration, d.Group,
+		t.row(seq, con.formatTime(d.At), d.Outcome, d.Receiver, d.Integration, d.Group,
 			strconv.FormatUint(uint64(d.Firing), 10), strconv.FormatUint(uint64(d.Resolved), 10), d.Reason,
-			cmp.Or(d.NodeName, string(d.Node)), took, deliveryNotes(d))
+			cmp.Or(d.NodeName, string(d.Node)), took, formatDeliveryNotes(d))
 	}
 }
 
-func deliveryNotes(d *admin.Delivery) string {
+func formatDeliveryNotes(d *admin.Delivery) string {
 	var notes []string
 	switch {
 	case d.Unmerged:
@@ -128,29 +128,29 @@ func deliveryNotes(d *admin.Delivery) string {
 	if d.Error != "" {
 		notes = append(notes, d.Error)
 	}
-	return dash(strings.Join(notes, ": "))
+	return orDash(strings.Join(notes, ": "))
 }
 
 // deliveryFilter selects deliveries by alert matchers. The history records only groups, so a
 // delivery matches if its group's labels match or the group contains a matching alert now.
-type sought struct {
+type deliveryFilter struct {
 	matchers []*labels.Matcher
 	// currentGroups holds the IDs of the groups that contain a matching alert.
-	now map[string]bool
+	currentGroups map[string]bool
 	// undecided counts the deliveries that were skipped because their group lacks a matcher's label.
-	unsure int
+	undecided int
 	// missingLabels holds the names of those labels.
-	lacking map[string]bool
+	missingLabels map[string]bool
 	// suggestions holds arguments that select the skipped groups, newest first.
-	instead []string
+	suggestions []string
 }
 
 // deliveryPageSize is the page size for filtering on the client. It is the API's maximum.
-const matchPage = 1000
+const deliveryPageSize = 1000
 
 // newDeliveryFilter returns a filter for ms. It fetches the groups that contain matching alerts.
-func seek(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*sought, error) {
-	s := &sought{matchers: ms, now: make(map[string]bool), lacking: make(map[string]bool)}
+func newDeliveryFilter(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*deliveryFilter, error) {
+	s := &deliveryFilter{matchers: ms, currentGroups: make(map[string]bool), missingLabels: make(map[string]bool)}
 	if len(ms) == 0 {
 		return s, nil
 	}
@@ -163,37 +163,37 @@ func seek(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*sought,
 		return nil, fmt.Errorf("list alert groups: %w", err)
 	}
 	for _, g := range groups {
-		s.now[groupOf(g.Receiver.Name, g.Labels)] = true
+		s.currentGroups[groupID(g.Receiver.Name, g.Labels)] = true
 	}
 	return s, nil
 }
 
 // groupID identifies a group by receiver and labels, because the v2 API does not return group keys.
-func groupOf(receiver string, of map[string]string) string {
-	return receiver + "\n" + labelWords(of)
+func groupID(receiver string, groupLabels map[string]string) string {
+	return receiver + "\n" + formatLabelArgs(groupLabels)
 }
 
 // fetch returns up to q.Limit deliveries that match both q and the filter.
-func (s *sought) deliveries(ctx context.Context, c *client.Client, q client.DeliveryQuery) ([]admin.Delivery, error) {
+func (s *deliveryFilter) fetch(ctx context.Context, c *client.Client, q client.DeliveryQuery) ([]admin.Delivery, error) {
 	if len(s.matchers) == 0 {
 		return c.Deliveries(ctx, q)
 	}
 	limit, out := q.Limit, []admin.Delivery{}
-	q.Limit = matchPage
+	q.Limit = deliveryPageSize
 	for {
 		page, err := c.Deliveries(ctx, q)
 		if err != nil {
 			return nil, err
 		}
 		for i := range page {
-			if s.takes(&page[i]) {
+			if s.matches(&page[i]) {
 				out = append(out, page[i])
 			}
 			if len(out) == limit {
 				return out, nil
 			}
 		}
-		if len(page) < matchPage || page[len(page)-1].Seq == 0 {
+		if len(page) < deliveryPageSize || page[len(page)-1].Seq == 0 {
 			return out, nil
 		}
 		q.Before = page[len(page)-1].Seq
@@ -202,56 +202,56 @@ func (s *sought) deliveries(ctx context.Context, c *client.Client, q client.Deli
 
 // matches reports whether d matches the filter. It records deliveries for which this cannot be
 // decided.
-func (s *sought) takes(d *admin.Delivery) bool {
-	of := route.ParseKeyLabels(d.Group)
-	var lacking []string
+func (s *deliveryFilter) matches(d *admin.Delivery) bool {
+	groupLabels := route.ParseKeyLabels(d.Group)
+	var missing []string
 	for _, m := range s.matchers {
-		value, has := of[m.Name]
+		value, has := groupLabels[m.Name]
 		switch {
 		case m.Matches(value):
 		case has:
 			return false
 		default:
-			lacking = append(lacking, m.Name)
+			missing = append(missing, m.Name)
 		}
 	}
-	if len(lacking) == 0 || s.now[groupOf(d.Receiver, of)] {
+	if len(missing) == 0 || s.currentGroups[groupID(d.Receiver, groupLabels)] {
 		return true
 	}
-	s.unsure++
-	for _, name := range lacking {
-		s.lacking[name] = true
+	s.undecided++
+	for _, name := range missing {
+		s.missingLabels[name] = true
 	}
-	instead := labelWords(of)
-	if instead == "" {
-		instead = "--group " + shellWord(d.Group)
+	suggestion := formatLabelArgs(groupLabels)
+	if suggestion == "" {
+		suggestion = "--group " + shellQuote(d.Group)
 	}
-	if len(s.instead) < 2 && !slices.Contains(s.instead, instead) {
-		s.instead = append(s.instead, instead)
+	if len(s.suggestions) < 2 && !slices.Contains(s.suggestions, suggestion) {
+		s.suggestions = append(s.suggestions, suggestion)
 	}
 	return false
 }
 
 // undecidedNotice describes the undecided deliveries, so that an empty table is not mistaken for
 // "nothing was sent". It returns "" if there are none.
-func (s *sought) leftOut() string {
-	if s.unsure == 0 {
+func (s *deliveryFilter) undecidedNotice() string {
+	if s.undecided == 0 {
 		return ""
 	}
 	return fmt.Sprintf("Not shown: %s for groups that lack the label %s and may have contained this alert.\nHint: query by group with `tocsin deliveries %s`",
-		count(s.unsure, "notification"), strings.Join(slices.Sorted(maps.Keys(s.lacking)), ", "), strings.Join(s.instead, "`, `tocsin deliveries "))
+		pluralize(s.undecided, "notification"), strings.Join(slices.Sorted(maps.Keys(s.missingLabels)), ", "), strings.Join(s.suggestions, "`, `tocsin deliveries "))
 }
 
-func newWhy(s Streams) *cobra.Command {
-	cmd, r := attach(&cobra.Command{
+func newWhyCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "why ALERT [MATCHER...]",
 		Short: "Explain why an alert was or was not notified",
 		Long: "Show the timeline of an alert: when and from where it arrived, which route it took,\n" +
 			"what muted it, who was notified, and what happens next. Times are in UTC.\n\n" +
-			"If no matching alert is firing, it shows those that resolved in the last 24 hours.\n\n" + matcherForms,
+			"If no matching alert is firing, it shows those that resolved in the last 24 hours.\n\n" + matcherHelp,
 		Example: `  tocsin why DiskFull
   tocsin why DiskFull instance=db1`,
-		Args: between(1, -1, "an alertname or a matcher"),
+		Args: argsBetween(1, -1, "an alertname or a matcher"),
 	}, s)
 	cmd.ValidArgsFunction = r.completeAlerts()
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -263,10 +263,10 @@ func newWhy(s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if r.output == asJSON {
-				return printJSON(r.Out, answer)
+			if r.con.output == formatJSON {
+				return printJSON(r.con.stdout, answer)
 			}
-			return answer.Write(r.Out)
+			return answer.Write(r.con.stdout)
 		})
 	}
 	return cmd

@@ -21,12 +21,12 @@ import (
 
 // doctorFlags holds the flags of the doctor command. The paths are used only if no node responds.
 type doctorFlags struct {
-	folder, config string
-	all            bool
+	dataDir, configFile string
+	all                 bool
 }
 
-func newDoctor(s Streams) *cobra.Command {
-	cmd, r := attach(&cobra.Command{
+func newDoctorCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "doctor [URL...]",
 		Short: "Diagnose problems with the cluster and suggest fixes",
 		Long: `Check all nodes of a cluster for problems with ports, addresses, clocks, disks,
@@ -38,71 +38,71 @@ func newDoctor(s Streams) *cobra.Command {
 		no notifications.
 		
 		Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
-		Args: between(0, 64, "at most 64 node URLs"),
+		Args: argsBetween(0, 64, "at most 64 node URLs"),
 	}, s)
 	defaults := app.DefaultSettings()
 	var f doctorFlags
-	cmd.Flags().StringVar(&f.folder, "storage.path", defaults.DataDir, "Data directory of the local node, checked if the node does not respond.")
-	cmd.Flags().StringVar(&f.config, "config.file", defaults.ConfigFile, "Configuration file of the local node, checked if the node does not respond.")
+	cmd.Flags().StringVar(&f.dataDir, "storage.path", defaults.DataDir, "Data directory of the local node, checked if the node does not respond.")
+	cmd.Flags().StringVar(&f.configFile, "config.file", defaults.ConfigFile, "Configuration file of the local node, checked if the node does not respond.")
 	cmd.Flags().BoolVar(&f.all, "all", false, "Also show the checks that passed.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			args = []string{r.address}
 		}
-		return r.doctor(cmd, args, &f)
+		return r.runDoctor(cmd, args, &f)
 	}
 	return cmd
 }
 
 // runDoctor queries the nodes at addresses, or checks this machine if none responds, and prints the
 // results.
-func (r *remote) doctor(cmd *cobra.Command, addresses []string, f *doctorFlags) error {
-	heard, err := r.consult(cmd, addresses)
+func (r *remote) runDoctor(cmd *cobra.Command, addresses []string, f *doctorFlags) error {
+	responses, err := r.queryDoctor(cmd, addresses)
 	if err != nil {
 		return err
 	}
-	checks := append(heard.checks, doctor.Diagnose(merge(heard.answers))...)
-	if heard.nobody {
-		checks = append(checks, f.look(cmd.Context())...)
+	checks := append(responses.checks, doctor.Diagnose(dedupeByNode(responses.nodes))...)
+	if responses.unreachable {
+		checks = append(checks, f.checkLocalNode(cmd.Context())...)
 	}
 	doctor.Sort(checks)
-	if err := r.printChecks(checks, f.all); err != nil {
+	if err := r.con.printChecks(checks, f.all); err != nil {
 		return err
 	}
 	if code := doctor.ExitCode(checks); code != 0 {
-		return exitCode(code)
+		return exitCodeError(code)
 	}
 	return nil
 }
 
 // doctorResponses holds the results of querying nodes.
-type consulted struct {
-	answers []doctor.Response
+type doctorResponses struct {
+	nodes []doctor.Response
 	// checks has a failed check for each node that returned an error.
 	checks []doctor.Check
 	// unreachable is set if no node responded, not even with an error.
-	nobody bool
+	unreachable bool
 }
 
 // queryDoctor collects facts from the nodes at addresses. A failed request becomes a failed check;
 // only usage errors are returned.
-func (r *remote) consult(cmd *cobra.Command, addresses []string) (consulted, error) {
-	out := consulted{nobody: true}
+func (r *remote) queryDoctor(cmd *cobra.Command, addresses []string) (doctorResponses, error) {
+	out := doctorResponses{unreachable: true}
 	for _, address := range addresses {
 		r.address = address
 		err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			more, err := c.Doctor(ctx)
-			out.answers = append(out.answers, more...)
+			out.nodes = append(out.nodes, more...)
 			return err
 		})
-		var no *client.Error
-		out.nobody = out.nobody && err != nil && !errors.As(err, &no)
+		var apiErr *client.Error
+		out.unreachable = out.unreachable && err != nil && !errors.As(err, &apiErr)
 		switch {
 		case errors.Is(err, errUsage):
 			return out, err
 		case err != nil:
 			out.checks = append(out.checks, doctor.Check{
-				Name: doctor.CheckNode, Node: address, Result: doctor.Fail, Finding: err.Error(), Fix: unheard(err),
+				Name: doctor.CheckNode, Node: address, Result: doctor.Fail, Finding: err.Error(), Fix: fixForRequestError(err),
 			})
 		}
 	}
@@ -110,12 +110,12 @@ func (r *remote) consult(cmd *cobra.Command, addresses []string) (consulted, err
 }
 
 // fixForRequestError returns the advice for a node whose doctor request failed with err.
-func unheard(err error) string {
-	var no *client.Error
-	if !errors.As(err, &no) {
+func fixForRequestError(err error) string {
+	var apiErr *client.Error
+	if !errors.As(err, &apiErr) {
 		return "on that machine: `systemctl status tocsin`, `journalctl -u tocsin -n 50`"
 	}
-	switch no.Status {
+	switch apiErr.Status {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return "the node is running but denied the request: pass an operator or admin token with --token-file FILE or TOCSIN_TOKEN_FILE, or run the command with sudo on the node"
 	case http.StatusTooManyRequests:
@@ -126,7 +126,7 @@ func unheard(err error) string {
 }
 
 // dedupeByNode keeps one response per node, preferring facts to errors.
-func merge(answers []doctor.Response) []doctor.Response {
+func dedupeByNode(answers []doctor.Response) []doctor.Response {
 	id := func(a doctor.Response) string {
 		if a.Facts != nil {
 			return string(a.Facts.Node.ID)
@@ -147,34 +147,34 @@ func merge(answers []doctor.Response) []doctor.Response {
 }
 
 // checkLocalNode checks the data directory and configuration file of a node that does not respond.
-func (f *doctorFlags) look(ctx context.Context) []doctor.Check {
+func (f *doctorFlags) checkLocalNode(ctx context.Context) []doctor.Check {
 	const here = "this machine"
 	var checks []doctor.Check
-	switch _, err := os.Stat(f.folder); {
+	switch _, err := os.Stat(f.dataDir); {
 	case err != nil:
 		checks = append(checks, doctor.Check{
-			Name: doctor.CheckDisk, Node: here, Result: doctor.Unknown, Finding: "cannot check data directory " + f.folder + ": " + err.Error(),
+			Name: doctor.CheckDisk, Node: here, Result: doctor.Unknown, Finding: "cannot check data directory " + f.dataDir + ": " + err.Error(),
 			Fix: "pass the same --storage.path as the unit file",
 		})
 	default:
-		m := doctor.InspectMachine(ctx, f.folder)
+		m := doctor.InspectMachine(ctx, f.dataDir)
 		m.OpenFiles, m.FilesLimit = 0, 0 // these describe this process, not the node
 		checks = append(checks, doctor.DiagnoseMachine(here, &m)...)
 	}
-	return append(checks, f.lookAtConfig())
+	return append(checks, f.checkLocalConfig())
 }
 
-func (f *doctorFlags) lookAtConfig() doctor.Check {
-	c := doctor.Check{Name: doctor.CheckFile, Node: "this machine", Result: doctor.OK, Finding: f.config + " can be loaded"}
-	file, err := config.Bundle(f.config)
+func (f *doctorFlags) checkLocalConfig() doctor.Check {
+	c := doctor.Check{Name: doctor.CheckFile, Node: "this machine", Result: doctor.OK, Finding: f.configFile + " can be loaded"}
+	file, err := config.Bundle(f.configFile)
 	if err != nil {
 		c.Result, c.Finding, c.Fix = doctor.Unknown, err.Error(), "pass the same --config.file as the unit file"
 		return c
 	}
-	problems := config.CheckVersion(f.config, file, config.Options{BaseDir: filepath.Dir(f.config)})
+	problems := config.CheckVersion(f.configFile, file, config.Options{BaseDir: filepath.Dir(f.configFile)})
 	if err := problems.Err(); err != nil {
-		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", count(len(problems), "problem"), problems[0])
-		c.Fix = "`tocsin config check " + f.config + "` lists all problems; a node cannot bootstrap a cluster with this file"
+		c.Result, c.Finding = doctor.Fail, fmt.Sprintf("%s, starting with: %s", pluralize(len(problems), "problem"), problems[0])
+		c.Fix = "`tocsin config check " + f.configFile + "` lists all problems; a node cannot bootstrap a cluster with this file"
 	}
 	return c
 }
@@ -182,16 +182,16 @@ func (f *doctorFlags) lookAtConfig() doctor.Check {
 // printChecks prints a table of checks, followed by their fixes. Passed checks are only counted
 // unless all is set.
 func (con *console) printChecks(checks []doctor.Check, all bool) error {
-	if con.output == asJSON {
+	if con.output == formatJSON {
 		return con.print(checks, nil)
 	}
-	well := 0
+	passed := 0
 	err := con.print(nil, func(t *table) {
 		t.row("RESULT", "CHECK", "NODE", "FINDING")
 		for i := range checks {
 			c := &checks[i]
 			if c.Result == doctor.OK && !all {
-				well++
+				passed++
 				continue
 			}
 			t.row(strings.ToUpper(string(c.Result)), c.Name, cmp.Or(c.Node, "-"), c.Finding)
@@ -201,13 +201,13 @@ func (con *console) printChecks(checks []doctor.Check, all bool) error {
 		return err
 	}
 	con.printf("\n")
-	if well > 0 {
-		con.printf("%s passed (show them with --all).\n", count(well, "check"))
+	if passed > 0 {
+		con.printf("%s passed (show them with --all).\n", pluralize(passed, "check"))
 	}
-	said := map[string]bool{}
+	printed := map[string]bool{}
 	for i := range checks {
-		if c := &checks[i]; c.Fix != "" && !said[c.Name+c.Fix] {
-			said[c.Name+c.Fix] = true
+		if c := &checks[i]; c.Fix != "" && !printed[c.Name+c.Fix] {
+			printed[c.Name+c.Fix] = true
 			con.printf("%s: %s\n", c.Name, c.Fix)
 		}
 	}

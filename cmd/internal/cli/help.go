@@ -18,7 +18,7 @@ import (
 )
 
 // newHelpCmd replaces Cobra's help command with one that also shows help topics.
-func newHelp(s Streams) *cobra.Command {
+func newHelpCmd(s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND | TOPIC]",
 		Short: "Show help for a command or topic",
@@ -38,31 +38,31 @@ func newHelp(s Streams) *cobra.Command {
 			if err := found.Help(); err != nil {
 				return err
 			}
-			return alsoTopic(s, args)
+			return showTopicIfExists(s, args)
 		},
 		ValidArgsFunction: completeHelp,
 	}
 }
 
 func showTopic(s Streams, args []string) error {
-	page, err := docs.Find(strings.Join(args, "-"))
+	topic, err := docs.Find(strings.Join(args, "-"))
 	if err != nil {
-		return usagef("unknown command or help topic %q\nHint: run `tocsin help` for a list", strings.Join(args, " "))
+		return usageErrorf("unknown command or help topic %q\nHint: run `tocsin help` for a list", strings.Join(args, " "))
 	}
-	_, err = fmt.Fprint(s.Out, page.Text)
+	_, err = fmt.Fprint(s.Out, topic.Text)
 	return err
 }
 
 // showTopicIfExists prints the topic that has the same name as a command, if there is one.
-func alsoTopic(s Streams, args []string) error {
-	page, err := docs.Find(strings.Join(args, "-"))
+func showTopicIfExists(s Streams, args []string) error {
+	topic, err := docs.Find(strings.Join(args, "-"))
 	if errors.Is(err, docs.ErrNoTopic) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.Out, "\n%s", page.Text)
+	_, err = fmt.Fprintf(s.Out, "\n%s", topic.Text)
 	return err
 }
 
@@ -80,18 +80,18 @@ func listTopics(s Streams) error {
 }
 
 // completeHelp completes command and topic names.
-func completeHelp(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	at, _, err := cmd.Root().Find(args)
+func completeHelp(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	parent, _, err := cmd.Root().Find(args)
 	if err != nil {
-		at = cmd.Root()
+		parent = cmd.Root()
 	}
 	var out []string
-	offer := func(name, about string) {
-		if strings.HasPrefix(name, begun) {
-			out = append(out, name+"\t"+about)
+	offer := func(name, description string) {
+		if strings.HasPrefix(name, prefix) {
+			out = append(out, name+"\t"+description)
 		}
 	}
-	for _, sub := range at.Commands() {
+	for _, sub := range parent.Commands() {
 		if sub.IsAvailableCommand() {
 			offer(sub.Name(), sub.Short)
 		}
@@ -106,7 +106,7 @@ func completeHelp(cmd *cobra.Command, args []string, begun string) ([]string, co
 
 // Docs generates the shell completion scripts and a man page for every command.
 func Docs() ([]install.Doc, error) {
-	root := newRoot(Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
+	root := newRootCmd(Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
 	var docs []install.Doc
 	for _, c := range []struct {
 		kind  install.DocKind
@@ -123,10 +123,10 @@ func Docs() ([]install.Doc, error) {
 		}
 		docs = append(docs, install.Doc{Kind: c.kind, Name: c.name, Text: b.Bytes()})
 	}
-	return manPages(root, docs)
+	return appendManPages(root, docs)
 }
 
-func manPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
+func appendManPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
 	cmd.DisableAutoGenTag = true
 	var b bytes.Buffer
 	date := buildDate()
@@ -144,7 +144,7 @@ func manPages(cmd *cobra.Command, docs []install.Doc) ([]install.Doc, error) {
 			continue
 		}
 		var err error
-		if docs, err = manPages(child, docs); err != nil {
+		if docs, err = appendManPages(child, docs); err != nil {
 			return nil, err
 		}
 	}
@@ -160,18 +160,18 @@ func buildDate() time.Time {
 	return t
 }
 
-func newMonitoring(s Streams) *cobra.Command {
-	return group("monitoring", "Print Prometheus rules and a Grafana dashboard that monitor Tocsin", newMonitoringRules(s), newMonitoringDashboard(s))
+func newMonitoringCmd(s Streams) *cobra.Command {
+	return newParentCmd("monitoring", "Print Prometheus rules and a Grafana dashboard that monitor Tocsin", newMonitoringRulesCmd(s), newMonitoringDashboardCmd(s))
 }
 
-func newMonitoringRules(s Streams) *cobra.Command {
+func newMonitoringRulesCmd(s Streams) *cobra.Command {
 	var job string
 	cmd := &cobra.Command{
 		Use:   "rules",
 		Short: "Print alerting rules for Prometheus",
 		Long: "Print alerting rules that monitor Tocsin, for use in Prometheus's rule_files. Alerts\n" +
 			"that also exist for Alertmanager keep their names and meaning.",
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			text, err := docs.Rules(job)
 			if err != nil {
@@ -185,12 +185,12 @@ func newMonitoringRules(s Streams) *cobra.Command {
 	return cmd
 }
 
-func newMonitoringDashboard(s Streams) *cobra.Command {
+func newMonitoringDashboardCmd(s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dashboard",
 		Short: "Print a dashboard for Grafana",
 		Long:  "Print a dashboard as JSON, to import into Grafana or to save in a provisioning directory.",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			_, err := fmt.Fprint(s.Out, docs.Dashboard())
 			return err

@@ -33,11 +33,11 @@ type reportedStep struct {
 	Error   string `json:"error,omitempty"`
 }
 
-func (i *installer) flags(cmd *cobra.Command) {
+func (i *installer) addFlags(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.BoolVar(&i.dryRun, "dry-run", false, "Show the steps without running them.")
 	fs.StringVar(&i.root, "root", "", "Alternative root directory, for building images. No service is started.")
-	fs.StringVarP(&i.con.output, "output", "o", asTable, "Output format: table or json.")
+	fs.StringVarP(&i.con.output, "output", "o", formatTable, "Output format: table or json.")
 }
 
 const installLong = `Install Tocsin as a systemd service and start it. This creates the user, directories,
@@ -53,7 +53,7 @@ Without --peers, a new machine becomes a single-node cluster and an installed on
 keeps its flags, so the same command also upgrades the binary.
 Put additional flags in ` + install.EnvFile + `.`
 
-func newInstall(s Streams) *cobra.Command {
+func newInstallCmd(s Streams) *cobra.Command {
 	i := &installer{con: newConsole(s)}
 	var o install.Options
 	var tokenFile string
@@ -62,9 +62,9 @@ func newInstall(s Streams) *cobra.Command {
 		Short:   "Install Tocsin as a systemd service",
 		Long:    installLong,
 		Example: "  tocsin install --dry-run\n  tocsin install --peers 10.0.0.1,10.0.0.2,10.0.0.3",
-		Args:    nothing,
+		Args:    noArgs,
 	}
-	i.flags(cmd)
+	i.addFlags(cmd)
 	fs := cmd.Flags()
 	fs.StringSliceVar(&o.Peers, "peers", nil, "Comma-separated cluster addresses (host or host:port) of the nodes. May include this machine.")
 	fs.StringVar(&o.Advertise, "advertise", "", "IP or IP:port to advertise to other nodes. By default, it is detected at each start.")
@@ -72,7 +72,7 @@ func newInstall(s Streams) *cobra.Command {
 	fs.BoolVar(&o.NoStart, "no-start", false, "Do not start or enable the service.")
 	fs.BoolVar(&o.NoFirewall, "no-firewall", false, "Do not change the firewall.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		token, err := readJoinToken(tokenFile, i.con.In)
+		token, err := readJoinToken(tokenFile, i.con.stdin)
 		if err != nil {
 			return err
 		}
@@ -93,28 +93,28 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 	if err != nil {
 		return err
 	}
-	program, err := os.Executable()
+	executable, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the running binary: %w", err)
 	}
-	if program, err = filepath.EvalSymlinks(program); err != nil {
+	if executable, err = filepath.EvalSymlinks(executable); err != nil {
 		return fmt.Errorf("locate the running binary: %w", err)
 	}
-	binary, err := os.ReadFile(program)
+	binary, err := os.ReadFile(executable)
 	if err != nil {
 		return fmt.Errorf("read the running binary: %w", err)
 	}
 	m := &install.Machine{Root: i.root}
-	facts, err := install.Look(ctx, m, &o, program)
+	facts, err := install.Look(ctx, m, &o, executable)
 	if err != nil {
 		return err
 	}
 	if i.root == "" && !facts.Data {
-		if err := checkSeed(install.ConfigFile); err != nil {
+		if err := checkInitialConfig(install.ConfigFile); err != nil {
 			return err
 		}
 	}
-	if err := i.carryOut(ctx, m, install.Make(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.Live {
+	if err := i.runPlan(ctx, m, install.Make(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.Live {
 		return err
 	}
 	i.con.printf("\nThe node %s. `tocsin status` shows more.\n", install.Says(ctx, m))
@@ -123,7 +123,7 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 
 // checkInitialConfig returns an error if a cluster could not be bootstrapped with file. A missing
 // file is fine, because install creates a default one.
-func checkSeed(file string) error {
+func checkInitialConfig(file string) error {
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -140,7 +140,7 @@ func checkSeed(file string) error {
 	return nil
 }
 
-func newUninstall(s Streams) *cobra.Command {
+func newUninstallCmd(s Streams) *cobra.Command {
 	i := &installer{con: newConsole(s)}
 	var r install.Removal
 	var confirm string
@@ -151,15 +151,15 @@ func newUninstall(s Streams) *cobra.Command {
 		Long: "Remove this node from its cluster, stop the service, and remove the files that\n" +
 			"`tocsin install` created. The configuration, data and user are kept unless you pass\n" +
 			"--purge and confirm with the host name.",
-		Args: nothing,
+		Args: noArgs,
 	}
-	i.flags(cmd)
+	i.addFlags(cmd)
 	cmd.Flags().BoolVar(&r.Purge, "purge", false, "Also remove "+install.ConfigDir+", "+install.DataDir+" and the user. This cannot be undone.")
-	cmd.Flags().BoolVar(&force, "force", false, forceLeave)
+	cmd.Flags().BoolVar(&force, "force", false, forceQuorumHelp)
 	cmd.Flags().StringVar(&confirm, "confirm", "", "Host name of this machine, to confirm --purge without a prompt.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if r.Purge && !i.dryRun {
-			if err := i.confirm(confirm); err != nil {
+			if err := i.confirmPurge(confirm); err != nil {
 				return err
 			}
 		}
@@ -170,7 +170,7 @@ func newUninstall(s Streams) *cobra.Command {
 
 // confirmPurge requires the host name of the machine whose data will be deleted. It prompts if
 // typed is empty.
-func (i *installer) confirm(typed string) error {
+func (i *installer) confirmPurge(typed string) error {
 	want, err := os.Hostname()
 	if err != nil {
 		return fmt.Errorf("get host name: %w", err)
@@ -179,9 +179,9 @@ func (i *installer) confirm(typed string) error {
 		want = i.root
 	}
 	if typed == "" {
-		fmt.Fprintf(i.con.Err, "This permanently deletes the configuration, data and history of this node.\n"+
+		fmt.Fprintf(i.con.stderr, "This permanently deletes the configuration, data and history of this node.\n"+
 			"Type %q to continue: ", want)
-		if _, err := fmt.Fscanln(i.con.In, &typed); err != nil && typed == "" {
+		if _, err := fmt.Fscanln(i.con.stdin, &typed); err != nil && typed == "" {
 			return errors.New("nothing was removed")
 		}
 	}
@@ -203,32 +203,32 @@ func (i *installer) uninstall(ctx context.Context, r install.Removal, force bool
 	}
 	p := install.Unmake(r, facts, docs)
 	if i.root == "" {
-		if err := i.leaveFirst(ctx, &p, force); err != nil {
+		if err := i.prependLeaveStep(ctx, &p, force); err != nil {
 			return err
 		}
 	}
-	return i.carryOut(ctx, m, p)
+	return i.runPlan(ctx, m, p)
 }
 
 // runPlan runs p, or only prints its steps with --dry-run.
-func (i *installer) carryOut(ctx context.Context, m *install.Machine, p install.Plan) error {
+func (i *installer) runPlan(ctx context.Context, m *install.Machine, p install.Plan) error {
 	if err := i.con.checkOutput(); err != nil {
 		return err
 	}
 	var err error
 	switch {
 	case i.dryRun:
-		err = install.DryRun(ctx, m, p.Steps, i.report)
+		err = install.DryRun(ctx, m, p.Steps, i.reportStep)
 	case os.Geteuid() != 0 && i.root == "":
 		return errors.New("this command requires root\nHint: run it with sudo, or preview it with --dry-run")
 	default:
-		err = install.Run(ctx, m, p.Steps, i.report)
+		err = install.Run(ctx, m, p.Steps, i.reportStep)
 	}
 	for _, n := range p.Notes {
 		i.con.printf("note: %s\n", n)
 	}
-	if i.con.output == asJSON {
-		err = errors.Join(err, printJSON(i.con.Out, struct {
+	if i.con.output == formatJSON {
+		err = errors.Join(err, printJSON(i.con.stdout, struct {
 			Steps []reportedStep `json:"steps"`
 			Notes []string       `json:"notes"`
 		}{i.reported, append([]string{}, p.Notes...)}))
@@ -236,7 +236,7 @@ func (i *installer) carryOut(ctx context.Context, m *install.Machine, p install.
 	return err
 }
 
-func (i *installer) report(s install.Step, o install.Outcome, err error) {
+func (i *installer) reportStep(s install.Step, o install.Outcome, err error) {
 	i.con.printf("%-14s  %s\n", o, s)
 	t := reportedStep{Step: s.String(), Outcome: string(o)}
 	if err != nil {
@@ -245,12 +245,12 @@ func (i *installer) report(s install.Step, o install.Outcome, err error) {
 	i.reported = append(i.reported, t)
 }
 
-func newMigrate(s Streams) *cobra.Command {
-	return group("migrate", "Migrate from Alertmanager", newMigrateCheck(s))
+func newMigrateCmd(s Streams) *cobra.Command {
+	return newParentCmd("migrate", "Migrate from Alertmanager", newMigrateCheckCmd(s))
 }
 
-func newMigrateCheck(s Streams) *cobra.Command {
-	r := &remote{console: newConsole(s)}
+func newMigrateCheckCmd(s Streams) *cobra.Command {
+	r := &remote{con: newConsole(s)}
 	source := install.AlertmanagerSource{Transport: http.DefaultTransport, Proc: "/proc"}
 	var address string
 	cmd := &cobra.Command{
@@ -262,9 +262,9 @@ func newMigrateCheck(s Streams) *cobra.Command {
 			"See `tocsin help migrating` for the full procedure.\n\n" +
 			"Exit codes: 0 if no action is needed, 2 if action is needed, 1 if the migration is\n" +
 			"blocked or the check failed.",
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := r.checkOutput(); err != nil {
+			if err := r.con.checkOutput(); err != nil {
 				return err
 			}
 			if address == "" && source.ConfigFile == "" && source.Flags == "" {
@@ -278,19 +278,19 @@ func newMigrateCheck(s Streams) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), r.timeout)
 			defer cancel()
-			return r.migrateCheck(ctx, source)
+			return r.checkMigration(ctx, source)
 		},
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&address, "url", "", "URL of the Alertmanager, including any route prefix. Defaults to http://127.0.0.1:9093 unless --config or --flags is set.")
 	fs.StringVar(&source.ConfigFile, "config", "", "Alertmanager's configuration file. By default, the configuration is read from its API.")
 	fs.StringVar(&source.Flags, "flags", "", "Alertmanager's command line, such as ExecStart= from its unit file. By default, it is detected.")
-	fs.StringVarP(&r.output, "output", "o", asTable, "Output format: table or json.")
+	fs.StringVarP(&r.con.output, "output", "o", formatTable, "Output format: table or json.")
 	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
 	return cmd
 }
 
-func (r *remote) migrateCheck(ctx context.Context, source install.AlertmanagerSource) error {
+func (r *remote) checkMigration(ctx context.Context, source install.AlertmanagerSource) error {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		return err
 	}
@@ -299,7 +299,7 @@ func (r *remote) migrateCheck(ctx context.Context, source install.AlertmanagerSo
 		return err
 	}
 	found := install.CheckMigration(&facts)
-	err = r.print(found, func(t *table) {
+	err = r.con.print(found, func(t *table) {
 		for _, f := range found {
 			t.row(strings.ToUpper(f.Level.String()), f.About, f.Text)
 			if f.Do != "" {
@@ -312,9 +312,9 @@ func (r *remote) migrateCheck(ctx context.Context, source install.AlertmanagerSo
 	}
 	switch install.Worst(found) {
 	case install.Stop:
-		return exitCode(exitFailed)
+		return exitCodeError(exitFailed)
 	case install.Todo:
-		return exitCode(2)
+		return exitCodeError(2)
 	}
 	return nil
 }

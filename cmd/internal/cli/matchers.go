@@ -18,7 +18,7 @@ import (
 )
 
 // matcherHelp is appended to the help of commands that take matchers.
-const matcherForms = `A matcher is name=value, name!=value, name=~regex or name!~regex. A first
+const matcherHelp = `A matcher is name=value, name!=value, name=~regex or name!~regex. A first
 argument without any of these operators is an alertname.`
 
 // withAlertname returns args with a bare first argument converted to an alertname matcher.
@@ -42,7 +42,7 @@ func parseMatchers(args []string) ([]*labels.Matcher, error) {
 	for _, arg := range withAlertname(args) {
 		m, err := parse(arg, "command line")
 		if err != nil {
-			return nil, usagef("matcher %q: %w", arg, err)
+			return nil, usageErrorf("matcher %q: %w", arg, err)
 		}
 		out = append(out, m)
 	}
@@ -50,7 +50,7 @@ func parseMatchers(args []string) ([]*labels.Matcher, error) {
 }
 
 // toAPIMatchers converts ms to their API representation.
-func silenceMatchers(ms []*labels.Matcher) []client.Matcher {
+func toAPIMatchers(ms []*labels.Matcher) []client.Matcher {
 	out := make([]client.Matcher, 0, len(ms))
 	for _, m := range ms {
 		equal := m.Type == labels.MatchEqual || m.Type == labels.MatchRegexp
@@ -61,7 +61,7 @@ func silenceMatchers(ms []*labels.Matcher) []client.Matcher {
 }
 
 // formatMatchers formats a silence's matchers, separated by spaces.
-func matcherText(ms []client.Matcher) string {
+func formatMatchers(ms []client.Matcher) string {
 	var out []string
 	for _, m := range ms {
 		op := "="
@@ -80,12 +80,12 @@ func matcherText(ms []client.Matcher) string {
 
 // formatLabelArgs formats labels, sorted by name, as shell arguments that can be passed as
 // matchers.
-func labelWords(of map[string]string) string {
-	words := make([]string, 0, len(of))
-	for _, name := range slices.Sorted(maps.Keys(of)) {
-		word := name + "=" + of[name]
-		if shellWord(word) != word || of[name] == "" {
-			word = shellWord((&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: of[name]}).String())
+func formatLabelArgs(set map[string]string) string {
+	words := make([]string, 0, len(set))
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		word := name + "=" + set[name]
+		if shellQuote(word) != word || set[name] == "" {
+			word = shellQuote((&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: set[name]}).String())
 		}
 		words = append(words, word)
 	}
@@ -93,7 +93,7 @@ func labelWords(of map[string]string) string {
 }
 
 // shellQuote quotes text if a shell would otherwise split or expand it.
-func shellWord(text string) string {
+func shellQuote(text string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_=.:/@%+-"
 	if text != "" && strings.Trim(text, plain) == "" {
 		return text
@@ -102,7 +102,7 @@ func shellWord(text string) string {
 }
 
 // parsePairs parses name=value arguments. kind names them in error messages.
-func parsePairs(what string, args []string) (map[string]string, error) {
+func parsePairs(kind string, args []string) (map[string]string, error) {
 	if len(args) == 0 {
 		return nil, nil
 	}
@@ -110,9 +110,9 @@ func parsePairs(what string, args []string) (map[string]string, error) {
 	for _, arg := range args {
 		name, value, ok := strings.Cut(arg, "=")
 		if !ok || name == "" {
-			return nil, usagef("%s %q is not name=value", what, arg)
+			return nil, usageErrorf("%s %q is not name=value", kind, arg)
 		}
-		out[name] = unquoted(value)
+		out[name] = unquote(value)
 	}
 	return out, nil
 }
@@ -126,14 +126,14 @@ func parseLabels(args []string) (map[string]string, error) {
 	out := make(map[string]string, len(ms))
 	for _, m := range ms {
 		if m.Type != labels.MatchEqual {
-			return nil, usagef("label %q is not name=value", fmt.Sprint(m))
+			return nil, usageErrorf("label %q is not name=value", fmt.Sprint(m))
 		}
 		out[m.Name] = m.Value
 	}
 	return out, nil
 }
 
-func unquoted(s string) string {
+func unquote(s string) string {
 	if u, err := strconv.Unquote(s); err == nil {
 		return u
 	}
@@ -141,15 +141,15 @@ func unquoted(s string) string {
 }
 
 // completionTimeout limits how long shell completion waits for a node.
-const completeWithin = 2 * time.Second
+const completionTimeout = 2 * time.Second
 
 // completeFromAPI returns a completion function that fetches its candidates from a node.
-func (r *remote) complete(ask func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
+func (r *remote) completeFromAPI(fetch func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		var out []string
-		r.timeout = completeWithin
+		r.timeout = completionTimeout
 		err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
-			out, err = ask(ctx, c)
+			out, err = fetch(ctx, c)
 			return err
 		})
 		if err != nil {
@@ -161,13 +161,13 @@ func (r *remote) complete(ask func(context.Context, *client.Client) ([]string, e
 
 // completeAlerts completes the names of firing alerts.
 func (r *remote) completeAlerts() cobra.CompletionFunc {
-	return r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
+	return r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
 		alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
 		slices.SortStableFunc(alerts, byUrgency)
 		seen := make(map[string]bool)
 		var out []string
 		for i := range alerts {
-			if name := alerts[i].Labels[alertname]; name != "" && !seen[name] {
+			if name := alerts[i].Labels[alertnameLabel]; name != "" && !seen[name] {
 				seen[name] = true
 				out = append(out, cobra.CompletionWithDesc(name, titleOf(&alerts[i])))
 			}

@@ -3,4 +3,4 @@
 package cli
 
 // restrictUmask does nothing on systems without Unix file modes.
-func keepPrivate() {}
+func restrictUmask() {}

@@ -6,4 +6,4 @@ import "syscall"
 
 // restrictUmask makes new files accessible to their owner only. The library that writes Raft
 // snapshots relies on the umask for this.
-func keepPrivate() { syscall.Umask(0o077) }
+func restrictUmask() { syscall.Umask(0o077) }

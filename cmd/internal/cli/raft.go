@@ -20,15 +20,15 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newRaft(s Streams) *cobra.Command {
-	cmd, r := attach(group("raft", "Manage cluster membership, join tokens and keys"), s)
-	cmd.AddCommand(newListPeers(r), newJoin(r), newRemovePeer(r), newTransfer(r),
-		newPromote(r), newDemote(r), newSetAddress(r), newAutopilot(r), newRecover(r))
-	cmd.AddCommand(newJoinAt(r), newAdmit(r), newJoinToken(r), newKeys(r))
+func newRaftCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("raft", "Manage cluster membership, join tokens and keys"), s)
+	cmd.AddCommand(newListPeersCmd(r), newAddPeerCmd(r), newRemovePeerCmd(r), newTransferLeadershipCmd(r),
+		newPromoteCmd(r), newDemoteCmd(r), newSetAddressCmd(r), newAutopilotCmd(r), newRecoverCmd(r))
+	cmd.AddCommand(newJoinCmd(r), newAdmitCmd(r), newJoinTokenCmd(r), newKeysCmd(r))
 	return cmd
 }
 
-func newJoin(r *remote) *cobra.Command {
+func newAddPeerCmd(r *remote) *cobra.Command {
 	var p client.NewPeer
 	return &cobra.Command{
 		Use:   "add-peer ID ADDRESS",
@@ -36,7 +36,7 @@ func newJoin(r *remote) *cobra.Command {
 		Long: "Add a node to the cluster by its ID and Raft address (host:port). A node started with\n" +
 			"--cluster.peer joins automatically. Use this command if the node cannot discover the\n" +
 			"cluster by gossip, or if its Raft address has changed.",
-		Args: between(2, 2, "a node ID and a Raft address"),
+		Args: argsBetween(2, 2, "a node ID and a Raft address"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.ID, p.Address = model.NodeID(args[0]), args[1]
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
@@ -44,20 +44,20 @@ func newJoin(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return r.print(peers, func(t *table) { peerRows(t, peers) })
+				return r.con.print(peers, func(t *table) { writePeerRows(t, peers) })
 			})
 		},
 	}
 }
 
 // defaultClusterPort is the default port for traffic between nodes.
-const defaultNodePort = "9094"
+const defaultClusterPort = "9094"
 
-func withPort(address string) string {
+func withDefaultPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err == nil {
 		return address
 	}
-	return net.JoinHostPort(strings.Trim(address, "[]"), defaultNodePort)
+	return net.JoinHostPort(strings.Trim(address, "[]"), defaultClusterPort)
 }
 
 // readJoinToken reads and validates a join token from file, or from stdin if file is "-". It
@@ -86,11 +86,11 @@ func readJoinToken(file string, stdin io.Reader) (string, error) {
 }
 
 // joinRequirements maps the arguments of `raft token require` to their API values.
-var requirements = map[string]model.Requirement{
+var joinRequirements = map[string]model.Requirement{
 	"on": model.RequireToken, "configuration": model.RequireConfiguration, "off": model.RequireNothing,
 }
 
-func newJoinTokenRequire(r *remote) *cobra.Command {
+func newJoinTokenRequireCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "require on|configuration|off",
 		Short: "Set what a node needs in order to join",
@@ -101,32 +101,32 @@ func newJoinTokenRequire(r *remote) *cobra.Command {
 			"  off            nothing: anyone who can reach the cluster port can join and read\n" +
 			"                 all secrets in the configuration\n\n" +
 			"See `tocsin help security-nodes`.",
-		Args:      between(1, 1, "on, configuration or off"),
+		Args:      argsBetween(1, 1, "on, configuration or off"),
 		ValidArgs: []string{"on", "configuration", "off"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			what, ok := requirements[strings.ToLower(args[0])]
+			requirement, ok := joinRequirements[strings.ToLower(args[0])]
 			if !ok {
-				return usagef("%s requires on, configuration or off, not %q", cmd.CommandPath(), args[0])
+				return usageErrorf("%s requires on, configuration or off, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				changed, err := c.Require(ctx, what)
+				changed, err := c.Require(ctx, requirement)
 				if err != nil {
 					return err
 				}
-				return r.print(map[string]any{"require": what, "changed": changed}, func(t *table) {
-					t.row(requireText(what, changed))
+				return r.con.print(map[string]any{"require": requirement, "changed": changed}, func(t *table) {
+					t.row(formatRequireResult(requirement, changed))
 				})
 			})
 		},
 	}
 }
 
-func requireText(what model.Requirement, changed bool) string {
+func formatRequireResult(requirement model.Requirement, changed bool) string {
 	if !changed {
-		return "Nothing to do. " + joinText(model.JoinPolicy{Require: what})
+		return "Nothing to do. " + formatJoinPolicy(model.JoinPolicy{Require: requirement})
 	}
-	text := joinText(model.JoinPolicy{Require: what})
-	if what != model.RequireNothing {
+	text := formatJoinPolicy(model.JoinPolicy{Require: requirement})
+	if requirement != model.RequireNothing {
 		text += " Existing members are not affected. If `tocsin raft list-peers` shows unknown nodes, remove them " +
 			"and run `tocsin raft keys rotate ca`."
 	}
@@ -134,7 +134,7 @@ func requireText(what model.Requirement, changed bool) string {
 }
 
 // formatJoinPolicy describes which nodes may join.
-func joinText(p model.JoinPolicy) string {
+func formatJoinPolicy(p model.JoinPolicy) string {
 	var text string
 	switch {
 	case p.Require == model.RequireToken:
@@ -144,13 +144,13 @@ func joinText(p model.JoinPolicy) string {
 			"To prevent this, run `tocsin raft token require configuration`."
 	case !p.OpenUntil.IsZero():
 		text = fmt.Sprintf("Nodes need the secrets of the configuration or a join token. If it has too few secrets, nodes may join from anywhere until %s or "+
-			"until there are three, because this cluster was bootstrapped by a node without --cluster.peer.", when(p.OpenUntil))
+			"until there are three, because this cluster was bootstrapped by a node without --cluster.peer.", formatTime(p.OpenUntil))
 	default:
 		text = "Nodes need the secrets of the configuration, or a join token."
 	}
 	for _, a := range p.Admitted {
 		if a.Node == "" {
-			text += fmt.Sprintf(" One node may join at %s until %s.", a.Address, when(a.Until))
+			text += fmt.Sprintf(" One node may join at %s until %s.", a.Address, formatTime(a.Until))
 		}
 	}
 	for _, u := range p.Unproven {
@@ -159,7 +159,7 @@ func joinText(p model.JoinPolicy) string {
 	return text
 }
 
-func newAdmit(r *remote) *cobra.Command {
+func newAdmitCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "admit ADDRESS|ID|NAME",
 		Short: "Allow the node at an address to join, or mark a member as trusted",
@@ -168,23 +168,23 @@ func newAdmit(r *remote) *cobra.Command {
 			"authenticate it. On a node that has no cluster yet, the command bootstraps one.\n\n" +
 			"Given a member's ID or name, it clears the warning that the member joined without\n" +
 			"credentials.",
-		Args: between(1, 1, "a new node's IP:port, or a member's ID or name"),
+		Args: argsBetween(1, 1, "a new node's IP:port, or a member's ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				did, err := c.Admit(ctx, args[0])
+				message, err := c.Admit(ctx, args[0])
 				if err != nil {
 					return err
 				}
-				return r.print(map[string]string{"did": did}, func(t *table) { t.row(did) })
+				return r.con.print(map[string]string{"did": message}, func(t *table) { t.row(message) })
 			})
 		},
 	}
 }
 
-const forceLeave = "Proceed even if the remaining nodes would have no quorum."
+const forceQuorumHelp = "Proceed even if the remaining nodes would have no quorum."
 
-func newLeave(s Streams) *cobra.Command {
-	cmd, r := attach(&cobra.Command{
+func newLeaveCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "leave",
 		Short: "Remove this node from its cluster and stop it",
 		Long: "Remove this node from its cluster and stop it. The node first finishes the notifications\n" +
@@ -192,16 +192,16 @@ func newLeave(s Streams) *cobra.Command {
 			"have no quorum.\n\n" +
 			"If the service is started again, the node reports that it was removed. To rejoin, start\n" +
 			"it with an empty data directory. To remove the service too, use `tocsin uninstall`.",
-		Args: nothing,
+		Args: noArgs,
 	}, s)
-	force := cmd.Flags().Bool("force", false, forceLeave)
+	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.Leave(ctx, *force) })
 	}
 	return cmd
 }
 
-const leaveTime = 30 * time.Second
+const leaveTimeout = 30 * time.Second
 
 // leaveStep is the uninstall step that removes the local node from its cluster.
 type leaveStep struct {
@@ -216,7 +216,7 @@ func (leaveStep) Done(context.Context, *install.Machine) (bool, error) { return 
 
 // Do implements install.Step.
 func (s leaveStep) Do(ctx context.Context, _ *install.Machine) (func(context.Context) error, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaveTime)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	_, err := s.node.Leave(ctx, s.force)
 	return nil, err
@@ -224,9 +224,9 @@ func (s leaveStep) Do(ctx context.Context, _ *install.Machine) (func(context.Con
 
 // prependLeaveStep makes p start by leaving the cluster. If the node is not running, it adds a note
 // on how to remove the node manually.
-func (i *installer) leaveFirst(ctx context.Context, p *install.Plan, force bool) error {
+func (i *installer) prependLeaveStep(ctx context.Context, p *install.Plan, force bool) error {
 	socket := filepath.Join(install.DataDir, app.DefaultAdminSocket)
-	if !answers(socket) {
+	if !isSocketReachable(socket) {
 		p.Notes = append(p.Notes, "this node is not running, so it cannot leave its cluster: if it is a member of one, run `tocsin raft remove-peer NAME` on another node")
 		return nil
 	}
@@ -234,7 +234,7 @@ func (i *installer) leaveFirst(ctx context.Context, p *install.Plan, force bool)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaveTime)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	st, err := c.Status(ctx)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newJoinAt(r *remote) *cobra.Command {
+func newJoinCmd(r *remote) *cobra.Command {
 	var tokenFile, importFile string
 	cmd := &cobra.Command{
 		Use:   "join ADDRESS",
@@ -29,23 +29,23 @@ func newJoinAt(r *remote) *cobra.Command {
 			"alerts that they muted are notified.\n\n" +
 			"The command also renews the certificate of a member that the others no longer trust.\n" +
 			"See `tocsin help join`.",
-		Args: between(1, 1, "a member's cluster address (to add another node manually, use `raft add-peer ID ADDRESS`)"),
+		Args: argsBetween(1, 1, "a member's cluster address (to add another node manually, use `raft add-peer ID ADDRESS`)"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			request := model.JoinRequest{Address: withPort(args[0])}
-			if request.Token, err = readJoinToken(tokenFile, r.In); err != nil {
+			request := model.JoinRequest{Address: withDefaultPort(args[0])}
+			if request.Token, err = readJoinToken(tokenFile, r.con.stdin); err != nil {
 				return err
 			}
 			if request.ImportToken, err = readAPIToken(importFile); err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				done := r.waiting("joining the cluster")
+				done := r.con.startProgress("joining the cluster")
 				result, err := awaitJoin(ctx, c, request)
 				done()
 				if err != nil {
 					return err
 				}
-				return r.printJoin(result)
+				return r.con.printJoin(result)
 			})
 		},
 	}
@@ -55,7 +55,7 @@ func newJoinAt(r *remote) *cobra.Command {
 }
 
 // joinPollInterval is the interval between requests for the outcome of a pending join.
-const joinRetry = 200 * time.Millisecond
+const joinPollInterval = 200 * time.Millisecond
 
 // awaitJoin repeats the request until the join is no longer pending. The node restarts meanwhile,
 // so connection errors are retried.
@@ -66,21 +66,21 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 	}
 	for last.Pending {
 		select {
-		case <-time.After(joinRetry):
+		case <-time.After(joinPollInterval):
 		case <-ctx.Done():
 			return last, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", last.Did)
 		}
 		result, err := c.Join(ctx, request)
-		refusal, refused := errors.AsType[*client.Error](err)
+		apiErr, responded := errors.AsType[*client.Error](err)
 		switch {
 		case err == nil:
 			if last = result; result.Import != nil {
 				last.Did = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
 			}
-		case refused && (refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden):
+		case responded && (apiErr.Status == http.StatusUnauthorized || apiErr.Status == http.StatusForbidden):
 			return last, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
 				"Hint: to see what was imported, repeat this command with an admin token of the cluster in TOCSIN_TOKEN_FILE")
-		case refused && refusal.Status < http.StatusInternalServerError:
+		case responded && apiErr.Status < http.StatusInternalServerError:
 			return last, err
 		}
 	}
@@ -88,8 +88,8 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 }
 
 func (con *console) printJoin(result model.JoinResult) error {
-	if con.output == asJSON {
-		return printJSON(con.Out, result)
+	if con.output == formatJSON {
+		return printJSON(con.stdout, result)
 	}
 	con.printf("%s\n", result.Did)
 	im := result.Import
@@ -100,8 +100,8 @@ func (con *console) printJoin(result model.JoinResult) error {
 	if im.ConfigChanged {
 		config = "replaces this node's previous configuration"
 	}
-	t := newTable(con.Out)
-	t.row("Imported", count(im.Silences, "silence")+", "+count(im.Acks, "acknowledgement")+", "+count(im.Notifications, "notification record"))
+	t := newTable(con.stdout)
+	t.row("Imported", pluralize(im.Silences, "silence")+", "+pluralize(im.Acks, "acknowledgement")+", "+pluralize(im.Notifications, "notification record"))
 	t.row("Configuration", fmt.Sprintf("version %d of the cluster (%s)", im.ConfigVersion, config))
 	if err := t.flush(); err != nil {
 		return err
@@ -111,10 +111,10 @@ func (con *console) printJoin(result model.JoinResult) error {
 		return nil
 	}
 	con.printf("\nNot imported:\n")
-	t = newTable(con.Out)
+	t = newTable(con.stdout)
 	t.row("KIND", "ID", "SUMMARY", "REASON")
 	for _, r := range im.Refused {
-		t.row(r.Kind, r.ID, dash(r.Summary), r.Reason)
+		t.row(r.Kind, r.ID, orDash(r.Summary), r.Reason)
 	}
 	if err := t.flush(); err != nil {
 		return err

@@ -13,33 +13,33 @@ import (
 	"tocsin/httpapi/client"
 )
 
-const idOrName = "a node ID or name from list-peers"
+const nodeArg = "a node ID or name from list-peers"
 
-func newListPeers(r *remote) *cobra.Command {
+func newListPeersCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list-peers",
 		Short: "List the nodes of the cluster",
 		Long: "List the nodes of the cluster as the responding node sees them. This works without a\n" +
 			"leader. LAG is the number of log entries that a node is behind, and CONTACT is when it\n" +
 			"last responded. MODE is degraded if the node is sending without a quorum.",
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				peers, err := c.Peers(ctx)
 				if err != nil {
 					return err
 				}
-				if text := leaderless(peers); text != "" {
-					fmt.Fprintln(r.Err, text)
+				if text := noLeaderWarning(peers); text != "" {
+					fmt.Fprintln(r.con.stderr, text)
 				}
-				return r.print(peers, func(t *table) { memberRows(t, peers, r.now()) })
+				return r.con.print(peers, func(t *table) { writeMemberRows(t, peers, r.con.now()) })
 			})
 		},
 	}
 }
 
 // noLeaderWarning returns a warning if peers has no leader, and "" otherwise.
-func leaderless(peers []model.Peer) string {
+func noLeaderWarning(peers []model.Peer) string {
 	self := "the responding node"
 	for i := range peers {
 		if peers[i].Role == model.RoleLeader {
@@ -53,7 +53,7 @@ func leaderless(peers []model.Peer) string {
 		"Hint: if most voters are permanently lost, see `tocsin help recover`."
 }
 
-func memberRows(t *table, peers []model.Peer, now time.Time) {
+func writeMemberRows(t *table, peers []model.Peer, now time.Time) {
 	t.row("ID", "NAME", "ADDRESS", "STATE", "ROLE", "VOTER", "VERSION", "APPLIED", "LAG", "CONTACT", "MODE", "NOTES")
 	for i := range peers {
 		p := &peers[i]
@@ -61,11 +61,11 @@ func memberRows(t *table, peers []model.Peer, now time.Time) {
 		if p.Lag != nil {
 			lag = fmt.Sprint(*p.Lag)
 		}
-		t.row(string(p.ID), dash(p.Name), dash(p.Raft), stateOf(p), string(p.Role), yesNo(p.Voter), dash(p.Version), number(p.Applied), lag, contact(p, now), modeOf(p), dash(memberNotes(p)))
+		t.row(string(p.ID), orDash(p.Name), orDash(p.Raft), peerState(p), string(p.Role), yesNo(p.Voter), orDash(p.Version), numberOrDash(p.Applied), lag, formatLastContact(p, now), peerMode(p), orDash(formatMemberNotes(p)))
 	}
 }
 
-func stateOf(p *model.Peer) string {
+func peerState(p *model.Peer) string {
 	switch {
 	case p.StorageFailed:
 		return "storage-failed"
@@ -79,7 +79,7 @@ func stateOf(p *model.Peer) string {
 }
 
 // peerMode returns the mode in which p sends notifications.
-func modeOf(p *model.Peer) string {
+func peerMode(p *model.Peer) string {
 	switch {
 	case !p.Alive || !p.Member():
 		return "-"
@@ -92,7 +92,7 @@ func modeOf(p *model.Peer) string {
 	}
 }
 
-func contact(p *model.Peer, now time.Time) string {
+func formatLastContact(p *model.Peer, now time.Time) string {
 	if p.Self {
 		return "self"
 	}
@@ -102,16 +102,16 @@ func contact(p *model.Peer, now time.Time) string {
 	return max(0, now.Sub(p.Contact.Time)).Round(100*time.Millisecond).String() + " ago"
 }
 
-func memberNotes(p *model.Peer) string {
+func formatMemberNotes(p *model.Peer) string {
 	var out []string
 	if p.Self {
 		out = append(out, "(this node)")
 	}
-	if text := clockText(p); text != "" {
+	if text := formatClockSkew(p); text != "" {
 		out = append(out, text)
 	}
 	if !p.Alive && !p.LastSeen.IsZero() {
-		out = append(out, "last seen "+when(p.LastSeen))
+		out = append(out, "last seen "+formatTime(p.LastSeen))
 	}
 	return strings.Join(out, ", ")
 }
@@ -119,15 +119,15 @@ func memberNotes(p *model.Peer) string {
 // changeMember runs a membership change and prints its result.
 func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (client.Did, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		done := r.waiting("waiting for the cluster")
-		did, err := do(ctx, c)
+		done := r.con.startProgress("waiting for the cluster")
+		result, err := do(ctx, c)
 		done()
 		if err != nil {
 			return err
 		}
-		r.printf("%s\n", did.Did)
-		if r.output == asJSON {
-			return printJSON(r.Out, did)
+		r.con.printf("%s\n", result.Did)
+		if r.con.output == formatJSON {
+			return printJSON(r.con.stdout, result)
 		}
 		return nil
 	})
@@ -135,13 +135,13 @@ func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *clie
 
 // withPeerChange makes c apply verb to the node named by its first argument. If force is not empty,
 // it adds a --force flag with that help text.
-func newChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
+func withPeerChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
 	change := admin.PeerChange{Verb: verb}
 	if force != "" {
 		c.Flags().BoolVar(&change.Force, "force", false, force)
 	}
 	if c.Args == nil {
-		c.Args = between(1, 1, idOrName)
+		c.Args = argsBetween(1, 1, nodeArg)
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if verb == "address" {
@@ -154,18 +154,18 @@ func newChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
 	return c
 }
 
-func newRemovePeer(r *remote) *cobra.Command {
-	return newChange(r, &cobra.Command{
+func newRemovePeerCmd(r *remote) *cobra.Command {
+	return withPeerChange(r, &cobra.Command{
 		Use:   "remove-peer ID|NAME",
 		Short: "Remove a node from the cluster",
 		Long: "Remove a node from the cluster, whether or not it is running. The last voter cannot be\n" +
 			"removed. Removing a voter that the quorum depends on requires --force, and blocks\n" +
 			"writes until enough nodes are back.",
-	}, "remove", forceLeave)
+	}, "remove", forceQuorumHelp)
 }
 
-func newPromote(r *remote) *cobra.Command {
-	return newChange(r, &cobra.Command{
+func newPromoteCmd(r *remote) *cobra.Command {
+	return withPeerChange(r, &cobra.Command{
 		Use:   "promote ID|NAME",
 		Short: "Promote a node to voter",
 		Long: "Promote a node to voter as soon as it has caught up. New nodes are promoted\n" +
@@ -173,30 +173,30 @@ func newPromote(r *remote) *cobra.Command {
 	}, "promote", "")
 }
 
-func newDemote(r *remote) *cobra.Command {
-	return newChange(r, &cobra.Command{
+func newDemoteCmd(r *remote) *cobra.Command {
+	return withPeerChange(r, &cobra.Command{
 		Use:   "demote ID|NAME",
 		Short: "Demote a node to non-voter",
 		Long:  "Demote a node to non-voter. It still replicates the log and sends notifications.",
-	}, "demote", forceLeave)
+	}, "demote", forceQuorumHelp)
 }
 
-func newSetAddress(r *remote) *cobra.Command {
-	return newChange(r, &cobra.Command{
+func newSetAddressCmd(r *remote) *cobra.Command {
+	return withPeerChange(r, &cobra.Command{
 		Use:   "set-address ID|NAME ADDRESS",
 		Short: "Set a node's cluster address",
 		Long: "Set a node's cluster address (host:port). A running node advertises its own address\n" +
 			"(--raft.advertise-address), so this is needed only if the node is unreachable at the\n" +
 			"address that the cluster has on record.",
-		Args: between(2, 2, "a node ID or name, and host:port"),
+		Args: argsBetween(2, 2, "a node ID or name, and host:port"),
 	}, "address", "Proceed even if the node advertises a different address.")
 }
 
-func newTransfer(r *remote) *cobra.Command {
+func newTransferLeadershipCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "transfer-leadership [ID|NAME]",
 		Short: "Transfer leadership to another node",
-		Args:  between(0, 1, "at most one node ID or name"),
+		Args:  argsBetween(0, 1, "at most one node ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to := strings.Join(args, "")
 			return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.TransferLeadership(ctx, to) })
@@ -204,19 +204,19 @@ func newTransfer(r *remote) *cobra.Command {
 	}
 }
 
-func newAutopilot(r *remote) *cobra.Command {
+func newAutopilotCmd(r *remote) *cobra.Command {
 	get := &cobra.Command{
 		Use:   "get",
 		Short: "Show the autopilot settings",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.pilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) { return c.Autopilot(ctx) })
+			return r.callAutopilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) { return c.Autopilot(ctx) })
 		},
 	}
-	return group("autopilot", "Configure automatic removal of dead nodes", get, newAutopilotSet(r))
+	return newParentCmd("autopilot", "Configure automatic removal of dead nodes", get, newAutopilotSetCmd(r))
 }
 
-func newAutopilotSet(r *remote) *cobra.Command {
+func newAutopilotSetCmd(r *remote) *cobra.Command {
 	var want model.Autopilot
 	var after time.Duration
 	cmd := &cobra.Command{
@@ -226,7 +226,7 @@ func newAutopilotSet(r *remote) *cobra.Command {
 			"Removal is off by default, because a removed node can rejoin only with an empty data\n" +
 			"directory. Autopilot never leaves fewer voters than --min-quorum, never breaks the\n" +
 			"quorum, and waits while any node is catching up.",
-		Args: nothing,
+		Args: noArgs,
 	}
 	fs := cmd.Flags()
 	fs.BoolVar(&want.Cleanup, "cleanup-dead-servers", false, "Remove members that have been down for --dead-after.")
@@ -234,9 +234,9 @@ func newAutopilotSet(r *remote) *cobra.Command {
 	fs.IntVar(&want.MinQuorum, "min-quorum", 3, "Minimum number of voters to keep.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !fs.Changed("cleanup-dead-servers") && !fs.Changed("dead-after") && !fs.Changed("min-quorum") {
-			return usagef("nothing to set: specify --cleanup-dead-servers, --dead-after or --min-quorum")
+			return usageErrorf("nothing to set: specify --cleanup-dead-servers, --dead-after or --min-quorum")
 		}
-		return r.pilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) {
+		return r.callAutopilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) {
 			a, err := c.CurrentAutopilot(ctx)
 			if err != nil {
 				return a, err
@@ -256,13 +256,13 @@ func newAutopilotSet(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) pilot(cmd *cobra.Command, do func(context.Context, *client.Client) (model.Autopilot, error)) error {
+func (r *remote) callAutopilot(cmd *cobra.Command, do func(context.Context, *client.Client) (model.Autopilot, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		a, err := do(ctx, c)
 		if err != nil {
 			return err
 		}
-		return r.print(a, func(t *table) {
+		return r.con.print(a, func(t *table) {
 			t.row("Remove dead members", yesNo(a.Cleanup))
 			t.row("Dead after", (time.Duration(a.DeadAfterSeconds) * time.Second).String())
 			t.row("Minimum voters", fmt.Sprint(a.MinQuorum))

@@ -17,21 +17,21 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newJoinToken(r *remote) *cobra.Command {
-	return group("token", "Create, list, revoke and require join tokens",
-		newJoinTokenCreate(r), newJoinTokenList(r), newJoinTokenRevoke(r), newJoinTokenRequire(r))
+func newJoinTokenCmd(r *remote) *cobra.Command {
+	return newParentCmd("token", "Create, list, revoke and require join tokens",
+		newJoinTokenCreateCmd(r), newJoinTokenListCmd(r), newJoinTokenRevokeCmd(r), newJoinTokenRequireCmd(r))
 }
 
 // joinTokenFlags holds the flags of `raft token create`.
-type joinTokenOrder struct {
+type joinTokenFlags struct {
 	ttl     time.Duration
 	uses    int
 	offline bool
 	out     string
 }
 
-func newJoinTokenCreate(r *remote) *cobra.Command {
-	var o joinTokenOrder
+func newJoinTokenCreateCmd(r *remote) *cobra.Command {
+	var o joinTokenFlags
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create a join token",
@@ -40,24 +40,24 @@ func newJoinTokenCreate(r *remote) *cobra.Command {
 			"Use --offline to create a token before the cluster exists, and pass it to all initial\n" +
 			"members with --cluster.join-token-file. The cluster then requires a token, and accepts\n" +
 			"this one until it expires or is revoked.",
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.offline {
-				return r.createOffline(cmd, o)
+				return r.createOfflineJoinToken(cmd, o)
 			}
 			if o.ttl < time.Second {
-				return usagef("--ttl must be at least 1s, not %v", o.ttl)
+				return usageErrorf("--ttl must be at least 1s, not %v", o.ttl)
 			}
-			out, err := openSecret("--out", o.out)
+			out, err := createSecretFile("--out", o.out)
 			if err != nil {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				t, err := c.CreateJoinToken(ctx, admin.NewJoinToken{TTL: int64(o.ttl.Seconds()), Uses: o.uses})
 				if err != nil {
-					return out.giveUp(err)
+					return out.discard(err)
 				}
-				return r.showJoinToken(t, out)
+				return r.con.printJoinToken(t, out)
 			})
 		},
 	}
@@ -70,40 +70,40 @@ func newJoinTokenCreate(r *remote) *cobra.Command {
 }
 
 // createOfflineJoinToken creates a token for a cluster that does not exist yet.
-func (r *remote) createOffline(cmd *cobra.Command, o joinTokenOrder) error {
+func (r *remote) createOfflineJoinToken(cmd *cobra.Command, o joinTokenFlags) error {
 	if cmd.Flags().Changed("uses") {
-		return usagef("--uses and --offline are mutually exclusive: an offline token admits any number of nodes")
+		return usageErrorf("--uses and --offline are mutually exclusive: an offline token admits any number of nodes")
 	}
 	var expires time.Time
 	if cmd.Flags().Changed("ttl") {
-		expires = r.now().Add(o.ttl)
+		expires = r.con.now().Add(o.ttl)
 	}
-	out, err := openSecret("--out", o.out)
+	out, err := createSecretFile("--out", o.out)
 	if err != nil {
 		return err
 	}
 	t := pki.NewToken(pki.Fingerprint{}, expires)
-	return r.showJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, out)
+	return r.con.printJoinToken(model.JoinToken{ID: t.ID.String(), Expires: model.At(t.Expires), Text: t.Text(), Used: []model.JoinUse{}}, out)
 }
 
-func (con *console) showJoinToken(t model.JoinToken, out *secretFile) error {
+func (con *console) printJoinToken(t model.JoinToken, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Text); err != nil {
 			return fmt.Errorf("join token %s was created but not saved: %w\nHint: revoke it with `tocsin raft token revoke %s`", t.ID, err, t.ID)
 		}
-		fmt.Fprintf(con.Err, "Join token %s is in %s.\n", t.ID, out.path)
+		fmt.Fprintf(con.stderr, "Join token %s is in %s.\n", t.ID, out.path)
 		return nil
 	}
-	if con.output == asJSON {
-		return printJSON(con.Out, t)
+	if con.output == formatJSON {
+		return printJSON(con.stdout, t)
 	}
-	fmt.Fprintln(con.Out, t.Text)
-	fmt.Fprintf(con.Err, "Join token %s, for %s, until %s. Keep it secret; give it to a node with --cluster.join-token-file.\n",
-		t.ID, usesText(t.Uses), untilText(t.Expires))
+	fmt.Fprintln(con.stdout, t.Text)
+	fmt.Fprintf(con.stderr, "Join token %s, for %s, until %s. Keep it secret; give it to a node with --cluster.join-token-file.\n",
+		t.ID, formatUses(t.Uses), formatJoinTokenExpiry(t.Expires))
 	return nil
 }
 
-func usesText(uses int) string {
+func formatUses(uses int) string {
 	switch uses {
 	case 0:
 		return "any number of nodes"
@@ -114,39 +114,39 @@ func usesText(uses int) string {
 	}
 }
 
-func untilText(t model.Time) string {
+func formatJoinTokenExpiry(t model.Time) string {
 	if t.IsZero() {
 		return "it is revoked"
 	}
-	return when(t)
+	return formatTime(t)
 }
 
-func newJoinTokenList(r *remote) *cobra.Command {
+func newJoinTokenListCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List join tokens",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				all, err := c.JoinTokens(ctx)
 				if err != nil {
 					return err
 				}
-				return r.printJoinTokens(all)
+				return r.con.printJoinTokens(all)
 			})
 		},
 	}
 }
 
 func (con *console) printJoinTokens(all client.JoinTokens) error {
-	con.printf("%s\n", joinText(all.JoinPolicy))
-	if len(all.Tokens) == 0 && con.output != asJSON {
+	con.printf("%s\n", formatJoinPolicy(all.JoinPolicy))
+	if len(all.Tokens) == 0 && con.output != formatJSON {
 		return nil
 	}
 	return con.print(all, func(t *table) {
 		t.row("ID", "CREATED", "BY", "EXPIRES", "USED", "LAST NODE")
 		for _, k := range all.Tokens {
-			expires := when(k.Expires)
+			expires := formatTime(k.Expires)
 			switch {
 			case k.Expired:
 				expires = "expired"
@@ -160,49 +160,49 @@ func (con *console) printJoinTokens(all client.JoinTokens) error {
 			if n := len(k.Used); n > 0 {
 				last = string(k.Used[n-1].Node)
 			}
-			t.row(k.ID, when(k.Created), k.CreatedBy, expires, fmt.Sprintf("%d%s", len(k.Used), of), last)
+			t.row(k.ID, formatTime(k.Created), k.CreatedBy, expires, fmt.Sprintf("%d%s", len(k.Used), of), last)
 		}
 	})
 }
 
-func newJoinTokenRevoke(r *remote) *cobra.Command {
+func newJoinTokenRevokeCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke ID",
 		Short: "Revoke a join token",
 		Long:  "Revoke a join token. Nodes that have already joined with it remain members.",
-		Args:  between(1, 1, "a join token ID from `tocsin raft token list`"),
+		Args:  argsBetween(1, 1, "a join token ID from `tocsin raft token list`"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				all, err := c.RevokeJoinToken(ctx, args[0])
-				if client.IsNotFound(err) && r.output != asJSON {
-					r.printf("There is no join token %s: nothing to do.\n", args[0])
+				if client.IsNotFound(err) && r.con.output != formatJSON {
+					r.con.printf("There is no join token %s: nothing to do.\n", args[0])
 					return nil
 				}
 				if err != nil {
 					return err
 				}
-				return r.printJoinTokens(all)
+				return r.con.printJoinTokens(all)
 			})
 		},
 	}
 }
 
-func newKeys(r *remote) *cobra.Command {
-	return group("keys", "Show and rotate the cluster's keys and certificates", newKeysShow(r), newKeysRotate(r))
+func newKeysCmd(r *remote) *cobra.Command {
+	return newParentCmd("keys", "Show and rotate the cluster's keys and certificates", newKeysShowCmd(r), newKeysRotateCmd(r))
 }
 
-func newKeysShow(r *remote) *cobra.Command {
+func newKeysShowCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
 		Short: "Show certificates and gossip keys, with their expiry",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				s, err := c.Security(ctx)
 				if err != nil {
 					return err
 				}
-				return r.printSecurity(s)
+				return r.con.printSecurity(s)
 			})
 		},
 	}
@@ -217,29 +217,29 @@ func (con *console) printSecurity(s model.Security) error {
 			return
 		case s.Own:
 			t.row("Between nodes", "TLS with your own certificates (--cluster.tls-config)")
-			t.row("This node's certificate expires", when(own.Ends))
+			t.row("This node's certificate expires", formatTime(own.Ends))
 			return
 		}
 		t.row("Between nodes", "TLS")
-		t.row("To join", joinText(s.Join))
-		t.row("This node's certificate expires", when(own.Ends)+", renewed on "+when(own.Due))
-		t.row("The CA expires", when(s.AuthorityEnds))
+		t.row("To join", formatJoinPolicy(s.Join))
+		t.row("This node's certificate expires", formatTime(own.Ends)+", renewed on "+formatTime(own.Due))
+		t.row("The CA expires", formatTime(s.AuthorityEnds))
 		for _, k := range s.Keys {
-			t.row("In use: "+string(k.Kind), keyText(k))
+			t.row("In use: "+string(k.Kind), formatKeyStatus(k))
 		}
 	})
 }
 
-func keyText(k model.KeyStatus) string {
+func formatKeyStatus(k model.KeyStatus) string {
 	if !k.Changing {
 		return k.Using
 	}
 	return fmt.Sprintf("%s, being replaced: %s (%s)", k.Using, k.Step, strings.Join(k.Waits, ", "))
 }
 
-const keysPoll = 500 * time.Millisecond
+const rotationPollInterval = 500 * time.Millisecond
 
-func newKeysRotate(r *remote) *cobra.Command {
+func newKeysRotateCmd(r *remote) *cobra.Command {
 	var noWait bool
 	kinds := []string{"gossip", "ca", "certs"}
 	cmd := &cobra.Command{
@@ -251,21 +251,21 @@ func newKeysRotate(r *remote) *cobra.Command {
 			"CA invalidates all existing join tokens.\n\n" +
 			"After removing a compromised node, rotate both ca and gossip: every member holds the\n" +
 			"CA's private key.",
-		Args:      between(1, 1, "gossip, ca or certs"),
+		Args:      argsBetween(1, 1, "gossip, ca or certs"),
 		ValidArgs: kinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(kinds, args[0]) {
-				return usagef("%s requires gossip, ca or certs, not %q", cmd.CommandPath(), args[0])
+				return usageErrorf("%s requires gossip, ca or certs, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				s, err := c.RotateKeys(ctx, model.KeyKind(args[0]))
 				if err == nil && !noWait {
-					s, err = r.awaitKeys(ctx, c, s)
+					s, err = r.awaitRotation(ctx, c, s)
 				}
 				if err != nil {
 					return err
 				}
-				return r.printSecurity(s)
+				return r.con.printSecurity(s)
 			})
 		},
 	}
@@ -274,11 +274,11 @@ func newKeysRotate(r *remote) *cobra.Command {
 }
 
 // awaitRotation polls until no key is being rotated.
-func (r *remote) awaitKeys(ctx context.Context, c *client.Client, s model.Security) (model.Security, error) {
+func (r *remote) awaitRotation(ctx context.Context, c *client.Client, s model.Security) (model.Security, error) {
 	changing := func(k model.KeyStatus) bool { return k.Changing }
 	for slices.ContainsFunc(s.Keys, changing) {
 		select {
-		case <-time.After(keysPoll):
+		case <-time.After(rotationPollInterval):
 		case <-ctx.Done():
 			k := s.Keys[slices.IndexFunc(s.Keys, changing)]
 			return s, fmt.Errorf("the rotation did not finish within --timeout: %s: %s (%s)\nHint: it continues in the background; check it with `tocsin raft keys show`",

@@ -14,27 +14,27 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newReceiver(s Streams) *cobra.Command {
-	cmd, r := attach(group("receiver", "List and test receivers"), s)
-	cmd.AddCommand(newReceiverList(r), newReceiverTest(r))
+func newReceiverCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("receiver", "List and test receivers"), s)
+	cmd.AddCommand(newReceiverListCmd(r), newReceiverTestCmd(r))
 	return cmd
 }
 
-func newReceiverList(r *remote) *cobra.Command {
+func newReceiverListCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List receivers with their integrations and routes",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				all, err := c.ReceiverList(ctx)
 				if err != nil {
 					return err
 				}
-				return r.list(all, func(t *table) {
+				return r.con.printTruncated(all, func(t *table) {
 					t.row("RECEIVER", "INTEGRATIONS", "ROUTES")
-					for _, one := range all {
-						t.row(one.Name, cmp.Or(strings.Join(one.Integrations, ", "), "none: no one is notified"), cmp.Or(strings.Join(one.Routes, ", "), "none: tocsin.yml names it"))
+					for _, item := range all {
+						t.row(item.Name, cmp.Or(strings.Join(item.Integrations, ", "), "none: no one is notified"), cmp.Or(strings.Join(item.Routes, ", "), "none: tocsin.yml names it"))
 					}
 				})
 			})
@@ -42,7 +42,7 @@ func newReceiverList(r *remote) *cobra.Command {
 	}
 }
 
-func newReceiverTest(r *remote) *cobra.Command {
+func newReceiverTestCmd(r *remote) *cobra.Command {
 	var test admin.ReceiverTest
 	cmd := &cobra.Command{
 		Use:   "test RECEIVER",
@@ -52,64 +52,64 @@ func newReceiverTest(r *remote) *cobra.Command {
 			"it with --resolved.\n\n" +
 			"The exit code is 1 if any integration fails.",
 		Example: "  tocsin receiver test shop\n  tocsin receiver test shop --resolved",
-		Args:    between(1, 1, "a receiver name"),
+		Args:    argsBetween(1, 1, "a receiver name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				tried, err := c.TestReceiver(ctx, args[0], test)
+				results, err := c.TestReceiver(ctx, args[0], test)
 				if err != nil {
 					return err
 				}
-				if err := r.print(tried, func(t *table) { triedRows(t, tried) }); err != nil {
+				if err := r.con.print(results, func(t *table) { writeTestResultRows(t, results) }); err != nil {
 					return err
 				}
-				return judged(args[0], tried)
+				return checkTestResults(args[0], results)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&test.Resolved, "resolved", false, "Send the resolved notification for the test alert.")
-	cmd.ValidArgsFunction = r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
+	cmd.ValidArgsFunction = r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
 		all, err := c.ReceiverList(ctx)
 		var out []string
-		for _, one := range all {
-			out = append(out, cobra.CompletionWithDesc(one.Name, strings.Join(one.Integrations, ", ")))
+		for _, item := range all {
+			out = append(out, cobra.CompletionWithDesc(item.Name, strings.Join(item.Integrations, ", ")))
 		}
 		return out, err
 	})
 	return cmd
 }
 
-func triedRows(t *table, tried []admin.Tried) {
+func writeTestResultRows(t *table, results []admin.Tried) {
 	t.row("INTEGRATION", "RESULT", "LATENCY", "RESPONSE")
-	for i := range tried {
-		one := &tried[i]
+	for i := range results {
+		item := &results[i]
 		result, status := "ok", ""
 		switch {
-		case one.Skipped:
+		case item.Skipped:
 			result = "skipped (send_resolved is false)"
-		case !one.OK:
+		case !item.OK:
 			result = "FAILED"
 		}
-		if one.Status != 0 {
-			status = "HTTP " + strconv.Itoa(one.Status)
+		if item.Status != 0 {
+			status = "HTTP " + strconv.Itoa(item.Status)
 		}
-		took := (time.Duration(one.TookMillis) * time.Millisecond).String()
-		t.row(one.Integration, result, took, cmp.Or(one.Error, one.Warning, status, "-"))
+		took := (time.Duration(item.TookMillis) * time.Millisecond).String()
+		t.row(item.Integration, result, took, cmp.Or(item.Error, item.Warning, status, "-"))
 	}
 }
 
 // checkTestResults returns an error if the receiver has no integrations or any of them failed.
-func judged(receiver string, tried []admin.Tried) error {
+func checkTestResults(receiver string, results []admin.Tried) error {
 	failed := 0
-	for i := range tried {
-		if !tried[i].OK {
+	for i := range results {
+		if !results[i].OK {
 			failed++
 		}
 	}
 	switch {
-	case len(tried) == 0:
+	case len(results) == 0:
 		return fmt.Errorf("receiver %s has no integrations: no one is notified", receiver)
 	case failed > 0:
-		return fmt.Errorf("%d of %d integrations of receiver %s failed", failed, len(tried), receiver)
+		return fmt.Errorf("%d of %d integrations of receiver %s failed", failed, len(results), receiver)
 	}
 	return nil
 }

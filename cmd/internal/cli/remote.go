@@ -26,7 +26,7 @@ import (
 
 // remote holds the flags shared by all commands that call a node's API.
 type remote struct {
-	*console
+	con     *console
 	address string
 	timeout time.Duration
 	// tokenFile is the path of a file that contains an API token. It may be empty.
@@ -35,11 +35,11 @@ type remote struct {
 
 // console prints output in the selected format and prompts for confirmation.
 type console struct {
-	In  io.Reader
-	Out io.Writer
-	Err io.Writer
-	// Width is 0 if stdout is not a terminal.
-	Width  int
+	stdin  io.Reader
+	stdout io.Writer
+	stderr io.Writer
+	// width is 0 if stdout is not a terminal.
+	width  int
 	output string
 	// utc selects absolute timestamps instead of relative ones.
 	utc bool
@@ -47,22 +47,22 @@ type console struct {
 }
 
 func newConsole(s Streams) *console {
-	return &console{In: s.In, Out: s.Out, Err: s.Err, Width: s.Width, now: time.Now}
+	return &console{stdin: s.In, stdout: s.Out, stderr: s.Err, width: s.Width, now: time.Now}
 }
 
 // Output formats.
 const (
-	asTable = "table"
+	formatTable = "table"
 	// formatWide is a table that is not truncated to the terminal's width.
-	asWide = "wide"
-	asJSON = "json"
+	formatWide = "wide"
+	formatJSON = "json"
 )
 
 const defaultAddress = "http://127.0.0.1:9093"
 
 // withRemoteFlags adds the flags of a remote to cmd and its subcommands.
-func attach(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
-	r := &remote{console: newConsole(s)}
+func withRemoteFlags(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
+	r := &remote{con: newConsole(s)}
 	address := os.Getenv("TOCSIN_ADDRESS")
 	if address == "" {
 		address = defaultAddress
@@ -70,16 +70,16 @@ func attach(cmd *cobra.Command, s Streams) (*cobra.Command, *remote) {
 	fs := cmd.PersistentFlags()
 	fs.StringVar(&r.address, "address", address, "Address of a node's API, or unix:///PATH. Separate several addresses with commas to fail over. Defaults to $TOCSIN_ADDRESS, then to the local admin socket if it is reachable.")
 	fs.StringVar(&r.tokenFile, "token-file", os.Getenv("TOCSIN_TOKEN_FILE"), "File containing an API token. Defaults to $TOCSIN_TOKEN_FILE.")
-	fs.StringVarP(&r.output, "output", "o", asTable, "Output format: table, wide (no truncation) or json.")
-	fs.BoolVar(&r.utc, "utc", false, "Show absolute times in UTC instead of relative times.")
+	fs.StringVarP(&r.con.output, "output", "o", formatTable, "Output format: table, wide (no truncation) or json.")
+	fs.BoolVar(&r.con.utc, "utc", false, "Show absolute times in UTC instead of relative times.")
 	fs.DurationVar(&r.timeout, "timeout", 30*time.Second, "Timeout for API requests.")
 	return cmd, r
 }
 
 // call runs do with a client and a context that expires after --timeout.
 func (r *remote) call(cmd *cobra.Command, do func(context.Context, *client.Client) error) error {
-	if r.output != asTable && r.output != asWide && r.output != asJSON {
-		return usagef("--output must be table, wide or json, not %q", r.output)
+	if r.con.output != formatTable && r.con.output != formatWide && r.con.output != formatJSON {
+		return usageErrorf("--output must be table, wide or json, not %q", r.con.output)
 	}
 	c, err := r.client(cmd)
 	if err != nil {
@@ -87,7 +87,7 @@ func (r *remote) call(cmd *cobra.Command, do func(context.Context, *client.Clien
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), r.timeout)
 	defer cancel()
-	return nameMissing(ctx, c, do(ctx, c))
+	return addQuorumHint(ctx, c, do(ctx, c))
 }
 
 // client returns a client for the nodes selected by the flags.
@@ -96,7 +96,7 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(r.target(cmd), client.Options{Transport: http.DefaultTransport, Token: token})
+	c, err := client.New(r.resolveAddress(cmd), client.Options{Transport: http.DefaultTransport, Token: token})
 	if err != nil {
 		return nil, usageError{fmt.Errorf("--address: %w", err)}
 	}
@@ -104,11 +104,11 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 }
 
 // confirm prompts on stderr and returns an error unless the user types "yes".
-func (con *console) typeYes() error {
-	fmt.Fprint(con.Err, "Type yes to continue: ")
-	line, err := bufio.NewReader(con.In).ReadString('\n')
+func (con *console) confirm() error {
+	fmt.Fprint(con.stderr, "Type yes to continue: ")
+	line, err := bufio.NewReader(con.stdin).ReadString('\n')
 	if err != nil && line == "" {
-		fmt.Fprintln(con.Err)
+		fmt.Fprintln(con.stderr)
 		return errors.New("nothing was changed: confirmation required\nHint: pass --yes to skip the prompt")
 	}
 	if strings.TrimSpace(line) != "yes" {
@@ -119,18 +119,18 @@ func (con *console) typeYes() error {
 
 // print writes v as JSON or calls rows to write a table, depending on the output format.
 func (con *console) print(v any, rows func(*table)) error {
-	if con.output == asJSON {
-		return printJSON(con.Out, v)
+	if con.output == formatJSON {
+		return printJSON(con.stdout, v)
 	}
-	t := newTable(con.Out)
+	t := newTable(con.stdout)
 	rows(t)
 	return t.flush()
 }
 
 // printf writes to stdout unless the output format is JSON.
 func (con *console) printf(format string, args ...any) {
-	if con.output != asJSON {
-		fmt.Fprintf(con.Out, format, args...)
+	if con.output != formatJSON {
+		fmt.Fprintf(con.stdout, format, args...)
 	}
 }
 
@@ -146,17 +146,17 @@ const maxTokenBytes = 4 << 10
 
 // resolveAddress returns the address set by flag or environment. If there is none, it prefers the
 // admin socket of a local node to the default address.
-func (r *remote) target(cmd *cobra.Command) string {
-	given := os.Getenv("TOCSIN_ADDRESS") != "" || r.address != defaultAddress
+func (r *remote) resolveAddress(cmd *cobra.Command) string {
+	explicit := os.Getenv("TOCSIN_ADDRESS") != "" || r.address != defaultAddress
 	if f := cmd.Flag("address"); f != nil {
-		given = given || f.Changed
+		explicit = explicit || f.Changed
 	}
-	if given {
+	if explicit {
 		return r.address
 	}
-	for _, folder := range []string{install.DataDir, app.DefaultSettings().DataDir} {
-		path, err := filepath.Abs(filepath.Join(folder, app.DefaultAdminSocket))
-		if err == nil && answers(path) {
+	for _, dir := range []string{install.DataDir, app.DefaultSettings().DataDir} {
+		path, err := filepath.Abs(filepath.Join(dir, app.DefaultAdminSocket))
+		if err == nil && isSocketReachable(path) {
 			return "unix://" + path
 		}
 	}
@@ -164,7 +164,7 @@ func (r *remote) target(cmd *cobra.Command) string {
 }
 
 // isSocketReachable reports whether the current user can connect to the Unix socket at path.
-func answers(path string) bool {
+func isSocketReachable(path string) bool {
 	c, err := net.DialTimeout("unix", path, time.Second)
 	if err != nil {
 		return false
@@ -189,29 +189,29 @@ func readAPIToken(file string) (string, error) {
 	}
 	token := strings.TrimSpace(string(text))
 	if token == "" || strings.ContainsAny(token, " \n\r\t") {
-		return "", fmt.Errorf("read API token from %s: %w", file, errNoToken)
+		return "", fmt.Errorf("read API token from %s: %w", file, errMalformedTokenFile)
 	}
 	return token, nil
 }
 
-var errNoToken = errors.New("the file must contain exactly one token\nHint: create a token with `tocsin token create`")
+var errMalformedTokenFile = errors.New("the file must contain exactly one token\nHint: create a token with `tocsin token create`")
 
 // isControl reports whether r is a control character. This includes bidirectional controls, which
 // can reverse the rest of a line.
-func controls(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 
 // escapingWriter replaces control characters with \uXXXX escapes, so that untrusted text cannot
 // control the terminal. It preserves tabs and line endings. In JSON, the escaped string decodes to
 // the original.
-type visible struct{ io.Writer }
+type escapingWriter struct{ io.Writer }
 
 // Write implements io.Writer.
-func (v visible) Write(p []byte) (int, error) {
+func (v escapingWriter) Write(p []byte) (int, error) {
 	var out []byte
 	kept := 0 // p[:kept] has been copied to out
 	for i := 0; i < len(p); {
 		r, n := utf8.DecodeRune(p[i:])
-		if controls(r) && r != '\t' && r != '\n' && !bytes.HasPrefix(p[i:], []byte("\r\n")) {
+		if isControl(r) && r != '\t' && r != '\n' && !bytes.HasPrefix(p[i:], []byte("\r\n")) {
 			out = fmt.Appendf(append(out, p[kept:i]...), `\u%04x`, r)
 			kept = i + n
 		}

@@ -43,7 +43,7 @@ type usageError struct{ error }
 func (usageError) Is(target error) bool { return target == errUsage }
 func (e usageError) Unwrap() error      { return e.error }
 
-func usagef(format string, args ...any) error {
+func usageErrorf(format string, args ...any) error {
 	return usageError{fmt.Errorf(format, args...)}
 }
 
@@ -51,33 +51,33 @@ func usagef(format string, args ...any) error {
 var errReported = errors.New("reported already")
 
 // exitChanges is the exit code of a plan that would change the configuration.
-const exitChanges = exitCode(2)
+const exitChanges = exitCodeError(2)
 
 // exitCodeError makes the process exit with a specific code and print nothing more.
-type exitCode int
+type exitCodeError int
 
-func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
+func (c exitCodeError) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
 // Main runs the command given by args and returns the exit code.
 func Main(args []string, s Streams) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if s.Width == 0 {
-		s.Width = widthOf(s.Out)
+		s.Width = terminalWidth(s.Out)
 	}
-	s.Out, s.Err = visible{s.Out}, visible{s.Err}
-	root := newRoot(s)
+	s.Out, s.Err = escapingWriter{s.Out}, escapingWriter{s.Err}
+	root := newRootCmd(s)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
 	}
-	return explain(cmd, err, s.Err)
+	return reportError(cmd, err, s.Err)
 }
 
 // reportError prints err and returns its exit code.
-func explain(cmd *cobra.Command, err error, w io.Writer) int {
-	if code := exitCode(0); errors.As(err, &code) {
+func reportError(cmd *cobra.Command, err error, w io.Writer) int {
+	if code := exitCodeError(0); errors.As(err, &code) {
 		return int(code)
 	}
 	usage := errors.Is(err, errUsage)
@@ -93,7 +93,7 @@ func explain(cmd *cobra.Command, err error, w io.Writer) int {
 	return exitFailed
 }
 
-func newRoot(s Streams) *cobra.Command {
+func newRootCmd(s Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "tocsin",
 		Short: "A highly available replacement for Prometheus Alertmanager",
@@ -102,23 +102,23 @@ func newRoot(s Streams) *cobra.Command {
 		Version:       app.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		Args:          knownCommand,
+		Args:          rejectUnknownCommand,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)
 	root.SetVersionTemplate(version.Print("tocsin") + "\n")
-	root.SetFlagErrorFunc(badFlag)
-	root.SetHelpCommand(newHelp(s))
+	root.SetFlagErrorFunc(flagError)
+	root.SetHelpCommand(newHelpCmd(s))
 	addSection(root, "Alerts and notifications",
-		newAlert(s), newSilence(s), newAck(s), newNote(s), newWhy(s), newDeliveries(s), newTop(s), newReport(s))
-	addSection(root, "Configuration", newConfig(s), newReceiver(s), newHeartbeat(s))
+		newAlertCmd(s), newSilenceCmd(s), newAckCmd(s), newNoteCmd(s), newWhyCmd(s), newDeliveriesCmd(s), newTopCmd(s), newReportCmd(s))
+	addSection(root, "Configuration", newConfigCmd(s), newReceiverCmd(s), newHeartbeatCmd(s))
 	addSection(root, "Cluster operations",
-		newStatus(s), newDoctor(s), newRaft(s), newLeave(s), newSnapshot(s), newMonitoring(s))
-	addSection(root, "Access control", newToken(s), newAccess(s), newAudit(s))
-	addSection(root, "Running a node", newServer(s), newDev(s), newInstall(s), newUninstall(s), newMigrate(s))
-	root.AddCommand(newVersion(s))
+		newStatusCmd(s), newDoctorCmd(s), newRaftCmd(s), newLeaveCmd(s), newSnapshotCmd(s), newMonitoringCmd(s))
+	addSection(root, "Access control", newTokenCmd(s), newAccessCmd(s), newAuditCmd(s))
+	addSection(root, "Running a node", newServerCmd(s), newDevCmd(s), newInstallCmd(s), newUninstallCmd(s), newMigrateCmd(s))
+	root.AddCommand(newVersionCmd(s))
 	return root
 }
 
@@ -132,11 +132,11 @@ func addSection(root *cobra.Command, title string, cmds ...*cobra.Command) {
 }
 
 // newParentCmd returns a command that only holds subcommands.
-func group(use, short string, children ...*cobra.Command) *cobra.Command {
+func newParentCmd(use, short string, children ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   use,
 		Short: short,
-		Args:  knownCommand,
+		Args:  rejectUnknownCommand,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(children...)
@@ -145,7 +145,7 @@ func group(use, short string, children ...*cobra.Command) *cobra.Command {
 
 // flagError converts a flag parsing error to a usage error. If the subcommand is misspelled, it
 // reports that instead, because that is why the flag is unknown.
-func badFlag(cmd *cobra.Command, err error) error {
+func flagError(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() {
 		if unknown := cmd.Args(cmd, cmd.Flags().Args()); unknown != nil {
 			return unknown
@@ -156,73 +156,73 @@ func badFlag(cmd *cobra.Command, err error) error {
 
 // rejectUnknownCommand validates the arguments of a parent command. Any argument is an unknown
 // subcommand.
-func knownCommand(cmd *cobra.Command, args []string) error {
+func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	cmd.SuggestionsMinimumDistance = 2
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		return usagef("unknown command %q for %q\nHint: did you mean %s?", args[0], cmd.CommandPath(), strings.Join(near, " or "))
+	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+		return usageErrorf("unknown command %q for %q\nHint: did you mean %s?", args[0], cmd.CommandPath(), strings.Join(suggestions, " or "))
 	}
-	return usagef("unknown command %q for %q", args[0], cmd.CommandPath())
+	return usageErrorf("unknown command %q for %q", args[0], cmd.CommandPath())
 }
 
 // argsBetween requires from minArgs to maxArgs arguments; a negative maxArgs means no limit. want
 // describes the arguments in error messages.
-func between(least, most int, what string) cobra.PositionalArgs {
+func argsBetween(minArgs, maxArgs int, want string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
-		case len(args) < least:
-			return usagef("%s requires %s", cmd.CommandPath(), what)
-		case most >= 0 && len(args) > most:
-			return usagef("unexpected argument %q: %s takes %s", args[most], cmd.CommandPath(), what)
+		case len(args) < minArgs:
+			return usageErrorf("%s requires %s", cmd.CommandPath(), want)
+		case maxArgs >= 0 && len(args) > maxArgs:
+			return usageErrorf("unexpected argument %q: %s takes %s", args[maxArgs], cmd.CommandPath(), want)
 		}
 		return nil
 	}
 }
 
-func nothing(cmd *cobra.Command, args []string) error {
+func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usagef("unexpected argument %q: %s takes no arguments", args[0], cmd.CommandPath())
+		return usageErrorf("unexpected argument %q: %s takes no arguments", args[0], cmd.CommandPath())
 	}
 	return nil
 }
 
 // addQuorumHint adds the nodes to start to a no-quorum error. It returns other errors unchanged.
-func nameMissing(ctx context.Context, c *client.Client, err error) error {
-	var refused *client.Error
-	if !client.IsNoQuorum(err) || !errors.As(err, &refused) {
+func addQuorumHint(ctx context.Context, c *client.Client, err error) error {
+	var apiErr *client.Error
+	if !client.IsNoQuorum(err) || !errors.As(err, &apiErr) {
 		return err
 	}
 	peers, perr := c.Peers(ctx)
 	if perr != nil {
 		return err
 	}
-	if next := toStart(peers); next != "" {
-		refused.Next = next + "; until then, see `tocsin help failures`"
+	if next := quorumHint(peers); next != "" {
+		apiErr.Next = next + "; until then, see `tocsin help failures`"
 	}
 	return err
 }
 
 // quorumHint names the voters to start in order to restore the quorum. It returns "" if enough
 // voters are alive.
-func toStart(peers []model.Peer) string {
-	var gone []string
+func quorumHint(peers []model.Peer) string {
+	var down []string
 	voters := 0
 	for i := range peers {
 		if p := &peers[i]; p.Voter {
 			voters++
 			if !p.Alive {
-				gone = append(gone, p.DisplayName())
+				down = append(down, p.DisplayName())
 			}
 		}
 	}
-	switch need := voters/2 + 1 - (voters - len(gone)); {
+	switch need := voters/2 + 1 - (voters - len(down)); {
 	case need <= 0:
 		return ""
 	case need == 1:
-		return "start " + strings.Join(gone, " or ")
+		return "start " + strings.Join(down, " or ")
 	default:
-		return fmt.Sprintf("start %d of these nodes: %s", need, strings.Join(gone, ", "))
+		return fmt.Sprintf("start %d of these nodes: %s", need, strings.Join(down, ", "))
 	}
 }

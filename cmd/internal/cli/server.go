@@ -20,13 +20,13 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-func newServer(s Streams) *cobra.Command {
+func newServerCmd(s Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "server",
 		Short:   "Run a node",
 		Long:    "Run a node. Alertmanager's flags are accepted and have the same meaning.",
 		Version: app.Version(),
-		Args:    nothing,
+		Args:    noArgs,
 	}
 	cmd.SetVersionTemplate(version.Print("tocsin") + "\n")
 	fs := app.RegisterFlags(cmd.Flags())
@@ -34,7 +34,7 @@ func newServer(s Streams) *cobra.Command {
 		if err := fs.Settings.Validate(); err != nil {
 			return usageError{err}
 		}
-		keepPrivate()
+		restrictUmask()
 		return serve(cmd.Context(), s, fs)
 	}
 	return cmd
@@ -64,7 +64,7 @@ func serve(ctx context.Context, s Streams, fs *app.Flags) error {
 		Elapsed:    clock.SinceBoot,
 	}, reload)
 	if err != nil {
-		complain(logger, err)
+		logFatalError(logger, err)
 		return errReported
 	}
 	if ctx.Err() != nil {
@@ -74,18 +74,18 @@ func serve(ctx context.Context, s Streams, fs *app.Flags) error {
 }
 
 // logFatalError logs the error that stopped the node. Each configuration problem gets its own line.
-func complain(logger *slog.Logger, err error) {
+func logFatalError(logger *slog.Logger, err error) {
 	var problems config.Problems
 	if errors.As(err, &problems) {
 		for _, p := range problems {
 			logger.Error(p.String())
 		}
-		err = fmt.Errorf("the configuration has %s, listed above", count(len(problems), "problem"))
+		err = fmt.Errorf("the configuration has %s, listed above", pluralize(len(problems), "problem"))
 	}
 	logger.Error("Exiting because of an error", "err", err)
 }
 
-func newDev(s Streams) *cobra.Command {
+func newDevCmd(s Streams) *cobra.Command {
 	o := dev.Options{Out: s.Out, Err: s.Err}
 	cmd := &cobra.Command{
 		Use:   "dev",
@@ -93,7 +93,7 @@ func newDev(s Streams) *cobra.Command {
 		Long: "Run a three-node demo cluster with temporary data, receivers that print their\n" +
 			"notifications, and a simulated incident. Use the keyboard to kill and restart nodes.\n" +
 			"Ctrl-C stops the cluster and removes its data.",
-		Args: nothing,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Program, o.Keys = os.Args[0], s.In
 			return dev.Run(cmd.Context(), o)
@@ -105,7 +105,7 @@ func newDev(s Streams) *cobra.Command {
 }
 
 // buildInfo is the JSON output of the version command.
-type build struct {
+type buildInfo struct {
 	Version   string `json:"version"`
 	Revision  string `json:"revision"`
 	BuildDate string `json:"buildDate"`
@@ -113,15 +113,15 @@ type build struct {
 	Platform  string `json:"platform"`
 }
 
-func newVersion(s Streams) *cobra.Command {
+func newVersionCmd(s Streams) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Show version information",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if output == asJSON {
-				return printJSON(s.Out, build{
+			if output == formatJSON {
+				return printJSON(s.Out, buildInfo{
 					Version: app.Version(), Revision: version.GetRevision(), BuildDate: version.BuildDate,
 					GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 				})
@@ -130,6 +130,6 @@ func newVersion(s Streams) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", asTable, "Output format: table or json.")
+	cmd.Flags().StringVarP(&output, "output", "o", formatTable, "Output format: table or json.")
 	return cmd
 }

@@ -17,31 +17,31 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newSilence(s Streams) *cobra.Command {
-	cmd, r := attach(group("silence", "List, add, update and expire silences"), s)
-	cmd.AddCommand(newSilenceAdd(r), newSilenceQuery(r), newSilenceUpdate(r), newSilenceExtend(r), newSilenceExpire(r), newSilenceImport(r),
-		newSilenceNext(r), newSilenceSkip(r))
+func newSilenceCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("silence", "List, add, update and expire silences"), s)
+	cmd.AddCommand(newSilenceAddCmd(r), newSilenceQueryCmd(r), newSilenceUpdateCmd(r), newSilenceExtendCmd(r), newSilenceExpireCmd(r), newSilenceImportCmd(r),
+		newSilenceNextCmd(r), newSilenceSkipCmd(r))
 	return cmd
 }
 
 // silenceTimeFlags holds the flags that set when a silence starts and ends.
-type times struct{ start, end, duration string }
+type silenceTimeFlags struct{ start, end, duration string }
 
-func (sp *times) register(cmd *cobra.Command, duration string) {
+func (times *silenceTimeFlags) register(cmd *cobra.Command, duration string) {
 	fs := cmd.Flags()
-	fs.StringVarP(&sp.duration, "duration", "d", duration, "Duration of the silence, such as 1h30m or 2d, from now or from a future start.")
-	fs.StringVar(&sp.start, "start", "", "Start time of the silence, such as 2006-01-02T15:04:05Z.")
-	fs.StringVar(&sp.end, "end", "", "End time of the silence, such as 2006-01-02T15:04:05Z. Overrides --duration.")
+	fs.StringVarP(&times.duration, "duration", "d", duration, "Duration of the silence, such as 1h30m or 2d, from now or from a future start.")
+	fs.StringVar(&times.start, "start", "", "Start time of the silence, such as 2006-01-02T15:04:05Z.")
+	fs.StringVar(&times.end, "end", "", "End time of the silence, such as 2006-01-02T15:04:05Z. Overrides --duration.")
 }
 
 // apply sets the times of s that the flags specify. For a silence that has already started, a
 // duration counts from now, because users think of the time remaining.
-func (sp *times) over(s *client.Silence, now time.Time) error {
-	start, err := parseTime("--start", sp.start)
+func (times *silenceTimeFlags) apply(s *client.Silence, now time.Time) error {
+	start, err := parseTime("--start", times.start)
 	if err != nil {
 		return err
 	}
-	end, err := parseTime("--end", sp.end)
+	end, err := parseTime("--end", times.end)
 	if err != nil {
 		return err
 	}
@@ -51,10 +51,10 @@ func (sp *times) over(s *client.Silence, now time.Time) error {
 	switch {
 	case !end.IsZero():
 		s.EndsAt = end
-	case sp.duration != "":
-		d, err := model.ParseDuration(sp.duration)
+	case times.duration != "":
+		d, err := model.ParseDuration(times.duration)
 		if err != nil || d <= 0 {
-			return usagef("--duration %q is not a duration such as 1h30m or 2d", sp.duration)
+			return usageErrorf("--duration %q is not a duration such as 1h30m or 2d", times.duration)
 		}
 		from := s.StartsAt
 		if start.IsZero() && now.After(from) {
@@ -63,34 +63,34 @@ func (sp *times) over(s *client.Silence, now time.Time) error {
 		s.EndsAt = from.Add(time.Duration(d))
 	}
 	if !s.EndsAt.After(s.StartsAt) {
-		return usagef("the silence would end at %s, before it begins at %s", when(s.EndsAt), when(s.StartsAt))
+		return usageErrorf("the silence would end at %s, before it begins at %s", formatTime(s.EndsAt), formatTime(s.StartsAt))
 	}
 	return nil
 }
 
 // silenceAddFlags holds the flags of `silence add`.
-type addition struct {
-	times
+type silenceAddFlags struct {
+	times           silenceTimeFlags
 	author, comment string
 	annotations     []string
 	dryRun          bool
 	rule            ruleFlags
 }
 
-func newSilenceAdd(r *remote) *cobra.Command {
-	var n addition
+func newSilenceAddCmd(r *remote) *cobra.Command {
+	var n silenceAddFlags
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
 		Short: "Add a silence and print its ID",
 		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
-			"See `tocsin help maintenance` for recurring silences.\n\n" + matcherForms,
-		Args: between(1, -1, "at least one matcher"),
+			"See `tocsin help maintenance` for recurring silences.\n\n" + matcherHelp,
+		Args: argsBetween(1, -1, "at least one matcher"),
 		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
 	}
-	n.register(cmd, "1h")
+	n.times.register(cmd, "1h")
 	cmd.ValidArgsFunction = r.completeAlerts()
 	fs := cmd.Flags()
-	n.rule.register(fs, &n.duration)
+	n.rule.register(fs, &n.times.duration)
 	fs.BoolVar(&n.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
 	fs.StringVarP(&n.author, "author", "a", username(), "Author of the silence.")
 	fs.StringVarP(&n.comment, "comment", "c", "", "Reason for the silence.")
@@ -98,12 +98,12 @@ func newSilenceAdd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) error {
+func (r *remote) addSilence(cmd *cobra.Command, n *silenceAddFlags, args []string) error {
 	ms, err := parseMatchers(args)
 	if err != nil {
 		return err
 	}
-	if err := n.addRule(cmd.Flags()); err != nil {
+	if err := n.applyRule(cmd.Flags()); err != nil {
 		return err
 	}
 	if n.dryRun {
@@ -112,11 +112,11 @@ func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) erro
 		})
 	}
 	if n.comment == "" {
-		return usagef("a comment is required\nHint: give the reason with -c")
+		return usageErrorf("a comment is required\nHint: give the reason with -c")
 	}
-	now := r.now().UTC()
-	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: silenceMatchers(ms)}
-	if err := n.over(&s, now); err != nil {
+	now := r.con.now().UTC()
+	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
+	if err := n.times.apply(&s, now); err != nil {
 		return err
 	}
 	if s.Annotations, err = parsePairs("annotation", n.annotations); err != nil {
@@ -126,7 +126,7 @@ func (r *remote) addSilence(cmd *cobra.Command, n *addition, args []string) erro
 		if err := r.putSilence(ctx, c, &s); err != nil {
 			return err
 		}
-		r.sayMatched(ctx, c, &s, withAlertname(args))
+		r.printSilenceEffect(ctx, c, &s, withAlertname(args))
 		return nil
 	})
 }
@@ -141,16 +141,16 @@ func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Sil
 	if stored, err := c.Silence(ctx, id); err == nil { // the silence is stored even if this fails
 		*s = stored
 	}
-	return r.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
+	return r.con.print(map[string]string{"silenceID": id}, func(t *table) { t.row(id) })
 }
 
 // formatActivePeriod describes when s is active.
-func (con *console) activeText(s *client.Silence) string {
-	text := "Active until " + when(s.EndsAt) + " (" + con.relative(s.EndsAt) + ")"
+func (con *console) formatActivePeriod(s *client.Silence) string {
+	text := "Active until " + formatTime(s.EndsAt) + " (" + con.formatRelative(s.EndsAt) + ")"
 	if s.StartsAt.After(con.now()) {
-		text = "Active from " + when(s.StartsAt) + " until " + when(s.EndsAt)
+		text = "Active from " + formatTime(s.StartsAt) + " until " + formatTime(s.EndsAt)
 	}
-	switch rule := ruled(s); {
+	switch rule := toModelSilence(s); {
 	case silence.IsUntilResolved(rule):
 		text += ", or until resolved"
 	case rule.Repeats():
@@ -161,24 +161,24 @@ func (con *console) activeText(s *client.Silence) string {
 
 // printSilenceEffect prints when a new silence is active and how many alerts it matches, which
 // helps to catch typos. It returns no error, because the silence already exists.
-func (r *remote) sayMatched(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
-	active := r.activeText(s)
+func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
+	active := r.con.formatActivePeriod(s)
 	alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter})
 	switch {
 	case err != nil:
-		fmt.Fprintf(r.Err, "%s. Failed to count the matching alerts: %v\n", active, err)
+		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
 	case len(alerts) == 0:
-		fmt.Fprintf(r.Err, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
+		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
 	case len(alerts) == 1:
-		fmt.Fprintf(r.Err, "%s. Matches 1 firing alert.\n", active)
+		fmt.Fprintf(r.con.stderr, "%s. Matches 1 firing alert.\n", active)
 	default:
-		fmt.Fprintf(r.Err, "%s. Matches %d firing alerts.\n", active, len(alerts))
+		fmt.Fprintf(r.con.stderr, "%s. Matches %d firing alerts.\n", active, len(alerts))
 	}
-	r.warnBroad(ctx, c, alerts)
+	r.warnIfBroad(ctx, c, alerts)
 }
 
 // warnIfBroad warns if a silence matches critical alerts or nearly all alerts.
-func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
+func (r *remote) warnIfBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
 	critical := 0
 	for i := range matched {
 		if alert.ParseSeverity(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
@@ -186,14 +186,14 @@ func (r *remote) warnBroad(ctx context.Context, c *client.Client, matched []clie
 		}
 	}
 	if critical > 0 {
-		fmt.Fprintf(r.Err, "Warning: the silence matches %s.\n", count(critical, "critical alert"))
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", pluralize(critical, "critical alert"))
 	}
 	if len(matched) <= silence.FewAlerts {
 		return
 	}
 	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
 	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
-		fmt.Fprintf(r.Err, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
 	}
 }
 
@@ -210,24 +210,24 @@ func username() string {
 }
 
 // silenceQueryFlags holds the flags of `silence query`, which are applied on the client.
-type silenceQuery struct {
+type silenceQueryFlags struct {
 	expired, idsOnly bool
 	createdBy, id    string
 	within           string
 }
 
-func newSilenceQuery(r *remote) *cobra.Command {
-	var q silenceQuery
+func newSilenceQueryCmd(r *remote) *cobra.Command {
+	var q silenceQueryFlags
 	cmd := &cobra.Command{
 		Use:   "query [MATCHER...]",
 		Short: "List silences",
 		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
-			"this matcher.\n\n" + matcherForms,
+			"this matcher.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := parseMatchers(args); err != nil {
 				return err
 			}
-			keep, err := q.keep(r.now())
+			keep, err := q.predicate(r.con.now())
 			if err != nil {
 				return err
 			}
@@ -236,15 +236,15 @@ func newSilenceQuery(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				chosen := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
+				selected := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
 				if q.idsOnly {
-					return r.print(silenceIDs(chosen), func(t *table) {
-						for _, s := range chosen {
+					return r.con.print(silenceIDs(selected), func(t *table) {
+						for _, s := range selected {
 							t.row(s.ID)
 						}
 					})
 				}
-				return r.list(chosen, func(t *table) { r.silenceRows(t, chosen) })
+				return r.con.printTruncated(selected, func(t *table) { r.con.writeSilenceRows(t, selected) })
 			})
 		},
 	}
@@ -258,19 +258,19 @@ func newSilenceQuery(r *remote) *cobra.Command {
 }
 
 // predicate returns a function that reports whether a silence passes the filters at now.
-func (q *silenceQuery) keep(now time.Time) (func(client.Silence) bool, error) {
+func (q *silenceQueryFlags) predicate(now time.Time) (func(client.Silence) bool, error) {
 	var within time.Duration
 	if q.within != "" {
 		d, err := model.ParseDuration(q.within)
 		if err != nil || d <= 0 {
-			return nil, usagef("--within %q is not a duration such as 2h", q.within)
+			return nil, usageErrorf("--within %q is not a duration such as 2h", q.within)
 		}
 		within = time.Duration(d)
 	}
 	return func(s client.Silence) bool {
 		left := s.EndsAt.Sub(now)
 		switch {
-		case (left < 0 && !ruled(&s).Repeats()) != q.expired:
+		case (left < 0 && !toModelSilence(&s).Repeats()) != q.expired:
 			return false
 		case within != 0 && left.Abs() > within:
 			return false
@@ -289,20 +289,20 @@ func silenceIDs(silences []client.Silence) []string {
 	return ids
 }
 
-func (con *console) silenceRows(t *table, silences []client.Silence) {
+func (con *console) writeSilenceRows(t *table, silences []client.Silence) {
 	t.row("ID", "STATE", "EXPIRES", "MATCHERS", "CREATED BY", "COMMENT")
 	for _, s := range silences {
 		state := ""
 		if s.Status != nil {
 			state = s.Status.State
 		}
-		t.row(con.shortID(s.ID), state, con.when(s.EndsAt), matcherText(s.Matchers), s.CreatedBy, commentWithRule(&s))
+		t.row(con.shortID(s.ID), state, con.formatTime(s.EndsAt), formatMatchers(s.Matchers), s.CreatedBy, commentWithRule(&s))
 	}
 }
 
 // shortID abbreviates a silence ID for tables on a terminal.
 func (con *console) shortID(id string) string {
-	if con.Width == 0 || con.output != asTable {
+	if con.width == 0 || con.output != formatTable {
 		return id
 	}
 	short, _, _ := strings.Cut(id, "-")

@@ -18,72 +18,72 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// silenceForms is appended to the help of commands that select silences.
-const silenceForms = `Select a silence by its ID, or by a prefix that is unique among pending and active
+// silenceArgsHelp is appended to the help of commands that select silences.
+const silenceArgsHelp = `Select a silence by its ID, or by a prefix that is unique among pending and active
 silences. Matchers select all silences that contain them, as in tocsin silence query.`
 
-func newSilenceUpdate(r *remote) *cobra.Command {
-	var sp times
+func newSilenceUpdateCmd(r *remote) *cobra.Command {
+	var times silenceTimeFlags
 	var comment string
 	cmd := &cobra.Command{
 		Use:   "update ID...",
 		Short: "Update the start, end or comment of silences",
-		Long:  "Update the start, end or comment of silences.\n\n" + silenceForms,
+		Long:  "Update the start, end or comment of silences.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if comment != "" {
 					s.Comment = comment
 				}
-				if err := sp.over(s, r.now()); err != nil {
+				if err := times.apply(s, r.con.now()); err != nil {
 					return err
 				}
 				return r.putSilence(ctx, c, s)
 			})
 		},
 	}
-	sp.register(cmd, "")
+	times.register(cmd, "")
 	cmd.Flags().StringVarP(&comment, "comment", "c", "", "New comment.")
-	return r.namesSilences(cmd)
+	return r.withSilenceArgs(cmd)
 }
 
-func newSilenceExtend(r *remote) *cobra.Command {
-	return r.namesSilences(&cobra.Command{
+func newSilenceExtendCmd(r *remote) *cobra.Command {
+	return r.withSilenceArgs(&cobra.Command{
 		Use:     "extend ID... +DURATION",
 		Short:   "Extend silences",
-		Long:    "Add time to the end of silences.\n\n" + silenceForms,
+		Long:    "Add time to the end of silences.\n\n" + silenceArgsHelp,
 		Example: "  tocsin silence extend 2080 +2h\n  tocsin silence extend cluster=eu-west-1 +30m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last := len(args) - 1
 			by, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
 			if err != nil || by <= 0 || last == 0 {
-				return usagef("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
+				return usageErrorf("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
 			}
-			return r.changeSilences(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
+			return r.forEachSilence(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				s.EndsAt = s.EndsAt.Add(time.Duration(by))
 				if err := r.putSilence(ctx, c, s); err != nil {
 					return err
 				}
-				fmt.Fprintln(r.Err, r.activeText(s))
+				fmt.Fprintln(r.con.stderr, r.con.formatActivePeriod(s))
 				return nil
 			})
 		},
 	})
 }
 
-func newSilenceExpire(r *remote) *cobra.Command {
-	return r.namesSilences(&cobra.Command{
+func newSilenceExpireCmd(r *remote) *cobra.Command {
+	return r.withSilenceArgs(&cobra.Command{
 		Use:     "expire ID...",
 		Short:   "Expire silences",
-		Long:    "Expire silences now. A recurring silence does not recur again.\n\n" + silenceForms,
+		Long:    "Expire silences now. A recurring silence does not recur again.\n\n" + silenceArgsHelp,
 		Example: "  tocsin silence expire 2080\n  tocsin silence expire cluster=eu-west-1",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
 				if err := c.ExpireSilence(ctx, s.ID); err != nil {
 					return err
 				}
-				fmt.Fprintf(r.Err, "Expired: %s (%s)\n", matcherText(s.Matchers), commentWithRule(s))
-				if !expired(s) {
-					fmt.Fprintf(r.Err, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
+				fmt.Fprintf(r.con.stderr, "Expired: %s (%s)\n", formatMatchers(s.Matchers), commentWithRule(s))
+				if !isExpired(s) {
+					fmt.Fprintf(r.con.stderr, "To undo: tocsin silence update %s --start %s --end %s\n", s.ID, s.StartsAt.Format(time.RFC3339), s.EndsAt.Format(time.RFC3339))
 				}
 				return nil
 			})
@@ -92,14 +92,14 @@ func newSilenceExpire(r *remote) *cobra.Command {
 }
 
 // withSilenceArgs adds validation and completion to a command whose arguments select silences.
-func (r *remote) namesSilences(cmd *cobra.Command) *cobra.Command {
-	cmd.Args = between(1, -1, "at least one silence ID or matcher")
-	cmd.ValidArgsFunction = r.complete(func(ctx context.Context, c *client.Client) ([]string, error) {
+func (r *remote) withSilenceArgs(cmd *cobra.Command) *cobra.Command {
+	cmd.Args = argsBetween(1, -1, "at least one silence ID or matcher")
+	cmd.ValidArgsFunction = r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
 		all, err := c.Silences(ctx, nil)
 		var out []string
 		for i := range all {
-			if !expired(&all[i]) {
-				out = append(out, cobra.CompletionWithDesc(all[i].ID, matcherText(all[i].Matchers)+" "+strings.TrimSpace(all[i].Comment)))
+			if !isExpired(&all[i]) {
+				out = append(out, cobra.CompletionWithDesc(all[i].ID, formatMatchers(all[i].Matchers)+" "+strings.TrimSpace(all[i].Comment)))
 			}
 		}
 		return out, err
@@ -109,16 +109,16 @@ func (r *remote) namesSilences(cmd *cobra.Command) *cobra.Command {
 
 // forEachSilence calls do for each silence that names selects. It continues after a failure and
 // returns all errors.
-func (r *remote) changeSilences(cmd *cobra.Command, names []string, do func(context.Context, *client.Client, *client.Silence) error) error {
+func (r *remote) forEachSilence(cmd *cobra.Command, names []string, do func(context.Context, *client.Client, *client.Silence) error) error {
 	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !isMatcher(n) })); err != nil {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		chosen, err := chooseSilences(ctx, c, names)
+		selected, err := selectSilences(ctx, c, names)
 		errs := []error{err}
-		for i := range chosen {
-			if err := do(ctx, c, &chosen[i]); err != nil {
-				errs = append(errs, fmt.Errorf("silence %s: %w", chosen[i].ID, err))
+		for i := range selected {
+			if err := do(ctx, c, &selected[i]); err != nil {
+				errs = append(errs, fmt.Errorf("silence %s: %w", selected[i].ID, err))
 			}
 		}
 		return errors.Join(errs...)
@@ -127,7 +127,7 @@ func (r *remote) changeSilences(cmd *cobra.Command, names []string, do func(cont
 
 // selectSilences returns the silences that names select, and an error for each name that selects
 // none.
-func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]client.Silence, error) {
+func selectSilences(ctx context.Context, c *client.Client, names []string) ([]client.Silence, error) {
 	var matchers []string
 	var out []client.Silence
 	var errs []error
@@ -145,7 +145,7 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 			matchers = append(matchers, name)
 			continue
 		}
-		s, err := silenceNamed(all, name)
+		s, err := findSilence(all, name)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -153,12 +153,12 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 		out = append(out, s)
 	}
 	if len(matchers) > 0 {
-		having, err := c.Silences(ctx, matchers)
-		having = slices.DeleteFunc(having, func(s client.Silence) bool { return expired(&s) })
-		if err == nil && len(having) == 0 {
+		matched, err := c.Silences(ctx, matchers)
+		matched = slices.DeleteFunc(matched, func(s client.Silence) bool { return isExpired(&s) })
+		if err == nil && len(matched) == 0 {
 			err = fmt.Errorf("no pending or active silence contains %s\nHint: `tocsin silence query` lists the silences", strings.Join(matchers, " "))
 		}
-		out, errs = append(out, having...), append(errs, err)
+		out, errs = append(out, matched...), append(errs, err)
 	}
 	if err = errors.Join(errs...); err != nil && stale != nil {
 		err = fmt.Errorf("this node may not know all silences, so some of %s were not changed: %w", strings.Join(names, " "), stale)
@@ -168,13 +168,13 @@ func chooseSilences(ctx context.Context, c *client.Client, names []string) ([]cl
 
 // findSilence returns the silence whose ID is name, or the only unexpired silence whose ID starts
 // with name.
-func silenceNamed(all []client.Silence, name string) (client.Silence, error) {
+func findSilence(all []client.Silence, name string) (client.Silence, error) {
 	var found []client.Silence
 	for _, s := range all {
 		if s.ID == name {
 			return s, nil
 		}
-		if strings.HasPrefix(s.ID, name) && !expired(&s) {
+		if strings.HasPrefix(s.ID, name) && !isExpired(&s) {
 			found = append(found, s)
 		}
 	}
@@ -188,29 +188,29 @@ func silenceNamed(all []client.Silence, name string) (client.Silence, error) {
 	}
 }
 
-func expired(s *client.Silence) bool {
-	return s.Status != nil && s.Status.State == "expired" && !ruled(s).Repeats()
+func isExpired(s *client.Silence) bool {
+	return s.Status != nil && s.Status.State == "expired" && !toModelSilence(s).Repeats()
 }
 
 // silenceImporter stores silences concurrently.
-type silenceImport struct {
+type silenceImporter struct {
 	force   bool
 	workers int
 }
 
-func newSilenceImport(r *remote) *cobra.Command {
-	var im silenceImport
+func newSilenceImportCmd(r *remote) *cobra.Command {
+	var im silenceImporter
 	cmd := &cobra.Command{
 		Use:   "import [FILE]",
 		Short: "Import silences from JSON",
 		Long: "Import a JSON array of silences, as printed by `silence query -o json`, from a file or\n" +
 			"standard input. A silence with a known ID is updated; any other gets a new ID.",
-		Args: between(0, 1, "at most one file"),
+		Args: argsBetween(0, 1, "at most one file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if im.workers < 1 {
-				return usagef("--worker must be at least 1, not %d", im.workers)
+				return usageErrorf("--worker must be at least 1, not %d", im.workers)
 			}
-			silences, err := readSilences(r.In, args)
+			silences, err := readSilences(r.con.stdin, args)
 			if err != nil {
 				return err
 			}
@@ -240,7 +240,7 @@ func readSilences(in io.Reader, args []string) ([]client.Silence, error) {
 	return out, nil
 }
 
-func (im *silenceImport) run(ctx context.Context, c *client.Client, r *remote, silences []client.Silence) error {
+func (im *silenceImporter) run(ctx context.Context, c *client.Client, r *remote, silences []client.Silence) error {
 	queue := make(chan client.Silence)
 	results := make(chan error)
 	var wg sync.WaitGroup
@@ -263,17 +263,17 @@ func (im *silenceImport) run(ctx context.Context, c *client.Client, r *remote, s
 	for err := range results {
 		if err != nil {
 			failed++
-			fmt.Fprintf(r.Err, "tocsin: %v\n", err)
+			fmt.Fprintf(r.con.stderr, "tocsin: %v\n", err)
 		}
 	}
 	if failed > 0 {
 		return fmt.Errorf("couldn't import %d out of %d silences", failed, len(silences))
 	}
-	r.printf("imported %s\n", count(len(silences), "silence"))
+	r.con.printf("imported %s\n", pluralize(len(silences), "silence"))
 	return nil
 }
 
-func (im *silenceImport) put(ctx context.Context, c *client.Client, s client.Silence) error {
+func (im *silenceImporter) put(ctx context.Context, c *client.Client, s client.Silence) error {
 	name := s.ID
 	if im.force {
 		s.ID = ""

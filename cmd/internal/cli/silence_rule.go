@@ -32,31 +32,31 @@ func (f *ruleFlags) register(fs *pflag.FlagSet, duration *string) {
 }
 
 // applyRule converts the rule flags to annotations and a duration.
-func (n *addition) addRule(fs *pflag.FlagSet) error {
+func (n *silenceAddFlags) applyRule(fs *pflag.FlagSet) error {
 	f := &n.rule
 	repeat := cmp.Or(f.every, f.rrule)
 	switch {
 	case f.every != "" && f.rrule != "", repeat != "" && f.untilResolved:
-		return usagef("specify only one of --every, --rrule and --until-resolved")
+		return usageErrorf("specify only one of --every, --rrule and --until-resolved")
 	case repeat == "" && f.zone != "":
-		return usagef("--zone requires --every or --rrule")
-	case repeat != "" && n.end != "":
-		return usagef("--end is not valid for a recurring silence\nHint: use --for for the length of a window, and UNTIL in --rrule for the last day")
-	case f.rrule != "" && n.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
-		return usagef("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
+		return usageErrorf("--zone requires --every or --rrule")
+	case repeat != "" && n.times.end != "":
+		return usageErrorf("--end is not valid for a recurring silence\nHint: use --for for the length of a window, and UNTIL in --rrule for the last day")
+	case f.rrule != "" && n.times.start == "" && !strings.Contains(strings.ToUpper(f.rrule), "BYHOUR="):
+		return usageErrorf("--rrule requires a time of day\nHint: append ;BYHOUR=22, or pass --start")
 	case repeat != "":
 		n.annotations = append(n.annotations, model.SilenceRepeat+"="+repeat, model.SilenceZone+"="+cmp.Or(f.zone, "UTC"))
 	case f.untilResolved:
 		n.annotations = append(n.annotations, model.SilenceUntil+"="+model.UntilResolved)
 		if !fs.Changed("duration") && !fs.Changed("for") {
-			n.duration = silence.MaxUntilResolved.String()
+			n.times.duration = silence.MaxUntilResolved.String()
 		}
 	}
 	return nil
 }
 
 // toModelSilence converts the fields of s that define its rule.
-func ruled(s *client.Silence) *model.Silence {
+func toModelSilence(s *client.Silence) *model.Silence {
 	out := &model.Silence{StartsAt: model.MillisOf(s.StartsAt), EndsAt: model.MillisOf(s.EndsAt), UpdatedAt: model.MillisOf(s.UpdatedAt)}
 	for name, value := range s.Annotations {
 		out.Annotations = append(out.Annotations, model.Pair{Name: name, Value: value})
@@ -66,14 +66,14 @@ func ruled(s *client.Silence) *model.Silence {
 
 // commentWithRule returns the comment of s, followed by its rule if it has one.
 func commentWithRule(s *client.Silence) string {
-	if rule := silence.RuleText(ruled(s)); rule != "" {
+	if rule := silence.RuleText(toModelSilence(s)); rule != "" {
 		return strings.TrimSpace(s.Comment) + " (" + rule + ")"
 	}
 	return strings.TrimSpace(s.Comment)
 }
 
 // silenceWindow is one entry in the output of `silence next`.
-type window struct {
+type silenceWindow struct {
 	ID       string    `json:"id"`
 	StartsAt time.Time `json:"startsAt"`
 	EndsAt   time.Time `json:"endsAt"`
@@ -83,16 +83,16 @@ type window struct {
 
 const maxWindows = 100
 
-func newSilenceNext(r *remote) *cobra.Command {
-	var each int
+func newSilenceNextCmd(r *remote) *cobra.Command {
+	var perSilence int
 	cmd := &cobra.Command{
 		Use:   "next [MATCHER...]",
 		Short: "List the upcoming windows of recurring and pending silences",
 		Long: "List the upcoming windows of recurring and pending silences, in local time. MATCHER\n" +
-			"selects silences that contain exactly this matcher.\n\n" + matcherForms,
+			"selects silences that contain exactly this matcher.\n\n" + matcherHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if each < 1 || each > maxWindows {
-				return usagef("--count must be from 1 to %d, not %d", maxWindows, each)
+			if perSilence < 1 || perSilence > maxWindows {
+				return usageErrorf("--count must be from 1 to %d, not %d", maxWindows, perSilence)
 			}
 			if _, err := parseMatchers(args); err != nil {
 				return err
@@ -102,34 +102,34 @@ func newSilenceNext(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				rows := r.windowsOf(all, each)
-				return r.list(rows, func(t *table) { r.windowRows(t, rows) })
+				rows := r.con.upcomingWindows(all, perSilence)
+				return r.con.printTruncated(rows, func(t *table) { r.con.writeWindowRows(t, rows) })
 			})
 		},
 	}
-	cmd.Flags().IntVarP(&each, "count", "n", 3, "Number of windows per silence.")
+	cmd.Flags().IntVarP(&perSilence, "count", "n", 3, "Number of windows per silence.")
 	return cmd
 }
 
-func (con *console) windowsOf(all []client.Silence, each int) []window {
-	rows, now := []window{}, con.now()
+func (con *console) upcomingWindows(all []client.Silence, perSilence int) []silenceWindow {
+	rows, now := []silenceWindow{}, con.now()
 	for _, s := range all {
-		next, err := silence.NextWindows(ruled(&s), now, each)
+		next, err := silence.NextWindows(toModelSilence(&s), now, perSilence)
 		if err != nil {
-			fmt.Fprintf(con.Err, "Warning: silence %s: %v\n", s.ID, err)
+			fmt.Fprintf(con.stderr, "Warning: silence %s: %v\n", s.ID, err)
 		}
-		if s.StartsAt.After(now) || ruled(&s).Repeats() && s.EndsAt.After(now) {
+		if s.StartsAt.After(now) || toModelSilence(&s).Repeats() && s.EndsAt.After(now) {
 			next = slices.Insert(next, 0, silence.Window{Start: s.StartsAt, End: s.EndsAt})
 		}
-		for _, w := range next[:min(len(next), each)] {
-			rows = append(rows, window{s.ID, w.Start.UTC(), w.End.UTC(), matcherText(s.Matchers), strings.TrimSpace(s.Comment)})
+		for _, w := range next[:min(len(next), perSilence)] {
+			rows = append(rows, silenceWindow{s.ID, w.Start.UTC(), w.End.UTC(), formatMatchers(s.Matchers), strings.TrimSpace(s.Comment)})
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b window) int { return a.StartsAt.Compare(b.StartsAt) })
+	slices.SortStableFunc(rows, func(a, b silenceWindow) int { return a.StartsAt.Compare(b.StartsAt) })
 	return rows
 }
 
-func (con *console) windowRows(t *table, rows []window) {
+func (con *console) writeWindowRows(t *table, rows []silenceWindow) {
 	zone := time.Local
 	if con.utc {
 		zone = time.UTC
@@ -140,14 +140,14 @@ func (con *console) windowRows(t *table, rows []window) {
 	}
 }
 
-func newSilenceSkip(r *remote) *cobra.Command {
-	return r.namesSilences(&cobra.Command{
+func newSilenceSkipCmd(r *remote) *cobra.Command {
+	return r.withSilenceArgs(&cobra.Command{
 		Use:   "skip ID...",
 		Short: "Skip one window of recurring silences",
-		Long:  "End the active window, or skip the next one. Later windows are not affected.\n\n" + silenceForms,
+		Long:  "End the active window, or skip the next one. Later windows are not affected.\n\n" + silenceArgsHelp,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return r.changeSilences(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
-				next, err := silence.Skip(*ruled(s), r.now())
+			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+				next, err := silence.Skip(*toModelSilence(s), r.con.now())
 				if err != nil {
 					return err
 				}
@@ -155,7 +155,7 @@ func newSilenceSkip(r *remote) *cobra.Command {
 				if err := r.putSilence(ctx, c, s); err != nil {
 					return err
 				}
-				fmt.Fprintln(r.Err, r.activeText(s))
+				fmt.Fprintln(r.con.stderr, r.con.formatActivePeriod(s))
 				return nil
 			})
 		},

@@ -17,13 +17,13 @@ import (
 )
 
 // snapshotTimeout is the default --timeout of the snapshot commands. The state can be large.
-const snapshotTime = 10 * time.Minute
+const snapshotTimeout = 10 * time.Minute
 
-func newSnapshot(s Streams) *cobra.Command {
-	cmd, r := attach(group("snapshot", "Save, inspect and restore backups"), s)
-	r.timeout = snapshotTime
-	cmd.PersistentFlags().Lookup("timeout").DefValue = snapshotTime.String()
-	cmd.AddCommand(newSnapshotSave(r), newSnapshotInspect(r), newSnapshotRestore(r), newSnapshotSchedule(r))
+func newSnapshotCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("snapshot", "Save, inspect and restore backups"), s)
+	r.timeout = snapshotTimeout
+	cmd.PersistentFlags().Lookup("timeout").DefValue = snapshotTimeout.String()
+	cmd.AddCommand(newSnapshotSaveCmd(r), newSnapshotInspectCmd(r), newSnapshotRestoreCmd(r), newSnapshotScheduleCmd(r))
 	return cmd
 }
 
@@ -33,9 +33,9 @@ type keyFlags struct {
 	recipients           []string
 }
 
-func (k *keyFlags) register(cmd *cobra.Command, seals bool) {
+func (k *keyFlags) register(cmd *cobra.Command, encrypt bool) {
 	fs := cmd.Flags()
-	if seals {
+	if encrypt {
 		fs.StringVar(&k.passphrase, "passphrase-file", "", "File containing a passphrase to encrypt the backup with.")
 		fs.StringArrayVar(&k.recipients, "recipient", nil, "Public age key (age1...) to encrypt the backup for. May be repeated.")
 		return
@@ -45,9 +45,9 @@ func (k *keyFlags) register(cmd *cobra.Command, seals bool) {
 }
 
 // maxKeyFileBytes limits the size of a passphrase or key file.
-const maxKeyFile = 64 << 10
+const maxKeyFileBytes = 64 << 10
 
-func (k *keyFlags) key() (backup.Key, error) {
+func (k *keyFlags) readKey() (backup.Key, error) {
 	out := backup.Key{Recipients: k.recipients}
 	for _, f := range []struct {
 		flag, path string
@@ -56,12 +56,12 @@ func (k *keyFlags) key() (backup.Key, error) {
 		if f.path == "" {
 			continue
 		}
-		b, err := readBounded(f.path, maxKeyFile)
+		b, err := readFileLimited(f.path, maxKeyFileBytes)
 		if err != nil {
 			return out, usageError{fmt.Errorf("%s: %w", f.flag, err)}
 		}
 		if *f.to = strings.TrimRight(string(b), "\r\n"); *f.to == "" {
-			return out, usagef("%s: %s is empty", f.flag, f.path)
+			return out, usageErrorf("%s: %s is empty", f.flag, f.path)
 		}
 	}
 	if err := out.Check(); err != nil {
@@ -70,20 +70,20 @@ func (k *keyFlags) key() (backup.Key, error) {
 	return out, nil
 }
 
-func readBounded(path string, most int64) ([]byte, error) {
+func readFileLimited(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err == nil && int64(len(b)) > most {
-		err = fmt.Errorf("%s is larger than %d bytes", path, most)
+	b, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(b)) > limit {
+		err = fmt.Errorf("%s is larger than %d bytes", path, limit)
 	}
 	return b, err
 }
 
-func newSnapshotSave(r *remote) *cobra.Command {
+func newSnapshotSaveCmd(r *remote) *cobra.Command {
 	var key keyFlags
 	var stale bool
 	cmd := &cobra.Command{
@@ -93,71 +93,71 @@ func newSnapshotSave(r *remote) *cobra.Command {
 			"settings and keys. Writes continue during the backup. FILE appears only after the\n" +
 			"backup has been written, synced and verified.\n\n" +
 			"The backup contains every secret in the configuration. Encrypt it if others can read it.",
-		Args: between(1, 1, "a file name"),
+		Args: argsBetween(1, 1, "a file name"),
 	}
 	key.register(cmd, true)
 	cmd.Flags().BoolVar(&stale, "stale", false, "Back up the node's local state, which may be stale. Works without a quorum.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		k, err := key.key()
+		k, err := key.readKey()
 		if err != nil {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			done := r.waiting("saving the backup")
+			done := r.con.startProgress("saving the backup")
 			saved, err := backup.Save(args[0], k, func(w io.Writer) error { return c.Snapshot(ctx, w, stale) })
 			done()
 			if client.IsNoQuorum(err) && !stale {
 				return fmt.Errorf("%w\nHint: pass --stale to back up this node's local state", err)
 			}
 			if err != nil {
-				return explainBackup(args[0], err)
+				return withBackupHint(args[0], err)
 			}
-			return r.printSaved(saved, k)
+			return r.con.printSaved(saved, k)
 		})
 	}
 	return cmd
 }
 
 func (con *console) printSaved(s backup.Saved, k backup.Key) error {
-	sealed := ""
+	suffix := ""
 	if k.Seals() {
-		sealed = ", encrypted"
+		suffix = ", encrypted"
 	}
-	con.printf("saved %s: %d bytes%s, verified\n\n", s.Path, s.Bytes, sealed)
+	con.printf("saved %s: %d bytes%s, verified\n\n", s.Path, s.Bytes, suffix)
 	return con.print(struct {
 		File     string          `json:"file"`
 		Bytes    int64           `json:"bytes"`
 		Sealed   bool            `json:"encrypted"`
 		Manifest backup.Manifest `json:"manifest"`
-	}{s.Path, s.Bytes, k.Seals(), s.Manifest}, func(t *table) { manifestRows(t, &s.Manifest) })
+	}{s.Path, s.Bytes, k.Seals(), s.Manifest}, func(t *table) { writeManifestRows(t, &s.Manifest) })
 }
 
-func newSnapshotInspect(r *remote) *cobra.Command {
+func newSnapshotInspectCmd(r *remote) *cobra.Command {
 	var key keyFlags
 	cmd := &cobra.Command{
 		Use:   "inspect FILE",
 		Short: "Verify a backup offline and show its contents",
-		Args:  between(1, 1, "a file name"),
+		Args:  argsBetween(1, 1, "a file name"),
 	}
 	key.register(cmd, false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, m, err := r.readBackup(args[0], &key)
+		_, m, err := r.verifyBackup(args[0], &key)
 		if err != nil {
 			return err
 		}
-		return r.print(m, func(t *table) { manifestRows(t, &m) })
+		return r.con.print(m, func(t *table) { writeManifestRows(t, &m) })
 	}
 	return cmd
 }
 
 // verifyBackup reads and verifies the whole backup at path. It returns the decryption key and the
 // manifest.
-func (r *remote) readBackup(path string, flags *keyFlags) (backup.Key, backup.Manifest, error) {
+func (r *remote) verifyBackup(path string, flags *keyFlags) (backup.Key, backup.Manifest, error) {
 	var none backup.Manifest
-	if err := r.checkOutput(); err != nil {
+	if err := r.con.checkOutput(); err != nil {
 		return backup.Key{}, none, err
 	}
-	k, err := flags.key()
+	k, err := flags.readKey()
 	if err != nil {
 		return k, none, err
 	}
@@ -166,18 +166,18 @@ func (r *remote) readBackup(path string, flags *keyFlags) (backup.Key, backup.Ma
 		return k, none, err
 	}
 	defer f.Close()
-	done := r.waiting("reading the backup")
+	done := r.con.startProgress("reading the backup")
 	defer done()
 	m, err := backup.Check(f, k)
-	return k, m, explainBackup(path, err)
+	return k, m, withBackupHint(path, err)
 }
 
-func manifestRows(t *table, m *backup.Manifest) {
+func writeManifestRows(t *table, m *backup.Manifest) {
 	t.row("Cluster", string(m.Cluster))
-	t.row("Created", when(m.Created)+" by node "+dash(m.Node)+", Tocsin "+dash(m.Version))
+	t.row("Created", formatTime(m.Created)+" by node "+orDash(m.Node)+", Tocsin "+orDash(m.Version))
 	t.row("State", fmt.Sprintf("index %d, term %d, hash %s", m.Index, m.Term, m.StateHash))
 	t.row("Versions", fmt.Sprintf("file %d, schema %d, commands %d", m.Format, m.Schema, m.Commands))
-	t.row("Config", fmt.Sprintf("version %s, %d kept", number(m.ConfigRev), m.Counts["configs"]))
+	t.row("Config", fmt.Sprintf("version %s, %d kept", numberOrDash(m.ConfigRev), m.Counts["configs"]))
 	t.row("Silences", fmt.Sprint(m.Counts["silences"]))
 	t.row("Ledger", fmt.Sprintf("%d entries, %d with a live claim", m.Counts["entries"], m.Claims))
 	t.row("History", fmt.Sprintf("%d deliveries", m.Counts["history"]))
@@ -191,8 +191,8 @@ func manifestRows(t *table, m *backup.Manifest) {
 
 // withBackupHint adds advice to an error from reading a backup. The order of the list matters: a
 // backup can appear damaged because of any of the earlier causes.
-func explainBackup(path string, err error) error {
-	for _, is := range []struct {
+func withBackupHint(path string, err error) error {
+	for _, cause := range []struct {
 		reason error
 		next   string
 	}{
@@ -202,21 +202,21 @@ func explainBackup(path string, err error) error {
 		{backup.ErrNotArchive, "pass a file created by `tocsin snapshot save`"},
 		{backup.ErrDamaged, "use another backup, or save a new one"},
 	} {
-		if errors.Is(err, is.reason) {
-			return fmt.Errorf("%s: %w\nHint: %s", path, err, is.next)
+		if errors.Is(err, cause.reason) {
+			return fmt.Errorf("%s: %w\nHint: %s", path, err, cause.next)
 		}
 	}
 	return err
 }
 
-func newSnapshotSchedule(r *remote) *cobra.Command {
+func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 	var s admin.Schedule
 	var every time.Duration
 	var off bool
 	cmd := &cobra.Command{
 		Use:   "schedule",
 		Short: "Show or set the schedule for automatic backups",
-		Args:  nothing,
+		Args:  noArgs,
 	}
 	fs := cmd.Flags()
 	fs.DurationVar(&every, "every", 0, "Interval between backups. At least 1m.")
@@ -228,11 +228,11 @@ func newSnapshotSchedule(r *remote) *cobra.Command {
 		changes := fs.Changed("keep") || fs.Changed("dir") || fs.Changed("recipient")
 		switch {
 		case off && (every > 0 || changes):
-			return usagef("--off cannot be combined with other schedule flags")
+			return usageErrorf("--off cannot be combined with other schedule flags")
 		case every == 0 && changes:
-			return usagef("--every is required, because the command replaces the whole schedule")
+			return usageErrorf("--every is required, because the command replaces the whole schedule")
 		case every != 0 && every < time.Minute:
-			return usagef("--every must be at least 1m")
+			return usageErrorf("--every must be at least 1m")
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			get := c.Schedule
@@ -243,13 +243,13 @@ func newSnapshotSchedule(r *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return r.print(out, func(t *table) { scheduleRows(t, &out) })
+			return r.con.print(out, func(t *table) { writeScheduleRows(t, &out) })
 		})
 	}
 	return cmd
 }
 
-func scheduleRows(t *table, s *admin.Scheduled) {
+func writeScheduleRows(t *table, s *admin.Scheduled) {
 	if s.EverySeconds == 0 {
 		t.row("Schedule", "off; enable it with `tocsin snapshot schedule --every 1h`")
 		return

@@ -14,7 +14,7 @@ import (
 // that may be why the file looks as the other says.
 func TestNextStepIsAlwaysTheSame(t *testing.T) {
 	for range 100 { // by chance two reasons come in the right order now and then
-		err := explainBackup("x", errors.Join(backup.ErrDamaged, backup.ErrNotArchive, backup.ErrWrongKey))
+		err := withBackupHint("x", errors.Join(backup.ErrDamaged, backup.ErrNotArchive, backup.ErrWrongKey))
 		if !strings.HasSuffix(err.Error(), "give the passphrase or key that it was encrypted with") {
 			t.Fatal(err)
 		}
@@ -27,7 +27,7 @@ func TestBrokenOffIsNotDead(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	members := []datadir.Member{{ID: "n2", API: "127.0.0.1:1", Raft: "127.0.0.1:1"}}
-	if silent, err := (&remote{}).refuseLiving(ctx, &datadir.NodeState{Members: members}, false, ""); !errors.Is(err, context.Canceled) {
-		t.Errorf("silent are %v, %v", silent, err)
+	if unreachable, err := (&remote{}).checkMembersStopped(ctx, &datadir.NodeState{Members: members}, false, ""); !errors.Is(err, context.Canceled) {
+		t.Errorf("silent are %v, %v", unreachable, err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newSnapshotRestore(r *remote) *cobra.Command {
+func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	var key keyFlags
 	var o admin.RestoreOptions
 	var dir string
@@ -35,7 +35,7 @@ func newSnapshotRestore(r *remote) *cobra.Command {
 			"data directories and --cluster.peer. Notifications sent after the backup are unknown,\n" +
 			"so firing groups are notified again.\n\n" +
 			"The whole backup is verified before anything is changed.",
-		Args: between(1, 1, "a file name"),
+		Args: argsBetween(1, 1, "a file name"),
 	}
 	key.register(cmd, false)
 	fs := cmd.Flags()
@@ -45,24 +45,24 @@ func newSnapshotRestore(r *remote) *cobra.Command {
 	fs.BoolVar(&o.Tokens, "api-tokens", false, "Also restore API tokens that were revoked after the backup.")
 	fs.StringVar(&dir, "storage.path", "", "Empty data directory in which to bootstrap a cluster from the backup.")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		k, m, err := r.readBackup(args[0], &key)
+		k, m, err := r.verifyBackup(args[0], &key)
 		if err != nil {
 			return err
 		}
 		if dir != "" {
-			return r.found(cmd.Context(), founding{dir, args[0], o.Force, o.DryRun}, k, &m)
+			return r.bootstrapFromBackup(cmd.Context(), bootstrapOptions{dir, args[0], o.Force, o.DryRun}, k, &m)
 		}
 		if !yes && !o.DryRun {
-			if err := r.agree(cmd, args[0], k, o); err != nil {
+			if err := r.confirmRestore(cmd, args[0], k, o); err != nil {
 				return err
 			}
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			got, err := r.restore(ctx, c, args[0], k, o)
+			got, err := r.uploadBackup(ctx, c, args[0], k, o)
 			if err != nil {
 				return err
 			}
-			return r.printRestored(&got)
+			return r.con.printRestored(&got)
 		})
 	}
 	return cmd
@@ -70,33 +70,33 @@ func newSnapshotRestore(r *remote) *cobra.Command {
 
 // checkOutput validates --output for commands that support only table and json.
 func (con *console) checkOutput() error {
-	if con.output != asTable && con.output != asJSON {
-		return usagef("--output must be table or json, not %q", con.output)
+	if con.output != formatTable && con.output != formatJSON {
+		return usageErrorf("--output must be table or json, not %q", con.output)
 	}
 	return nil
 }
 
 // confirmRestore shows what a restore would change and asks for confirmation. A restore expires
 // newer silences, which can trigger notifications.
-func (r *remote) agree(cmd *cobra.Command, path string, k backup.Key, o admin.RestoreOptions) error {
+func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o admin.RestoreOptions) error {
 	o.DryRun = true
-	var would admin.Restored
+	var preview admin.Restored
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
-		would, err = r.restore(ctx, c, path, k, o)
+		preview, err = r.uploadBackup(ctx, c, path, k, o)
 		return err
 	})
-	if err != nil || would.Changes == 0 {
+	if err != nil || preview.Changes == 0 {
 		return err
 	}
-	fmt.Fprint(r.Err, restoredText(&would))
-	if would.SilencesExpired > 0 {
-		fmt.Fprintf(r.Err, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", count(would.SilencesExpired, "silence"))
+	fmt.Fprint(r.con.stderr, formatRestoreResult(&preview))
+	if preview.SilencesExpired > 0 {
+		fmt.Fprintf(r.con.stderr, "Warning: this expires %s created after the backup. The silenced alerts will be notified.\n", pluralize(preview.SilencesExpired, "silence"))
 	}
-	return r.typeYes()
+	return r.con.confirm()
 }
 
 // uploadBackup decrypts the backup at path and sends it to a node to restore.
-func (r *remote) restore(ctx context.Context, c *client.Client, path string, k backup.Key, o admin.RestoreOptions) (admin.Restored, error) {
+func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string, k backup.Key, o admin.RestoreOptions) (admin.Restored, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return admin.Restored{}, err
@@ -104,35 +104,35 @@ func (r *remote) restore(ctx context.Context, c *client.Client, path string, k b
 	defer f.Close()
 	in, err := backup.Open(f, k)
 	if err != nil {
-		return admin.Restored{}, explainBackup(path, err)
+		return admin.Restored{}, withBackupHint(path, err)
 	}
-	what := "restoring the backup"
+	message := "restoring the backup"
 	if o.DryRun {
-		what = "comparing the backup with the cluster"
+		message = "comparing the backup with the cluster"
 	}
-	defer r.waiting(what)()
+	defer r.con.startProgress(message)()
 	return c.Restore(ctx, in, o)
 }
 
 func (con *console) printRestored(got *admin.Restored) error {
-	if con.output == asJSON {
-		return printJSON(con.Out, got)
+	if con.output == formatJSON {
+		return printJSON(con.stdout, got)
 	}
-	con.printf("%s", restoredText(got))
+	con.printf("%s", formatRestoreResult(got))
 	return nil
 }
 
-func restoredText(d *admin.Restored) string {
+func formatRestoreResult(d *admin.Restored) string {
 	var b strings.Builder
-	did := "restored"
+	verb := "restored"
 	if d.DryRun {
-		did = "would be restored"
+		verb = "would be restored"
 	}
 	if d.Changes == 0 {
-		fmt.Fprintf(&b, "nothing to do: the cluster already matches the backup of %s\n", when(d.Created))
+		fmt.Fprintf(&b, "nothing to do: the cluster already matches the backup of %s\n", formatTime(d.Created))
 		return b.String()
 	}
-	fmt.Fprintf(&b, "%s: the backup of %s, index %d, of cluster %s\n", did, when(d.Created), d.Index, d.Cluster)
+	fmt.Fprintf(&b, "%s: the backup of %s, index %d, of cluster %s\n", verb, formatTime(d.Created), d.Index, d.Cluster)
 	switch {
 	case d.ConfigRev > 0:
 		fmt.Fprintf(&b, "configuration: version %d of the backup is version %d now\n", d.ConfigFrom, d.ConfigRev)
@@ -149,7 +149,7 @@ func restoredText(d *admin.Restored) string {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}
 	if d.Foreign || d.OtherGeneration {
-		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", count(d.Doubted, "group"))
+		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", pluralize(d.Doubted, "group"))
 	} else {
 		b.WriteString("notification history: kept, because it is newer than the backup\n")
 	}
@@ -157,30 +157,30 @@ func restoredText(d *admin.Restored) string {
 }
 
 // bootstrapOptions holds the arguments of `snapshot restore --storage.path`.
-type founding struct {
-	dir, path  string
-	force, dry bool
+type bootstrapOptions struct {
+	dir, path     string
+	force, dryRun bool
 }
 
 // bootstrapFromBackup creates a data directory from a backup. It fails if the original cluster is
 // still running, because two clusters with the same ID would both notify.
-func (r *remote) found(ctx context.Context, o founding, k backup.Key, m *backup.Manifest) error {
+func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k backup.Key, m *backup.Manifest) error {
 	dir, path := o.dir, o.path
-	if o.dry {
-		return usagef("--dry-run cannot be combined with --storage.path\nHint: `tocsin snapshot inspect` shows what would be restored to %s", dir)
+	if o.dryRun {
+		return usageErrorf("--dry-run cannot be combined with --storage.path\nHint: `tocsin snapshot inspect` shows what would be restored to %s", dir)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	keepPrivate()
-	done := r.waiting("bootstrapping the cluster")
+	restrictUmask()
+	done := r.con.startProgress("bootstrapping the cluster")
 	var got datadir.Founded
-	var silent []string
+	var unreachable []string
 	_, err = backup.Read(f, k, func(_ backup.Manifest, state io.Reader) (err error) {
-		got, err = datadir.Folder{Dir: dir, By: atTheMachine(), Permit: func(id model.ClusterID, old []datadir.Member) (err error) {
-			silent, err = r.refuseLiving(ctx, &datadir.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
+		got, err = datadir.Folder{Dir: dir, By: localActor(), Permit: func(id model.ClusterID, old []datadir.Member) (err error) {
+			unreachable, err = r.checkMembersStopped(ctx, &datadir.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
 		}}.Found(state)
 		return err
@@ -190,27 +190,27 @@ func (r *remote) found(ctx context.Context, o founding, k backup.Key, m *backup.
 	case errors.Is(err, datadir.ErrFolderUsed):
 		return fmt.Errorf("%w\nHint: use an empty directory, or omit --storage.path to restore to a running cluster", err)
 	case err != nil:
-		return explainBackup(path, err)
+		return withBackupHint(path, err)
 	}
 	if hash := fmt.Sprintf("%016x", got.StateHash); got.Index != m.Index || hash != m.StateHash {
 		return fmt.Errorf("BUG: the restored state is at index %d with hash %s, the backup at %d with %s", got.Index, hash, m.Index, m.StateHash)
 	}
-	if len(silent) > 0 {
-		fmt.Fprintf(r.Err, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
-			"Otherwise, two clusters with the same ID will both send notifications.\n", strings.Join(silent, ", "))
+	if len(unreachable) > 0 {
+		fmt.Fprintf(r.con.stderr, "Warning: no response from %s. Make sure that they are stopped before you start this node. "+
+			"Otherwise, two clusters with the same ID will both send notifications.\n", strings.Join(unreachable, ", "))
 	}
-	return r.printFounded(dir, &got)
+	return r.printBootstrapped(dir, &got)
 }
 
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.
-func (r *remote) printFounded(dir string, got *datadir.Founded) error {
+func (r *remote) printBootstrapped(dir string, got *datadir.Founded) error {
 	hash := fmt.Sprintf("%016x", got.StateHash)
-	r.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
+	r.con.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+
 		"next: start this node without --cluster.peer and without --raft.bootstrap-expect, then the others with empty data directories and --cluster.peer naming it\n",
 		dir, got.Cluster, got.Index, hash, got.Nodes, got.Doubted)
-	if r.output == asJSON {
-		return printJSON(r.Out, struct {
+	if r.con.output == formatJSON {
+		return printJSON(r.con.stdout, struct {
 			Dir       string `json:"dir"`
 			Cluster   string `json:"cluster_id"`
 			Node      string `json:"node_id"`

@@ -17,11 +17,11 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-func newStatus(s Streams) *cobra.Command {
-	cmd, r := attach(&cobra.Command{
+func newStatusCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "status",
 		Short: "Show the status of a node and its cluster",
-		Args:  nothing,
+		Args:  noArgs,
 	}, s)
 	verbose := cmd.Flags().BoolP("verbose", "v", false, "Also show the index and hash of the replicated state.")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -30,18 +30,18 @@ func newStatus(s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r.printf("%s", statusText(&st, *verbose))
-			return r.print(st, func(t *table) { peerRows(t, st.Peers) })
+			r.con.printf("%s", formatStatus(&st, *verbose))
+			return r.con.print(st, func(t *table) { writePeerRows(t, st.Peers) })
 		})
 	}
 	return cmd
 }
 
 // formatStatus returns the summary that is printed above the table of nodes.
-func statusText(st *model.Status, verbose bool) string {
+func formatStatus(st *model.Status, verbose bool) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "%-10s %s\n", name, strings.Map(oneLine, fmt.Sprintf(format, args...)))
+		fmt.Fprintf(&b, "%-10s %s\n", name, strings.Map(flattenRune, fmt.Sprintf(format, args...)))
 	}
 	line("Node", "%s, %s, Tocsin %s", cmp.Or(st.Node.Name, string(st.Node.ID)), st.Node.State, cmp.Or(st.Build.Version, "of unknown version"))
 	if text := cmp.Or(st.Node.NoCluster, st.Node.Waiting); st.Node.State == model.StateRemoved {
@@ -58,9 +58,9 @@ func statusText(st *model.Status, verbose bool) string {
 	for _, w := range st.Node.Warnings {
 		line("Warning", "%s", w)
 	}
-	line("Quorum", "%s", quorumText(st))
+	line("Quorum", "%s", formatQuorum(st))
 	if l := st.Cluster.Generation; l != nil {
-		line("Recovered", "%s", generationText(l))
+		line("Recovered", "%s", formatIncarnation(l))
 	}
 	for i := range st.Cluster.SplitClusterNodes {
 		finding, fix := doctor.DescribeSplitCluster(&st.Cluster.SplitClusterNodes[i], st.Node.State)
@@ -77,7 +77,7 @@ func statusText(st *model.Status, verbose bool) string {
 		line("Next", "%s", d.Repair)
 	}
 	if !st.Node.DegradedSince.IsZero() && st.Node.NoCluster == "" {
-		line("Degraded", "since %s: notifications are delayed by up to 20 s and may be duplicated", when(st.Node.DegradedSince))
+		line("Degraded", "since %s: notifications are delayed by up to 20 s and may be duplicated", formatTime(st.Node.DegradedSince))
 	}
 	line("Leader", "%s", cmp.Or(st.Cluster.LeaderName(), "none known"))
 	for i := range st.OtherClusterNodes {
@@ -87,8 +87,8 @@ func statusText(st *model.Status, verbose bool) string {
 	if st.Partner != nil {
 		line("Partner", "%s", st.Partner)
 	}
-	line("Config", "%s", configText(st))
-	line("Pending", "%s", pendingText(&st.Node))
+	line("Config", "%s", formatConfigVersion(st))
+	line("Pending", "%s", formatPending(&st.Node))
 	if verbose {
 		line("State", "index %d, hash %s", st.Node.Applied, st.Node.StateHash)
 	}
@@ -97,30 +97,30 @@ func statusText(st *model.Status, verbose bool) string {
 }
 
 // formatPending counts the notifications that have not been sent or recorded yet.
-func pendingText(n *model.NodeStatus) string {
+func formatPending(n *model.NodeStatus) string {
 	text := "no notifications"
 	if n.PendingDeliveries > 0 {
-		text = count(n.PendingDeliveries, "notification")
+		text = pluralize(n.PendingDeliveries, "notification")
 	}
 	if n.PendingOverlays > 0 {
-		text += "; not in the history yet: " + count(n.PendingOverlays, "group") + " notified without a quorum"
+		text += "; not in the history yet: " + pluralize(n.PendingOverlays, "group") + " notified without a quorum"
 	}
 	return text
 }
 
 // formatIncarnation describes the recovery that started the cluster's current incarnation.
-func generationText(l *model.Generation) string {
+func formatIncarnation(l *model.Generation) string {
 	how := "when %s was made the only voter"
 	if l.FromBackup {
 		how = "when the cluster was bootstrapped from a backup on %s"
 	}
-	return fmt.Sprintf("incarnation %d began at %s, "+how, l.Number, when(l.Begun), cmp.Or(l.By, "a node"))
+	return fmt.Sprintf("incarnation %d began at %s, "+how, l.Number, formatTime(l.Begun), cmp.Or(l.By, "a node"))
 }
 
 // electionGracePeriod is how long a lost quorum is attributed to an election in progress.
-const electing = 5 * time.Second
+const electionGracePeriod = 5 * time.Second
 
-func quorumText(st *model.Status) string {
+func formatQuorum(st *model.Status) string {
 	c, q := &st.Cluster, &st.Cluster.Quorum
 	switch {
 	case !c.Enabled:
@@ -133,19 +133,19 @@ func quorumText(st *model.Status) string {
 		return "none yet: this node is waiting to become a member, see Waiting"
 	case !q.Held:
 		next := "start the missing nodes; if most are permanently lost, see `tocsin help recover`"
-		switch there := q.Reachable > q.Voters/2; {
-		case there && time.Since(q.LostAt.Time) < electing:
+		switch enough := q.Reachable > q.Voters/2; {
+		case enough && time.Since(q.LostAt.Time) < electionGracePeriod:
 			next = "an election is in progress; retry in a few seconds"
-		case there:
+		case enough:
 			next = "enough voters are up, but this node cannot reach a leader: `tocsin doctor` shows which ports are blocked"
 		}
-		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so silences last an hour at most and the configuration cannot be changed: %s", when(q.LostAt), q.Reachable, q.Voters, next)
+		return fmt.Sprintf("LOST since %s, %d of %d voters reachable, so silences last an hour at most and the configuration cannot be changed: %s", formatTime(q.LostAt), q.Reachable, q.Voters, next)
 	}
 	spare := q.Reachable - (q.Voters/2 + 1)
 	return fmt.Sprintf("healthy: %d of %d nodes up, %d may fail", q.Reachable, q.Voters, max(0, spare))
 }
 
-func configText(st *model.Status) string {
+func formatConfigVersion(st *model.Status) string {
 	switch {
 	case st.Node.ConfigRev == 0 && st.Node.NoCluster != "":
 		return "this node's own file"
@@ -161,15 +161,15 @@ func configText(st *model.Status) string {
 	return text
 }
 
-func peerRows(t *table, peers []model.Peer) {
+func writePeerRows(t *table, peers []model.Peer) {
 	t.row("ID", "NAME", "ROLE", "ALIVE", "API", "ADDRESS", "VERSION", "CONFIG", "NOTES")
 	for i := range peers {
 		p := &peers[i]
-		t.row(string(p.ID), dash(p.Name), string(p.Role), yesNo(p.Alive), dash(p.API), dash(cmp.Or(p.Raft, p.Gossip)), dash(p.Version), number(p.ConfigRev), dash(notes(p)))
+		t.row(string(p.ID), orDash(p.Name), string(p.Role), yesNo(p.Alive), orDash(p.API), orDash(cmp.Or(p.Raft, p.Gossip)), orDash(p.Version), numberOrDash(p.ConfigRev), orDash(formatPeerNotes(p)))
 	}
 }
 
-func notes(p *model.Peer) string {
+func formatPeerNotes(p *model.Peer) string {
 	var out []string
 	if p.Self {
 		out = append(out, "(this node)")
@@ -183,26 +183,26 @@ func notes(p *model.Peer) string {
 	if p.StorageFailed {
 		out = append(out, "storage failed")
 	}
-	if text := clockText(p); text != "" {
+	if text := formatClockSkew(p); text != "" {
 		out = append(out, text)
 	}
 	if !p.LastSeen.IsZero() {
-		out = append(out, "last seen "+when(p.LastSeen))
+		out = append(out, "last seen "+formatTime(p.LastSeen))
 	}
 	return strings.Join(out, ", ")
 }
 
 // formatClockSkew describes p's clock skew if it exceeds one second.
-func clockText(p *model.Peer) string {
+func formatClockSkew(p *model.Peer) string {
 	if p.ClockSkew == nil || math.Abs(*p.ClockSkew) <= 1 {
 		return ""
 	}
 	off := time.Duration(math.Abs(*p.ClockSkew) * float64(time.Second)).Round(100 * time.Millisecond)
-	way := "ahead"
+	direction := "ahead"
 	if *p.ClockSkew < 0 {
-		way = "behind"
+		direction = "behind"
 	}
-	text := fmt.Sprintf("clock %s %s", off, way)
+	text := fmt.Sprintf("clock %s %s", off, direction)
 	if p.ClockCorrected {
 		text += " (using cluster time)"
 	}
@@ -216,36 +216,36 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-func dash(s string) string { return cmp.Or(s, "-") }
+func orDash(s string) string { return cmp.Or(s, "-") }
 
-func number(n uint64) string {
+func numberOrDash(n uint64) string {
 	if n == 0 {
 		return "-"
 	}
 	return strconv.FormatUint(n, 10)
 }
 
-const waitingSince = time.Second
+const progressInterval = time.Second
 
 // startProgress prints message to stderr once a second until done is called. Operations that take
 // less than a second print nothing.
-func (con *console) waiting(what string) (done func()) {
+func (con *console) startProgress(message string) (done func()) {
 	stop := make(chan struct{})
-	var said sync.WaitGroup
-	said.Go(func() {
-		tick := time.NewTicker(waitingSince)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		tick := time.NewTicker(progressInterval)
 		defer tick.Stop()
 		for seconds := 1; ; seconds++ {
 			select {
 			case <-stop:
 				return
 			case <-tick.C:
-				fmt.Fprintf(con.Err, "%s (%d s)\n", what, seconds)
+				fmt.Fprintf(con.stderr, "%s (%d s)\n", message, seconds)
 			}
 		}
 	})
 	return func() {
 		close(stop)
-		said.Wait()
+		wg.Wait()
 	}
 }

@@ -21,7 +21,7 @@ func newTable(w io.Writer) *table {
 
 func (t *table) row(cells ...string) {
 	for i, c := range cells {
-		cells[i] = strings.Map(oneLine, c)
+		cells[i] = strings.Map(flattenRune, c)
 	}
 	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
 }
@@ -29,7 +29,7 @@ func (t *table) row(cells ...string) {
 func (t *table) flush() error { return t.w.Flush() }
 
 // flattenRune maps tabs and line breaks to spaces.
-func oneLine(r rune) rune {
+func flattenRune(r rune) rune {
 	if r == '\n' || r == '\t' || r == '\r' {
 		return ' '
 	}
@@ -37,8 +37,8 @@ func oneLine(r rune) rune {
 }
 
 // printTruncated is like print, but truncates table rows to the terminal's width.
-func (con *console) list(v any, rows func(*table)) error {
-	if con.Width == 0 || con.output != asTable {
+func (con *console) printTruncated(v any, rows func(*table)) error {
+	if con.width == 0 || con.output != formatTable {
 		return con.print(v, rows)
 	}
 	var b strings.Builder
@@ -48,7 +48,7 @@ func (con *console) list(v any, rows func(*table)) error {
 		return err
 	}
 	for line := range strings.Lines(b.String()) {
-		if _, err := fmt.Fprintln(con.Out, ansi.Truncate(strings.TrimRight(line, " \n"), con.Width, "…")); err != nil {
+		if _, err := fmt.Fprintln(con.stdout, ansi.Truncate(strings.TrimRight(line, " \n"), con.width, "…")); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func (con *console) list(v any, rows func(*table)) error {
 }
 
 // terminalWidth returns the width of w in columns, or 0 if w is not a terminal.
-func widthOf(w io.Writer) int {
+func terminalWidth(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok {
 		return 0
@@ -75,7 +75,7 @@ type instant interface {
 }
 
 // formatTime formats t in UTC, or returns "-" if t is zero.
-func when(t instant) string {
+func formatTime(t instant) string {
 	if t.IsZero() {
 		return "-"
 	}
@@ -83,24 +83,24 @@ func when(t instant) string {
 }
 
 // formatTime formats t relative to now, or as an absolute time if --utc is set.
-func (con *console) when(t instant) string {
+func (con *console) formatTime(t instant) string {
 	if con.utc || t.IsZero() {
-		return when(t)
+		return formatTime(t)
 	}
-	return con.relative(t)
+	return con.formatRelative(t)
 }
 
 // formatRelative formats t as "in 5m" or "5m ago".
-func (con *console) relative(t instant) string {
+func (con *console) formatRelative(t instant) string {
 	left := t.UTC().Sub(con.now())
 	if left > 0 {
-		return "in " + span(left)
+		return "in " + formatDuration(left)
 	}
-	return span(-left) + " ago"
+	return formatDuration(-left) + " ago"
 }
 
 // formatDuration rounds d to a single unit.
-func span(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < 90*time.Second:
 		return fmt.Sprintf("%.0fs", d.Seconds())
@@ -114,7 +114,7 @@ func span(d time.Duration) string {
 }
 
 // pluralize returns "1 noun" or "n nouns".
-func count(n int, noun string) string {
+func pluralize(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -15,12 +15,12 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newToken(s Streams) *cobra.Command {
-	cmd, r := attach(group("token", "Create, list and revoke API tokens"), s)
+func newTokenCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("token", "Create, list and revoke API tokens"), s)
 	cmd.Long = `Create, list and revoke API tokens. Each token has a role: ingest can post alerts,
 	viewer can read, operator can also change silences and read the audit log, admin can
 	do everything, and partner is for a partner cluster. See "tocsin help access".`
-	cmd.AddCommand(newTokenCreate(r), newTokenList(r), newTokenRevoke(r))
+	cmd.AddCommand(newTokenCreateCmd(r), newTokenListCmd(r), newTokenRevokeCmd(r))
 	return cmd
 }
 
@@ -29,7 +29,7 @@ type tokenFlags struct {
 	name, role, team, ttl, to string
 }
 
-func newTokenCreate(r *remote) *cobra.Command {
+func newTokenCreateCmd(r *remote) *cobra.Command {
 	var f tokenFlags
 	cmd := &cobra.Command{
 		Use:   "create [NAME]",
@@ -37,7 +37,7 @@ func newTokenCreate(r *remote) *cobra.Command {
 		Long:  "Create an API token and print its secret. The secret cannot be shown again.",
 		Example: `  tocsin token create prometheus --role ingest --to /etc/prometheus/tocsin.token
   tocsin token create --name ann --role operator --ttl 90d`,
-		Args: between(0, 1, "at most one token name"),
+		Args: argsBetween(0, 1, "at most one token name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				f.name = args[0]
@@ -56,69 +56,69 @@ func newTokenCreate(r *remote) *cobra.Command {
 
 func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 	if f.name == "" {
-		return usagef("%s requires a name, such as the user or service that will hold the token", cmd.CommandPath())
+		return usageErrorf("%s requires a name, such as the user or service that will hold the token", cmd.CommandPath())
 	}
 	if f.role == "" {
-		return usagef("%s requires --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
+		return usageErrorf("%s requires --role: ingest, viewer, operator, admin or partner", cmd.CommandPath())
 	}
 	ttl, err := model.ParseDuration(f.ttl)
 	if err != nil {
-		return usagef("--ttl: %v", err)
+		return usageErrorf("--ttl: %v", err)
 	}
-	out, err := openSecret("--to", f.to)
+	out, err := createSecretFile("--to", f.to)
 	if err != nil {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		t, err := c.CreateToken(ctx, admin.NewToken{Name: f.name, Role: f.role, Team: f.team, TTL: int64(time.Duration(ttl).Seconds())})
 		if err != nil {
-			return out.giveUp(err)
+			return out.discard(err)
 		}
 		if t.Team != "" {
-			r.warnOfAnonymous(ctx, c)
+			r.warnIfAnonymousCanWrite(ctx, c)
 		}
-		return r.showToken(t, out)
+		return r.con.printToken(t, out)
 	})
 }
 
 // warnIfAnonymousCanWrite warns if a team could bypass its token's restrictions by sending no
 // token.
-func (r *remote) warnOfAnonymous(ctx context.Context, c *client.Client) {
+func (r *remote) warnIfAnonymousCanWrite(ctx context.Context, c *client.Client) {
 	if a, err := c.Access(ctx); err == nil && a.Anonymous.Allows(access.Ingest) {
-		fmt.Fprintf(r.Err, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", a.Anonymous)
+		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", a.Anonymous)
 	}
 }
 
 // formatRole returns the role of t, with its team if it has one.
-func roleOf(t admin.Token) string {
+func formatRole(t admin.Token) string {
 	if t.Team == "" {
 		return t.Role.String()
 	}
 	return t.Role.String() + " (team " + t.Team + ")"
 }
 
-func (con *console) showToken(t admin.Token, out *secretFile) error {
+func (con *console) printToken(t admin.Token, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Secret); err != nil {
 			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, t.Name)
 		}
 		t.Secret = ""
-		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, roleOf(t), until(t), out.path)
+		con.printf("Created token %s with role %s. It %s. Its secret is in %s.\n", t.Name, formatRole(t), formatTokenExpiry(t), out.path)
 	} else {
 		con.printf("Created token %s with role %s. It %s.\n"+
-			"Save its secret now; it cannot be shown again:\n\n%s\n", t.Name, roleOf(t), until(t), t.Secret)
+			"Save its secret now; it cannot be shown again:\n\n%s\n", t.Name, formatRole(t), formatTokenExpiry(t), t.Secret)
 	}
-	if con.output == asJSON {
-		return printJSON(con.Out, t)
+	if con.output == formatJSON {
+		return printJSON(con.stdout, t)
 	}
 	return nil
 }
 
-func until(t admin.Token) string {
+func formatTokenExpiry(t admin.Token) string {
 	if t.Expires.IsZero() {
 		return "never expires"
 	}
-	return "expires at " + when(t.Expires)
+	return "expires at " + formatTime(t.Expires)
 }
 
 // secretFile is the destination of a new secret. It is created first, so that no token is issued
@@ -128,7 +128,7 @@ type secretFile struct {
 	file *os.File
 }
 
-func openSecret(flag, path string) (*secretFile, error) {
+func createSecretFile(flag, path string) (*secretFile, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -148,7 +148,7 @@ func (s *secretFile) write(secret string) error {
 }
 
 // discard removes the empty file and returns err.
-func (s *secretFile) giveUp(err error) error {
+func (s *secretFile) discard(err error) error {
 	if s != nil {
 		_ = s.file.Close()
 		_ = os.Remove(s.path)
@@ -156,48 +156,48 @@ func (s *secretFile) giveUp(err error) error {
 	return err
 }
 
-func newTokenList(r *remote) *cobra.Command {
+func newTokenListCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List API tokens",
-		Args:  nothing,
+		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				all, err := c.Tokens(ctx)
 				if err != nil {
 					return err
 				}
-				return r.print(all, func(t *table) { tokenRows(t, all) })
+				return r.con.print(all, func(t *table) { writeTokenRows(t, all) })
 			})
 		},
 	}
 }
 
-func tokenRows(t *table, all []admin.Token) {
+func writeTokenRows(t *table, all []admin.Token) {
 	t.row("NAME", "ROLE", "CREATED", "BY", "EXPIRES", "ID")
 	for _, k := range all {
 		expires := "never"
 		if !k.Expires.IsZero() {
-			expires = when(k.Expires)
+			expires = formatTime(k.Expires)
 		}
 		if k.Expired {
 			expires += " (expired)"
 		}
-		t.row(k.Name, roleOf(k), when(k.Created), dash(k.CreatedBy), expires, k.ID)
+		t.row(k.Name, formatRole(k), formatTime(k.Created), orDash(k.CreatedBy), expires, k.ID)
 	}
 }
 
-func newTokenRevoke(r *remote) *cobra.Command {
+func newTokenRevokeCmd(r *remote) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "revoke NAME",
 		Short: "Revoke an API token",
 		Long: `Revoke an API token immediately on all nodes. If it is an ingest token and anonymous
 		requests cannot post alerts, the command asks for confirmation unless you pass --yes.`,
-		Args: between(1, 1, "a token name from `tocsin token list`"),
+		Args: argsBetween(1, 1, "a token name from `tocsin token list`"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !yes {
-				if err := r.agreeToRevoke(cmd, args[0]); err != nil {
+				if err := r.confirmRevoke(cmd, args[0]); err != nil {
 					return err
 				}
 			}
@@ -209,7 +209,7 @@ func newTokenRevoke(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				r.printf("Revoked token %s.\n", args[0])
+				r.con.printf("Revoked token %s.\n", args[0])
 				return nil
 			})
 		},
@@ -220,7 +220,7 @@ func newTokenRevoke(r *remote) *cobra.Command {
 
 // confirmRevoke asks for confirmation if revoking the token could cause alerts to be rejected.
 // Token usage is not tracked, so it assumes that the token is in use.
-func (r *remote) agreeToRevoke(cmd *cobra.Command, name string) error {
+func (r *remote) confirmRevoke(cmd *cobra.Command, name string) error {
 	ask := false
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		all, err := c.Tokens(ctx)
@@ -228,13 +228,13 @@ func (r *remote) agreeToRevoke(cmd *cobra.Command, name string) error {
 			return err
 		}
 		a, err := c.Access(ctx)
-		ask = losesAlerts(&a)
+		ask = rejectsAnonymousAlerts(&a)
 		return err
 	})
 	if err != nil || !ask {
 		return err
 	}
-	fmt.Fprintf(r.Err, "Alerts posted with token %s will be rejected, and no one will be notified of them.\n"+
+	fmt.Fprintf(r.con.stderr, "Alerts posted with token %s will be rejected, and no one will be notified of them.\n"+
 		"First give each Prometheus that uses it a new token: `tocsin token create NAME --role ingest --to FILE`.\n", name)
-	return r.typeYes()
+	return r.con.confirm()
 }

@@ -20,24 +20,24 @@ import (
 	"tocsin/httpapi/client"
 )
 
-func newTop(s Streams) *cobra.Command {
-	cmd, r := attach(&cobra.Command{
+func newTopCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "top",
 		Short: "Watch, silence and acknowledge alerts interactively",
 		Long: "Show a live list of alert groups, ordered by severity and then newest first. If\n" +
-			"--address lists several nodes, it fails over between them.\n\n" + topKeys,
+			"--address lists several nodes, it fails over between them.\n\n" + topKeysHelp,
 		Example: "  tocsin top --address node1:9093,node2:9093,node3:9093",
-		Args:    nothing,
+		Args:    noArgs,
 	}, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if r.Width == 0 {
+		if r.con.width == 0 {
 			return errors.New("top requires a terminal\nHint: use `tocsin alert query` in scripts")
 		}
 		c, err := r.client(cmd)
 		if err != nil {
 			return err
 		}
-		program := tea.NewProgram(newTopList(cmd.Context(), c, r), tea.WithContext(cmd.Context()), tea.WithInput(r.In), tea.WithOutput(terminal(r.Out)))
+		program := tea.NewProgram(newTopModel(cmd.Context(), c, r), tea.WithContext(cmd.Context()), tea.WithInput(r.con.stdin), tea.WithOutput(unescaped(r.con.stdout)))
 		if _, err := program.Run(); err != nil && cmd.Context().Err() == nil && !errors.Is(err, tea.ErrInterrupted) {
 			return fmt.Errorf("run terminal UI: %w", err)
 		}
@@ -46,25 +46,25 @@ func newTop(s Streams) *cobra.Command {
 	return cmd
 }
 
-const topKeys = `Keys: j and k or the arrow keys move, / filters, s silences the selected group,
+const topKeysHelp = `Keys: j and k or the arrow keys move, / filters, s silences the selected group,
 a acknowledges it, w explains why it was or was not notified, q quits.`
 
 // unescaped returns the writer underneath an escapingWriter. The terminal UI must write escape
 // sequences, and sanitizes untrusted text itself.
-func terminal(w io.Writer) io.Writer {
-	if v, ok := w.(visible); ok {
+func unescaped(w io.Writer) io.Writer {
+	if v, ok := w.(escapingWriter); ok {
 		return v.Writer
 	}
 	return w
 }
 
 const (
-	topEvery  = 2 * time.Second
-	topWithin = 10 * time.Second
+	topRefreshInterval = 2 * time.Second
+	topRequestTimeout  = 10 * time.Second
 )
 
 // topClient is the part of the API client that top uses.
-type topNode interface {
+type topClient interface {
 	Groups(ctx context.Context, receiver string, filter []string) ([]client.AlertGroup, error)
 	PutSilence(context.Context, client.Silence) (string, error)
 	Acks(context.Context) ([]admin.Ack, error)
@@ -74,227 +74,229 @@ type topNode interface {
 }
 
 // topModel is the Bubble Tea model of top. Bubble Tea calls Update and View sequentially.
-type topList struct {
-	ctx  context.Context
-	node topNode
-	r    *remote
+type topModel struct {
+	ctx    context.Context
+	client topClient
+	r      *remote
 
 	width, height int
 	rows          []topRow // all groups
 	shown         []topRow // the groups that match filter
-	at            int      // index into shown
+	selected      int      // index into shown
 	filter        string
 	counts        string
 	// acked holds the authors of acknowledgements by alert fingerprint.
 	acked map[string][]string
 	// timeline, if not nil, is shown instead of the list.
-	story *story
+	timeline *timeline
 	// prompt, if not nil, is the input line being edited.
-	question *question
+	prompt *prompt
 	// notice is the outcome of the last action.
-	note string
+	notice string
 	// refreshedAt is the time of the last successful refresh.
-	read time.Time
+	refreshedAt time.Time
 	// refreshErr is set if the latest refresh failed.
-	lost error
+	refreshErr error
 }
 
-func newTopList(ctx context.Context, node topNode, r *remote) *topList {
-	return &topList{ctx: ctx, node: node, r: r, width: r.Width, height: 24}
+func newTopModel(ctx context.Context, node topClient, r *remote) *topModel {
+	return &topModel{ctx: ctx, client: node, r: r, width: r.con.width, height: 24}
 }
 
 // Messages that commands send to Update.
 type (
-	topRead struct {
+	refreshedMsg struct {
 		groups []client.AlertGroup
 		acks   []admin.Ack
 		err    error
 	}
-	topDue   struct{}
-	topDone  struct{ note string }
-	topStory struct{ lines []string }
+	refreshDueMsg struct{}
+	noticeMsg     struct{ text string }
+	timelineMsg   struct{ lines []string }
 )
 
 // Init implements tea.Model. It starts the first refresh.
-func (t *topList) Init() tea.Cmd { return t.load }
+func (t *topModel) Init() tea.Cmd { return t.refresh }
 
-func (t *topList) load() tea.Msg {
-	ctx, cancel := context.WithTimeout(t.ctx, topWithin)
+func (t *topModel) refresh() tea.Msg {
+	ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 	defer cancel()
-	groups, err := t.node.Groups(ctx, "", nil)
+	groups, err := t.client.Groups(ctx, "", nil)
 	if err != nil {
-		return topRead{err: err}
+		return refreshedMsg{err: err}
 	}
-	acks, err := t.node.Acks(ctx)
-	return topRead{groups, acks, err}
+	acks, err := t.client.Acks(ctx)
+	return refreshedMsg{groups, acks, err}
 }
 
 // Update implements tea.Model.
-func (t *topList) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+func (t *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
 		t.width, t.height = msg.Width, msg.Height
-	case topRead:
-		t.take(msg)
-		return t, tea.Tick(topEvery, func(time.Time) tea.Msg { return topDue{} })
-	case topDue:
-		return t, t.load
-	case topDone:
-		t.note = msg.note
-	case topStory:
-		t.note, t.story = "", &story{lines: msg.lines}
+	case refreshedMsg:
+		t.applyRefresh(msg)
+		return t, tea.Tick(topRefreshInterval, func(time.Time) tea.Msg { return refreshDueMsg{} })
+	case refreshDueMsg:
+		return t, t.refresh
+	case noticeMsg:
+		t.notice = msg.text
+	case timelineMsg:
+		t.notice, t.timeline = "", &timeline{lines: msg.lines}
 	case tea.PasteMsg:
-		if t.question != nil {
-			t.type1(msg.Content)
+		if t.prompt != nil {
+			t.appendInput(msg.Content)
 		}
 	case tea.KeyPressMsg:
-		if t.question != nil {
-			return t, t.answer(msg)
+		if t.prompt != nil {
+			return t, t.handlePromptKey(msg)
 		}
-		if t.story != nil {
-			return t, t.leaf(msg.String())
+		if t.timeline != nil {
+			return t, t.handleTimelineKey(msg.String())
 		}
-		return t, t.press(msg.String())
+		return t, t.handleListKey(msg.String())
 	}
 	return t, nil
 }
 
 // applyRefresh replaces the list and keeps the selection. If the refresh failed, it keeps the
 // previous list.
-func (t *topList) take(m topRead) {
-	t.lost = m.err
+func (t *topModel) applyRefresh(m refreshedMsg) {
+	t.refreshErr = m.err
 	if m.err != nil {
 		return
 	}
-	chosen := t.chosen()
-	t.read = t.r.now()
-	t.rows, t.counts = topRows(m.groups)
-	t.acked = ackedBy(m.acks)
-	t.choose(chosen)
+	selected := t.selectedID()
+	t.refreshedAt = t.r.con.now()
+	t.rows, t.counts = buildTopRows(m.groups)
+	t.acked = ackAuthors(m.acks)
+	t.filterAndSelect(selected)
 }
 
-func (t *topList) press(key string) tea.Cmd {
-	t.note = ""
+func (t *topModel) handleListKey(key string) tea.Cmd {
+	t.notice = ""
 	switch key {
 	case "q", "ctrl+c":
 		return tea.Quit
 	case "j", "down":
-		t.at = min(t.at+1, max(0, len(t.shown)-1))
+		t.selected = min(t.selected+1, max(0, len(t.shown)-1))
 	case "k", "up":
-		t.at = max(0, t.at-1)
+		t.selected = max(0, t.selected-1)
 	case "g", "home":
-		t.at = 0
+		t.selected = 0
 	case "G", "end":
-		t.at = max(0, len(t.shown)-1)
+		t.selected = max(0, len(t.shown)-1)
 	case "/":
-		t.question = &question{label: "Filter: ", text: t.filter, typed: t.search}
+		t.prompt = &prompt{label: "Filter: ", text: t.filter, onChange: t.setFilter}
 	case "esc":
-		t.search("")
+		t.setFilter("")
 	case "s":
-		t.askSilence()
+		t.promptSilence()
 	case "a":
-		return t.ack()
+		return t.acknowledge()
 	case "w":
-		return t.askWhy()
+		return t.fetchTimeline()
 	}
 	return nil
 }
 
-func (t *topList) search(text string) {
-	chosen := t.chosen()
+func (t *topModel) setFilter(text string) {
+	selected := t.selectedID()
 	t.filter = text
-	t.choose(chosen)
+	t.filterAndSelect(selected)
 }
 
 // prompt is an input line below the list.
-type question struct {
+type prompt struct {
 	label, text string
 	// onChange, if not nil, is called after each edit.
-	typed func(string)
+	onChange func(string)
 	// onSubmit, if not nil, is called when the user presses Enter. It may open another prompt.
-	done func(string) tea.Cmd
+	onSubmit func(string) tea.Cmd
 }
 
 // handlePromptKey edits, submits or cancels the prompt.
-func (t *topList) answer(key tea.KeyPressMsg) tea.Cmd {
-	q := t.question
+func (t *topModel) handlePromptKey(key tea.KeyPressMsg) tea.Cmd {
+	q := t.prompt
 	switch key.String() {
 	case "esc", "ctrl+c":
-		t.question = nil
-		if q.typed != nil {
-			q.typed("")
+		t.prompt = nil
+		if q.onChange != nil {
+			q.onChange("")
 		}
 	case "enter":
-		t.question = nil
-		if q.done != nil {
-			return q.done(strings.TrimSpace(q.text))
+		t.prompt = nil
+		if q.onSubmit != nil {
+			return q.onSubmit(strings.TrimSpace(q.text))
 		}
 	case "backspace":
 		if chars := []rune(q.text); len(chars) > 0 {
-			t.retype(string(chars[:len(chars)-1]))
+			t.setInput(string(chars[:len(chars)-1]))
 		}
 	case "ctrl+u":
-		t.retype("")
+		t.setInput("")
 	default:
-		t.type1(key.Text)
+		t.appendInput(key.Text)
 	}
 	return nil
 }
 
 // appendInput appends typed or pasted text to the prompt.
-func (t *topList) type1(text string) { t.retype(t.question.text + strings.Map(oneLine, text)) }
+func (t *topModel) appendInput(text string) {
+	t.setInput(t.prompt.text + strings.Map(flattenRune, text))
+}
 
-func (t *topList) retype(text string) {
-	t.question.text = text
-	if t.question.typed != nil {
-		t.question.typed(text)
+func (t *topModel) setInput(text string) {
+	t.prompt.text = text
+	if t.prompt.onChange != nil {
+		t.prompt.onChange(text)
 	}
 }
 
 // promptSilence asks for a duration and a reason, then silences the selected group.
-func (t *topList) askSilence() {
-	if t.at >= len(t.shown) {
+func (t *topModel) promptSilence() {
+	if t.selected >= len(t.shown) {
 		return
 	}
-	of := t.shown[t.at].silenced()
-	what := "Silence " + labelWords(of)
-	t.question = &question{label: what + " for: ", text: "2h", done: func(text string) tea.Cmd {
+	set := t.shown[t.selected].silenceLabels()
+	label := "Silence " + formatLabelArgs(set)
+	t.prompt = &prompt{label: label + " for: ", text: "2h", onSubmit: func(text string) tea.Cmd {
 		d, err := model.ParseDuration(text)
 		if err != nil || d <= 0 {
-			t.note = "Not silenced: " + text + " is not a duration such as 30m or 2h"
+			t.notice = "Not silenced: " + text + " is not a duration such as 30m or 2h"
 			return nil
 		}
-		t.question = &question{label: what + " for " + text + ". Reason: ", done: func(reason string) tea.Cmd {
+		t.prompt = &prompt{label: label + " for " + text + ". Reason: ", onSubmit: func(reason string) tea.Cmd {
 			if reason == "" {
-				t.note = "Not silenced: a reason is required"
+				t.notice = "Not silenced: a reason is required"
 				return nil
 			}
-			return t.silence(of, time.Duration(d), reason)
+			return t.addSilence(set, time.Duration(d), reason)
 		}}
 		return nil
 	}}
 }
 
-func (t *topList) silence(of map[string]string, lasts time.Duration, reason string) tea.Cmd {
-	s := client.Silence{CreatedBy: username(), Comment: reason, StartsAt: t.r.now().UTC()}
-	s.EndsAt = s.StartsAt.Add(lasts)
-	s.Matchers = silenceMatchers(matchersOf(of))
-	t.note = "Silencing…"
+func (t *topModel) addSilence(set map[string]string, duration time.Duration, reason string) tea.Cmd {
+	s := client.Silence{CreatedBy: username(), Comment: reason, StartsAt: t.r.con.now().UTC()}
+	s.EndsAt = s.StartsAt.Add(duration)
+	s.Matchers = toAPIMatchers(equalityMatchers(set))
+	t.notice = "Silencing…"
 	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(t.ctx, topWithin)
+		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 		defer cancel()
-		if _, err := t.node.PutSilence(ctx, s); err != nil {
-			return topDone{"Not silenced: " + err.Error()}
+		if _, err := t.client.PutSilence(ctx, s); err != nil {
+			return noticeMsg{"Not silenced: " + err.Error()}
 		}
-		return topDone{"Silenced " + labelWords(of) + " until " + s.EndsAt.Format("15:04") + " UTC"}
+		return noticeMsg{"Silenced " + formatLabelArgs(set) + " until " + s.EndsAt.Format("15:04") + " UTC"}
 	}
 }
 
 // equalityMatchers returns an equality matcher for each label, sorted by name.
-func matchersOf(of map[string]string) []*labels.Matcher {
+func equalityMatchers(set map[string]string) []*labels.Matcher {
 	var out []*labels.Matcher
-	for _, name := range slices.Sorted(maps.Keys(of)) {
-		out = append(out, &labels.Matcher{Type: labels.MatchEqual, Name: name, Value: of[name]})
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		out = append(out, &labels.Matcher{Type: labels.MatchEqual, Name: name, Value: set[name]})
 	}
 	return out
 }

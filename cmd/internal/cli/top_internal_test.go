@@ -66,14 +66,14 @@ func topGroup(name, severity, state string, age time.Duration) client.AlertGroup
 // screen drives the list as Bubble Tea does, and has what it shows without colours.
 type screen struct {
 	t    *testing.T
-	list *topList
+	list *topModel
 }
 
-func newScreen(t *testing.T, node topNode) *screen {
+func newScreen(t *testing.T, node topClient) *screen {
 	t.Helper()
-	r := &remote{console: console{now: func() time.Time { return topNow }}}
-	r.Width = 100
-	s := &screen{t, newTopList(t.Context(), node, r)}
+	r := &remote{con: &console{now: func() time.Time { return topNow }}}
+	r.con.width = 100
+	s := &screen{t, newTopModel(t.Context(), node, r)}
 	s.list.height = 8
 	s.do(s.list.Init())
 	return s
@@ -132,7 +132,7 @@ func (s *screen) shows(line int, part string) {
 func someGroups() []client.AlertGroup {
 	return []client.AlertGroup{
 		topGroup("Slow", "warning", "active", 3*time.Minute),
-		topGroup("Quiet", "critical", suppressed, time.Minute),
+		topGroup("Quiet", "critical", stateSuppressed, time.Minute),
 		topGroup("DiskFull", "critical", "active", 2*time.Hour),
 	}
 }
@@ -155,7 +155,7 @@ func TestTopFilters(t *testing.T) {
 	s.shows(1, "Slow")
 	s.keys("esc")
 	s.shows(1, "DiskFull")
-	if s.list.shown[s.list.at].lead.Labels["alertname"] != "Slow" {
+	if s.list.shown[s.list.selected].lead.Labels["alertname"] != "Slow" {
 		t.Error("the chosen group is another one after the filter")
 	}
 }
@@ -169,7 +169,7 @@ func TestTopSilences(t *testing.T) {
 	s.shows(7, "for 30m. Reason:")
 	s.keys("o", "k", "enter")
 	s.shows(7, "Silenced alertname=Slow until 02:30 UTC")
-	if got := matcherText(node.put.Matchers); got != `alertname="Slow"` || node.put.Comment != "ok" || node.put.EndsAt.Sub(node.put.StartsAt) != 30*time.Minute {
+	if got := formatMatchers(node.put.Matchers); got != `alertname="Slow"` || node.put.Comment != "ok" || node.put.EndsAt.Sub(node.put.StartsAt) != 30*time.Minute {
 		t.Errorf("sent %+v", node.put)
 	}
 	node.put = client.Silence{}
@@ -189,7 +189,7 @@ func TestTopAcknowledges(t *testing.T) {
 	s := newScreen(t, node)
 	s.keys("j", "a")
 	s.shows(7, "ann is on it: 1 alert not repeated until 03:00 UTC")
-	s.do(s.list.load)
+	s.do(s.list.refresh)
 	s.shows(2, "[ann is on it]")
 	if len(node.asked) != 1 || node.asked[0] != `alertname="Slow"` {
 		t.Errorf("acknowledged %v", node.asked)
@@ -217,20 +217,20 @@ func TestTopKeepsTheLastList(t *testing.T) {
 	node := &fakeTop{groups: someGroups()}
 	s := newScreen(t, node)
 	node.err = errors.New("no node answers")
-	s.do(s.list.load)
+	s.do(s.list.refresh)
 	s.shows(0, "As it was 0s ago: no node answers")
 	s.shows(1, "DiskFull")
 	node.err, node.groups = nil, nil
-	s.do(s.list.load)
+	s.do(s.list.refresh)
 	s.shows(0, "nothing fires")
 }
 
 // TestTopRuns as a program, without a terminal.
 func TestTopRuns(t *testing.T) {
-	r := &remote{console: console{now: time.Now}}
-	r.Width = 80
+	r := &remote{con: &console{now: time.Now}}
+	r.con.width = 80
 	var out bytes.Buffer
-	program := tea.NewProgram(newTopList(t.Context(), &fakeTop{groups: someGroups()}, r),
+	program := tea.NewProgram(newTopModel(t.Context(), &fakeTop{groups: someGroups()}, r),
 		tea.WithContext(t.Context()), tea.WithInput(strings.NewReader("q")), tea.WithOutput(&out), tea.WithWindowSize(80, 10), tea.WithoutSignalHandler())
 	if _, err := program.Run(); err != nil {
 		t.Fatal(err)

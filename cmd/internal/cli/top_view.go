@@ -17,106 +17,106 @@ import (
 
 // ANSI styles. They use the terminal's own palette, so they follow the user's theme.
 const (
-	plainLook  = ""
-	faintLook  = "\x1b[2m"
-	chosenLook = "\x1b[7m"
-	redLook    = "\x1b[31m"
-	yellowLook = "\x1b[33m"
-	endLook    = "\x1b[0m"
+	stylePlain    = ""
+	styleFaint    = "\x1b[2m"
+	styleSelected = "\x1b[7m"
+	styleRed      = "\x1b[31m"
+	styleYellow   = "\x1b[33m"
+	styleReset    = "\x1b[0m"
 )
 
 // View implements tea.Model.
-func (t *topList) View() tea.View {
-	v := tea.NewView(strings.Join(t.lines(), "\n"))
+func (t *topModel) View() tea.View {
+	v := tea.NewView(strings.Join(t.renderLines(), "\n"))
 	v.AltScreen = true
 	v.WindowTitle = "Tocsin: " + t.counts
 	return v
 }
 
 // renderLines returns one screen: the header, the visible groups and the footer.
-func (t *topList) lines() []string {
-	if t.story != nil {
-		return t.storyLines()
+func (t *topModel) renderLines() []string {
+	if t.timeline != nil {
+		return t.renderTimeline()
 	}
-	out := []string{t.line(plainLook, t.head())}
+	out := []string{t.renderLine(stylePlain, t.renderHeader())}
 	space := max(1, t.height-2)
-	first := max(0, min(t.at-space/2, len(t.shown)-space))
+	first := max(0, min(t.selected-space/2, len(t.shown)-space))
 	for i := first; i < min(first+space, len(t.shown)); i++ {
-		out = append(out, t.rowLine(&t.shown[i], i == t.at))
+		out = append(out, t.renderRow(&t.shown[i], i == t.selected))
 	}
 	for len(out) < space+1 {
 		out = append(out, "")
 	}
-	return append(out, t.foot())
+	return append(out, t.renderFooter())
 }
 
-func (t *topList) head() string {
+func (t *topModel) renderHeader() string {
 	switch {
-	case t.lost != nil && t.read.IsZero():
-		return t.lost.Error()
-	case t.lost != nil:
-		return "Last updated " + t.r.relative(t.read) + ": " + t.lost.Error()
-	case t.read.IsZero():
-		return "Connecting to " + t.node.Address() + "…"
+	case t.refreshErr != nil && t.refreshedAt.IsZero():
+		return t.refreshErr.Error()
+	case t.refreshErr != nil:
+		return "Last updated " + t.r.con.formatRelative(t.refreshedAt) + ": " + t.refreshErr.Error()
+	case t.refreshedAt.IsZero():
+		return "Connecting to " + t.client.Address() + "…"
 	}
 	text := t.counts
 	if t.filter != "" {
 		text += fmt.Sprintf(" · %d of %d groups match %q", len(t.shown), len(t.rows), t.filter)
 	}
-	return text + " · " + t.node.Address()
+	return text + " · " + t.client.Address()
 }
 
-func (t *topList) rowLine(row *topRow, chosen bool) string {
+func (t *topModel) renderRow(row *topRow, selected bool) string {
 	a := &row.lead
-	severity, look := severityOf(a), plainLook
+	severity, style := severityOf(a), stylePlain
 	switch {
-	case chosen:
-		look = chosenLook
-	case a.Status.State == suppressed || t.lost != nil:
-		look = faintLook
+	case selected:
+		style = styleSelected
+	case a.Status.State == stateSuppressed || t.refreshErr != nil:
+		style = styleFaint
 	case severity == alert.Critical:
-		look = redLook
+		style = styleRed
 	case severity == alert.Warning:
-		look = yellowLook
+		style = styleYellow
 	}
-	text := fmt.Sprintf("%-8s %4s  %s", severity, span(t.r.now().Sub(a.StartsAt)), titleOf(a))
-	if more := len(row.Alerts) - 1; more > 0 {
+	text := fmt.Sprintf("%-8s %4s  %s", severity, formatDuration(t.r.con.now().Sub(a.StartsAt)), titleOf(a))
+	if more := len(row.group.Alerts) - 1; more > 0 {
 		text += fmt.Sprintf(" (+%d)", more)
 	}
-	if a.Status.State == suppressed {
+	if a.Status.State == stateSuppressed {
 		text += " [" + alertState(&a.Status) + "]"
 	}
 	if by := t.acked[a.Fingerprint]; len(by) > 0 {
 		text += " [" + strings.Join(by, ", ") + " is on it]"
 	}
-	return t.line(look, text+" → "+row.Receiver.Name+"  "+labelWords(row.Labels))
+	return t.renderLine(style, text+" → "+row.group.Receiver.Name+"  "+formatLabelArgs(row.group.Labels))
 }
 
-func (t *topList) foot() string {
-	if t.question != nil {
-		text := tame(t.question.label + t.question.text)
+func (t *topModel) renderFooter() string {
+	if t.prompt != nil {
+		text := sanitize(t.prompt.label + t.prompt.text)
 		// Keep the end of the input visible.
 		return ansi.TruncateLeft(text, max(0, ansi.StringWidth(text)-t.width+1), "") + "█"
 	}
-	if t.note != "" {
-		return t.line(plainLook, t.note)
+	if t.notice != "" {
+		return t.renderLine(stylePlain, t.notice)
 	}
-	return t.line(faintLook, "j/k move  / filter  s silence  a ack  w why  q quit")
+	return t.renderLine(styleFaint, "j/k move  / filter  s silence  a ack  w why  q quit")
 }
 
 // renderLine sanitizes text, truncates it to the terminal's width and applies style.
-func (t *topList) line(look, text string) string {
-	text = ansi.Truncate(tame(text), t.width, "…")
-	if look == plainLook {
+func (t *topModel) renderLine(style, text string) string {
+	text = ansi.Truncate(sanitize(text), t.width, "…")
+	if style == stylePlain {
 		return text
 	}
-	return look + text + endLook
+	return style + text + styleReset
 }
 
 // sanitize replaces control characters with spaces.
-func tame(text string) string {
+func sanitize(text string) string {
 	return strings.Map(func(r rune) rune {
-		if controls(r) {
+		if isControl(r) {
 			return ' '
 		}
 		return r
@@ -125,49 +125,49 @@ func tame(text string) string {
 
 // topRow is an alert group in the list.
 type topRow struct {
-	client.AlertGroup
+	group client.AlertGroup
 	// lead is the most urgent alert, which represents the group.
 	lead client.Alert
 	// searchText is the lowercase text that the filter is matched against.
-	text string
+	searchText string
 }
 
 // buildTopRows returns the groups ordered by urgency, and a summary of their alerts.
-func topRows(groups []client.AlertGroup) (rows []topRow, counts string) {
+func buildTopRows(groups []client.AlertGroup) (rows []topRow, counts string) {
 	alerts := make(map[string]*client.Alert)
 	for _, g := range groups {
 		if len(g.Alerts) == 0 {
 			continue
 		}
-		row := topRow{AlertGroup: g, lead: slices.MinFunc(g.Alerts, byUrgency)}
+		row := topRow{group: g, lead: slices.MinFunc(g.Alerts, byUrgency)}
 		words := []string{g.Receiver.Name}
 		for i := range g.Alerts {
 			a := &g.Alerts[i]
 			alerts[a.Fingerprint] = a
-			words = append(words, titleOf(a), labelWords(a.Labels))
+			words = append(words, titleOf(a), formatLabelArgs(a.Labels))
 		}
-		row.text = strings.ToLower(strings.Join(words, " "))
+		row.searchText = strings.ToLower(strings.Join(words, " "))
 		rows = append(rows, row)
 	}
 	slices.SortStableFunc(rows, func(a, b topRow) int { return byUrgency(a.lead, b.lead) })
-	return rows, countWords(alerts)
+	return rows, formatAlertCounts(alerts)
 }
 
 // formatAlertCounts counts alerts by severity or suppression, most urgent first.
-func countWords(alerts map[string]*client.Alert) string {
+func formatAlertCounts(alerts map[string]*client.Alert) string {
 	kinds := []string{"critical", "warning", "info", "inhibited", "silenced", "muted"}
-	of := make(map[string]int)
+	counts := make(map[string]int)
 	for _, a := range alerts {
 		kind := severityOf(a).String()
-		if a.Status.State == suppressed {
+		if a.Status.State == stateSuppressed {
 			kind = alertState(&a.Status)
 		}
-		of[kind]++
+		counts[kind]++
 	}
 	var out []string
 	for _, kind := range kinds {
-		if of[kind] > 0 {
-			out = append(out, fmt.Sprintf("%d %s", of[kind], kind))
+		if counts[kind] > 0 {
+			out = append(out, fmt.Sprintf("%d %s", counts[kind], kind))
 		}
 	}
 	if len(out) == 0 {
@@ -176,32 +176,32 @@ func countWords(alerts map[string]*client.Alert) string {
 	return strings.Join(out, " · ")
 }
 
-func (row *topRow) id() string { return groupOf(row.Receiver.Name, row.Labels) }
+func (row *topRow) id() string { return groupID(row.group.Receiver.Name, row.group.Labels) }
 
 // matches reports whether the row contains all words.
 func (row *topRow) matches(words []string) bool {
-	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row.text, w) })
+	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row.searchText, w) })
 }
 
 // silenceLabels returns the labels that a silence for the group should match: the group's labels
 // or, if it has none, those of its lead alert.
-func (row *topRow) silenced() map[string]string {
-	if len(row.Labels) > 0 {
-		return maps.Clone(row.Labels)
+func (row *topRow) silenceLabels() map[string]string {
+	if len(row.group.Labels) > 0 {
+		return maps.Clone(row.group.Labels)
 	}
 	return maps.Clone(row.lead.Labels)
 }
 
 // selectedID returns the ID of the selected group, or "" if there is none.
-func (t *topList) chosen() string {
-	if t.at < len(t.shown) {
-		return t.shown[t.at].id()
+func (t *topModel) selectedID() string {
+	if t.selected < len(t.shown) {
+		return t.shown[t.selected].id()
 	}
 	return ""
 }
 
 // filterAndSelect applies the filter and selects the group with id if it is still shown.
-func (t *topList) choose(id string) {
+func (t *topModel) filterAndSelect(id string) {
 	words := strings.Fields(strings.ToLower(t.filter))
 	t.shown = nil
 	for _, row := range t.rows {
@@ -210,84 +210,84 @@ func (t *topList) choose(id string) {
 		}
 	}
 	if i := slices.IndexFunc(t.shown, func(row topRow) bool { return row.id() == id }); i >= 0 {
-		t.at = i
+		t.selected = i
 	}
-	t.at = max(0, min(t.at, len(t.shown)-1))
+	t.selected = max(0, min(t.selected, len(t.shown)-1))
 }
 
 // timeline is the scrollable output of why.
-type story struct {
-	lines []string
-	at    int // index of the first visible line
+type timeline struct {
+	lines  []string
+	offset int // index of the first visible line
 }
 
 // selectedMatchers returns matchers for the alerts of the selected group, or nil if no group is
 // selected.
-func (t *topList) filterOf() []string {
-	if t.at >= len(t.shown) {
+func (t *topModel) selectedMatchers() []string {
+	if t.selected >= len(t.shown) {
 		return nil
 	}
 	var out []string
-	for _, m := range matchersOf(t.shown[t.at].silenced()) {
+	for _, m := range equalityMatchers(t.shown[t.selected].silenceLabels()) {
 		out = append(out, m.String())
 	}
 	return out
 }
 
 // fetchTimeline returns a command that fetches the timeline of the selected group.
-func (t *topList) askWhy() tea.Cmd {
-	filter := t.filterOf()
+func (t *topModel) fetchTimeline() tea.Cmd {
+	filter := t.selectedMatchers()
 	if filter == nil {
 		return nil
 	}
-	t.note = "Loading timeline…"
+	t.notice = "Loading timeline…"
 	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(t.ctx, topWithin)
+		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 		defer cancel()
-		answer, err := t.node.Why(ctx, filter)
+		answer, err := t.client.Why(ctx, filter)
 		if err != nil {
-			return topDone{"Failed to load timeline: " + err.Error()}
+			return noticeMsg{"Failed to load timeline: " + err.Error()}
 		}
 		var b strings.Builder
 		if err := answer.Write(&b); err != nil {
-			return topDone{"Failed to load timeline: " + err.Error()}
+			return noticeMsg{"Failed to load timeline: " + err.Error()}
 		}
-		return topStory{strings.Split(strings.TrimSpace(b.String()), "\n")}
+		return timelineMsg{strings.Split(strings.TrimSpace(b.String()), "\n")}
 	}
 }
 
 // handleTimelineKey scrolls or closes the timeline.
-func (t *topList) leaf(key string) tea.Cmd {
-	switch last := max(0, len(t.story.lines)-t.height+1); key {
+func (t *topModel) handleTimelineKey(key string) tea.Cmd {
+	switch last := max(0, len(t.timeline.lines)-t.height+1); key {
 	case "ctrl+c":
 		return tea.Quit
 	case "q", "esc", "w", "enter":
-		t.story = nil
+		t.timeline = nil
 	case "j", "down":
-		t.story.at = min(t.story.at+1, last)
+		t.timeline.offset = min(t.timeline.offset+1, last)
 	case "k", "up":
-		t.story.at = max(0, t.story.at-1)
+		t.timeline.offset = max(0, t.timeline.offset-1)
 	}
 	return nil
 }
 
 // renderTimeline returns the visible lines of the timeline.
-func (t *topList) storyLines() []string {
+func (t *topModel) renderTimeline() []string {
 	out := make([]string, 0, t.height)
-	for _, line := range t.story.lines[t.story.at:] {
+	for _, line := range t.timeline.lines[t.timeline.offset:] {
 		if len(out) < t.height-1 {
-			out = append(out, t.line(plainLook, line))
+			out = append(out, t.renderLine(stylePlain, line))
 		}
 	}
 	for len(out) < t.height-1 {
 		out = append(out, "")
 	}
-	return append(out, t.line(faintLook, "j/k scroll  q back to the list"))
+	return append(out, t.renderLine(styleFaint, "j/k scroll  q back to the list"))
 }
 
 // acknowledge returns a command that acknowledges the selected group.
-func (t *topList) ack() tea.Cmd {
-	n := admin.NewAck{Matchers: t.filterOf()}
+func (t *topModel) acknowledge() tea.Cmd {
+	n := admin.NewAck{Matchers: t.selectedMatchers()}
 	if n.Matchers == nil {
 		return nil
 	}
@@ -295,12 +295,12 @@ func (t *topList) ack() tea.Cmd {
 		n.By = username()
 	}
 	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(t.ctx, topWithin)
+		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 		defer cancel()
-		a, err := t.node.AddAck(ctx, n)
+		a, err := t.client.AddAck(ctx, n)
 		if err != nil {
-			return topDone{"Not acknowledged: " + err.Error()}
+			return noticeMsg{"Not acknowledged: " + err.Error()}
 		}
-		return topDone{fmt.Sprintf("%s is on it: %s not repeated until %s UTC at the latest", a.By, count(a.Firing, "alert"), a.Until.UTC().Format("15:04"))}
+		return noticeMsg{fmt.Sprintf("%s is on it: %s not repeated until %s UTC at the latest", a.By, pluralize(a.Firing, "alert"), a.Until.UTC().Format("15:04"))}
 	}
 }
