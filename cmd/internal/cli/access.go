@@ -1,15 +1,11 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
-	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"tocsin/httpapi/access"
@@ -149,76 +145,5 @@ func (con *console) printRejectedSenders(a *admin.Access) {
 	}
 	if len(reasons) > 0 {
 		con.printf("Hint: %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(reasons...))
-	}
-}
-
-func newAuditCmd(s Streams) *cobra.Command {
-	cmd, r := withRemoteFlags(newParentCmd("audit", "Show the audit log"), s)
-	cmd.AddCommand(newAuditListCmd(r))
-	return cmd
-}
-
-func newAuditListCmd(r *remote) *cobra.Command {
-	var q client.AuditQuery
-	var since, until string
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List audit log entries, newest first",
-		Example: `  tocsin audit list --since 24h
-  tocsin audit list --who ann --action silence`,
-		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if q.Limit < 1 || q.Limit > 1000 {
-				return usageErrorf("--limit must be from 1 to 1000, not %d", q.Limit)
-			}
-			var err error
-			if q.Since, err = r.con.parseTimeOrAge("--since", since); err != nil {
-				return err
-			}
-			if q.Until, err = r.con.parseTimeOrAge("--until", until); err != nil {
-				return err
-			}
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				rows, err := c.Audit(ctx, q)
-				if err != nil {
-					return err
-				}
-				return r.con.print(rows, func(t *table) { r.con.writeAuditRows(t, rows) })
-			})
-		},
-	}
-	fs := cmd.Flags()
-	fs.StringVar(&q.Who, "who", "", "Filter by actor: a token name, a user name or local.")
-	fs.StringVar(&q.Action, "action", "", "Filter by action, such as silence.create, or by its prefix, such as silence.")
-	fs.StringVar(&q.Target, "target", "", "Filter by target, such as a silence ID or a token name.")
-	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
-	fs.StringVar(&until, "until", "", "End of the time range, in the same format as --since.")
-	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
-	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000.")
-	return cmd
-}
-
-// parseTimeOrAge parses an RFC 3339 time or a duration before now. It returns the zero time if text
-// is empty.
-func (con *console) parseTimeOrAge(flag, text string) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, nil
-	}
-	d, err := model.ParseDuration(text)
-	if err != nil {
-		return time.Time{}, usageErrorf("%s must be a time such as 2026-01-02T15:04:05Z or an age such as 24h, not %q", flag, text)
-	}
-	return con.now().Add(-time.Duration(d)), nil
-}
-
-func (con *console) writeAuditRows(t *table, rows []admin.AuditRow) {
-	t.row("#", "TIME", "WHO", "FROM", "NODE", "ACTION", "TARGET", "OUTCOME", "DETAIL")
-	for i := range rows {
-		a := &rows[i]
-		t.row(strconv.FormatUint(a.Seq, 10), con.formatTime(a.At), orDash(a.Who), orDash(a.From), orDash(cmp.Or(a.NodeName, a.Node)),
-			a.Action, orDash(a.Target), a.Outcome, orDash(a.Detail))
 	}
 }

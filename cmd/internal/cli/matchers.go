@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/prometheus/alertmanager/matcher/compat"
 	"github.com/prometheus/alertmanager/pkg/labels"
 	"github.com/prometheus/common/promslog"
-	"github.com/spf13/cobra"
 
 	"tocsin/httpapi/client"
 )
@@ -138,40 +135,4 @@ func unquote(s string) string {
 		return u
 	}
 	return s
-}
-
-// completionTimeout limits how long shell completion waits for a node.
-const completionTimeout = 2 * time.Second
-
-// completeFromAPI returns a completion function that fetches its candidates from a node.
-func (r *remote) completeFromAPI(fetch func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		var out []string
-		r.timeout = completionTimeout
-		err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
-			out, err = fetch(ctx, c)
-			return err
-		})
-		if err != nil {
-			return nil, cobra.ShellCompDirectiveError
-		}
-		return out, cobra.ShellCompDirectiveNoFileComp
-	}
-}
-
-// completeAlerts completes the names of firing alerts.
-func (r *remote) completeAlerts() cobra.CompletionFunc {
-	return r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
-		alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
-		slices.SortStableFunc(alerts, byUrgency)
-		seen := make(map[string]bool)
-		var out []string
-		for i := range alerts {
-			if name := alerts[i].Labels[alertnameLabel]; name != "" && !seen[name] {
-				seen[name] = true
-				out = append(out, cobra.CompletionWithDesc(name, titleOf(&alerts[i])))
-			}
-		}
-		return out, err
-	})
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -121,4 +123,36 @@ func (con *console) printJoin(result model.JoinResult) error {
 	}
 	con.printf("Hint: repeat this command with --import-token-file and an operator token of the cluster.\n")
 	return nil
+}
+
+// defaultClusterPort is the default port for traffic between nodes.
+const defaultClusterPort = "9094"
+
+func withDefaultPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err == nil {
+		return address
+	}
+	return net.JoinHostPort(strings.Trim(address, "[]"), defaultClusterPort)
+}
+
+func newAdmitCmd(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "admit ADDRESS|ID|NAME",
+		Short: "Allow the node at an address to join, or mark a member as trusted",
+		Long: "Allow one node to join from ADDRESS, its advertised IP:port, within the next hour. Use\n" +
+			"this for a node at a new address if the configuration has too few secrets to\n" +
+			"authenticate it. On a node that has no cluster yet, the command bootstraps one.\n\n" +
+			"Given a member's ID or name, it clears the warning that the member joined without\n" +
+			"credentials.",
+		Args: argsBetween(1, 1, "a new node's IP:port, or a member's ID or name"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				message, err := c.Admit(ctx, args[0])
+				if err != nil {
+					return err
+				}
+				return r.con.print(map[string]string{"did": message}, func(t *table) { t.row(message) })
+			})
+		},
+	}
 }

@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,107 +12,6 @@ import (
 )
 
 const nodeArg = "a node ID or name from list-peers"
-
-func newListPeersCmd(r *remote) *cobra.Command {
-	return &cobra.Command{
-		Use:   "list-peers",
-		Short: "List the nodes of the cluster",
-		Long: "List the nodes of the cluster as the responding node sees them. This works without a\n" +
-			"leader. LAG is the number of log entries that a node is behind, and CONTACT is when it\n" +
-			"last responded. MODE is degraded if the node is sending without a quorum.",
-		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				peers, err := c.Peers(ctx)
-				if err != nil {
-					return err
-				}
-				if text := noLeaderWarning(peers); text != "" {
-					fmt.Fprintln(r.con.stderr, text)
-				}
-				return r.con.print(peers, func(t *table) { writeMemberRows(t, peers, r.con.now()) })
-			})
-		},
-	}
-}
-
-// noLeaderWarning returns a warning if peers has no leader, and "" otherwise.
-func noLeaderWarning(peers []model.Peer) string {
-	self := "the responding node"
-	for i := range peers {
-		if peers[i].Role == model.RoleLeader {
-			return ""
-		}
-		if peers[i].Self {
-			self = "node " + peers[i].DisplayName()
-		}
-	}
-	return "Warning: the cluster has no leader, so this is the local view of " + self + ". Nodes notify without a quorum.\n" +
-		"Hint: if most voters are permanently lost, see `tocsin help recover`."
-}
-
-func writeMemberRows(t *table, peers []model.Peer, now time.Time) {
-	t.row("ID", "NAME", "ADDRESS", "STATE", "ROLE", "VOTER", "VERSION", "APPLIED", "LAG", "CONTACT", "MODE", "NOTES")
-	for i := range peers {
-		p := &peers[i]
-		lag := "-"
-		if p.Lag != nil {
-			lag = fmt.Sprint(*p.Lag)
-		}
-		t.row(string(p.ID), orDash(p.Name), orDash(p.Raft), peerState(p), string(p.Role), yesNo(p.Voter), orDash(p.Version), numberOrDash(p.Applied), lag, formatLastContact(p, now), peerMode(p), orDash(formatMemberNotes(p)))
-	}
-}
-
-func peerState(p *model.Peer) string {
-	switch {
-	case p.StorageFailed:
-		return "storage-failed"
-	case !p.Alive:
-		return "gone"
-	case p.Draining:
-		return "stopping"
-	default:
-		return "alive"
-	}
-}
-
-// peerMode returns the mode in which p sends notifications.
-func peerMode(p *model.Peer) string {
-	switch {
-	case !p.Alive || !p.Member():
-		return "-"
-	case p.Degraded:
-		return "degraded"
-	case p.Silent:
-		return "starting"
-	default:
-		return "quorum"
-	}
-}
-
-func formatLastContact(p *model.Peer, now time.Time) string {
-	if p.Self {
-		return "self"
-	}
-	if p.Contact.IsZero() {
-		return "never"
-	}
-	return max(0, now.Sub(p.Contact.Time)).Round(100*time.Millisecond).String() + " ago"
-}
-
-func formatMemberNotes(p *model.Peer) string {
-	var out []string
-	if p.Self {
-		out = append(out, "(this node)")
-	}
-	if text := formatClockSkew(p); text != "" {
-		out = append(out, text)
-	}
-	if !p.Alive && !p.LastSeen.IsZero() {
-		out = append(out, "last seen "+formatTime(p.LastSeen))
-	}
-	return strings.Join(out, ", ")
-}
 
 // changeMember runs a membership change and prints its result.
 func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (client.Did, error)) error {
@@ -204,68 +101,24 @@ func newTransferLeadershipCmd(r *remote) *cobra.Command {
 	}
 }
 
-func newAutopilotCmd(r *remote) *cobra.Command {
-	get := &cobra.Command{
-		Use:   "get",
-		Short: "Show the autopilot settings",
-		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.callAutopilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) { return c.Autopilot(ctx) })
+func newAddPeerCmd(r *remote) *cobra.Command {
+	var p client.NewPeer
+	return &cobra.Command{
+		Use:   "add-peer ID ADDRESS",
+		Short: "Add a node by its ID and Raft address",
+		Long: "Add a node to the cluster by its ID and Raft address (host:port). A node started with\n" +
+			"--cluster.peer joins automatically. Use this command if the node cannot discover the\n" +
+			"cluster by gossip, or if its Raft address has changed.",
+		Args: argsBetween(2, 2, "a node ID and a Raft address"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p.ID, p.Address = model.NodeID(args[0]), args[1]
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				peers, err := c.AddPeer(ctx, p)
+				if err != nil {
+					return err
+				}
+				return r.con.print(peers, func(t *table) { writePeerRows(t, peers) })
+			})
 		},
 	}
-	return newParentCmd("autopilot", "Configure automatic removal of dead nodes", get, newAutopilotSetCmd(r))
-}
-
-func newAutopilotSetCmd(r *remote) *cobra.Command {
-	var want model.Autopilot
-	var after time.Duration
-	cmd := &cobra.Command{
-		Use:   "set",
-		Short: "Change the autopilot settings",
-		Long: "Change the settings for automatic removal of dead nodes. Omitted settings are unchanged.\n\n" +
-			"Removal is off by default, because a removed node can rejoin only with an empty data\n" +
-			"directory. Autopilot never leaves fewer voters than --min-quorum, never breaks the\n" +
-			"quorum, and waits while any node is catching up.",
-		Args: noArgs,
-	}
-	fs := cmd.Flags()
-	fs.BoolVar(&want.Cleanup, "cleanup-dead-servers", false, "Remove members that have been down for --dead-after.")
-	fs.DurationVar(&after, "dead-after", 24*time.Hour, "Downtime after which a member is removed. At least 10m.")
-	fs.IntVar(&want.MinQuorum, "min-quorum", 3, "Minimum number of voters to keep.")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if !fs.Changed("cleanup-dead-servers") && !fs.Changed("dead-after") && !fs.Changed("min-quorum") {
-			return usageErrorf("nothing to set: specify --cleanup-dead-servers, --dead-after or --min-quorum")
-		}
-		return r.callAutopilot(cmd, func(ctx context.Context, c *client.Client) (model.Autopilot, error) {
-			a, err := c.CurrentAutopilot(ctx)
-			if err != nil {
-				return a, err
-			}
-			if fs.Changed("cleanup-dead-servers") {
-				a.Cleanup = want.Cleanup
-			}
-			if fs.Changed("dead-after") {
-				a.DeadAfterSeconds = int64(after / time.Second)
-			}
-			if fs.Changed("min-quorum") {
-				a.MinQuorum = want.MinQuorum
-			}
-			return c.SetAutopilot(ctx, a)
-		})
-	}
-	return cmd
-}
-
-func (r *remote) callAutopilot(cmd *cobra.Command, do func(context.Context, *client.Client) (model.Autopilot, error)) error {
-	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		a, err := do(ctx, c)
-		if err != nil {
-			return err
-		}
-		return r.con.print(a, func(t *table) {
-			t.row("Remove dead members", yesNo(a.Cleanup))
-			t.row("Dead after", (time.Duration(a.DeadAfterSeconds) * time.Second).String())
-			t.row("Minimum voters", fmt.Sprint(a.MinQuorum))
-		})
-	})
 }

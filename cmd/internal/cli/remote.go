@@ -1,26 +1,21 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"tocsin/cmd/internal/app"
 	"tocsin/cmd/internal/install"
+	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
 
@@ -32,31 +27,6 @@ type remote struct {
 	// tokenFile is the path of a file that contains an API token. It may be empty.
 	tokenFile string
 }
-
-// console prints output in the selected format and prompts for confirmation.
-type console struct {
-	stdin  io.Reader
-	stdout io.Writer
-	stderr io.Writer
-	// width is 0 if stdout is not a terminal.
-	width  int
-	output string
-	// utc selects absolute timestamps instead of relative ones.
-	utc bool
-	now func() time.Time
-}
-
-func newConsole(s Streams) *console {
-	return &console{stdin: s.In, stdout: s.Out, stderr: s.Err, width: s.Width, now: time.Now}
-}
-
-// Output formats.
-const (
-	formatTable = "table"
-	// formatWide is a table that is not truncated to the terminal's width.
-	formatWide = "wide"
-	formatJSON = "json"
-)
 
 const defaultAddress = "http://127.0.0.1:9093"
 
@@ -103,47 +73,6 @@ func (r *remote) client(cmd *cobra.Command) (*client.Client, error) {
 	return c, nil
 }
 
-// confirm prompts on stderr and returns an error unless the user types "yes".
-func (con *console) confirm() error {
-	fmt.Fprint(con.stderr, "Type yes to continue: ")
-	line, err := bufio.NewReader(con.stdin).ReadString('\n')
-	if err != nil && line == "" {
-		fmt.Fprintln(con.stderr)
-		return errors.New("nothing was changed: confirmation required\nHint: pass --yes to skip the prompt")
-	}
-	if strings.TrimSpace(line) != "yes" {
-		return fmt.Errorf("nothing was changed: expected yes, got %q", strings.TrimSpace(line))
-	}
-	return nil
-}
-
-// print writes v as JSON or calls rows to write a table, depending on the output format.
-func (con *console) print(v any, rows func(*table)) error {
-	if con.output == formatJSON {
-		return printJSON(con.stdout, v)
-	}
-	t := newTable(con.stdout)
-	rows(t)
-	return t.flush()
-}
-
-// printf writes to stdout unless the output format is JSON.
-func (con *console) printf(format string, args ...any) {
-	if con.output != formatJSON {
-		fmt.Fprintf(con.stdout, format, args...)
-	}
-}
-
-func printJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	enc.SetEscapeHTML(false)
-	return enc.Encode(v)
-}
-
-// maxTokenBytes limits how much of a token file is read.
-const maxTokenBytes = 4 << 10
-
 // resolveAddress returns the address set by flag or environment. If there is none, it prefers the
 // admin socket of a local node to the default address.
 func (r *remote) resolveAddress(cmd *cobra.Command) string {
@@ -173,55 +102,41 @@ func isSocketReachable(path string) bool {
 	return true
 }
 
-// readAPIToken returns the token in file, or "" if file is empty.
-func readAPIToken(file string) (string, error) {
-	if file == "" {
-		return "", nil
+// addQuorumHint adds the nodes to start to a no-quorum error. It returns other errors unchanged.
+func addQuorumHint(ctx context.Context, c *client.Client, err error) error {
+	var apiErr *client.Error
+	if !client.IsNoQuorum(err) || !errors.As(err, &apiErr) {
+		return err
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		return "", fmt.Errorf("read API token: %w", err)
+	peers, perr := c.Peers(ctx)
+	if perr != nil {
+		return err
 	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxTokenBytes))
-	if err != nil {
-		return "", fmt.Errorf("read API token: %w", err)
+	if next := quorumHint(peers); next != "" {
+		apiErr.Next = next + "; until then, see `tocsin help failures`"
 	}
-	token := strings.TrimSpace(string(text))
-	if token == "" || strings.ContainsAny(token, " \n\r\t") {
-		return "", fmt.Errorf("read API token from %s: %w", file, errMalformedTokenFile)
-	}
-	return token, nil
+	return err
 }
 
-var errMalformedTokenFile = errors.New("the file must contain exactly one token\nHint: create a token with `tocsin token create`")
-
-// isControl reports whether r is a control character. This includes bidirectional controls, which
-// can reverse the rest of a line.
-func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
-
-// escapingWriter replaces control characters with \uXXXX escapes, so that untrusted text cannot
-// control the terminal. It preserves tabs and line endings. In JSON, the escaped string decodes to
-// the original.
-type escapingWriter struct{ io.Writer }
-
-// Write implements io.Writer.
-func (v escapingWriter) Write(p []byte) (int, error) {
-	var out []byte
-	kept := 0 // p[:kept] has been copied to out
-	for i := 0; i < len(p); {
-		r, n := utf8.DecodeRune(p[i:])
-		if isControl(r) && r != '\t' && r != '\n' && !bytes.HasPrefix(p[i:], []byte("\r\n")) {
-			out = fmt.Appendf(append(out, p[kept:i]...), `\u%04x`, r)
-			kept = i + n
+// quorumHint names the voters to start in order to restore the quorum. It returns "" if enough
+// voters are alive.
+func quorumHint(peers []model.Peer) string {
+	var down []string
+	voters := 0
+	for i := range peers {
+		if p := &peers[i]; p.Voter {
+			voters++
+			if !p.Alive {
+				down = append(down, p.DisplayName())
+			}
 		}
-		i += n
 	}
-	if kept == 0 {
-		return v.Writer.Write(p)
+	switch need := voters/2 + 1 - (voters - len(down)); {
+	case need <= 0:
+		return ""
+	case need == 1:
+		return "start " + strings.Join(down, " or ")
+	default:
+		return fmt.Sprintf("start %d of these nodes: %s", need, strings.Join(down, ", "))
 	}
-	if _, err := v.Writer.Write(append(out, p[kept:]...)); err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }

@@ -16,7 +16,6 @@ import (
 
 	"tocsin/cluster/clock"
 	"tocsin/cmd/internal/app"
-	"tocsin/cmd/internal/dev"
 	"tocsin/dispatcher/config"
 )
 
@@ -83,53 +82,4 @@ func logFatalError(logger *slog.Logger, err error) {
 		err = fmt.Errorf("the configuration has %s, listed above", pluralize(len(problems), "problem"))
 	}
 	logger.Error("Exiting because of an error", "err", err)
-}
-
-func newDevCmd(s Streams) *cobra.Command {
-	o := dev.Options{Out: s.Out, Err: s.Err}
-	cmd := &cobra.Command{
-		Use:   "dev",
-		Short: "Run a three-node demo cluster on this machine",
-		Long: "Run a three-node demo cluster with temporary data, receivers that print their\n" +
-			"notifications, and a simulated incident. Use the keyboard to kill and restart nodes.\n" +
-			"Ctrl-C stops the cluster and removes its data.",
-		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Program, o.Keys = os.Args[0], s.In
-			return dev.Run(cmd.Context(), o)
-		},
-	}
-	cmd.Flags().BoolVar(&o.Quiet, "quiet", false, "Do not simulate an incident.")
-	cmd.Flags().StringVar(&o.LogLevel, "log.level", "error", "Only log messages with the given severity or above. One of: debug, info, warn, error")
-	return cmd
-}
-
-// buildInfo is the JSON output of the version command.
-type buildInfo struct {
-	Version   string `json:"version"`
-	Revision  string `json:"revision"`
-	BuildDate string `json:"buildDate"`
-	GoVersion string `json:"goVersion"`
-	Platform  string `json:"platform"`
-}
-
-func newVersionCmd(s Streams) *cobra.Command {
-	var output string
-	cmd := &cobra.Command{
-		Use:   "version",
-		Short: "Show version information",
-		Args:  noArgs,
-		RunE: func(*cobra.Command, []string) error {
-			if output == formatJSON {
-				return printJSON(s.Out, buildInfo{
-					Version: app.Version(), Revision: version.GetRevision(), BuildDate: version.BuildDate,
-					GoVersion: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
-				})
-			}
-			_, err := fmt.Fprintln(s.Out, version.Print("tocsin"))
-			return err
-		},
-	}
-	cmd.Flags().StringVarP(&output, "output", "o", formatTable, "Output format: table or json.")
-	return cmd
 }

@@ -2,9 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
-	"os/user"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
-	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/silence"
 	"tocsin/httpapi/client"
 )
@@ -68,69 +66,6 @@ func (times *silenceTimeFlags) apply(s *client.Silence, now time.Time) error {
 	return nil
 }
 
-// silenceAddFlags holds the flags of `silence add`.
-type silenceAddFlags struct {
-	times           silenceTimeFlags
-	author, comment string
-	annotations     []string
-	dryRun          bool
-	rule            ruleFlags
-}
-
-func newSilenceAddCmd(r *remote) *cobra.Command {
-	var n silenceAddFlags
-	cmd := &cobra.Command{
-		Use:   "add MATCHER...",
-		Short: "Add a silence and print its ID",
-		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
-			"See `tocsin help maintenance` for recurring silences.\n\n" + matcherHelp,
-		Args: argsBetween(1, -1, "at least one matcher"),
-		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
-	}
-	n.times.register(cmd, "1h")
-	cmd.ValidArgsFunction = r.completeAlerts()
-	fs := cmd.Flags()
-	n.rule.register(fs, &n.times.duration)
-	fs.BoolVar(&n.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
-	fs.StringVarP(&n.author, "author", "a", username(), "Author of the silence.")
-	fs.StringVarP(&n.comment, "comment", "c", "", "Reason for the silence.")
-	fs.StringArrayVar(&n.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
-	return cmd
-}
-
-func (r *remote) addSilence(cmd *cobra.Command, n *silenceAddFlags, args []string) error {
-	ms, err := parseMatchers(args)
-	if err != nil {
-		return err
-	}
-	if err := n.applyRule(cmd.Flags()); err != nil {
-		return err
-	}
-	if n.dryRun {
-		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			return r.queryAlerts(ctx, c, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: withAlertname(args)})
-		})
-	}
-	if n.comment == "" {
-		return usageErrorf("a comment is required\nHint: give the reason with -c")
-	}
-	now := r.con.now().UTC()
-	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
-	if err := n.times.apply(&s, now); err != nil {
-		return err
-	}
-	if s.Annotations, err = parsePairs("annotation", n.annotations); err != nil {
-		return err
-	}
-	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		if err := r.putSilence(ctx, c, &s); err != nil {
-			return err
-		}
-		r.printSilenceEffect(ctx, c, &s, withAlertname(args))
-		return nil
-	})
-}
-
 // putSilence stores s and prints its ID. It updates s with the times that the node assigned: the
 // first window of a recurring silence, or at most an hour without a quorum.
 func (r *remote) putSilence(ctx context.Context, c *client.Client, s *client.Silence) error {
@@ -159,152 +94,107 @@ func (con *console) formatActivePeriod(s *client.Silence) string {
 	return text
 }
 
-// printSilenceEffect prints when a new silence is active and how many alerts it matches, which
-// helps to catch typos. It returns no error, because the silence already exists.
-func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
-	active := r.con.formatActivePeriod(s)
-	alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter})
-	switch {
-	case err != nil:
-		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
-	case len(alerts) == 0:
-		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
-	case len(alerts) == 1:
-		fmt.Fprintf(r.con.stderr, "%s. Matches 1 firing alert.\n", active)
-	default:
-		fmt.Fprintf(r.con.stderr, "%s. Matches %d firing alerts.\n", active, len(alerts))
-	}
-	r.warnIfBroad(ctx, c, alerts)
-}
+// silenceArgsHelp is appended to the help of commands that select silences.
+const silenceArgsHelp = `Select a silence by its ID, or by a prefix that is unique among pending and active
+silences. Matchers select all silences that contain them, as in tocsin silence query.`
 
-// warnIfBroad warns if a silence matches critical alerts or nearly all alerts.
-func (r *remote) warnIfBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
-	critical := 0
-	for i := range matched {
-		if alert.ParseSeverity(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
-			critical++
+// withSilenceArgs adds validation and completion to a command whose arguments select silences.
+func (r *remote) withSilenceArgs(cmd *cobra.Command) *cobra.Command {
+	cmd.Args = argsBetween(1, -1, "at least one silence ID or matcher")
+	cmd.ValidArgsFunction = r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
+		all, err := c.Silences(ctx, nil)
+		var out []string
+		for i := range all {
+			if !isExpired(&all[i]) {
+				out = append(out, cobra.CompletionWithDesc(all[i].ID, formatMatchers(all[i].Matchers)+" "+strings.TrimSpace(all[i].Comment)))
+			}
 		}
-	}
-	if critical > 0 {
-		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", pluralize(critical, "critical alert"))
-	}
-	if len(matched) <= silence.FewAlerts {
-		return
-	}
-	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
-	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
-		fmt.Fprintf(r.con.stderr, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
-	}
-}
-
-// username returns the name of the current user or, under sudo, of the invoking user.
-func username() string {
-	if name := os.Getenv("SUDO_USER"); name != "" {
-		return name
-	}
-	u, err := user.Current()
-	if err != nil {
-		return ""
-	}
-	return u.Username
-}
-
-// silenceQueryFlags holds the flags of `silence query`, which are applied on the client.
-type silenceQueryFlags struct {
-	expired, idsOnly bool
-	createdBy, id    string
-	within           string
-}
-
-func newSilenceQueryCmd(r *remote) *cobra.Command {
-	var q silenceQueryFlags
-	cmd := &cobra.Command{
-		Use:   "query [MATCHER...]",
-		Short: "List silences",
-		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
-			"this matcher.\n\n" + matcherHelp,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := parseMatchers(args); err != nil {
-				return err
-			}
-			keep, err := q.predicate(r.con.now())
-			if err != nil {
-				return err
-			}
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Silences(ctx, withAlertname(args))
-				if err != nil {
-					return err
-				}
-				selected := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
-				if q.idsOnly {
-					return r.con.print(silenceIDs(selected), func(t *table) {
-						for _, s := range selected {
-							t.row(s.ID)
-						}
-					})
-				}
-				return r.con.printTruncated(selected, func(t *table) { r.con.writeSilenceRows(t, selected) })
-			})
-		},
-	}
-	fs := cmd.Flags()
-	fs.BoolVar(&q.expired, "expired", false, "Show expired silences instead.")
-	fs.BoolVarP(&q.idsOnly, "quiet", "q", false, "Only show IDs.")
-	fs.StringVar(&q.createdBy, "created-by", "", "Filter by author.")
-	fs.StringVar(&q.id, "id", "", "Filter by ID.")
-	fs.StringVar(&q.within, "within", "", "Show only silences that end within this duration or, with --expired, ended within it.")
+		return out, err
+	})
 	return cmd
 }
 
-// predicate returns a function that reports whether a silence passes the filters at now.
-func (q *silenceQueryFlags) predicate(now time.Time) (func(client.Silence) bool, error) {
-	var within time.Duration
-	if q.within != "" {
-		d, err := model.ParseDuration(q.within)
-		if err != nil || d <= 0 {
-			return nil, usageErrorf("--within %q is not a duration such as 2h", q.within)
-		}
-		within = time.Duration(d)
+// forEachSilence calls do for each silence that names selects. It continues after a failure and
+// returns all errors.
+func (r *remote) forEachSilence(cmd *cobra.Command, names []string, do func(context.Context, *client.Client, *client.Silence) error) error {
+	if _, err := parseMatchers(slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !isMatcher(n) })); err != nil {
+		return err
 	}
-	return func(s client.Silence) bool {
-		left := s.EndsAt.Sub(now)
-		switch {
-		case (left < 0 && !toModelSilence(&s).Repeats()) != q.expired:
-			return false
-		case within != 0 && left.Abs() > within:
-			return false
-		case q.createdBy != "" && q.createdBy != s.CreatedBy:
-			return false
+	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		selected, err := selectSilences(ctx, c, names)
+		errs := []error{err}
+		for i := range selected {
+			if err := do(ctx, c, &selected[i]); err != nil {
+				errs = append(errs, fmt.Errorf("silence %s: %w", selected[i].ID, err))
+			}
 		}
-		return q.id == "" || q.id == s.ID
-	}, nil
+		return errors.Join(errs...)
+	})
 }
 
-func silenceIDs(silences []client.Silence) []string {
-	ids := make([]string, 0, len(silences))
-	for _, s := range silences {
-		ids = append(ids, s.ID)
+// selectSilences returns the silences that names select, and an error for each name that selects
+// none.
+func selectSilences(ctx context.Context, c *client.Client, names []string) ([]client.Silence, error) {
+	var matchers []string
+	var out []client.Silence
+	var errs []error
+	all, err := c.CurrentSilences(ctx)
+	var stale error
+	if client.IsUnavailable(err) { // without a quorum, fall back to the silences that this node knows
+		stale = err
+		all, err = c.Silences(ctx, nil)
 	}
-	return ids
-}
-
-func (con *console) writeSilenceRows(t *table, silences []client.Silence) {
-	t.row("ID", "STATE", "EXPIRES", "MATCHERS", "CREATED BY", "COMMENT")
-	for _, s := range silences {
-		state := ""
-		if s.Status != nil {
-			state = s.Status.State
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if isMatcher(name) {
+			matchers = append(matchers, name)
+			continue
 		}
-		t.row(con.shortID(s.ID), state, con.formatTime(s.EndsAt), formatMatchers(s.Matchers), s.CreatedBy, commentWithRule(&s))
+		s, err := findSilence(all, name)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		out = append(out, s)
+	}
+	if len(matchers) > 0 {
+		matched, err := c.Silences(ctx, matchers)
+		matched = slices.DeleteFunc(matched, func(s client.Silence) bool { return isExpired(&s) })
+		if err == nil && len(matched) == 0 {
+			err = fmt.Errorf("no pending or active silence contains %s\nHint: `tocsin silence query` lists the silences", strings.Join(matchers, " "))
+		}
+		out, errs = append(out, matched...), append(errs, err)
+	}
+	if err = errors.Join(errs...); err != nil && stale != nil {
+		err = fmt.Errorf("this node may not know all silences, so some of %s were not changed: %w", strings.Join(names, " "), stale)
+	}
+	return out, err
+}
+
+// findSilence returns the silence whose ID is name, or the only unexpired silence whose ID starts
+// with name.
+func findSilence(all []client.Silence, name string) (client.Silence, error) {
+	var found []client.Silence
+	for _, s := range all {
+		if s.ID == name {
+			return s, nil
+		}
+		if strings.HasPrefix(s.ID, name) && !isExpired(&s) {
+			found = append(found, s)
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return client.Silence{}, fmt.Errorf("no silence has the ID %s\nHint: `tocsin silence query` lists the silences", name)
+	default:
+		return client.Silence{}, fmt.Errorf("%d silences have IDs that begin with %s, such as %s and %s\nHint: use a longer prefix", len(found), name, found[0].ID, found[1].ID)
 	}
 }
 
-// shortID abbreviates a silence ID for tables on a terminal.
-func (con *console) shortID(id string) string {
-	if con.width == 0 || con.output != formatTable {
-		return id
-	}
-	short, _, _ := strings.Cut(id, "-")
-	return short
+func isExpired(s *client.Silence) bool {
+	return s.Status != nil && s.Status.State == "expired" && !toModelSilence(s).Repeats()
 }

@@ -68,14 +68,6 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-// checkOutput validates --output for commands that support only table and json.
-func (con *console) checkOutput() error {
-	if con.output != formatTable && con.output != formatJSON {
-		return usageErrorf("--output must be table or json, not %q", con.output)
-	}
-	return nil
-}
-
 // confirmRestore shows what a restore would change and asks for confirmation. A restore expires
 // newer silences, which can trigger notifications.
 func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o admin.RestoreOptions) error {

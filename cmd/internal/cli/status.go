@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -207,45 +205,4 @@ func formatClockSkew(p *model.Peer) string {
 		text += " (using cluster time)"
 	}
 	return text
-}
-
-func yesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
-}
-
-func orDash(s string) string { return cmp.Or(s, "-") }
-
-func numberOrDash(n uint64) string {
-	if n == 0 {
-		return "-"
-	}
-	return strconv.FormatUint(n, 10)
-}
-
-const progressInterval = time.Second
-
-// startProgress prints message to stderr once a second until done is called. Operations that take
-// less than a second print nothing.
-func (con *console) startProgress(message string) (done func()) {
-	stop := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		tick := time.NewTicker(progressInterval)
-		defer tick.Stop()
-		for seconds := 1; ; seconds++ {
-			select {
-			case <-stop:
-				return
-			case <-tick.C:
-				fmt.Fprintf(con.stderr, "%s (%d s)\n", message, seconds)
-			}
-		}
-	})
-	return func() {
-		close(stop)
-		wg.Wait()
-	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -119,41 +118,6 @@ func formatTokenExpiry(t admin.Token) string {
 		return "never expires"
 	}
 	return "expires at " + formatTime(t.Expires)
-}
-
-// secretFile is the destination of a new secret. It is created first, so that no token is issued
-// that cannot be saved. A nil *secretFile means that the secret is printed.
-type secretFile struct {
-	path string
-	file *os.File
-}
-
-func createSecretFile(flag, path string) (*secretFile, error) {
-	if path == "" {
-		return nil, nil
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
-	}
-	return &secretFile{path, f}, nil
-}
-
-func (s *secretFile) write(secret string) error {
-	_, err := s.file.WriteString(secret + "\n")
-	if cerr := s.file.Close(); err == nil {
-		err = cerr
-	}
-	return err
-}
-
-// discard removes the empty file and returns err.
-func (s *secretFile) discard(err error) error {
-	if s != nil {
-		_ = s.file.Close()
-		_ = os.Remove(s.path)
-	}
-	return err
 }
 
 func newTokenListCmd(r *remote) *cobra.Command {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -48,15 +47,6 @@ func newTopCmd(s Streams) *cobra.Command {
 
 const topKeysHelp = `Keys: j and k or the arrow keys move, / filters, s silences the selected group,
 a acknowledges it, w explains why it was or was not notified, q quits.`
-
-// unescaped returns the writer underneath an escapingWriter. The terminal UI must write escape
-// sequences, and sanitizes untrusted text itself.
-func unescaped(w io.Writer) io.Writer {
-	if v, ok := w.(escapingWriter); ok {
-		return v.Writer
-	}
-	return w
-}
 
 const (
 	topRefreshInterval = 2 * time.Second
@@ -206,53 +196,6 @@ func (t *topModel) setFilter(text string) {
 	t.filterAndSelect(selected)
 }
 
-// prompt is an input line below the list.
-type prompt struct {
-	label, text string
-	// onChange, if not nil, is called after each edit.
-	onChange func(string)
-	// onSubmit, if not nil, is called when the user presses Enter. It may open another prompt.
-	onSubmit func(string) tea.Cmd
-}
-
-// handlePromptKey edits, submits or cancels the prompt.
-func (t *topModel) handlePromptKey(key tea.KeyPressMsg) tea.Cmd {
-	q := t.prompt
-	switch key.String() {
-	case "esc", "ctrl+c":
-		t.prompt = nil
-		if q.onChange != nil {
-			q.onChange("")
-		}
-	case "enter":
-		t.prompt = nil
-		if q.onSubmit != nil {
-			return q.onSubmit(strings.TrimSpace(q.text))
-		}
-	case "backspace":
-		if chars := []rune(q.text); len(chars) > 0 {
-			t.setInput(string(chars[:len(chars)-1]))
-		}
-	case "ctrl+u":
-		t.setInput("")
-	default:
-		t.appendInput(key.Text)
-	}
-	return nil
-}
-
-// appendInput appends typed or pasted text to the prompt.
-func (t *topModel) appendInput(text string) {
-	t.setInput(t.prompt.text + strings.Map(flattenRune, text))
-}
-
-func (t *topModel) setInput(text string) {
-	t.prompt.text = text
-	if t.prompt.onChange != nil {
-		t.prompt.onChange(text)
-	}
-}
-
 // promptSilence asks for a duration and a reason, then silences the selected group.
 func (t *topModel) promptSilence() {
 	if t.selected >= len(t.shown) {
@@ -299,4 +242,60 @@ func equalityMatchers(set map[string]string) []*labels.Matcher {
 		out = append(out, &labels.Matcher{Type: labels.MatchEqual, Name: name, Value: set[name]})
 	}
 	return out
+}
+
+// selectedID returns the ID of the selected group, or "" if there is none.
+func (t *topModel) selectedID() string {
+	if t.selected < len(t.shown) {
+		return t.shown[t.selected].id()
+	}
+	return ""
+}
+
+// filterAndSelect applies the filter and selects the group with id if it is still shown.
+func (t *topModel) filterAndSelect(id string) {
+	words := strings.Fields(strings.ToLower(t.filter))
+	t.shown = nil
+	for _, row := range t.rows {
+		if row.matches(words) {
+			t.shown = append(t.shown, row)
+		}
+	}
+	if i := slices.IndexFunc(t.shown, func(row topRow) bool { return row.id() == id }); i >= 0 {
+		t.selected = i
+	}
+	t.selected = max(0, min(t.selected, len(t.shown)-1))
+}
+
+// selectedMatchers returns matchers for the alerts of the selected group, or nil if no group is
+// selected.
+func (t *topModel) selectedMatchers() []string {
+	if t.selected >= len(t.shown) {
+		return nil
+	}
+	var out []string
+	for _, m := range equalityMatchers(t.shown[t.selected].silenceLabels()) {
+		out = append(out, m.String())
+	}
+	return out
+}
+
+// acknowledge returns a command that acknowledges the selected group.
+func (t *topModel) acknowledge() tea.Cmd {
+	n := admin.NewAck{Matchers: t.selectedMatchers()}
+	if n.Matchers == nil {
+		return nil
+	}
+	if t.r.tokenFile == "" {
+		n.By = username()
+	}
+	return func() tea.Msg {
+		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
+		defer cancel()
+		a, err := t.client.AddAck(ctx, n)
+		if err != nil {
+			return noticeMsg{"Not acknowledged: " + err.Error()}
+		}
+		return noticeMsg{fmt.Sprintf("%s is on it: %s not repeated until %s UTC at the latest", a.By, pluralize(a.Firing, "alert"), a.Until.UTC().Format("15:04"))}
+	}
 }

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -187,108 +185,76 @@ func newJoinTokenRevokeCmd(r *remote) *cobra.Command {
 	}
 }
 
-func newKeysCmd(r *remote) *cobra.Command {
-	return newParentCmd("keys", "Show and rotate the cluster's keys and certificates", newKeysShowCmd(r), newKeysRotateCmd(r))
+// joinRequirements maps the arguments of `raft token require` to their API values.
+var joinRequirements = map[string]model.Requirement{
+	"on": model.RequireToken, "configuration": model.RequireConfiguration, "off": model.RequireNothing,
 }
 
-func newKeysShowCmd(r *remote) *cobra.Command {
+func newJoinTokenRequireCmd(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use:   "show",
-		Short: "Show certificates and gossip keys, with their expiry",
-		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				s, err := c.Security(ctx)
-				if err != nil {
-					return err
-				}
-				return r.con.printSecurity(s)
-			})
-		},
-	}
-}
-
-func (con *console) printSecurity(s model.Security) error {
-	own := cmp.Or(s.Certificate, &model.Certificate{})
-	return con.print(s, func(t *table) {
-		switch {
-		case !s.TLS:
-			t.row("Between nodes", "not encrypted")
-			return
-		case s.Own:
-			t.row("Between nodes", "TLS with your own certificates (--cluster.tls-config)")
-			t.row("This node's certificate expires", formatTime(own.Ends))
-			return
-		}
-		t.row("Between nodes", "TLS")
-		t.row("To join", formatJoinPolicy(s.Join))
-		t.row("This node's certificate expires", formatTime(own.Ends)+", renewed on "+formatTime(own.Due))
-		t.row("The CA expires", formatTime(s.AuthorityEnds))
-		for _, k := range s.Keys {
-			t.row("In use: "+string(k.Kind), formatKeyStatus(k))
-		}
-	})
-}
-
-func formatKeyStatus(k model.KeyStatus) string {
-	if !k.Changing {
-		return k.Using
-	}
-	return fmt.Sprintf("%s, being replaced: %s (%s)", k.Using, k.Step, strings.Join(k.Waits, ", "))
-}
-
-const rotationPollInterval = 500 * time.Millisecond
-
-func newKeysRotateCmd(r *remote) *cobra.Command {
-	var noWait bool
-	kinds := []string{"gossip", "ca", "certs"}
-	cmd := &cobra.Command{
-		Use:   "rotate gossip|ca|certs",
-		Short: "Rotate the gossip key, the CA or the node certificates",
-		Long: "Rotate the gossip key, the CA and all certificates, or only the certificates, without\n" +
-			"downtime. All nodes first accept the new key, then use it, then drop the old one. An\n" +
-			"unreachable member blocks the rotation until it returns or is removed. Rotating the\n" +
-			"CA invalidates all existing join tokens.\n\n" +
-			"After removing a compromised node, rotate both ca and gossip: every member holds the\n" +
-			"CA's private key.",
-		Args:      argsBetween(1, 1, "gossip, ca or certs"),
-		ValidArgs: kinds,
+		Use:   "require on|configuration|off",
+		Short: "Set what a node needs in order to join",
+		Long: "Set what a node needs in order to join the cluster.\n\n" +
+			"  on             a join token\n" +
+			"  configuration  a join token, or a --config.file that contains the secrets of the\n" +
+			"                 active configuration (the default)\n" +
+			"  off            nothing: anyone who can reach the cluster port can join and read\n" +
+			"                 all secrets in the configuration\n\n" +
+			"See `tocsin help security-nodes`.",
+		Args:      argsBetween(1, 1, "on, configuration or off"),
+		ValidArgs: []string{"on", "configuration", "off"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !slices.Contains(kinds, args[0]) {
-				return usageErrorf("%s requires gossip, ca or certs, not %q", cmd.CommandPath(), args[0])
+			requirement, ok := joinRequirements[strings.ToLower(args[0])]
+			if !ok {
+				return usageErrorf("%s requires on, configuration or off, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				s, err := c.RotateKeys(ctx, model.KeyKind(args[0]))
-				if err == nil && !noWait {
-					s, err = r.awaitRotation(ctx, c, s)
-				}
+				changed, err := c.Require(ctx, requirement)
 				if err != nil {
 					return err
 				}
-				return r.con.printSecurity(s)
+				return r.con.print(map[string]any{"require": requirement, "changed": changed}, func(t *table) {
+					t.row(formatRequireResult(requirement, changed))
+				})
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "Do not wait for the rotation to finish.")
-	return cmd
 }
 
-// awaitRotation polls until no key is being rotated.
-func (r *remote) awaitRotation(ctx context.Context, c *client.Client, s model.Security) (model.Security, error) {
-	changing := func(k model.KeyStatus) bool { return k.Changing }
-	for slices.ContainsFunc(s.Keys, changing) {
-		select {
-		case <-time.After(rotationPollInterval):
-		case <-ctx.Done():
-			k := s.Keys[slices.IndexFunc(s.Keys, changing)]
-			return s, fmt.Errorf("the rotation did not finish within --timeout: %s: %s (%s)\nHint: it continues in the background; check it with `tocsin raft keys show`",
-				k.Kind, k.Step, strings.Join(k.Waits, ", "))
-		}
-		next, err := c.Security(ctx)
-		if err != nil {
-			return s, err
-		}
-		s = next
+func formatRequireResult(requirement model.Requirement, changed bool) string {
+	if !changed {
+		return "Nothing to do. " + formatJoinPolicy(model.JoinPolicy{Require: requirement})
 	}
-	return s, nil
+	text := formatJoinPolicy(model.JoinPolicy{Require: requirement})
+	if requirement != model.RequireNothing {
+		text += " Existing members are not affected. If `tocsin raft list-peers` shows unknown nodes, remove them " +
+			"and run `tocsin raft keys rotate ca`."
+	}
+	return text
+}
+
+// formatJoinPolicy describes which nodes may join.
+func formatJoinPolicy(p model.JoinPolicy) string {
+	var text string
+	switch {
+	case p.Require == model.RequireToken:
+		text = "Nodes need a join token."
+	case p.Require == model.RequireNothing:
+		text = "Anyone who can reach the cluster port can join and read all secrets in the configuration. " +
+			"To prevent this, run `tocsin raft token require configuration`."
+	case !p.OpenUntil.IsZero():
+		text = fmt.Sprintf("Nodes need the secrets of the configuration or a join token. If it has too few secrets, nodes may join from anywhere until %s or "+
+			"until there are three, because this cluster was bootstrapped by a node without --cluster.peer.", formatTime(p.OpenUntil))
+	default:
+		text = "Nodes need the secrets of the configuration, or a join token."
+	}
+	for _, a := range p.Admitted {
+		if a.Node == "" {
+			text += fmt.Sprintf(" One node may join at %s until %s.", a.Address, formatTime(a.Until))
+		}
+	}
+	for _, u := range p.Unproven {
+		text += fmt.Sprintf(" Node %s joined from %s without credentials.", u.Name, u.Address)
+	}
+	return text
 }

@@ -1,0 +1,282 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+// markMuted sets the time intervals that mute each alert, which the API reports only for groups. An
+// alert becomes suppressed only if it is muted for all its receivers.
+func markMuted(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
+	if len(alerts) == 0 {
+		return nil
+	}
+	groups, err := c.Groups(ctx, q.Receiver, q.Filter)
+	if err != nil {
+		return fmt.Errorf("list alert groups: %w", err)
+	}
+	by, notified := make(map[string][]string), make(map[string]bool)
+	for _, g := range groups {
+		for i := range g.Alerts {
+			a := &g.Alerts[i]
+			by[a.Fingerprint] = append(by[a.Fingerprint], a.Status.MutedBy...)
+			notified[a.Fingerprint] = notified[a.Fingerprint] || len(a.Status.MutedBy) == 0
+		}
+	}
+	for i := range alerts {
+		a := &alerts[i]
+		if len(by[a.Fingerprint]) == 0 {
+			continue
+		}
+		slices.Sort(by[a.Fingerprint])
+		a.Status.MutedBy = slices.Compact(by[a.Fingerprint])
+		if !notified[a.Fingerprint] {
+			a.Status.State = stateSuppressed
+		}
+	}
+	return nil
+}
+
+// stateSuppressed is the API state of a silenced, inhibited or muted alert.
+const stateSuppressed = "suppressed"
+
+// alertState returns an alert's state or, if it is suppressed, the first reason.
+func alertState(s *client.AlertStatus) string {
+	switch {
+	case s.State != stateSuppressed:
+		return s.State
+	case len(s.InhibitedBy) > 0:
+		return "inhibited"
+	case len(s.MutedBy) > 0:
+		return "muted"
+	default:
+		return "silenced"
+	}
+}
+
+// formatSuppressors lists the silences, alerts, time intervals and acknowledgements that suppress
+// notifications for a.
+func (con *console) formatSuppressors(a *client.Alert, k *suppressors) string {
+	s := &a.Status
+	var inhibiting []string
+	for _, id := range s.InhibitedBy {
+		inhibiting = append(inhibiting, cmp.Or(k.causes[id], id))
+	}
+	var silences []string
+	for _, id := range s.SilencedBy {
+		silences = append(silences, con.shortID(id))
+	}
+	var by []string
+	for _, of := range []struct {
+		what  string
+		names []string
+	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", k.acked[a.Fingerprint]}} {
+		if len(of.names) > 0 {
+			by = append(by, of.what+" "+strings.Join(of.names, ", "))
+		}
+	}
+	return strings.Join(by, "; ")
+}
+
+// suppressors holds display names, keyed by alert fingerprint.
+type suppressors struct {
+	// causes holds the name and labels of inhibiting alerts.
+	causes map[string]string
+	// acked holds the authors of each alert's acknowledgements.
+	acked map[string][]string
+}
+
+// ackAuthors returns the authors of acks by alert fingerprint.
+func ackAuthors(acks []admin.Ack) map[string][]string {
+	out := make(map[string][]string)
+	for i := range acks {
+		for _, a := range acks[i].Alerts {
+			out[a.Fingerprint] = append(out[a.Fingerprint], acks[i].By)
+		}
+	}
+	return out
+}
+
+// fetchAlertNames returns the name and labels of every alert by fingerprint, so that inhibiting
+// alerts can be shown by name. It returns nil if none of alerts is inhibited.
+func fetchAlertNames(ctx context.Context, c *client.Client, alerts []client.Alert) (map[string]string, error) {
+	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
+		return nil, nil
+	}
+	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	if err != nil {
+		return nil, fmt.Errorf("list inhibiting alerts: %w", err)
+	}
+	out := make(map[string]string, len(all))
+	for i := range all {
+		out[all[i].Fingerprint] = strings.TrimSpace(all[i].Labels[alertnameLabel] + " " + formatOtherLabels(&all[i]))
+	}
+	return out, nil
+}
+
+const alertnameLabel = "alertname"
+
+func newAlertQueryCmd(r *remote) *cobra.Command {
+	var q client.AlertQuery
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "query [MATCHER...]",
+		Short: "List alerts, most severe first",
+		Long: "List the alerts that match all matchers, ordered by severity and then newest first.\n" +
+			"By default, only active alerts are listed, and the others are counted below the table.\n\n" +
+			"The BY column shows the silence, inhibiting alert, time interval or acknowledgement\n" +
+			"that suppresses notifications. An alert that is muted for only some receivers is\n" +
+			"shown as active.\n\n" +
+			"Lines are truncated to the terminal's width. Use -o wide to see them in full.\n\n" + matcherHelp,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := parseMatchers(args); err != nil {
+				return err
+			}
+			q.Filter = withAlertname(args)
+			if all {
+				q.Active, q.Silenced, q.Inhibited, q.Unprocessed = true, true, true, true
+			}
+			if !q.Active && !q.Silenced && !q.Inhibited && !q.Unprocessed {
+				q.Active = true
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				return r.queryAlerts(ctx, c, q)
+			})
+		},
+	}
+	cmd.ValidArgsFunction = r.completeAlerts()
+	fs := cmd.Flags()
+	fs.BoolVarP(&all, "all", "A", false, "Show alerts in all states.")
+	fs.BoolVarP(&q.Active, "active", "a", false, "Show active alerts.")
+	fs.BoolVarP(&q.Silenced, "silenced", "s", false, "Show silenced alerts.")
+	fs.BoolVarP(&q.Inhibited, "inhibited", "i", false, "Show inhibited alerts.")
+	fs.BoolVarP(&q.Unprocessed, "unprocessed", "u", false, "Show alerts that were received but not yet grouped.")
+	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver (regular expression).")
+	return cmd
+}
+
+func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+	alerts, err := c.Alerts(ctx, q)
+	if err != nil {
+		return err
+	}
+	if err := markMuted(ctx, c, q, alerts); err != nil {
+		return err
+	}
+	if r.con.output == formatJSON {
+		return printJSON(r.con.stdout, alerts)
+	}
+	return r.printAlertTable(ctx, c, q, alerts)
+}
+
+// printAlertTable prints alerts, followed by the number of alerts that q hides.
+func (r *remote) printAlertTable(ctx context.Context, c *client.Client, q client.AlertQuery, alerts []client.Alert) error {
+	causes, err := fetchAlertNames(ctx, c, alerts)
+	if err != nil {
+		return err
+	}
+	acks, err := c.Acks(ctx)
+	if err != nil {
+		return fmt.Errorf("list acknowledgements: %w", err)
+	}
+	slices.SortStableFunc(alerts, byUrgency)
+	if err := r.con.printTruncated(nil, func(t *table) { r.con.writeAlertRows(t, alerts, &suppressors{causes, ackAuthors(acks)}) }); err != nil {
+		return err
+	}
+	// Warn if notifications are paused, because an active alert suggests that someone was notified.
+	// Ignore errors: the caller may lack permission to read the status.
+	if st, err := c.Status(ctx); err == nil && st.Node.Paused != "" {
+		fmt.Fprintln(r.con.stderr, st.Node.Paused)
+	}
+	return r.printHiddenCounts(ctx, c, q)
+}
+
+// byUrgency orders alerts as the web UI does.
+func byUrgency(a, b client.Alert) int { return rankOf(&a).Compare(rankOf(&b)) }
+
+func rankOf(a *client.Alert) alert.Rank {
+	return alert.Rank{Muted: a.Status.State == stateSuppressed, Severity: severityOf(a), StartsAt: alert.Nanos(a.StartsAt)}
+}
+
+func severityOf(a *client.Alert) alert.Severity {
+	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
+}
+
+func titleOf(a *client.Alert) string {
+	return alert.Title(alert.NewLabels(a.Labels), alert.NewAnnotations(a.Annotations))
+}
+
+func (con *console) writeAlertRows(t *table, alerts []client.Alert, k *suppressors) {
+	t.row("SEVERITY", "STARTED", "ALERTNAME", "STATE", "SUMMARY", "BY", "LABELS")
+	for i := range alerts {
+		a := &alerts[i]
+		t.row(severityOf(a).String(), con.formatTime(a.StartsAt), a.Labels[alertnameLabel], alertState(&a.Status), titleOf(a), orDash(con.formatSuppressors(a, k)), orDash(formatOtherLabels(a)))
+	}
+}
+
+// formatOtherLabels formats all labels of a except alertname.
+func formatOtherLabels(a *client.Alert) string {
+	of := maps.Clone(a.Labels)
+	delete(of, alertnameLabel)
+	return formatLabelArgs(of)
+}
+
+// printHiddenCounts prints how many alerts q excludes by state, so that an empty table is not
+// mistaken for "nothing is firing". It writes to stderr so that scripts can count lines.
+func (r *remote) printHiddenCounts(ctx context.Context, c *client.Client, q client.AlertQuery) error {
+	if q.Active && q.Silenced && q.Inhibited {
+		return nil
+	}
+	all := q
+	all.Active, all.Silenced, all.Inhibited = !q.Active, true, true
+	found, err := c.Alerts(ctx, all)
+	if err != nil {
+		return fmt.Errorf("count hidden alerts: %w", err)
+	}
+	if text := formatHiddenCounts(found, q); text != "" {
+		fmt.Fprintln(r.con.stderr, text)
+	}
+	return nil
+}
+
+// formatHiddenCounts counts the alerts that q excludes, or returns "" if there are none. As in the
+// web UI, an alert that is both inhibited and silenced counts as inhibited.
+func formatHiddenCounts(found []client.Alert, q client.AlertQuery) string {
+	var active, silenced, inhibited int
+	for i := range found {
+		s := &found[i].Status
+		isActive, isSilenced, isInhibited := s.State == "active", len(s.SilencedBy) > 0, len(s.InhibitedBy) > 0
+		switch {
+		case (!isActive || q.Active) && (!isSilenced || q.Silenced) && (!isInhibited || q.Inhibited):
+		case isInhibited:
+			inhibited++
+		case isSilenced:
+			silenced++
+		case isActive:
+			active++
+		}
+	}
+	var counts []string
+	for _, of := range []struct {
+		n    int
+		what string
+	}{{active, "active"}, {inhibited, "inhibited"}, {silenced, "silenced"}} {
+		if of.n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", of.n, of.what))
+		}
+	}
+	if len(counts) == 0 {
+		return ""
+	}
+	return strings.Join(counts, ", ") + " not shown (use -A to show them)"
+}

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"os"
+	"os/user"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/spf13/cobra"
+)
+
+// flagError converts a flag parsing error to a usage error. If the subcommand is misspelled, it
+// reports that instead, because that is why the flag is unknown.
+func flagError(cmd *cobra.Command, err error) error {
+	if cmd.HasSubCommands() {
+		if unknown := cmd.Args(cmd, cmd.Flags().Args()); unknown != nil {
+			return unknown
+		}
+	}
+	return usageError{err}
+}
+
+// rejectUnknownCommand validates the arguments of a parent command. Any argument is an unknown
+// subcommand.
+func rejectUnknownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	cmd.SuggestionsMinimumDistance = 2
+	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+		return usageErrorf("unknown command %q for %q\nHint: did you mean %s?", args[0], cmd.CommandPath(), strings.Join(suggestions, " or "))
+	}
+	return usageErrorf("unknown command %q for %q", args[0], cmd.CommandPath())
+}
+
+// argsBetween requires from minArgs to maxArgs arguments; a negative maxArgs means no limit. want
+// describes the arguments in error messages.
+func argsBetween(minArgs, maxArgs int, want string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) < minArgs:
+			return usageErrorf("%s requires %s", cmd.CommandPath(), want)
+		case maxArgs >= 0 && len(args) > maxArgs:
+			return usageErrorf("unexpected argument %q: %s takes %s", args[maxArgs], cmd.CommandPath(), want)
+		}
+		return nil
+	}
+}
+
+func noArgs(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return usageErrorf("unexpected argument %q: %s takes no arguments", args[0], cmd.CommandPath())
+	}
+	return nil
+}
+
+// parseTime parses an RFC 3339 time. It returns the zero time if text is empty.
+func parseTime(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return time.Time{}, usageErrorf("%s %q is not a time such as 2006-01-02T15:04:05Z", flag, text)
+	}
+	return t, nil
+}
+
+// parseTimeOrAge parses an RFC 3339 time or a duration before now. It returns the zero time if text
+// is empty.
+func (con *console) parseTimeOrAge(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		return t, nil
+	}
+	d, err := model.ParseDuration(text)
+	if err != nil {
+		return time.Time{}, usageErrorf("%s must be a time such as 2026-01-02T15:04:05Z or an age such as 24h, not %q", flag, text)
+	}
+	return con.now().Add(-time.Duration(d)), nil
+}
+
+// username returns the name of the current user or, under sudo, of the invoking user.
+func username() string {
+	if name := os.Getenv("SUDO_USER"); name != "" {
+		return name
+	}
+	u, err := user.Current()
+	if err != nil {
+		return ""
+	}
+	return u.Username
+}

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+func newAuditCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("audit", "Show the audit log"), s)
+	cmd.AddCommand(newAuditListCmd(r))
+	return cmd
+}
+
+func newAuditListCmd(r *remote) *cobra.Command {
+	var q client.AuditQuery
+	var since, until string
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List audit log entries, newest first",
+		Example: `  tocsin audit list --since 24h
+  tocsin audit list --who ann --action silence`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if q.Limit < 1 || q.Limit > 1000 {
+				return usageErrorf("--limit must be from 1 to 1000, not %d", q.Limit)
+			}
+			var err error
+			if q.Since, err = r.con.parseTimeOrAge("--since", since); err != nil {
+				return err
+			}
+			if q.Until, err = r.con.parseTimeOrAge("--until", until); err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				rows, err := c.Audit(ctx, q)
+				if err != nil {
+					return err
+				}
+				return r.con.print(rows, func(t *table) { r.con.writeAuditRows(t, rows) })
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&q.Who, "who", "", "Filter by actor: a token name, a user name or local.")
+	fs.StringVar(&q.Action, "action", "", "Filter by action, such as silence.create, or by its prefix, such as silence.")
+	fs.StringVar(&q.Target, "target", "", "Filter by target, such as a silence ID or a token name.")
+	fs.StringVar(&since, "since", "", "Start of the time range: an RFC 3339 time, or an age such as 24h or 7d.")
+	fs.StringVar(&until, "until", "", "End of the time range, in the same format as --since.")
+	fs.Uint64Var(&q.Before, "before", 0, "Sequence number to continue from: the last one of the previous listing.")
+	fs.IntVarP(&q.Limit, "limit", "n", 50, "Maximum number of entries, from 1 to 1000.")
+	return cmd
+}
+
+func (con *console) writeAuditRows(t *table, rows []admin.AuditRow) {
+	t.row("#", "TIME", "WHO", "FROM", "NODE", "ACTION", "TARGET", "OUTCOME", "DETAIL")
+	for i := range rows {
+		a := &rows[i]
+		t.row(strconv.FormatUint(a.Seq, 10), con.formatTime(a.At), orDash(a.Who), orDash(a.From), orDash(cmp.Or(a.NodeName, a.Node)),
+			a.Action, orDash(a.Target), a.Outcome, orDash(a.Detail))
+	}
+}

@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+func newConfigCheckCmd(r *remote) *cobra.Command {
+	var team string
+	cmd := &cobra.Command{
+		Use:   "check FILE...",
+		Short: "Validate configuration files offline",
+		Long: "Validate configuration files without contacting a node. A main file is checked\n" +
+			"together with the tocsin.yml in the same directory.\n\n" +
+			"Referenced files (url_file, password_file, ca_file, templates) are read on this\n" +
+			"machine as the current user. They may exist only on the nodes, so an unreadable\n" +
+			"file is a warning (\"missing_files\" with -o json) and does not affect the exit code.\n" +
+			"It is an error for `tocsin config apply`, `tocsin config plan` and a node that\n" +
+			"bootstraps a cluster.\n\n" +
+			"Settings that are valid but cannot work are also warnings (\"warnings\"): undeliverable\n" +
+			"email addresses, unexpanded placeholders such as ${NAME}, a second YAML document,\n" +
+			"and references to missing templates that no receiver uses.",
+		Args: argsBetween(1, -1, "at least one configuration file"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if err := config.InitMode(config.ModeDefault, nil); err != nil {
+				return err
+			}
+			bad, check := 0, r.checkConfigFile
+			if team != "" {
+				check = r.checkTeamFile
+			}
+			for _, file := range args {
+				if err := check(file); err != nil {
+					fmt.Fprintln(r.con.stderr, err)
+					bad++
+					if err := r.con.printProblemsJSON(file, err); err != nil {
+						return err
+					}
+				}
+			}
+			if bad > 0 {
+				return fmt.Errorf("validation failed for %d of %s", bad, pluralize(len(args), "file"))
+			}
+			return nil
+		},
+	}
+	addTeamFlag(cmd, &team)
+	return cmd
+}
+
+func (r *remote) checkTeamFile(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return fmt.Errorf("read team file: %w", err)
+	}
+	if err := config.CheckTeam(file, text).Err(); err != nil {
+		return err
+	}
+	return r.con.printPartialCheck(file, "its matchers and templates")
+}
+
+// checkConfigFile validates file and prints a summary. The error lists all problems.
+func (r *remote) checkConfigFile(file string) error {
+	if text, ok := readExtensionsFile(file); ok {
+		return r.checkExtensionsFile(file, text)
+	}
+	v, err := config.Bundle(file)
+	if err != nil {
+		return err
+	}
+	o := config.Options{BaseDir: filepath.Dir(file), Elsewhere: true}
+	if err := config.CheckVersion(file, v, o).Err(); err != nil {
+		return err
+	}
+	loaded, err := config.Load(v, o)
+	if err != nil {
+		return err
+	}
+	missing, warnings := missingFiles(file, v, o), append(config.Warnings(file, v), misnamedExtensions(file)...)
+	r.con.printWarnings("warning: on this machine: ", missing)
+	r.con.printWarnings("warning: ", warnings)
+	return r.con.print(checkSummary(file, v, loaded, missing, warnings), func(t *table) {
+		t.row(fmt.Sprintf("%s: valid: %s, %s, %s", file,
+			pluralize(len(loaded.ReceiverNames), "receiver"), pluralize(len(loaded.InhibitRules), "inhibit rule"), pluralize(len(v.Templates), "template")))
+		if e := &loaded.Extensions; v.Tocsin != nil {
+			t.row(fmt.Sprintf("%s: valid: %s, %s, %s, %s", config.ExtensionsPath(file),
+				pluralize(len(e.Receivers), "receiver"), pluralize(len(e.Heartbeats), "heartbeat"), pluralize(len(e.Pings), "ping"), pluralize(len(e.Teams), "team")))
+		}
+	})
+}
+
+// misnamedExtensions returns a warning if there is a tocsin.yaml next to the main file, whose path
+// may be empty.
+func misnamedExtensions(main string) config.Problems {
+	file := filepath.Join(filepath.Dir(main), "tocsin.yaml")
+	if text, err := os.ReadFile(file); main == "" || err != nil || config.HasRoute(text) {
+		return nil
+	}
+	return config.Problems{{File: file, Message: "this file is ignored; rename it to " + config.ExtensionsFile}}
+}
+
+// checkExtensionsFile validates a tocsin.yml, together with the main file in the same directory if
+// there is one.
+func (r *remote) checkExtensionsFile(file, text string) error {
+	main := filepath.Join(filepath.Dir(file), config.MainFile)
+	if _, err := os.Stat(main); err == nil {
+		return r.checkConfigFile(main)
+	}
+	if err := config.CheckExtensions(file, []byte(text)).Err(); err != nil {
+		return err
+	}
+	return r.con.printPartialCheck(file, "the names of its receivers")
+}
+
+// printPartialCheck reports that file is valid, apart from what only the cluster can check.
+func (con *console) printPartialCheck(file, unchecked string) error {
+	return con.print(map[string]string{"file": file, "unchecked": unchecked}, func(t *table) {
+		t.row(fmt.Sprintf("%s: valid on its own; `tocsin config plan` also checks %s", file, unchecked))
+	})
+}
+
+// printWarnings prints non-fatal problems to stderr, unless the output format is JSON.
+func (con *console) printWarnings(prefix string, ps config.Problems) {
+	for _, p := range ps {
+		if con.output != formatJSON {
+			p.Message = prefix + p.Message
+			fmt.Fprintln(con.stderr, p)
+		}
+	}
+}
+
+// invalidFile is the JSON output for a file that failed validation.
+type invalidFile struct {
+	File     string          `json:"file"`
+	Problems config.Problems `json:"problems"`
+}
+
+// printProblemsJSON prints the problems in err if the output format is JSON.
+func (con *console) printProblemsJSON(file string, err error) error {
+	if con.output != formatJSON {
+		return nil
+	}
+	out := invalidFile{File: file}
+	if !errors.As(err, &out.Problems) {
+		out.Problems = config.Problems{{File: file, Message: err.Error()}}
+	}
+	return printJSON(con.stdout, out)
+}
+
+// missingFiles returns a problem for each file that a valid configuration references and that is
+// unreadable on this machine.
+func missingFiles(file string, v *model.ConfigVersion, o config.Options) config.Problems {
+	o.NeedFiles, o.Elsewhere = true, false
+	return config.CheckVersion(file, v, o)
+}
+
+func checkSummary(file string, v *model.ConfigVersion, c *config.Config, missing, warnings config.Problems) any {
+	return struct {
+		File         string          `json:"file"`
+		Receivers    int             `json:"receivers"`
+		InhibitRules int             `json:"inhibit_rules"`
+		Templates    int             `json:"templates"`
+		MissingFiles config.Problems `json:"missing_files,omitempty"`
+		Warnings     config.Problems `json:"warnings,omitempty"`
+	}{file, len(c.ReceiverNames), len(c.InhibitRules), len(v.Templates), missing, warnings}
+}

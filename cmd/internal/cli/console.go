@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/charmbracelet/x/ansi"
+	"github.com/charmbracelet/x/term"
+)
+
+// console prints output in the selected format and prompts for confirmation.
+type console struct {
+	stdin  io.Reader
+	stdout io.Writer
+	stderr io.Writer
+	// width is 0 if stdout is not a terminal.
+	width  int
+	output string
+	// utc selects absolute timestamps instead of relative ones.
+	utc bool
+	now func() time.Time
+}
+
+func newConsole(s Streams) *console {
+	return &console{stdin: s.In, stdout: s.Out, stderr: s.Err, width: s.Width, now: time.Now}
+}
+
+// Output formats.
+const (
+	formatTable = "table"
+	// formatWide is a table that is not truncated to the terminal's width.
+	formatWide = "wide"
+	formatJSON = "json"
+)
+
+// confirm prompts on stderr and returns an error unless the user types "yes".
+func (con *console) confirm() error {
+	fmt.Fprint(con.stderr, "Type yes to continue: ")
+	line, err := bufio.NewReader(con.stdin).ReadString('\n')
+	if err != nil && line == "" {
+		fmt.Fprintln(con.stderr)
+		return errors.New("nothing was changed: confirmation required\nHint: pass --yes to skip the prompt")
+	}
+	if strings.TrimSpace(line) != "yes" {
+		return fmt.Errorf("nothing was changed: expected yes, got %q", strings.TrimSpace(line))
+	}
+	return nil
+}
+
+// print writes v as JSON or calls rows to write a table, depending on the output format.
+func (con *console) print(v any, rows func(*table)) error {
+	if con.output == formatJSON {
+		return printJSON(con.stdout, v)
+	}
+	t := newTable(con.stdout)
+	rows(t)
+	return t.flush()
+}
+
+// printf writes to stdout unless the output format is JSON.
+func (con *console) printf(format string, args ...any) {
+	if con.output != formatJSON {
+		fmt.Fprintf(con.stdout, format, args...)
+	}
+}
+
+func printJSON(w io.Writer, v any) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	enc.SetEscapeHTML(false)
+	return enc.Encode(v)
+}
+
+// printTruncated is like print, but truncates table rows to the terminal's width.
+func (con *console) printTruncated(v any, rows func(*table)) error {
+	if con.width == 0 || con.output != formatTable {
+		return con.print(v, rows)
+	}
+	var b strings.Builder
+	t := newTable(&b)
+	rows(t)
+	if err := t.flush(); err != nil {
+		return err
+	}
+	for line := range strings.Lines(b.String()) {
+		if _, err := fmt.Fprintln(con.stdout, ansi.Truncate(strings.TrimRight(line, " \n"), con.width, "…")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// terminalWidth returns the width of w in columns, or 0 if w is not a terminal.
+func terminalWidth(w io.Writer) int {
+	f, ok := w.(*os.File)
+	if !ok {
+		return 0
+	}
+	width, _, err := term.GetSize(f.Fd())
+	if err != nil {
+		return 0 // not a terminal
+	}
+	return width
+}
+
+// printIfJSON prints v if the output format is JSON.
+func (con *console) printIfJSON(v any) error {
+	if con.output != formatJSON {
+		return nil
+	}
+	return printJSON(con.stdout, v)
+}
+
+// checkOutput validates --output for commands that support only table and json.
+func (con *console) checkOutput() error {
+	if con.output != formatTable && con.output != formatJSON {
+		return usageErrorf("--output must be table or json, not %q", con.output)
+	}
+	return nil
+}
+
+const progressInterval = time.Second
+
+// startProgress prints message to stderr once a second until done is called. Operations that take
+// less than a second print nothing.
+func (con *console) startProgress(message string) (done func()) {
+	stop := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		tick := time.NewTicker(progressInterval)
+		defer tick.Stop()
+		for seconds := 1; ; seconds++ {
+			select {
+			case <-stop:
+				return
+			case <-tick.C:
+				fmt.Fprintf(con.stderr, "%s (%d s)\n", message, seconds)
+			}
+		}
+	})
+	return func() {
+		close(stop)
+		wg.Wait()
+	}
+}

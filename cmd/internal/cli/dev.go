@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/cmd/internal/dev"
+)
+
+func newDevCmd(s Streams) *cobra.Command {
+	o := dev.Options{Out: s.Out, Err: s.Err}
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run a three-node demo cluster on this machine",
+		Long: "Run a three-node demo cluster with temporary data, receivers that print their\n" +
+			"notifications, and a simulated incident. Use the keyboard to kill and restart nodes.\n" +
+			"Ctrl-C stops the cluster and removes its data.",
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.Program, o.Keys = os.Args[0], s.In
+			return dev.Run(cmd.Context(), o)
+		},
+	}
+	cmd.Flags().BoolVar(&o.Quiet, "quiet", false, "Do not simulate an incident.")
+	cmd.Flags().StringVar(&o.LogLevel, "log.level", "error", "Only log messages with the given severity or above. One of: debug, info, warn, error")
+	return cmd
+}

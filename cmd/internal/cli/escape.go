@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// isControl reports whether r is a control character. This includes bidirectional controls, which
+// can reverse the rest of a line.
+func isControl(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
+
+// escapingWriter replaces control characters with \uXXXX escapes, so that untrusted text cannot
+// control the terminal. It preserves tabs and line endings. In JSON, the escaped string decodes to
+// the original.
+type escapingWriter struct{ io.Writer }
+
+// Write implements io.Writer.
+func (v escapingWriter) Write(p []byte) (int, error) {
+	var out []byte
+	kept := 0 // p[:kept] has been copied to out
+	for i := 0; i < len(p); {
+		r, n := utf8.DecodeRune(p[i:])
+		if isControl(r) && r != '\t' && r != '\n' && !bytes.HasPrefix(p[i:], []byte("\r\n")) {
+			out = fmt.Appendf(append(out, p[kept:i]...), `\u%04x`, r)
+			kept = i + n
+		}
+		i += n
+	}
+	if kept == 0 {
+		return v.Writer.Write(p)
+	}
+	if _, err := v.Writer.Write(append(out, p[kept:]...)); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// unescaped returns the writer underneath an escapingWriter. The terminal UI must write escape
+// sequences, and sanitizes untrusted text itself.
+func unescaped(w io.Writer) io.Writer {
+	if v, ok := w.(escapingWriter); ok {
+		return v.Writer
+	}
+	return w
+}
+
+// sanitize replaces control characters with spaces.
+func sanitize(text string) string {
+	return strings.Map(func(r rune) rune {
+		if isControl(r) {
+			return ' '
+		}
+		return r
+	}, text)
+}

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// instant is a time.Time or a model.Time.
+type instant interface {
+	IsZero() bool
+	UTC() time.Time
+}
+
+// formatTime formats t in UTC, or returns "-" if t is zero.
+func formatTime(t instant) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format("2006-01-02 15:04:05 MST")
+}
+
+// formatTime formats t relative to now, or as an absolute time if --utc is set.
+func (con *console) formatTime(t instant) string {
+	if con.utc || t.IsZero() {
+		return formatTime(t)
+	}
+	return con.formatRelative(t)
+}
+
+// formatRelative formats t as "in 5m" or "5m ago".
+func (con *console) formatRelative(t instant) string {
+	left := t.UTC().Sub(con.now())
+	if left > 0 {
+		return "in " + formatDuration(left)
+	}
+	return formatDuration(-left) + " ago"
+}
+
+// formatDuration rounds d to a single unit.
+func formatDuration(d time.Duration) string {
+	switch {
+	case d < 90*time.Second:
+		return fmt.Sprintf("%.0fs", d.Seconds())
+	case d < 90*time.Minute:
+		return fmt.Sprintf("%.0fm", d.Minutes())
+	case d < 36*time.Hour:
+		return fmt.Sprintf("%.0fh", d.Hours())
+	default:
+		return fmt.Sprintf("%.0fd", d.Hours()/24)
+	}
+}
+
+// pluralize returns "1 noun" or "n nouns".
+func pluralize(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
+
+func orDash(s string) string { return cmp.Or(s, "-") }
+
+func numberOrDash(n uint64) string {
+	if n == 0 {
+		return "-"
+	}
+	return strconv.FormatUint(n, 10)
+}

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+func newNoteCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(newParentCmd("note", "Add, list and remove notes on alerts"), s)
+	cmd.AddCommand(newNoteAddCmd(r), newNoteListCmd(r), newNoteRemoveCmd(r))
+	return cmd
+}
+
+func newNoteAddCmd(r *remote) *cobra.Command {
+	var n admin.NewNote
+	cmd := &cobra.Command{
+		Use:   "add MATCHER...",
+		Short: "Add a note to an alert's group and print its ID",
+		Long: "Add a note to the groups that `tocsin why` shows for the same matchers. The note stays\n" +
+			"in their timeline for 30 days, even if they fire again. Notifications are not affected.\n\n" + matcherHelp,
+		Example:           `  tocsin note add DiskFull instance=db1 -c "old WAL files, see OPS-412"`,
+		Args:              argsBetween(1, -1, "at least one matcher"),
+		ValidArgsFunction: r.completeAlerts(),
+	}
+	cmd.Flags().StringVarP(&n.Text, "comment", "c", "", "Text of the note.")
+	cmd.Flags().StringVarP(&n.By, "author", "a", "", "Author of the note. Defaults to the token's name, or to your user name.")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if n.Text == "" {
+			return usageErrorf("the note has no text\nHint: pass it with -c")
+		}
+		if _, err := parseMatchers(args); err != nil {
+			return err
+		}
+		n.Matchers = withAlertname(args)
+		if n.By == "" && r.tokenFile == "" {
+			n.By = username()
+		}
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			note, err := c.AddNote(ctx, n)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(r.con.stderr, "Added a note to the group of %s\n", note.About)
+			return r.con.print(note, func(t *table) { t.row(note.ID) })
+		})
+	}
+	return cmd
+}
+
+func newNoteListCmd(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List notes, newest first",
+		Args:  noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				notes, err := c.Notes(ctx)
+				if err != nil {
+					return err
+				}
+				return r.con.printTruncated(notes, func(t *table) {
+					t.row("ID", "TIME", "BY", "ALERT", "NOTE")
+					for _, n := range notes {
+						t.row(n.ID, r.con.formatTime(n.At), n.By, n.About, n.Text)
+					}
+				})
+			})
+		},
+	}
+}
+
+func newNoteRemoveCmd(r *remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove ID...",
+		Short: "Remove notes",
+		Args:  argsBetween(1, -1, "at least one ID from `tocsin note list`"),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				var errs []error
+				for _, id := range ids {
+					errs = append(errs, c.RemoveNote(ctx, id))
+				}
+				return errors.Join(errs...)
+			})
+		},
+	}
+}

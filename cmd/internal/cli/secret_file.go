@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"tocsin/cluster/pki"
+)
+
+// maxTokenBytes limits how much of a token file is read.
+const maxTokenBytes = 4 << 10
+
+// readAPIToken returns the token in file, or "" if file is empty.
+func readAPIToken(file string) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return "", fmt.Errorf("read API token: %w", err)
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxTokenBytes))
+	if err != nil {
+		return "", fmt.Errorf("read API token: %w", err)
+	}
+	token := strings.TrimSpace(string(text))
+	if token == "" || strings.ContainsAny(token, " \n\r\t") {
+		return "", fmt.Errorf("read API token from %s: %w", file, errMalformedTokenFile)
+	}
+	return token, nil
+}
+
+var errMalformedTokenFile = errors.New("the file must contain exactly one token\nHint: create a token with `tocsin token create`")
+
+// readJoinToken reads and validates a join token from file, or from stdin if file is "-". It
+// returns "" if file is empty.
+func readJoinToken(file string, stdin io.Reader) (string, error) {
+	if file == "" {
+		return "", nil
+	}
+	in := stdin
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", fmt.Errorf("read join token: %w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	b, err := io.ReadAll(io.LimitReader(in, pki.MaxTokenText+1))
+	if err != nil {
+		return "", fmt.Errorf("read join token: %w", err)
+	}
+	if _, err := pki.ParseToken(string(b)); err != nil {
+		return "", fmt.Errorf("read join token from %s: %w\nHint: %s", file, err, pki.Next(err))
+	}
+	return strings.TrimSpace(string(b)), nil
+}
+
+// secretFile is the destination of a new secret. It is created first, so that no token is issued
+// that cannot be saved. A nil *secretFile means that the secret is printed.
+type secretFile struct {
+	path string
+	file *os.File
+}
+
+func createSecretFile(flag, path string) (*secretFile, error) {
+	if path == "" {
+		return nil, nil
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	return &secretFile{path, f}, nil
+}
+
+func (s *secretFile) write(secret string) error {
+	_, err := s.file.WriteString(secret + "\n")
+	if cerr := s.file.Close(); err == nil {
+		err = cerr
+	}
+	return err
+}
+
+// discard removes the empty file and returns err.
+func (s *secretFile) discard(err error) error {
+	if s != nil {
+		_ = s.file.Close()
+		_ = os.Remove(s.path)
+	}
+	return err
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/silence"
+	"tocsin/httpapi/client"
+)
+
+// silenceAddFlags holds the flags of `silence add`.
+type silenceAddFlags struct {
+	times           silenceTimeFlags
+	author, comment string
+	annotations     []string
+	dryRun          bool
+	rule            ruleFlags
+}
+
+func newSilenceAddCmd(r *remote) *cobra.Command {
+	var n silenceAddFlags
+	cmd := &cobra.Command{
+		Use:   "add MATCHER...",
+		Short: "Add a silence and print its ID",
+		Long: "Silence the alerts that match all matchers. Use --dry-run to list those alerts first.\n" +
+			"See `tocsin help maintenance` for recurring silences.\n\n" + matcherHelp,
+		Args: argsBetween(1, -1, "at least one matcher"),
+		RunE: func(cmd *cobra.Command, args []string) error { return r.addSilence(cmd, &n, args) },
+	}
+	n.times.register(cmd, "1h")
+	cmd.ValidArgsFunction = r.completeAlerts()
+	fs := cmd.Flags()
+	n.rule.register(fs, &n.times.duration)
+	fs.BoolVar(&n.dryRun, "dry-run", false, "List the matching alerts without adding the silence.")
+	fs.StringVarP(&n.author, "author", "a", username(), "Author of the silence.")
+	fs.StringVarP(&n.comment, "comment", "c", "", "Reason for the silence.")
+	fs.StringArrayVar(&n.annotations, "annotation", nil, "Annotation as name=value. May be repeated.")
+	return cmd
+}
+
+func (r *remote) addSilence(cmd *cobra.Command, n *silenceAddFlags, args []string) error {
+	ms, err := parseMatchers(args)
+	if err != nil {
+		return err
+	}
+	if err := n.applyRule(cmd.Flags()); err != nil {
+		return err
+	}
+	if n.dryRun {
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			return r.queryAlerts(ctx, c, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: withAlertname(args)})
+		})
+	}
+	if n.comment == "" {
+		return usageErrorf("a comment is required\nHint: give the reason with -c")
+	}
+	now := r.con.now().UTC()
+	s := client.Silence{CreatedBy: n.author, Comment: n.comment, StartsAt: now, Matchers: toAPIMatchers(ms)}
+	if err := n.times.apply(&s, now); err != nil {
+		return err
+	}
+	if s.Annotations, err = parsePairs("annotation", n.annotations); err != nil {
+		return err
+	}
+	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+		if err := r.putSilence(ctx, c, &s); err != nil {
+			return err
+		}
+		r.printSilenceEffect(ctx, c, &s, withAlertname(args))
+		return nil
+	})
+}
+
+// printSilenceEffect prints when a new silence is active and how many alerts it matches, which
+// helps to catch typos. It returns no error, because the silence already exists.
+func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
+	active := r.con.formatActivePeriod(s)
+	alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter})
+	switch {
+	case err != nil:
+		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
+	case len(alerts) == 0:
+		fmt.Fprintf(r.con.stderr, "%s. Warning: no firing alert matches. Check the labels with `tocsin alert query --all`.\n", active)
+	case len(alerts) == 1:
+		fmt.Fprintf(r.con.stderr, "%s. Matches 1 firing alert.\n", active)
+	default:
+		fmt.Fprintf(r.con.stderr, "%s. Matches %d firing alerts.\n", active, len(alerts))
+	}
+	r.warnIfBroad(ctx, c, alerts)
+}
+
+// warnIfBroad warns if a silence matches critical alerts or nearly all alerts.
+func (r *remote) warnIfBroad(ctx context.Context, c *client.Client, matched []client.Alert) {
+	critical := 0
+	for i := range matched {
+		if alert.ParseSeverity(matched[i].Labels[alert.SeverityLabel]) == alert.Critical {
+			critical++
+		}
+	}
+	if critical > 0 {
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches %s.\n", pluralize(critical, "critical alert"))
+	}
+	if len(matched) <= silence.FewAlerts {
+		return
+	}
+	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
+		fmt.Fprintf(r.con.stderr, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
+	}
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/client"
+)
+
+// silenceImporter stores silences concurrently.
+type silenceImporter struct {
+	force   bool
+	workers int
+}
+
+func newSilenceImportCmd(r *remote) *cobra.Command {
+	var im silenceImporter
+	cmd := &cobra.Command{
+		Use:   "import [FILE]",
+		Short: "Import silences from JSON",
+		Long: "Import a JSON array of silences, as printed by `silence query -o json`, from a file or\n" +
+			"standard input. A silence with a known ID is updated; any other gets a new ID.",
+		Args: argsBetween(0, 1, "at most one file"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if im.workers < 1 {
+				return usageErrorf("--worker must be at least 1, not %d", im.workers)
+			}
+			silences, err := readSilences(r.con.stdin, args)
+			if err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				return im.run(ctx, c, r, silences)
+			})
+		},
+	}
+	cmd.Flags().BoolVarP(&im.force, "force", "f", false, "Give every silence a new ID.")
+	cmd.Flags().IntVarP(&im.workers, "worker", "w", 8, "Number of concurrent requests.")
+	return cmd
+}
+
+func readSilences(in io.Reader, args []string) ([]client.Silence, error) {
+	if len(args) > 0 {
+		f, err := os.Open(args[0])
+		if err != nil {
+			return nil, fmt.Errorf("import silences: %w", err)
+		}
+		defer f.Close()
+		in = f
+	}
+	var out []client.Silence
+	if err := json.NewDecoder(in).Decode(&out); err != nil {
+		return nil, fmt.Errorf("import silences: couldn't unmarshal input data, is it a JSON array of silences? %w", err)
+	}
+	return out, nil
+}
+
+func (im *silenceImporter) run(ctx context.Context, c *client.Client, r *remote, silences []client.Silence) error {
+	queue := make(chan client.Silence)
+	results := make(chan error)
+	var wg sync.WaitGroup
+	for range min(im.workers, len(silences)) {
+		wg.Go(func() {
+			for s := range queue {
+				results <- im.put(ctx, c, s)
+			}
+		})
+	}
+	go func() {
+		for _, s := range silences {
+			queue <- s
+		}
+		close(queue)
+		wg.Wait()
+		close(results)
+	}()
+	failed := 0
+	for err := range results {
+		if err != nil {
+			failed++
+			fmt.Fprintf(r.con.stderr, "tocsin: %v\n", err)
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("couldn't import %d out of %d silences", failed, len(silences))
+	}
+	r.con.printf("imported %s\n", pluralize(len(silences), "silence"))
+	return nil
+}
+
+func (im *silenceImporter) put(ctx context.Context, c *client.Client, s client.Silence) error {
+	name := s.ID
+	if im.force {
+		s.ID = ""
+	}
+	_, err := c.PutSilence(ctx, s)
+	if s.ID != "" && client.IsNotFound(err) {
+		s.ID = ""
+		_, err = c.PutSilence(ctx, s)
+	}
+	if err != nil {
+		return fmt.Errorf("import silence %q: %w", name, err)
+	}
+	return nil
+}

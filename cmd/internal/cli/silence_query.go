@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/client"
+)
+
+// silenceQueryFlags holds the flags of `silence query`, which are applied on the client.
+type silenceQueryFlags struct {
+	expired, idsOnly bool
+	createdBy, id    string
+	within           string
+}
+
+func newSilenceQueryCmd(r *remote) *cobra.Command {
+	var q silenceQueryFlags
+	cmd := &cobra.Command{
+		Use:   "query [MATCHER...]",
+		Short: "List silences",
+		Long: "List pending and active silences. MATCHER selects silences that contain exactly\n" +
+			"this matcher.\n\n" + matcherHelp,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := parseMatchers(args); err != nil {
+				return err
+			}
+			keep, err := q.predicate(r.con.now())
+			if err != nil {
+				return err
+			}
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+				all, err := c.Silences(ctx, withAlertname(args))
+				if err != nil {
+					return err
+				}
+				selected := slices.DeleteFunc(all, func(s client.Silence) bool { return !keep(s) })
+				if q.idsOnly {
+					return r.con.print(silenceIDs(selected), func(t *table) {
+						for _, s := range selected {
+							t.row(s.ID)
+						}
+					})
+				}
+				return r.con.printTruncated(selected, func(t *table) { r.con.writeSilenceRows(t, selected) })
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.BoolVar(&q.expired, "expired", false, "Show expired silences instead.")
+	fs.BoolVarP(&q.idsOnly, "quiet", "q", false, "Only show IDs.")
+	fs.StringVar(&q.createdBy, "created-by", "", "Filter by author.")
+	fs.StringVar(&q.id, "id", "", "Filter by ID.")
+	fs.StringVar(&q.within, "within", "", "Show only silences that end within this duration or, with --expired, ended within it.")
+	return cmd
+}
+
+// predicate returns a function that reports whether a silence passes the filters at now.
+func (q *silenceQueryFlags) predicate(now time.Time) (func(client.Silence) bool, error) {
+	var within time.Duration
+	if q.within != "" {
+		d, err := model.ParseDuration(q.within)
+		if err != nil || d <= 0 {
+			return nil, usageErrorf("--within %q is not a duration such as 2h", q.within)
+		}
+		within = time.Duration(d)
+	}
+	return func(s client.Silence) bool {
+		left := s.EndsAt.Sub(now)
+		switch {
+		case (left < 0 && !toModelSilence(&s).Repeats()) != q.expired:
+			return false
+		case within != 0 && left.Abs() > within:
+			return false
+		case q.createdBy != "" && q.createdBy != s.CreatedBy:
+			return false
+		}
+		return q.id == "" || q.id == s.ID
+	}, nil
+}
+
+func silenceIDs(silences []client.Silence) []string {
+	ids := make([]string, 0, len(silences))
+	for _, s := range silences {
+		ids = append(ids, s.ID)
+	}
+	return ids
+}
+
+func (con *console) writeSilenceRows(t *table, silences []client.Silence) {
+	t.row("ID", "STATE", "EXPIRES", "MATCHERS", "CREATED BY", "COMMENT")
+	for _, s := range silences {
+		state := ""
+		if s.Status != nil {
+			state = s.Status.State
+		}
+		t.row(con.shortID(s.ID), state, con.formatTime(s.EndsAt), formatMatchers(s.Matchers), s.CreatedBy, commentWithRule(&s))
+	}
+}
+
+// shortID abbreviates a silence ID for tables on a terminal.
+func (con *console) shortID(id string) string {
+	if con.width == 0 || con.output != formatTable {
+		return id
+	}
+	short, _, _ := strings.Cut(id, "-")
+	return short
+}

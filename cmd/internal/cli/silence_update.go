@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/client"
+)
+
+func newSilenceUpdateCmd(r *remote) *cobra.Command {
+	var times silenceTimeFlags
+	var comment string
+	cmd := &cobra.Command{
+		Use:   "update ID...",
+		Short: "Update the start, end or comment of silences",
+		Long:  "Update the start, end or comment of silences.\n\n" + silenceArgsHelp,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return r.forEachSilence(cmd, names, func(ctx context.Context, c *client.Client, s *client.Silence) error {
+				if comment != "" {
+					s.Comment = comment
+				}
+				if err := times.apply(s, r.con.now()); err != nil {
+					return err
+				}
+				return r.putSilence(ctx, c, s)
+			})
+		},
+	}
+	times.register(cmd, "")
+	cmd.Flags().StringVarP(&comment, "comment", "c", "", "New comment.")
+	return r.withSilenceArgs(cmd)
+}
+
+func newSilenceExtendCmd(r *remote) *cobra.Command {
+	return r.withSilenceArgs(&cobra.Command{
+		Use:     "extend ID... +DURATION",
+		Short:   "Extend silences",
+		Long:    "Add time to the end of silences.\n\n" + silenceArgsHelp,
+		Example: "  tocsin silence extend 2080 +2h\n  tocsin silence extend cluster=eu-west-1 +30m",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			last := len(args) - 1
+			by, err := model.ParseDuration(strings.TrimPrefix(args[last], "+"))
+			if err != nil || by <= 0 || last == 0 {
+				return usageErrorf("expected silences followed by a duration, such as: tocsin silence extend 2080 +2h")
+			}
+			return r.forEachSilence(cmd, args[:last], func(ctx context.Context, c *client.Client, s *client.Silence) error {
+				s.EndsAt = s.EndsAt.Add(time.Duration(by))
+				if err := r.putSilence(ctx, c, s); err != nil {
+					return err
+				}
+				fmt.Fprintln(r.con.stderr, r.con.formatActivePeriod(s))
+				return nil
+			})
+		},
+	})
+}

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/admin"
+	"tocsin/httpapi/client"
+)
+
+func newSnapshotScheduleCmd(r *remote) *cobra.Command {
+	var s admin.Schedule
+	var every time.Duration
+	var off bool
+	cmd := &cobra.Command{
+		Use:   "schedule",
+		Short: "Show or set the schedule for automatic backups",
+		Args:  noArgs,
+	}
+	fs := cmd.Flags()
+	fs.DurationVar(&every, "every", 0, "Interval between backups. At least 1m.")
+	fs.IntVar(&s.Keep, "keep", 24, "Number of backups to keep on each node.")
+	fs.StringVar(&s.Dir, "dir", "backups", "Backup directory on each node. A relative path is resolved against the data directory.")
+	fs.StringArrayVar(&s.Recipients, "recipient", nil, "Public age key (age1...) to encrypt the backups for. May be repeated.")
+	fs.BoolVar(&off, "off", false, "Disable scheduled backups. Existing files are kept.")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		changes := fs.Changed("keep") || fs.Changed("dir") || fs.Changed("recipient")
+		switch {
+		case off && (every > 0 || changes):
+			return usageErrorf("--off cannot be combined with other schedule flags")
+		case every == 0 && changes:
+			return usageErrorf("--every is required, because the command replaces the whole schedule")
+		case every != 0 && every < time.Minute:
+			return usageErrorf("--every must be at least 1m")
+		}
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			get := c.Schedule
+			if s.EverySeconds = int64(every / time.Second); off || every > 0 {
+				get = func(ctx context.Context) (admin.Scheduled, error) { return c.SetSchedule(ctx, s) }
+			}
+			out, err := get(ctx)
+			if err != nil {
+				return err
+			}
+			return r.con.print(out, func(t *table) { writeScheduleRows(t, &out) })
+		})
+	}
+	return cmd
+}
+
+func writeScheduleRows(t *table, s *admin.Scheduled) {
+	if s.EverySeconds == 0 {
+		t.row("Schedule", "off; enable it with `tocsin snapshot schedule --every 1h`")
+		return
+	}
+	t.row("Every", (time.Duration(s.EverySeconds) * time.Second).String())
+	t.row("Keep", fmt.Sprint(s.Keep))
+	t.row("Directory", s.Dir)
+	if len(s.Recipients) > 0 {
+		t.row("Encrypted", "for "+strings.Join(s.Recipients, ", "))
+	}
+	if s.Last.File != "" {
+		t.row("Last on this node", fmt.Sprintf("%s, %d bytes, %s", s.Last.At, s.Last.Bytes, s.Last.File))
+	} else {
+		t.row("Last on this node", "none yet")
+	}
+	if s.Last.Error != "" {
+		t.row("Failed", s.Last.Error)
+	}
+}

@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tocsin/httpapi/client"
+)
+
+// topRow is an alert group in the list.
+type topRow struct {
+	group client.AlertGroup
+	// lead is the most urgent alert, which represents the group.
+	lead client.Alert
+	// searchText is the lowercase text that the filter is matched against.
+	searchText string
+}
+
+// buildTopRows returns the groups ordered by urgency, and a summary of their alerts.
+func buildTopRows(groups []client.AlertGroup) (rows []topRow, counts string) {
+	alerts := make(map[string]*client.Alert)
+	for _, g := range groups {
+		if len(g.Alerts) == 0 {
+			continue
+		}
+		row := topRow{group: g, lead: slices.MinFunc(g.Alerts, byUrgency)}
+		words := []string{g.Receiver.Name}
+		for i := range g.Alerts {
+			a := &g.Alerts[i]
+			alerts[a.Fingerprint] = a
+			words = append(words, titleOf(a), formatLabelArgs(a.Labels))
+		}
+		row.searchText = strings.ToLower(strings.Join(words, " "))
+		rows = append(rows, row)
+	}
+	slices.SortStableFunc(rows, func(a, b topRow) int { return byUrgency(a.lead, b.lead) })
+	return rows, formatAlertCounts(alerts)
+}
+
+// formatAlertCounts counts alerts by severity or suppression, most urgent first.
+func formatAlertCounts(alerts map[string]*client.Alert) string {
+	kinds := []string{"critical", "warning", "info", "inhibited", "silenced", "muted"}
+	counts := make(map[string]int)
+	for _, a := range alerts {
+		kind := severityOf(a).String()
+		if a.Status.State == stateSuppressed {
+			kind = alertState(&a.Status)
+		}
+		counts[kind]++
+	}
+	var out []string
+	for _, kind := range kinds {
+		if counts[kind] > 0 {
+			out = append(out, fmt.Sprintf("%d %s", counts[kind], kind))
+		}
+	}
+	if len(out) == 0 {
+		return "no alerts"
+	}
+	return strings.Join(out, " · ")
+}
+
+func (row *topRow) id() string { return groupID(row.group.Receiver.Name, row.group.Labels) }
+
+// matches reports whether the row contains all words.
+func (row *topRow) matches(words []string) bool {
+	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(row.searchText, w) })
+}
+
+// silenceLabels returns the labels that a silence for the group should match: the group's labels
+// or, if it has none, those of its lead alert.
+func (row *topRow) silenceLabels() map[string]string {
+	if len(row.group.Labels) > 0 {
+		return maps.Clone(row.group.Labels)
+	}
+	return maps.Clone(row.lead.Labels)
+}

@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/cmd/internal/app"
+	"tocsin/cmd/internal/install"
+	"tocsin/httpapi/client"
+)
+
+func newUninstallCmd(s Streams) *cobra.Command {
+	i := &installer{con: newConsole(s)}
+	var r install.Removal
+	var confirm string
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "uninstall",
+		Short: "Remove the systemd service, keeping its data",
+		Long: "Remove this node from its cluster, stop the service, and remove the files that\n" +
+			"`tocsin install` created. The configuration, data and user are kept unless you pass\n" +
+			"--purge and confirm with the host name.",
+		Args: noArgs,
+	}
+	i.addFlags(cmd)
+	cmd.Flags().BoolVar(&r.Purge, "purge", false, "Also remove "+install.ConfigDir+", "+install.DataDir+" and the user. This cannot be undone.")
+	cmd.Flags().BoolVar(&force, "force", false, forceQuorumHelp)
+	cmd.Flags().StringVar(&confirm, "confirm", "", "Host name of this machine, to confirm --purge without a prompt.")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if r.Purge && !i.dryRun {
+			if err := i.confirmPurge(confirm); err != nil {
+				return err
+			}
+		}
+		return i.uninstall(cmd.Context(), r, force)
+	}
+	return cmd
+}
+
+// confirmPurge requires the host name of the machine whose data will be deleted. It prompts if
+// typed is empty.
+func (i *installer) confirmPurge(typed string) error {
+	want, err := os.Hostname()
+	if err != nil {
+		return fmt.Errorf("get host name: %w", err)
+	}
+	if i.root != "" {
+		want = i.root
+	}
+	if typed == "" {
+		fmt.Fprintf(i.con.stderr, "This permanently deletes the configuration, data and history of this node.\n"+
+			"Type %q to continue: ", want)
+		if _, err := fmt.Fscanln(i.con.stdin, &typed); err != nil && typed == "" {
+			return errors.New("nothing was removed")
+		}
+	}
+	if typed != want {
+		return fmt.Errorf("nothing was removed: expected %q, got %q", want, typed)
+	}
+	return nil
+}
+
+func (i *installer) uninstall(ctx context.Context, r install.Removal, force bool) error {
+	docs, err := Docs()
+	if err != nil {
+		return err
+	}
+	m := &install.Machine{Root: i.root}
+	facts, err := install.Look(ctx, m, &install.Options{}, filepath.Join(i.root, install.Packaged().Binary))
+	if err != nil {
+		return err
+	}
+	p := install.Unmake(r, facts, docs)
+	if i.root == "" {
+		if err := i.prependLeaveStep(ctx, &p, force); err != nil {
+			return err
+		}
+	}
+	return i.runPlan(ctx, m, p)
+}
+
+const leaveTimeout = 30 * time.Second
+
+// leaveStep is the uninstall step that removes the local node from its cluster.
+type leaveStep struct {
+	node  *client.Client
+	force bool
+}
+
+func (leaveStep) String() string { return "this node is not a cluster member" }
+
+// Done implements install.Step.
+func (leaveStep) Done(context.Context, *install.Machine) (bool, error) { return false, nil }
+
+// Do implements install.Step.
+func (s leaveStep) Do(ctx context.Context, _ *install.Machine) (func(context.Context) error, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	_, err := s.node.Leave(ctx, s.force)
+	return nil, err
+}
+
+// prependLeaveStep makes p start by leaving the cluster. If the node is not running, it adds a note
+// on how to remove the node manually.
+func (i *installer) prependLeaveStep(ctx context.Context, p *install.Plan, force bool) error {
+	socket := filepath.Join(install.DataDir, app.DefaultAdminSocket)
+	if !isSocketReachable(socket) {
+		p.Notes = append(p.Notes, "this node is not running, so it cannot leave its cluster: if it is a member of one, run `tocsin raft remove-peer NAME` on another node")
+		return nil
+	}
+	c, err := client.New("unix://"+socket, client.Options{Transport: http.DefaultTransport})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	st, err := c.Status(ctx)
+	if err != nil {
+		return fmt.Errorf("get node status: %w", err)
+	}
+	if st.Cluster.Quorum.Voters > 1 && st.Node.State != "removed" && st.Node.State != "waiting" {
+		p.Steps = append([]install.Step{leaveStep{c, force}}, p.Steps...)
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/client"
+)
+
+func newWhyCmd(s Streams) *cobra.Command {
+	cmd, r := withRemoteFlags(&cobra.Command{
+		Use:   "why ALERT [MATCHER...]",
+		Short: "Explain why an alert was or was not notified",
+		Long: "Show the timeline of an alert: when and from where it arrived, which route it took,\n" +
+			"what muted it, who was notified, and what happens next. Times are in UTC.\n\n" +
+			"If no matching alert is firing, it shows those that resolved in the last 24 hours.\n\n" + matcherHelp,
+		Example: `  tocsin why DiskFull
+  tocsin why DiskFull instance=db1`,
+		Args: argsBetween(1, -1, "an alertname or a matcher"),
+	}, s)
+	cmd.ValidArgsFunction = r.completeAlerts()
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if _, err := parseMatchers(args); err != nil {
+			return err
+		}
+		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
+			answer, err := c.Why(ctx, withAlertname(args))
+			if err != nil {
+				return err
+			}
+			if r.con.output == formatJSON {
+				return printJSON(r.con.stdout, answer)
+			}
+			return answer.Write(r.con.stdout)
+		})
+	}
+	return cmd
+}
