@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/members"
 	"tocsin/fsm/model"
 )
 
@@ -215,7 +216,7 @@ func TestFirstHour(t *testing.T) {
 			r.Fatal(err)
 		}
 		inDoubt(c)
-		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, cluster.ErrAdmitAddress) {
+		if _, err := a.Members.Admit(context.Background(), operator, "nobody"); !errors.Is(err, members.ErrAdmitAddress) {
 			r.Errorf("admit nobody: %v", err)
 		}
 		a.stop()

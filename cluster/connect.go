@@ -11,6 +11,7 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/enroll"
 	"tocsin/cluster/gossip"
+	"tocsin/cluster/members"
 	"tocsin/cluster/offline"
 	"tocsin/cluster/peers"
 	"tocsin/cluster/pki"
@@ -27,55 +28,69 @@ const dialTime = 2 * time.Second
 func (n *Node) connect(listeners []net.Listener) error {
 	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTime}
-	options := transport.MuxOptions{Listeners: listeners, Known: known, Logger: n.Members.log}
+	options := transport.MuxOptions{Listeners: listeners, Known: known, Logger: n.log}
 	if n.trust != nil {
 		dialer.TLS, options.TLS = n.trust.Client, n.trust.Server
-		options.Stranger = func(from net.Addr, err error) { n.Members.port.HandshakeFailed(from, err) }
+		options.Stranger = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
 	}
 	n.mux = transport.NewMux(options)
-	refusals := &pki.Refusals{Logger: n.Members.log}
-	n.Members.port = transport.NewPort(transport.PortOptions{
+	refusals := &pki.Refusals{Logger: n.log}
+	n.port = transport.NewPort(transport.PortOptions{
 		Mux: n.mux, Dialer: dialer, Trust: n.trust, Refusals: refusals,
 		Self: func() transport.Hello { return n.Peers.Hello() },
 		Check: func(h transport.Hello, from string, alertsOnly bool) (string, error) {
 			return n.Peers.CheckHello(h, from, alertsOnly)
 		},
 		Removed: func() map[model.NodeID]time.Time { return n.CA.Removed() },
-		Known:   known, Now: n.Now, Logger: n.Members.log,
+		Known:   known, Now: n.Now, Logger: n.log,
 	})
-	n.Members.client = &transport.Client{Dial: n.Members.port.DialRPC, Lost: func(string) { n.Peers.ConnectionLost() }}
+	n.client = &transport.Client{Dial: n.port.DialRPC, Lost: func(string) { n.Peers.ConnectionLost() }}
 	n.Raft = consensus.New(consensus.Options{
-		Self: n.Members.self, Files: n.Members.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
+		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
 		Disk: n.opts.Disk, LogLimit: n.opts.LogLimit,
-		Now: n.Now, Logger: n.Members.log, Port: n.Members.port, Client: n.Members.client, Others: others{n},
-		Found:   n.Members.establish,
-		Duties:  []func(*consensus.Term){n.Members.lead, func(t *consensus.Term) { n.CA.ReplaceKeys(t) }},
+		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Others: others{n},
+		Found: func(t *consensus.Term) error { return n.Members.InitCluster(t) },
+		Duties: []func(*consensus.Term){
+			func(t *consensus.Term) { n.Members.Lead(t) },
+			func(t *consensus.Term) { n.CA.ReplaceKeys(t) },
+		},
 		Changed: func() { n.Peers.Update(); n.Peers.Announce() },
 	})
 	n.Peers = peers.New(peers.Options{
-		Self: n.facts(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.Members.identity, Machine: n.opts.Machine,
-		Clock: n.clock, Client: n.Members.client, Raft: n.Raft, Member: n.Members, Logger: n.Members.log,
-		Changed: func() { n.Offline.QuorumChanged() },
+		Self: n.facts(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.identity, Machine: n.opts.Machine,
+		Clock: n.clock, Client: n.client, Raft: n.Raft, Logger: n.log,
+		HasNoCertificate: func() bool { return n.CA.HasNoCertificate() },
+		WasRemoved:       func() bool { return n.Members.WasRemoved() },
+		Changed:          func() { n.Offline.QuorumChanged() },
 	})
 	n.CA = enroll.New(enroll.Options{
-		Self: n.Members.self, Name: n.opts.Name, DataDir: n.opts.DataDir, Identity: n.Members.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
-		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals, Mux: n.mux, Dialer: dialer,
-		Port: n.Members.port, Client: n.Members.client, Raft: n.Raft, Others: n.Peers, Founding: n.Members, Now: n.Now, Logger: n.Members.log,
+		Self: n.self, DataDir: n.opts.DataDir, Identity: n.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
+		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals,
+		Port: n.port, Client: n.client, Raft: n.Raft, Others: n.Peers, Now: n.Now, Logger: n.log,
 	})
 	n.Ledger = n.Raft.Ledger()
-	ms := n.Members
-	ms.raft, ms.peers, ms.ca = n.Raft, n.Peers, n.CA
-	n.Members.census.peers, n.Members.census.ca, n.Members.census.client = n.Peers, n.CA, n.Members.client
+	n.enrollClient = enroll.NewClient(n.CA, n.opts.Name, dialer)
+	n.Members = members.New(members.Options{
+		Self: n.self, Name: n.opts.Name, Version: n.opts.Version, DataDir: n.opts.DataDir, ClusterLabel: n.opts.ClusterLabel,
+		BootstrapExpect: n.opts.BootstrapExpect, Join: n.opts.Join, HasPeers: len(n.opts.Peers) > 0, BootstrapAlone: n.stateLost,
+		ElectionTimeout: n.opts.Timing.Election,
+		Machine:         n.opts.Machine, Identity: n.identity, Files: n.files, Dialer: dialer, Port: n.port, Client: n.client,
+		Raft: n.Raft, Peers: n.Peers, CA: n.CA, Enroller: n.enrollClient,
+		Ready:           n.ready,
+		PendingOverlays: func() int { return n.Offline.Pending() },
+		IsOutvoted:      n.isOutvoted,
+		Now:             n.Now, WallNow: n.opts.Now, Logger: n.log,
+	})
+	n.enrollServer = enroll.NewServer(n.CA, n.mux, dialer, n.Members)
 	return n.openOffline()
 }
 
 // facts returns the part of this node's gossip metadata that never changes.
 func (n *Node) facts() gossip.Meta {
-	m := gossip.Meta{ID: n.Members.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows()}
-	if !n.opts.NonVoter {
-		m.Flags = gossip.FlagVoter
+	return gossip.Meta{
+		ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows(),
+		Flags: gossip.FlagVoter,
 	}
-	return m
 }
 
 // others lets Raft ask Peers, which is made after it.
@@ -86,19 +101,18 @@ func (o others) Address(id model.NodeID) string { return o.n.Peers.Address(id) }
 
 // CanLead implements consensus.Others.
 func (o others) CanLead(id model.NodeID) bool {
-	return o.n.Peers.CanLead(id) && !o.n.Members.divergence.Load().IsOutvoted(id)
+	return o.n.Peers.CanLead(id) && !o.n.isOutvoted(id)
 }
 
 func (n *Node) openOffline() (err error) {
 	opts := offline.Options{
-		Self: n.Members.self, Machine: n.opts.Machine, Ledger: offlineLedger{n.Raft, n.Peers}, Peers: offlinePeers{n.Peers, n.Members.client}, Logger: n.Members.log,
+		Self: n.self, Machine: n.opts.Machine, Ledger: offlineLedger{n.Raft, n.Peers}, Peers: offlinePeers{n.Peers, n.client}, Logger: n.log,
 		Authorize: n.opts.Authorize,
 	}
 	if n.opts.Local != nil {
 		opts.File = n.opts.Local
 	}
 	n.Offline, err = offline.Open(opts)
-	n.Members.offline = n.Offline
 	return err
 }
 
@@ -239,7 +253,7 @@ func (n *Node) gossipOptions(s gossip.Sockets) gossip.Options {
 	// A node whose log was lost, or that was the first of its cluster, has no
 	// flags that name the others; its own state may.
 	for node := range n.opts.Machine.View().Nodes() {
-		if node.ID != n.Members.self && node.Gossip != "" {
+		if node.ID != n.self && node.Gossip != "" {
 			peers = append(peers[:len(peers):len(peers)], node.Gossip)
 		}
 	}
@@ -260,10 +274,10 @@ func (n *Node) gossipOptions(s gossip.Sockets) gossip.Options {
 		Receive:    n.Offline.Receive,
 		State:      n.Offline.Encode,
 		Merge:      n.Offline.Merge,
-		Identify:   n.CA.Identify,
+		Identify:   n.enrollClient.Identify,
 		Removed:    n.CA.IsRemoved,
 		Resolve:    n.opts.Transports.Resolve,
-		Logger:     n.Members.log,
+		Logger:     n.log,
 		Registerer: n.opts.Registerer,
 	}
 }

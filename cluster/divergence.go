@@ -49,22 +49,22 @@ func (n *Node) runComparisons(ctx context.Context) {
 // compareStates compares this node's state with those of the other members, and updates n.divergence.
 func (n *Node) compareStates(ctx context.Context) {
 	cfg, _ := n.Raft.Configuration()
-	if !cfg.Has(n.Members.self) {
+	if !cfg.Has(n.self) {
 		return
 	}
 	view := n.opts.Machine.View()
 	compared := append(n.fetchChecksums(ctx, cfg, view.Index()), n.comparedNode(view.Checksum()))
 	slices.SortFunc(compared, func(a, b model.ComparedNode) int { return cmp.Compare(a.ID, b.ID) })
-	last, found := n.Members.divergence.Load(), model.FindDivergence(view.Index(), compared, len(cfg.Servers))
+	last, found := n.divergence.Load(), model.FindDivergence(view.Index(), compared, len(cfg.Servers))
 	if found == nil && !isResolved(last, compared, cfg) {
 		return
 	}
-	n.Members.divergence.Store(found)
+	n.divergence.Store(found)
 	switch {
 	case found != nil && (last == nil || last.Problem != found.Problem):
-		n.Members.log.Error("Node states differ", "index", found.Index, "problem", found.Problem, "repair", found.Repair)
+		n.log.Error("Node states differ", "index", found.Index, "problem", found.Problem, "repair", found.Repair)
 	case found == nil && last != nil:
-		n.Members.log.Info("Node states are equal again", "index", view.Index())
+		n.log.Info("Node states are equal again", "index", view.Index())
 	}
 }
 
@@ -88,13 +88,13 @@ func (n *Node) fetchChecksums(ctx context.Context, cfg consensus.Configuration, 
 	responses := make([]model.ComparedNode, len(cfg.Servers))
 	var wg sync.WaitGroup
 	for i, s := range cfg.Servers {
-		if s.ID == n.Members.self {
+		if s.ID == n.self {
 			continue
 		}
 		wg.Go(func() {
 			var err error
 			if responses[i], err = n.fetchChecksum(ctx, s.ID, index); err != nil {
-				n.Members.log.Debug("Failed to fetch state checksum", "node", s.ID, "index", index, "err", err)
+				n.log.Debug("Failed to fetch state checksum", "node", s.ID, "index", index, "err", err)
 			}
 		})
 	}
@@ -107,7 +107,7 @@ func (n *Node) fetchChecksum(ctx context.Context, id model.NodeID, index uint64)
 	if err != nil {
 		return model.ComparedNode{}, err
 	}
-	if body, err = n.Members.client.Call(ctx, n.Raft.Address(id), transport.KindChecksum, body); err != nil {
+	if body, err = n.client.Call(ctx, n.Raft.Address(id), transport.KindChecksum, body); err != nil {
 		return model.ComparedNode{}, err
 	}
 	var c model.ComparedNode
@@ -123,8 +123,8 @@ func (n *Node) answerChecksum(ctx context.Context, body []byte) ([]byte, error) 
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, transport.Refuse("malformed checksum request: %v", err)
 	}
-	if req.Node != n.Members.self {
-		return nil, transport.Refuse("this is node %s, not %s", n.Members.self, req.Node)
+	if req.Node != n.self {
+		return nil, transport.Refuse("this is node %s, not %s", n.self, req.Node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -139,19 +139,8 @@ func (n *Node) answerChecksum(ctx context.Context, body []byte) ([]byte, error) 
 }
 
 func (n *Node) comparedNode(checksum uint64) model.ComparedNode {
-	return model.ComparedNode{ID: n.Members.self, Name: n.opts.Name, Checksum: fmt.Sprintf("%016x", checksum)}
+	return model.ComparedNode{ID: n.self, Name: n.opts.Name, Checksum: fmt.Sprintf("%016x", checksum)}
 }
 
-// resignIfOutvoted transfers leadership if this node's state differs from the majority's. A leader's
-// state decides the results of writes, and reaches other nodes in snapshots.
-func (l *duties) resignIfOutvoted(ctx context.Context) {
-	if !l.divergence.Load().IsOutvoted(l.self) || !l.mayBalance() {
-		return
-	}
-	l.log.Warn("Transferring leadership because this node's state differs from the majority's")
-	ctx, cancel := context.WithTimeout(ctx, balanceTime)
-	defer cancel()
-	if err := l.Transfer(ctx, ""); err != nil && l.Context().Err() == nil {
-		l.log.Warn("Failed to transfer leadership", "err", err)
-	}
-}
+// isOutvoted reports whether a member's state differs from the majority's.
+func (n *Node) isOutvoted(id model.NodeID) bool { return n.divergence.Load().IsOutvoted(id) }

@@ -42,7 +42,7 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 		wg.Go(func() {
 			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.Member() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
 			if p.Raft != "" {
-				x.Body, x.Err = n.Members.client.Call(ctx, p.Raft, transport.KindExamine, body)
+				x.Body, x.Err = n.client.Call(ctx, p.Raft, transport.KindExamine, body)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -146,7 +146,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 			continue
 		}
 		wg.Go(func() {
-			_, err := n.Members.client.Call(ctx, m.Raft, transport.KindQuestion, body)
+			_, err := n.client.Call(ctx, m.Raft, transport.KindQuestion, body)
 			var refusal *transport.Refusal
 			switch {
 			case errors.As(err, &refusal):
@@ -154,7 +154,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 				defer mu.Unlock()
 				out = append(out, Objection{Node: m.ID, Name: m.Name, Text: refusal.Text})
 			case err != nil:
-				n.Members.log.Warn("a voter could not be asked", "node", m.Name, "err", err)
+				n.log.Warn("a voter could not be asked", "node", m.Name, "err", err)
 			}
 		})
 	}

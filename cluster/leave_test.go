@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster"
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/members"
 	"tocsin/fsm/model"
 )
 
@@ -36,7 +36,7 @@ func TestLeave(t *testing.T) {
 				r.Errorf("quorum %+v, want %d voters", q, left)
 			}
 			r.until(10*time.Second, "it knows that it was removed", func() bool { return leader.Status().Node.State == model.StateRemoved })
-			if _, err := leader.leave(false); !errors.Is(err, cluster.ErrNotMember) {
+			if _, err := leader.leave(false); !errors.Is(err, members.ErrNotMember) {
 				r.Errorf("once more: %v", err)
 			}
 		}

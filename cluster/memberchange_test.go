@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster"
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/members"
 	"tocsin/fsm/model"
 )
 
 // wantChange asks n to change a member, and checks the answer or the refusal.
-func (n *node) wantChange(t cluster.MemberChange, did, refused string) {
+func (n *node) wantChange(t members.MemberChange, did, refused string) {
 	n.rig.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
@@ -33,32 +33,32 @@ func TestMembersAreChangedByHand(t *testing.T) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
 		a, b := others(nodes, leader)[0], others(nodes, leader)[1]
-		a.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: b.ID()}, "has no vote from now on", "")
-		a.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: b.ID()}, "nothing to do", "")
+		a.wantChange(members.MemberChange{Op: members.OpDemote, Node: b.ID()}, "has no vote from now on", "")
+		a.wantChange(members.MemberChange{Op: members.OpDemote, Node: b.ID()}, "nothing to do", "")
 		time.Sleep(5 * time.Second)
 		if votes(leader, b.ID()) {
 			r.Error("it got its vote back by itself")
 		}
-		a.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: leader.ID()}, "", "have another node lead first")
-		b.wantChange(cluster.MemberChange{Op: cluster.OpPromote, Node: b.ID()}, "votes from now on", "")
-		b.wantChange(cluster.MemberChange{Op: cluster.OpPromote, Node: b.ID()}, "votes already: nothing to do", "")
-		a.wantChange(cluster.MemberChange{Op: cluster.OpPromote, Node: "nobody"}, "", "no member of the cluster")
-		a.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: "nobody"}, "nothing to do", "")
-		a.wantChange(cluster.MemberChange{Op: "polish", Node: b.ID()}, "", "unknown change")
+		a.wantChange(members.MemberChange{Op: members.OpDemote, Node: leader.ID()}, "", "have another node lead first")
+		b.wantChange(members.MemberChange{Op: members.OpPromote, Node: b.ID()}, "votes from now on", "")
+		b.wantChange(members.MemberChange{Op: members.OpPromote, Node: b.ID()}, "votes already: nothing to do", "")
+		a.wantChange(members.MemberChange{Op: members.OpPromote, Node: "nobody"}, "", "no member of the cluster")
+		a.wantChange(members.MemberChange{Op: members.OpRemove, Node: "nobody"}, "nothing to do", "")
+		a.wantChange(members.MemberChange{Op: "polish", Node: b.ID()}, "", "unknown change")
 
-		a.wantChange(cluster.MemberChange{Op: cluster.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "", "start it with --raft.advertise-address")
-		a.wantChange(cluster.MemberChange{Op: cluster.OpAddress, Node: b.ID(), Address: leader.RaftAddress()}, "", "change that one first")
-		a.wantChange(cluster.MemberChange{Op: cluster.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
+		a.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "", "start it with --raft.advertise-address")
+		a.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: leader.RaftAddress()}, "", "change that one first")
+		a.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
 
 		b.stop()
 		r.until(20*time.Second, "it is missed", func() bool { return leader.Peers.Quorum().Reachable == 2 })
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "is looked for at "+ip(9), "")
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: a.ID()}, "", "which is no quorum: bring back or remove node am")
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: a.ID()}, "", "which is no quorum")
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: b.ID()}, "removed node am", "")
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: b.ID()}, "nothing to do", "")
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: a.ID()}, "removed", "")
-		leader.wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: leader.ID()}, "", "has the only vote")
+		leader.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "is looked for at "+ip(9), "")
+		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: a.ID()}, "", "which is no quorum: bring back or remove node am")
+		leader.wantChange(members.MemberChange{Op: members.OpDemote, Node: a.ID()}, "", "which is no quorum")
+		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: b.ID()}, "removed node am", "")
+		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: b.ID()}, "nothing to do", "")
+		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: a.ID()}, "removed", "")
+		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: leader.ID()}, "", "has the only vote")
 		leader.put("alone")
 		stopAll(a, leader)
 	})
@@ -95,7 +95,7 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 		}
 		ctx, who := context.Background(), model.Actor{Name: "local"}
 		for _, bad := range []model.Autopilot{{Cleanup: true, MinQuorum: 3, DeadAfterSeconds: 10}, {MinQuorum: 0, DeadAfterSeconds: 3600}} {
-			if err := nodes[0].Members.SetAutopilot(ctx, who, bad); !errors.Is(err, cluster.ErrAutopilot) {
+			if err := nodes[0].Members.SetAutopilot(ctx, who, bad); !errors.Is(err, members.ErrAutopilot) {
 				r.Errorf("%+v: %v", bad, err)
 			}
 		}
@@ -133,7 +133,7 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 			defer stopAll(b, a)
 			r.until(20*time.Second, "it joins", b.Raft.IsMember)
 			time.Sleep(after)
-			a.wantChange(cluster.MemberChange{Op: cluster.OpDemote, Node: b.ID()}, "has no vote from now on", "")
+			a.wantChange(members.MemberChange{Op: members.OpDemote, Node: b.ID()}, "has no vote from now on", "")
 			time.Sleep(2 * time.Second)
 			if votes(a, b.ID()) {
 				r.Errorf("demoted %v after it joined, it votes", after)

@@ -51,8 +51,6 @@ type Options struct {
 	// Join is the pending join of a node that has left its own cluster; see Node.PrepareJoin. Such a
 	// node never bootstraps a cluster by itself. Default: none.
 	Join datadir.Join
-	// NonVoter: follow the cluster, never vote.
-	NonVoter bool
 
 	// RaftBind is a second host:port, advertised for all traffic but gossip. GossipBind still accepts
 	// that traffic, for nodes that know only that address. Default: none.
@@ -162,13 +160,4 @@ type (
 	DiskFaults = consensus.DiskFaults
 	// Proof holds the secrets by which nodes prove that they have a configuration.
 	Proof = enroll.Proof
-)
-
-var (
-	// ErrAmbiguous says that several nodes have the name that was given.
-	ErrAmbiguous = model.Errorf(model.ErrInvalid, "several nodes have that name; give an ID")
-	// ErrNotMember says that this node is in no cluster.
-	ErrNotMember = model.Errorf(model.ErrInvalid, "this node is no member of a cluster; to stop it, stop its service")
-
-	errLeftBehind = errors.New("the cluster was recovered without this node, which is still in an older generation of it; see `tocsin help recover`")
 )

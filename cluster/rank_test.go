@@ -9,6 +9,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/members"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -150,8 +151,11 @@ func TestNonVoterFollowsAndWrites(t *testing.T) {
 	bubble(t, func(r *rig) {
 		a := r.start(1)
 		<-a.Ready()
-		b := r.start(2, peers(1), func(o *cluster.Options) { o.NonVoter = true })
+		b := r.start(2, peers(1))
 		<-b.Ready()
+		if _, err := a.Members.ChangeMember(r.Context(), members.MemberChange{Op: members.OpDemote, Node: b.ID()}); err != nil {
+			r.Fatal(err)
+		}
 		b.put("x")
 		time.Sleep(20 * time.Second)
 		if q := a.Peers.Quorum(); q.Voters != 1 {

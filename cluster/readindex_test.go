@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/members"
 )
 
 // A deposed leader still reaches a non-voter, and its lease has not run out. Neither node may
@@ -22,7 +23,7 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 		learner := r.start(4, peers(1, 2, 3))
 		defer stopAll(old, rest[0], rest[1], learner)
 		r.until(time.Minute, "the fourth node joins", learner.isReady)
-		if _, err := old.Members.ChangeMember(r.Context(), cluster.MemberChange{Op: cluster.OpDemote, Node: learner.ID()}); err != nil {
+		if _, err := old.Members.ChangeMember(r.Context(), members.MemberChange{Op: members.OpDemote, Node: learner.ID()}); err != nil {
 			r.Fatal(err)
 		}
 		if err := old.Members.TransferLeadership(r.Context(), old.ID()); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/clustertest"
+	"tocsin/cluster/members"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -223,7 +224,7 @@ func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Durat
 
 // remove takes a node out of the cluster, also if the others would have no quorum then.
 func (n *node) remove(id model.NodeID) error {
-	_, err := n.Members.ChangeMember(n.rig.Context(), cluster.MemberChange{Op: cluster.OpRemove, Node: id, Force: true})
+	_, err := n.Members.ChangeMember(n.rig.Context(), members.MemberChange{Op: members.OpRemove, Node: id, Force: true})
 	return err
 }
 

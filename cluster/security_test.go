@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/members"
 	"tocsin/cluster/pki"
 	"tocsin/fsm/model"
 )
@@ -95,7 +96,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			r.Errorf("a node with a wrong token waits for %q", s.Node.Waiting)
 		}
 		// Who removes a node is told that it has the keys all the same.
-		nodes[0].wantChange(cluster.MemberChange{Op: cluster.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
+		nodes[0].wantChange(members.MemberChange{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
 		stopAll(append(nodes, d, none, other)...)
 	})
 }

@@ -31,13 +31,13 @@ type newcomer struct {
 
 // admitWithoutToken decides whether a node with neither token nor certificate may join. how is the
 // reason; by is what this node proves in return. Errors: *notKnownError, pki.ErrTokenNeeded.
-func (d *door) admitWithoutToken(ctx context.Context, c newcomer) (by proving, how string, err error) {
-	switch d.JoinPolicy().Require {
+func (srv *Server) admitWithoutToken(ctx context.Context, c newcomer) (by proving, how string, err error) {
+	switch srv.ca.JoinPolicy().Require {
 	case model.RequireNothing:
-		by, _, _ = d.compare(c)
+		by, _, _ = srv.compare(c)
 		return by, "the cluster is open", nil
 	case model.RequireConfiguration:
-		return d.recognise(ctx, c)
+		return srv.recognise(ctx, c)
 	default:
 		return proving{}, "", pki.ErrTokenNeeded
 	}
@@ -45,41 +45,41 @@ func (d *door) admitWithoutToken(ctx context.Context, c newcomer) (by proving, h
 
 // recognise reports how a node has shown that it belongs to the cluster. The table is in the
 // documentation of Proof.
-func (d *door) recognise(ctx context.Context, c newcomer) (by proving, how string, err error) {
-	active, _ := d.proofs.get()
+func (srv *Server) recognise(ctx context.Context, c newcomer) (by proving, how string, err error) {
+	active, _ := srv.ca.proofs.get()
 	if active == nil {
 		return by, "", errNoConfiguration
 	}
-	by, count, of := d.compare(c)
+	by, count, of := srv.compare(c)
 	known := 2*count > of
 	switch {
 	case known && of > 1:
 		return by, "it has the configuration", nil
-	case d.isAdmitted(c.question) && d.answersAt(ctx, c):
-		return by, "its address was admitted", d.noteAdmitted(ctx, c.question)
+	case srv.isAdmitted(c.question) && srv.answersAt(ctx, c):
+		return by, "its address was admitted", srv.noteAdmitted(ctx, c.question)
 	case of > 0 && !known:
-		return by, "", fmt.Errorf("%w (it knows %d of %d)", d.lacking(ctx, c, known, of), count, of)
+		return by, "", fmt.Errorf("%w (it knows %d of %d)", srv.lacking(ctx, c, known, of), count, of)
 	case of == 0 && active.Guarded:
-		return by, "", d.lacking(ctx, c, known, of)
-	case d.isExpected(ctx, c):
+		return by, "", srv.lacking(ctx, c, known, of)
+	case srv.isExpected(ctx, c):
 		return by, "it is at a known address", nil
-	case !d.JoinPolicy().OpenUntil.IsZero():
-		return by, "the cluster is new, and was founded by a node without peers", d.noteUnproven(ctx, c, known)
+	case !srv.ca.JoinPolicy().OpenUntil.IsZero():
+		return by, "the cluster is new, and was founded by a node without peers", srv.noteUnproven(ctx, c, known)
 	}
-	return by, "", d.lacking(ctx, c, known, of)
+	return by, "", srv.lacking(ctx, c, known, of)
 }
 
 // lacking is the reason for refusing a newcomer that recognise did not recognise.
-func (d *door) lacking(ctx context.Context, c newcomer, known bool, of int) error {
+func (srv *Server) lacking(ctx context.Context, c newcomer, known bool, of int) error {
 	e := &notKnownError{lack: lackSecrets, address: c.question.Address}
-	active, _ := d.proofs.get()
+	active, _ := srv.ca.proofs.get()
 	switch {
-	case d.isAdmitted(c.question):
+	case srv.isAdmitted(c.question):
 		e.lack = lackAnswer
 	case of > 0 && !known:
-	case !d.isKnownAddress(ctx, e.address):
+	case !srv.isKnownAddress(ctx, e.address):
 		e.lack = lackAdmission
-	case !d.answersAt(ctx, c):
+	case !srv.answersAt(ctx, c):
 		e.lack = lackAnswer
 	case active.Passwords == "":
 		e.lack = lackAdmission
@@ -89,14 +89,14 @@ func (d *door) lacking(ctx context.Context, c newcomer, known bool, of int) erro
 
 // compare counts the secrets that a newcomer knows: of the active configuration, or of this node's own
 // file, which may be about to replace it. by proves the same secrets.
-func (d *door) compare(c newcomer) (by proving, known, of int) {
+func (srv *Server) compare(c newcomer) (by proving, known, of int) {
 	switch {
 	case c.conn.agreed != nil:
 		return proving{key: c.conn.agreed, passwords: true}, 1, 1
 	case c.conn.wrongPasswords:
 		return proving{passwords: true}, 0, 1
 	}
-	active, file := d.proofs.get()
+	active, file := srv.ca.proofs.get()
 	for _, p := range []*Proof{active, file} {
 		if p == nil || by.shared != nil && len(p.Secrets) < of {
 			continue
@@ -115,43 +115,43 @@ func (d *door) compare(c newcomer) (by proving, known, of int) {
 
 // isKnownAddress reports whether an address is that of a peer that this node was given, or of a
 // member.
-func (d *door) isKnownAddress(ctx context.Context, address string) bool {
-	if d.opts.Others.Gossip() != nil && d.isPeerAddress(ctx, address) {
-		return !d.opts.Others.IsOwnAddress(address)
+func (srv *Server) isKnownAddress(ctx context.Context, address string) bool {
+	if srv.peers.Gossip() != nil && srv.isPeerAddress(ctx, address) {
+		return !srv.peers.IsOwnAddress(address)
 	}
-	cfg, up := d.opts.Raft.Configuration()
-	return up && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != d.opts.Self })
+	cfg, up := srv.raft.Configuration()
+	return up && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != srv.self })
 }
 
 // isPeerAddress reports whether the name of a peer resolves to an address. It looks the name up
 // again if needed: a replaced machine often has another address.
-func (d *door) isPeerAddress(ctx context.Context, address string) bool {
-	named, _, _ := d.opts.Others.Gossip().Named()
-	if !slices.Contains(named, address) && d.lookups.Allow() {
-		d.opts.Others.Gossip().LookUp(ctx)
-		named, _, _ = d.opts.Others.Gossip().Named()
+func (srv *Server) isPeerAddress(ctx context.Context, address string) bool {
+	named, _, _ := srv.peers.Gossip().Named()
+	if !slices.Contains(named, address) && srv.lookups.Allow() {
+		srv.peers.Gossip().LookUp(ctx)
+		named, _, _ = srv.peers.Gossip().Named()
 	}
 	return slices.Contains(named, address)
 }
 
-func (d *door) isAdmitted(q enrolQuestion) bool {
-	return slices.ContainsFunc(d.JoinPolicy().Admitted, func(a model.Admitted) bool {
-		return a.Address == q.Address && d.opts.Now().Before(a.Until) && (a.Node == "" || a.Node == q.Node)
+func (srv *Server) isAdmitted(q enrolQuestion) bool {
+	return slices.ContainsFunc(srv.ca.JoinPolicy().Admitted, func(a model.Admitted) bool {
+		return a.Address == q.Address && srv.ca.opts.Now().Before(a.Until) && (a.Node == "" || a.Node == q.Node)
 	})
 }
 
 // isExpected reports whether a newcomer is at a known or admitted address, and answers there.
-func (d *door) isExpected(ctx context.Context, c newcomer) bool {
-	return (d.isKnownAddress(ctx, c.question.Address) || d.isAdmitted(c.question)) && d.answersAt(ctx, c)
+func (srv *Server) isExpected(ctx context.Context, c newcomer) bool {
+	return (srv.isKnownAddress(ctx, c.question.Address) || srv.isAdmitted(c.question)) && srv.answersAt(ctx, c)
 }
 
 // answersAt connects back to the address that a newcomer has given, once a connection. The source
 // address of the newcomer's own connection proves nothing: it may be forwarded.
-func (d *door) answersAt(ctx context.Context, c newcomer) bool {
+func (srv *Server) answersAt(ctx context.Context, c newcomer) bool {
 	if c.conn.calledBack == nil {
-		key, err := d.keyAt(ctx, c.question.Address)
+		key, err := srv.keyAt(ctx, c.question.Address)
 		if err != nil {
-			d.opts.Logger.Info("a node that wants to join does not answer at its address",
+			srv.log.Info("a node that wants to join does not answer at its address",
 				"node", shorten(string(c.question.Node)), "address", c.question.Address, "err", err)
 		}
 		is := err == nil && len(c.conn.tls.PeerCertificates) > 0 && key.Equal(c.conn.tls.PeerCertificates[0].PublicKey)
@@ -161,8 +161,8 @@ func (d *door) answersAt(ctx context.Context, c newcomer) bool {
 }
 
 // keyAt is the key of the node that listens at an address.
-func (d *door) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey, error) {
-	c, err := d.certificateAt(ctx, address, transport.ProtocolEnrol)
+func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey, error) {
+	c, err := certificateAt(ctx, srv.dialer, address, transport.ProtocolEnrol)
 	if err != nil {
 		return nil, err
 	}
@@ -288,7 +288,7 @@ func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.Refus
 }
 
 // Refused returns the nodes that were refused recently.
-func (ca *CA) Refused() []model.RefusedNode {
-	cfg, _ := ca.opts.Raft.Configuration()
-	return ca.refused.list(cfg.Has)
+func (srv *Server) Refused() []model.RefusedNode {
+	cfg, _ := srv.raft.Configuration()
+	return srv.refused.list(cfg.Has)
 }

@@ -22,7 +22,7 @@ func TestAStrangersAddressIsNoCommand(t *testing.T) {
 }
 
 func TestANewcomersNameHasNoControlCharacters(t *testing.T) {
-	err := (&door{}).answerNewcomer(t.Context(), newcomer{question: enrolQuestion{Name: "n4\nNode is well"}})
+	err := (&Server{}).answerNewcomer(t.Context(), newcomer{question: enrolQuestion{Name: "n4\nNode is well"}})
 	if err == nil || !strings.Contains(err.Error(), "control character") {
 		t.Error(err)
 	}

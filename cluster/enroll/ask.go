@@ -25,14 +25,30 @@ const enrolTime = 5 * time.Second
 // member's.
 var errEnrolRefused = errors.New("it refuses this node")
 
+// Client requests certificates from other nodes, and asks them to identify themselves. It is safe for
+// concurrent use.
+type Client struct {
+	ca     *CA
+	self   model.NodeID
+	name   string
+	trust  *pki.Trust
+	token  *pki.Token // Options.JoinToken
+	dialer transport.Dialer
+}
+
+// NewClient returns a Client that introduces this node by name and installs its certificates in ca.
+func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
+	return &Client{ca: ca, self: ca.opts.Self, name: name, trust: ca.opts.Trust, token: ca.opts.JoinToken, dialer: dialer}
+}
+
 // NeedsCertificate reports whether this node has to enrol before it can join
 // the cluster that it sees, "" if that is not known.
-func (ca *CA) NeedsCertificate(sees model.ClusterID) bool {
-	if ca.IsOff() {
+func (cl *Client) NeedsCertificate(sees model.ClusterID) bool {
+	if cl.ca.IsOff() {
 		return false
 	}
-	has := ca.opts.Trust.Cluster()
-	own := ca.cluster()
+	has := cl.trust.Cluster()
+	own := cl.ca.cluster()
 	switch {
 	case has == "":
 		return true
@@ -40,18 +56,18 @@ func (ca *CA) NeedsCertificate(sees model.ClusterID) bool {
 		return has != own
 	default:
 		// Its certificate may be of a cluster that it never joined.
-		return sees != "" && has != sees && !ca.opts.Identity.Get().Member
+		return sees != "" && has != sees && !cl.ca.opts.Identity.Get().Member
 	}
 }
 
 // EnrolAt tries the given members one after the other, and returns the one that enrolled this node.
-func (ca *CA) EnrolAt(ctx context.Context, members []string) (at string, err error) {
+func (cl *Client) EnrolAt(ctx context.Context, members []string) (at string, err error) {
 	err = errors.New("no member is known")
 	for _, address := range members {
-		if address == ca.address() {
+		if address == cl.ca.address() {
 			continue
 		}
-		if err = ca.Enrol(ctx, address, ca.opts.JoinToken); err == nil {
+		if err = cl.Enrol(ctx, address, cl.token); err == nil {
 			return address, nil
 		}
 		err = fmt.Errorf("a certificate from %s: %w", address, err)
@@ -63,24 +79,24 @@ func (ca *CA) EnrolAt(ctx context.Context, members []string) (at string, err err
 }
 
 // Enrol gets this node its certificate from the member at address.
-func (ca *CA) Enrol(ctx context.Context, address string, token *pki.Token) error {
+func (cl *Client) Enrol(ctx context.Context, address string, token *pki.Token) error {
 	ctx, cancel := context.WithTimeout(ctx, enrolTime)
 	defer cancel()
-	e, closeConn, err := ca.dialEnrol(ctx, address)
+	e, closeConn, err := cl.dialEnrol(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer closeConn()
-	g, members, err := ca.requestGrant(e, token, pki.Name{Cluster: ca.cluster(), Node: ca.opts.Self})
+	g, members, err := cl.requestGrant(e, token, pki.Name{Cluster: cl.ca.cluster(), Node: cl.self})
 	if err != nil {
 		return err
 	}
-	return ca.adopt(g, members, token, address)
+	return cl.ca.adopt(g, members, token, address)
 }
 
 // requestGrant asks for a certificate with the given name, whose cluster is empty if any will do. It
 // returns the verified grant and the members' gossip addresses.
-func (ca *CA) requestGrant(e *enrolConn, token *pki.Token, as pki.Name) (g pki.Grant, members []string, err error) {
+func (cl *Client) requestGrant(e *enrolConn, token *pki.Token, as pki.Name) (g pki.Grant, members []string, err error) {
 	key, err := pki.NewKey()
 	if err != nil {
 		return g, nil, err
@@ -89,11 +105,11 @@ func (ca *CA) requestGrant(e *enrolConn, token *pki.Token, as pki.Name) (g pki.G
 	if err != nil {
 		return g, nil, err
 	}
-	by, err := ca.prove(e, token)
+	by, err := cl.prove(e, token)
 	if err != nil {
 		return g, nil, err
 	}
-	q := enrolQuestion{Kind: enrolJoin, Node: as.Node, Name: ca.opts.Name, Address: ca.address(), Cluster: as.Cluster, Request: request}
+	q := enrolQuestion{Kind: enrolJoin, Node: as.Node, Name: cl.name, Address: cl.ca.address(), Cluster: as.Cluster, Request: request}
 	a, known, err := e.ask(q, by)
 	if err == nil {
 		err = by.demand(known)
@@ -104,13 +120,13 @@ func (ca *CA) requestGrant(e *enrolConn, token *pki.Token, as pki.Name) (g pki.G
 	if a.Grant == nil {
 		return g, nil, fmt.Errorf("%w: the answer has no certificate", errEnrolRefused)
 	}
-	g, err = ca.checkGrant(e, a.Grant, key, token, as)
+	g, err = cl.checkGrant(e, a.Grant, key, token, as)
 	return g, a.Grant.Members, err
 }
 
 // dialEnrol opens an enrolment connection, and returns the function that closes it.
-func (ca *CA) dialEnrol(ctx context.Context, address string) (*enrolConn, func(), error) {
-	c, err := ca.opts.Dialer.Connect(ctx, address, transport.ProtocolEnrol)
+func (cl *Client) dialEnrol(ctx context.Context, address string) (*enrolConn, func(), error) {
+	c, err := cl.dialer.Connect(ctx, address, transport.ProtocolEnrol)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -155,14 +171,14 @@ func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool,
 }
 
 // checkGrant verifies a grant before this node uses any of it.
-func (ca *CA) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, token *pki.Token, as pki.Name) (pki.Grant, error) {
+func (cl *Client) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, token *pki.Token, as pki.Name) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
 		return pki.Grant{}, err
 	}
 	cluster := bundle.Cluster()
-	pinned := ca.opts.Trust.Bundle()
-	vetting := pki.Vetting{Cluster: cluster, Now: ca.opts.Now()}
+	pinned := cl.trust.Bundle()
+	vetting := pki.Vetting{Cluster: cluster, Now: cl.ca.opts.Now()}
 	if token != nil && !token.Authority.IsZero() && !bundle.Has(token.Authority) {
 		return pki.Grant{}, fmt.Errorf("%w: its authority is not the one there; the token is of another cluster, or the authority was replaced since",
 			pki.ErrWrongToken)
@@ -262,8 +278,8 @@ func (ca *CA) UseGossipKeys() {
 	ca.mu.Unlock()
 }
 
-func (ca *CA) certificateAt(ctx context.Context, address, protocol string) (*x509.Certificate, error) {
-	c, err := ca.opts.Dialer.Connect(ctx, address, protocol)
+func certificateAt(ctx context.Context, dialer transport.Dialer, address, protocol string) (*x509.Certificate, error) {
+	c, err := dialer.Connect(ctx, address, protocol)
 	if err != nil {
 		return nil, err
 	}
@@ -277,10 +293,10 @@ func (ca *CA) certificateAt(ctx context.Context, address, protocol string) (*x50
 
 // Identify reads the node and cluster ID from the certificate at an address. A node of another cluster
 // logs this as a refused connection.
-func (ca *CA) Identify(ctx context.Context, address string) (model.NodeID, model.ClusterID) {
+func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, model.ClusterID) {
 	ctx, cancel := context.WithTimeout(ctx, enrolTime)
 	defer cancel()
-	c, err := ca.certificateAt(ctx, address, transport.ProtocolRPC)
+	c, err := certificateAt(ctx, cl.dialer, address, transport.ProtocolRPC)
 	if err != nil {
 		return "", ""
 	}
@@ -293,19 +309,19 @@ func (ca *CA) Identify(ctx context.Context, address string) (model.NodeID, model
 
 // AskWho asks who the node at an address is. trusted reports whether it has proven the same token or
 // configuration, or there is nothing to prove.
-func (ca *CA) AskWho(ctx context.Context, address string) (who bootstrap.Node, trusted bool, err error) {
-	e, closeConn, err := ca.dialEnrol(ctx, address)
+func (cl *Client) AskWho(ctx context.Context, address string) (who bootstrap.Node, trusted bool, err error) {
+	e, closeConn, err := cl.dialEnrol(ctx, address)
 	if err != nil {
 		return who, false, err
 	}
 	defer closeConn()
-	by, err := ca.prove(e, ca.opts.JoinToken)
+	by, err := cl.prove(e, cl.token)
 	if err != nil {
 		return who, false, err
 	}
-	a, known, err := e.ask(enrolQuestion{Kind: enrolWho, Node: ca.opts.Self, Address: ca.address()}, by)
+	a, known, err := e.ask(enrolQuestion{Kind: enrolWho, Node: cl.self, Address: cl.ca.address()}, by)
 	if err != nil || a.Who == nil {
 		return who, false, err
 	}
-	return *a.Who, by.demand(known) == nil && (known || ca.proofs.areNone()), nil
+	return *a.Who, by.demand(known) == nil && (known || cl.ca.proofs.areNone()), nil
 }

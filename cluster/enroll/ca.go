@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 
 	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
@@ -37,7 +36,6 @@ import (
 // Options configure a CA. All fields are required unless they say otherwise.
 type Options struct {
 	Self     model.NodeID
-	Name     string // for people
 	DataDir  string
 	Identity *datadir.Keeper
 	Machine  *fsm.Machine
@@ -53,13 +51,10 @@ type Options struct {
 	// Trust is nil where there is no TLS. Then nobody enrols.
 	Trust    *pki.Trust
 	Refusals *pki.Refusals
-	Mux      *transport.Mux
-	Dialer   transport.Dialer
 	Port     *transport.Port
 	Client   *transport.Client
 	Raft     *consensus.Raft
 	Others   Others
-	Founding Founding
 
 	// Now is the corrected wall clock.
 	Now    func() time.Time
@@ -84,8 +79,6 @@ type Others interface {
 type Founding interface {
 	// Who is what this node answers a peer that has no cluster.
 	Who() bootstrap.Node
-	// FoundingID is the ID of the cluster that this node is to found.
-	FoundingID() model.ClusterID
 	// PromiseTo promises to take part in a new cluster, or says why not.
 	PromiseTo(bootstrap.Founders) error
 	// IsPromised reports whether this node is still free to take part in it.
@@ -95,15 +88,12 @@ type Founding interface {
 // CA is this node's part in the cluster's certificate authority. All methods may be called from
 // several goroutines.
 type CA struct {
-	records
 	opts   Options
 	proofs proofs
 	// gossipKey is the key of this node's gossip while it has no cluster, and of the cluster that
 	// it may found.
 	gossipKey pki.Item
-	guesses   guessLimit    // of passwords
-	lookups   *rate.Limiter // of the peers' names, for nodes at unknown addresses
-	refused   refusedNodes
+	guesses   guessLimit    // shared by Client and Server
 	changed   chan struct{} // the state's records have changed
 
 	mu      sync.Mutex     // guards the rest
@@ -114,8 +104,8 @@ type CA struct {
 // New makes a CA. Nothing runs before Run.
 func New(opts Options) *CA {
 	return &CA{
-		records: records{opts.Machine, opts.Logger}, opts: opts, proofs: opts.Proofs, gossipKey: pki.NewGossipKey(opts.Now()),
-		lookups: rate.NewLimiter(rate.Every(time.Second), 1), changed: make(chan struct{}, 1),
+		opts: opts, proofs: opts.Proofs, gossipKey: pki.NewGossipKey(opts.Now()),
+		changed: make(chan struct{}, 1),
 	}
 }
 
@@ -143,11 +133,6 @@ func (ca *CA) Run(ctx context.Context) {
 		return
 	}
 	defer ca.opts.Machine.Observe(ca.observe)()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	if !ca.opts.Trust.External() {
-		wg.Go(func() { (&door{ca}).run(ctx) })
-	}
 	ca.runFollow(ctx)
 }
 

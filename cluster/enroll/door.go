@@ -5,11 +5,14 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
 	"time"
 	"unicode"
+
+	"golang.org/x/time/rate"
 
 	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
@@ -32,16 +35,41 @@ var (
 	errNoConfiguration = errors.New("this node has loaded no configuration yet")
 )
 
-// door is the side of a CA that answers newcomers.
-type door struct{ *CA }
+// Server admits new nodes: it checks their proofs against the join policy and signs their
+// certificates. It is safe for concurrent use.
+type Server struct {
+	ca           *CA
+	self         model.NodeID
+	raft         *consensus.Raft
+	peers        Others
+	mux          *transport.Mux
+	dialer       transport.Dialer
+	bootstrapper Founding
+	log          *slog.Logger
 
-// run enrols other nodes until ctx ends.
-func (d *door) run(ctx context.Context) {
-	l := d.opts.Mux.Protocol(transport.ProtocolEnrol)
+	lookups *rate.Limiter // limits the DNS lookups that nodes at unknown addresses cause
+	refused refusedNodes
+}
+
+// NewServer returns a Server that accepts connections from mux and signs certificates with ca. It uses
+// dialer to connect back to applicants. Nothing runs before Run.
+func NewServer(ca *CA, mux *transport.Mux, dialer transport.Dialer, b Founding) *Server {
+	return &Server{
+		ca: ca, self: ca.opts.Self, raft: ca.opts.Raft, peers: ca.opts.Others, log: ca.opts.Logger,
+		mux: mux, dialer: dialer, bootstrapper: b, lookups: rate.NewLimiter(rate.Every(time.Second), 1),
+	}
+}
+
+// Run serves enrollment requests until ctx ends. It returns at once if the CA is disabled.
+func (srv *Server) Run(ctx context.Context) {
+	if srv.ca.IsOff() {
+		return
+	}
+	l := srv.mux.Protocol(transport.ProtocolEnrol)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	strangers := transport.NewConnLimit(maxEnrolling, d.opts.Others.IsKnownHost)
+	strangers := transport.NewConnLimit(maxEnrolling, srv.peers.IsKnownHost)
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -53,12 +81,12 @@ func (d *door) run(ctx context.Context) {
 		}
 		wg.Go(func() {
 			defer strangers.Remove(c)
-			d.answerEnrol(ctx, c, strangers)
+			srv.answerEnrol(ctx, c, strangers)
 		})
 	}
 }
 
-func (d *door) answerEnrol(ctx context.Context, c net.Conn, strangers *transport.ConnLimit) {
+func (srv *Server) answerEnrol(ctx context.Context, c net.Conn, strangers *transport.ConnLimit) {
 	ctx, cancel := context.WithTimeout(ctx, enrolTime)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
@@ -70,21 +98,21 @@ func (d *door) answerEnrol(ctx context.Context, c net.Conn, strangers *transport
 	if err != nil {
 		return
 	}
-	from, err := d.hearNewcomer(ctx, e)
+	from, err := srv.hearNewcomer(ctx, e)
 	if err != nil {
 		return // it is gone
 	}
 	strangers.Pin(c, true)
-	err = d.answerNewcomer(ctx, from)
+	err = srv.answerNewcomer(ctx, from)
 	strangers.Pin(c, false)
 	if err == nil {
 		return
 	}
 	busy := errors.Is(err, errNoAuthority) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotYet)
 	if !busy {
-		d.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", shorten(string(from.question.Node)), "name", shorten(from.question.Name))
+		srv.ca.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", shorten(string(from.question.Node)), "name", shorten(from.question.Name))
 		if from.question.Kind == enrolJoin {
-			d.refused.add(from, err)
+			srv.refused.add(from, err)
 		}
 	}
 	// A newcomer with the right passwords gets the proof, so that a refusal does not cost it a guess.
@@ -95,32 +123,32 @@ func (d *door) answerEnrol(ctx context.Context, c net.Conn, strangers *transport
 
 // hearNewcomer reads a node's request. If the nodes have only passwords to prove, they agree on a key
 // first.
-func (d *door) hearNewcomer(ctx context.Context, e *enrolConn) (from newcomer, err error) {
+func (srv *Server) hearNewcomer(ctx context.Context, e *enrolConn) (from newcomer, err error) {
 	from.conn = e
 	if from.sealed, err = e.hear(&from.question); err != nil || from.question.Kind != enrolAgree {
 		return from, err
 	}
-	if err := d.agree(ctx, from); err != nil {
+	if err := srv.agree(ctx, from); err != nil {
 		return from, err
 	}
 	from.question = enrolQuestion{}
 	if from.sealed, err = e.hear(&from.question); err == nil {
-		d.checkPasswords(from)
+		srv.checkPasswords(from)
 	}
 	return from, err
 }
 
-func (d *door) answerNewcomer(ctx context.Context, from newcomer) error {
+func (srv *Server) answerNewcomer(ctx context.Context, from newcomer) error {
 	if strings.ContainsFunc(from.question.Name, unicode.IsControl) {
 		return errors.New("its name has a control character: give it another with --cluster.peer-name")
 	}
 	switch from.question.Kind {
 	case enrolWho:
-		return d.tellWho(from)
+		return srv.tellWho(from)
 	case enrolJoin:
-		return d.takeNewcomer(ctx, from)
+		return srv.takeNewcomer(ctx, from)
 	case enrolForm:
-		return d.takeFounder(ctx, from)
+		return srv.takeFounder(ctx, from)
 	default:
 		return fmt.Errorf("unknown question %q; is this node older than the one that asks?", from.question.Kind)
 	}
@@ -146,25 +174,25 @@ func shorten(s string) string {
 
 // tellWho answers enrolWho. The certificate shows who this node is anyway; proofs go only to a node
 // that has sent valid ones.
-func (d *door) tellWho(from newcomer) error {
-	by, _, _ := d.compare(from)
+func (srv *Server) tellWho(from newcomer) error {
+	by, _, _ := srv.compare(from)
 	if from.question.Token != "" {
-		by = d.proofOfToken(from.question.Token)
+		by = srv.proofOfToken(from.question.Token)
 	}
 	if !from.conn.knows(from.sealed, by) {
 		by = proving{}
 	}
-	who := d.opts.Founding.Who()
-	return from.conn.say(enrolAnswer{Node: string(d.opts.Self), Who: &who}, by)
+	who := srv.bootstrapper.Who()
+	return from.conn.say(enrolAnswer{Node: string(srv.self), Who: &who}, by)
 }
 
 // proofOfToken proves a token that somebody names, if this node knows it.
-func (d *door) proofOfToken(id string) proving {
-	if t := d.opts.JoinToken; t != nil && t.ID.String() == id {
+func (srv *Server) proofOfToken(id string) proving {
+	if t := srv.ca.opts.JoinToken; t != nil && t.ID.String() == id {
 		key := t.Key()
 		return proving{key: &key}
 	}
-	if r, ok := d.admission(id); ok {
+	if r, ok := srv.admission(id); ok {
 		if a, err := pki.ParseAdmission(r.Body); err == nil {
 			if key, err := a.TokenKey(); err == nil {
 				return proving{key: &key}
@@ -175,17 +203,17 @@ func (d *door) proofOfToken(id string) proving {
 }
 
 // takeNewcomer gives a node its certificate, if it may have one.
-func (d *door) takeNewcomer(ctx context.Context, from newcomer) error {
+func (srv *Server) takeNewcomer(ctx context.Context, from newcomer) error {
 	q := from.question
 	r, err := pki.ParseRequest(q.Request)
 	if err != nil {
 		return err
 	}
-	a, rev, ok := d.authorities()
-	if !ok || !d.opts.Raft.IsMember() {
+	a, rev, ok := srv.ca.authorities()
+	if !ok || !srv.raft.IsMember() {
 		return errNoAuthority
 	}
-	if own := d.cluster(); q.Cluster != "" && q.Cluster != own {
+	if own := srv.ca.cluster(); q.Cluster != "" && q.Cluster != own {
 		return fmt.Errorf("%w: node %s belongs to cluster %s, this is cluster %s", pki.ErrOtherCluster, r.Node, q.Cluster, own)
 	}
 	bundle, signer, err := a.Open()
@@ -195,24 +223,24 @@ func (d *door) takeNewcomer(ctx context.Context, from newcomer) error {
 	if signer == nil {
 		return errNoAuthority
 	}
-	by, how, err := d.mayJoin(ctx, from, r.Node)
+	by, how, err := srv.mayJoin(ctx, from, r.Node)
 	if err != nil {
 		return err
 	}
-	c, err := signer.Sign(r, d.opts.Now())
+	c, err := signer.Sign(r, srv.ca.opts.Now())
 	if err != nil {
 		return err
 	}
-	grant := d.grant(c, bundle, rev)
-	d.opts.Logger.Info("gave a node its certificate", "node", r.Node, "name", shorten(q.Name), "address", from.conn.RemoteAddr(), "how", how)
-	return from.conn.say(enrolAnswer{Node: string(d.opts.Self), Grant: grant}, by)
+	grant := srv.grant(c, bundle, rev)
+	srv.log.Info("gave a node its certificate", "node", r.Node, "name", shorten(q.Name), "address", from.conn.RemoteAddr(), "how", how)
+	return from.conn.say(enrolAnswer{Node: string(srv.self), Grant: grant}, by)
 }
 
 // grant adds the authorities, gossip keys and member addresses to a certificate.
-func (d *door) grant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *enrolGrant {
+func (srv *Server) grant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *enrolGrant {
 	g := &enrolGrant{Certificate: c.Raw, Bundle: bundle.Raw(), Rev: rev}
-	g.Gossip, _ = d.gossipRing()
-	for _, m := range d.opts.Others.Members() {
+	g.Gossip, _ = srv.ca.gossipRing()
+	for _, m := range srv.peers.Members() {
 		if m.Alive && m.Address != "" && len(g.Members) < maxGrantMembers {
 			g.Members = append(g.Members, m.Address)
 		}
@@ -224,62 +252,62 @@ const maxGrantMembers = 16
 
 // mayJoin decides whether a node gets a certificate. It returns what this node proves in return, and
 // the reason.
-func (d *door) mayJoin(ctx context.Context, from newcomer, node model.NodeID) (proving, string, error) {
-	if d.IsRemoved(node) {
+func (srv *Server) mayJoin(ctx context.Context, from newcomer, node model.NodeID) (proving, string, error) {
+	if srv.ca.IsRemoved(node) {
 		return proving{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
 	}
 	if token := from.question.Token; token != "" {
-		key, err := d.useToken(ctx, from, node)
+		key, err := srv.useToken(ctx, from, node)
 		return proving{key: key}, "join token " + token, err
 	}
 	if shown := from.conn.tls; len(shown.PeerCertificates) > 0 {
-		if name, err := d.opts.Trust.Vet(shown); err == nil {
-			if name.Node != node && d.hasMember(node) {
+		if name, err := srv.ca.opts.Trust.Vet(shown); err == nil {
+			if name.Node != node && srv.hasMember(node) {
 				return proving{}, "", errIsMember
 			}
-			by, _, _ := d.compare(from)
+			by, _, _ := srv.compare(from)
 			return by, "certificate of node " + string(name.Node), nil
 		}
 	}
 	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
 	// member that has lost its certificate cannot wait, because the quorum may depend on it.
-	if !d.opts.Raft.InStep(ctx) && (d.opts.Raft.HasQuorum() || !d.hasMember(node)) {
+	if !srv.raft.InStep(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
 		return proving{}, "", errBehind
 	}
-	by, how, err := d.admitWithoutToken(ctx, from)
+	by, how, err := srv.admitWithoutToken(ctx, from)
 	if err == nil {
-		err = d.mayTakeID(ctx, from, node)
+		err = srv.mayTakeID(ctx, from, node)
 	}
 	return by, how, err
 }
 
 // mayTakeID refuses a member's ID to a newcomer, unless it is that member and has lost its
 // certificate, or that member is unreachable.
-func (d *door) mayTakeID(ctx context.Context, from newcomer, node model.NodeID) error {
-	if !d.hasMember(node) {
+func (srv *Server) mayTakeID(ctx context.Context, from newcomer, node model.NodeID) error {
+	if !srv.hasMember(node) {
 		return nil
 	}
-	key, err := d.keyAt(ctx, d.opts.Raft.Address(node))
+	key, err := srv.keyAt(ctx, srv.raft.Address(node))
 	if err != nil || len(from.conn.tls.PeerCertificates) > 0 && key.Equal(from.conn.tls.PeerCertificates[0].PublicKey) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s", errIsMember, node)
 }
 
-func (d *door) hasMember(id model.NodeID) bool {
-	cfg, up := d.opts.Raft.Configuration()
+func (srv *Server) hasMember(id model.NodeID) bool {
+	cfg, up := srv.raft.Configuration()
 	return !up || cfg.Has(id) // while Raft is down here, that is not known
 }
 
 // useToken checks a join token and records its use. For an unknown token it catches up first, because
 // another node may just have created it.
-func (d *door) useToken(ctx context.Context, from newcomer, node model.NodeID) (*pki.TokenKey, error) {
+func (srv *Server) useToken(ctx context.Context, from newcomer, node model.NodeID) (*pki.TokenKey, error) {
 	q := from.question
-	if _, ok := d.admission(q.Token); !ok {
-		d.opts.Raft.InStep(ctx)
+	if _, ok := srv.admission(q.Token); !ok {
+		srv.raft.InStep(ctx)
 	}
 	for {
-		r, ok := d.admission(q.Token)
+		r, ok := srv.admission(q.Token)
 		if !ok {
 			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked, or is of another cluster", pki.ErrWrongToken, q.Token)
 		}
@@ -291,17 +319,17 @@ func (d *door) useToken(ctx context.Context, from newcomer, node model.NodeID) (
 		if err != nil {
 			return nil, err
 		}
-		next, err := a.Admit(node, from.conn.proves(from.sealed, key), d.opts.Now())
+		next, err := a.Admit(node, from.conn.proves(from.sealed, key), srv.ca.opts.Now())
 		if err != nil {
 			return nil, err
 		}
-		if own, _, _ := d.authorities(); a.Void(own) {
+		if own, _, _ := srv.ca.authorities(); a.Void(own) {
 			return nil, pki.ErrTokenVoid // the node would not trust this authority
 		}
 		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
 			return &key, nil // a retry of the same node
 		}
-		done, err := d.putRecordOf(ctx, model.RecordJoinToken, q.Token, r.Rev, next.Encode())
+		done, err := srv.ca.putRecordOf(ctx, model.RecordJoinToken, q.Token, r.Rev, next.Encode())
 		if err != nil || done {
 			return &key, err
 		}
@@ -309,9 +337,9 @@ func (d *door) useToken(ctx context.Context, from newcomer, node model.NodeID) (
 	}
 }
 
-func (d *door) admission(token string) (model.Record, bool) {
+func (srv *Server) admission(token string) (model.Record, bool) {
 	if _, err := pki.ParseTokenID(token); err != nil {
 		return model.Record{}, false
 	}
-	return d.opts.Machine.View().Record(model.RecordJoinToken, token)
+	return srv.ca.opts.Machine.View().Record(model.RecordJoinToken, token)
 }

@@ -22,24 +22,24 @@ var (
 // same admission rules as Enrol. This node's own certificate stays in use. It returns the new
 // trust and the content of its credentials file. If the CA is off, the trust is this node's own
 // and the content is nil. A nil token means Options.JoinToken.
-func (ca *CA) EnrolElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
-	if ca.IsOff() {
-		return ca.opts.Trust, nil, nil
+func (cl *Client) EnrolElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
+	if cl.ca.IsOff() {
+		return cl.trust, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, enrolTime)
 	defer cancel()
-	e, closeConn, err := ca.dialEnrol(ctx, address)
+	e, closeConn, err := cl.dialEnrol(ctx, address)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer closeConn()
-	switch name, err := ca.opts.Trust.Vet(e.tls); {
-	case err == nil && name.Node == ca.opts.Self:
+	switch name, err := cl.trust.Vet(e.tls); {
+	case err == nil && name.Node == cl.self:
 		return nil, nil, ErrSelf
 	case err == nil:
 		return nil, nil, ErrOwnCluster
 	}
-	grant, _, err := ca.requestGrant(e, cmp.Or(token, ca.opts.JoinToken), pki.Name{Node: node})
+	grant, _, err := cl.requestGrant(e, cmp.Or(token, cl.token), pki.Name{Node: node})
 	if errors.Is(err, errNotKnownHere) {
 		err = pki.WithAdvice(err, "if it is, run `tocsin raft token create` on a member and pass the token with --token-file")
 	}
@@ -47,7 +47,7 @@ func (ca *CA) EnrolElsewhere(ctx context.Context, address string, token *pki.Tok
 		return nil, nil, err
 	}
 	trust, err = pki.Open(pki.Options{
-		Node: node, Keep: func(b []byte) error { credentials = b; return nil }, Now: ca.opts.Now, Logger: ca.opts.Logger,
+		Node: node, Keep: func(b []byte) error { credentials = b; return nil }, Now: cl.ca.opts.Now, Logger: cl.ca.opts.Logger,
 	})
 	if err == nil {
 		err = trust.Adopt(grant)
@@ -56,12 +56,12 @@ func (ca *CA) EnrolElsewhere(ctx context.Context, address string, token *pki.Tok
 }
 
 // Reach reports an error if no node accepts connections at address. The node need not be a member.
-func (ca *CA) Reach(ctx context.Context, address string) error {
+func (cl *Client) Reach(ctx context.Context, address string) error {
 	protocol := transport.ProtocolEnrol
-	if ca.IsOff() {
+	if cl.ca.IsOff() {
 		protocol = transport.ProtocolRPC
 	}
-	c, err := ca.opts.Dialer.Connect(ctx, address, protocol)
+	c, err := cl.dialer.Connect(ctx, address, protocol)
 	if err == nil {
 		_ = c.Close()
 	}

@@ -47,11 +47,10 @@ func (ca *CA) foundingAuthority(cluster model.ClusterID) (*pki.Authority, error)
 }
 
 // CertifySelf gives the founder its own certificate.
-func (ca *CA) CertifySelf() error {
+func (ca *CA) CertifySelf(cluster model.ClusterID) error {
 	if ca.IsOff() {
 		return nil
 	}
-	cluster := ca.opts.Founding.FoundingID()
 	if ca.opts.Trust.Cluster() == cluster {
 		return nil
 	}
@@ -80,21 +79,21 @@ func (ca *CA) foundingGossip() pki.Ring {
 
 // Enlist gets another founder's promise and gives it its certificate. at is the address where it
 // answered.
-func (ca *CA) Enlist(ctx context.Context, at string, v bootstrap.Founder, f bootstrap.Founders) error {
-	a, err := ca.foundingAuthority(f.Cluster)
+func (cl *Client) Enlist(ctx context.Context, at string, v bootstrap.Founder, f bootstrap.Founders) error {
+	a, err := cl.ca.foundingAuthority(f.Cluster)
 	if err != nil {
 		return err
 	}
-	e, closeConn, err := ca.dialEnrol(ctx, at)
+	e, closeConn, err := cl.dialEnrol(ctx, at)
 	if err != nil {
 		return err
 	}
 	defer closeConn()
-	by, err := ca.prove(e, ca.opts.JoinToken)
+	by, err := cl.prove(e, cl.token)
 	if err != nil {
 		return err
 	}
-	promised, known, err := e.ask(enrolQuestion{Kind: enrolForm, Node: ca.opts.Self, Name: ca.opts.Name, Address: ca.address(), Founders: &f}, by)
+	promised, known, err := e.ask(enrolQuestion{Kind: enrolForm, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Founders: &f}, by)
 	if err == nil {
 		err = by.demand(known)
 	}
@@ -108,12 +107,12 @@ func (ca *CA) Enlist(ctx context.Context, at string, v bootstrap.Founder, f boot
 	if r.Node != v.ID {
 		return fmt.Errorf("%w: %s", transport.ErrOtherNode, r.Node)
 	}
-	c, err := a.Sign(r, ca.opts.Now())
+	c, err := a.Sign(r, cl.ca.opts.Now())
 	if err != nil {
 		return err
 	}
-	_, _, err = e.ask(enrolQuestion{Kind: enrolTake, Node: ca.opts.Self, Grant: &enrolGrant{
-		Certificate: c.Raw, Bundle: pki.Bundle{a.Certificate}.Raw(), Gossip: ca.foundingGossip(),
+	_, _, err = e.ask(enrolQuestion{Kind: enrolTake, Node: cl.self, Grant: &enrolGrant{
+		Certificate: c.Raw, Bundle: pki.Bundle{a.Certificate}.Raw(), Gossip: cl.ca.foundingGossip(),
 	}}, by)
 	return err
 }
@@ -231,27 +230,27 @@ func (ca *CA) Forget() error {
 // The side of the other founders.
 
 // takeFounder gives the proposer this node's promise, and accepts a certificate from it.
-func (d *door) takeFounder(ctx context.Context, from newcomer) error {
+func (srv *Server) takeFounder(ctx context.Context, from newcomer) error {
 	e, q := from.conn, from.question
-	by, err := d.knowsFounder(ctx, from)
+	by, err := srv.knowsFounder(ctx, from)
 	if err != nil {
 		return err
 	}
 	if q.Founders == nil || len(q.Founders.Voters) == 0 || q.Founders.Voters[0].ID != q.Node {
 		return fmt.Errorf("%w: it names no founders", pki.ErrBadRequest)
 	}
-	if err := d.opts.Founding.PromiseTo(*q.Founders); err != nil {
+	if err := srv.bootstrapper.PromiseTo(*q.Founders); err != nil {
 		return err
 	}
 	own, err := pki.NewKey()
 	if err != nil {
 		return err
 	}
-	request, err := pki.NewRequest(d.opts.Self, own)
+	request, err := pki.NewRequest(srv.self, own)
 	if err != nil {
 		return err
 	}
-	if err := e.say(enrolAnswer{Node: string(d.opts.Self), Request: request}, by); err != nil {
+	if err := e.say(enrolAnswer{Node: string(srv.self), Request: request}, by); err != nil {
 		return nil // it is gone
 	}
 	var take enrolQuestion
@@ -265,32 +264,32 @@ func (d *door) takeFounder(ctx context.Context, from newcomer) error {
 	if take.Kind != enrolTake || take.Grant == nil {
 		return fmt.Errorf("%w: it gives no certificate", pki.ErrBadRequest)
 	}
-	g, err := d.checkFounding(take.Grant, own, q.Founders.Cluster)
+	g, err := srv.ca.checkFounding(take.Grant, own, q.Founders.Cluster)
 	if err != nil {
 		return err
 	}
-	if err := d.adoptFounded(g, q.Founders.Cluster, e.RemoteAddr().String()); err != nil {
+	if err := srv.adoptFounded(g, q.Founders.Cluster, e.RemoteAddr().String()); err != nil {
 		return err
 	}
-	return e.say(enrolAnswer{Node: string(d.opts.Self)}, by)
+	return e.say(enrolAnswer{Node: string(srv.self)}, by)
 }
 
 // adoptFounded takes the certificate of a new cluster, unless this node has a Raft log by
 // now: another founder may have been faster.
-func (d *door) adoptFounded(g pki.Grant, cluster model.ClusterID, from string) error {
-	if !d.opts.Founding.IsPromised(cluster) {
+func (srv *Server) adoptFounded(g pki.Grant, cluster model.ClusterID, from string) error {
+	if !srv.bootstrapper.IsPromised(cluster) {
 		return transport.Refuse("this node is part of another cluster now")
 	}
-	return d.adopt(g, nil, d.opts.JoinToken, from)
+	return srv.ca.adopt(g, nil, srv.ca.opts.JoinToken, from)
 }
 
 // knowsFounder makes sure that two founders have the same token or, without one, the same
 // configuration.
-func (d *door) knowsFounder(ctx context.Context, from newcomer) (proving, error) {
-	t, shown := d.opts.JoinToken, from.question.Token
+func (srv *Server) knowsFounder(ctx context.Context, from newcomer) (proving, error) {
+	t, shown := srv.ca.opts.JoinToken, from.question.Token
 	switch {
 	case t == nil && shown == "":
-		by, _, err := d.recognise(ctx, from)
+		by, _, err := srv.recognise(ctx, from)
 		return by, err
 	case t == nil:
 		return proving{}, fmt.Errorf("%w: node %s has join token %.12s, and this one none; give all founders the same --cluster.join-token-file",
@@ -298,7 +297,7 @@ func (d *door) knowsFounder(ctx context.Context, from newcomer) (proving, error)
 	case shown == "":
 		return proving{}, pki.ErrTokenNeeded
 	}
-	by := d.proofs.show(t)
+	by := srv.ca.proofs.show(t)
 	if shown != t.ID.String() || !from.conn.knows(from.sealed, by) {
 		return proving{}, fmt.Errorf("%w: the founders have different ones", pki.ErrWrongToken)
 	}

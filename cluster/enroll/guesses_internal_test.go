@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"tocsin/cluster/pki"
+	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
 // Connections that all got a key before the first one failed still share the limit.
 func TestParallelGuessesShareTheLimit(t *testing.T) {
 	var log bytes.Buffer
-	d := &door{&CA{opts: Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}}
+	d := &Server{ca: &CA{}, log: slog.New(slog.NewTextHandler(&log, nil))}
 	asks, answers := enrolPair(t)
 	right := pki.TokenKey{1}
 	guess := func(key pki.TokenKey) bool {
@@ -64,7 +65,7 @@ func TestProofsOfPasswordsAreLimited(t *testing.T) {
 				_ = answers.say(enrolAnswer{Share: pki.NewPace("winter", answers.binding).Share()}, proving{})
 			}
 		})
-		by, err := ca.prove(asks, nil)
+		by, err := NewClient(ca, "", transport.Dialer{}).prove(asks, nil)
 		_ = answers.SetDeadline(time.Unix(1, 0)) // beyond the limit, the peer is not asked
 		if peer.Wait(); err != nil {
 			t.Fatal(err)

@@ -153,8 +153,8 @@ func (ca *CA) notePolicy(ctx context.Context, change func(*model.JoinPolicy)) er
 }
 
 // noteAdmitted binds an admitted address to the node that joins there.
-func (d *door) noteAdmitted(ctx context.Context, q enrolQuestion) error {
-	return d.notePolicy(ctx, func(p *model.JoinPolicy) {
+func (srv *Server) noteAdmitted(ctx context.Context, q enrolQuestion) error {
+	return srv.ca.notePolicy(ctx, func(p *model.JoinPolicy) {
 		for i := range p.Admitted {
 			if p.Admitted[i].Address == q.Address {
 				p.Admitted[i].Node = q.Node
@@ -168,14 +168,14 @@ func (d *door) noteAdmitted(ctx context.Context, q enrolQuestion) error {
 
 // noteUnproven records an unproven node, unless it listens on this machine's loopback: a local user
 // has full access anyway.
-func (d *door) noteUnproven(ctx context.Context, c newcomer, known bool) error {
+func (srv *Server) noteUnproven(ctx context.Context, c newcomer, known bool) error {
 	at, err := netip.ParseAddrPort(c.question.Address)
-	if known || err == nil && at.Addr().IsLoopback() && d.answersAt(ctx, c) {
+	if known || err == nil && at.Addr().IsLoopback() && srv.answersAt(ctx, c) {
 		return nil
 	}
-	return d.notePolicy(ctx, func(p *model.JoinPolicy) {
+	return srv.ca.notePolicy(ctx, func(p *model.JoinPolicy) {
 		p.Unproven = append(p.Unproven, model.Unproven{
-			Node: c.question.Node, Name: shorten(c.question.Name), Address: c.conn.RemoteAddr().String(), At: d.opts.Now().UTC().Truncate(time.Second),
+			Node: c.question.Node, Name: shorten(c.question.Name), Address: c.conn.RemoteAddr().String(), At: srv.ca.opts.Now().UTC().Truncate(time.Second),
 		})
 	})
 }

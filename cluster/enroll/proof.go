@@ -98,11 +98,11 @@ func (p proving) demand(known bool) error {
 }
 
 // ProofWanted describes what other founders must prove, and what to do if they do not.
-func (ca *CA) ProofWanted() (what, next string) {
+func (cl *Client) ProofWanted() (what, next string) {
 	const copyFile = "give all nodes the same --config.file"
-	active, _ := ca.proofs.get()
+	active, _ := cl.ca.proofs.get()
 	switch {
-	case ca.opts.JoinToken != nil:
+	case cl.token != nil:
 		return "the same --cluster.join-token-file", "give all nodes the same file"
 	case active == nil:
 		return "a configuration, which this node has not loaded yet", "see this node's log"
@@ -123,37 +123,37 @@ func (ca *CA) ProofWanted() (what, next string) {
 // prove returns what this node proves on a connection that it has opened. With only passwords, that is
 // a key which both sides derive from them. There is no key if the other side declines, or after too
 // many failed attempts.
-func (ca *CA) prove(e *enrolConn, token *pki.Token) (proving, error) {
-	by := ca.proofs.show(token)
-	active, _ := ca.proofs.get()
+func (cl *Client) prove(e *enrolConn, token *pki.Token) (proving, error) {
+	by := cl.ca.proofs.show(token)
+	active, _ := cl.ca.proofs.get()
 	if by.key != nil || len(by.shared) > 0 || active == nil || active.Passwords == "" {
 		return by, nil
 	}
 	by.passwords = true
-	if !ca.guesses.available() {
+	if !cl.ca.guesses.available() {
 		return by, nil
 	}
 	pace := pki.NewPace(active.Passwords, e.binding)
-	q := enrolQuestion{Kind: enrolAgree, Node: ca.opts.Self, Name: ca.opts.Name, Address: ca.address(), Share: pace.Share()}
+	q := enrolQuestion{Kind: enrolAgree, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Share: pace.Share()}
 	a, _, err := e.ask(q, proving{})
 	if err != nil || len(a.Share) == 0 {
 		return by, err
 	}
 	key, err := pace.Agree(pki.SideAsking, a.Share)
 	// The next message lets the other side test its guess, even if it never responds.
-	if err == nil && ca.guesses.take() {
-		by.key, by.matched = &key, sync.OnceFunc(ca.guesses.giveBack)
+	if err == nil && cl.ca.guesses.take() {
+		by.key, by.matched = &key, sync.OnceFunc(cl.ca.guesses.giveBack)
 	}
 	return by, err
 }
 
 // agree answers prove. It declines if this node has better proofs than passwords, or if the newcomer
 // is not at an expected address.
-func (d *door) agree(ctx context.Context, from newcomer) error {
-	a := enrolAnswer{Node: string(d.opts.Self)}
-	active, _ := d.proofs.get()
-	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && d.guesses.available() &&
-		(!d.JoinPolicy().OpenUntil.IsZero() || d.isExpected(ctx, from)) {
+func (srv *Server) agree(ctx context.Context, from newcomer) error {
+	a := enrolAnswer{Node: string(srv.self)}
+	active, _ := srv.ca.proofs.get()
+	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.available() &&
+		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, from)) {
 		pace := pki.NewPace(active.Passwords, from.conn.binding)
 		key, err := pace.Agree(pki.SideAnswering, from.question.Share)
 		if err != nil {
@@ -166,17 +166,17 @@ func (d *door) agree(ctx context.Context, from newcomer) error {
 
 // checkPasswords verifies the proof that follows agree. Unless the proof is right, it forgets the
 // key, so that no response tells the newcomer anything about its guess.
-func (d *door) checkPasswords(from newcomer) {
+func (srv *Server) checkPasswords(from newcomer) {
 	c := from.conn
 	if c.agreed == nil {
 		return
 	}
-	if d.guesses.take() {
+	if srv.ca.guesses.take() {
 		if c.proves(from.sealed, *c.agreed) {
-			d.guesses.giveBack()
+			srv.ca.guesses.giveBack()
 			return
 		}
-		d.opts.Logger.Info("the passwords do not match those of a node that wants to join", "address", c.RemoteAddr())
+		srv.log.Info("the passwords do not match those of a node that wants to join", "address", c.RemoteAddr())
 	}
 	c.agreed, c.wrongPasswords = nil, true
 }

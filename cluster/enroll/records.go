@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -25,56 +24,50 @@ const (
 	recordJoin        = "join"
 )
 
-// records reads authorities, keys and removed nodes from the replicated state.
-type records struct {
-	machine *fsm.Machine
-	log     *slog.Logger
-}
-
 // authorities returns the state's authorities and their revision; false if it has none.
-func (r records) authorities() (pki.Authorities, uint64, bool) {
-	rec, ok := r.machine.View().Record(model.RecordPKI, recordAuthorities)
+func (ca *CA) authorities() (pki.Authorities, uint64, bool) {
+	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordAuthorities)
 	if !ok {
 		return pki.Authorities{}, 0, false
 	}
 	a, err := pki.ParseAuthorities(rec.Body)
 	if err != nil {
-		r.log.Error("the cluster's authorities cannot be read", "err", err)
+		ca.opts.Logger.Error("the cluster's authorities cannot be read", "err", err)
 		return pki.Authorities{}, rec.Rev, false
 	}
 	return a, rec.Rev, true
 }
 
 // IsFounded reports whether the state has an authority, so that others can join.
-func (r records) IsFounded() bool { _, _, ok := r.authorities(); return ok }
+func (ca *CA) IsFounded() bool { _, _, ok := ca.authorities(); return ok }
 
 // gossipRing returns the state's gossip keys, which may be none, and their revision.
-func (r records) gossipRing() (pki.Ring, uint64) {
-	rec, ok := r.machine.View().Record(model.RecordPKI, recordGossip)
+func (ca *CA) gossipRing() (pki.Ring, uint64) {
+	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordGossip)
 	if !ok {
 		return pki.Ring{}, 0
 	}
 	ring, err := pki.ParseRing(rec.Body)
 	if err != nil {
-		r.log.Error("the keys of the gossip cannot be read", "err", err)
+		ca.opts.Logger.Error("the keys of the gossip cannot be read", "err", err)
 	}
 	return ring, rec.Rev
 }
 
 // Removed returns the removed nodes, with the time of each removal.
-func (r records) Removed() map[model.NodeID]time.Time {
+func (ca *CA) Removed() map[model.NodeID]time.Time {
 	var out map[model.NodeID]time.Time
-	if rec, ok := r.machine.View().Record(model.RecordPKI, recordRemoved); ok {
+	if rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordRemoved); ok {
 		if err := json.Unmarshal(rec.Body, &out); err != nil {
-			r.log.Error("the list of removed nodes cannot be read", "err", err)
+			ca.opts.Logger.Error("the list of removed nodes cannot be read", "err", err)
 		}
 	}
 	return out
 }
 
 // IsRemoved reports whether a node was removed from the cluster.
-func (r records) IsRemoved(id model.NodeID) bool {
-	_, ok := r.Removed()[id]
+func (ca *CA) IsRemoved(id model.NodeID) bool {
+	_, ok := ca.Removed()[id]
 	return ok
 }
 

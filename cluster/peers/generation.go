@@ -140,7 +140,7 @@ func (r *splitCluster) stepBack(newer splitClusterNode) {
 	r.ps.log.Error("this node takes no part in its cluster any more, because the cluster was recovered without it; it pages only while it reaches none of the others. "+
 		"Stop it, run `tocsin raft recover --rejoin`, and start it with --cluster.peer naming a node of the newer generation",
 		"our_generation", own.Generation.String(), "newer_generation", newer.Generation.String(), "node", newer.ID, "address", cmp.Or(r.ps.Address(newer.ID), newer.Address))
-	r.ps.opts.Member.LeftBehind()
+	r.ps.opts.Raft.Retire(errLeftBehind)
 }
 
 // IsLeftBehind reports whether the cluster was recovered without this node.
@@ -350,3 +350,5 @@ func (ps *Peers) SplitClusterNodes() []model.SplitClusterNode { return ps.split.
 
 // IsOtherGeneration reports whether a node was met that is in another generation.
 func (ps *Peers) IsOtherGeneration(id model.NodeID) bool { return ps.split.isOtherGeneration(id) }
+
+var errLeftBehind = errors.New("the cluster was recovered without this node, which is still in an older generation of it; see `tocsin help recover`")

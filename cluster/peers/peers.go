@@ -47,28 +47,20 @@ type Options struct {
 	Clock    *clock.Clock
 	Client   *transport.Client
 	Raft     *consensus.Raft
-	Member   Member
+	// HasNoCertificate reports whether this node still lacks the certificate that other nodes require.
+	HasNoCertificate func() bool
+	// WasRemoved reports whether this node was removed from its cluster.
+	WasRemoved func() bool
 	// Changed is called when the quorum is lost or regained, and when this node is in step after
 	// that. It must not block.
 	Changed func()
 	Logger  *slog.Logger
 }
 
-// Member is what this node knows of itself as a member of the cluster.
-type Member interface {
-	// HasNoCertificate reports whether no other node would speak with this one yet.
-	HasNoCertificate() bool
-	// WasRemoved reports whether this node was removed from its cluster.
-	WasRemoved() bool
-	// LeftBehind is called once, when the cluster turns out to have been recovered without this
-	// node.
-	LeftBehind()
-}
-
 // Peers is what this node knows of the others, and what it publishes. All methods may be called
 // from several goroutines.
 type Peers struct {
-	ownFacts
+	own     ownFacts
 	opts    Options
 	self    model.NodeID
 	log     *slog.Logger
@@ -93,7 +85,6 @@ func New(opts Options) *Peers {
 		opts: opts, self: opts.Self.ID, log: opts.Logger,
 		probes: newProbes(), clockSettled: make(chan struct{}), back: make(chan struct{}, 1),
 	}
-	ps.changed = func() { ps.Announce(); ps.refreshRanks() }
 	ps.split.ps = ps
 	return ps
 }

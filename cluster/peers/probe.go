@@ -185,7 +185,7 @@ func (ps *Peers) runProbes(ctx context.Context) {
 	defer settled()
 	var said skewLog
 	for {
-		known := (ps.gossip == nil || ps.gossip.Settled()) && !ps.opts.Member.HasNoCertificate()
+		known := (ps.gossip == nil || ps.gossip.Settled()) && !ps.opts.HasNoCertificate()
 		overdue := ps.ProbeAll(ctx)
 		said.see(ps, ps.judgeClocks())
 		if known {
@@ -213,7 +213,7 @@ func (ps *Peers) runProbes(ctx context.Context) {
 // lost packets in a row on a lossy network do not make the node count as dead.
 func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	ps.probes.forget()
-	if ps.opts.Member.HasNoCertificate() {
+	if ps.opts.HasNoCertificate() {
 		return false // nobody would answer
 	}
 	var late atomic.Bool

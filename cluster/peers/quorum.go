@@ -15,7 +15,7 @@ import (
 // Quorum is how the node sees its cluster now. A loss may show a millisecond late.
 func (ps *Peers) Quorum() model.Quorum {
 	if last := ps.lastHeld.Load(); last != nil && time.Since(last.at) < heldValid && ps.opts.Raft.HasQuorum() {
-		return last.Quorum
+		return last.quorum
 	}
 	ps.refreshQuorum()
 	q := model.Quorum{Held: ps.opts.Raft.HasQuorum()}
@@ -43,7 +43,7 @@ func (ps *Peers) quorumElsewhere() (heard time.Time, ok bool) {
 		return heard, true
 	}
 	voters := ps.opts.Raft.Voters()
-	if len(voters) == 0 || ps.opts.Member.WasRemoved() {
+	if len(voters) == 0 || ps.opts.WasRemoved() {
 		return ps.quorumOfMembers()
 	}
 	var with []time.Time
@@ -89,8 +89,8 @@ func (ps *Peers) lastHeard(m gossip.Member) time.Time {
 
 // heldQuorum is an answer of Quorum under a quorum.
 type heldQuorum struct {
-	model.Quorum
-	at time.Time
+	quorum model.Quorum
+	at     time.Time
 }
 
 // heldValid is how long that answer is used again. Each notification asks several times.

@@ -113,8 +113,6 @@ func ids(of []gossip.Meta) []model.NodeID {
 
 // ownFacts are what this node says of itself to the others.
 type ownFacts struct {
-	changed func() // publishes the facts, and computes who sends
-
 	mu       sync.Mutex // guards the rest
 	loaded   *uint64    // config version; nil until ConfigLoaded
 	draining bool
@@ -123,27 +121,28 @@ type ownFacts struct {
 
 // ConfigLoaded announces which version of the configuration this node runs. Until it is called, that is
 // the version in the state machine. A node that does not run the cluster's version ranks last.
-func (s *ownFacts) ConfigLoaded(rev uint64) { s.change(func() { s.loaded = &rev }) }
+func (ps *Peers) ConfigLoaded(rev uint64) { ps.change(func() { ps.own.loaded = &rev }) }
 
 // EnableSending lets this node send from now on. Until it is called the node ranks last everywhere: it
 // may not have all alerts yet.
-func (s *ownFacts) EnableSending() { s.change(func() { s.sending = true }) }
+func (ps *Peers) EnableSending() { ps.change(func() { ps.own.sending = true }) }
 
 // SetDraining has the others send in place of this node from now on, or not any more; it goes on
 // serving.
-func (s *ownFacts) SetDraining(is bool) { s.change(func() { s.draining = is }) }
+func (ps *Peers) SetDraining(is bool) { ps.change(func() { ps.own.draining = is }) }
 
-func (s *ownFacts) change(change func()) {
-	s.mu.Lock()
+func (ps *Peers) change(change func()) {
+	ps.own.mu.Lock()
 	change()
-	s.mu.Unlock()
-	s.changed()
+	ps.own.mu.Unlock()
+	ps.Announce()
+	ps.refreshRanks()
 }
 
-func (s *ownFacts) isDraining() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.draining
+func (ps *Peers) isDraining() bool {
+	ps.own.mu.Lock()
+	defer ps.own.mu.Unlock()
+	return ps.own.draining
 }
 
 // currentRev is the cluster's version of the configuration.
@@ -162,17 +161,17 @@ func (ps *Peers) Facts() gossip.Meta {
 		m.Generation = r.Generation.Encode()
 	}
 	_, storageErr := ps.opts.Raft.Disk()
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if ps.loaded != nil {
-		m.ConfigRev = *ps.loaded
+	ps.own.mu.Lock()
+	defer ps.own.mu.Unlock()
+	if ps.own.loaded != nil {
+		m.ConfigRev = *ps.own.loaded
 	}
 	for flag, set := range map[gossip.Flags]bool{
 		gossip.FlagDegraded:      !held && id.Member,
 		gossip.FlagQuorum:        held && id.Member,
-		gossip.FlagDraining:      ps.draining,
+		gossip.FlagDraining:      ps.own.draining,
 		gossip.FlagStorageFailed: storageErr != nil,
-		gossip.FlagSilent:        !ps.sending || ps.behind.Load(),
+		gossip.FlagSilent:        !ps.own.sending || ps.behind.Load(),
 	} {
 		if set {
 			m.Flags |= flag

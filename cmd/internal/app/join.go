@@ -247,7 +247,7 @@ func (j *joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 	if j.n.inherited.Load() != nil {
 		return model.JoinResult{}, model.Errorf(model.ErrUnavailable, "this node is still importing Alertmanager's data; retry in a moment")
 	}
-	record, err := j.n.cluster.PrepareJoin(ctx, r)
+	record, err := j.n.cluster.Members.PrepareJoin(ctx, r)
 	if err != nil {
 		return model.JoinResult{}, err
 	}

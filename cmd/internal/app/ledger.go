@@ -11,6 +11,7 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
+	clustermembers "tocsin/cluster/members"
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -83,7 +84,7 @@ func (m members) ChangePeer(ctx context.Context, idOrName string, change admin.P
 	}
 	note := command.Note("node."+change.Verb, string(id), strings.TrimSpace(change.Address+" "+byForce(change.Force)))
 	err = m.noted(ctx, note, changeTime, func(ctx context.Context) (err error) {
-		did, err = m.node.Members.ChangeMember(ctx, cluster.MemberChange{Op: cluster.MemberOp(change.Verb), Node: id, Address: change.Address, Force: change.Force})
+		did, err = m.node.Members.ChangeMember(ctx, clustermembers.MemberChange{Op: clustermembers.MemberOp(change.Verb), Node: id, Address: change.Address, Force: change.Force})
 		return err
 	})
 	return did, err

@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tocsin/cluster"
+	clustermembers "tocsin/cluster/members"
 )
 
 // remove takes a node out of the cluster.
 func (l *lab) remove(by, gone *labNode) {
 	l.t.Helper()
-	if _, err := by.Cluster().Members.ChangeMember(l.t.Context(), cluster.MemberChange{Op: cluster.OpRemove, Node: gone.Cluster().ID()}); err != nil {
+	if _, err := by.Cluster().Members.ChangeMember(l.t.Context(), clustermembers.MemberChange{Op: clustermembers.OpRemove, Node: gone.Cluster().ID()}); err != nil {
 		l.t.Fatal(err)
 	}
 }

@@ -78,7 +78,7 @@ var mutants = []mutant{
 		{"dispatcher/step.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
 	}},
 	{"dead-attempt-keeps-its-log", "found", 3, []change{
-		{"cluster/form.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
+		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},
 	}},
 	{"heartbeats-beside-the-main-loop", "suspend", 3, []change{
 		{"cluster/consensus/transport.go", "func (*holdingTransport) SetHeartbeatHandler(func(raft.RPC)) {}\n", ""},
@@ -93,7 +93,7 @@ var mutants = []mutant{
 		{"cluster/consensus/log.go", "store.OpenRaftDB(f.Log(), store.Options{})", "store.OpenRaftDB(f.Log(), store.Options{NoSync: true})"},
 	}},
 	{"old-votes-stay", "found", 3, []change{
-		{"cluster/seek.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
+		{"cluster/members/join.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
 }
 

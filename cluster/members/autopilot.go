@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"context"
@@ -38,11 +38,11 @@ func AutopilotOf(v *fsm.View) model.Autopilot {
 }
 
 // Autopilot returns the settings in this node's state.
-func (ms *membership) Autopilot() model.Autopilot { return AutopilotOf(ms.opts.Machine.View()) }
+func (m *Manager) Autopilot() model.Autopilot { return AutopilotOf(m.opts.Machine.View()) }
 
 // SetAutopilot changes the settings, in the name of who. Errors: ErrAutopilot,
 // those of Propose.
-func (ms *membership) SetAutopilot(ctx context.Context, who model.Actor, a model.Autopilot) error {
+func (m *Manager) SetAutopilot(ctx context.Context, who model.Actor, a model.Autopilot) error {
 	switch {
 	case a.DeadAfterSeconds < int64(shortestDead/time.Second) || a.DeadAfterSeconds > 366*24*3600:
 		return fmt.Errorf("%w: a member must be gone for 10 minutes at least, and a year at most, before it is removed", ErrAutopilot)
@@ -54,7 +54,7 @@ func (ms *membership) SetAutopilot(ctx context.Context, who model.Actor, a model
 		return err
 	}
 	put := command.PutRecord{Record: model.RecordAutopilot, Name: autopilotRecord, BaseRev: model.AnyRev, Body: body}
-	rs, err := ms.raft.ProposeAs(ctx, who, command.As(put, "autopilot.set", autopilotRecord, string(body)))
+	rs, err := m.raft.ProposeAs(ctx, who, command.As(put, "autopilot.set", autopilotRecord, string(body)))
 	if err == nil && !rs[0].Done() {
 		err = consensus.Rejection(rs[0])
 	}
@@ -64,7 +64,7 @@ func (ms *membership) SetAutopilot(ctx context.Context, who model.Actor, a model
 // cleanUp removes one member that has been dead for long, if the settings allow it. Each new leader
 // counts that time from zero.
 func (l *duties) cleanUp(ctx context.Context) {
-	a, cfg := l.Autopilot(), l.Configuration()
+	a, cfg := l.m.Autopilot(), l.term.Configuration()
 	alive := l.noteGone(cfg)
 	if !a.Cleanup {
 		return
@@ -75,11 +75,11 @@ func (l *duties) cleanUp(ctx context.Context) {
 			continue
 		}
 		if why := l.mayCleanUp(ctx, cfg, s, a, alive); why != "" {
-			l.log.Debug("a dead member stays", "node", s.ID, "why", why)
+			l.m.log.Debug("a dead member stays", "node", s.ID, "why", why)
 			continue
 		}
 		if l.removeDead(ctx, cfg, s) {
-			l.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
+			l.m.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
 				"node", s.ID, "address", s.Address, "gone_for", time.Since(since).Round(time.Second))
 		}
 		return // one at a time: cfg is out of date
@@ -89,7 +89,7 @@ func (l *duties) cleanUp(ctx context.Context) {
 // noteGone records since when members are dead, and returns the live ones.
 func (l *duties) noteGone(cfg consensus.Configuration) (alive []consensus.Server) {
 	for _, s := range cfg.Servers {
-		if l.peers.IsAlive(s.ID) {
+		if l.m.peers.IsAlive(s.ID) {
 			delete(l.gone, s.ID)
 			alive = append(alive, s)
 		} else if _, known := l.gone[s.ID]; !known {
@@ -112,7 +112,7 @@ func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s 
 		if o.Voter {
 			there++
 		}
-		if o.ID != l.self && !l.Follows(ctx, o) {
+		if o.ID != l.m.self && !l.term.Follows(ctx, o) {
 			return fmt.Sprintf("node %s is catching up", o.ID)
 		}
 	}
@@ -128,19 +128,19 @@ func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s 
 // removeDead removes a dead member unless cfg is out of date, and reports whether it did. The caller
 // retries.
 func (l *duties) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
-	l.turn.Lock()
-	defer l.turn.Unlock()
+	l.m.turn.Lock()
+	defer l.m.turn.Unlock()
 	if l.changedSince(cfg) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
-	err := l.remove(ctx, s.ID)
+	err := l.m.remove(ctx, l.term, s.ID)
 	var refusal *transport.Refusal
-	if errors.As(err, &refusal) && l.Context().Err() == nil {
-		l.log.Warn("removing a dead member failed; it will be tried again", "node", s.ID, "err", err)
+	if errors.As(err, &refusal) && l.term.Context().Err() == nil {
+		l.m.log.Warn("removing a dead member failed; it will be tried again", "node", s.ID, "err", err)
 	}
-	return err == nil && l.Context().Err() == nil
+	return err == nil && l.term.Context().Err() == nil
 }
 
 // A new member gets its vote when it has reported twice in a row that it has caught up. The leader
@@ -153,13 +153,13 @@ const (
 
 // promoteNext gives a vote to the first node that has caught up.
 func (l *duties) promoteNext(ctx context.Context) {
-	cfg := l.Configuration()
+	cfg := l.term.Configuration()
 	for _, s := range cfg.Servers {
-		if s.Voter || !l.wantsVote(s.ID) {
+		if s.Voter || !l.m.wantsVote(s.ID) {
 			delete(l.checks, s.ID)
 			continue
 		}
-		if !l.Follows(ctx, s) {
+		if !l.term.Follows(ctx, s) {
 			l.checks[s.ID] = 0
 			continue
 		}
@@ -180,32 +180,32 @@ func (l *duties) promoteNext(ctx context.Context) {
 }
 
 // wantsVote reports whether a node is there, and was neither demoted nor started without a vote.
-func (ms *membership) wantsVote(id model.NodeID) bool {
-	m, ok := ms.peers.Member(id)
-	return ok && m.Alive && !ms.voteless()[id] && m.Is(gossip.FlagVoter) && !m.Is(gossip.FlagStorageFailed) && !m.Is(gossip.FlagDraining)
+func (m *Manager) wantsVote(id model.NodeID) bool {
+	peer, ok := m.peers.Member(id)
+	return ok && peer.Alive && !m.IsDemoted(id) && peer.Is(gossip.FlagVoter) && !peer.Is(gossip.FlagStorageFailed) && !peer.Is(gossip.FlagDraining)
 }
 
 // changedSince reports whether the members differ from cfg. The duties probe nodes without holding
-// l.turn, so they check this once they hold it.
+// m.turn, so they check this once they hold it.
 func (l *duties) changedSince(cfg consensus.Configuration) bool {
-	return !slices.Equal(cfg.Servers, l.Configuration().Servers)
+	return !slices.Equal(cfg.Servers, l.term.Configuration().Servers)
 }
 
 // promote gives s its vote, unless it was demoted meanwhile or cfg is out of date.
 func (l *duties) promote(ctx context.Context, cfg consensus.Configuration, s consensus.Server) {
-	l.turn.Lock()
-	defer l.turn.Unlock()
-	if l.changedSince(cfg) || !l.wantsVote(s.ID) {
+	l.m.turn.Lock()
+	defer l.m.turn.Unlock()
+	if l.changedSince(cfg) || !l.m.wantsVote(s.ID) {
 		return
 	}
 	s.Voter = true
-	if err := l.Add(ctx, s); err != nil {
+	if err := l.term.Add(ctx, s); err != nil {
 		if ctx.Err() == nil {
-			l.log.Warn("giving a node its vote failed", "node", s.ID, "err", err)
+			l.m.log.Warn("giving a node its vote failed", "node", s.ID, "err", err)
 		}
 		return
 	}
-	l.log.Info("node has caught up and votes from now on", "node", s.ID, "address", s.Address)
+	l.m.log.Info("node has caught up and votes from now on", "node", s.ID, "address", s.Address)
 }
 
 // A node that comes back with an empty data folder has a new ID, so it is a new member. It replaces the
@@ -258,9 +258,9 @@ func replaced(same []namesake) (next *consensus.Server, wait bool) {
 
 // namesakes returns the other members with the name of s.
 func (l *duties) namesakes(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (same []namesake) {
-	name := l.peers.NameOf(s.ID)
+	name := l.m.peers.NameOf(s.ID)
 	for _, o := range cfg.Servers {
-		if o.ID != s.ID && name != "" && l.peers.NameOf(o.ID) == name {
+		if o.ID != s.ID && name != "" && l.m.peers.NameOf(o.ID) == name {
 			same = append(same, namesake{o, l.presenceOf(ctx, o)})
 		}
 	}
@@ -269,7 +269,7 @@ func (l *duties) namesakes(ctx context.Context, cfg consensus.Configuration, s c
 
 // presenceOf probes a member: gossip takes seconds to notice a dead one.
 func (l *duties) presenceOf(ctx context.Context, s consensus.Server) presence {
-	if s.ID == l.self || l.peers.Answers(ctx, s.ID, l.raft.Address(s.ID)) {
+	if s.ID == l.m.self || l.m.peers.Answers(ctx, s.ID, l.m.raft.Address(s.ID)) {
 		delete(l.absent, s.ID)
 		return here
 	}
@@ -278,7 +278,7 @@ func (l *duties) presenceOf(ctx context.Context, s consensus.Server) presence {
 		since = time.Now()
 		l.absent[s.ID] = since
 	}
-	if m, ok := l.peers.Member(s.ID); ok && m.Alive || time.Since(since) < restartTime {
+	if peer, ok := l.m.peers.Member(s.ID); ok && peer.Alive || time.Since(since) < restartTime {
 		return silent
 	}
 	return gone
@@ -286,11 +286,11 @@ func (l *duties) presenceOf(ctx context.Context, s consensus.Server) presence {
 
 // replace removes a dead member for a new one of its name.
 func (l *duties) replace(ctx context.Context, cfg consensus.Configuration, old, by consensus.Server) {
-	if err := l.checkQuorumWithout(cfg, old, false, "replacing"); err != nil {
-		l.log.Debug("a dead member is not replaced yet", "node", old.ID, "new_node", by.ID, "err", err)
+	if err := l.m.checkQuorumWithout(cfg, old, false, "replacing"); err != nil {
+		l.m.log.Debug("a dead member is not replaced yet", "node", old.ID, "new_node", by.ID, "err", err)
 		return
 	}
 	if l.removeDead(ctx, cfg, old) {
-		l.log.Warn("removed a member that is gone: a new node of its name replaces it", "node", old.ID, "address", old.Address, "new_node", by.ID)
+		l.m.log.Warn("removed a member that is gone: a new node of its name replaces it", "node", old.ID, "address", old.Address, "new_node", by.ID)
 	}
 }

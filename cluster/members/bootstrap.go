@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"cmp"
@@ -36,40 +36,40 @@ type promise struct {
 }
 
 // found bootstraps a cluster of the given nodes, this one first, and returns what it waits for.
-func (ms *membership) found(ctx context.Context, with []bootstrap.Peer) wait {
-	f := bootstrap.Founders{Cluster: ms.ownCluster()}
+func (m *Manager) found(ctx context.Context, with []bootstrap.Peer) wait {
+	f := bootstrap.Founders{Cluster: m.ownCluster()}
 	for _, p := range with {
 		f.Voters = append(f.Voters, bootstrap.Founder{ID: p.Node.ID, Address: p.Node.Address})
 	}
-	if err := ms.gatherPromises(ctx, f, with); err != nil {
+	if err := m.gatherPromises(ctx, f, with); err != nil {
 		return waitFor(fmt.Errorf("the promise of all founders: %w", err))
 	}
 	var voters []consensus.Server
 	for _, v := range f.Voters {
 		voters = append(voters, consensus.Server{ID: v.ID, Address: v.Address, Voter: true})
 	}
-	err := ms.form(ctx, voters)
+	err := m.form(ctx, voters)
 	if err == nil {
-		ms.census.noteEnough(false) // firstElectionTime counts from here
+		m.census.noteEnough(false) // firstElectionTime counts from here
 	}
 	return waitFor(err)
 }
 
-func (ms *membership) gatherPromises(ctx context.Context, f bootstrap.Founders, with []bootstrap.Peer) error {
+func (m *Manager) gatherPromises(ctx context.Context, f bootstrap.Founders, with []bootstrap.Peer) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
 	body, err := json.Marshal(f)
 	if err != nil {
 		return err
 	}
-	if err := ms.PromiseTo(f); err != nil {
+	if err := m.PromiseTo(f); err != nil {
 		return err
 	}
 	for i, v := range f.Voters[1:] {
-		if !ms.ca.IsOff() {
-			err = ms.ca.Enlist(ctx, with[i+1].At, v, f)
+		if !m.ca.IsOff() {
+			err = m.enroller.Enlist(ctx, with[i+1].At, v, f)
 		} else {
-			_, err = ms.client.Call(ctx, with[i+1].At, transport.KindForm, body)
+			_, err = m.client.Call(ctx, with[i+1].At, transport.KindForm, body)
 		}
 		if err != nil {
 			return fmt.Errorf("node %s: %w", v.ID, err)
@@ -79,29 +79,29 @@ func (ms *membership) gatherPromises(ctx context.Context, f bootstrap.Founders, 
 }
 
 // PromiseTo promises to be part of a new cluster, or says why not.
-func (ms *membership) PromiseTo(f bootstrap.Founders) error {
+func (m *Manager) PromiseTo(f bootstrap.Founders) error {
 	if f.Cluster == "" || len(f.Voters) == 0 {
 		return transport.Refuse("malformed list of founders")
 	}
-	if err := ms.promiseIn(f, ms.foundingView()); err != nil {
+	if err := m.promiseIn(f, m.foundingView()); err != nil {
 		return err
 	}
 	// The promise must survive a restart: it keeps the node from voting in another founding
 	// (transport.Hello).
-	if err := ms.identity.Save(); err != nil {
+	if err := m.identity.Save(); err != nil {
 		return transport.Refuse("this node cannot keep its promise: %v", err)
 	}
 	return nil
 }
 
-func (ms *membership) promiseIn(f bootstrap.Founders, v bootstrap.View) error {
+func (m *Manager) promiseIn(f bootstrap.Founders, v bootstrap.View) error {
 	partners, founders := v.Partners(), v.Founders()
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	switch {
-	case !ms.isEmpty():
+	case !m.isEmpty():
 		return transport.Refuse("this node has a cluster or a Raft log already")
-	case !slices.ContainsFunc(f.Voters, func(v bootstrap.Founder) bool { return v.ID == ms.self }):
+	case !slices.ContainsFunc(f.Voters, func(v bootstrap.Founder) bool { return v.ID == m.self }):
 		return transport.Refuse("this node is not on the list of founders")
 	case v.Expect == 0 && !bootstrap.Enough(len(f.Voters), v.Count()), v.Expect > 0 && len(f.Voters) != v.Expect:
 		return transport.Refuse("%d founders are not enough for this node, which counts %d nodes", len(f.Voters), v.Count())
@@ -109,11 +109,11 @@ func (ms *membership) promiseIn(f bootstrap.Founders, v bootstrap.View) error {
 		return bootstrap.ErrNotYet
 	case founders != nil && founders[0].Node.ID < f.Voters[0].ID:
 		return transport.Refuse("node %s has a lower ID and is to found the cluster", founders[0].Node.ID)
-	case ms.promise.cluster != "" && ms.promise.cluster != f.Cluster && time.Now().Before(ms.promise.until):
+	case m.promise.cluster != "" && m.promise.cluster != f.Cluster && time.Now().Before(m.promise.until):
 		return transport.Refuse("this node has promised to be part of another new cluster")
 	}
-	ms.promise = promise{f.Cluster, time.Now().Add(promiseTime)}
-	ms.identity.Change(func(to *datadir.Identity) { to.Founding = f.Cluster })
+	m.promise = promise{f.Cluster, time.Now().Add(promiseTime)}
+	m.identity.Change(func(to *datadir.Identity) { to.Founding = f.Cluster })
 	return nil
 }
 
@@ -123,55 +123,55 @@ func isAmong(peers []bootstrap.Peer, id model.NodeID) bool {
 
 // FoundingID returns the cluster ID that the founders agreed on, or this node's own if it founds
 // alone.
-func (ms *membership) FoundingID() model.ClusterID {
-	return cmp.Or(ms.identity.Get().Founding, ms.ownCluster())
+func (m *Manager) FoundingID() model.ClusterID {
+	return cmp.Or(m.identity.Get().Founding, m.ownCluster())
 }
 
 // IsPromised reports whether this node may still take part in a new cluster: it has promised to,
 // and has no other by now.
-func (ms *membership) IsPromised(cluster model.ClusterID) bool {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	return ms.isEmpty() && ms.promise.cluster == cluster
+func (m *Manager) IsPromised(cluster model.ClusterID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.isEmpty() && m.promise.cluster == cluster
 }
 
 // isEmpty reports whether this node has no Raft configuration and was never in a cluster.
-func (ms *membership) isEmpty() bool {
-	cfg, up := ms.raft.Configuration()
-	return up && len(cfg.Servers) == 0 && ms.identity.Get().Cluster == ""
+func (m *Manager) isEmpty() bool {
+	cfg, up := m.raft.Configuration()
+	return up && len(cfg.Servers) == 0 && m.identity.Get().Cluster == ""
 }
 
-// establish runs when a term begins. It writes the cluster's ID and authority to the state, unless an
+// InitCluster runs when a term begins. It writes the cluster's ID and authority to the state, unless an
 // earlier leader has.
-func (ms *membership) establish(t *consensus.Term) error {
-	if ms.opts.Machine.View().Cluster() == "" {
-		found := []command.Command{command.FoundCluster{ID: ms.FoundingID()}}
-		if common := ms.commonVersion(); common > 0 {
+func (m *Manager) InitCluster(t *consensus.Term) error {
+	if m.opts.Machine.View().Cluster() == "" {
+		found := []command.Command{command.FoundCluster{ID: m.FoundingID()}}
+		if common := m.commonVersion(); common > 0 {
 			found = append(found, command.SetMinVersion{Version: common})
 		}
 		if _, err := t.Propose(t.Context(), found...); err != nil {
 			return fmt.Errorf("found the cluster: %w", err)
 		}
-		ms.log.Info("a new cluster is founded", "cluster", ms.opts.Machine.View().Cluster())
+		m.log.Info("a new cluster is founded", "cluster", m.opts.Machine.View().Cluster())
 	}
-	return ms.ca.Found(t)
+	return m.ca.Found(t)
 }
 
 // Who returns this node's answer to a peer without a cluster.
-func (ms *membership) Who() bootstrap.Node {
-	w := bootstrap.Node{ID: ms.self, Address: ms.address(), Commands: ms.opts.Machine.Knows(), Empty: ms.isEmpty() && !ms.opts.NonVoter}
-	if ms.raft.IsMember() {
-		w.Cluster = ms.identity.Get().Cluster
+func (m *Manager) Who() bootstrap.Node {
+	w := bootstrap.Node{ID: m.self, Address: m.address(), Commands: m.opts.Machine.Knows(), Empty: m.isEmpty()}
+	if m.raft.IsMember() {
+		w.Cluster = m.identity.Get().Cluster
 	}
-	if ids := ms.census.ids(); ids != nil {
-		w.Peers = append([]model.NodeID{ms.self}, ids...)
+	if ids := m.census.ids(); ids != nil {
+		w.Peers = append([]model.NodeID{m.self}, ids...)
 	}
 	return w
 }
 
 // foundingView is what this node sees of its peers.
-func (ms *membership) foundingView() bootstrap.View {
-	return ms.census.view(ms.Who(), ms.opts.BootstrapExpect)
+func (m *Manager) foundingView() bootstrap.View {
+	return m.census.view(m.Who(), m.opts.BootstrapExpect)
 }
 
 // A founder may die, or lose its disk, before the first log entry is committed. The others then
@@ -194,61 +194,61 @@ const firstElectionTime = 5 * time.Second
 // abortFounding gives up the cluster that this node promised to found, and reports whether it did.
 // It does so if a peer is in another cluster, or if there never was a leader and enough peers are
 // still empty.
-func (ms *membership) abortFounding(ctx context.Context) bool {
-	promised := ms.identity.Get().Founding // "" once the node joins a cluster, or its own is founded
-	if promised == "" || ms.raft.HasQuorum() {
+func (m *Manager) abortFounding(ctx context.Context) bool {
+	promised := m.identity.Get().Founding // "" once the node joins a cluster, or its own is founded
+	if promised == "" || m.raft.HasQuorum() {
 		return false
 	}
-	ms.census.take(ctx)
-	v := ms.foundingView()
+	m.census.take(ctx)
+	v := m.foundingView()
 	if slices.ContainsFunc(v.Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" && p.Node.Cluster != promised }) {
-		ms.reset(errFoundingAborted)
+		m.reset(errFoundingAborted)
 		return true
 	}
-	v.Self.Empty = ms.identity.Get().Cluster == "" && len(ms.raft.Voters()) > 1 // as it would be without its log
+	v.Self.Empty = m.identity.Get().Cluster == "" && len(m.raft.Voters()) > 1 // as it would be without its log
 	enough := v.Next().Enough
-	ms.census.noteEnough(enough)
+	m.census.noteEnough(enough)
 	return enough && v.Ready >= firstElectionTime &&
-		ms.raft.ResetIfNeverLed(errNoFirstLeader, func() { ms.setLogAside(errNoFirstLeader) })
+		m.raft.ResetIfNeverLed(errNoFirstLeader, func() { m.setLogAside(errNoFirstLeader) })
 }
 
 // reset restarts Raft with an empty log, because its log is of an aborted cluster.
-func (ms *membership) reset(cause error) {
-	ms.raft.Reset(cause, func() { ms.setLogAside(cause) })
+func (m *Manager) reset(cause error) {
+	m.raft.Reset(cause, func() { m.setLogAside(cause) })
 }
 
 // setLogAside sets the Raft log of an aborted cluster aside. Unless the node is founding the next
 // one already, it also drops its certificate and its promise.
-func (ms *membership) setLogAside(cause error) {
+func (m *Manager) setLogAside(cause error) {
 	leave := !errors.Is(cause, errVotedInAborted)
-	aside, err := store.SetAside(ms.files.Dir, ms.opts.Now())
+	aside, err := store.SetAside(m.opts.Files.Dir, m.opts.WallNow())
 	if err != nil {
-		ms.log.Error("the raft log of a cluster that never came to be cannot be set aside; it is tried again", "err", err)
+		m.log.Error("the raft log of a cluster that never came to be cannot be set aside; it is tried again", "err", err)
 		return
 	}
-	if err = ms.files.Make(); leave {
-		err = errors.Join(err, ms.ca.Forget())
+	if err = m.opts.Files.Make(); leave {
+		err = errors.Join(err, m.ca.Forget())
 		// The node has forgotten its votes. With a new ID it gives no more to the aborted cluster.
-		next := ms.newOwnCluster()
-		ms.identity.Change(func(to *datadir.Identity) { to.Member, to.Others, to.Founding = false, false, next })
+		next := m.newOwnCluster()
+		m.identity.Change(func(to *datadir.Identity) { to.Member, to.Others, to.Founding = false, false, next })
 	}
 	if err != nil {
-		ms.log.Error("the data folder could not be prepared for another cluster; repair the disk, and start this node with an empty folder", "err", err)
+		m.log.Error("the data folder could not be prepared for another cluster; repair the disk, and start this node with an empty folder", "err", err)
 	}
-	ms.log.Warn("this node begins with an empty raft log", "cause", cause, "set_aside", aside)
+	m.log.Warn("this node begins with an empty raft log", "cause", cause, "set_aside", aside)
 }
 
 // ownCluster returns the ID of the cluster that this node may propose.
-func (ms *membership) ownCluster() model.ClusterID {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	return ms.own
+func (m *Manager) ownCluster() model.ClusterID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.own
 }
 
 // newOwnCluster replaces that ID, so that no ID gets two lists of voters. It also ends the promise.
-func (ms *membership) newOwnCluster() model.ClusterID {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	ms.own, ms.promise = model.ClusterID(uuid.NewString()), promise{}
-	return ms.own
+func (m *Manager) newOwnCluster() model.ClusterID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.own, m.promise = model.ClusterID(uuid.NewString()), promise{}
+	return m.own
 }

@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"context"
@@ -42,155 +42,155 @@ func waitFor(err error) wait {
 	return wait{err.Error(), pki.Next(err)}
 }
 
-// seek makes this node a member, then keeps its address in the Raft configuration right, until ctx
+// Run makes this node a member, then keeps its address in the Raft configuration right, until ctx
 // ends.
-func (ms *membership) seek(ctx context.Context) {
+func (m *Manager) Run(ctx context.Context) {
 	for {
-		ms.adoptCluster()
-		if cfg, up := ms.raft.Configuration(); up {
-			ms.look(ctx, cfg)
+		m.SaveClusterID()
+		if cfg, up := m.raft.Configuration(); up {
+			m.look(ctx, cfg)
 		}
-		if !clock.Sleep(ctx, max(seekInterval, ms.enrolPause)) {
+		if !clock.Sleep(ctx, max(seekInterval, m.enrolPause)) {
 			return
 		}
 	}
 }
 
-func (ms *membership) look(ctx context.Context, cfg consensus.Configuration) {
-	switch member := cfg.Has(ms.self); {
-	case ms.port.IsReportedRemoved() && !ms.raft.HasQuorum(), ms.identity.Get().Member && !member:
-		ms.waiting.set(wait{
+func (m *Manager) look(ctx context.Context, cfg consensus.Configuration) {
+	switch member := cfg.Has(m.self); {
+	case m.opts.Port.IsReportedRemoved() && !m.raft.HasQuorum(), m.identity.Get().Member && !member:
+		m.waiting.set(wait{
 			"this node was removed from the cluster; it sends notifications only while it hears of no node with a quorum",
 			"stop this node; to let it join again, start it with an empty data folder and --cluster.peer",
 		}, true)
 	case !member:
-		ms.waiting.set(ms.seekOnce(ctx), false)
+		m.waiting.set(m.seekOnce(ctx), false)
 	default:
-		ms.waiting.set(wait{}, false)
-		if ms.abortFounding(ctx) {
+		m.waiting.set(wait{}, false)
+		if m.abortFounding(ctx) {
 			return
 		}
-		ms.becomeMember()
+		m.MarkMember()
 		if len(cfg.Servers) > 1 {
-			ms.identity.Change(func(to *datadir.Identity) { to.Others = true })
+			m.identity.Change(func(to *datadir.Identity) { to.Others = true })
 		}
-		if cfg.IsLastVoter(ms.self) {
-			ms.raft.StandForElection()
+		if cfg.IsLastVoter(m.self) {
+			m.raft.StandForElection()
 		}
-		ms.repeatJoin(ctx, cfg)
-		ms.correctAddress(ctx, cfg)
+		m.repeatJoin(ctx, cfg)
+		m.correctAddress(ctx, cfg)
 	}
 }
 
-// adoptCluster saves the cluster's ID in the identity as soon as the state has it.
-func (ms *membership) adoptCluster() {
-	if id := ms.opts.Machine.View().Cluster(); id != "" {
-		ms.identity.Change(func(to *datadir.Identity) { to.Cluster, to.Founding = id, "" })
+// SaveClusterID saves the cluster's ID in the identity as soon as the state has it.
+func (m *Manager) SaveClusterID() {
+	if id := m.opts.Machine.View().Cluster(); id != "" {
+		m.identity.Change(func(to *datadir.Identity) { to.Cluster, to.Founding = id, "" })
 	}
 }
 
-// becomeMember records that this node is a member, so that it can detect its removal later.
-func (ms *membership) becomeMember() {
-	ms.identity.Change(func(to *datadir.Identity) { to.Member, to.Replaces = true, "" })
+// MarkMember records that this node is a member, so that it can detect its removal later.
+func (m *Manager) MarkMember() {
+	m.identity.Change(func(to *datadir.Identity) { to.Member, to.Replaces = true, "" })
 }
 
 // seekOnce makes one attempt to join or found a cluster, and returns what the node waits for.
-func (ms *membership) seekOnce(ctx context.Context) wait {
-	ms.mu.Lock()
-	via := ms.via
-	ms.mu.Unlock()
-	own := ms.identity.Get().Cluster
-	if ms.bootstrapsAlone() {
-		return waitFor(ms.form(ctx, []consensus.Server{{ID: ms.self, Address: ms.address(), Voter: true}}))
+func (m *Manager) seekOnce(ctx context.Context) wait {
+	m.mu.Lock()
+	via := m.via
+	m.mu.Unlock()
+	own := m.identity.Get().Cluster
+	if m.bootstrapsAlone() {
+		return waitFor(m.form(ctx, []consensus.Server{{ID: m.self, Address: m.address(), Voter: true}}))
 	}
 	if via != "" {
 		members := []bootstrap.Peer{{At: via}}
-		if via == ms.opts.Join.Address { // that member may have failed since it admitted this node
-			for _, address := range ms.opts.Join.Gossip {
+		if via == m.opts.Join.Address { // that member may have failed since it admitted this node
+			for _, address := range m.opts.Join.Gossip {
 				members = append(members, bootstrap.Peer{At: address})
 			}
 			// An unreachable member can use up the time of the whole attempt.
 			rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		}
-		return ms.joinMembers(ctx, members)
+		return m.joinMembers(ctx, members)
 	}
-	ms.census.take(ctx)
-	step := ms.foundingView().Next()
-	ms.census.noteEnough(step.Enough)
+	m.census.take(ctx)
+	step := m.foundingView().Next()
+	m.census.noteEnough(step.Enough)
 	if own != "" {
-		step.Join = membersOf(own, ms.peers.Members(), step.Join)
+		step.Join = membersOf(own, m.peers.Members(), step.Join)
 	}
 	switch {
 	case len(step.Join) > 0:
-		return ms.joinMembers(ctx, step.Join)
+		return m.joinMembers(ctx, step.Join)
 	case own != "":
 		return wait{
 			fmt.Sprintf("a member of cluster %s, whose Raft log this node has lost", own),
 			"name its nodes with --cluster.peer; if there are none, stop this node and run `tocsin raft recover`",
 		}
 	case step.Found != nil:
-		return ms.found(ctx, step.Found)
+		return m.found(ctx, step.Found)
 	default:
 		return wait{step.Wait, step.Advice}
 	}
 }
 
 // bootstrapsAlone reports whether this node, while it is no member, bootstraps a cluster of its own.
-func (ms *membership) bootstrapsAlone() bool {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	return ms.lone || ms.identity.Get().Cluster == "" && len(ms.opts.Peers) == 0 && ms.opts.BootstrapExpect < 2 && ms.opts.Join.Address == ""
+func (m *Manager) bootstrapsAlone() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.lone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
 }
 
 // membersOf returns the members of this node's cluster, from its peers and from gossip. Gossip is
 // needed because the first node of a cluster may have no peers.
 func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
 	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != own })
-	for _, m := range seen {
-		if m.Alive && !m.Self && m.Cluster == own && m.Raft != "" {
-			out = append(out, bootstrap.Peer{At: m.Raft, Node: bootstrap.Node{ID: m.ID, Cluster: own}})
+	for _, peer := range seen {
+		if peer.Alive && !peer.Self && peer.Cluster == own && peer.Raft != "" {
+			out = append(out, bootstrap.Peer{At: peer.Raft, Node: bootstrap.Node{ID: peer.ID, Cluster: own}})
 		}
 	}
 	return out
 }
 
 // form bootstraps Raft with the given voters.
-func (ms *membership) form(ctx context.Context, voters []consensus.Server) error {
-	if err := ms.ca.CertifySelf(); err != nil {
+func (m *Manager) form(ctx context.Context, voters []consensus.Server) error {
+	if err := m.ca.CertifySelf(m.FoundingID()); err != nil {
 		return fmt.Errorf("form a cluster: %w", err)
 	}
-	err := ms.raft.Found(ctx, voters)
+	err := m.raft.Found(ctx, voters)
 	if errors.Is(err, consensus.ErrLogInUse) {
-		if cfg, _ := ms.raft.Configuration(); len(cfg.Servers) == 0 {
-			ms.reset(errVotedInAborted)
+		if cfg, _ := m.raft.Configuration(); len(cfg.Servers) == 0 {
+			m.reset(errVotedInAborted)
 			return errVotedInAborted
 		}
 	} else if err != nil {
 		return fmt.Errorf("form a cluster: %w", err)
 	}
-	ms.log.Info("founding a new cluster", "voters", len(voters))
-	ms.raft.StandForElection()
+	m.log.Info("founding a new cluster", "voters", len(voters))
+	m.raft.StandForElection()
 	return nil
 }
 
 // joinMembers gets a certificate if needed, asks the given members to add this node, and returns what
 // it waits for.
-func (ms *membership) joinMembers(ctx context.Context, members []bootstrap.Peer) wait {
+func (m *Manager) joinMembers(ctx context.Context, members []bootstrap.Peer) wait {
 	via := make([]string, len(members))
-	for i, m := range members {
-		via[i] = m.At
+	for i, peer := range members {
+		via[i] = peer.At
 	}
-	ms.identity.Change(func(to *datadir.Identity) { to.Founding = "" })
-	if ms.ca.NeedsCertificate(members[0].Node.Cluster) {
-		at, err := ms.ca.EnrolAt(ctx, via)
+	m.identity.Change(func(to *datadir.Identity) { to.Founding = "" })
+	if m.enroller.NeedsCertificate(members[0].Node.Cluster) {
+		at, err := m.enroller.EnrolAt(ctx, via)
 		if err != nil {
-			ms.enrolPause = min(ms.enrolPause+seekInterval/2, maxEnrolPause)
+			m.enrolPause = min(m.enrolPause+seekInterval/2, maxEnrolPause)
 			return waitFor(err)
 		}
-		ms.joinVia(at)
+		m.joinVia(at)
 	}
-	ms.enrolPause = 0
-	return waitFor(ms.join(ctx, via))
+	m.enrolPause = 0
+	return waitFor(m.join(ctx, via))
 }
 
 // joinRequest is the body of transport.KindJoin.
@@ -206,20 +206,20 @@ type joinRequest struct {
 	Commands uint32 `json:"commands"`
 }
 
-func (ms *membership) joinRequest() ([]byte, error) {
-	own := ms.identity.Get()
+func (m *Manager) joinRequest() ([]byte, error) {
+	own := m.identity.Get()
 	return json.Marshal(joinRequest{
-		ID: ms.self, Name: ms.opts.Name, Address: ms.address(),
-		Cluster: own.Cluster, Replaces: own.Replaces, Member: own.Member, Commands: ms.opts.Machine.Knows(),
+		ID: m.self, Name: m.opts.Name, Address: m.address(),
+		Cluster: own.Cluster, Replaces: own.Replaces, Member: own.Member, Commands: m.opts.Machine.Knows(),
 	})
 }
 
 // join asks each member to add this node, and follows redirects to the leader. It always returns what
 // the node waits for next.
-func (ms *membership) join(ctx context.Context, via []string) error {
+func (m *Manager) join(ctx context.Context, via []string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
-	body, err := ms.joinRequest()
+	body, err := m.joinRequest()
 	if err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func (ms *membership) join(ctx context.Context, via []string) error {
 			continue
 		}
 		asked[via[i]] = true
-		_, callErr := ms.client.Call(ctx, via[i], transport.KindJoin, body)
+		_, callErr := m.client.Call(ctx, via[i], transport.KindJoin, body)
 		if callErr == nil {
 			return errors.New("the leader's log, after it has added this node")
 		}
@@ -258,44 +258,44 @@ func notAdded(at string, err error) error {
 
 // repeatJoin asks again to be added, if a new member has lost its leader. The entry that added it
 // may never have been committed; then no later leader knows of this node.
-func (ms *membership) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
-	if _, recorded := ms.opts.Machine.View().Node(ms.self); recorded || cfg.IsVoter(ms.self) || ms.raft.HasQuorum() {
+func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
+	if _, recorded := m.opts.Machine.View().Node(m.self); recorded || cfg.IsVoter(m.self) || m.raft.HasQuorum() {
 		return
 	}
 	var via []string
 	for _, id := range cfg.Voters() {
-		via = append(via, ms.raft.Address(id))
+		via = append(via, m.raft.Address(id))
 	}
 	// A voter that is out of reach uses up the time of the whole attempt.
 	rand.Shuffle(len(via), func(i, j int) { via[i], via[j] = via[j], via[i] })
-	waits := ms.join(ctx, via)
-	ms.log.Debug("this node has asked again to be added", "waits_for", waits)
+	waits := m.join(ctx, via)
+	m.log.Debug("this node has asked again to be added", "waits_for", waits)
 }
 
 // correctAddress sends this node's address to the leader if the Raft configuration has another.
-func (ms *membership) correctAddress(ctx context.Context, cfg consensus.Configuration) {
-	s, _ := cfg.Find(ms.self)
-	if s.Address == ms.address() {
+func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuration) {
+	s, _ := cfg.Find(m.self)
+	if s.Address == m.address() {
 		return
 	}
-	body, err := ms.joinRequest()
+	body, err := m.joinRequest()
 	if err != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTime)
 	defer cancel()
-	if _, err = ms.raft.AskLeader(ctx, transport.KindJoin, body, ms.takeJoin); err != nil {
-		ms.log.Debug("the cluster does not know this node's new address yet", "err", err)
+	if _, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.takeJoin); err != nil {
+		m.log.Debug("the cluster does not know this node's new address yet", "err", err)
 		return
 	}
-	ms.log.Info("the cluster knows this node's new address", "old", s.Address, "new", ms.address())
+	m.log.Info("the cluster knows this node's new address", "old", s.Address, "new", m.address())
 }
 
 // joinVia sets the member to join at. Gossip need not see it.
-func (ms *membership) joinVia(address string) {
-	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	ms.via = address
+func (m *Manager) joinVia(address string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.via = address
 }
 
 // waiting holds the reason why a node has no cluster.
@@ -312,14 +312,23 @@ func (w *waiting) set(what wait, removed bool) {
 }
 
 // WasRemoved reports whether this node has found out that it was removed from its cluster.
-func (w *waiting) WasRemoved() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.removed
+func (m *Manager) WasRemoved() bool {
+	m.waiting.mu.Lock()
+	defer m.waiting.mu.Unlock()
+	return m.waiting.removed
 }
 
-func (w *waiting) waitingFor() wait {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.wait
+// WaitingFor returns the event that a node without a cluster waits for, and advice for the operator.
+// Both are empty if the node is not waiting.
+func (m *Manager) WaitingFor() (event, advice string) {
+	m.waiting.mu.Lock()
+	defer m.waiting.mu.Unlock()
+	return m.waiting.wait.on, m.waiting.wait.next
+}
+
+// SeesCluster reports whether a peer has a cluster, or a node of this node's former cluster is alive.
+func (m *Manager) SeesCluster() bool {
+	own := m.identity.Get().Cluster
+	return slices.ContainsFunc(m.foundingView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
+		own != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Cluster == own })
 }

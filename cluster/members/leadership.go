@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"context"
@@ -16,7 +16,8 @@ import (
 // duties are the changes that the leader makes by itself. One goroutine runs them in turn, each with a
 // timeout. Requests of operators and new nodes run in between: see membership.turn.
 type duties struct {
-	leader
+	m    *Manager
+	term *consensus.Term
 
 	// checks counts how often a node without a vote has shown in a row that it has caught up.
 	checks map[model.NodeID]int
@@ -28,13 +29,13 @@ type duties struct {
 	better time.Time
 }
 
-// lead runs the duties until the term ends.
-func (ms *membership) lead(t *consensus.Term) {
+// Lead runs the duties until the term ends.
+func (m *Manager) Lead(t *consensus.Term) {
 	l := duties{
-		leader: leader{ms, t},
+		m: m, term: t,
 		checks: make(map[model.NodeID]int), absent: make(map[model.NodeID]time.Time), gone: make(map[model.NodeID]time.Time),
 	}
-	l.settleRemovals(t.Context())
+	m.settleRemovals(t.Context(), t)
 	began := time.Now()
 	due := []struct {
 		after, every time.Duration
@@ -73,23 +74,23 @@ type memberVersion struct {
 }
 
 // memberVersions returns the version that each member reported last.
-func (ms *membership) memberVersions() []memberVersion {
-	cfg, _ := ms.raft.Configuration()
-	view := ms.opts.Machine.View()
+func (m *Manager) memberVersions() []memberVersion {
+	cfg, _ := m.raft.Configuration()
+	view := m.opts.Machine.View()
 	var out []memberVersion
 	for _, s := range cfg.Servers {
 		k := memberVersion{id: s.ID}
 		if r, ok := view.Node(k.id); ok {
 			k.name, k.version, k.commands = r.Name, r.Version, r.Commands
 		}
-		if m, ok := ms.peers.Member(k.id); ok && m.Alive && m.Commands > 0 {
-			k.name, k.version, k.commands = m.Name, m.Version, m.Commands
+		if peer, ok := m.peers.Member(k.id); ok && peer.Alive && peer.Commands > 0 {
+			k.name, k.version, k.commands = peer.Name, peer.Version, peer.Commands
 		}
 		if k.commands == 0 { // gossip has not met it yet, or takes it for dead
-			k.commands = ms.census.answerOf(k.id).Commands
+			k.commands = m.census.answerOf(k.id).Commands
 		}
-		if k.id == ms.self {
-			k.name, k.version, k.commands = ms.opts.Name, ms.opts.Version, ms.opts.Machine.Knows()
+		if k.id == m.self {
+			k.name, k.version, k.commands = m.opts.Name, m.opts.Version, m.opts.Machine.Knows()
 		}
 		out = append(out, k)
 	}
@@ -98,9 +99,9 @@ func (ms *membership) memberVersions() []memberVersion {
 
 // commonVersion is the newest command version that all members know, 0 if that of
 // one is not known.
-func (ms *membership) commonVersion() uint32 {
-	common := ms.opts.Machine.Knows()
-	for _, k := range ms.memberVersions() {
+func (m *Manager) commonVersion() uint32 {
+	common := m.opts.Machine.Knows()
+	for _, k := range m.memberVersions() {
 		common = min(common, k.commands)
 	}
 	return common
@@ -109,33 +110,33 @@ func (ms *membership) commonVersion() uint32 {
 // raiseVersion raises the cluster's command version when all members know a newer one.
 func (l *duties) raiseVersion(ctx context.Context) {
 	// No member may join between the check and the proposal.
-	l.turn.Lock()
-	defer l.turn.Unlock()
-	have, common := l.opts.Machine.View().MinVersion(), l.commonVersion()
+	l.m.turn.Lock()
+	defer l.m.turn.Unlock()
+	have, common := l.m.opts.Machine.View().MinVersion(), l.m.commonVersion()
 	if common <= have {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
-	if _, err := l.Propose(ctx, command.SetMinVersion{Version: common}); err != nil {
-		if l.Context().Err() == nil {
-			l.log.Warn("raising the cluster's command version failed; it will be tried again", "err", err)
+	if _, err := l.term.Propose(ctx, command.SetMinVersion{Version: common}); err != nil {
+		if l.term.Context().Err() == nil {
+			l.m.log.Warn("raising the cluster's command version failed; it will be tried again", "err", err)
 		}
 		return
 	}
 	if have > 0 {
-		l.log.Info("every node of the cluster knows the newer commands: they are used from now on", "from", have, "to", common)
+		l.m.log.Info("every node of the cluster knows the newer commands: they are used from now on", "from", have, "to", common)
 	}
 }
 
 // A leader hands over before it stops, so that the other nodes need no election timeout.
 
-// handOver has another node lead before this one stops.
-func (ms *membership) handOver(ctx context.Context) {
+// HandOver has another node lead before this one stops.
+func (m *Manager) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	ms.awaitNextVoters(ctx)
-	ms.raft.HandOver(ctx)
+	m.awaitNextVoters(ctx)
+	m.raft.HandOver(ctx)
 }
 
 // handOverTime is the timeout of handOver.
@@ -143,13 +144,13 @@ const handOverTime = 4 * time.Second
 
 // awaitNextVoters waits until recently added nodes have their votes, if the remaining voters would have
 // no quorum otherwise.
-func (ms *membership) awaitNextVoters(ctx context.Context) {
-	for ms.raft.Leads() {
-		cfg, _ := ms.raft.Configuration()
-		if voters, stay := ms.votersLeft(); stay > voters/2 {
+func (m *Manager) awaitNextVoters(ctx context.Context) {
+	for m.raft.Leads() {
+		cfg, _ := m.raft.Configuration()
+		if voters, stay := m.votersLeft(); stay > voters/2 {
 			return
 		}
-		if !slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return !s.Voter && ms.wantsVote(s.ID) }) {
+		if !slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return !s.Voter && m.wantsVote(s.ID) }) {
 			return
 		}
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
@@ -159,21 +160,21 @@ func (ms *membership) awaitNextVoters(ctx context.Context) {
 }
 
 // votersLeft is how many voters there are, and how many are alive when this node has stopped.
-func (ms *membership) votersLeft() (voters, stay int) {
-	for _, id := range ms.raft.Voters() {
+func (m *Manager) votersLeft() (voters, stay int) {
+	for _, id := range m.raft.Voters() {
 		voters++
-		if m, ok := ms.peers.Member(id); id != ms.self && ok && m.Alive && !m.Is(gossip.FlagDraining) {
+		if peer, ok := m.peers.Member(id); id != m.self && ok && peer.Alive && !peer.Is(gossip.FlagDraining) {
 			stay++
 		}
 	}
 	return voters, stay
 }
 
-// warnQuorumLost logs that the remaining nodes have no quorum. If all stop at the same time, as on one
+// WarnQuorumLost logs that the remaining nodes have no quorum. If all stop at the same time, as on one
 // machine, it logs nothing.
-func (ms *membership) warnQuorumLost() {
-	if voters, stay := ms.votersLeft(); stay > 0 && stay <= voters/2 {
-		ms.log.Warn("the nodes that stay behind have no quorum until this one or another is back: they page, but silences last an hour at most, and the configuration cannot be changed",
+func (m *Manager) WarnQuorumLost() {
+	if voters, stay := m.votersLeft(); stay > 0 && stay <= voters/2 {
+		m.log.Warn("the nodes that stay behind have no quorum until this one or another is back: they page, but silences last an hour at most, and the configuration cannot be changed",
 			"voters", voters, "staying", stay)
 	}
 }
@@ -197,8 +198,8 @@ const (
 
 // balance transfers leadership to a voter that reaches more voters than this node, if there is one.
 func (l *duties) balance(ctx context.Context) {
-	better := l.peers.BetterPlaced()
-	if better == "" || l.divergence.Load().IsOutvoted(better) {
+	better := l.m.peers.BetterPlaced()
+	if better == "" || l.m.opts.IsOutvoted(better) {
 		l.better = time.Time{}
 		return
 	}
@@ -208,21 +209,35 @@ func (l *duties) balance(ctx context.Context) {
 	if time.Since(l.better) < balanceAfter || !l.mayBalance() {
 		return
 	}
-	l.log.Warn("this node does not reach all voters; one that reaches more is to lead", "node", better)
+	l.m.log.Warn("this node does not reach all voters; one that reaches more is to lead", "node", better)
 	ctx, cancel := context.WithTimeout(ctx, balanceTime)
 	defer cancel()
-	if err := l.Transfer(ctx, better); err != nil && l.Context().Err() == nil {
-		l.log.Warn("another node could not be made leader", "node", better, "err", err)
+	if err := l.term.Transfer(ctx, better); err != nil && l.term.Context().Err() == nil {
+		l.m.log.Warn("another node could not be made leader", "node", better, "err", err)
 	}
 }
 
 // mayBalance reports whether the last such handover is long enough ago, and records a new one.
 func (l *duties) mayBalance() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.balanced.IsZero() && time.Since(l.balanced) < balancePause {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	if !l.m.balanced.IsZero() && time.Since(l.m.balanced) < balancePause {
 		return false
 	}
-	l.balanced = time.Now()
+	l.m.balanced = time.Now()
 	return true
+}
+
+// resignIfOutvoted transfers leadership if this node's state differs from the majority's. A leader's
+// state decides the results of writes, and reaches other nodes in snapshots.
+func (l *duties) resignIfOutvoted(ctx context.Context) {
+	if !l.m.opts.IsOutvoted(l.m.self) || !l.mayBalance() {
+		return
+	}
+	l.m.log.Warn("Transferring leadership because this node's state differs from the majority's")
+	ctx, cancel := context.WithTimeout(ctx, balanceTime)
+	defer cancel()
+	if err := l.term.Transfer(ctx, ""); err != nil && l.term.Context().Err() == nil {
+		l.m.log.Warn("Failed to transfer leadership", "err", err)
+	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"context"
@@ -62,12 +62,12 @@ type expectedNode struct {
 
 // IsAlone reports whether this node is the only member of its cluster, or is about to bootstrap
 // such a cluster.
-func (ms *membership) IsAlone() bool {
-	cfg, _ := ms.raft.Configuration()
+func (m *Manager) IsAlone() bool {
+	cfg, _ := m.raft.Configuration()
 	if len(cfg.Servers) == 0 {
-		return !ms.identity.Get().Member && ms.bootstrapsAlone()
+		return !m.identity.Get().Member && m.bootstrapsAlone()
 	}
-	return len(cfg.Servers) == 1 && cfg.Has(ms.self)
+	return len(cfg.Servers) == 1 && cfg.Has(m.self)
 }
 
 // PrepareJoin commits this node, the only member of its cluster, to joining the cluster of the node
@@ -76,33 +76,33 @@ func (ms *membership) IsAlone() bool {
 //
 // Errors: ErrClusteringOff, ErrJoinSelf, ErrIsMemberOf, consensus.ErrRefused with the reason, those of package
 // pki and of the disk.
-func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error) {
+func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error) {
 	token, err := parseJoinToken(r.Token)
 	switch {
 	case err != nil:
 		return datadir.Join{}, err
-	case n.opts.GossipBind == "":
+	case m.peers.Gossip() == nil:
 		return datadir.Join{}, ErrClusteringOff
-	case n.Peers.IsOwnAddress(r.Address):
+	case m.peers.IsOwnAddress(r.Address):
 		return datadir.Join{}, ErrJoinSelf
-	case !n.Members.IsAlone():
+	case !m.IsAlone():
 		return datadir.Join{}, ErrIsMemberOf
 	}
 	ctx, cancel := context.WithTimeout(ctx, prepareTime)
 	defer cancel()
 	select {
-	case <-n.ready:
+	case <-m.opts.Ready:
 	case <-ctx.Done():
-		return datadir.Join{}, n.Members.raft.NoQuorum(ctx.Err())
+		return datadir.Join{}, m.raft.NoQuorum(ctx.Err())
 	}
 	j := datadir.Join{
 		Phase: datadir.JoinAdmitted, Address: r.Address, ImportToken: r.ImportToken,
-		KeptIn: "before-join-" + n.opts.Now().UTC().Format("20060102T150405.000Z"),
+		KeptIn: "before-join-" + m.opts.WallNow().UTC().Format("20060102T150405.000Z"),
 	}
-	if j.Node, err = n.Members.nextID(); err != nil {
+	if j.Node, err = m.nextID(); err != nil {
 		return datadir.Join{}, err
 	}
-	target, err := n.applyTo(ctx, &j, token)
+	target, err := m.applyTo(ctx, &j, token)
 	switch {
 	case errors.Is(err, enroll.ErrSelf):
 		return datadir.Join{}, fmt.Errorf("%w (if that is another machine, its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
@@ -111,36 +111,36 @@ func (n *Node) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Jo
 	case err != nil:
 		return datadir.Join{}, fmt.Errorf("%w; this node is unchanged", explainEnrol(r.Address, err))
 	}
-	return j, n.Members.commitJoin(j, target)
+	return j, m.commitJoin(j, target)
 }
 
 // nextID returns the ID under which this node joins another cluster. Retries use the same ID,
 // because a single-use join token and an admitted address are bound to the first ID that uses them.
-func (ms *membership) nextID() (model.NodeID, error) {
-	ms.identity.Change(func(to *datadir.Identity) {
+func (m *Manager) nextID() (model.NodeID, error) {
+	m.identity.Change(func(to *datadir.Identity) {
 		if to.Next == "" {
 			to.Next = datadir.NewNodeID()
 		}
 	})
-	return ms.identity.Get().Next, ms.identity.Save()
+	return m.identity.Get().Next, m.identity.Save()
 }
 
 // applyTo enrols in the cluster at j.Address and asks its leader whether it would add this node. It
 // completes j and returns the cluster's ID.
-func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (model.ClusterID, error) {
-	trust, credentials, err := n.CA.EnrolElsewhere(ctx, j.Address, token, j.Node)
+func (m *Manager) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (model.ClusterID, error) {
+	trust, credentials, err := m.enroller.EnrolElsewhere(ctx, j.Address, token, j.Node)
 	if err != nil {
 		return "", err
 	}
 	j.Credentials = credentials
-	client := n.guestClient(j.Node, trust)
+	client := m.guestClient(j.Node, trust)
 	defer client.Close()
 	who, err := askWho(ctx, client, j.Address)
-	own := n.Members.identity.Get().Cluster
+	own := m.identity.Get().Cluster
 	switch {
 	case err != nil:
 		return "", err
-	case who.ID == n.Members.self:
+	case who.ID == m.self:
 		return "", enroll.ErrSelf
 	case who.Cluster == own:
 		return "", enroll.ErrOwnCluster
@@ -148,13 +148,13 @@ func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (
 		return "", errors.New("the node there is not a member of a cluster")
 	}
 	body, err := json.Marshal(joinCheck{
-		joinRequest: joinRequest{ID: j.Node, Name: n.opts.Name, Address: n.Members.address(), Commands: n.opts.Machine.Knows()},
-		From:        own, Label: n.opts.ClusterLabel,
+		joinRequest: joinRequest{ID: j.Node, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.Knows()},
+		From:        own, Label: m.opts.ClusterLabel,
 	})
 	if err != nil {
 		return "", err
 	}
-	if who.Address == n.Members.address() {
+	if who.Address == m.address() {
 		return "", pki.WithAdvice(fmt.Errorf("both nodes advertise the address %s", who.Address), adviseAddress)
 	}
 	// Use the advertised address, as this node will once it is a member.
@@ -177,14 +177,14 @@ func (n *Node) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (
 const adviseAddress = "open the cluster port in the firewall, or restart the node with --cluster.advertise-address=IP:PORT"
 
 // guestClient returns a client that introduces itself as the node id, which has no cluster yet.
-func (n *Node) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client {
-	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTime}
+func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client {
+	dialer := m.opts.Dialer
 	if trust != nil {
 		dialer.TLS = trust.Client
 	}
 	port := transport.NewPort(transport.PortOptions{
-		Dialer: dialer, Trust: trust, Refusals: &pki.Refusals{Logger: n.Members.log}, Now: n.Now, Logger: n.Members.log,
-		Self:  func() transport.Hello { return transport.Hello{Node: id, Name: n.opts.Name} },
+		Dialer: dialer, Trust: trust, Refusals: &pki.Refusals{Logger: m.log}, Now: m.opts.Now, Logger: m.log,
+		Self:  func() transport.Hello { return transport.Hello{Node: id, Name: m.opts.Name} },
 		Check: func(transport.Hello, string, bool) (string, error) { return "", nil },
 	})
 	return &transport.Client{Dial: port.DialRPC}
@@ -199,84 +199,84 @@ func askWho(ctx context.Context, client *transport.Client, address string) (who 
 }
 
 // commitJoin writes j, unless another node has joined this one meanwhile or is about to.
-func (ms *membership) commitJoin(j datadir.Join, target model.ClusterID) error {
-	ms.turn.Lock()
-	defer ms.turn.Unlock()
-	if !ms.IsAlone() {
+func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
+	m.turn.Lock()
+	defer m.turn.Unlock()
+	if !m.IsAlone() {
 		return ErrIsMemberOf
 	}
-	ms.forgetExpected()
-	for _, e := range ms.expected {
+	m.forgetExpected()
+	for _, e := range m.expected {
 		// If two nodes join each other, each expects the other. The greater cluster ID moves.
-		if e.from != target || ms.identity.Get().Cluster < target {
+		if e.from != target || m.identity.Get().Cluster < target {
 			return fmt.Errorf("%w: node %s is joining this node's cluster; if that join has failed, retry in a minute", consensus.ErrRefused, e.name)
 		}
 	}
-	if err := j.Save(ms.opts.DataDir); err != nil {
-		_ = os.Remove(filepath.Join(ms.opts.DataDir, datadir.JoinFile)) // only the final sync may have failed
+	if err := j.Save(m.opts.DataDir); err != nil {
+		_ = os.Remove(filepath.Join(m.opts.DataDir, datadir.JoinFile)) // only the final sync may have failed
 		return fmt.Errorf("record the join: %w", err)
 	}
-	ms.departing = true
+	m.departing = true
 	// If the old data directory is ever restored, it must not join under the same ID again.
-	ms.identity.Change(func(to *datadir.Identity) { to.Next = "" })
+	m.identity.Change(func(to *datadir.Identity) { to.Next = "" })
 	return nil
 }
 
-// forgetExpected drops the nodes that did not join in time. The caller must hold ms.turn.
-func (ms *membership) forgetExpected() {
-	for id, e := range ms.expected {
+// forgetExpected drops the nodes that did not join in time. The caller must hold m.turn.
+func (m *Manager) forgetExpected() {
+	for id, e := range m.expected {
 		if time.Now().After(e.until) {
-			delete(ms.expected, id)
+			delete(m.expected, id)
 		}
 	}
 }
 
 // takeJoinCheck reports whether takeJoin would add a node, without adding it.
-func (ms *membership) takeJoinCheck(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+func (m *Manager) takeJoinCheck(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var c joinCheck
 	if err := json.Unmarshal(body, &c); err != nil || c.ID == "" || c.Address == "" {
 		return nil, transport.Refuse("malformed request to join")
 	}
-	if c.Label != ms.opts.ClusterLabel {
-		return nil, transport.Refuse("the cluster has --cluster.label=%q, and the joining node has %q", ms.opts.ClusterLabel, c.Label)
+	if c.Label != m.opts.ClusterLabel {
+		return nil, transport.Refuse("the cluster has --cluster.label=%q, and the joining node has %q", m.opts.ClusterLabel, c.Label)
 	}
-	if err := ms.checkCommands(c.joinRequest); err != nil {
+	if err := m.checkCommands(c.joinRequest); err != nil {
 		return nil, err
 	}
-	if err := ms.ca.Reach(ctx, c.Address); err != nil {
+	if err := m.enroller.Reach(ctx, c.Address); err != nil {
 		return nil, transport.Refuse("the leader cannot reach the joining node at %s: %v; %s", c.Address, err, adviseAddress)
 	}
 	for _, s := range t.Configuration().Servers {
 		switch {
 		case s.ID == c.ID:
 			return nil, transport.Refuse("node %s is a member already; remove it with `tocsin raft remove-peer`", c.ID)
-		case s.Address == c.Address && (s.ID == ms.self || ms.peers.Answers(ctx, s.ID, s.Address)):
+		case s.Address == c.Address && (s.ID == m.self || m.peers.Answers(ctx, s.ID, s.Address)):
 			return nil, transport.Refuse("member %s is alive at the joining node's address %s", s.ID, s.Address)
 		}
 	}
-	if err := ms.expect(c); err != nil {
+	if err := m.expect(c); err != nil {
 		return nil, err
 	}
 	var gossip []string
-	for _, m := range ms.peers.Members() {
-		if m.Alive && m.Address != "" {
-			gossip = append(gossip, m.Address)
+	for _, peer := range m.peers.Members() {
+		if peer.Alive && peer.Address != "" {
+			gossip = append(gossip, peer.Address)
 		}
 	}
 	return json.Marshal(gossip)
 }
 
 // expect keeps this node in its cluster until the node of c has joined.
-func (ms *membership) expect(c joinCheck) error {
-	ms.turn.Lock()
-	defer ms.turn.Unlock()
-	ms.forgetExpected()
+func (m *Manager) expect(c joinCheck) error {
+	m.turn.Lock()
+	defer m.turn.Unlock()
+	m.forgetExpected()
 	switch {
-	case ms.departing:
+	case m.departing:
 		return errJoiningOther
-	case len(ms.expected) >= maxExpected:
+	case len(m.expected) >= maxExpected:
 		return transport.Refuse("too many nodes are joining; retry in a minute")
 	}
-	ms.expected[c.ID] = expectedNode{name: c.Name, from: c.From, until: time.Now().Add(expectTime)}
+	m.expected[c.ID] = expectedNode{name: c.Name, from: c.From, until: time.Now().Add(expectTime)}
 	return nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"context"
@@ -28,9 +28,10 @@ const (
 
 // census holds the peers' latest answers.
 type census struct {
-	peers  *peers.Peers
-	ca     *enroll.CA
-	client *transport.Client
+	peers    *peers.Peers
+	ca       *enroll.CA
+	enroller *enroll.Client
+	client   *transport.Client
 
 	mu    sync.Mutex // guards the rest
 	begun time.Time  // when the peers were asked first
@@ -95,7 +96,7 @@ func (c *census) isDue() bool {
 // askWho asks who a peer is, and notes whether that may be trusted.
 func (c *census) askWho(ctx context.Context, p *bootstrap.Peer) {
 	if !c.ca.IsOff() {
-		p.Node, p.Trusted, p.Err = c.ca.AskWho(ctx, p.At)
+		p.Node, p.Trusted, p.Err = c.enroller.AskWho(ctx, p.At)
 		return
 	}
 	// The handshake has verified the operator's certificate, so the answer is trusted.
@@ -136,7 +137,7 @@ func (c *census) ids() (out []model.NodeID) {
 // view combines the peers' answers with this node's own.
 func (c *census) view(self bootstrap.Node, expect int) bootstrap.View {
 	v := bootstrap.View{Self: self, Expect: expect}
-	v.Proof, v.Prove = c.ca.ProofWanted()
+	v.Proof, v.Prove = c.enroller.ProofWanted()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v.Peers = slices.Clone(c.found)
