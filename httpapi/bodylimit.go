@@ -13,21 +13,22 @@ import (
 )
 
 const (
-	// alertBodies and otherBodies are the sizes of the two rooms, in bodies of the maximum size.
+	// alertBodies and otherBodies are the sizes of the two budgets, as multiples of the maximum
+	// body size.
 	alertBodies, otherBodies = 8, 2
 	// smallFraction defines a small body as a fraction of the maximum size: 1 MiB by default.
 	smallFraction = 32
-	// maxSignInBytes bounds the only form that callers without any role can post.
+	// maxSignInBytes limits the only form that a caller without any role can post.
 	maxSignInBytes = 16 << 10
 )
 
-// bodyLimits bounds each request body, and the bodies that are in memory together. Posts of
-// alerts have a room of their own, so no other request can keep them out.
+// bodyLimits limits the size of each request body, and the total size of the bodies in memory.
+// Posted alerts have their own budget, so other requests cannot starve them.
 type bodyLimits struct {
 	maxBytes       int64
 	prefix         string
 	alerts, others *bodyRoom
-	// alertsRefused is called for a post of alerts that declares too large a body.
+	// rejectAlerts is called for a POST of alerts whose Content-Length exceeds the limit.
 	alertsRefused func(*http.Request, error)
 }
 
@@ -65,17 +66,18 @@ func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// bodyRoom bounds the bytes that have been read of all bodies in it. When it is full, bodies that
-// are still arriving are evicted: those of the address that holds the most bytes, and of these the
-// one with the largest product of size and age. So a caller that fills the room displaces its own
-// requests, however it paces them, and behind a proxy slow and large requests go first.
+// bodyBudget limits the total number of bytes read from a set of request bodies. When it is
+// exhausted, bodies that are still arriving are evicted: first those from the address that holds
+// the most bytes, and among them the one with the largest product of size and age. A caller that
+// exhausts the budget therefore displaces its own requests, however it paces them. Behind a proxy,
+// slow and large requests are evicted first.
 //
-// A body that has arrived cannot be evicted. If such bodies fill the room, small ones may still
-// use a reserve.
+// A body that has arrived completely cannot be evicted. If such bodies exhaust the budget, small
+// bodies may still use a reserve.
 type bodyRoom struct {
 	size, reserve, small int64
 
-	mu       sync.Mutex // guards what follows, and the state of the bodies
+	mu       sync.Mutex // guards the fields below, and the mutable fields of each limitedBody
 	held     int64
 	byCaller map[string]int64
 	arriving map[*boundedBody]struct{}
@@ -88,15 +90,16 @@ func newBodyRoom(bodies, maxBytes int64) *bodyRoom {
 	}
 }
 
-// boundedBody is a request body that counts against a room until it is closed. Read returns
-// answer.ErrBusy once the body has lost its place.
+// limitedBody is a request body that counts against a budget until it is closed. Read returns
+// respond.ErrBusy once the body has been evicted.
 type boundedBody struct {
 	reader   io.Reader
 	room     *bodyRoom
 	response http.ResponseWriter
 	caller   string
 	began    time.Time
-	// read is how many bytes it holds in the room. gone is set once it is evicted or closed.
+	// read is the number of bytes charged to the budget. released is set once the body is evicted
+	// or closed.
 	read int64
 	gone bool
 }
@@ -114,7 +117,7 @@ func (b *boundedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close gives up the body's place. The HTTP server closes the underlying body.
+// Close returns the body's bytes to the budget. The HTTP server closes the underlying body.
 func (b *boundedBody) Close() error {
 	b.room.mu.Lock()
 	defer b.room.mu.Unlock()
@@ -122,8 +125,8 @@ func (b *boundedBody) Close() error {
 	return nil
 }
 
-// hold counts n more bytes of b, and reports whether b still has a place. more says whether more
-// of it may arrive.
+// charge adds n bytes of b to the budget, and reports whether b may continue. more is set if
+// further bytes may arrive.
 func (m *bodyRoom) hold(b *boundedBody, n int64, more bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,7 +145,7 @@ func (m *bodyRoom) hold(b *boundedBody, n int64, more bool) bool {
 			}
 			break
 		}
-		// The deadline ends a Read that is waiting. Without it, the memory would stay in use.
+		// The deadline interrupts a blocked Read. Without it, the memory would stay in use.
 		if delete(m.arriving, victim); http.NewResponseController(victim.response).SetReadDeadline(time.Unix(1, 0)) == nil {
 			m.release(victim)
 		}
@@ -167,7 +170,7 @@ func (m *bodyRoom) victim() (worst *boundedBody) {
 	return worst
 }
 
-// release takes b out of the room. The caller must hold m.mu.
+// release removes b from the budget. The caller must hold m.mu.
 func (m *bodyRoom) release(b *boundedBody) {
 	m.held -= b.read
 	if m.byCaller[b.caller] -= b.read; m.byCaller[b.caller] == 0 {

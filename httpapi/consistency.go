@@ -10,11 +10,12 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// catchUp is the middleware that keeps a node from deciding a write on stale state.
-// Handlers read this node's state and may answer from it alone: "nothing to change",
-// 404 or 409. So the node first catches up with the leader, or else responds with 503.
-// A GET of the APIs does the same if it has the parameter consistent=true.
-// So does any request that a new node would otherwise judge by the default access policy.
+// catchUp is the middleware that keeps a node from deciding a write on stale state. A handler may
+// respond from local state alone, with "no change", 404 or 409. So the node first catches up with
+// the leader, and responds with 503 if it cannot.
+//
+// The same applies to an API GET with consistent=true, and to any request that a newly joined node
+// would otherwise authorize with the default access policy.
 func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if s.needsCurrentState(c) {
@@ -59,8 +60,8 @@ var worksWithoutQuorum = map[string]bool{
 	admin.Path + "/raft/join":  true,
 	admin.Path + "/raft/leave": true,
 
-	// Silences and acknowledgements are accepted in an emergency. Package intake
-	// catches up before it reads an existing one.
+	// Silences and acknowledgements are accepted in an emergency. Their service catches up before
+	// it reads an existing one.
 	"/api/v2/silences":           true,
 	"/api/v2/silence/:silenceID": true,
 	"/silences":                  true,

@@ -17,8 +17,7 @@ import (
 	"tocsin/httpapi/answer"
 )
 
-// plainFault answers errors outside of the APIs, in the words of the router
-// that Alertmanager uses.
+// writePlainError writes an error outside the APIs, with the texts of Alertmanager's router.
 func plainFault(err error, c echo.Context) {
 	status := http.StatusInternalServerError
 	var he *echo.HTTPError
@@ -35,8 +34,8 @@ func plainFault(err error, c echo.Context) {
 	http.Error(c.Response(), text, status)
 }
 
-// refuseOptions treats OPTIONS as any other wrong method below /api/; where
-// cross-origin calls are allowed, their preflight has been answered before.
+// rejectOptions treats OPTIONS below /api/ like any other unsupported method. The CORS middleware
+// has already responded to permitted preflight requests.
 func (s *Server) refuseOptions(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		r := c.Request()
@@ -50,9 +49,8 @@ func (s *Server) refuseOptions(next echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// recover answers 500 where a handler fails by a defect, rather than to drop
-// the connection without a word. An answer that has begun is broken off, so that
-// its reader does not take it for whole.
+// recoverPanics responds with 500 if a handler panics, instead of dropping the connection. If the
+// response has already begun, it is aborted, so that the client does not take it for complete.
 func (s *Server) recover(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -64,19 +62,19 @@ func (s *Server) recover(next http.Handler) http.Handler {
 				panic(v)
 			}
 			s.metrics.panics.Inc()
-			s.opts.Logger.LogAttrs(r.Context(), slog.LevelError, "A request failed by a defect of the program",
+			s.opts.Logger.LogAttrs(r.Context(), slog.LevelError, "Panic while serving request",
 				slog.String("method", r.Method), slog.String("path", r.URL.Path),
 				slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
 			if out, ok := w.(*countingWriter); ok && out.written {
 				panic(http.ErrAbortHandler)
 			}
-			http.Error(w, "This request hit a defect of the program; it is in the log.", http.StatusInternalServerError)
+			http.Error(w, "Internal error. See the node's log.", http.StatusInternalServerError)
 		}()
 		next.ServeHTTP(w, r)
 	})
 }
 
-// routeHealth serves what load balancers, supervisors and Prometheus ask.
+// routeHealth adds the health, reload and metrics endpoints.
 func (s *Server) routeHealth(g *echo.Group) {
 	for path, h := range map[string]echo.HandlerFunc{
 		"/-/healthy": s.healthy, "/-/ready": s.ready, "/-/quorum": s.quorum,
@@ -91,11 +89,11 @@ func (s *Server) routeHealth(g *echo.Group) {
 	}
 }
 
-// healthy: the process listens and answers. It says nothing of the cluster: a
-// node that is cut off is healthy, it still pages.
+// healthy reports that the process is serving. It ignores the cluster: a partitioned node is
+// healthy, because it still sends notifications.
 func (s *Server) healthy(c echo.Context) error { return text(c, http.StatusOK, "OK") }
 
-// ready: the node can take alerts.
+// ready reports whether the node can accept alerts.
 func (s *Server) ready(c echo.Context) error {
 	if err := s.opts.Ready(); err != nil {
 		return text(c, http.StatusServiceUnavailable, fmt.Sprintf("Not ready: %v.\n", err))
@@ -103,7 +101,7 @@ func (s *Server) ready(c echo.Context) error {
 	return text(c, http.StatusOK, "OK")
 }
 
-// quorum: the cluster can take writes through this node.
+// quorum reports whether the cluster can accept writes through this node.
 func (s *Server) quorum(c echo.Context) error {
 	st := s.opts.Status().Cluster
 	leader := st.LeaderName()
@@ -112,7 +110,7 @@ func (s *Server) quorum(c echo.Context) error {
 		answer.SetRetryAfter(c.Response(), r)
 		return text(c, http.StatusServiceUnavailable, r.Error()+"\n")
 	}
-	return text(c, http.StatusOK, fmt.Sprintf("OK: %s leads, %d of %d voters answer it.\n",
+	return text(c, http.StatusOK, fmt.Sprintf("OK: %s is the leader, %d of %d voters are reachable.\n",
 		leader, st.Quorum.Reachable, st.Quorum.Voters))
 }
 
@@ -137,7 +135,7 @@ func text(c echo.Context, status int, s string) error {
 	return c.String(status, s)
 }
 
-// routePprof serves Go's profiles where the operator asked for them.
+// routePprof adds Go's profiling endpoints if they are enabled.
 func (s *Server) routePprof(g *echo.Group) {
 	if !s.opts.Web.Pprof {
 		return
@@ -148,8 +146,7 @@ func (s *Server) routePprof(g *echo.Group) {
 		g.GET("/debug/pprof/"+name, echo.WrapHandler(h))
 		g.POST("/debug/pprof/"+name, echo.WrapHandler(h))
 	}
-	// The index finds a profile by its path, which it expects to begin with
-	// /debug/pprof/.
+	// pprof.Index expects the path to begin with /debug/pprof/.
 	index := http.StripPrefix(s.prefix, http.HandlerFunc(pprof.Index))
 	g.GET("/debug/pprof/*", echo.WrapHandler(index))
 }

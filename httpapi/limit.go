@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// getLimit bounds the GETs under way. What is over the limit is refused at
-// once rather than queued, as Alertmanager does; but those who do not read their
-// answers have to make room.
+// getLimit limits the number of concurrent GET requests. As in Alertmanager, requests over the
+// limit are rejected instead of queued. Unlike there, a client that stops reading its response is
+// evicted to free a slot.
 type getLimit struct {
 	slots    chan struct{}
 	readers  waits
@@ -40,8 +40,8 @@ func newGetLimit(n int, prefix string, reg prometheus.Registerer) *getLimit {
 	}
 }
 
-// exempt are the paths that report whether the node lives: they must answer when
-// everything else is busy.
+// isHealthPath reports whether path is a health or metrics endpoint. These must respond even when
+// all slots are taken.
 func exempt(path string) bool {
 	switch path {
 	case "/-/healthy", "/-/ready", "/-/quorum", "/metrics":
@@ -72,7 +72,7 @@ func (l *getLimit) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// enter takes a place, that of a slow reader if need be.
+// acquire takes a slot, and evicts a slow client if none is free. It reports whether it got a slot.
 func (l *getLimit) enter() bool {
 	select {
 	case l.slots <- struct{}{}:
@@ -90,13 +90,12 @@ func (l *getLimit) enter() bool {
 	}
 }
 
-// apart is a limit of its own for the admin socket, with the same metrics.
+// clone returns a limit with its own slots and the same metrics.
 func (l *getLimit) apart() *getLimit {
 	return &getLimit{slots: make(chan struct{}, cap(l.slots)), prefix: l.prefix, inFlight: l.inFlight, refused: l.refused}
 }
 
-// Bounds of a query. Filters are short; a query beyond these is a mistake or
-// an attack.
+// Limits on the query string. Filters are short, so a longer query is a mistake or an attack.
 const (
 	maxQueryBytes  = 32 << 10
 	maxQueryParams = 512
@@ -115,20 +114,19 @@ func boundQuery(next http.Handler) http.Handler {
 	})
 }
 
-// connLimit bounds the connections that are open at the same time, so that there are
-// files left for notifications, the other nodes and the disk. A new connection always
-// gets in: it takes the place of the one that has been idle for longest, or else busy
-// for longest, which is a slow reader.
+// connLimit limits the number of open connections, to leave file descriptors for notifications,
+// peers and storage. A new connection is always accepted. It evicts the connection that has been
+// idle longest or, if all are busy, the one that has been busy longest.
 type connLimit struct {
 	limit int
 
 	mu   sync.Mutex
 	open map[net.Conn]connState
-	// clock counts changes of state, to order them.
+	// clock is a logical clock that orders state changes.
 	clock uint64
 }
 
-// connState is what a connection does, and since when.
+// connState is the state of a connection, and the connLimit.clock at which it began.
 type connState struct {
 	busy  bool
 	idle  bool // between two requests; a new connection is neither busy nor idle
@@ -139,17 +137,17 @@ func newConnLimit(limit int) *connLimit {
 	return &connLimit{limit: limit, open: make(map[net.Conn]connState)}
 }
 
-// note is an http.Server's ConnState.
+// track implements http.Server.ConnState.
 func (c *connLimit) note(conn net.Conn, state http.ConnState) {
 	if leaves := c.change(conn, state); leaves != nil {
 		if t, ok := leaves.(*tls.Conn); ok {
-			leaves = t.NetConn() // closing TLS itself waits for a reader that does not read
+			leaves = t.NetConn() // closing the TLS layer would block on a client that does not read
 		}
 		_ = leaves.Close()
 	}
 }
 
-// change returns the connection that has to leave, or nil.
+// update records the state of conn, and returns the connection to evict, or nil.
 func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,7 +162,7 @@ func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn
 		c.open[conn] = connState{since: c.clock}
 	case state == http.StateClosed || state == http.StateHijacked:
 		delete(c.open, conn)
-	case known: // else it is leaving
+	case known: // an unknown connection has been evicted
 		c.open[conn] = connState{busy: state == http.StateActive, idle: state == http.StateIdle, since: c.clock}
 	}
 	return leaves
@@ -192,12 +190,10 @@ func (c *connLimit) longest() (found net.Conn) {
 	return found
 }
 
-// slow is how long a client may keep a request waiting, for a piece of its
-// answer, while others wait for its place.
+// slowClientTimeout is how long a write to a client may block before the request can be evicted.
 const slow = time.Second
 
-// waits are the requests that wait for their clients, so that those of slow clients can
-// be cut off. The zero value has none.
+// blockedWrites tracks the responses that are blocked in Write. The zero value is ready to use.
 type waits struct {
 	mu    sync.Mutex
 	since map[http.ResponseWriter]time.Time
@@ -218,8 +214,8 @@ func (a *waits) end(w http.ResponseWriter) {
 	delete(a.since, w)
 }
 
-// cut ends the request that has waited longest for its client, and reports whether
-// there was a slow one.
+// evictSlowest aborts the response that has been blocked longest, if that exceeds
+// slowClientTimeout. It reports whether it aborted one.
 func (a *waits) cut() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -233,12 +229,12 @@ func (a *waits) cut() bool {
 	if slowest == nil {
 		return false
 	}
-	delete(a.since, slowest) // the next one who comes cuts another
+	delete(a.since, slowest) // so that the next caller evicts a different response
 	c, past := http.NewResponseController(slowest), time.Unix(1, 0)
 	return c.SetReadDeadline(past) == nil && c.SetWriteDeadline(past) == nil
 }
 
-// reader is an answer that notes when it waits for its reader.
+// trackedWriter is a ResponseWriter that registers each Write with blockedWrites.
 type reader struct {
 	http.ResponseWriter
 	waits *waits
@@ -250,5 +246,5 @@ func (r *reader) Write(p []byte) (int, error) {
 	return r.ResponseWriter.Write(p)
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap supports http.ResponseController.
 func (r *reader) Unwrap() http.ResponseWriter { return r.ResponseWriter }

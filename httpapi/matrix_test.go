@@ -79,8 +79,10 @@ func (n *node) token(t *testing.T, name string, role access.Role, ttl time.Durat
 // Every route of the server, asked by everybody there is.
 func TestRoleMatrix(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.Pprof = true })
-	if rows := n.server.Unlisted(); len(rows) > 0 {
-		t.Fatalf("these routes have no row in httpapi/access/routes.go:\n%s", strings.Join(rows, "\n"))
+	for _, r := range n.server.Routes() {
+		if _, ok := access.Need(r.Method, r.Path); !ok {
+			t.Fatalf("%s %s is not listed in httpapi/access/routes.go", r.Method, r.Path)
+		}
 	}
 	nobody := func(*http.Request) {}
 	always := []access.Role{none}

@@ -13,12 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// unmatched is the handler label of requests that no route takes, and of those
-// refused before routing.
+// unmatched is the handler label of requests that match no route, or are rejected before routing.
 const unmatched = "unmatched"
 
-// metrics are of all requests, by route. The route is known only deep inside,
-// so the request carries a place to write it to.
+// metrics measures all requests by route. The route is known only inside the router, so the
+// request's context carries a routeLabel for the router to fill in.
 type metrics struct {
 	duration *prometheus.HistogramVec
 	size     *prometheus.HistogramVec
@@ -44,7 +43,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"handler", "method"}),
 		panics: f.NewCounter(prometheus.CounterOpts{
 			Name: "tocsin_http_panics_total",
-			Help: "Requests whose handler failed by a defect of the program.",
+			Help: "Total number of HTTP requests whose handler panicked.",
 		}),
 		labels: map[string]string{},
 	}
@@ -52,11 +51,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 
 type routeKey struct{}
 
-// routed is where the router writes the label of the route that it found. A
-// request that timed out may still be routed then, hence the atomic.
+// routeLabel receives the handler label of a request. It is atomic because a request that has timed
+// out may still be routed afterwards.
 type routed struct{ label atomic.Pointer[string] }
 
-// wrap measures all that next answers.
+// wrap returns a handler that measures every request to next.
 func (m *metrics) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
@@ -74,8 +73,8 @@ func (m *metrics) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// name gives every route its label: its pattern without the prefix, with
-// parameters as Alertmanager writes them.
+// setRoutes computes the handler label of each route: its pattern without the prefix, with
+// parameters written as in Alertmanager.
 func (m *metrics) name(prefix string, routes []*echo.Route) {
 	for _, r := range routes {
 		label := r.Path
@@ -95,7 +94,7 @@ func (m *metrics) name(prefix string, routes []*echo.Route) {
 	}
 }
 
-// note is echo's part: it names the route for wrap.
+// recordRoute is the echo middleware that fills in the routeLabel for wrap.
 func (m *metrics) note(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if place, ok := c.Request().Context().Value(routeKey{}).(*routed); ok {
@@ -107,7 +106,7 @@ func (m *metrics) note(next echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// countingWriter remembers the status and counts the bytes of an answer.
+// countingWriter records the status and the size of a response.
 type countingWriter struct {
 	http.ResponseWriter
 	status  int
@@ -129,13 +128,13 @@ func (w *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Flush makes the writer a Flusher, which net/http/pprof asks for.
+// Flush implements http.Flusher, which net/http/pprof requires.
 func (w *countingWriter) Flush() { _ = http.NewResponseController(w.ResponseWriter).Flush() }
 
-// Unwrap is for http.ResponseController.
+// Unwrap supports http.ResponseController.
 func (w *countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// methodLabel bounds the method label; the words are promhttp's.
+// methodLabel maps a method to one of a fixed set of label values, spelled as in promhttp.
 func methodLabel(method string) string {
 	switch method {
 	case http.MethodGet, "":

@@ -17,11 +17,10 @@ import (
 	"tocsin/httpapi/intake"
 )
 
-// The limits of connections. A body may take a minute; an answer five, so that
-// a reader who stops reading does not hold a place for good (GET /alerts moves
-// that end while the reader reads). Idle connections live longer than the five
-// minutes after which Prometheus drops its own, so that neither side sends into
-// a connection that the other is just closing.
+// Connection limits. writeTimeout keeps a client that stops reading from holding a slot forever;
+// GET /alerts extends it while the client makes progress. idleTimeout exceeds the five minutes
+// after which Prometheus closes idle connections, so that Prometheus never writes to a connection
+// that this side is closing.
 const (
 	readHeaderTimeout = 10 * time.Second
 	readTimeout       = time.Minute
@@ -30,16 +29,15 @@ const (
 	maxHeaderBytes    = 64 << 10
 )
 
-// serving are the HTTP servers under way: one a listener, because
-// exporter-toolkit changes the server that it is given.
+// serverSet holds the running HTTP servers. Each listener has its own, because exporter-toolkit
+// modifies the server that it is given.
 type serving struct {
 	mu     sync.Mutex
 	all    []*http.Server
 	closed bool
 }
 
-// HTTPServer is a new net/http server around Handler with the limits that this
-// package wants. Serve makes its own.
+// newHTTPServer returns an http.Server for one network listener.
 func (s *Server) HTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           s.handler,
@@ -53,9 +51,9 @@ func (s *Server) HTTPServer() *http.Server {
 	}
 }
 
-// Serve answers requests on all listeners until Shutdown, then returns nil. It
-// logs `msg="Listening on" address=…` for each. If one fails, all end, and the
-// error is that one's. Call it once.
+// Serve serves requests on all listeners until Shutdown is called, and then returns nil. It logs
+// `msg="Listening on" address=…` for each listener. If one listener fails, Serve closes the rest
+// and returns that error. It must be called at most once.
 func (s *Server) Serve(listeners ...net.Listener) error {
 	var wg sync.WaitGroup
 	errs := make(chan error, len(listeners))
@@ -93,8 +91,8 @@ func (s *Server) serveOne(l net.Listener, srv *http.Server) error {
 // its first one.
 func (s *Server) Idle() bool { return s.connLimit.allIdle() }
 
-// Shutdown stops taking requests and waits for those under way until ctx ends;
-// then it cuts them off and returns ctx's error.
+// Shutdown stops accepting requests and waits for the active ones. If ctx ends first, it closes
+// their connections and returns ctx's error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	all := s.serving.stop()
 	errs := make(chan error, len(all))
@@ -139,23 +137,22 @@ func (v *serving) close() {
 	}
 }
 
-// socketMode lets the node's own user in, and root.
+// socketMode restricts the admin socket to the node's user and root.
 const socketMode = 0o600
 
-// socketConnections bounds the connections to the admin socket.
+// maxSocketConnections limits the connections to the admin socket.
 const socketConnections = 64
 
-// ErrSocketInUse says that another process answers on the admin socket.
-var ErrSocketInUse = errors.New("another process listens there")
+// ErrSocketInUse is returned if another process is listening on the admin socket.
+var ErrSocketInUse = errors.New("another process is listening on it")
 
-// ListenSocket opens the admin socket at path, which only the owner may reach.
-// What a process left there that is gone is taken away; anything but a socket is
-// left alone.
+// ListenSocket opens the admin socket at path, accessible only to its owner. It removes a stale
+// socket, but no other kind of file.
 func ListenSocket(path string) (net.Listener, error) {
 	if err := clearSocket(path); err != nil {
 		return nil, fmt.Errorf("listen on the admin socket %s: %w", path, err)
 	}
-	// The mode is set before there is a file, so that nobody comes in between.
+	// Set the mode before the file exists, so that no other user can connect in between.
 	lc := net.ListenConfig{Control: ownersOnly}
 	l, err := lc.Listen(context.Background(), "unix", path)
 	if err != nil {
@@ -176,7 +173,7 @@ func clearSocket(path string) error {
 		return err
 	}
 	if info.Mode().Type() != fs.ModeSocket {
-		return errors.New("there is something that is no socket")
+		return errors.New("the path exists and is not a socket")
 	}
 	if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
 		_ = c.Close()
@@ -185,10 +182,10 @@ func clearSocket(path string) error {
 	return os.Remove(path)
 }
 
-// ServeSocket answers requests on the admin socket until Shutdown, then returns nil. Every
-// caller on it is an admin: the mode of its file controls access. There is no TLS and there
-// are no users on it, and paths need no route prefix: a command on the node does not know
-// that.
+// ServeSocket serves requests on the admin socket until Shutdown is called, and then returns nil.
+// Every caller has the admin role, so the file mode is the only access control. The socket has no
+// TLS and no basic authentication. The route prefix is optional, because local commands do not know
+// it.
 func (s *Server) ServeSocket(l net.Listener) error {
 	srv := s.HTTPServer()
 	srv.Handler = withPrefix(s.prefix, s.admin)

@@ -1,30 +1,3 @@
-// Package httpapi is the HTTP side of a node: Alertmanager's API v2 (package
-// v2), the calls of its API v1 that are still in use (v1.go), Tocsin's own
-// API (package admin), the web pages (package ui), health, metrics and reload. Who
-// may ask what is decided by package access, for all of them.
-//
-// It owns routing, the limits that every request meets (concurrent GETs, time,
-// size of bodies and queries, bytes of bodies held at once), cross-origin
-// rules, request metrics and the listeners' TLS and authentication, which come
-// from exporter-toolkit. It declares what it needs of the rest of the program
-// as narrow interfaces and knows neither Raft nor gossip nor the files on disk.
-//
-// What it keeps:
-//
-//   - A POST of alerts never waits for the cluster or for a disk: it is
-//     answered out of this node's memory, with or without a quorum.
-//   - Reads never need a quorum. A write without one is refused at once with
-//     503, a sentence that says who leads, and Retry-After (package answer); but
-//     silences are taken, for an hour at most.
-//   - A write is never decided on stale state (consistency.go).
-//   - Connections from the network are bounded (connLimit), and idle ones or slow
-//     readers make room for new ones. The admin socket has limits of its own.
-//   - Health checks and metrics have no part in the limit on GETs, so that a
-//     lot of slow dashboards cannot make a node look dead.
-//   - Every metric's labels are bounded: handlers are named by their route.
-//   - No answer holds a secret of the configuration.
-//   - An acknowledged write is visible on this node at once (I14): writers
-//     return only after the local state has applied it.
 package httpapi
 
 import (
@@ -45,17 +18,16 @@ import (
 	v2 "tocsin/httpapi/v2"
 )
 
-// Server answers all HTTP requests of a node. It is made by New and safe for
-// concurrent use.
+// Server serves all HTTP requests of a node. It is safe for concurrent use.
 type Server struct {
 	opts    Options
 	prefix  string
 	echo    *echo.Echo
 	metrics *metrics
-	// handler answers on the network, admin on the admin socket: nothing that is
-	// limited there is used up here.
+	// handler serves the network listeners and socketHandler the admin socket. They have separate
+	// limits, so a flood from the network cannot lock out an administrator.
 	handler, admin http.Handler
-	// connLimit are the connections from the network.
+	// connLimit limits the connections from the network.
 	connLimit *connLimit
 	faults    []faultOf
 	gate      *access.Gate
@@ -64,14 +36,14 @@ type Server struct {
 	serving   serving
 }
 
-// faultOf says who answers errors below a path.
+// errorHandler writes the error responses for all paths below a base path.
 type faultOf struct {
 	below string
 	fault echo.HTTPErrorHandler
 }
 
-// New makes a server of opts and registers its metrics. Its error is
-// ErrOptions, or one of registering.
+// New returns a Server and registers its metrics. It returns ErrOptions if opts is incomplete or
+// invalid.
 func New(opts Options) (*Server, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
@@ -84,7 +56,7 @@ func New(opts Options) (*Server, error) {
 		metrics: newMetrics(opts.Registerer),
 	}
 	if err := s.route(); err != nil {
-		return nil, fmt.Errorf("make the HTTP server: %w", err)
+		return nil, fmt.Errorf("create HTTP server: %w", err)
 	}
 	limit := newGetLimit(opts.Web.GetConcurrency, s.prefix, opts.Registerer)
 	s.handler, s.admin = s.chain(limit), s.chain(limit.apart())
@@ -92,11 +64,12 @@ func New(opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Handler is all of the server but the listeners, their TLS and their users.
+// Handler returns the handler for network requests. TLS and basic authentication are not part of
+// it; Serve adds them.
 func (s *Server) Handler() http.Handler { return s.handler }
 
-// chain puts what every request meets around the router, outermost first: slashes,
-// metrics, recovery, bodies, time, GETs, queries.
+// chain wraps the router in the middleware that applies to every request. From the outside in: path
+// cleaning, metrics, panic recovery, body limits, the timeout, the GET limit, and query limits.
 func (s *Server) chain(limit *getLimit) http.Handler {
 	h := boundQuery(s.echo)
 	h = limit.wrap(h)
@@ -160,8 +133,8 @@ func (s *Server) routeAPIs(root *echo.Group) error {
 	return nil
 }
 
-// routeOutside leads visitors of the bare host to the prefix, as Alertmanager
-// does; nothing else is served outside of it.
+// routeOutsidePrefix redirects "/" to the route prefix, as Alertmanager does. Nothing else is
+// served outside the prefix.
 func (s *Server) routeOutside() {
 	s.echo.GET("/", func(c echo.Context) error { return c.Redirect(http.StatusFound, s.prefix) })
 	s.echo.GET(s.prefix, func(c echo.Context) error {
@@ -169,7 +142,7 @@ func (s *Server) routeOutside() {
 	})
 }
 
-// fault answers errors in the shape of the API that they belong to.
+// handleError writes err in the format of the API that the request belongs to.
 func (s *Server) fault(err error, c echo.Context) {
 	if c.Response().Committed {
 		return
@@ -194,12 +167,12 @@ func (s *Server) fault(err error, c echo.Context) {
 	plainFault(err, c)
 }
 
-// corsMaxAge is how long browsers may keep a preflight's answer, in seconds.
+// corsMaxAge is how long browsers may cache a preflight response, in seconds.
 const corsMaxAge = 600
 
-// useOrigins decides what web pages of other origins may do: call API v2 if the
-// operator's expression matches their origin, and otherwise nothing that
-// changes anything. Requests that come from no browser are not concerned.
+// useOriginChecks installs the cross-origin rules. Pages whose origin matches Web.CORSOrigin may
+// call API v2; other cross-origin requests may not change anything. Clients other than browsers are
+// not affected.
 func (s *Server) useOrigins() error {
 	allowed, err := s.opts.Web.origin()
 	if err != nil {
@@ -222,15 +195,14 @@ func (s *Server) inV2(r *http.Request) bool {
 	return strings.HasPrefix(below(s.prefix, r.URL.Path), "/api/v2/")
 }
 
-// refuseForeign keeps pages of other origins from posting forms at this node.
-// API v2 needs no such check: it takes JSON only, which browsers do not send to
-// another origin without a preflight.
+// rejectCrossOrigin protects against cross-site request forgery. API v2 needs no such check: it
+// accepts only JSON, which browsers do not send to another origin without a preflight.
 func (s *Server) refuseForeign(next echo.HandlerFunc) echo.HandlerFunc {
 	guard := http.NewCrossOriginProtection()
 	return func(c echo.Context) error {
 		if r := c.Request(); !s.inV2(r) && guard.Check(r) != nil && !s.ownOriginBehindProxy(r) {
 			return &model.Error{
-				Kind: model.ErrPermissionDenied, Message: "a web page of another origin may not do this",
+				Kind: model.ErrPermissionDenied, Message: "cross-origin request denied",
 				Hint: "behind a reverse proxy, pass the Host header on, or set --web.external-url to the URL that browsers use",
 			}
 		}
@@ -238,9 +210,9 @@ func (s *Server) refuseForeign(next echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// ownOriginBehindProxy reports whether a request comes from this node's web UI through a proxy that
-// rewrites Host. Over plain HTTP, browsers send no Sec-Fetch-Site, so only Origin can tell. Another
-// site cannot forge X-Forwarded-Host: that would need a preflight.
+// isOwnOriginBehindProxy reports whether a request comes from this node's web UI through a proxy
+// that rewrites Host. Over plain HTTP, browsers send no Sec-Fetch-Site, so the check relies on
+// Origin. Another site cannot forge X-Forwarded-Host, because that would need a preflight.
 func (s *Server) ownOriginBehindProxy(r *http.Request) bool {
 	origin, err := url.Parse(r.Header.Get("Origin"))
 	if err != nil || origin.Host == "" || r.Header.Get("Sec-Fetch-Site") != "" {
@@ -252,7 +224,7 @@ func (s *Server) ownOriginBehindProxy(r *http.Request) bool {
 		external != nil && origin.Scheme == external.Scheme && strings.EqualFold(origin.Host, strings.TrimSuffix(external.Host, ":80"))
 }
 
-// below is path without prefix, or "" if it does not lie below it.
+// trimRoutePrefix returns path without prefix, or "" if path is not below prefix.
 func below(prefix, path string) string {
 	rest, ok := strings.CutPrefix(path, prefix)
 	if !ok || rest != "" && rest[0] != '/' {
@@ -261,7 +233,7 @@ func below(prefix, path string) string {
 	return rest
 }
 
-// withPrefix serves paths outside of prefix as if they lay below it.
+// withPrefix returns a handler that adds prefix to the paths that lack it.
 func withPrefix(prefix string, h http.Handler) http.Handler {
 	if prefix == "" {
 		return h
@@ -274,7 +246,7 @@ func withPrefix(prefix string, h http.Handler) http.Handler {
 	})
 }
 
-// withPath is r for another path, which change makes of its own.
+// withPath returns a shallow copy of r whose path is rewritten by change.
 func withPath(r *http.Request, change func(string) string) *http.Request {
 	other, u := *r, *r.URL
 	u.Path = change(u.Path)
@@ -287,10 +259,10 @@ func withPath(r *http.Request, change func(string) string) *http.Request {
 
 var slashes = regexp.MustCompile("//+")
 
-// withoutSlashes serves paths that have too many slashes, between their parts or at
-// their end, as if they had none of these: a client whose base address ends in a slash
-// sends alerts to //api/v2/alerts, and not all follow the redirect that Alertmanager
-// answers with. Folders, whose links start from their slash, keep it.
+// withCleanPath returns a handler that removes repeated and trailing slashes from the path. A
+// client whose base URL ends in a slash posts alerts to //api/v2/alerts, and not every client
+// follows the redirect that Alertmanager sends. Index pages keep their trailing slash, because
+// their links are relative to it.
 func withoutSlashes(prefix string, h http.Handler) http.Handler {
 	tidy := func(path string) string {
 		path = slashes.ReplaceAllString(path, "/")

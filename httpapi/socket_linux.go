@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// ownersOnly gives the file of a socket its mode before there is one.
+// setSocketMode sets the mode of a socket before bind creates its file.
 func ownersOnly(_, _ string, c syscall.RawConn) error {
 	var err error
 	cerr := c.Control(func(fd uintptr) { err = syscall.Fchmod(int(fd), socketMode) })

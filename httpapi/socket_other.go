@@ -4,5 +4,5 @@ package httpapi
 
 import "syscall"
 
-// ownersOnly does nothing: here the file gets its mode once it is there.
-func ownersOnly(string, string, syscall.RawConn) error { return nil }
+// setSocketMode does nothing. On this system the mode can only be set once the file exists.
+func setSocketMode(string, string, syscall.RawConn) error { return nil }

@@ -13,24 +13,22 @@ import (
 	"tocsin/httpapi/intake"
 )
 
-// apiV1 serves what is still in use of Alertmanager's API v1, which
-// Alertmanager itself removed in 0.27: POST /alerts, by which old scripts send
-// alerts, and GET /status, by which old runbooks look at the cluster. Its
-// other paths answer 410 with Alertmanager's text.
+// apiV1 serves the two endpoints of Alertmanager's API v1 that are still widely used, although
+// Alertmanager removed them in 0.27: POST /alerts for old scripts, and GET /status for old
+// runbooks. The other paths respond with 410 and Alertmanager's text.
 //
-// Bodies and answers have the form of Alertmanager 0.16 to 0.26: an object of
-// status and data, or of status, errorType and error. The cluster's status is
-// given twice: as "clusterStatus", as those versions had it, and as "cluster",
-// as many guides write it. As there, the body's Content-Type is not looked at.
+// Requests and responses have the format of Alertmanager 0.16 to 0.26, which ignores the
+// Content-Type of a request. The cluster status appears twice: as "clusterStatus", as in those
+// versions, and as "cluster", which many guides use.
 type apiV1 struct {
 	door   *intake.Door
 	status func() model.Status
-	// config returns the active configuration; nil before the first.
+	// config returns the active configuration, or nil if there is none yet.
 	config func() *intake.Config
 	logger *slog.Logger
 }
 
-// register adds the API's routes to g, which is the group of its base path.
+// register adds the routes to g, the group of the API's base path.
 func (a *apiV1) register(g *echo.Group) {
 	g.POST("/alerts", a.postAlerts)
 	g.GET("/status", a.getStatus)
@@ -43,7 +41,7 @@ func (a *apiV1) register(g *echo.Group) {
 	g.DELETE("/silence/:sid", a.removed)
 }
 
-// The shapes of all answers.
+// The response envelopes.
 type (
 	v1Success struct {
 		Status string `json:"status"`
@@ -77,9 +75,9 @@ func (a *apiV1) postAlerts(c echo.Context) error {
 	return nil
 }
 
-// removed answers as Alertmanager does since 0.27.
+// removed responds as Alertmanager does since 0.27.
 func (a *apiV1) removed(c echo.Context) error {
-	a.logger.Warn("A removed call of API v1 was made", "path", c.Path(), "method", c.Request().Method, "from", c.RealIP())
+	a.logger.Warn("Request to a removed API v1 endpoint", "path", c.Path(), "method", c.Request().Method, "from", c.RealIP())
 	answer.JSON(c.Response(), http.StatusGone, v1Failure{
 		Status: "deprecated",
 		Error: "The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 - " +
@@ -92,7 +90,7 @@ func noStore(c echo.Context) {
 	c.Response().Header().Set("Cache-Control", "no-cache, no-store, must-revalidate")
 }
 
-// The answer of GET /status, as Alertmanager 0.16 to 0.26 had it, and Cluster.
+// The response of GET /status.
 type (
 	v1Status struct {
 		ConfigYAML    string         `json:"configYAML"`
@@ -122,14 +120,14 @@ func (a *apiV1) getStatus(c echo.Context) error {
 	if cfg := a.config(); cfg != nil {
 		st.ConfigYAML = cfg.Original
 		if err := yaml.Unmarshal([]byte(cfg.Original), &st.ConfigJSON); err != nil {
-			a.logger.Error("The active configuration does not parse", "err", err)
+			a.logger.Error("Failed to parse the active configuration", "err", err)
 		}
 	}
 	answer.JSON(c.Response(), http.StatusOK, v1Success{Status: "success", Data: st})
 	return nil
 }
 
-// v1ClusterOf is null for a node that runs alone, as it was there.
+// newV1Cluster returns nil if clustering is disabled, as Alertmanager did.
 func v1ClusterOf(st *model.Status) *v1Cluster {
 	if !st.Cluster.Enabled {
 		return nil

@@ -35,9 +35,10 @@ func (k *Keys) Authorize(ctx context.Context, secret string, need Role, teams co
 	return who.in(ctx), nil
 }
 
-// AuthorizeActor checks a write that some node accepted from who at a given time, against this
-// node's tokens and policy. It returns an error if the token has been revoked, or if the caller lacks
-// the role need. The accepting node has already checked the secret, the password or the team.
+// AuthorizeActor checks a write that some node accepted from actor at the given time, against this
+// node's tokens and policy. It returns an error if the token has been revoked, or if the actor
+// lacks the role need. The accepting node has already checked the secret, the password and the
+// team.
 func (k *Keys) AuthorizeActor(who model.Actor, at time.Time, need Role) error {
 	n := k.current()
 	if who.Name == Anonymous || who.Name == Local && n.policy.LoopbackOff {
@@ -62,7 +63,7 @@ func requireRole(need Role, subject string, have Role) error {
 	return nil
 }
 
-// admission is the question that the gate answered for a request.
+// admission holds what Reauthorize needs to repeat the gate's check.
 type admission struct {
 	gate    *Gate
 	request *http.Request
@@ -73,8 +74,8 @@ type admissionKey struct{}
 
 // Reauthorize checks the request of ctx again, against the current tokens and policy. Call it
 // before a write if these may have changed since the request arrived: the node may have been
-// behind, or the client may have held back the body. It returns a *model.Error, or nil if the
-// request is still allowed or ctx belongs to no request.
+// behind, or the client may have delayed the body. It returns nil if the request is still allowed,
+// or if ctx belongs to no request.
 func Reauthorize(ctx context.Context) error {
 	a, ok := ctx.Value(admissionKey{}).(admission)
 	if !ok {

@@ -13,20 +13,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TokenHeader carries a token where the header Authorization has another use.
+// TokenHeader carries a token if the Authorization header is used for something else.
 const TokenHeader = "X-Tocsin-Token"
 
-// caller is who asks.
+// caller is the identity of a request.
 type caller struct {
 	actor model.Actor
 	role  Role
-	// team is the one that the token is bound to; nil: none.
+	// team is the team of the caller's token, or nil.
 	team *config.Team
-	// stranger: nobody in particular.
+	// anonymous is set if the caller has no credentials and is not on a trusted local connection.
 	stranger bool
 }
 
-// in is ctx with the caller in it.
+// attach returns a copy of ctx that carries the caller.
 func (c *caller) in(ctx context.Context) context.Context {
 	if c.team != nil {
 		ctx = context.WithValue(ctx, teamKey{}, c.team)
@@ -34,31 +34,30 @@ func (c *caller) in(ctx context.Context) context.Context {
 	return WithRole(WithActor(ctx, c.actor), c.role)
 }
 
-// tokenless reports whether nothing but the place says who asks: he is nobody in
-// particular, or somebody on this machine by loopback.
+// isTokenless reports whether the caller is identified only by its address: it is anonymous, or
+// local over loopback.
 func (c *caller) tokenless() bool { return c.stranger || c.actor.Name == Local }
 
-// Peer is what the kernel says of the other end of the admin socket.
+// Peer holds the credentials of a client of the admin socket.
 type Peer struct {
-	// UID is the user's number, -1 if it is not known.
+	// UID is the user ID, or -1 if it is unknown.
 	UID int
 }
 
 type peerKey struct{}
 
-// WithPeer is the context of a connection to the admin socket.
+// WithPeer marks ctx as the context of a connection to the admin socket.
 func WithPeer(ctx context.Context, p Peer) context.Context {
 	return context.WithValue(ctx, peerKey{}, p)
 }
 
-// forwarding are the headers by which proxies say that a request is not their
-// own.
+// forwardingHeaders are the headers by which proxies mark a forwarded request.
 var forwarding = [...]string{
 	"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-Ip", "Via",
 }
 
-// byPlace identifies a caller by address: local on the node's own machine, otherwise
-// anonymous.
+// identifyByAddress returns the caller of a request without credentials: an admin on the node's own
+// machine, and otherwise anonymous.
 func (g *Gate) byPlace(r *http.Request, n *known) caller {
 	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
 		name := "unix"
@@ -73,13 +72,14 @@ func (g *Gate) byPlace(r *http.Request, n *known) caller {
 	return caller{actor: model.Actor{Name: Anonymous, Address: address(r)}, role: n.policy.Anonymous, stranger: true}
 }
 
-// local reports whether a request comes from this machine. What is looked at is
-// the peer of the connection; a forwarding header only ever says no, because then
-// the peer is a proxy that speaks for somebody else. So does HTTP/1.0, which is
-// what nginx speaks to what is behind it unless it is configured otherwise: without a
-// header of its own, and asking for the address that it was given. The host asked
-// for must be loopback, too: a web page whose name was made to point to 127.0.0.1
-// has its own name there, and a proxy that only moves bytes has the machine's.
+// isLocal reports whether a request comes from this machine. The connection must come from a
+// loopback address, and nothing may suggest a proxy or DNS rebinding:
+//
+//   - The request has no forwarding header.
+//   - It does not use HTTP/1.0. By default nginx proxies with HTTP/1.0, adds no header, and
+//     sets Host to the upstream address.
+//   - Host is a loopback name. After DNS rebinding it is the attacker's name, and behind a
+//     TCP proxy it is the machine's.
 func local(r *http.Request) bool {
 	if !r.ProtoAtLeast(1, 1) {
 		return false
@@ -104,7 +104,7 @@ func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost")
 }
 
-// address is the host that the connection comes from.
+// remoteHost returns the IP address of the client, or "" on the admin socket.
 func address(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
@@ -113,17 +113,16 @@ func address(r *http.Request) string {
 	return host
 }
 
-// credential is what a request brings to say who asks.
+// credential holds the credentials of a request.
 type credential struct {
-	// secret is that of a token, or what was given for it; empty: none.
+	// secret is the token secret that was presented, or empty.
 	secret string
-	// user is one of the web configuration's, and exporter-toolkit has checked the password.
+	// user is a basic-auth user whose password exporter-toolkit has checked, or empty.
 	user string
 }
 
-// credentialOf reads a request's. A browser asks its user for a name and a
-// password: the password is the token, whatever the name, unless the node has
-// users of its own, whose passwords were checked before.
+// credentialOf returns the credentials of r. With basic authentication the password is taken as a
+// token, whatever the user name, unless the name is a user of the web configuration.
 func (g *Gate) credentialOf(r *http.Request) credential {
 	var c credential
 	scheme, value, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -146,16 +145,15 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 	return c
 }
 
-// The names of actors that have no name of their own.
+// The names of actors without credentials.
 const (
-	// Local is whoever works on the node's own machine.
+	// Local is the actor of a request from the node's own machine.
 	Local = "local"
-	// Anonymous is whoever gave no name.
+	// Anonymous is the actor of any other request.
 	Anonymous = "anonymous"
 )
 
-// SignedIn is the name of who asks, of a token or a user; empty if nothing but the place
-// says who it is.
+// SignedIn returns the name of the actor's token or user, or "" if the actor has no credentials.
 func SignedIn(a model.Actor) string {
 	kind, name, _ := strings.Cut(a.Name, ":")
 	if kind != "token" && kind != "user" {
@@ -166,13 +164,12 @@ func SignedIn(a model.Actor) string {
 
 type actorKey struct{}
 
-// WithActor is ctx with who asks in it.
+// WithActor returns a copy of ctx that carries a.
 func WithActor(ctx context.Context, a model.Actor) context.Context {
 	return context.WithValue(ctx, actorKey{}, a)
 }
 
-// Actor is who asks; without a name where nobody does, and the program acts by
-// itself.
+// Actor returns the actor in ctx. The zero Actor stands for Tocsin itself.
 func Actor(ctx context.Context) model.Actor {
 	a, _ := ctx.Value(actorKey{}).(model.Actor)
 	return a
@@ -180,21 +177,21 @@ func Actor(ctx context.Context) model.Actor {
 
 type roleKey struct{}
 
-// WithRole is ctx with what who asks may do in it.
+// WithRole returns a copy of ctx that carries the caller's role.
 func WithRole(ctx context.Context, r Role) context.Context {
 	return context.WithValue(ctx, roleKey{}, r)
 }
 
-// May reports whether who asks has the role need, or more: pages offer only what is
-// allowed. It is the routes' rows that refuse. A team's admin is none of the cluster.
+// May reports whether the caller in ctx has the permissions of need. A team's admin is not an admin
+// of the cluster. The web UI uses May to hide actions; the Gate enforces access.
 func May(ctx context.Context, need Role) bool {
 	r, _ := ctx.Value(roleKey{}).(Role)
 	return r.Allows(need) && (need != Admin || TeamOf(ctx) == nil)
 }
 
-// teamRoutes are the routes beyond a viewer's that a team's token may use, if it has the role.
-// Each keeps what it changes within TeamOf. A new route is closed to teams until it is listed
-// here. It is only read.
+// teamRoutes lists the routes, beyond a viewer's, that a team's token may use if it has the
+// required role. Each of them keeps its changes within TeamOf. A new route is closed to teams until
+// it is listed here.
 var teamRoutes = []string{
 	"POST /api/v1/alerts", "POST /api/v2/alerts",
 	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID",
@@ -210,7 +207,8 @@ func forTeams(method, path string) bool {
 	return slices.Contains(teamRoutes, method+" "+strings.TrimSuffix(path, "/"))
 }
 
-// bind finds the team of a caller who has the role for a route, and says whether it may go on.
+// resolveTeam replaces the name of the caller's team with its configuration. It returns an error if
+// the team does not exist, or if the route is closed to teams.
 func (g *Gate) bind(who *caller, need need) *model.Error {
 	if who.team == nil || need.role == None || need.role == Viewer {
 		return nil
@@ -218,7 +216,7 @@ func (g *Gate) bind(who *caller, need need) *model.Error {
 	t := g.teams()[who.team.Name]
 	switch {
 	case !need.teams:
-		return NotTheTeams(who.team, "this concerns the whole cluster")
+		return NotTheTeams(who.team, "this request affects the whole cluster")
 	case t == nil:
 		return NotTheTeams(who.team, config.ExtensionsFile+" has no such team")
 	}
@@ -226,7 +224,8 @@ func (g *Gate) bind(who *caller, need need) *model.Error {
 	return nil
 }
 
-// NotTheTeams refuses what is beyond a team; detail ends the sentence.
+// TeamError returns the error for a request that reaches beyond the caller's team. detail completes
+// the message.
 func NotTheTeams(t *config.Team, detail string) *model.Error {
 	return &model.Error{
 		Kind: model.ErrPermissionDenied, Cause: reason(reasonRole),
@@ -236,14 +235,14 @@ func NotTheTeams(t *config.Team, detail string) *model.Error {
 
 type teamKey struct{}
 
-// TeamOf is the team that the token of a request is bound to; nil if there is none. On a
-// viewer's routes only its name is set.
+// TeamOf returns the team of the request's token, or nil. On routes that need only Viewer, only its
+// Name is set.
 func TeamOf(ctx context.Context) *config.Team {
 	t, _ := ctx.Value(teamKey{}).(*config.Team)
 	return t
 }
 
-// TeamName is the name of TeamOf, or empty.
+// TeamName returns the name of the team of the request's token, or "".
 func TeamName(ctx context.Context) string {
 	if t := TeamOf(ctx); t != nil {
 		return t.Name
@@ -251,7 +250,8 @@ func TeamName(ctx context.Context) string {
 	return ""
 }
 
-// MayTest refuses a team's test of a receiver that is not in its file. The error is a *model.Error.
+// CheckReceiverTest returns an error if the caller belongs to a team that does not own the
+// receiver.
 func MayTest(ctx context.Context, receiver string) error {
 	if t := TeamOf(ctx); t != nil && !t.Owns(receiver) {
 		return NotTheTeams(t, "the names of its receivers begin with "+t.Name+"/")

@@ -16,28 +16,29 @@ import (
 	"tocsin/httpapi/answer"
 )
 
-// Options are what a Gate is made of; Keys and Now are needed.
+// Options configures a Gate. Store and Now are required.
 type Options struct {
 	Keys *Keys
-	// Teams are those of the running configuration; needed if a token has one.
+	// Teams returns the teams of the active configuration. It is required if any token belongs to a
+	// team.
 	Teams func() config.Teams
-	// WebConfigFile is exporter-toolkit's file, whose users have been checked
-	// before; may be empty.
+	// WebConfigFile is the path of exporter-toolkit's configuration, or empty. The toolkit checks
+	// the passwords of its users before a request reaches the gate.
 	WebConfigFile string
-	// Prefix is the route prefix, without a slash at its end.
+	// Prefix is the route prefix, without a trailing slash.
 	Prefix string
-	// CookieDomain is the domain whose hosts all get the cookie of a sign-in; empty: only
-	// the host that was asked.
+	// CookieDomain is the domain whose hosts share the session cookie. If it is empty, the cookie
+	// is valid only for the requested host.
 	CookieDomain string
-	// Posts remembers who posts alerts without a token; nil: nobody does.
+	// Posters records who posts alerts. It is optional.
 	Posts      *Posts
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// Gate lets requests through whose caller has the role that their route needs.
-// It is safe for concurrent use once it is bound.
+// Gate authenticates requests, and admits those whose caller has the role that the route requires.
+// It is safe for concurrent use after Bind has returned.
 type Gate struct {
 	teams    func() config.Teams
 	keys     *Keys
@@ -49,22 +50,23 @@ type Gate struct {
 	said     *throttle
 	refused  *prometheus.CounterVec
 	posts    *Posts
-	// lost counts the posts of alerts among the refused.
+	// refusedPosts counts the rejected requests that posted alerts.
 	lost  *prometheus.CounterVec
 	needs map[string]need
 }
 
-// NewGate makes a gate.
+// NewGate returns a Gate and registers its metrics.
 func NewGate(o Options) *Gate {
 	if o.Registerer != nil {
 		o.Registerer.MustRegister(expiries{o.Keys})
 	}
 	g := &Gate{
-		keys: o.Keys, teams: o.Teams, posts: o.Posts, users: users{o.WebConfigFile}, prefix: o.Prefix, domain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")), logger: o.Logger,
+		keys: o.Keys, teams: o.Teams, posts: o.Posts, users: users{o.WebConfigFile}, logger: o.Logger,
+		prefix: o.Prefix, domain: strings.ToLower(strings.TrimPrefix(o.CookieDomain, ".")),
 		failures: newThrottle(o.Now), said: newThrottle(o.Now), needs: map[string]need{},
 		refused: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_http_access_refused_total",
-			Help: "Requests that were refused, or that were taken for an unknown caller's because of a bad token, by reason.",
+			Help: "Total number of requests that were rejected, or treated as anonymous because of an invalid token, by reason.",
 		}, []string{"reason"}),
 		lost: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "tocsin_alert_posts_refused_total",
@@ -72,28 +74,16 @@ func NewGate(o Options) *Gate {
 		}, []string{"reason"}),
 	}
 	for _, reason := range reasons {
-		g.lost.WithLabelValues(reason) // so that the first refusal is an increase
+		g.lost.WithLabelValues(reason) // start at 0, so that rate() sees the first rejection
 	}
 	return g
 }
 
-// Bind gives the gate the routes. Call it before the first request.
+// Bind looks up the requirements of the routes. It must be called before the first request.
 func (g *Gate) Bind(routes []*echo.Route) {
 	for _, r := range routes {
 		g.needs[r.Method+" "+r.Path] = needOf(r.Method, strings.TrimPrefix(r.Path, g.prefix))
 	}
-}
-
-// Unlisted are the routes that have no row in the table, as method and path.
-func (g *Gate) Unlisted(routes []*echo.Route) []string {
-	var out []string
-	for _, r := range routes {
-		path := strings.TrimPrefix(r.Path, g.prefix)
-		if _, ok := Need(r.Method, path); !ok {
-			out = append(out, r.Method+" "+path)
-		}
-	}
-	return out
 }
 
 // Routed reports whether the request matches a route.
@@ -102,8 +92,8 @@ func (g *Gate) Routed(c echo.Context) bool {
 	return ok
 }
 
-// Middleware is what each request meets behind the router. What has no route is
-// left to the router's own answer.
+// Middleware authorizes each request and stores the caller in its context. It must run after
+// routing. Requests without a route are passed on, for the router to reject.
 func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		need, routed := g.needs[c.Request().Method+" "+c.Path()]
@@ -132,7 +122,7 @@ func (g *Gate) Middleware(next echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// admit finds out who asks, and whether he may.
+// admit identifies the caller of r and checks it against the route's requirement.
 func (g *Gate) admit(r *http.Request, need need) (caller, *model.Error) {
 	n := g.keys.current()
 	who, err := g.identify(r, n, need)
@@ -151,8 +141,8 @@ func (g *Gate) admit(r *http.Request, need need) (caller, *model.Error) {
 	}
 }
 
-// identify finds out who asks. Credentials mean something only where there are
-// tokens: before that a node takes any, as Alertmanager does.
+// identify returns the caller of r. As long as the cluster has no tokens, it ignores any token in
+// the request, as Alertmanager does.
 func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *model.Error) {
 	who := g.byPlace(r, n)
 	given := g.credentialOf(r)
@@ -179,8 +169,7 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *model.Er
 	}
 	refusal := badToken(err)
 	if need.role == None || need.role == Ingest && n.policy.Anonymous.Allows(Ingest) {
-		// An alert that nobody in particular may post is not lost because the
-		// token that came with it has expired.
+		// If anonymous requests may post alerts, an expired token must not cause alerts to be lost.
 		g.refused.WithLabelValues(reasonOf(refusal)).Inc()
 		who.actor.Name = Anonymous
 		who.role, who.stranger = n.policy.Anonymous, true
@@ -192,8 +181,9 @@ func (g *Gate) identify(r *http.Request, n *known, need need) (caller, *model.Er
 	return who, refusal
 }
 
-// tokenOf returns the token of a secret or, in the web UI, of the browser's session; nil if there is
-// neither. An old session is not refused: its browser is not signed in any more.
+// findToken returns the token for a secret or, in the web UI, for the session cookie. It returns
+// nil if the request has neither. An expired session is not an error: the browser is simply signed
+// out.
 func (g *Gate) tokenOf(r *http.Request, n *known, need need, secret string) (*Token, error) {
 	switch {
 	case secret != "":
@@ -205,6 +195,7 @@ func (g *Gate) tokenOf(r *http.Request, n *known, need need, secret string) (*To
 	}
 }
 
+// reject counts and logs a denied request, and sets the response headers.
 func (g *Gate) refuse(c echo.Context, who caller, r *model.Error) {
 	g.refused.WithLabelValues(reasonOf(r)).Inc()
 	h := c.Response().Header()
@@ -213,8 +204,10 @@ func (g *Gate) refuse(c echo.Context, who caller, r *model.Error) {
 		h.Add("WWW-Authenticate", `Bearer realm="Tocsin"`)
 	}
 	answer.SetRetryAfter(c.Response(), r)
-	if reasonOf(r) != reasonNoToken && g.said.take(who.actor.Address) || r.Kind == model.ErrPermissionDenied && g.said.take(who.actor.Address) {
-		g.logger.Warn("A request was refused", "method", c.Request().Method, "path", c.Path(),
+	// A challenge for a token is routine, so it is not logged.
+	isChallenge := reasonOf(r) == reasonNoToken && r.Kind != model.ErrPermissionDenied
+	if !isChallenge && g.said.take(who.actor.Address) {
+		g.logger.Warn("Request denied", "method", c.Request().Method, "path", c.Path(),
 			"who", who.actor.Name, "from", address(c.Request()), "reason", reasonOf(r))
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Records are the replicated records at one moment. *fsm.View is one.
+// Records is a snapshot of the replicated records. *fsm.View implements it.
 type Records interface {
 	// RecordRev changes whenever a record does.
 	RecordRev() uint64
@@ -24,36 +24,35 @@ type Records interface {
 	Records(kind model.RecordKind) iter.Seq[model.Record]
 }
 
-// Writer changes records, in the name of the actor in ctx; it returns when the
-// change is in the records of this node. Errors are those of package answer.
-// words are for the audit.
+// Writer changes replicated records on behalf of actor, and adds note to the audit log. Its methods
+// return once this node has applied the change.
 type Writer interface {
 	PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
 }
 
-// Keys are the tokens of the cluster, and what those without one may do. It is
-// safe for concurrent use.
+// Store holds the cluster's API tokens and its policy for anonymous requests. It is safe for
+// concurrent use.
 type Keys struct {
 	records func() Records
 	writer  Writer
 	now     func() time.Time
 	logger  *slog.Logger
 
-	mu   sync.Mutex // held while known is made again
+	mu   sync.Mutex // held while cache is rebuilt
 	read atomic.Pointer[known]
 }
 
-// known is what the records said at one revision.
+// snapshot holds the decoded tokens and policy at one revision of the records.
 type known struct {
 	rev    uint64
 	byID   map[string]*Token
 	policy Policy
-	// policyRev is the revision of the record that policy was read from; 0: none.
+	// policyRev is the revision of the policy record, or 0 if there is none.
 	policyRev uint64
 }
 
-// KeysOptions are what Keys are made of; all but Logger are needed.
+// StoreOptions configures a Store. Logger is optional, and Writer is needed only for changes.
 type KeysOptions struct {
 	Records func() Records
 	Writer  Writer
@@ -61,7 +60,7 @@ type KeysOptions struct {
 	Logger  *slog.Logger
 }
 
-// NewKeys makes keys.
+// NewStore returns a Store that reads o.Records.
 func NewKeys(o KeysOptions) *Keys {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -69,7 +68,7 @@ func NewKeys(o KeysOptions) *Keys {
 	return &Keys{records: o.Records, writer: o.Writer, now: o.Now, logger: o.Logger}
 }
 
-// current is what the records say now.
+// current returns the tokens and policy, decoding them again if the records have changed.
 func (k *Keys) current() *known {
 	records := k.records()
 	rev := records.RecordRev()
@@ -91,7 +90,7 @@ func (k *Keys) learn(records Records) *known {
 	for r := range records.Records(model.RecordAPIToken) {
 		t, err := tokenOf(r)
 		if err != nil {
-			k.logger.Error("A token cannot be read; it is refused", "token", r.Name, "err", err)
+			k.logger.Error("Failed to read API token; rejecting it", "token", r.Name, "err", err)
 			continue
 		}
 		n.byID[t.ID] = &t
@@ -99,20 +98,18 @@ func (k *Keys) learn(records Records) *known {
 	r, there := records.Record(model.RecordPolicy, policyName)
 	p, err := policyOf(r, there)
 	if err != nil {
-		// Rather nothing than what nobody allowed.
-		k.logger.Error("What those without a token may do cannot be read: they may do nothing", "err", err)
+		k.logger.Error("Failed to read access policy; denying anonymous requests", "err", err)
 	}
 	n.policy, n.policyRev = p, r.Rev
 	return n
 }
 
-// Why a secret is refused.
 var (
-	errUnknown = errors.New("this token is not known here: it was revoked, or it is of another cluster")
+	errUnknown = errors.New("unknown token: it was revoked, or belongs to another cluster")
 	errExpired = errors.New("this token has expired")
 )
 
-// find is the token of a secret.
+// find returns the token that secret belongs to.
 func (k *Keys) find(n *known, secret string) (*Token, error) {
 	id, ok := idOf(secret)
 	if !ok {
@@ -128,7 +125,7 @@ func (k *Keys) find(n *known, secret string) (*Token, error) {
 	return t, nil
 }
 
-// Tokens are all tokens, by name, without their hashes.
+// Tokens returns all tokens without their hashes, sorted by name.
 func (k *Keys) Tokens() []Token {
 	var all []Token
 	for _, t := range k.current().byID {
@@ -136,48 +133,43 @@ func (k *Keys) Tokens() []Token {
 		shown.Hash = nil
 		all = append(all, shown)
 	}
-	slices.SortFunc(all, func(a, b Token) int {
-		if a.Name < b.Name {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(all, func(a, b Token) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
-// NewToken is what a token is made of.
+// TokenSpec describes a token to create.
 type NewToken struct {
 	Name string
 	Role Role
-	// Team binds it to a team of tocsin.yml; may be empty.
+	// Team, if set, restricts the token to a team of tocsin.yml.
 	Team string
-	// TTL is how long it is valid; 0 = for ever.
+	// TTL is the token's lifetime, at most MaxTTL. With 0, the token never expires.
 	TTL time.Duration
 }
 
-// MaxTTL is the longest time that a token may be valid, if it is not for ever.
+// MaxTTL is the longest lifetime of a token that expires.
 const MaxTTL = 100 * 365 * 24 * time.Hour
 
-// ErrNewToken says that a token cannot be made as asked.
-var ErrNewToken = errors.New("no token can be made of this")
+// ErrTokenSpec is returned for an invalid TokenSpec.
+var ErrNewToken = errors.New("cannot create token")
 
-// Create makes a token and returns its secret, which is kept nowhere. Errors:
-// ErrNewToken, model.ErrConflict if there is one of that name, those of Writer.
+// Create creates a token and returns it with its secret, which is not stored anywhere. It returns
+// ErrTokenSpec if n is invalid, and model.ErrConflict if the name is taken.
 func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	switch {
 	case !tokenName.MatchString(n.Name):
 		return Token{}, "", fmt.Errorf("%w: %w", ErrNewToken, ErrTokenName)
 	case n.Role == None || n.Role > Partner:
-		return Token{}, "", fmt.Errorf("%w: its role must be ingest, viewer, operator, admin or partner", ErrNewToken)
+		return Token{}, "", fmt.Errorf("%w: the role must be ingest, viewer, operator, admin or partner", ErrNewToken)
 	case n.Role == Partner && n.Team != "":
-		return Token{}, "", fmt.Errorf("%w: a partner reads what all teams have, so leave out the team", ErrNewToken)
+		return Token{}, "", fmt.Errorf("%w: a partner token reads the data of all teams, so it cannot have a team", ErrNewToken)
 	case n.TTL < 0 || n.TTL > MaxTTL:
-		return Token{}, "", fmt.Errorf("%w: its time to live must be from 0, which is for ever, to 100 years", ErrNewToken)
+		return Token{}, "", fmt.Errorf("%w: the TTL must be between 0 (never expires) and 100 years", ErrNewToken)
 	}
 	secret, t := mint(n.Name, n.Role)
 	now := k.now()
 	t.Created, t.CreatedBy = model.MillisOf(now), Actor(ctx).Name
-	detail := "role " + n.Role.String() + ", for ever"
+	detail := "role " + n.Role.String() + ", never expires"
 	if n.TTL > 0 {
 		end := now.Add(n.TTL)
 		t.Expires = model.MillisOf(end)
@@ -194,7 +186,7 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	return t, secret, nil
 }
 
-// Revoke ends a token; false if there is none of that name.
+// Revoke deletes the named token. It returns false if there is no such token.
 func (k *Keys) Revoke(ctx context.Context, name string) (bool, error) {
 	r, ok := k.records().Record(model.RecordAPIToken, name)
 	if !ok {
@@ -203,31 +195,30 @@ func (k *Keys) Revoke(ctx context.Context, name string) (bool, error) {
 	return true, k.writer.DropRecord(ctx, Actor(ctx), r, model.AuditNote{Action: "token.revoke"})
 }
 
-// Policy is what those may do who show no token.
+// Policy defines what requests without a token may do.
 type Policy struct {
-	// Anonymous is what somebody unknown may do.
+	// Anonymous is the role of anonymous requests, at most Operator.
 	Anonymous Role
-	// LoopbackOff: callers on loopback are anonymous, too. A proxy there that says nothing of
-	// itself looks like such a caller. The admin socket is not meant.
+	// LoopbackOff makes requests over loopback anonymous, too. It is needed behind a local proxy
+	// that sets no forwarding header. It does not affect the admin socket.
 	LoopbackOff bool
 }
 
-// DefaultAnonymous is what somebody without a token may do where the cluster
-// does not say: what Alertmanager lets everybody do.
+// DefaultAnonymous is the role of anonymous requests if no policy is set. It allows what
+// Alertmanager allows everyone.
 const DefaultAnonymous = Operator
 
-// policyName is that of the record of what is allowed.
+// policyName is the name of the policy record.
 const policyName = "access"
 
-// policy is the body of that record. A node of the release before LoopbackOff ignores it, and
-// forgets it when it writes the policy.
+// policyRecord is the body of the policy record.
 type policy struct {
 	Anonymous   Role `json:"anonymous"`
 	LoopbackOff bool `json:"loopback_off,omitempty"`
 }
 
-// policyOf reads the record, if there is one. What cannot be read allows strangers nothing: rather
-// nothing than what nobody has allowed. The node's own machine is left.
+// decodePolicy decodes the policy record, or returns the default if there is none. An unreadable
+// policy denies all anonymous access, but keeps the node's own machine trusted.
 func policyOf(r model.Record, there bool) (Policy, error) {
 	if !there {
 		return Policy{Anonymous: DefaultAnonymous}, nil
@@ -242,21 +233,20 @@ func policyOf(r model.Record, there bool) (Policy, error) {
 	return Policy(p), nil
 }
 
-// Policy is what those may do who show no token.
+// Policy returns the current policy.
 func (k *Keys) Policy() Policy { return k.current().policy }
 
-// Why a policy is refused.
 var (
-	// ErrAnonymous says that nobody in particular cannot have a role.
-	ErrAnonymous = errors.New("those without a token can be none, ingest, viewer or operator: nobody is an admin without a name")
-	// ErrLockedOut says that nobody might be left who may change the policy back.
-	ErrLockedOut = errors.New("without loopback nobody might be left who may change this back: make an admin token that does not expire first " +
-		"(`tocsin token create NAME --role admin`), or ask by the admin socket: `sudo tocsin access set --loopback off --address unix:///FOLDER/admin.sock`, with the node's --storage.path as FOLDER")
+	// ErrAnonymous is returned for a policy that gives anonymous requests more than Operator.
+	ErrAnonymous = errors.New("the role of anonymous requests must be none, ingest, viewer or operator")
+	// ErrLockedOut is returned for a policy that might leave no admin to revert it.
+	ErrLockedOut = errors.New("turning loopback off could lock out every admin: first create an admin token that never expires " +
+		"(`tocsin token create NAME --role admin`), or use the admin socket: `sudo tocsin access set --loopback off --address unix:///DIR/admin.sock`, where DIR is the node's --storage.path")
 )
 
-// ChangePolicy changes what those may do who show no token. Errors: ErrAnonymous,
-// ErrLockedOut, those of Writer: model.ErrConflict if somebody else has changed it
-// since change was given it.
+// ChangePolicy applies change to the current policy and stores the result. It returns ErrAnonymous
+// or ErrLockedOut if the result is not allowed, and model.ErrConflict if the policy was changed
+// concurrently.
 func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 	was := k.current()
 	p := was.policy
@@ -272,15 +262,15 @@ func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
 		return fmt.Errorf("encode the policy: %w", err)
 	}
 	record := model.Record{Kind: model.RecordPolicy, Name: policyName, Rev: was.policyRev, Body: body}
-	detail := "anonymous may do what " + p.Anonymous.String() + " does"
+	detail := "anonymous requests have the " + p.Anonymous.String() + " role"
 	if p.LoopbackOff {
-		detail += ", so may who comes by loopback"
+		detail += ", including those over loopback"
 	}
 	return k.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "access.set", Detail: detail})
 }
 
-// opensElsewhere reports whether an admin is left without loopback: the caller came by the
-// admin socket, or there is a token.
+// hasAdminWithoutLoopback reports whether an admin remains if loopback is not trusted: the caller
+// uses the admin socket, or there is an admin token that never expires.
 func (k *Keys) opensElsewhere(ctx context.Context) bool {
 	if name := Actor(ctx).Name; name == "unix" || strings.HasPrefix(name, "unix:") {
 		return true

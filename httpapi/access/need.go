@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// need is what one route requires of its caller.
+// requirement describes what a route requires of its caller.
 type need struct {
 	role Role
-	// own: it belongs to Tocsin's own API, other than acknowledgements and notes.
+	// adminAPI is set for routes of Tocsin's own API, except acknowledgements and notes.
 	own bool
-	// page: it belongs to the web UI. The session cookie counts only there.
+	// webUI is set for routes of the web UI, the only ones that accept the session cookie.
 	page bool
-	// teams: it is one of teamRoutes.
+	// openToTeams is set for the routes in teamRoutes.
 	teams bool
 }
 
@@ -22,8 +22,8 @@ const (
 	TestReceiver = "POST " + ownPath + "/receivers/:name/test"
 )
 
-// apiOf maps each form of the web UI to the API route for the same action. A form requires what
-// that route requires. It is only read.
+// formRoutes maps each form of the web UI to the API route for the same action, so that both have
+// the same requirement.
 var apiOf = map[string]string{
 	"POST /ack":             "POST " + acksPath,
 	"POST /ack-end":         "DELETE " + acksPath + "/:id",
@@ -38,7 +38,7 @@ var apiOf = map[string]string{
 	"POST /config-rollback": "POST " + ownPath + "/config",
 }
 
-// needOf returns the requirements of a route. path has no route prefix.
+// requirementOf returns the requirement of a route. path has no route prefix.
 func needOf(method, path string) need {
 	role, _ := Need(method, path)
 	n := need{role: role, page: strings.Count(path, "/") == 1 && path != "/metrics", teams: forTeams(method, path)}
@@ -49,8 +49,8 @@ func needOf(method, path string) need {
 	return n
 }
 
-// limit returns the role that counts on this route. Alertmanager lets anyone silence, but in
-// Tocsin's own API an anonymous caller may only read, or call a heartbeat.
+// effectiveRole returns the role that applies on this route. Alertmanager lets anyone create
+// silences, but in Tocsin's own API an anonymous caller may only read or send a heartbeat.
 func (n need) limit(role Role, anonymous bool) Role {
 	if anonymous && n.own && n.role != Ingest {
 		return min(role, Viewer)
@@ -58,8 +58,8 @@ func (n need) limit(role Role, anonymous bool) Role {
 	return role
 }
 
-// MayCall reports whether the caller in ctx may call an API route, given as method, space and path.
-// Use it where one route offers or shows what belongs to another.
+// MayCall reports whether the caller in ctx may call an API route, given as "METHOD path". The web
+// UI uses it for content that belongs to another route.
 func MayCall(ctx context.Context, route string) bool {
 	method, path, _ := strings.Cut(route, " ")
 	n := needOf(method, path)

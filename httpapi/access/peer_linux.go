@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// PeerOf is who is at the other end of a unix socket, as the kernel says.
+// PeerOf returns the credentials of the process at the other end of a Unix socket.
 func PeerOf(c net.Conn) Peer {
 	unknown := Peer{UID: -1}
 	u, ok := c.(*net.UnixConn)

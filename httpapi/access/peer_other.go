@@ -4,5 +4,5 @@ package access
 
 import "net"
 
-// PeerOf is who is at the other end of a unix socket: not known here.
+// PeerOf returns an unknown peer, because this system does not report credentials.
 func PeerOf(net.Conn) Peer { return Peer{UID: -1} }

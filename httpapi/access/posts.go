@@ -7,30 +7,28 @@ import (
 	"time"
 )
 
-// PostsWindow is how long it is known who posted alerts: Prometheus repeats what
-// fires within it.
+// PostsWindow is how long a poster is remembered. Prometheus resends firing alerts within this
+// time.
 const PostsWindow = 5 * time.Minute
 
-// maxPosters bounds the addresses that are known of a kind; the one that was silent
-// longest goes.
+// maxPosters limits each set of posters. The least recently seen address is evicted.
 const maxPosters = 64
 
 // Poster is an address that posted alerts to this node within PostsWindow.
 type Poster struct {
 	Address string `json:"address"`
-	// Posts is how often, Last when last.
+	// Posts is the number of requests, and Last the time of the latest one.
 	Posts int       `json:"posts"`
 	Last  time.Time `json:"last"`
-	// Reason is why the last of them was refused, as the metric has it; empty: it
-	// was taken.
+	// Reason is the metric label for why the latest request was rejected, or empty if it was
+	// accepted.
 	Reason string `json:"reason,omitempty"`
-	// Local: as somebody on the node's own machine.
+	// Local is set if the request came from the node's own machine.
 	Local bool `json:"local,omitempty"`
 }
 
-// Posts remembers, in memory, whose posts of alerts this node refused, and whose it
-// took although they came without a token, until one comes with it. A nil one
-// remembers nothing. It is safe for concurrent use.
+// PosterLog records, in memory, the addresses whose alerts this node rejected, and those that post
+// without a token. A nil *PosterLog records nothing. It is safe for concurrent use.
 type Posts struct {
 	now func() time.Time
 
@@ -39,7 +37,7 @@ type Posts struct {
 	open    posters // guarded by mu
 }
 
-// NewPosts knows nobody yet. now may be nil: time.Now.
+// NewPosterLog returns an empty log. If now is nil, it uses time.Now.
 func NewPosts(now func() time.Time) *Posts {
 	if now == nil {
 		now = time.Now
@@ -47,7 +45,7 @@ func NewPosts(now func() time.Time) *Posts {
 	return &Posts{now: now, refused: posters{}, open: posters{}}
 }
 
-// Refused are those whose posts were refused, the newest first.
+// Refused returns the posters whose requests were rejected, newest first.
 func (p *Posts) Refused() []Poster {
 	if p == nil {
 		return nil
@@ -57,8 +55,7 @@ func (p *Posts) Refused() []Poster {
 	return p.refused.list(p.now())
 }
 
-// CutOff are those whose posts were taken without a token, and would not be under
-// the policy, the newest first.
+// BlockedBy returns the posters without a token that the given policy would reject, newest first.
 func (p *Posts) CutOff(under Policy) []Poster {
 	if p == nil || under.Anonymous.Allows(Ingest) {
 		return nil
@@ -68,7 +65,6 @@ func (p *Posts) CutOff(under Policy) []Poster {
 	return slices.DeleteFunc(p.open.list(p.now()), func(x Poster) bool { return x.Local && !under.LoopbackOff })
 }
 
-// refuse notes a post that was refused.
 func (p *Posts) refuse(address, reason string) {
 	if p == nil {
 		return
@@ -78,9 +74,9 @@ func (p *Posts) refuse(address, reason string) {
 	p.refused.note(Poster{Address: address, Reason: reason, Last: p.now()})
 }
 
-// take notes a post that was taken. After one with a token its address is not cut off
-// any more. That posts from there were refused is still remembered: others may be
-// behind the same address, and what they lose has to be seen.
+// recordAccepted records an accepted request. A request with a token removes its address from the
+// tokenless posters. Earlier rejections stay on record, because other senders behind the same
+// address may still be losing alerts.
 func (p *Posts) take(address string, who *caller) {
 	if p == nil {
 		return
@@ -94,21 +90,21 @@ func (p *Posts) take(address string, who *caller) {
 	p.open.note(Poster{Address: address, Local: !who.stranger, Last: p.now()})
 }
 
-// Posts are counted in slices of time.
+// Requests are counted in time buckets.
 const (
 	postSlices = 5
 	postSlice  = PostsWindow / postSlices
 )
 
-// tally counts one address's posts: counts has those of slice, counted from the
-// epoch, and of the slices before it, each where its number modulo their number is.
+// postCounter counts the requests of one address. counts is a ring buffer indexed by bucket number,
+// and bucket is the number of the newest bucket, counted from the Unix epoch.
 type tally struct {
-	Poster
+	poster Poster
 	slice  int64
 	counts [postSlices]int
 }
 
-// posters are tallies by address, at most maxPosters.
+// posterSet holds at most maxPosters counters, by address.
 type posters map[string]*tally
 
 func (p posters) note(x Poster) {
@@ -118,7 +114,7 @@ func (p posters) note(x Poster) {
 		t = &tally{}
 		p[x.Address] = t
 	}
-	t.Poster = x
+	t.poster = x
 	t.turn(x.Last)
 	t.counts[t.slice%postSlices]++
 }
@@ -129,27 +125,27 @@ func (p posters) makeRoom() {
 	}
 	var oldest *tally
 	for _, t := range p {
-		if oldest == nil || t.Last.Before(oldest.Last) {
+		if oldest == nil || t.poster.Last.Before(oldest.poster.Last) {
 			oldest = t
 		}
 	}
-	delete(p, oldest.Address)
+	delete(p, oldest.poster.Address)
 }
 
-// list are those of the window that ends now; others are forgotten.
+// list returns the posters seen within PostsWindow before now, and forgets older ones.
 func (p posters) list(now time.Time) []Poster {
 	var out []Poster
 	for address, t := range p {
 		t.turn(now)
-		if now.Sub(t.Last) >= PostsWindow {
+		if now.Sub(t.poster.Last) >= PostsWindow {
 			delete(p, address)
 			continue
 		}
-		x := t.Poster
+		x := t.poster
 		for _, n := range t.counts {
 			x.Posts += n
 		}
-		x.Posts = max(1, x.Posts) // the last one may be of the slice that went
+		x.Posts = max(1, x.Posts) // the latest request may be in the bucket that was just dropped
 		out = append(out, x)
 	}
 	slices.SortFunc(out, func(a, b Poster) int {
@@ -158,8 +154,8 @@ func (p posters) list(now time.Time) []Poster {
 	return out
 }
 
-// turn empties the counts of slices that are over. A clock that was set back counts
-// in the slice that it had.
+// advance clears the buckets that have left the window. If the clock was set back, the current
+// bucket stays in use.
 func (t *tally) turn(now time.Time) {
 	slice := now.UnixNano() / int64(postSlice)
 	if slice-t.slice >= postSlices {

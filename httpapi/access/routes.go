@@ -1,28 +1,3 @@
-// Package access says who may do what over HTTP: roles, the table of routes with
-// the role that each needs, API tokens, what nobody in particular may do, and the
-// name under which the audit has a request.
-//
-// Without a token in the cluster a node answers as Alertmanager does: whoever
-// reaches it may read, post alerts and change silences. Tocsin's own API then
-// gives everybody only what changes nothing and names nobody; the rest is for
-// the node's own machine: loopback, or the admin socket.
-//
-//   - A secret has 256 random bits. What the cluster keeps is its SHA-256: a slow
-//     hash such as bcrypt makes guessing dear, and here there is nothing to guess,
-//     while every POST of alerts would pay for it.
-//   - Tokens are looked up in this node's own state: they work without a quorum,
-//     and one that is revoked is refused as soon as the node has applied that.
-//   - A credential that is given counts, and is not helped by where it comes
-//     from: a wrong one is refused on the node's own machine, too. Without one,
-//     that machine may do all, so that nobody locks himself out.
-//   - A forwarding header never makes a request local, and makes none local that
-//     came over loopback: then a proxy speaks for somebody else. The host asked
-//     for must be loopback, too.
-//   - A token that is bound to a team reads like a viewer, and writes only by teamRoutes.
-//   - Secrets are in no log, no answer but the one that makes them, and no row of
-//     the audit.
-//
-// The package knows no Raft and no store. It gets records through an interface.
 package access
 
 import (
@@ -31,26 +6,25 @@ import (
 	"strings"
 )
 
-// row is what a route needs. Paths are as the router has them, without the route
-// prefix and without a slash at their end.
+// route is an entry of routeTable. path is the router's pattern, without the route prefix and
+// without a trailing slash.
 type row struct {
 	method, path string
 	need         Role
 }
 
-// ownPath is where Tocsin's own API is.
+// adminPath is the base path of Tocsin's own API.
 const ownPath = "/api/tocsin/v1"
 
-// Where acknowledgements and notes are.
 const (
 	acksPath  = ownPath + "/acks"
 	notesPath = ownPath + "/notes"
 )
 
-// table has a row for every route: the only place that says who may do what. A
-// route without one needs Admin, and fails a test. It is only read.
+// routeTable lists the role that each route requires. A route that is missing requires Admin, and fails
+// a test.
 var table = [...]row{
-	// What load balancers and supervisors ask.
+	// Health checks and static files.
 	{"GET", "/-/healthy", None},
 	{"HEAD", "/-/healthy", None},
 	{"GET", "/-/ready", None},
@@ -63,13 +37,13 @@ var table = [...]row{
 	{"GET", "/app.css", None},
 	{"GET", "/app.js", None},
 
-	// The pages.
+	// The web UI.
 	{"GET", "/sign-in", None},
 	{"POST", "/sign-in", None},
 	{"POST", "/sign-out", None},
 	{"GET", "/", Viewer},
 	{"GET", "/group", Viewer},
-	{"GET", "/ack", Operator}, // so that a link in a message leads through the sign-in
+	{"GET", "/ack", Operator}, // so that a link in a notification leads through the sign-in form
 	{"POST", "/ack", Operator},
 	{"POST", "/ack-end", Operator},
 	{"GET", "/note", Operator},
@@ -126,8 +100,8 @@ var table = [...]row{
 	{"POST", ownPath + "/heartbeats/:name", Ingest},
 	{"POST", ownPath + "/heartbeats/:name/forget", Operator},
 
-	// Tocsin's own. A caller that may silence may acknowledge and write notes, so these are as
-	// open as silences.
+	// Tocsin's own API. A caller that may create silences may also acknowledge alerts and write
+	// notes.
 	{"GET", acksPath, Viewer},
 	{"POST", acksPath, Operator},
 	{"DELETE", acksPath + "/:id", Operator},
@@ -171,7 +145,7 @@ var table = [...]row{
 	{"GET", ownPath + "/receivers", Viewer},
 	{"POST", ownPath + "/receivers/:name/test", Operator},
 	{"GET", ownPath + "/report", Viewer},
-	{"GET", ownPath + "/snapshot", Admin}, // it holds every secret
+	{"GET", ownPath + "/snapshot", Admin}, // a backup contains every secret
 	{"POST", ownPath + "/snapshot/restore", Admin},
 	{"GET", ownPath + "/snapshot/schedule", Viewer},
 	{"PUT", ownPath + "/snapshot/schedule", Admin},
@@ -184,7 +158,8 @@ var table = [...]row{
 	{"DELETE", ownPath + "/tokens/:name", Admin},
 }
 
-// Need returns the role that a route needs; false if the table has no row for it.
+// RequiredRole returns the role that a route requires. For a route that is not listed, it returns
+// Admin and false.
 func Need(method, path string) (Role, bool) {
 	if len(path) > 1 {
 		path = strings.TrimSuffix(path, "/")
@@ -200,7 +175,7 @@ func Need(method, path string) (Role, bool) {
 	return Admin, false
 }
 
-// Routes are all rows of the table, as method, a space and path. It is for tests.
+// Routes returns every listed route as "METHOD path", for tests that try them all.
 func Routes() []string {
 	all := make([]string, 0, len(table))
 	for _, r := range table {
@@ -209,43 +184,42 @@ func Routes() []string {
 	return all
 }
 
-// Role is what somebody may do.
+// Role is a set of permissions.
 type Role uint8
 
-// The roles. Ingest and Viewer know nothing of each other, Operator is both and
-// more, Admin is all.
+// The roles. Ingest and Viewer are disjoint, Operator includes both, and Admin includes every role.
 const (
-	// None may ask whether the node lives.
+	// None may only check the node's health and sign in.
 	None Role = iota
-	// Ingest posts alerts.
+	// Ingest may post alerts and heartbeats.
 	Ingest
-	// Viewer reads.
+	// Viewer may read.
 	Viewer
-	// Operator changes silences and acknowledgements, reloads the configuration file and reads the
-	// audit.
+	// Operator may also change silences, acknowledgements and notes, reload the configuration file,
+	// and read the audit log.
 	Operator
-	// Admin changes the configuration, the cluster and the access to it.
+	// Admin may also change the configuration, the cluster and the access rules.
 	Admin
-	// Partner is a partner cluster. It reads this one's report, and nothing else.
+	// Partner is the role of a partner cluster. It may only read this cluster's partner report.
 	Partner
 )
 
-// ErrRole says that a word is no role.
+// ErrRole is returned for an unknown role name.
 var ErrRole = errors.New("not a role")
 
-var roleNames = [...]string{"none", "ingest", "viewer", "operator", "admin", "partner"} // only read
+var roleNames = [...]string{"none", "ingest", "viewer", "operator", "admin", "partner"}
 
-// ParseRole reads what String writes.
+// ParseRole returns the role with the given name.
 func ParseRole(s string) (Role, error) {
 	for i, name := range roleNames {
 		if name == s {
 			return Role(i), nil
 		}
 	}
-	return None, fmt.Errorf("%q is %w: there are none, ingest, viewer, operator, admin and partner", s, ErrRole)
+	return None, fmt.Errorf("%q is %w: use none, ingest, viewer, operator, admin or partner", s, ErrRole)
 }
 
-// String is the role's word.
+// String returns the name of the role.
 func (r Role) String() string {
 	if int(r) >= len(roleNames) {
 		return "unknown"
@@ -253,7 +227,7 @@ func (r Role) String() string {
 	return roleNames[r]
 }
 
-// Allows reports whether r may do what needs need.
+// Allows reports whether r includes the permissions of need.
 func (r Role) Allows(need Role) bool {
 	switch need {
 	case None:
@@ -267,10 +241,10 @@ func (r Role) Allows(need Role) bool {
 	}
 }
 
-// MarshalText writes what String writes.
+// MarshalText implements encoding.TextMarshaler.
 func (r Role) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Role) UnmarshalText(b []byte) error {
 	p, err := ParseRole(string(b))
 	if err != nil {

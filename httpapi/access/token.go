@@ -26,18 +26,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Token lets somebody use the HTTP API. It is kept as a record, with the hash of
-// its secret; the secret itself is known to its owner only.
+// Token is an API token. It is stored as a replicated record that holds only the hash of the
+// secret.
 type Token struct {
-	// Name is for people, and unique.
+	// Name is unique. It is the name of the record.
 	Name string `json:"-"`
-	// ID is the part of the secret by which its token is found.
+	// ID is the public part of the secret, by which the token is looked up.
 	ID   string `json:"id"`
 	Hash []byte `json:"hash"`
 	Role Role   `json:"role"`
-	// Team keeps what it changes to one team; empty: to none.
+	// Team, if set, restricts the token's writes to that team.
 	Team string `json:"team,omitempty"`
-	// Created and Expires are milliseconds since the epoch; Expires 0 = never.
+	// Expires is 0 for a token that never expires.
 	Created   model.Millis `json:"created"`
 	Expires   model.Millis `json:"expires,omitempty"`
 	CreatedBy string       `json:"created_by,omitempty"`
@@ -49,21 +49,18 @@ const (
 	secretBytes  = 32
 )
 
-// secretLength is that of a whole secret: prefix, ID, an underscore, the rest.
+// secretLength is the length of a secret: the prefix, the ID, an underscore, and the random part.
 var secretLength = len(secretPrefix) + hex.EncodedLen(idBytes) + 1 + base64.RawURLEncoding.EncodedLen(secretBytes)
 
-// tokenName keeps names readable wherever they are shown.
+// tokenName matches the valid names of tokens.
 var tokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
-// Errors of tokens.
 var (
-	// ErrTokenName says that a token cannot have this name.
-	ErrTokenName = errors.New("a token's name has 1 to 64 letters, digits, dots, dashes, underscores and at-signs, and begins with a letter or a digit")
-	// ErrTokenRecord says that a record is no token of this program.
-	ErrTokenRecord = errors.New("not the record of a token")
+	ErrTokenName   = errors.New("the name must have 1 to 64 letters, digits, dots, dashes, underscores or at signs, and begin with a letter or a digit")
+	ErrTokenRecord = errors.New("malformed token record")
 )
 
-// mint makes a secret and the token that knows its hash.
+// generateToken returns a random secret and a token that holds its hash.
 func mint(name string, role Role) (secret string, t Token) {
 	random := make([]byte, idBytes+secretBytes)
 	rand.Read(random) // never fails
@@ -77,20 +74,19 @@ func hashOf(secret string) []byte {
 	return sum[:]
 }
 
-// idOf is the ID in a secret; false if it is no secret of ours.
+// parseSecretID returns the token ID in a secret, or false if the secret is malformed.
 func idOf(secret string) (string, bool) {
 	rest, ok := strings.CutPrefix(secret, secretPrefix)
 	id, _, cut := strings.Cut(rest, "_")
 	return id, ok && cut && len(secret) == secretLength && len(id) == hex.EncodedLen(idBytes)
 }
 
-// is reports whether secret is the token's, in a time that does not reveal how
-// much of it is.
+// matches reports whether secret belongs to t. It runs in constant time.
 func (t *Token) is(secret string) bool {
 	return subtle.ConstantTimeCompare(t.Hash, hashOf(secret)) == 1
 }
 
-// Expired reports whether the token is over at now.
+// Expired reports whether the token has expired at now.
 func (t *Token) Expired(now time.Time) bool {
 	return t.Expires != 0 && now.UnixMilli() >= int64(t.Expires)
 }
@@ -112,9 +108,9 @@ func tokenOf(r model.Record) (Token, error) {
 	return t, nil
 }
 
-// users are those of the web configuration, whose passwords exporter-toolkit has
-// checked before a request comes here. The file is read at each use, as
-// exporter-toolkit does, so that it may be changed while the node runs.
+// basicAuthUsers looks up users in exporter-toolkit's configuration file. The toolkit has already
+// checked the password. Like the toolkit, it reads the file on each request, so the file can change
+// while the node runs.
 type users struct{ file string }
 
 func (u users) has(name string) bool {
@@ -135,20 +131,20 @@ func (u users) has(name string) bool {
 	return ok
 }
 
-// expiries reports when tokens expire, as the records say at each scrape. Tokens for
-// ever have none. There are at most as many series as there are records of a kind.
+// expiryCollector exports the expiry time of each token that has one. The limit on records also
+// limits the number of series.
 type expiries struct{ keys *Keys }
 
 var expiryDesc = prometheus.NewDesc(
 	"tocsin_api_token_expiry_timestamp_seconds",
-	"When an API token expires, in seconds since the epoch.",
+	"Expiry time of an API token, in seconds since the Unix epoch.",
 	[]string{"name", "role"}, nil,
 )
 
-// Describe is for the registry.
+// Describe implements prometheus.Collector.
 func (e expiries) Describe(ch chan<- *prometheus.Desc) { ch <- expiryDesc }
 
-// Collect is for the registry.
+// Collect implements prometheus.Collector.
 func (e expiries) Collect(ch chan<- prometheus.Metric) {
 	for _, t := range e.keys.Tokens() {
 		if t.Expires != 0 {
@@ -157,46 +153,45 @@ func (e expiries) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// A session is a token in a browser's cookie, so that somebody signs in once. The cookie
-// has the token's ID, when it expires, and the secret, sealed with a key that comes from
-// the hash of the secret. Every node has that hash, so every node takes the cookie, also
-// without a quorum, and nothing is stored.
+// A session is a cookie that holds a token's ID, an expiry time, and the token's secret, encrypted
+// with a key derived from the hash of that secret. Every node has the hash, so every node accepts
+// the cookie, even without a quorum, and no session state is stored.
 //
 //   - Revoking the token ends its sessions.
-//   - The cookie counts in the web UI only, and yields no token for the API: opening the seal
-//     takes the hash, which only the nodes have.
-//   - Who steals a backup, and so the hashes, can make no cookie: that takes the secret.
-
+//   - The cookie is valid only in the web UI. It does not reveal the secret, because only
+//     the nodes have the hash.
+//   - A stolen backup contains the hashes, but forging a cookie also takes the secret.
 const (
 	sessionCookie = "tocsin_session"
-	// domainCookie has a name of its own: else a host's older cookie would outlive a sign-out.
+	// domainCookie has a different name, or else an older host cookie would survive a sign-out.
 	domainCookie = "tocsin_domain_session"
 	// sessionTTL is how long a browser stays signed in.
 	sessionTTL = 30 * 24 * time.Hour
 )
 
-// sealer encrypts and signs what is in the cookies of a token.
+// sessionCipher returns the cipher for the token's session cookies.
 func (t *Token) sealer() cipher.AEAD {
 	key := hmac.New(sha256.New, t.Hash)
 	key.Write([]byte("tocsin session"))
 	block, err := aes.NewCipher(key.Sum(nil))
 	if err != nil {
-		panic("BUG: a SHA-256 is a key of AES: " + err.Error())
+		panic("BUG: create AES cipher: " + err.Error())
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
-		panic("BUG: AES has GCM: " + err.Error())
+		panic("BUG: create GCM: " + err.Error())
 	}
 	return aead
 }
 
-// session is the value of a cookie for the token's secret.
+// newSession returns the value of a session cookie for the token's secret.
 func (t *Token) session(secret string, expires time.Time) string {
 	head := t.ID + "." + strconv.FormatInt(expires.Unix(), 10)
 	return head + "." + base64.RawURLEncoding.EncodeToString(t.sealer().Seal(nil, nil, []byte(secret), []byte(head)))
 }
 
-// resume is the token of a request's cookie; nil if there is none that counts.
+// sessionToken returns the token of the request's session cookie, or nil if there is no valid
+// cookie.
 func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
 	cookie, err := r.Cookie(name)
 	if err != nil {
@@ -220,8 +215,7 @@ func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
 	return t
 }
 
-// SignIn is the cookie that has a browser signed in with a token's secret. Its error is
-// a *model.Error.
+// SignIn checks a token's secret and returns a session cookie. Its error is a *model.Error.
 func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 	t, err := g.keys.find(g.keys.current(), strings.TrimSpace(secret))
 	if err != nil {
@@ -238,21 +232,21 @@ func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
 	return c, nil
 }
 
-// SignOut is the cookie that has a browser forget the other one.
+// SignOut returns a cookie that deletes the session cookie.
 func (g *Gate) SignOut(r *http.Request) *http.Cookie {
 	c := g.cookie(r)
 	c.MaxAge = -1
 	return c
 }
 
-// cookie is that of a session, without a value. It has no path: the browser takes that of the
-// pages, which only a proxy may know.
+// newCookie returns a session cookie without a value. It sets no path, so the browser uses the
+// directory of the web UI, which may be known only to a proxy.
 func (g *Gate) cookie(r *http.Request) *http.Cookie {
 	c := &http.Cookie{
 		Name: sessionCookie, HttpOnly: true, SameSite: http.SameSiteLaxMode,
 		Secure: r.TLS != nil || strings.EqualFold(r.Header.Get("X-Forwarded-Proto"), "https"),
 	}
-	// A browser refuses the cookie of a domain from a host outside of it, such as an address.
+	// Browsers reject a domain cookie from a host outside that domain, such as an IP address.
 	if host := (&url.URL{Host: r.Host}).Hostname(); g.domain != "" && strings.HasSuffix("."+host, "."+g.domain) {
 		c.Name, c.Domain = domainCookie, g.domain
 	}

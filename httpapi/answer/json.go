@@ -1,8 +1,3 @@
-// Package answer writes JSON answers, and turns what can go wrong with any
-// request's body into a status and a sentence, for all APIs of package httpapi.
-//
-// It knows no endpoint and no error shape of its own: each API puts the
-// sentence into the shape that its clients expect.
 package answer
 
 import (
@@ -15,38 +10,36 @@ import (
 	"strconv"
 )
 
-// ContentType is that of all JSON answers; as Alertmanager's, without charset.
+// ContentType is the media type of JSON responses. As in Alertmanager, it has no charset.
 const ContentType = "application/json"
 
-// JSON answers v with a newline behind it. Text is not escaped for HTML: the
-// placeholder <secret> stays readable. v must be encodable; if it is not, that
-// is a defect of the caller and answered with 500.
+// JSON writes v as JSON, followed by a newline. HTML characters are not escaped, so the placeholder
+// <secret> stays readable. If v cannot be encoded, JSON responds with 500.
 func JSON(w http.ResponseWriter, status int, v any) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
-		http.Error(w, "the answer could not be encoded", http.StatusInternalServerError)
+		http.Error(w, "failed to encode the response", http.StatusInternalServerError)
 		return
 	}
 	Bytes(w, status, b.Bytes())
 }
 
-// Bytes answers JSON that is encoded already.
+// Bytes writes a response that is already encoded as JSON.
 func Bytes(w http.ResponseWriter, status int, body []byte) {
 	h := w.Header()
 	h.Set("Content-Type", ContentType)
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // the client is gone
+	_, _ = w.Write(body) // an error means that the client is gone
 }
 
-// ErrBusy says that the bodies being worked on are together too large.
+// ErrBusy is returned by a request body if too many bytes of other bodies are in memory.
 var ErrBusy = errors.New("too many large requests are being read at once; try again in a second")
 
-// BodyFault says what status and sentence answer err, an error of reading a
-// request's body. ok is false if err is none of reading: then the body itself
-// is bad, and the API says how.
+// BodyError returns the status and message for an error from reading a request body. ok is false
+// for any other error, such as a syntax error, which each API reports in its own way.
 func BodyFault(err error) (status int, sentence string, ok bool) {
 	var tooLarge *http.MaxBytesError
 	switch {

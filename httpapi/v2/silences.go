@@ -157,6 +157,9 @@ func (a *API) writeRefused(c echo.Context, err error) error {
 		return err
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
 		return refusef(http.StatusBadRequest, "%v", err)
+	case errors.Is(err, model.ErrLimit) && errors.As(err, &e):
+		// The message is Alertmanager's, so leave out any text that was wrapped around it.
+		return refusef(http.StatusBadRequest, "%v", e)
 	case errors.Is(err, model.ErrLimit), errors.Is(err, model.ErrInvalid):
 		return refusef(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, model.ErrConflict):

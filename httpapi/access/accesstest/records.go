@@ -1,4 +1,3 @@
-// Package accesstest has records in memory for tests of what needs API tokens.
 package accesstest
 
 import (
@@ -12,26 +11,25 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// Records are records that nobody replicates. The zero value has none. They are
-// safe for concurrent use.
+// Records is an in-memory implementation of access.Records and access.Writer. The zero value is
+// empty. It is safe for concurrent use.
 type Records struct {
-	mu  sync.Mutex
-	rev uint64
-	all []model.Record
-	// said is what the audit would have.
+	mu   sync.Mutex
+	rev  uint64
+	all  []model.Record
 	said []string
-	// Fail is what every change ends with, if it is set.
+	// Fail, if set, is returned by every change.
 	Fail error
 }
 
-// RecordRev counts the changes.
+// RecordRev returns the number of changes so far.
 func (r *Records) RecordRev() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.rev
 }
 
-// Record finds a record.
+// Record returns the record of the given kind and name.
 func (r *Records) Record(k model.RecordKind, name string) (model.Record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -45,7 +43,7 @@ func (r *Records) index(k model.RecordKind, name string) int {
 	return slices.IndexFunc(r.all, func(x model.Record) bool { return x.Kind == k && x.Name == name })
 }
 
-// Records are those of a kind.
+// Records returns the records of one kind.
 func (r *Records) Records(k model.RecordKind) iter.Seq[model.Record] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,14 +99,14 @@ func (r *Records) say(actor model.Actor, rec model.Record, words model.AuditNote
 	r.said = append(r.said, strings.TrimSpace(strings.Join(line, " ")))
 }
 
-// Said is what the audit would have, a line for each change.
+// Audit returns one line for each change, as the audit log would record it.
 func (r *Records) Said() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.said)
 }
 
-// Plant puts a record there, whatever its body.
+// Insert adds a record without validating its body.
 func (r *Records) Plant(k model.RecordKind, name, body string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +114,7 @@ func (r *Records) Plant(k model.RecordKind, name, body string) {
 	r.all = append(r.all, model.Record{Kind: k, Name: name, Rev: r.rev, Body: []byte(body)})
 }
 
-// SetPolicy has the whole policy be p.
+// SetPolicy replaces the whole policy with p.
 func SetPolicy(ctx context.Context, k *access.Keys, p access.Policy) error {
 	return k.ChangePolicy(ctx, func(now *access.Policy) { *now = p })
 }

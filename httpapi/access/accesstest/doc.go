@@ -1,0 +1,2 @@
+// Package accesstest provides in-memory records for tests that need API tokens.
+package accesstest

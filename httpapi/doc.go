@@ -1,0 +1,18 @@
+// Package httpapi serves a node's HTTP endpoints.
+//
+// It owns the listeners, the routing, and the middleware that applies to every request: limits,
+// cross-origin rules and metrics. It serves health checks, metrics, reloads and the remains of
+// Alertmanager's API v1 itself. The other handlers are in the packages v2 (Alertmanager's API),
+// admin (Tocsin's own API) and ui; package access authorizes requests for all of them.
+//
+// It guarantees the following (see also `tocsin help invariants`):
+//
+//   - A POST of alerts never waits for the cluster or for a disk.
+//   - Reads need no quorum. Without a quorum, a write fails with 503 and Retry-After; only
+//     silences of up to an hour, and acknowledgements, are still accepted.
+//   - A write is never decided on stale state (consistency.go).
+//   - An acknowledged write is visible on this node at once (I14).
+//   - Slow or idle clients cannot lock out other clients, health checks or the admin socket.
+//   - Metric labels have a fixed set of values.
+//   - No response except a backup contains a secret of the configuration.
+package httpapi
