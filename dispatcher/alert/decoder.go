@@ -13,63 +13,64 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Finder finds the record of a label set that is in a store already. *Store is
-// one.
+// Finder looks up alerts that are already stored. *Store implements it.
 type Finder interface {
 	Get(hash model.AlertHash) (*Record, bool)
 	Guess(dst []*Alert, json []byte)
 }
 
-// DecoderOptions says how a Decoder behaves.
+// DecoderOptions configures a Decoder.
 type DecoderOptions struct {
-	// Stored is asked for labels that are stored already; nil for none.
+	// Stored, if set, lets the decoder reuse the labels and annotations of stored alerts.
 	Stored Finder
-	// ValidName says which label and annotation names are allowed; nil allows
-	// every non-empty valid UTF-8.
+	// ValidName reports whether a label or annotation name is allowed. By default, any non-empty
+	// valid UTF-8 is.
 	ValidName func(string) bool
-	// IsVital says of which alerts no refresh may be shed; nil for none.
+	// IsVital, if set, reports whether an alert's refreshes must never be shed.
 	IsVital func(*Alert) bool
-	// MaxBytes bounds a body; 64 MiB if it is not positive.
+	// MaxBytes limits the size of a body. The default is 64 MiB.
 	MaxBytes int
 }
 
-// Decoder reads bodies of POST /api/v2/alerts. It is safe for concurrent use.
+// Decoder decodes bodies of POST /api/v2/alerts. It is safe for concurrent use.
 type Decoder struct {
 	opts    DecoderOptions
 	scratch sync.Pool
 }
 
-// Arrival says when a body came and what holds for it.
+// Arrival describes the circumstances in which a body arrived.
 type Arrival struct {
 	// Now becomes the alerts' UpdatedAt.
 	Now time.Time
-	// ResolveTimeout is how long after Now an alert without an end is over.
+	// ResolveTimeout is added to Now for alerts that have no end time.
 	ResolveTimeout time.Duration
-	// Overloaded has refreshes left out that can wait for the next one.
+	// Overloaded makes the decoder drop refreshes that can wait until the next one.
 	Overloaded bool
-	// Buffer is overwritten with the batch's alerts, as far as they fit. It may be nil.
+	// Buffer, if it is large enough, is used as the backing array of Batch.Alerts. It may be nil.
 	Buffer []Alert
 }
 
-// Batch is what a body holds.
+// Batch is the result of decoding a body.
 type Batch struct {
-	// Alerts are the valid ones, in the body's order.
+	// Alerts are the valid alerts, in the order of the body.
 	Alerts []Alert
-	// Invalid says what is wrong with each of the others, in the body's order. An alert that
-	// violates the API's schema has a *BodyError. Unlisted counts those beyond MaxInvalid.
+	// Invalid has an error for each invalid alert, in the order of the body. The error is a
+	// *BodyError if the alert violates the API's schema. Unlisted counts the invalid alerts beyond
+	// MaxInvalid.
 	Invalid  []error
 	Unlisted int
-	// Repaired counts the alerts that were taken without their invalid generator URL, or with
-	// a corrected start. Repair describes the first repair.
+	// Repaired counts the alerts that were accepted after removing an invalid generator URL or
+	// correcting the start time. FirstRepair describes the first of them.
 	Repaired    int
 	FirstRepair string
-	// Firing and Resolved count the alerts of the body that fit the schema, invalid ones too.
+	// Firing and Resolved count all alerts that conform to the schema, including otherwise invalid
+	// ones.
 	Firing, Resolved int
-	// Shed counts the refreshes that were left out.
+	// Shed counts the refreshes that were dropped because of Arrival.Overloaded.
 	Shed int
 }
 
-// MaxInvalid bounds Batch.Invalid.
+// MaxInvalid is the maximum length of Batch.Invalid.
 const MaxInvalid = 1000
 
 // Reject records an invalid alert.
@@ -81,7 +82,7 @@ func (b *Batch) Reject(err error) {
 	}
 }
 
-// Rejected counts the invalid alerts.
+// Rejected returns the number of invalid alerts.
 func (b *Batch) Rejected() int { return len(b.Invalid) + b.Unlisted }
 
 func (b *Batch) noteRepair(a *Alert, repair string) {
@@ -90,10 +91,10 @@ func (b *Batch) noteRepair(a *Alert, repair string) {
 	}
 }
 
-// Err is all that is wrong with the invalid alerts, one a line, or nil.
+// Err joins the errors in Invalid. It returns nil if there are none.
 func (b *Batch) Err() error { return errors.Join(b.Invalid...) }
 
-// NewDecoder makes a decoder.
+// NewDecoder returns a decoder with the given options.
 func NewDecoder(opts DecoderOptions) *Decoder {
 	if opts.MaxBytes <= 0 {
 		opts.MaxBytes = 64 << 20
@@ -109,10 +110,9 @@ func NewDecoder(opts DecoderOptions) *Decoder {
 	return d
 }
 
-// Decode reads a body. Its error is a *BodyError: the body is too large or not a JSON
-// array, and was refused as a whole. Otherwise the valid alerts are in the batch,
-// whatever is wrong with the others. Nothing in the batch refers to body's memory.
-// As in Alertmanager, what stands behind the array is not looked at.
+// Decode decodes a body. It returns a *BodyError if the body is too large or is not a JSON array.
+// Otherwise the batch has all valid alerts, even if others are invalid. The batch does not refer to
+// the memory of body. As in Alertmanager, data after the array is ignored.
 func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 	if len(body) > d.opts.MaxBytes {
 		return Batch{}, &BodyError{
@@ -137,10 +137,11 @@ func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 	return b, nil
 }
 
-// maxGuessed bounds the bytes that are searched for the next alerts.
+// maxGuessBytes limits how far ahead in the body Guess searches for alerts.
 const maxGuessed = ahead * 4 << 10
 
-// scanArray is decodeArray for the usual body. It returns false for any other.
+// scanArray is the fast path of decodeArray. It returns false if the scanner cannot handle the
+// body.
 func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
 	for i, more := 0, s.first('[', ']'); more; i, more = i+1, s.next(']') {
 		if i%ahead == 0 {
@@ -180,8 +181,8 @@ func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 	return r.next()
 }
 
-// take adds the alert that r has read, number i of the body, to the batch, or records what is
-// wrong with it.
+// addAlert validates the alert that r has just read, which has index i in the body, and adds it or
+// its error to b.
 func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
 	switch {
 	case r.unreadable:
@@ -218,7 +219,7 @@ func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
 	case moved:
 		b.noteRepair(&a, "startsAt is after the end of the alert, and was moved back")
 	}
-	// The first alert always stays: it shows that its source is alive.
+	// Never shed the first alert: it shows that the sender is alive.
 	if at.Overloaded && len(b.Alerts) > 0 && known != nil && d.canWait(known, &a) {
 		b.Shed++
 		return
@@ -226,12 +227,12 @@ func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
 	b.Alerts = append(b.Alerts, a)
 }
 
-// maxSkew is how far a sender's clock may be off for its times to be read as they are meant.
+// maxSkew is the largest clock error of a sender that is corrected for.
 const maxSkew = time.Minute
 
-// correctStart moves a start that is after the end, and reports whether it did. That happens if
-// a sender's clock is ahead, or if it resolves an alert with a start of "now". Times that are both
-// in the past and far apart have no such explanation, and stay invalid.
+// correctStart fixes a start time that is after the end time, and reports whether it did. This
+// happens if a sender's clock is ahead, or if it resolves an alert with a start time of "now".
+// Neither explains times that are in the past and far apart, so those remain invalid.
 func (a *Alert) correctStart() bool {
 	if a.StartsAt <= a.EndsAt {
 		return false
@@ -243,9 +244,10 @@ func (a *Alert) correctStart() bool {
 	return true
 }
 
-// canWait reports whether upd only moves the end of old, and old lasts until the next refresh
-// and the one after: it has two minutes left, and two thirds of the time that upd gives it.
-// Of the refreshes that Prometheus sends every minute, that is every second one.
+// canShed reports whether upd can be dropped under overload. That requires that upd only extends
+// old, and that old will outlast the next two refreshes: it has at least two minutes left, and two
+// thirds of the lifetime that upd would give it. With Prometheus's default of one refresh a minute,
+// every second refresh qualifies.
 func (d *Decoder) canWait(old, upd *Alert) bool {
 	left, given := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
 	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && left >= max(int64(2*time.Minute), given/3*2) &&
@@ -253,7 +255,8 @@ func (d *Decoder) canWait(old, upd *Alert) bool {
 		(d.opts.IsVital == nil || !d.opts.IsVital(old))
 }
 
-// complete fills in the texts, in the order in which Alertmanager validates.
+// complete sets the labels, annotations and URL of a. It validates them in the same order as
+// Alertmanager.
 func (d *Decoder) complete(r *reader, known, a *Alert) error {
 	if a.EndsAt < a.StartsAt {
 		return errors.New("start time must be before end time")
@@ -284,8 +287,8 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 	return nil
 }
 
-// identify is the alert in the store whose labels r has read, or nil. The labels
-// are compared, so that an equal hash alone does not count.
+// findStored returns the stored alert with the labels that r has read, or nil. It compares the
+// labels, not just their hash.
 func (d *Decoder) identify(r *reader) *Alert {
 	if r.labelsOf != nil {
 		return r.labelsOf
@@ -300,53 +303,4 @@ func (d *Decoder) identify(r *reader) *Alert {
 		return a
 	}
 	return nil
-}
-
-// Code is the number in the body of an error answer of Alertmanager's API. Its
-// HTTP status is Status.
-type Code int32
-
-// The codes that a body of alerts can get.
-const (
-	// CodeParse: the body is not JSON, or not of the right types.
-	CodeParse Code = 400
-	// CodeTooLarge: the body is larger than the limit.
-	CodeTooLarge Code = 413
-	// CodeRequired: the body, or the labels of an alert, are missing.
-	CodeRequired Code = 602
-)
-
-// Status is the HTTP status of the answer.
-func (c Code) Status() int {
-	if c >= 600 {
-		return 422
-	}
-	return int(c)
-}
-
-// BodyError says that a body, or one alert in it, is not what the API's schema asks
-// for. Error is the message for the client, in Alertmanager's words.
-type BodyError struct {
-	Code Code
-	// Offset is the position in the body, in bytes, or -1 if it is not known.
-	Offset  int64
-	message string
-	cause   error
-}
-
-// Error is the message of the answer.
-func (e *BodyError) Error() string { return e.message }
-
-// Unwrap is the cause, or nil.
-func (e *BodyError) Unwrap() error { return e.cause }
-
-func parseError(offset int64, cause error) *BodyError {
-	return &BodyError{
-		Code: CodeParse, Offset: offset, cause: cause,
-		message: fmt.Sprintf(`parsing alerts body from "" failed, because %s`, cause),
-	}
-}
-
-func requiredError(name string) *BodyError {
-	return &BodyError{Code: CodeRequired, Offset: -1, message: name + " in body is required"}
 }

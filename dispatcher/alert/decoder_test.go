@@ -163,16 +163,6 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-func TestStatus(t *testing.T) {
-	for code, want := range map[alert.Code]int{
-		alert.CodeParse: 400, alert.CodeTooLarge: 413, alert.CodeRequired: 422,
-	} {
-		if got := code.Status(); got != want {
-			t.Errorf("status of code %d is %d, want %d", code, got, want)
-		}
-	}
-}
-
 func TestDecodeEmpty(t *testing.T) {
 	for _, body := range []string{`null`, `[]`, ` [ ] `, `[] and more`} {
 		b, err := alert.NewDecoder(alert.DecoderOptions{}).Decode([]byte(body), arrival)

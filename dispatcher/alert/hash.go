@@ -8,16 +8,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Hash identifies these labels in the store and in the ledger; see model.AlertHash.
+// Hash returns the hash that identifies these labels in the store and in the ledger. See
+// model.AlertHash.
 func (ls Labels) Hash() model.AlertHash { return ls.HashSelected(anyName) }
 
-// HashSelected is the Hash of what Select returns, without making that.
+// HashSelected returns ls.Select(keep).Hash() without building the selection.
 func (ls Labels) HashSelected(keep func(name string) bool) model.AlertHash {
 	return hashText(ls.appendText(make([]byte, 0, 512), keep))
 }
 
-// ImportedHash is the hash that an imported notification log has for these labels. Senders can
-// choose labels that give any ImportedHash, so it must never identify an alert.
+// ImportedHash returns the hash that an imported notification log uses for these labels. A sender
+// can craft labels with any ImportedHash, so it must never identify an alert.
 func (ls Labels) ImportedHash() model.AlertHash {
 	return model.ImportedHash(xxhash.Sum64(ls.appendText(make([]byte, 0, 512), anyName)))
 }
@@ -36,3 +37,29 @@ func (ls Labels) appendText(b []byte, keep func(name string) bool) []byte {
 }
 
 func hashText(text []byte) model.AlertHash { return model.NewAlertHash(sha256.Sum256(text)) }
+
+// separator follows every name and value in hashed text. It cannot occur in a name or value,
+// because the byte 0xff is never valid UTF-8.
+const separator = 0xff
+
+// Parameters of the 64-bit FNV-1a hash.
+const (
+	fnvOffset = 14695981039346656037
+	fnvPrime  = 1099511628211
+)
+
+func fingerprint(ls Labels) uint64 {
+	sum := uint64(fnvOffset)
+	for n, v := range ls.All() {
+		sum = fnvAdd(fnvAdd(sum, n), v)
+	}
+	return sum
+}
+
+// fnvAdd adds s and a separator to sum.
+func fnvAdd(sum uint64, s string) uint64 {
+	for i := range len(s) {
+		sum = (sum ^ uint64(s[i])) * fnvPrime
+	}
+	return (sum ^ separator) * fnvPrime
+}

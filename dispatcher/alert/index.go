@@ -1,7 +1,6 @@
 package alert
 
 import (
-	"bytes"
 	"hash/maphash"
 	"math/bits"
 	"strings"
@@ -9,38 +8,39 @@ import (
 	"sync/atomic"
 )
 
-// shardCount is a power of two. A request holds a shard for one alert at a time, so two of
-// them rarely meet.
+// shardCount must be a power of two. A request locks a shard for only one alert at a time, so
+// contention is rare.
 const shardCount = 64
 
-// index finds records by a 64-bit key. It is a hash table with linear probing, so a lookup reads
-// one cache line where Go's map reads three, and a refresh is mostly waiting for memory. The zero
-// index is empty.
+// index maps 64-bit keys to records. It is a hash table with linear probing: a lookup reads one
+// cache line where Go's map reads three, and memory latency dominates the cost of a refresh. The
+// zero index is empty.
 type index struct {
-	// mu is taken by the caller of the methods.
+	// mu must be held by callers of the methods.
 	mu    sync.RWMutex
 	slots []slot
 	used  int
 }
 
 type slot struct {
-	key    atomic.Uint64 // prefetchSlots reads it without the lock
-	record *Record       // nil: the slot is free
+	key    atomic.Uint64 // atomic because prefetchSlots reads it without the lock
+	record *Record       // nil if the slot is free
 }
 
-// seed and salt are random, so that senders cannot choose labels that crowd one place.
+// seed and salt are random, so that senders cannot craft labels that collide in an index.
 var (
 	seed = maphash.MakeSeed()
 	salt = maphash.String(seed, "salt") | 1
 )
 
+// home returns the slot at which probing for key starts.
 func (x *index) home(key uint64) int {
 	hi, lo := bits.Mul64(key^salt, 0x9e3779b97f4a7c15)
 	i, _ := bits.Mul64((hi^lo)*salt, uint64(len(x.slots)))
 	return int(i)
 }
 
-// find returns the slot of the key, or the free one where it belongs.
+// find returns the slot that has key, or the free slot where key belongs.
 func (x *index) find(key uint64) *slot {
 	for i := x.home(key); ; {
 		if s := &x.slots[i]; s.record == nil || s.key.Load() == key {
@@ -52,7 +52,7 @@ func (x *index) find(key uint64) *slot {
 	}
 }
 
-// get returns nil if there is no record.
+// get returns the record for key, or nil.
 func (x *index) get(key uint64) *Record {
 	if x.used == 0 {
 		return nil
@@ -72,7 +72,7 @@ func (x *index) put(key uint64, r *Record) {
 	s.record = r
 }
 
-// sweep drops the records that have left the store.
+// sweep removes retired records.
 func (x *index) sweep() {
 	before := x.used
 	for i := range x.slots {
@@ -86,7 +86,7 @@ func (x *index) sweep() {
 	}
 }
 
-// collect moves the records that are resolved and not held to dst.
+// collect retires and removes the records that are resolved and not held, and appends them to dst.
 func (x *index) collect(dst []*Record, now int64) []*Record {
 	for i := range x.slots {
 		if r := x.slots[i].record; r != nil && r.Holds() == 0 && r.Load().resolvedAt(now) && r.retire() {
@@ -97,7 +97,7 @@ func (x *index) collect(dst []*Record, now int64) []*Record {
 	return dst
 }
 
-// rebuild leaves the table half full.
+// rebuild resizes the table so that it is half full.
 func (x *index) rebuild() {
 	old := x.slots
 	x.slots, x.used = make([]slot, 2*x.used+8), 0
@@ -108,32 +108,27 @@ func (x *index) rebuild() {
 	}
 }
 
-// byJSON finds records by the JSON of their labels as Prometheus writes it: sorted, and without
-// spaces. So a refresh is compared with the stored alert without being taken apart. Its locks are
-// taken inside a shard's.
+// jsonIndex finds records by the JSON of their labels as Prometheus writes it: sorted and without
+// spaces. This lets the decoder compare a refresh with the stored alert without parsing it. Lock
+// order: a shard's lock comes first.
 type byJSON [shardCount]index
 
-// jsonKey hashes the inside of an object, up to the first closing brace, which mostly is its end.
-func jsonKey(json []byte) (key uint64, size int) {
-	json, _, _ = bytes.Cut(json, []byte("}"))
-	return maphash.Bytes(seed, json), len(json)
-}
-
-// add leaves out labels that may not read back from their JSON as they are.
+// add indexes r, unless parsing the JSON of its labels might give different labels.
 func (x *byJSON) add(r *Record) {
 	ls := r.Load().Labels
 	if !ls.plain() {
 		return
 	}
 	json, _, _ := strings.Cut(ls.json(), "}")
-	key := maphash.String(seed, json) // as jsonKey
+	key := maphash.String(seed, json) // the same as jsonKey
 	part := &x[key%shardCount]
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	part.put(key, r)
 }
 
-// plain reports whether no name or value is empty or needs an escape: only then an entry has a 0.
+// isPlain reports whether no name or value is empty or needs escaping. Only such labels have a zero
+// byte in their entry.
 func (ls Labels) plain() bool {
 	c := ls.cursor()
 	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0
@@ -144,62 +139,5 @@ func (x *byJSON) sweep() {
 		x[i].mu.Lock()
 		x[i].sweep()
 		x[i].mu.Unlock()
-	}
-}
-
-// Guess sets dst, of 64 at most, to the stored alerts that the first alerts in a piece of JSON
-// probably are, or to nil. They may be any others: the caller has to compare.
-func (s *Store) Guess(dst []*Alert, json []byte) {
-	keys := appendKeys(make([]uint64, 0, ahead), json)
-	prefetchSlots(len(keys), func(i int) (*index, uint64) { return &s.byJSON[keys[i]%shardCount], keys[i] })
-	var records [ahead]*Record
-	for i, key := range keys {
-		part := &s.byJSON[key%shardCount]
-		part.mu.RLock()
-		records[i] = part.get(key)
-		part.mu.RUnlock()
-	}
-	var alerts [ahead]*Alert
-	for i, r := range records {
-		if r != nil {
-			alerts[i] = r.Load()
-		}
-	}
-	prefetch(alerts[:])
-	copy(dst, alerts[:])
-}
-
-// appendKeys appends the key of each object of labels in json, until keys is full.
-func appendKeys(keys []uint64, json []byte) []uint64 {
-	for len(keys) < cap(keys) {
-		at := bytes.IndexByte(json, '{')
-		if at < 0 {
-			break
-		}
-		size := 0
-		if bytes.HasSuffix(json[:at], []byte(`"labels":`)) {
-			var key uint64
-			key, size = jsonKey(json[at+1:])
-			keys = append(keys, key)
-		}
-		json = json[at+1+size:]
-	}
-	return keys
-}
-
-// prefetchSlots reads where so many keys, ahead at most, are in their indexes.
-func prefetchSlots(n int, of func(i int) (*index, uint64)) {
-	homes := make([]*slot, 0, 2*ahead)
-	for i := range n {
-		x, key := of(i)
-		x.mu.RLock()
-		if x.used > 0 {
-			home := x.home(key) // probing often goes on into the next cache line
-			homes = append(homes, &x.slots[home], &x.slots[min(home+4, len(x.slots)-1)])
-		}
-		x.mu.RUnlock()
-	}
-	for _, s := range homes {
-		s.key.Load()
 	}
 }

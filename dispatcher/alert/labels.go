@@ -10,28 +10,30 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Labels are an alert's labels: ascending by name, without repeats, immutable. Two are
-// equal (==) exactly if their names and values are. The zero value has no labels.
-// A name or a value keeps all labels in memory: clone one that outlives its alert.
+// Labels is an immutable set of labels, sorted by name. Two Labels are equal (==) if and only if
+// they have the same names and values. The zero value is empty.
+//
+// Names and values are substrings of one string, so clone any that outlives its alert.
 type Labels struct {
-	// text ends with the labels as JSON, so a listing copies them and a refresh compares them
-	// in one piece. The head before that has an entry for each label. All numbers are varints.
+	// text ends with the labels as JSON, so that a listing can copy them and a refresh can compare
+	// them in one operation. The header before the JSON has one entry per label. All numbers are
+	// varints.
 	//
-	//	size of the head │ count │ entry │ entry │ "job":"node","pod":"api-7d9"
+	//	header size │ count │ entry │ entry │ "job":"node","pod":"api-7d9"
 	//
-	// An entry has the sizes of the name and the value, which are read from the JSON. If
-	// they need escapes there, or the name is empty, the entry has them itself:
+	// An entry normally has only the sizes of the name and value, which are then sliced from the
+	// JSON. If either needs escaping, or the name is empty, the entry contains them as well:
 	//
-	//	size of the name │ size of the value
-	//	0 │ size of their JSON │ size │ name │ size │ value
+	//	name size │ value size
+	//	0 │ JSON size │ name size │ name │ value size │ value
 	text string
 }
 
-// punctuation is how many bytes JSON adds to a name and a value that need no escapes.
+// punctuation is the number of bytes that JSON adds to a name and value that need no escaping.
 const punctuation = len(`"":"",`)
 
-// NewLabels makes Labels of a map. It keeps empty values; an alert's labels
-// should have none.
+// NewLabels returns the labels in m. It keeps empty values, although an alert's labels should have
+// none.
 func NewLabels(m map[string]string) Labels {
 	var b builder
 	for _, name := range slices.Sorted(maps.Keys(m)) {
@@ -40,16 +42,17 @@ func NewLabels(m map[string]string) Labels {
 	return b.labels()
 }
 
-// builder is Labels in the making. Its JSON has one byte more after the last label.
+// builder accumulates Labels. Its JSON has one extra byte after the last label.
 type builder struct {
 	count         int
 	entries, json []byte
 }
 
-// newBuilder is inlined, so the usual labels are built on the caller's stack.
+// newBuilder must stay small enough to be inlined, so that typical labels are built on the caller's
+// stack.
 func newBuilder() builder { return builder{0, make([]byte, 0, 64), make([]byte, 0, 512)} }
 
-// appendLabel adds a label whose name comes after all that b has.
+// appendLabel adds a label to b. Labels must be added in order of their names.
 func appendLabel[S string | []byte](b builder, name, value S) builder {
 	json := append(AppendJSON(append(AppendJSON(b.json, name), ':'), value), ',')
 	if size := len(json) - len(b.json); len(name) == 0 || size != len(name)+len(value)+punctuation {
@@ -67,14 +70,15 @@ func (b builder) labels() Labels {
 		return Labels{}
 	}
 	start := appendSizes(make([]byte, 0, 64), uvarintLen(uint64(b.count))+len(b.entries), b.count)
-	// With a constant among them, the compiler joins the parts without copying each first.
+	// The constant operand lets the compiler concatenate the slices without copying each to a
+	// string first.
 	return Labels{string(append(start, b.entries...)) + string(b.json[:len(b.json)-2]) + `"`}
 }
 
-// cursor reads one label after the other.
+// cursor iterates over labels.
 type cursor struct {
 	text string
-	// left counts the labels that were not read. entry and json are where the next one is.
+	// left is the number of unread labels. entry and json are the offsets of the next label.
 	left, entry, json int
 }
 
@@ -84,7 +88,7 @@ func (ls Labels) cursor() cursor {
 	return cursor{ls.text, count, entry, head + size}
 }
 
-// next panics if no label is left.
+// next returns the next label. It panics if there is none.
 func (c *cursor) next() (name, value string) {
 	n, at := uvarint(c.text, c.entry)
 	v, at := uvarint(c.text, at)
@@ -100,25 +104,25 @@ func (c *cursor) next() (name, value string) {
 	return c.text[nameAt : nameAt+n], c.text[valueAt : valueAt+v]
 }
 
-// json is the JSON object without its braces.
+// json returns the labels as a JSON object without the braces.
 func (ls Labels) json() string {
 	size, head := uvarint(ls.text, 0)
 	return ls.text[head+size:]
 }
 
-// Len counts the labels.
+// Len returns the number of labels.
 func (ls Labels) Len() int { return ls.cursor().left }
 
-// Size is how many bytes of memory the labels take.
+// Size returns the memory used by the labels, in bytes.
 func (ls Labels) Size() int { return len(ls.text) }
 
-// Get is the value of the label, or the empty string if there is none.
+// Get returns the value of the named label, or "" if there is none.
 func (ls Labels) Get(name string) string {
 	v, _ := ls.Lookup(name)
 	return v
 }
 
-// Lookup is the value of the label, and whether there is one.
+// Lookup returns the value of the named label, and whether it exists.
 func (ls Labels) Lookup(name string) (string, bool) {
 	for n, v := range ls.All() {
 		if n == name {
@@ -128,7 +132,7 @@ func (ls Labels) Lookup(name string) (string, bool) {
 	return "", false
 }
 
-// All goes through the labels in ascending order of their names.
+// All iterates over the labels in order of their names.
 func (ls Labels) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		c := ls.cursor()
@@ -140,7 +144,7 @@ func (ls Labels) All() iter.Seq2[string, string] {
 	}
 }
 
-// Map is a new map of the labels.
+// Map returns the labels as a new map.
 func (ls Labels) Map() map[string]string {
 	m := make(map[string]string, ls.Len())
 	for n, v := range ls.All() {
@@ -149,10 +153,10 @@ func (ls Labels) Map() map[string]string {
 	return m
 }
 
-// Equal reports whether both have the same labels.
+// Equal reports whether ls and o have the same labels.
 func (ls Labels) Equal(o Labels) bool { return ls == o }
 
-// Select returns the labels whose names keep accepts.
+// Select returns the labels for whose names keep returns true.
 func (ls Labels) Select(keep func(name string) bool) Labels {
 	b := newBuilder()
 	for n, v := range ls.All() {
@@ -163,11 +167,11 @@ func (ls Labels) Select(keep func(name string) bool) Labels {
 	return b.labels()
 }
 
-// Fingerprint is the fingerprint that Alertmanager shows for these labels: the
-// 64-bit FNV-1a of the names and values. Senders can make it collide, so it is for display only.
+// Fingerprint returns Alertmanager's fingerprint of the labels, a 64-bit FNV-1a hash. Senders can
+// craft collisions, so use it only for display.
 func (ls Labels) Fingerprint() uint64 { return fingerprint(ls) }
 
-// String is Alertmanager's form: {a="x", b="y"}.
+// String formats the labels as Alertmanager does: {a="x", b="y"}.
 func (ls Labels) String() string {
 	b := append(make([]byte, 0, 256), '{')
 	for n, v := range ls.All() {
@@ -184,106 +188,35 @@ func (ls Labels) AppendJSON(dst []byte) []byte {
 	return append(append(append(dst, '{'), ls.json()...), '}')
 }
 
-// AppendJSON appends s as a JSON string. Bytes that are not UTF-8 become U+FFFD.
+// AppendJSON appends s as a JSON string. Invalid UTF-8 is replaced with U+FFFD.
 func AppendJSON[S string | []byte](dst []byte, s S) []byte {
 	if literal(s) == len(s) {
 		return append(append(append(dst, '"'), s...), '"')
 	}
-	dst, _ = jsontext.AppendQuote(dst, s) // the error only says that there were such bytes
+	dst, _ = jsontext.AppendQuote(dst, s) // the error only reports that invalid UTF-8 was replaced
 	return dst
 }
 
-// Annotations are an alert's annotations: ascending by name, without repeats,
-// immutable. The zero value has none.
-type Annotations struct {
-	// list has one name and value in each element. They are long, and many are the same for
-	// all alerts of a rule, which then share them.
-	list []Labels
-}
-
-// NewAnnotations makes Annotations of a map.
-func NewAnnotations(m map[string]string) (as Annotations) {
-	for _, name := range slices.Sorted(maps.Keys(m)) {
-		as.list = append(as.list, appendLabel(newBuilder(), name, m[name]).labels())
-	}
-	return as
-}
-
-// first panics if there is no label.
+// first returns the first label. It panics if there is none.
 func (ls Labels) first() (name, value string) {
 	c := ls.cursor()
 	return c.next()
 }
 
-// Get is the annotation's value, or the empty string if there is none.
-func (as Annotations) Get(name string) string {
-	for _, one := range slices.Backward(as.list) { // "summary" and PathAnnotation are asked for most
-		if n, v := one.first(); n == name {
-			return v
-		} else if n < name {
-			break
-		}
-	}
-	return ""
-}
-
-// All goes through the annotations in ascending order of their names.
-func (as Annotations) All() iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
-		for _, one := range as.list {
-			if !yield(one.first()) {
-				return
-			}
-		}
-	}
-}
-
-// Len counts the annotations.
-func (as Annotations) Len() int { return len(as.list) }
-
-// Size is the bytes of all names and values.
-func (as Annotations) Size() (n int) {
-	for name, value := range as.All() {
-		n += len(name) + len(value)
-	}
-	return n
-}
-
-// Map is a new map of the annotations.
-func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
-
-// Equal reports whether both have the same annotations.
-func (as Annotations) Equal(o Annotations) bool {
-	a, b := as.list, o.list
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
-}
-
-// AppendJSON appends the annotations as a JSON object.
-func (as Annotations) AppendJSON(dst []byte) []byte {
-	dst = append(dst, '{')
-	for i, one := range as.list {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, one.json()...)
-	}
-	return append(dst, '}')
-}
-
-// appendPacked appends the name and the value, each behind its length as a varint.
+// appendPacked appends name and value, each prefixed with its length as a varint.
 func appendPacked[S string | []byte](b []byte, name, value S) []byte {
 	b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-// unpack reads the string that is behind its length at s[at:]. Only this package makes packed
-// strings, so a short one is a programming error and panics by its bounds.
+// unpack reads the length-prefixed string at s[at:]. It panics if s is truncated, which would be a
+// bug in this package.
 func unpack(s string, at int) (text string, end int) {
 	size, at := uvarint(s, at)
 	return s[at : at+size], at + size
 }
 
-// uvarint reads the number at s[at:]. It is 0 at the end of s.
+// uvarint reads the varint at s[at:]. It returns 0 at the end of s.
 func uvarint(s string, at int) (n, end int) {
 	for shift := 0; at < len(s); shift += 7 {
 		b := s[at]

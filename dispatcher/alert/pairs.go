@@ -5,36 +5,31 @@ import (
 	"fmt"
 	"hash/maphash"
 	"slices"
-	"strings"
 	"sync"
-	"time"
-
-	"github.com/go-openapi/strfmt"
 
 	"tocsin/fsm/model"
 )
 
-// pairs are names with their values as they are read from a body. Its memory is
-// used again for the next alert.
+// pairs holds the names and values of a JSON object while it is being decoded. Its buffers are
+// reused for the next alert.
 type pairs struct {
-	// text has the name, a separator, the value, a separator, of each pair.
+	// text has the name and value of each pair, each followed by a separator.
 	text  []byte
 	spans []span
-	// spare is room for normalize.
+	// spare is a scratch buffer for normalize.
 	spare []byte
-	// source is the object that the scanner read the pairs from, after its opening brace. It is
-	// nil if they came another way, or were changed since.
+	// source is the JSON object that the scanner read the pairs from, without its opening brace. It
+	// is nil if the reader read them, or if they have changed since.
 	source []byte
-	// valid are names that validate has accepted, by their position.
+	// valid caches, by position, the names that validate has accepted.
 	valid [32]string
 }
 
-// span is where a pair is in the text: its name begins at start, its value at
-// middle, the next pair at end.
+// span locates a pair in pairs.text: the name begins at start, the value at middle, and the next
+// pair at end.
 type span struct{ start, middle, end int }
 
-// The ways to normalize: Alertmanager drops labels without a value and keeps
-// annotations without one.
+// Arguments for normalize. Alertmanager drops empty labels but keeps empty annotations.
 const (
 	dropEmpty = true
 	keepEmpty = false
@@ -44,7 +39,7 @@ func (p *pairs) reset() { p.text, p.spans, p.source = p.text[:0], p.spans[:0], n
 
 func (p *pairs) len() int { return len(p.spans) }
 
-// add notes the pair that ends where the text ends.
+// add records a pair that extends to the end of p.text.
 func (p *pairs) add(start, middle int) {
 	p.spans = append(p.spans, span{start, middle, len(p.text)})
 }
@@ -52,9 +47,8 @@ func (p *pairs) add(start, middle int) {
 func (p *pairs) name(s span) []byte  { return p.text[s.start : s.middle-1] }
 func (p *pairs) value(s span) []byte { return p.text[s.middle : s.end-1] }
 
-// normalize brings the pairs in ascending order of their names, keeps the last
-// of those with equal names, and drops empty values if it should. Afterwards
-// text has the pairs in their order and nothing else.
+// normalize sorts the pairs by name, keeps only the last of any duplicates, and removes empty
+// values if drop is set. Afterwards p.text contains exactly the remaining pairs, in order.
 func (p *pairs) normalize(drop bool) {
 	if p.isNormal(drop) {
 		return
@@ -75,9 +69,9 @@ func (p *pairs) normalize(drop bool) {
 	p.text, p.spare, p.spans, p.source = out, p.text, kept, nil
 }
 
-// isNormal reports whether there is nothing to normalize. Prometheus sends
-// labels in order, so this is the rule. After a null that took earlier pairs
-// back the text still begins with the first span.
+// isNormalized reports whether normalize would change nothing. This is the usual case, because
+// Prometheus sorts its labels. A JSON null resets both text and spans, so the text always begins
+// with the first span.
 func (p *pairs) isNormal(drop bool) bool {
 	for i, s := range p.spans {
 		if drop && len(p.value(s)) == 0 {
@@ -90,10 +84,10 @@ func (p *pairs) isNormal(drop bool) bool {
 	return true
 }
 
-// hash is the hash of Labels with these pairs, which are normal.
+// hash returns Labels.Hash for the pairs, which must be normalized.
 func (p *pairs) hash() model.AlertHash { return hashText(p.text) }
 
-// fingerprint is the fingerprint of Labels with these pairs, which are normal.
+// fingerprint returns Labels.Fingerprint for the pairs, which must be normalized.
 func (p *pairs) fingerprint() uint64 {
 	sum := uint64(fnvOffset)
 	for _, b := range p.text {
@@ -102,7 +96,7 @@ func (p *pairs) fingerprint() uint64 {
 	return sum
 }
 
-// equal reports whether the parts together have exactly these pairs, which are normal.
+// equal reports whether the concatenation of parts equals the pairs, which must be normalized.
 func (p *pairs) equal(parts ...Labels) bool {
 	rest := p.spans
 	for _, ls := range parts {
@@ -116,8 +110,9 @@ func (p *pairs) equal(parts ...Labels) bool {
 	return len(rest) == 0
 }
 
-// validate finds the first name that is not allowed. Values were made valid UTF-8 when they
-// were read. Most alerts have the names of the one before, which need no second check.
+// validate returns an error for the first invalid name. Values were converted to valid UTF-8 when
+// they were read. Most alerts have the same names as the previous one, and those are not checked
+// again.
 func (p *pairs) validate(valid func(string) bool) error {
 	for i, s := range p.spans {
 		name, last := p.name(s), &p.valid[i%len(p.valid)]
@@ -133,7 +128,7 @@ func (p *pairs) validate(valid func(string) bool) error {
 	return nil
 }
 
-// labels makes Labels of the pairs, which are normal.
+// labels converts the pairs, which must be normalized, to Labels.
 func (p *pairs) labels() Labels {
 	b := newBuilder()
 	if !p.verbatim() {
@@ -148,14 +143,15 @@ func (p *pairs) labels() Labels {
 	return builder{p.len(), b.entries, p.source}.labels()
 }
 
-// verbatim reports whether Labels can take the source as their JSON and read all pairs from it.
-// Every space or escape would have made it longer. Only the first name can be empty.
+// isVerbatim reports whether p.source can be used unchanged as the JSON of Labels. Comparing
+// lengths is enough, because any space or escape makes the source longer. Only the first name can
+// be empty.
 func (p *pairs) verbatim() bool {
 	const separators = 2
 	return p.len() > 0 && len(p.name(p.spans[0])) > 0 && len(p.source) == len(p.text)+p.len()*(punctuation-separators)
 }
 
-// annotations makes Annotations of the pairs, which are normal.
+// annotations converts the pairs, which must be normalized, to Annotations.
 func (p *pairs) annotations() Annotations {
 	list := slices.Grow([]Labels(nil), p.len())
 	for _, s := range p.spans {
@@ -164,17 +160,17 @@ func (p *pairs) annotations() Annotations {
 	return Annotations{list}
 }
 
-// recent are the annotations that were read last, so that alerts share the text of common ones.
-// One that loses its place only costs another copy. So nothing is counted or swept.
-// An annotation starts as new and becomes common when it comes again. So the many that a
-// single alert has replace only each other.
+// internCache holds recently decoded annotations, so that alerts share the text of common ones. An
+// eviction only costs an extra copy, so the cache needs no reference counts or cleanup. An
+// annotation enters as a candidate and becomes common when it is seen again. The many annotations
+// that are unique to one alert therefore evict only each other.
 var recent [2048]struct {
 	sync.Mutex
 	common, new recentPair
 }
 
 type recentPair struct {
-	// hash is odd, or 0 for none. It saves reading the text of another pair.
+	// hash is odd, or 0 if the entry is empty. It avoids comparing the text on most misses.
 	hash uint64
 	one  Labels
 }
@@ -187,10 +183,11 @@ func (r *recentPair) is(hash uint64, name, value []byte) bool {
 	return v == string(value) && n == string(name)
 }
 
-// maxShared bounds a pair in recent, in bytes.
+// maxInternBytes is the size of the largest annotation that is cached.
 const maxShared = 4 << 10
 
-// shared returns an annotation that was read from a request, a peer or a file.
+// intern returns an annotation as a single label, sharing memory with an equal annotation if one is
+// cached.
 func shared(name, value []byte) (one Labels) {
 	hash := maphash.Bytes(seed, name)*31 + maphash.Bytes(seed, value) | 1
 	place := &recent[hash>>1%uint64(len(recent))]
@@ -210,66 +207,9 @@ func shared(name, value []byte) (one Labels) {
 	return one
 }
 
-// sharedURL shares the text of a generator URL in the same way. Package unique would make a POST
-// wait for the garbage collector: 175 ms were seen on the way to a million alerts.
+// internURL is like intern, for a generator URL. Package unique is not used because it makes a POST
+// wait for the garbage collector: pauses of 175 ms were measured while loading a million alerts.
 func sharedURL(url []byte) string {
 	_, text := shared([]byte("generatorURL"), url).first()
 	return text
-}
-
-// field is a field of an alert in the API.
-type field uint8
-
-const (
-	fieldUnknown field = iota
-	fieldLabels
-	fieldAnnotations
-	fieldStartsAt
-	fieldEndsAt
-	fieldGenerator
-)
-
-// fieldOf finds the field by its name, in any case.
-func fieldOf(name []byte) field {
-	if f := exactField(name); f != fieldUnknown {
-		return f
-	}
-	for _, n := range [...]string{"labels", "annotations", "startsAt", "endsAt", "generatorURL"} {
-		if strings.EqualFold(string(name), n) {
-			return exactField([]byte(n))
-		}
-	}
-	return fieldUnknown
-}
-
-func exactField(name []byte) field {
-	switch string(name) {
-	case "labels":
-		return fieldLabels
-	case "annotations":
-		return fieldAnnotations
-	case "startsAt":
-		return fieldStartsAt
-	case "endsAt":
-		return fieldEndsAt
-	case "generatorURL":
-		return fieldGenerator
-	default:
-		return fieldUnknown
-	}
-}
-
-// parseTime reads a time as the API's format "date-time" allows it: RFC 3339
-// first, then some shorter forms of ISO 8601. The Unix epoch, and the empty text
-// that the format takes for it, are no time: 0 is "not set" here.
-func parseTime(text []byte) (int64, error) {
-	var t time.Time
-	if err := t.UnmarshalText(text); err == nil {
-		return Nanos(t), nil
-	}
-	lenient, err := strfmt.ParseDateTime(string(text))
-	if err != nil {
-		return 0, err
-	}
-	return Nanos(time.Time(lenient)), nil
 }

@@ -6,18 +6,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // quotas limits the number of firing alerts of each alertname and of each team.
 type quotas struct {
-	// perName is the limit of each alertname; there is none unless it is positive.
+	// perName is the limit for each alertname. Zero or less means unlimited.
 	perName int
-	// hasTeams is whether teams has any, for reading without the lock.
+	// hasTeams mirrors len(teams) > 0, for reading without the lock.
 	hasTeams atomic.Bool
 
-	mu    sync.Mutex // guards what follows; taken inside a shard's lock, never around it
+	mu    sync.Mutex // guards the fields below; lock order: a shard's lock comes first
 	names map[string]*quota
 	teams []*teamQuota
 }
@@ -25,42 +23,43 @@ type quotas struct {
 // TeamLimit limits the firing alerts of a team.
 type TeamLimit struct {
 	Name string
-	// Owns reports whether an alert is the team's. It must be safe for concurrent use.
+	// Owns reports whether an alert belongs to the team. It must be safe for concurrent use.
 	Owns func(Labels) bool
-	// Max must be positive.
+	// Max is the maximum number of firing alerts. It must be positive.
 	Max int
 }
 
 type teamQuota struct {
 	TeamLimit
 	*quota
-	// excessOf has the excess of each stored alert that has any; excess is their sum.
+	// excessOf has the excess bytes of each oversized stored alert, and excess is their sum.
 	excessOf map[*Record]int
 	excess   int
 }
 
-// A count alone bounds no memory. So the bytes by which a team's alerts exceed ordinaryBytes
-// share a limit of baseExcess, and excessPerAlert for each alert that the team may have.
+// Limiting the number of alerts does not limit memory. The bytes by which a team's alerts exceed
+// ordinaryBytes are therefore limited too, to baseExcess plus excessPerAlert for each alert that
+// the team may have.
 const ordinaryBytes, baseExcess, excessPerAlert = 4 << 10, 32 << 20, 1 << 10
 
-// Nodes that reach a limit at the same time have accepted different alerts. Each must take the
-// others' alerts too, or it would drop their refreshes and resolves. So for merged alerts every
-// limit is mergedFactor times as high, which is enough for that many nodes.
+// mergedFactor multiplies every limit for alerts from other nodes. Nodes that reach a limit at the
+// same time have accepted different alerts, and each must also accept those of its peers, or it
+// would miss their refreshes and resolutions. The factor is enough for as many nodes.
 const mergedFactor = 5
 
-// excess returns by how many bytes the alert is larger than an ordinary one.
+// excess returns the number of bytes by which the alert exceeds ordinaryBytes.
 func (a *Alert) excess() int {
 	return max(0, a.Labels.Size()+a.Annotations.Size()+len(a.GeneratorURL)-ordinaryBytes)
 }
 
-// fits reports whether there is room for the bytes of a in place of those that r has now,
-// under factor times the limit.
+// fits reports whether the team stays within factor times its byte limit if a replaces the alert in
+// r.
 func (t *teamQuota) fits(r *Record, a *Alert, factor int) bool {
 	growth := a.excess() - t.excessOf[r]
 	return growth <= 0 || ((t.excess+growth)/factor-baseExcess)/excessPerAlert <= t.Max
 }
 
-// weigh records the excess of r.
+// setExcess records the excess bytes of r.
 func (t *teamQuota) weigh(r *Record, excess int) {
 	t.excess += excess - t.excessOf[r]
 	if delete(t.excessOf, r); excess > 0 {
@@ -68,14 +67,14 @@ func (t *teamQuota) weigh(r *Record, excess int) {
 	}
 }
 
-// quota is the firing alerts of one alertname or team. Alerts that resolved by time are
-// still among them until they are swept out.
+// quota tracks the alerts of one alertname or team. Alerts that have timed out still count as
+// firing until the next sweep.
 type quota struct {
-	// firing has a time at or before the end of each alert: refreshes do not move it.
+	// firing maps each firing alert to a lower bound of its end time. Refreshes do not update it.
 	firing map[*Record]int64
-	// nextEnd is no later than the earliest end among firing.
+	// nextEnd is a lower bound of the times in firing.
 	nextEnd int64
-	// stored has the alerts in the store, whether they fire or not.
+	// stored has all alerts in the store, firing or resolved.
 	stored map[*Record]struct{}
 }
 
@@ -83,8 +82,8 @@ func newQuota() *quota {
 	return &quota{firing: make(map[*Record]int64), nextEnd: math.MaxInt64, stored: make(map[*Record]struct{})}
 }
 
-// SetTeamLimits replaces the limits of teams. No alert may belong to two of them. Alerts that fire
-// at now are kept and counted, even if they exceed a limit.
+// SetTeamLimits replaces the limits of all teams. No alert may belong to more than one team. Alerts
+// that are firing at now are kept and counted, even if they exceed a limit.
 func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 	q := &s.quotas
 	q.mu.Lock()
@@ -107,7 +106,7 @@ func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 
 func (q *quotas) limiting() bool { return q.perName > 0 || q.hasTeams.Load() }
 
-// teamOf returns nil if the alert belongs to no team with a limit.
+// teamOf returns the quota of the team that owns a, or nil if no limited team does.
 func (q *quotas) teamOf(a *Alert) *teamQuota {
 	for _, t := range q.teams {
 		if t.Owns(a.Labels) {
@@ -117,16 +116,16 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 	return nil
 }
 
-// move records r's change from old (nil if it is new) to upd, and reports whether there is room
-// for it. If there is not, team is the team that is at its limit, or empty if the alertname is.
-// An alert that fires already always has room, and so has one that this node raises.
+// admit reports whether the limits allow r to change from old (nil for a new alert) to upd, and if
+// so, records the change. Otherwise team names the team that is at its limit, or is empty if the
+// alertname is. Alerts that are already firing, or were raised by this node, are always admitted.
 //
-// A posted alert that is resolved and not in the store needs room among the stored alerts, too.
-// Otherwise a dropped alert would be notified as resolved as soon as the others resolve, and
-// nothing would limit a flood of resolved alerts.
+// A posted alert that is resolved and not yet stored is also checked against the number of stored
+// alerts. Otherwise a dropped alert would be notified as resolved as soon as the others resolve,
+// and a flood of resolved alerts would be unlimited.
 //
-// If a stored alert grows beyond its team's bytes, move gives upd the annotations and URL of old.
-// Dropping the update instead would make the alert time out, or lose its resolve.
+// If a stored alert grows beyond its team's byte limit, admit gives upd the annotations and URL of
+// old. Dropping the update instead would make the alert time out, or lose its resolution.
 func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
 	if !q.limiting() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
 		return "", true
@@ -172,7 +171,7 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team 
 	return "", true
 }
 
-// leave records that r left the store.
+// remove stops counting r, which has left the store.
 func (q *quotas) leave(r *Record, last *Alert) {
 	if !q.limiting() {
 		return
@@ -201,14 +200,6 @@ func (q *quotas) resolve(r *Record, a *Alert) {
 	}
 }
 
-// end is when the alert will be over if it is not updated.
-func (a *Alert) end() int64 {
-	if a.EndsAt == 0 {
-		return math.MaxInt64
-	}
-	return max(a.EndsAt, a.keptUntil)
-}
-
 func (n *quota) put(r *Record, a *Alert, resolved bool) {
 	n.stored[r] = struct{}{}
 	if resolved {
@@ -218,8 +209,8 @@ func (n *quota) put(r *Record, a *Alert, resolved bool) {
 	n.nextEnd = min(n.nextEnd, a.end())
 }
 
-// room reports whether r is counted already, or fewer than factor times limit alerts fire. It looks
-// through them only if one may have resolved by time since it last did.
+// hasCapacity reports whether r is already counted, or fewer than factor times limit alerts are
+// firing. It sweeps only if an alert may have timed out since the last sweep.
 func (n *quota) room(r *Record, limit, factor int, now int64) bool {
 	if _, in := n.firing[r]; in {
 		return true
@@ -241,56 +232,5 @@ func (n *quota) sweep(now int64) {
 			n.firing[r] = end
 		}
 		n.nextEnd = min(n.nextEnd, end)
-	}
-}
-
-// metrics are the store's. The first two have Alertmanager's names.
-type metrics struct {
-	limited  *prometheus.CounterVec
-	collided prometheus.Counter
-	byName   bool
-}
-
-func newMetrics(opts Options) *metrics {
-	var names []string
-	if opts.NamesInMetrics {
-		names = []string{"alertname"}
-	}
-	m := &metrics{
-		byName: opts.NamesInMetrics,
-		limited: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "alertmanager_alerts_limited_total",
-			Help: "Alerts that were dropped because their alertname was at its limit.",
-		}, names),
-		collided: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alerts_collided_total",
-			Help: "Alerts that were dropped because the hash of their labels is that of another alert.",
-		}),
-	}
-	if opts.Registerer != nil {
-		limit := prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "alertmanager_alerts_per_alert_limit",
-			Help: "How many alerts of one alertname may fire at once; 0 is without limit.",
-		})
-		limit.Set(float64(opts.PerAlertnameLimit))
-		opts.Registerer.MustRegister(limit, m.limited, m.collided)
-	}
-	if !m.byName {
-		m.limited.WithLabelValues()
-	}
-	return m
-}
-
-func (m *metrics) limit(a *Alert) {
-	if m.byName {
-		m.limited.WithLabelValues(strings.Clone(a.Name())).Inc()
-		return
-	}
-	m.limited.WithLabelValues().Inc()
-}
-
-func (m *metrics) count(res PutResult) {
-	if res.Collided > 0 {
-		m.collided.Add(float64(res.Collided))
 	}
 }

@@ -128,7 +128,7 @@ func TestQuotaIsInTheMetrics(t *testing.T) {
 # HELP alertmanager_alerts_limited_total Alerts that were dropped because their alertname was at its limit.
 # TYPE alertmanager_alerts_limited_total counter
 alertmanager_alerts_limited_total{alertname="x"} 2
-# HELP alertmanager_alerts_per_alert_limit How many alerts of one alertname may fire at once; 0 is without limit.
+# HELP alertmanager_alerts_per_alert_limit Maximum number of firing alerts per alertname, or 0 if unlimited.
 # TYPE alertmanager_alerts_per_alert_limit gauge
 alertmanager_alerts_per_alert_limit 1
 `

@@ -6,41 +6,44 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+	"github.com/go-openapi/strfmt"
 
 	"tocsin/fsm/model"
 )
 
-// reader takes a body apart, one alert at a time. It belongs to one call of
-// Decode and is used again by later ones.
+// reader is the general JSON parser for a body. It reads one alert at a time. Readers are pooled,
+// and each serves one call of Decode at a time.
 type reader struct {
 	src     bytes.Buffer
 	json    *jsontext.Decoder
 	guesses [ahead]*Alert
-	// The rest is the alert that was read last.
+	// The following fields describe the alert that was read last.
 	labels, notes    pairs
 	hasLabels        bool
 	startsAt, endsAt int64
 	generator        []byte
-	// unreadable says that a value has the wrong type or format. flaw describes the first such
+	// malformed is set if a value has the wrong type or format. problem describes the first such
 	// value, unless quiet is set.
 	unreadable, quiet bool
 	flaw              error
-	// labelsOf and notesOf, if set, have the same labels or annotations, and stand in for them.
+	// labelsOf and annotationsOf, if set, are stored alerts with the same labels or annotations.
+	// The corresponding pairs are then empty.
 	labelsOf, notesOf *Alert
-	// hash is that of labels. It is not set with labelsOf.
+	// hash is the hash of labels. It is not set if labelsOf is.
 	hash model.AlertHash
-	// url is generator once it is checked.
+	// url is generator after validation.
 	url string
-	// text is room for one string.
+	// text is a scratch buffer for one string.
 	text []byte
-	// urls are valid generator URLs by their JSON, without the quotes.
+	// urls caches valid generator URLs, keyed by their JSON without the quotes.
 	urls map[string]string
 }
 
-// maxKept bounds the room that a reader keeps for later bodies, in bytes a
-// buffer.
+// maxPooledBytes limits the total size of the buffers that a pooled reader retains.
 const maxKept = 64 << 10
 
 func newReader() *reader {
@@ -54,7 +57,7 @@ func (r *reader) open(body []byte) {
 	r.json.Reset(&r.src, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 }
 
-// close lets go of the body and of room that was unusually large.
+// close releases the body and any unusually large buffers.
 func (r *reader) close() {
 	r.reset()
 	r.src = bytes.Buffer{}
@@ -64,7 +67,7 @@ func (r *reader) close() {
 	}
 }
 
-// reset forgets the alert that was read last.
+// reset clears the alert that was read last.
 func (r *reader) reset() {
 	r.labels.reset()
 	r.notes.reset()
@@ -73,10 +76,10 @@ func (r *reader) reset() {
 	r.unreadable, r.flaw = false, nil
 }
 
-// readAlert reads the next element of the array. As with Go's encoding/json,
-// names match in any case, unknown ones are skipped, and of a name that repeats
-// the last counts, except that the contents of objects add up. Only invalid JSON
-// is an error: a value of the wrong type sets r.unreadable, and reading continues.
+// readAlert reads the next element of the array. As in encoding/json, field names are
+// case-insensitive and unknown fields are skipped. If a field is repeated, the last value wins,
+// except that objects are merged. Only invalid JSON is an error: a value of the wrong type sets
+// r.malformed, and reading continues.
 func (r *reader) readAlert() error {
 	r.reset()
 	if r.json.PeekKind() != jsontext.KindBeginObject {
@@ -115,7 +118,8 @@ func (r *reader) readField() error {
 	}
 }
 
-// readURL reads the generator URL. A value of another type is kept as its JSON, which is no URL.
+// readURL reads the generator URL. A value that is not a string is kept as raw JSON, which checkURL
+// then rejects.
 func (r *reader) readURL() error {
 	raw, err := r.json.ReadValue()
 	if err != nil {
@@ -178,8 +182,8 @@ func (r *reader) readTime(t *int64) error {
 	return nil
 }
 
-// readString adds the next value to dst; null is the empty string. Bytes that
-// are not UTF-8 become U+FFFD.
+// readString appends the next string to dst, treating null as empty. Invalid UTF-8 is replaced with
+// U+FFFD.
 func (r *reader) readString(dst []byte, want string) ([]byte, error) {
 	switch r.json.PeekKind() {
 	case jsontext.KindString:
@@ -195,7 +199,7 @@ func (r *reader) readString(dst []byte, want string) ([]byte, error) {
 	return unquote(dst, raw), nil
 }
 
-// readName is the next name of an object. It is valid until the next read.
+// readName returns the next name in an object. The result is valid until the next read.
 func (r *reader) readName() ([]byte, error) {
 	raw, err := r.json.ReadValue()
 	if err != nil {
@@ -205,16 +209,15 @@ func (r *reader) readName() ([]byte, error) {
 	return r.text, nil
 }
 
-// unquote adds the text of a JSON string to dst. The syntax was checked when
-// raw was read; the error that AppendUnquote still has tells of what it
-// replaced by U+FFFD, which is what we want.
+// unquote appends the contents of a JSON string to dst. The syntax of raw has already been checked,
+// so AppendUnquote can only report that it replaced invalid UTF-8.
 func unquote(dst []byte, raw jsontext.Value) []byte {
 	dst, _ = jsontext.AppendUnquote(dst, raw)
 	return dst
 }
 
-// next takes a delimiter that was peeked at. It fails if the delimiter may not
-// stand there, as behind a comma.
+// readDelimiter consumes a delimiter that the caller has peeked at. It fails if the delimiter is
+// not allowed there, for example after a comma.
 func (r *reader) next() error {
 	if _, err := r.json.ReadToken(); err != nil {
 		return r.failed(err)
@@ -229,14 +232,14 @@ func (r *reader) skip() error {
 	return nil
 }
 
-// markUnreadable marks the alert as unreadable, and reports whether the caller should set r.flaw.
+// markMalformed marks the alert as malformed, and reports whether the caller should set r.problem.
 func (r *reader) markUnreadable() bool {
 	first := !r.unreadable
 	r.unreadable = true
 	return first && !r.quiet
 }
 
-// skipUnexpected skips a value of the wrong type, and marks the alert as unreadable. It returns an
+// skipUnexpected skips a value of the wrong type and marks the alert as malformed. It returns an
 // error if the value is not valid JSON.
 func (r *reader) skipUnexpected(want string) error {
 	if !r.markUnreadable() {
@@ -253,8 +256,8 @@ func (r *reader) skipUnexpected(want string) error {
 	return nil
 }
 
-// failed is the refusal for an error of the JSON decoder. A body without any
-// value is as good as none.
+// bodyError converts an error of the JSON decoder to a *BodyError. A body without any JSON value
+// counts as missing.
 func (r *reader) failed(err error) error {
 	if errors.Is(err, io.EOF) && r.json.StackDepth() == 0 {
 		return requiredError("alerts")
@@ -266,15 +269,15 @@ func (r *reader) failed(err error) error {
 	return parseError(r.json.InputOffset(), err)
 }
 
-// isURI is the test of the API's format "uri": a request URI once the fragment
-// is off.
+// isURI reports whether b has the API's "uri" format: a request URI with an optional fragment.
 func isURI(b []byte) bool {
 	b, _, _ = bytes.Cut(b, []byte{'#'})
 	_, err := url.ParseRequestURI(string(b))
 	return err == nil
 }
 
-// checkURL sets r.url, and reports whether it is valid. What the store knows was checked before.
+// checkURL reports whether the generator URL is valid, and if so, sets r.url. The URL of the stored
+// alert, known, is not validated again.
 func (r *reader) checkURL(known *Alert) bool {
 	switch {
 	case r.url != "":
@@ -303,4 +306,60 @@ func kindName(k jsontext.Kind) string {
 	default:
 		return "an array"
 	}
+}
+
+// field identifies a JSON field of an alert in the API.
+type field uint8
+
+const (
+	fieldUnknown field = iota
+	fieldLabels
+	fieldAnnotations
+	fieldStartsAt
+	fieldEndsAt
+	fieldGenerator
+)
+
+// fieldOf returns the field with the given name, ignoring case.
+func fieldOf(name []byte) field {
+	if f := exactField(name); f != fieldUnknown {
+		return f
+	}
+	for _, n := range [...]string{"labels", "annotations", "startsAt", "endsAt", "generatorURL"} {
+		if strings.EqualFold(string(name), n) {
+			return exactField([]byte(n))
+		}
+	}
+	return fieldUnknown
+}
+
+func exactField(name []byte) field {
+	switch string(name) {
+	case "labels":
+		return fieldLabels
+	case "annotations":
+		return fieldAnnotations
+	case "startsAt":
+		return fieldStartsAt
+	case "endsAt":
+		return fieldEndsAt
+	case "generatorURL":
+		return fieldGenerator
+	default:
+		return fieldUnknown
+	}
+}
+
+// parseTime parses a time in the API's "date-time" format: RFC 3339, or one of several shorter ISO
+// 8601 forms. It returns 0, meaning unset, for the Unix epoch and for an empty string.
+func parseTime(text []byte) (int64, error) {
+	var t time.Time
+	if err := t.UnmarshalText(text); err == nil {
+		return Nanos(t), nil
+	}
+	lenient, err := strfmt.ParseDateTime(string(text))
+	if err != nil {
+		return 0, err
+	}
+	return Nanos(time.Time(lenient)), nil
 }

@@ -79,19 +79,21 @@ func TestKeptGivesWay(t *testing.T) {
 		{"a peer has less", older, alert.Merged, 0, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := alert.NewStore(alert.Options{TellRefreshed: true})
+			s := alert.NewStore(alert.Options{})
 			s.Merge(start, []alert.Alert{alert.Restore(saved, start, false)})
 			now := start.Add(6 * time.Second)
 			put := s.Put
 			if c.from == alert.Merged {
 				put = s.Merge
 			}
-			res := put(now, []alert.Alert{c.in})
+			var changes []alert.Change
+			s.Subscribe(func(cs []alert.Change, _ alert.Origin) { changes = append(changes, cs...) })
+			put(now, []alert.Alert{c.in})
 			switch {
-			case c.kind == 0 && len(res.Changes) > 0:
-				t.Errorf("changes are %v", res.Changes)
-			case c.kind != 0 && (len(res.Changes) != 1 || res.Changes[0].Kind != c.kind):
-				t.Errorf("changes are %v, want %v", res.Changes, c.kind)
+			case c.kind == 0 && len(changes) > 0:
+				t.Errorf("changes are %v, want none", changes)
+			case c.kind != 0 && (len(changes) != 1 || changes[0].Kind != c.kind):
+				t.Errorf("changes are %v, want %v", changes, c.kind)
 			}
 			a := record(t, s, saved).Load()
 			if a.Kept(now) != c.kept || a.Resolved(now) != c.resolved || a.Outlived(now.Add(time.Hour)) != c.kept {

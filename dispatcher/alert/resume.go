@@ -2,10 +2,12 @@ package alert
 
 import "time"
 
-// Resume is called when the process has stood still from one moment until now, and could not take
-// refreshes. An alert that timed out meanwhile is kept as after a restart; see Restored. One that
-// has less than half of its time left gets back the time that it lost. It returns how many alerts
-// are kept longer. Subscribers are not called, because being kept is neither saved nor passed on.
+// Resume extends alerts after the process was suspended between from and now, and so could not
+// receive refreshes. An alert that timed out in that period is kept as after a restart; see
+// Restore. An alert with less than half of its refresh window left is extended by the time lost.
+//
+// Resume returns the number of extended alerts. It does not call subscribers, because the kept
+// state is neither saved nor replicated.
 func (s *Store) Resume(from, now time.Time) (kept int) {
 	for i := range s.shards {
 		sh := &s.shards[i]
@@ -23,7 +25,7 @@ func (s *Store) Resume(from, now time.Time) (kept int) {
 	return kept
 }
 
-// resumed returns what Resume makes of a, or nil if a stays as it is.
+// extendAfterSuspend returns the state of a after Resume, or nil if it is unchanged.
 func resumed(a *Alert, from, now time.Time) *Alert {
 	if !a.timed() || a.Resolved(from) || a.end() > now.Add(a.patience()/2).UnixNano() {
 		return nil

@@ -8,25 +8,24 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// scanner reads the part of JSON that senders use: an array of objects with the five known
-// fields, whose values are strings or objects of strings. It is faster than
-// the general decoder. It judges nothing: at anything else, valid or not, it gives up, and the
-// general decoder reads the body from its start.
+// scanner is a fast parser for the subset of JSON that senders use: an array of objects with the
+// five known fields, whose values are strings or objects of strings. It reports no errors. On any
+// other input, valid or not, it gives up, and the reader parses the body from the start.
 type scanner struct {
 	body   []byte
 	at     int
 	gaveUp bool
-	// start and end are the days of the alert before.
+	// start and end cache the dates of the previous alert.
 	start, end day
 }
 
-// day is a date that parseTime has checked. Other times of that day need no calendar.
+// day is a date that parseTime has validated. Other times on that date need no calendar arithmetic.
 type day struct {
 	json     [len(`"2006-01-02T`)]byte
-	midnight int64 // as in Alert; 0 for no day
+	midnight int64 // nanoseconds since the Unix epoch, or 0 if unset
 }
 
-// skip takes white space, and then c if that is next.
+// skip consumes white space, and then c if it is next. It reports whether it consumed c.
 func (s *scanner) skip(c byte) bool {
 	for ; s.at < len(s.body); s.at++ {
 		switch s.body[s.at] {
@@ -47,16 +46,16 @@ func (s *scanner) need(c byte) {
 	}
 }
 
-// giveUp goes to the end of the body, so that every loop ends.
+// giveUp moves to the end of the body, so that all loops terminate.
 func (s *scanner) giveUp() { s.gaveUp, s.at = true, len(s.body) }
 
-// first enters an array or an object, and reports whether it has an element.
+// first enters an array or object, and reports whether it has any elements.
 func (s *scanner) first(begin, end byte) bool {
 	s.need(begin)
 	return !s.gaveUp && !s.skip(end)
 }
 
-// next reports whether another element follows, and takes the end if none does.
+// next reports whether another element follows. If not, it consumes the closing delimiter.
 func (s *scanner) next(end byte) bool {
 	if s.skip(',') {
 		return true
@@ -65,8 +64,8 @@ func (s *scanner) next(end byte) bool {
 	return false
 }
 
-// raw takes the next string up to the first quote, unchecked. It is for looking up what is known
-// to be a whole string.
+// rawString consumes a string up to the first quote, without handling escapes. The result is only
+// suitable as a key for looking up known strings.
 func (s *scanner) raw() []byte {
 	s.need('"')
 	rest := s.body[s.at:]
@@ -79,7 +78,7 @@ func (s *scanner) raw() []byte {
 	return rest[:n]
 }
 
-// text appends the next string to dst.
+// appendString appends the contents of the next string to dst.
 func (s *scanner) text(dst []byte) []byte {
 	s.need('"')
 	rest := s.body[s.at:]
@@ -93,7 +92,7 @@ func (s *scanner) text(dst []byte) []byte {
 	return s.escaped(dst)
 }
 
-// escaped appends the rest of a string, which the JSON library checks and unquotes.
+// appendEscaped appends the rest of a string, using the JSON library to validate and unquote it.
 func (s *scanner) escaped(dst []byte) []byte {
 	for i := s.at; i < len(s.body); i++ {
 		switch s.body[i] {
@@ -112,8 +111,8 @@ func (s *scanner) escaped(dst []byte) []byte {
 	return dst
 }
 
-// alert is reader.readAlert. Labels and annotations that are those of guess, which may be nil,
-// are not taken apart.
+// scanAlert is the fast version of reader.readAlert. It skips parsing labels and annotations that
+// equal those of guess, which may be nil.
 func (s *scanner) alert(r *reader, guess *Alert) {
 	r.reset()
 	var seen [fieldGenerator + 1]bool
@@ -143,7 +142,8 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 	r.hasLabels = seen[fieldLabels]
 }
 
-// same takes the next object if it is the JSON of the parts, byte for byte, and not empty.
+// skipIfEqual consumes the next object if it is not empty and is byte for byte the JSON of parts.
+// It reports whether it did.
 func (s *scanner) same(parts ...Labels) bool {
 	rest, before := s.body[s.at:], byte('{')
 	for _, ls := range parts {
@@ -173,7 +173,8 @@ func (s *scanner) pairs(p *pairs) {
 	p.source = s.body[from:s.at]
 }
 
-// url reads the generator URL. All alerts of a rule have the same, so the reader remembers some.
+// scanURL reads the generator URL. All alerts of a rule have the same URL, so the reader caches
+// valid ones.
 func (s *scanner) url(r *reader, guess *Alert) {
 	const maxURLs, maxBytes = 256, 4 << 10
 	from := s.at
@@ -205,7 +206,7 @@ func (s *scanner) time(r *reader, last *day) int64 {
 	if err != nil {
 		s.giveUp()
 	}
-	// On the first and the last day that an Alert can have, some times are moved.
+	// Do not cache a date at either end of the representable range, where times are clamped.
 	if usual && len(r.text) == len(usualTime)-2 && ns > 0 && ns < latest.UnixNano()-int64(24*time.Hour) {
 		copy(last.json[:], rest)
 		last.midnight = ns - clock
@@ -213,11 +214,11 @@ func (s *scanner) time(r *reader, last *day) int64 {
 	return ns
 }
 
-// usualTime is how Prometheus writes a time.
+// prometheusTime is the layout in which Prometheus writes times.
 const usualTime = `"2006-01-02T15:04:05.000Z"`
 
-// timeOfDay returns the nanoseconds since midnight, if b begins with a time like usualTime.
-// It does not check the date.
+// timeOfDay returns the nanoseconds since midnight if b begins with a time in the layout
+// prometheusTime. It does not validate the date.
 func timeOfDay(b []byte) (ns int64, ok bool) {
 	if len(b) < len(usualTime) {
 		return 0, false
@@ -232,8 +233,8 @@ func timeOfDay(b []byte) (ns int64, ok bool) {
 	return ms * int64(time.Millisecond), ok && h < 24 && m < 60 && s < 60
 }
 
-// literal counts the bytes at the start of s that are ASCII and stand for themselves in a JSON
-// string. It looks at eight at a time.
+// literalPrefixLen returns the number of leading bytes of s that are ASCII and need no escaping in
+// a JSON string. It checks eight bytes at a time.
 func literal[S string | []byte](s S) int {
 	const each = 0x0101010101010101
 	i := 0
@@ -241,8 +242,8 @@ func literal[S string | []byte](s S) int {
 		b := s[i : i+8]
 		w := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
 			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
-		// A subtraction sets the top bit of a byte that is too small. Its borrow can only
-		// mark later bytes.
+		// Each subtraction sets the top bit of any byte that is too small. A borrow can only mark
+		// later bytes.
 		marks := w | (w - ' '*each) | ((w ^ '"'*each) - each) | ((w ^ '\\'*each) - each)
 		if marks &= 0x80 * each; marks != 0 {
 			return i + bits.TrailingZeros64(marks)/8

@@ -48,12 +48,12 @@ func TestKinds(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := alert.NewStore(alert.Options{})
-			told := alert.NewStore(alert.Options{TellRefreshed: true})
 			now := base.Add(tt.now)
 			for _, b := range tt.before {
 				s.Put(now, []alert.Alert{b})
-				told.Put(now, []alert.Alert{b})
 			}
+			var published []alert.Change
+			s.Subscribe(func(changes []alert.Change, _ alert.Origin) { published = append(published, changes...) })
 			res := s.Put(now, []alert.Alert{tt.put})
 			if tt.want == 0 {
 				if len(res.Changes) != 0 || res.Refreshed != 1 {
@@ -66,9 +66,8 @@ func TestKinds(t *testing.T) {
 			if got := r.Load().Resolved(now); got != tt.endsNow {
 				t.Errorf("resolved = %v, want %v: %s", got, tt.endsNow, show(r.Load()))
 			}
-			if res := told.Put(now, []alert.Alert{tt.put}); tt.name == "later end" &&
-				(len(res.Changes) != 1 || res.Changes[0].Kind != alert.Refreshed || res.Changes[0].Old == res.Changes[0].New) {
-				t.Errorf("with TellRefreshed the result is %+v", res)
+			if tt.name == "later end" && (len(published) != 1 || published[0].Kind != alert.Refreshed || published[0].Old == published[0].New) {
+				t.Errorf("subscriber got %+v, want one refresh", published)
 			}
 		})
 	}

@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"hash/maphash"
 	"iter"
-	"runtime"
 	"slices"
 	"sync"
 )
 
-// table lists the records by fingerprint, which is the order of the API. Each part has a range
-// of fingerprints. Its locks are taken inside a shard's.
+// table lists the records by fingerprint, which is the order of the API. Each part covers a range
+// of fingerprints. Lock order: a shard's lock comes first.
 type table [1 << tableBits]tablePart
 
 const tableBits = 7
 
 type tablePart struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	rows []row
-	// sorted counts the rows that are in order. Those after them came since the last listing.
+	// sorted is the length of the sorted prefix of rows. The remaining rows were added since the
+	// last listing.
 	sorted int
 }
 
@@ -35,9 +35,9 @@ func compareRows(a, b row) int {
 	return Compare(a.record.Load(), b.record.Load())
 }
 
-// signature is a Bloom filter of label values, four bits for each. Of the alerts with ten labels that
-// lack a value, one in 200 has its bits. A search reads only the alerts that have them. Lists of
-// alerts by label would take several times the memory, as most labels belong to a single alert.
+// signature is a Bloom filter of label values, with four bits per value. For alerts with ten
+// labels, the false positive rate is 1 in 200. An inverted index would need several times the
+// memory, because most labels are unique to one alert.
 type signature [2]uint64
 
 func signatureOf(ls Labels) (s signature) {
@@ -63,7 +63,8 @@ func (t *table) add(r *Record) {
 	p.rows = append(p.rows, row{a.Fingerprint, labels, r})
 }
 
-// batches goes through the records that may have the labels. The caller must not keep a batch.
+// batches iterates over the records whose signature includes labels. The caller must not retain a
+// batch.
 func (t *table) batches(labels signature) iter.Seq[[]*Record] {
 	return func(yield func([]*Record) bool) {
 		var batch []*Record
@@ -71,7 +72,7 @@ func (t *table) batches(labels signature) iter.Seq[[]*Record] {
 			if batch = t[i].list(batch, labels); len(batch) < ahead/2 && i < len(t)-1 {
 				continue
 			}
-			// Until the sweep, a label set may have a record that has left beside a new one.
+			// Until the next sweep, a label set can have a retired record as well as a live one.
 			if !yield(slices.DeleteFunc(batch, (*Record).left)) {
 				return
 			}
@@ -93,7 +94,7 @@ func (p *tablePart) list(dst []*Record, labels signature) []*Record {
 	return dst
 }
 
-// sort merges the new rows into the others, from the end. The caller has the lock.
+// sort merges the new rows into the sorted prefix, working backwards. The caller must hold p.mu.
 func (p *tablePart) sort() {
 	old, added := p.rows[:p.sorted], slices.Clone(p.rows[p.sorted:])
 	slices.SortFunc(added, compareRows)
@@ -105,82 +106,17 @@ func (p *tablePart) sort() {
 	p.sorted = len(p.rows)
 }
 
-// sweep drops the records that have left the store.
+// sweep removes retired records.
 func (p *tablePart) sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sort()
 	p.rows = slices.DeleteFunc(p.rows, func(r row) bool { return r.record.left() })
 	p.sorted = len(p.rows)
-	if len(p.rows) < cap(p.rows)/4 { // after a storm
+	if len(p.rows) < cap(p.rows)/4 { // shrink after an alert storm
 		p.rows = append([]row(nil), p.rows...)
 	}
 }
 
-// Many alerts do not fit the processor's caches, and code that works on one after the other waits
-// for memory five times for each. A short loop that only reads has many such waits under way at
-// once. Nothing here changes a result.
-
-// ahead is how many alerts are prefetched together.
+// prefetchBatch is the number of alerts that are prefetched together.
 const ahead = 64
-
-// Prefetched goes through items, with the labels and annotations of their alerts in the cache.
-func Prefetched[T any](items []T, alertOf func(T) *Alert) iter.Seq2[int, T] {
-	return func(yield func(int, T) bool) {
-		var alerts [ahead]*Alert
-		n := 0
-		for some := range slices.Chunk(items, ahead) {
-			for i := range some {
-				alerts[i] = alertOf(some[i])
-			}
-			if len(some) > 1 {
-				prefetch(alerts[:len(some)])
-			}
-			for i := range some {
-				if !yield(n+i, some[i]) {
-					return
-				}
-			}
-			n += len(some)
-		}
-	}
-}
-
-// PrefetchTimes brings the records and their alerts into the cache, but not the labels.
-func PrefetchTimes(records []*Record) {
-	var sum int64
-	for _, r := range records {
-		sum += r.Load().EndsAt
-	}
-	runtime.KeepAlive(sum)
-}
-
-// prefetch follows the pointers of the alerts, one step at a time. Alerts may be nil.
-func prefetch(alerts []*Alert) {
-	const cacheLine, maxBytes = 64, 1 << 10
-	var sum byte
-	found := make([]*Alert, 0, ahead)
-	for _, a := range alerts {
-		if a != nil {
-			found = append(found, a)
-			sum += byte(a.Labels.Size()) + byte(a.EndsAt) + byte(a.keptUntil)
-		}
-	}
-	for _, a := range found {
-		if list := a.Annotations.list; len(list) > 0 {
-			sum += byte(list[0].Size() + list[len(list)-1].Size())
-		}
-		if text := a.Labels.text; text != "" {
-			for i := 0; i < min(len(text), maxBytes); i += cacheLine {
-				sum += text[i]
-			}
-			sum += text[len(text)-1]
-		}
-	}
-	for _, a := range found {
-		for _, one := range a.Annotations.list {
-			sum += one.text[0] + one.text[len(one.text)-1]
-		}
-	}
-	runtime.KeepAlive(sum)
-}

@@ -9,31 +9,29 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The wire form of an alert: a version, flags, the three times with eight bytes
-// each, then the generator URL, the labels and the annotations, each behind its
-// length in bytes as a varint. Labels and annotations are names and values in
-// turn, each behind its length, the names ascending. The form is canonical:
-// equal alerts are equal bytes.
+// The wire format of an alert is a version byte, a flags byte, three times of eight bytes each, and
+// three sections: the generator URL, the labels and the annotations. Each section is prefixed with
+// its length as a varint. Labels and annotations are sequences of length-prefixed names and values,
+// sorted by name. The format is canonical: equal alerts have equal encodings.
 const (
 	wireVersion = 1
 	wireTimeout = 1 << 0 // the only flag
 	wireHead    = 2 + 3*8
 )
 
-// MaxWireSection bounds the generator URL, the labels, and the annotations of an
-// alert in wire form, each in bytes. A POST takes larger ones, but such an alert
-// stays on its node.
+// MaxWireSection is the maximum size in bytes of the generator URL, of the labels, and of the
+// annotations in the wire format. The API accepts larger alerts, but they are not replicated.
 const MaxWireSection = 1 << 20
 
 var (
-	// ErrWire says that bytes are not an alert in wire form.
-	ErrWire = errors.New("not an alert in wire form")
-	// ErrWireVersion says that a newer program wrote the alert.
-	ErrWireVersion = errors.New("alert of a newer program")
+	// ErrWire indicates a corrupt encoding.
+	ErrWire = errors.New("invalid alert encoding")
+	// ErrWireVersion indicates that the alert was encoded by a newer version of Tocsin.
+	ErrWireVersion = errors.New("alert was encoded by a newer version of Tocsin")
 )
 
-// AppendWire writes a behind dst. It returns dst as it is if a part of a is
-// larger than MaxWireSection.
+// AppendWire appends the encoding of a to dst. It returns dst unchanged if a section would exceed
+// MaxWireSection.
 func AppendWire(dst []byte, a *Alert) []byte {
 	var flags byte
 	if a.Timeout {
@@ -52,13 +50,13 @@ func AppendWire(dst []byte, a *Alert) []byte {
 	return out
 }
 
-// Size is about how many bytes the wire form has. It reads none of the labels' text.
+// Size estimates the size of the alert's encoding in bytes, without reading the text of its labels.
 func (a *Alert) Size() int {
 	n := wireHead + len(a.GeneratorURL) + a.Labels.Size()
 	for _, one := range a.Annotations.list {
 		n += one.Size()
 	}
-	// The wire form has no quotes, and each of these texts has those of one pair at least.
+	// The encoding has no JSON punctuation, and each of these texts has at least one pair's worth.
 	return n - (1+a.Annotations.Len())*punctuation
 }
 
@@ -71,7 +69,8 @@ func appendLabels(dst []byte, parts ...Labels) []byte {
 	return dst
 }
 
-// appendSection appends the parts behind their length, and reports whether that is allowed.
+// appendSection appends parts as a length-prefixed section, and reports whether it is within
+// MaxWireSection.
 func appendSection(dst []byte, parts ...Labels) ([]byte, bool) {
 	section := appendLabels(make([]byte, 0, 1024), parts...)
 	return append(binary.AppendUvarint(dst, uint64(len(section))), section...), len(section) <= MaxWireSection
@@ -85,15 +84,15 @@ func uvarintLen(v uint64) int {
 	return n
 }
 
-// ReadWire reads what AppendWire wrote, and nothing behind it. The alert has its
-// hash and fingerprint, and shares no memory with b. Errors: ErrWire,
+// ReadWire decodes an alert that AppendWire encoded. b must have no trailing data. The alert has
+// its hash and fingerprint set, and shares no memory with b. The error wraps ErrWire or
 // ErrWireVersion.
 func ReadWire(b []byte) (Alert, error) {
 	if len(b) > 0 && b[0] > wireVersion {
 		return Alert{}, fmt.Errorf("%w: version %d", ErrWireVersion, b[0])
 	}
 	if len(b) < wireHead || b[0] != wireVersion || b[1]&^wireTimeout != 0 {
-		return Alert{}, fmt.Errorf("%w: head", ErrWire)
+		return Alert{}, fmt.Errorf("%w: bad header", ErrWire)
 	}
 	a := Alert{
 		Timeout:   b[1]&wireTimeout != 0,
@@ -105,7 +104,7 @@ func ReadWire(b []byte) (Alert, error) {
 	labels, rest, ok2 := wireSection(rest)
 	annotations, rest, ok3 := wireSection(rest)
 	if !ok1 || !ok2 || !ok3 || len(rest) > 0 || !utf8.Valid(generator) {
-		return Alert{}, fmt.Errorf("%w: sections", ErrWire)
+		return Alert{}, fmt.Errorf("%w: bad section", ErrWire)
 	}
 	if len(generator) > 0 {
 		a.GeneratorURL = sharedURL(generator)
@@ -133,17 +132,17 @@ func readAnnotations(section []byte) (Annotations, error) {
 	return Annotations{append([]Labels(nil), list...)}, err
 }
 
-// wirePairs goes through packed names and values. The names must ascend, without
-// repeats, and all must be valid UTF-8, which the hash of labels rests on.
+// readPairs calls each for every packed name and value in b. Names must be strictly ascending. All
+// text must be valid UTF-8, because label hashes depend on that.
 func wirePairs(b []byte, each func(name, value []byte)) error {
 	for last, first := []byte(nil), true; len(b) > 0; first = false {
 		name, rest, ok1 := wireSection(b)
 		value, rest, ok2 := wireSection(rest)
 		switch {
 		case !ok1 || !ok2 || !utf8.Valid(name) || !utf8.Valid(value):
-			return fmt.Errorf("%w: a name or a value", ErrWire)
+			return fmt.Errorf("%w: bad name or value", ErrWire)
 		case !first && string(last) >= string(name):
-			return fmt.Errorf("%w: names do not ascend", ErrWire)
+			return fmt.Errorf("%w: names are not sorted", ErrWire)
 		}
 		each(name, value)
 		last, b = name, rest
@@ -151,8 +150,8 @@ func wirePairs(b []byte, each func(name, value []byte)) error {
 	return nil
 }
 
-// wireSection takes what stands behind its length off the front of b. A length
-// in more bytes than it needs is refused, so that there is one form only.
+// cutSection splits a length-prefixed section off the front of b. It rejects a length that is not
+// minimally encoded, to keep the format canonical.
 func wireSection(b []byte) (section, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > MaxWireSection || n != uvarintLen(size) || size > uint64(len(b)-n) {
@@ -161,8 +160,7 @@ func wireSection(b []byte) (section, rest []byte, ok bool) {
 	return b[n : n+int(size)], b[n+int(size):], true
 }
 
-// Checksum is a checksum of what an alert says but for its end and its time of
-// update: two states of an alert with equal sums differ at most in those.
+// Checksum returns a hash of all fields of the alert except EndsAt and UpdatedAt.
 func (a *Alert) Checksum() uint64 {
 	var room [1024]byte
 	b := binary.LittleEndian.AppendUint64(room[:0], a.Fingerprint)

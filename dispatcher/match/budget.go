@@ -7,30 +7,31 @@ import (
 )
 
 const (
-	// ShortValueLen is the length in bytes up to which every expression is applied to a value.
+	// ShortValueLen is the length in bytes up to which a value is matched without charging the
+	// budget.
 	ShortValueLen = 256
-	// maxLongWork is the Work that longer values may take in one Budget: about 0.2 seconds.
+	// maxLongWork is the Work that one Budget allows for longer values. It takes about 0.2 seconds.
 	maxLongWork = 32 * MaxWork
 )
 
-// Budget limits the work of regular expressions on long label values, for one question about
-// one alert. Work is measured for values of 64 characters, but a value can have megabytes.
+// Budget limits the work of regular expressions on long label values during one lookup for one
+// alert. Work assumes values of 64 characters, but a value can be megabytes long.
 //
-// A matcher that the budget does not allow does not match, even if it is negated. So the alert
-// is neither silenced nor inhibited by that matcher, and stays with the parent route: it is
-// still notified. The result does not depend on time, so all nodes agree on it.
+// A matcher that exceeds the budget does not match, even if it is negated. It therefore neither
+// silences nor inhibits the alert, which stays on the parent route and is still notified. The
+// result does not depend on timing, so all nodes agree on it.
 //
-// The zero Budget is unused.
+// The zero Budget is ready to use.
 type Budget struct {
 	spent   int64
 	refused bool
 }
 
-// Exceeded reports whether Allows has returned false.
+// Exceeded reports whether Allow has ever returned false.
 func (b *Budget) Exceeded() bool { return b.refused }
 
-// Allow reports whether an expression of the given work may be applied to value, and if so
-// charges for it.
+// Allow reports whether an expression with the given work may be applied to value, and if so,
+// charges the budget.
 func (b *Budget) Allow(w Work, value string) bool {
 	if len(value) <= ShortValueLen {
 		return true
@@ -44,21 +45,21 @@ func (b *Budget) Allow(w Work, value string) bool {
 	return true
 }
 
-// WorkOf returns the work of a matcher, which is zero without a regular expression.
+// WorkOf returns the work of a matcher. It is zero unless the matcher has a regular expression.
 func WorkOf(m *labels.Matcher) Work {
 	var w Work
 	if m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp {
-		_ = w.Add(m.Value) // the expression is valid, and w is set even if it is costly
+		_ = w.Add(m.Value) // the expression is valid, and w is set even if it exceeds MaxWork
 	}
 	return w
 }
 
-// MatchesValue reports whether m matches value, with a Budget of its own.
+// MatchesValue reports whether m matches value, using a new Budget.
 func MatchesValue(m *labels.Matcher, value string) bool {
 	return (len(value) <= ShortValueLen || new(Budget).Allow(WorkOf(m), value)) && m.Matches(value)
 }
 
-// NewFilter returns a filter for the API that applies each matcher as Value does.
+// NewFilter returns an API filter that applies each matcher with MatchesValue.
 func NewFilter(ms []*labels.Matcher) alert.Filter {
 	return alert.NewFilter(ms).WithMatchFunc(MatchesValue)
 }

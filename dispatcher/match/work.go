@@ -8,23 +8,22 @@ import (
 	"regexp/syntax"
 )
 
-// ErrCostly says that regular expressions would take too long to match.
+// ErrCostly indicates that regular expressions would take too long to match.
 var ErrCostly = errors.New("regular expression is too costly to match")
 
-// MaxWork is the largest Work. It has room for 10,000 host names beside each other,
-// and takes some milliseconds for each alert at worst.
+// MaxWork is the largest Work that is accepted. It allows an alternation of 10,000 host names, and
+// takes at most a few milliseconds per alert.
 const MaxWork = 500_000
 
-// Work is how many steps it takes at most to match regular expressions with a
-// value of 64 characters each. It counts each character of an expression as often
-// as a match can be there with different characters of the value: so names beside
-// each other cost little, and repetitions within repetitions a lot. No value of that
-// length takes more steps, whatever it is. The zero Work is that of no expression.
+// Work is an upper bound on the steps needed to match regular expressions against any value of 64
+// characters. Each character of an expression counts once for every position in the value at which
+// a match can reach it. Alternations of literals are therefore cheap, and nested repetitions
+// expensive. The zero value means no expressions.
 type Work int
 
-// Add adds the work of an expression. Errors: ErrCostly if all together are more
-// than MaxWork, with what to write instead; that of regexp.Compile if the expression
-// is not valid. It takes no longer than a match may.
+// Add adds the work of an expression. It returns a syntax error if the expression is invalid, or an
+// error that wraps ErrCostly if the total exceeds MaxWork. Add itself takes no longer than the most
+// expensive match that is allowed.
 func (w *Work) Add(expression string) error {
 	re, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
@@ -37,7 +36,8 @@ func (w *Work) Add(expression string) error {
 	return nil
 }
 
-// CompileRegexp compiles an expression for whole values. Errors: those of Work.Add.
+// CompileRegexp compiles an expression that is anchored at both ends. It returns the same errors as
+// Work.Add.
 func CompileRegexp(expression string) (*regexp.Regexp, error) {
 	expression = "^(?:" + expression + ")$"
 	if err := new(Work).Add(expression); err != nil {
@@ -48,7 +48,7 @@ func CompileRegexp(expression string) (*regexp.Regexp, error) {
 
 func isCostly(err error) bool { return errors.Is(err, ErrCostly) }
 
-// places are the characters of a value, modulo 64, at which a match can be at some
+// positions is a bit set of the offsets in a value, modulo 64, at which a match can reach some
 // point of the expression.
 type places uint64
 
@@ -57,8 +57,8 @@ const anywhere = ^places(0)
 func (p places) count() Work            { return Work(bits.OnesCount64(uint64(p))) }
 func (p places) after(runes int) places { return places(bits.RotateLeft64(uint64(p), runes)) }
 
-// walk adds the work of re for matches that begin at these places, and returns
-// where they can end.
+// walk adds the work of re for matches that start at from, and returns the positions at which they
+// can end.
 func (w *Work) walk(re *syntax.Regexp, from places) places {
 	if *w > MaxWork {
 		return from
@@ -91,7 +91,7 @@ func (w *Work) walk(re *syntax.Regexp, from places) places {
 		return anywhere
 	case syntax.OpRepeat:
 		return w.repeat(re, from)
-	default: // what matches between characters
+	default: // empty-width assertions
 		return from
 	}
 }
@@ -114,11 +114,11 @@ func (w *Work) repeat(re *syntax.Regexp, from places) places {
 	return ends
 }
 
-// overlap is how many beginnings of a text can end at the same character of a
-// value: 1 for most words, all for one letter repeated.
+// overlap returns the largest number of prefixes of text that can end at the same position in a
+// value. It is 1 for most words, and len(text) for a repeated letter.
 func overlap(text []rune) Work {
-	// border[i] is the length of the longest beginning of text[:i+1] that is also
-	// its end, without the whole; depth[i] counts these, the whole included.
+	// border[i] is the length of the longest proper prefix of text[:i+1] that is also its suffix.
+	// depth[i] is the number of such prefixes, plus one for text[:i+1] itself.
 	border, depth := make([]int, len(text)), make([]Work, len(text))
 	deepest := Work(0)
 	for i := range text {

@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// maxGroupBytes is the size above which a group's labels are abbreviated. They are part of
-	// the group's key, which every delivery repeats and which has to fit into a claim.
+	// maxGroupBytes is the size above which a group's labels are abbreviated. They are part of the
+	// group key, which every delivery repeats and which must fit in a claim.
 	maxGroupBytes = 32 << 10
 	// An abbreviation keeps at most keptLabels labels, of at most keptBytes each.
 	keptLabels, keptBytes = 32, 256
-	// digestLabel has the hash of all labels of an abbreviated group.
+	// digestLabel holds the hash of all labels of an abbreviated group.
 	digestLabel = "tocsin_group"
 )
 
-// abbreviate returns the labels of a group, or if they are too large, the first short ones and
-// a digest. Different labels have different abbreviations.
+// abbreviate returns group unchanged unless it exceeds maxGroupBytes. In that case it returns the
+// first few short labels and a digest, so that different groups remain distinct.
 func abbreviate(group alert.Labels) alert.Labels {
 	if group.Size() <= maxGroupBytes {
 		return group

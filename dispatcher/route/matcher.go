@@ -3,7 +3,6 @@ package route
 import (
 	"regexp"
 	"regexp/syntax"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -14,8 +13,8 @@ import (
 	"tocsin/dispatcher/match"
 )
 
-// test is one matcher in the form that is quickest to ask. Exactly one of its
-// ways is used, told by how.
+// matcher is a label matcher compiled for speed. kind selects which of value, literals, prefix and
+// regexp is used.
 type test struct {
 	name   string
 	how    how
@@ -26,7 +25,7 @@ type test struct {
 	prefix   string
 	regexp   *regexp.Regexp
 	work     match.Work
-	// empty says whether a label that is not there matches, before negate.
+	// matchesEmpty is the result for a missing label, before negation.
 	empty bool
 }
 
@@ -39,7 +38,7 @@ const (
 	howRegexp
 )
 
-// compile makes the test of a matcher.
+// compileMatcher returns the fastest matcher that is equivalent to m.
 func compile(m *labels.Matcher) test {
 	t := test{
 		name:   m.Name,
@@ -50,7 +49,7 @@ func compile(m *labels.Matcher) test {
 		return t
 	}
 	anchored := "^(?:" + m.Value + ")$"
-	// NewMatcher has compiled the same text, so neither call can fail.
+	// labels.NewMatcher has already compiled this expression, so it is valid.
 	t.regexp = regexp.MustCompile(anchored)
 	t.empty = t.regexp.MatchString("")
 	t.how, t.work = howRegexp, match.WorkOf(m)
@@ -91,8 +90,7 @@ func (t *test) matches(ls alert.Labels, b *match.Budget) bool {
 	return hit != t.negate
 }
 
-// prefixOf is the literal text before a closing ".*", where that is all there
-// is to an expression.
+// prefixOf returns the prefix if re consists of a literal prefix followed by ".*".
 func prefixOf(re *syntax.Regexp) (string, bool) {
 	switch {
 	case anything(re):
@@ -106,22 +104,22 @@ func prefixOf(re *syntax.Regexp) (string, bool) {
 	}
 }
 
-// anything is ".*" without the flag that lets the dot match line ends.
+// isDotStar reports whether re is ".*" without the s flag.
 func anything(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpStar && re.Sub[0].Op == syntax.OpAnyCharNotNL
 }
 
-// literal is a text to be found as it stands. The replacement character is left
-// to the regexp package: there it also matches bytes that are not UTF-8. So are surrogates,
-// which a conversion to a string turns into that character.
+// isLiteral reports whether re can be matched by comparing strings. It excludes U+FFFD, which
+// package regexp also matches against invalid UTF-8, and surrogates, which become U+FFFD in a
+// string.
 func literal(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0 && !strings.ContainsRune(string(re.Rune), unicode.ReplacementChar)
 }
 
-// maxLiterals bounds how many texts an expression is written out to.
+// maxLiterals limits the number of strings into which an expression is expanded.
 const maxLiterals = 64
 
-// literalsOf are all texts that an expression matches, where they are few.
+// literalsOf returns all strings that re matches, or false if there are too many.
 func literalsOf(re *syntax.Regexp) ([]string, bool) {
 	switch re.Op {
 	case syntax.OpEmptyMatch:
@@ -185,39 +183,4 @@ func concatsOf(subs []*syntax.Regexp) ([]string, bool) {
 		texts = longer
 	}
 	return texts, true
-}
-
-// Disjoint reports whether it is sure that no alert matches both lists. It is sure where,
-// for one label, a list allows a few values and the other refuses them all, or the two ask
-// for different prefixes.
-func Disjoint(a, b labels.Matchers) bool {
-	for _, x := range a {
-		for _, y := range b {
-			if x.Name == y.Name && (excludes(x, y) || excludes(y, x)) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// excludes reports whether y surely matches no value that x matches.
-func excludes(x, y *labels.Matcher) bool {
-	if x.Type == labels.MatchEqual {
-		return !y.Matches(x.Value)
-	}
-	re, err := syntax.Parse(x.Value, syntax.Perl)
-	if x.Type != labels.MatchRegexp || err != nil {
-		return false
-	}
-	if values, ok := literalsOf(re); ok {
-		return !slices.ContainsFunc(values, y.Matches)
-	}
-	other, err := syntax.Parse(y.Value, syntax.Perl)
-	if y.Type != labels.MatchRegexp || err != nil {
-		return false
-	}
-	p, one := prefixOf(re)
-	q, both := prefixOf(other)
-	return one && both && !strings.HasPrefix(p, q) && !strings.HasPrefix(q, p)
 }

@@ -2,12 +2,12 @@ package route
 
 import amconfig "github.com/prometheus/alertmanager/config"
 
-// maxTreeSize is the largest Size of a tree that New builds.
+// maxTreeSize is the largest estimated size, in bytes, of a tree that New builds.
 const maxTreeSize = 256 << 20
 
-// EstimateSize returns about how many bytes the tree of cr needs, together with one group on each route.
-// That can be far more than the text has, because every route repeats the matchers and labels of
-// its parents. Size builds nothing.
+// EstimateSize estimates the bytes needed by the tree of cr and one group on each route, without
+// building the tree. The result can far exceed the size of the configuration, because every route
+// repeats the matchers and labels of its ancestors.
 func EstimateSize(cr *amconfig.Route) int { return sizeBelow(cr, 0) }
 
 func sizeBelow(cr *amconfig.Route, inherited int) int {

@@ -18,7 +18,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Alertmanager's defaults for what the root route does not say.
+// Alertmanager's defaults for the root route.
 const (
 	defaultGroupWait      = 30 * time.Second
 	defaultGroupInterval  = 5 * time.Minute
@@ -32,11 +32,11 @@ type Tree struct {
 	storms map[string]*Route // by receiver
 }
 
-// New compiles a routing tree. The error says which matcher is not valid, or that the tree
-// is larger than MaxSize; a configuration that was checked causes neither.
+// New compiles a routing tree. It returns an error if a matcher is invalid or the tree is too
+// large. Neither happens for a configuration that has passed its checks.
 func New(cr *amconfig.Route) (*Tree, error) {
 	if size := EstimateSize(cr); size > maxTreeSize {
-		return nil, fmt.Errorf("the routes need %d bytes, and may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTreeSize)
+		return nil, fmt.Errorf("the routes need %d bytes of memory, but the limit is %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTreeSize)
 	}
 	b := builder{same: make(map[sameKey]int)}
 	root, err := b.build(cr, nil, 0)
@@ -51,13 +51,13 @@ func New(cr *amconfig.Route) (*Tree, error) {
 	return t, nil
 }
 
-// Root is the route that every alert falls back to.
+// Root returns the root route, which every alert matches.
 func (t *Tree) Root() *Route { return t.root }
 
-// Routes are all routes in the order of their Idx.
+// Routes returns all routes, ordered by Idx.
 func (t *Tree) Routes() []*Route { return t.routes }
 
-// All visits all routes, parents before their children.
+// All iterates over all routes, parents before their children.
 func (t *Tree) All() iter.Seq[*Route] {
 	return func(yield func(*Route) bool) {
 		var visit func(*Route) bool
@@ -76,12 +76,11 @@ func (t *Tree) All() iter.Seq[*Route] {
 	}
 }
 
-// Match is the routes that an alert with these labels takes, in the order of
-// the configuration. There is always at least one.
+// Match returns the routes of an alert with the given labels, in the order of the configuration. It
+// always returns at least one.
 func (t *Tree) Match(ls alert.Labels) []*Route { return t.AppendMatch(nil, ls) }
 
-// AppendMatch is Match for callers that bring their own slice; it allocates
-// only if dst is too short.
+// AppendMatch is like Match, but appends to dst. It allocates only if dst is too small.
 func (t *Tree) AppendMatch(dst []*Route, ls alert.Labels) []*Route {
 	if r := t.storm(ls); r != nil {
 		return append(dst, r)
@@ -89,9 +88,8 @@ func (t *Tree) AppendMatch(dst []*Route, ls alert.Labels) []*Route {
 	return t.root.append(dst, ls, new(match.Budget))
 }
 
-// LedgerKeys are the ledger keys of all groups whose key Alertmanager writes like
-// this for the receiver: more than one where routes share a key, none where no
-// route has such groups.
+// LedgerKeys returns the ledger keys that correspond to an Alertmanager group key and receiver. It
+// returns several if routes share a key, and none if no route produces that group key.
 func (t *Tree) LedgerKeys(groupKey, receiver string) []string {
 	var out []string
 	for _, r := range t.routes {
@@ -149,7 +147,7 @@ func indexOf(routes []*Route) *match.Index[int] {
 	return match.NewIndex(entries)
 }
 
-// sameness is what keeps r apart from routes visited before it that have the
+// nextKeySuffix returns the suffix that distinguishes r from previously visited routes with the
 // same key and receiver.
 func (b *builder) sameness(r *Route) string {
 	k := sameKey{r.Key, r.Receiver}
@@ -160,7 +158,7 @@ func (b *builder) sameness(r *Route) string {
 	return ""
 }
 
-// matchersOf are a route's matchers of all three forms, sorted.
+// matchersOf returns the sorted matchers from a route's match, match_re and matchers fields.
 func matchersOf(cr *amconfig.Route) (labels.Matchers, error) {
 	var ms labels.Matchers
 	add := func(t labels.MatchType, name, value string) error {
@@ -177,8 +175,8 @@ func matchersOf(cr *amconfig.Route) (labels.Matchers, error) {
 		}
 	}
 	for name, re := range cr.MatchRE {
-		// Alertmanager compiles the anchored text again, so the key of such a
-		// route shows the anchors.
+		// Alertmanager recompiles the anchored expression, so the anchors appear in the route's
+		// key.
 		if err := add(labels.MatchRegexp, name, re.String()); err != nil {
 			return nil, err
 		}
@@ -188,8 +186,7 @@ func matchersOf(cr *amconfig.Route) (labels.Matchers, error) {
 	return ms, nil
 }
 
-// inherit is a route with the options of cr, or where it says nothing those of
-// its parent.
+// inherit returns a route with the options of cr. Options that cr does not set come from parent.
 func inherit(cr *amconfig.Route, parent *Route) *Route {
 	r := &Route{
 		GroupWait: defaultGroupWait, GroupInterval: defaultGroupInterval, RepeatInterval: defaultRepeatInterval,
@@ -228,7 +225,7 @@ func inherit(cr *amconfig.Route, parent *Route) *Route {
 	return r
 }
 
-// mergeLabels is the parent's route labels with those of cr over them.
+// mergeLabels returns the parent's route labels, overridden by those of cr.
 func mergeLabels(parent []model.Pair, cr *amconfig.Route) []model.Pair {
 	if len(cr.Labels) == 0 {
 		return parent
@@ -247,44 +244,7 @@ func mergeLabels(parent []model.Pair, cr *amconfig.Route) []model.Pair {
 	return out
 }
 
-// NewDirect returns a route outside of the tree, by which an alert of Tocsin's own goes to one
-// receiver. Keys of the tree begin with "{}", so its key is none of theirs. The caller sets
-// the intervals.
-func NewDirect(alertname, receiver string) *Route {
-	r := &Route{Key: "{alertname=" + strconv.Quote(alertname) + "}", Receiver: receiver, DirectAlertName: alertname}
-	r.ID = r.Key + "/" + receiver
-	r.setGroupBy([]string{"alertname"})
-	return r
-}
-
-// StormAlertName is the name of the alert which tells a receiver that it is at its limit.
-const StormAlertName = "AlertStorm"
-
-// StormLabels are the labels of that alert.
-func StormLabels(receiver string) alert.Labels {
-	return alert.NewLabels(map[string]string{"alertname": StormAlertName, "receiver": receiver, alert.SeverityLabel: "warning"})
-}
-
-// IsStorm reports whether these are the StormLabels of some receiver.
-func IsStorm(ls alert.Labels) bool {
-	return ls.Get("alertname") == StormAlertName && ls.Equal(StormLabels(ls.Get("receiver")))
-}
-
-// WithStormRoutes returns the tree with a direct route for the storm alert of each receiver. They
-// have the intervals of the root.
-func (t *Tree) WithStormRoutes(receivers []string) *Tree {
-	with := *t
-	with.storms = make(map[string]*Route, len(receivers))
-	for i, name := range receivers {
-		r := NewDirect(StormAlertName, name)
-		r.Idx = len(t.routes) + i
-		r.GroupWait, r.GroupInterval, r.RepeatInterval = t.root.GroupWait, t.root.GroupInterval, t.root.RepeatInterval
-		with.storms[name] = r
-	}
-	return &with
-}
-
-// storm returns the route of a storm alert; nil for all other alerts.
+// stormRoute returns the route of a storm alert, or nil for any other alert.
 func (t *Tree) storm(ls alert.Labels) *Route {
 	if !IsStorm(ls) {
 		return nil

@@ -12,27 +12,28 @@ import (
 // ErrBudget is wrapped by the error of a template that exceeds its budget.
 var ErrBudget = errors.New("template is too expensive")
 
-// Each limit of a budget has a base, grows with every byte of the message's data, and has a
-// maximum. A step is one node of a template, or work that takes about as long: 0.2 µs.
+// Each limit of a budget has a base value, grows with the size of the message's data, and has a
+// maximum. A step is one template node, or other work that takes about as long: 0.2 µs.
 const (
 	baseSteps, stepsPerByte, maxSteps    = 500_000, 16, 40_000_000
 	baseMemory, memoryPerByte, maxMemory = 4 << 20, 64, 64 << 20
 	baseOutput, outputPerByte, maxOutput = 1 << 20, 16, 32 << 20
 
-	// maxTime catches work that steps underestimate. It includes the wait for a lane.
+	// executionTimeout catches work that the step count underestimates. It includes the wait for a
+	// lane.
 	maxTime = 10 * time.Second
-	// maxDepth limits the nesting of actions through all template calls, and so the stack.
+	// maxDepth limits the nesting of actions across all template calls, and therefore the stack.
 	maxDepth = 2000
 
-	// An execution that needs more than this must have a place in its lane.
+	// An execution that needs more than this must hold a slot in its lane.
 	cheapSteps, cheapMemory = 50_000, 512 << 10
 )
 
-// In a listing, the route labels of a group have a much smaller budget, because it renders those of
-// all groups and holds the results together. For a message, only their output has a smaller limit.
+// Route labels have a much smaller budget in a listing, which renders the labels of all groups and
+// keeps the results in memory together. In a message, only their output limit is lower.
 const (
-	// MaxLabelOutput is how many bytes the templates of one group's route labels may write together
-	// in a listing.
+	// MaxLabelOutput is the total number of bytes that one group's route labels may render in a
+	// listing.
 	MaxLabelOutput = 4 << 10
 
 	baseLabelSteps, labelStepsPerByte, maxLabelSteps = 10_000, 2, 1_000_000
@@ -42,19 +43,19 @@ const (
 	stepsPerLabel = 50
 )
 
-// budget is what the templates of one message may still use. It must not refer to the
-// message's data. A message is rendered by one goroutine at a time.
+// budget tracks the resources that the templates of one message may use. It must not refer to the
+// message's data. Only one goroutine at a time renders a message.
 type budget struct {
 	// dataSize is the extent of the message's data.
 	dataSize extent
-	// steps, output (in bytes) and spent count over all executions.
+	// steps, output (in bytes) and spent are totals over all executions.
 	steps, stepLimit    int
 	output, outputLimit int
 	spent               time.Duration
 	// memoryLimit is in bytes and applies to each execution.
 	memoryLimit int
-	// labels are the route labels rendered so far, with nil for those in progress. The map
-	// is nil if the data's route labels are already rendered.
+	// labels caches the route labels rendered so far, with nil for those in progress. The map is
+	// nil if the data's route labels are already rendered.
 	labels map[string]*string
 }
 
@@ -68,7 +69,7 @@ func newBudget(data *template.Data) *budget {
 	}
 }
 
-// limitToLabels turns a new budget into that of a group's route labels.
+// limitToLabels reduces a new budget to the limits for a group's route labels.
 func (b *budget) limitToLabels(listing bool) {
 	b.labels = make(map[string]*string)
 	if !listing {
@@ -80,22 +81,22 @@ func (b *budget) limitToLabels(listing bool) {
 	b.outputLimit = MaxLabelOutput
 }
 
-// execution is the rendering of one text of a message.
+// execution is the state of rendering one text of a message.
 type execution struct {
 	*budget
 	sandbox *Sandbox
 	ctx     context.Context
 	data    *template.Data
 	began   time.Time
-	// held is the memory in bytes that the running programs have allocated.
+	// held is the memory, in bytes, that the running programs have allocated.
 	held, depth int
 	// nextClock is the step count at which the clock is read again.
 	nextClock int
-	// lane is the lane in which the execution has a place, or nil.
+	// lane is the lane in which the execution holds a slot, or nil.
 	lane chan struct{}
-	// expressions are the compiled regular expressions, by pattern.
+	// expressions caches compiled regular expressions by pattern.
 	expressions map[string]*expression
-	// exceeded is the last error that ended a program from outside.
+	// exceeded is the last budget or context error that aborted a program.
 	exceeded error
 }
 
@@ -136,7 +137,7 @@ func (x *execution) step(n int) error {
 
 func (x *execution) timeLeft() time.Duration { return maxTime - x.spent - time.Since(x.began) }
 
-// fits returns an error unless n more bytes can be allocated.
+// checkMemory returns an error unless n more bytes can be allocated.
 func (x *execution) fits(n int) error {
 	if n > x.memoryLimit-x.held {
 		return x.fail("needs more than %d bytes of memory", x.memoryLimit)
@@ -157,7 +158,8 @@ func (x *execution) allocate(n int) error {
 	return x.step(1 + n/bytesPerStep)
 }
 
-// keep charges for an output that stays in memory until the message is sent. It passes err on.
+// chargeOutput charges for an output that stays in memory until the message is sent. If err is not
+// nil, it returns err instead.
 func (x *execution) keep(out string, err error) (string, error) {
 	if err != nil {
 		return "", err
@@ -169,8 +171,9 @@ func (x *execution) keep(out string, err error) (string, error) {
 	return out, nil
 }
 
-// enterLane waits for a place among the expensive executions of the receiver's team. However
-// many of a team's messages are due, they then take one processor and one budget of memory.
+// enterLane waits for a slot among the expensive executions of the receiver's team. A team's
+// expensive templates therefore use at most one CPU and one memory budget, however many messages
+// are due.
 func (x *execution) enterLane() error {
 	if x.lane != nil {
 		return nil

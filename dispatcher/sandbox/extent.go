@@ -8,8 +8,8 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// extent is the size of a value when it is printed. A list that contains another list twice
-// takes little memory, but has twice the extent.
+// extent is the printed size of a value. A list that contains another list twice needs little more
+// memory, but has twice the extent.
 type extent struct {
 	bytes int
 	// values counts the strings and numbers, each of which printf can pad.
@@ -81,7 +81,7 @@ func (x *execution) measure(e *extent, v any) error {
 		e.addAlerts(v...)
 	case *template.Data:
 		e.add(x.dataSize)
-		before = e.values // it was measured once
+		before = e.values // measured when the budget was created
 	case []any:
 		e.addStrings("")
 		for _, item := range v {
@@ -89,7 +89,7 @@ func (x *execution) measure(e *extent, v any) error {
 				return err
 			}
 		}
-		before = e.values // the items have paid
+		before = e.values // the items were already charged
 	case map[string]any:
 		e.addStrings("")
 		for key, item := range v {
@@ -109,7 +109,7 @@ func (x *execution) measure(e *extent, v any) error {
 	return x.step(1 + (e.values-before)/valuesPerStep)
 }
 
-// ownSize is the memory of v in bytes, without the values that v only refers to.
+// shallowSize returns the memory of v in bytes, excluding the values that v refers to.
 func ownSize(v reflect.Value) int {
 	switch v.Kind() {
 	case reflect.String:
@@ -125,8 +125,8 @@ func ownSize(v reflect.Value) int {
 	}
 }
 
-// checkAliases charges for the YAML aliases in an output that Alertmanager parses as YAML and
-// then sends as JSON, where each alias is written out.
+// checkAliases charges for the YAML aliases in out. Alertmanager parses some outputs as YAML and
+// sends them as JSON, in which every alias is expanded.
 func (x *execution) checkAliases(out string) error {
 	if !mayHaveAliases(out) {
 		return nil
@@ -138,7 +138,7 @@ func (x *execution) checkAliases(out string) error {
 	if yaml.Unmarshal([]byte(out), &root) != nil {
 		return nil // it is sent as a string
 	}
-	sizes := make(map[*yaml.Node]int) // of the anchors
+	sizes := make(map[*yaml.Node]int) // expanded size of each anchor
 	added := 0
 	var size func(n *yaml.Node) int
 	size = func(n *yaml.Node) int {

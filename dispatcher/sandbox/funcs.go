@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// growth is how many times larger than its arguments the result of an ordinary function can
-// be: JSON and JavaScript escape one byte as six.
+// growth is the largest ratio between the result of an ordinary function and its arguments: JSON
+// and JavaScript escape one byte as six.
 const growth = 6
 
 // builtins are the functions of package template that allocate.
@@ -20,10 +20,10 @@ var builtins = texttemplate.FuncMap{
 	"html": texttemplate.HTMLEscaper, "js": texttemplate.JSEscaper, "urlquery": texttemplate.URLQueryEscaper,
 }
 
-// funcs returns the used functions, bound to the execution that p serves.
+// funcs returns the functions named in used, bound to the current execution of p.
 //
-// The functions report an exceeded budget by panicking with the error, so that they keep their
-// signatures. Package template turns such a panic into an error.
+// To keep their signatures, the functions report an exceeded budget by panicking. Package template
+// converts the panic to an error.
 func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemplate.FuncMap {
 	funcs := texttemplate.FuncMap{
 		enterFunc: func(steps, depth int) bool {
@@ -51,7 +51,8 @@ func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemp
 		switch {
 		case funcs[name] != nil:
 		case name == "append":
-			// Alertmanager's may write into its argument, and so make a list that contains itself.
+			// Alertmanager's append can write into its argument, creating a list that contains
+			// itself.
 			funcs[name] = p.charged(name, func(list []any, items ...any) []any { return slices.Concat(list, items) })
 		case all[name] != nil:
 			funcs[name] = p.charged(name, all[name])
@@ -68,7 +69,7 @@ func must(err error) {
 	}
 }
 
-// charged returns a function like f. It calls f only if the largest possible result fits into
+// withCharge wraps the function f. The wrapper calls f only if the largest possible result fits in
 // the budget, and then charges for the actual result.
 func (p *program) charged(name string, f any) any {
 	fn := reflect.ValueOf(f)
@@ -88,8 +89,8 @@ func (p *program) charged(name string, f any) any {
 	}).Interface()
 }
 
-// largestResult is an upper bound in bytes for the result of a function whose arguments have
-// the given extent. It is a float so that it cannot overflow.
+// largestResult returns an upper bound, in bytes, on the result of a function whose arguments have
+// the given extent. It uses a float to avoid overflow.
 func largestResult(name string, args []reflect.Value, size extent) float64 {
 	bytes, values := float64(size.bytes), float64(size.values)
 	switch name {

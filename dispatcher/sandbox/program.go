@@ -11,7 +11,7 @@ import (
 	"text/template/parse"
 )
 
-// program is a text and the templates that it calls, with charges added. Its functions are
+// program is an instrumented copy of a text and the templates that it calls. Its functions are
 // bound to it, so it serves one execution at a time.
 type program struct {
 	template interface {
@@ -20,26 +20,26 @@ type program struct {
 	x *execution
 }
 
-// The functions that the compiler inserts. A text cannot call them, because parse does not
-// know them.
+// Functions that the compiler inserts. Templates cannot call them, because they are not defined
+// during parsing.
 const (
 	enterFunc  = "tocsin_enter"
 	resultFunc = "tocsin_result"
 	joinFunc   = "tocsin_joiner"
 )
 
-// allocating are the methods of a message's data that allocate without taking an argument.
+// allocatingMethods are the methods of a message's data that take no arguments but allocate.
 var allocating = []string{"Firing", "Resolved", "SortedPairs", "Names", "Values", "String", "GoString"}
 
-// maxEscapeWork limits the nodes that html/template visits before the first execution, where
-// nothing can interrupt it.
+// maxEscapeWork limits the number of nodes that html/template visits before the first execution,
+// which cannot be interrupted.
 const maxEscapeWork = 1 << 20
 
 func (s *Sandbox) parse(text string) (*texttemplate.Template, error) {
 	return texttemplate.New("").Funcs(s.funcs).Parse(text)
 }
 
-// compile makes the program that runs the template of parsed with the given name.
+// compile returns a program that runs the named template of parsed.
 func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool) (*program, error) {
 	c := compiler{
 		own: parsed, shared: s.defined,
@@ -72,21 +72,22 @@ func (s *Sandbox) compile(parsed *texttemplate.Template, name string, html bool)
 
 // compiler copies templates and inserts charges into the copies.
 type compiler struct {
-	// own has the text and its definitions, shared the templates of the set.
+	// own has the text and its definitions. shared has the templates of the set.
 	own, shared *texttemplate.Template
 	trees       map[string]*parse.Tree
 	escapeWork  map[string]int
-	// used are the names of the functions that are called.
+	// used has the names of the functions that the templates call.
 	used map[string]bool
 }
 
-// cost describes a part of a template.
+// cost is the static cost of a part of a template.
 type cost struct {
-	// steps are the nodes of all branches, without loop bodies, which pay for themselves.
+	// steps counts the nodes of all branches. Loop bodies are excluded, because each iteration is
+	// charged separately.
 	steps int
 	// depth is the deepest nesting of actions and parentheses.
 	depth int
-	// escapeWork is how many nodes html/template may visit. It visits the body of each loop
+	// escapeWork is the number of nodes that html/template may visit. It visits each loop body
 	// twice, and each template up to twice.
 	escapeWork int
 }
@@ -97,13 +98,13 @@ func (c *cost) add(o cost) {
 	c.escapeWork = min(c.escapeWork+o.escapeWork, maxEscapeWork+1)
 }
 
-// template compiles a template and those that it calls, and returns its escapeWork.
+// template compiles the named template and the templates that it calls, and returns its escapeWork.
 func (c *compiler) template(name string) int {
 	if c.trees[name] != nil {
 		return c.escapeWork[name]
 	}
 	t := c.own.Lookup(name)
-	// As in package template, an empty definition replaces no other.
+	// As in package template, an empty definition does not replace an existing one.
 	if shared := c.shared.Lookup(name); name != "" && shared != nil && (t == nil || parse.IsEmptyTree(t.Root)) {
 		t = shared
 	}
@@ -155,7 +156,7 @@ func (c *compiler) branch(n *parse.BranchNode) cost {
 	return total
 }
 
-// pipe charges for the results of methods. Functions charge for themselves.
+// pipe inserts charges for the results of methods. Functions are charged by their wrappers.
 func (c *compiler) pipe(p *parse.PipeNode) (total cost) {
 	if p == nil {
 		return total
@@ -224,8 +225,9 @@ func splitField(n parse.Node) (receiver parse.Node, name string) {
 	return nil, ""
 }
 
-// enter returns an action that charges steps and changes the depth. It declares a variable that
-// no text can name, because a declaration writes nothing and html/template leaves it alone.
+// enterAction returns an action that charges steps and adjusts the depth. The action declares a
+// variable, because a declaration produces no output and html/template does not escape it. No
+// template can refer to the variable's name.
 func enter(steps, depth int) []parse.Node {
 	p := pipeline(call(enterFunc, number(steps+1), number(depth)))
 	p.Decl = []*parse.VariableNode{{NodeType: parse.NodeVariable, Ident: []string{"$-"}}}

@@ -8,17 +8,17 @@ import (
 	"unicode/utf8"
 )
 
-// A search takes up to the size of the expression times the length of the text, and replacing
-// all matches can take that long for each match. Package regexp cannot be interrupted, except
-// through a reader. So long searches read their text from a reader that charges the budget.
+// A search can take time proportional to the size of the expression times the length of the text,
+// and replacing all matches can take that long per match. Package regexp can only be interrupted
+// through a reader, so long searches read their text from a reader that charges the budget.
 
 const (
 	// maxPatternBytes limits the work of parsing an expression.
 	maxPatternBytes = 32 << 10
-	// maxDirectWork limits a search that cannot be interrupted, in instructions: about 0.1 s.
+	// maxDirectWork limits an uninterruptible search, in instructions. It takes about 0.1 s.
 	maxDirectWork = 1 << 23
-	// instructionsPerStep assumes that few instructions are active at each character. The
-	// time limit covers the other expressions.
+	// instructionsPerStep assumes that few instructions are active at each character. The timeout
+	// covers expressions for which that is false.
 	instructionsPerStep = 128
 )
 
@@ -26,14 +26,14 @@ const (
 type expression struct {
 	*regexp.Regexp
 	tree *syntax.Regexp
-	// size is about the number of instructions.
+	// size is the approximate number of instructions.
 	size int
-	// resumed skips one character, and then has the next match as its first group. It lets a
-	// reader continue after a match, with that character as the context for ^ and \b.
+	// resumed skips one character and captures the next match as its first group. It lets a search
+	// continue after a match, with that character as the context for ^ and \b.
 	resumed *regexp.Regexp
 }
 
-// expression compiles a pattern, once for each execution.
+// compileRegexp compiles a pattern, at most once per execution.
 func (x *execution) expression(pattern string) (*expression, error) {
 	if e := x.expressions[pattern]; e != nil {
 		return e, nil
@@ -108,7 +108,7 @@ func (x *execution) replaceAll(pattern, with, text string) (string, error) {
 	return out, x.allocate(len(out))
 }
 
-// replaceEach is Regexp.ReplaceAllString, with a charge for each character and each match.
+// replaceEach is like Regexp.ReplaceAllString, but charges for each character and each match.
 func (x *execution) replaceEach(e *expression, with, text string) (string, error) {
 	var out []byte
 	references, copied := strings.Count(with, "$"), 0
@@ -137,7 +137,7 @@ func (x *execution) replaceEach(e *expression, with, text string) (string, error
 	return string(out) + text[copied:], x.allocate(len(text) - copied)
 }
 
-// find returns the positions of the first match at or after from, and those of its groups.
+// find returns the indexes of the first match at or after from, and of its groups.
 func (x *execution) find(e *expression, text string, from int) ([]int, error) {
 	_, width := utf8.DecodeLastRuneInString(text[:from])
 	start := from - width
@@ -164,11 +164,12 @@ func (x *execution) find(e *expression, text string, from int) ([]int, error) {
 	return at[2:], r.err
 }
 
-// chargingReader ends its text early, and sets err, when the budget is exceeded.
+// chargingReader reports EOF early, and sets err, when the budget is exceeded.
 type chargingReader struct {
 	text *strings.Reader
 	x    *execution
-	// size is charged for each character. owed are the instructions not yet charged.
+	// size is charged for each character. owed counts the instructions that have not been charged
+	// yet.
 	size, owed int
 	err        error
 }

@@ -1,18 +1,3 @@
-// Package sandbox runs notification templates under a budget of memory, steps and time.
-//
-// Go cannot stop a running template from outside, and a template that takes all memory would
-// end each node in turn as it becomes the sender. So the sandbox executes its own copy of each
-// template, in which every loop iteration, template call, function call and write is charged
-// to a budget. A template that exceeds the budget fails with ErrBudget. Any other template
-// writes exactly what it writes in Alertmanager.
-//
-// Alertmanager's notifiers execute the strings of their configuration themselves. Wrap and
-// WrapAll replace such a string by one call of a function that hands it to the sandbox.
-//
-// All templates that are executed with the same *template.Data, that is for one message, share
-// one budget. The budget grows with the size of the data.
-//
-// The package must not know receivers, routes or configurations.
 package sandbox
 
 import (
@@ -30,30 +15,31 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// Sandbox runs texts that may call the templates of one set. It is safe for concurrent use.
+// Sandbox runs texts that can call the templates of one template set. It is safe for concurrent
+// use.
 type Sandbox struct {
-	// defined has the named templates. It is only read.
+	// defined has the named templates. It is read-only.
 	defined *texttemplate.Template
 	funcs   texttemplate.FuncMap
 
 	mu sync.Mutex // guards the maps
 	// programs has idle programs for each text of the configuration.
 	programs map[source]*sync.Pool
-	// budgets has an entry until its message is garbage.
+	// budgets has an entry for each message until its data is garbage collected.
 	budgets map[weak.Pointer[template.Data]]*budget
 	// lanes limit the expensive executions of each team. See execution.enterLane.
 	lanes map[string]chan struct{}
 }
 
-// source is a text and the way in which its output is escaped.
+// source is a text and its escaping mode.
 type source struct {
 	text string
 	html bool
 }
 
-// New returns the sandbox for the two halves of an Alertmanager template set, and adds the
-// functions that wrapped texts call. Templates may be added to the set until the first
-// execution. They can call Alertmanager's functions and those in extra.
+// New returns a sandbox for the text and HTML halves of an Alertmanager template set, and adds the
+// functions that wrapped texts call. Templates may be added to the set until the first execution.
+// They can call Alertmanager's functions and those in extra.
 func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttemplate.FuncMap) *Sandbox {
 	s := &Sandbox{
 		defined: text, funcs: maps.Clone(texttemplate.FuncMap(template.DefaultFuncs)),
@@ -80,9 +66,9 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 // Renderer executes one text with the given data.
 type Renderer = func(*template.Data) (string, error)
 
-// Render executes text, which may be wrapped, under the budget of the message that data
-// describes. If choose is not nil, Render returns its result instead: choose may execute the
-// text several times, with parts of the data, to find an output that fits.
+// Render executes text, which may be wrapped, under the budget of the message that data describes.
+// If choose is not nil, Render returns the result of choose, which may execute the text several
+// times with parts of the data to find an output that fits.
 func (s *Sandbox) Render(text string, html bool, data *template.Data, choose func(Renderer) (string, error)) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
@@ -100,9 +86,9 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, choose fun
 	return x.keep(choose(render))
 }
 
-// routeLabel renders one of data's route labels, whose values are templates. The label may use
-// half of the steps that are left, and for a message half of the output, so that an expensive label
-// does not fail the next one.
+// routeLabel renders one of data's route labels, whose values are templates. The label may use half
+// of the remaining steps and, in a message, half of the remaining output, so that one expensive
+// label does not make the next one fail.
 func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
@@ -132,7 +118,7 @@ func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) e
 	}
 	for _, t := range parsed.Templates() {
 		if p, err := s.compile(parsed, t.Name(), false); err == nil {
-			_, _ = x.keep(x.run(p, data)) // x.exceeded has the error that counts
+			_, _ = x.keep(x.run(p, data)) // only x.exceeded matters
 		}
 		if x.exceeded != nil {
 			return x.exceeded
@@ -163,8 +149,8 @@ func (s *Sandbox) forget(key weak.Pointer[template.Data]) {
 	delete(s.budgets, key)
 }
 
-// lane returns the lane of the team that owns a receiver. The names of a team's receivers
-// begin with the team's name and a slash.
+// lane returns the semaphore that limits the expensive executions of the team that owns a receiver.
+// A team's receivers are named "team/receiver".
 func (s *Sandbox) lane(receiver string) chan struct{} {
 	team, _, ok := strings.Cut(receiver, "/")
 	width := 1
@@ -188,7 +174,7 @@ func (s *Sandbox) pool(src source) *sync.Pool {
 	return s.programs[src]
 }
 
-// execute runs a text with an idle program, or with a new one.
+// execute runs a text, reusing an idle program if there is one.
 func (x *execution) execute(src source, data *template.Data) (string, error) {
 	if err := x.step(1); err != nil {
 		return "", err
@@ -208,10 +194,11 @@ func (x *execution) execute(src source, data *template.Data) (string, error) {
 	return x.run(p, data)
 }
 
-// maxErrorBytes limits an error message, which may quote a value of any size.
+// maxErrorBytes limits the length of an error message, which can quote a value of any size.
 const maxErrorBytes = 1000
 
-// run executes p. The memory that p was charged for is garbage afterwards, except for the output.
+// run executes p. Afterwards it refunds the memory that p was charged for, which is garbage except
+// for the output.
 func (x *execution) run(p *program, data *template.Data) (string, error) {
 	held, depth := x.held, x.depth
 	p.x = x
@@ -222,7 +209,7 @@ func (x *execution) run(p *program, data *template.Data) (string, error) {
 	case err == nil:
 		return out.text.String(), nil
 	case x.exceeded != nil:
-		return "", x.exceeded // without the position, which may be that of a generated call
+		return "", x.exceeded // omit the position, which may refer to an inserted call
 	case len(err.Error()) > maxErrorBytes:
 		return "", fmt.Errorf("%.*s (truncated)", maxErrorBytes, err.Error())
 	default:
@@ -251,7 +238,7 @@ func (x *execution) routeLabel(name string) (string, error) {
 	return value, nil
 }
 
-// output collects what a template writes.
+// output collects a template's output and charges for it.
 type output struct {
 	x    *execution
 	text strings.Builder

@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// The functions that wrapped texts call.
+// Functions that wrapped texts call.
 const (
 	textFunc = "tocsin_text"
-	// valueFunc is textFunc for an output that Alertmanager parses as YAML.
+	// valueFunc is like textFunc, for output that Alertmanager parses as YAML.
 	valueFunc = "tocsin_value"
 	labelFunc = "tocsin_label"
 )
 
-// wrapText returns a template that runs text in the sandbox of the set that executes it. A string
-// without actions is returned as it is. A string that does not parse is wrapped too, because it
-// could parse as a part of a longer text.
+// wrapText returns a template that runs text in the sandbox of the executing set. It returns a
+// string without actions unchanged. It also wraps a string that does not parse, because that could
+// parse as part of a longer text.
 func wrapText(text string) string {
 	if !strings.Contains(text, "{{") {
 		return text
@@ -24,9 +24,9 @@ func wrapText(text string) string {
 	return callTemplate(textFunc, text)
 }
 
-// RouteLabel returns a template that renders the named route label of its data in the sandbox.
-// All route labels of that data count as templates, and each is rendered at most once.
-// listing selects the smaller budget of listings.
+// RouteLabel returns a template that renders the named route label of its data in the sandbox. All
+// route labels of that data are treated as templates, and each is rendered at most once. If listing
+// is set, the smaller budget for listings applies.
 func RouteLabel(name string, listing bool) string {
 	return callTemplate(labelFunc+" "+strconv.FormatBool(listing), name)
 }
@@ -35,7 +35,7 @@ func callTemplate(function, text string) string {
 	return "{{ " + function + " " + strconv.Quote(text) + " . }}"
 }
 
-// unwrap returns the text inside a wrapped text, and any other text as it is.
+// unwrap returns the text inside a wrapped text. It returns any other text unchanged.
 func unwrap(text string) (inner string, isValue bool) {
 	for _, function := range []string{textFunc, valueFunc} {
 		if rest, ok := strings.CutPrefix(text, "{{ "+function+" "); ok {
@@ -47,9 +47,9 @@ func unwrap(text string) (inner string, isValue bool) {
 	return text, false
 }
 
-// WrapAll returns a copy of v in which Wrap has replaced every string in exported fields, slices
-// and maps, keys included. It leaves out the fields for which skip reports true. Parts without
-// templates are shared with v.
+// WrapAll returns a copy of v in which every template string runs in the sandbox. It descends into
+// exported fields, slices, and the keys and values of maps, except for fields for which skip
+// returns true. Parts without templates are shared with v.
 func WrapAll[T any](v T, skip func(reflect.StructField) bool) T {
 	wrapped, _ := wrapper{skip: skip}.value(reflect.ValueOf(v))
 	out, _ := wrapped.Interface().(T)

@@ -1,9 +1,3 @@
-// Package tcptime asks the kernel when data last went over a TCP connection. A
-// process that stood still for a while cannot know that by itself. It also tells a dead
-// connection from one whose peer is only slow.
-//
-// It is a leaf: what the answer means is for whoever asks. Where the system does not
-// report it, as all but Linux, nothing is known.
 package tcptime
 
 import (
@@ -13,15 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SinceSent is how long ago the kernel last sent something on c, for the first time
-// or again; false if that is not known. It is exact to a few milliseconds. c may be
-// nil.
+// SinceSent returns the time since the kernel last sent or retransmitted data on c, accurate to a
+// few milliseconds. It returns false if that is unknown, or if c is nil.
 func SinceSent(c *net.TCPConn) (time.Duration, bool) {
 	return since(c, func(i *unix.TCPInfo) uint32 { return i.Last_data_sent })
 }
 
-// SinceReceived is how long ago the kernel last received something on c, as
-// SinceSent.
+// SinceReceived is like SinceSent, for the last data received on c.
 func SinceReceived(c *net.TCPConn) (time.Duration, bool) {
 	return since(c, func(i *unix.TCPInfo) uint32 { return i.Last_data_recv })
 }
@@ -35,8 +27,8 @@ func since(c *net.TCPConn, of func(*unix.TCPInfo) uint32) (time.Duration, bool) 
 }
 
 // Stalled reports whether the peer has acknowledged nothing for limit, although data or window
-// probes were sent to it since. Unlike TCP_USER_TIMEOUT, it does not count a peer that is alive
-// and keeps its window closed. It is false if the system cannot tell.
+// probes were sent in that time. Unlike TCP_USER_TIMEOUT, it does not count a live peer that keeps
+// its window closed. It returns false if the state is unknown.
 func Stalled(c *net.TCPConn, limit time.Duration) bool {
 	i := info(c)
 	if i == nil || time.Duration(i.Last_ack_recv)*time.Millisecond < limit {
@@ -45,7 +37,7 @@ func Stalled(c *net.TCPConn, limit time.Duration) bool {
 	return i.Unacked > 0 && i.Last_data_sent <= i.Last_ack_recv || i.Probes >= 2
 }
 
-// info returns nil if c is nil or closed.
+// tcpInfo returns the kernel's state for c, or nil if c is nil or closed.
 func info(c *net.TCPConn) (i *unix.TCPInfo) {
 	if c == nil {
 		return nil

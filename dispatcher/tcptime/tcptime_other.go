@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// SinceSent is not known here.
+// SinceSent always returns false on this system.
 func SinceSent(*net.TCPConn) (time.Duration, bool) { return 0, false }
 
-// SinceReceived is not known here.
+// SinceReceived always returns false on this system.
 func SinceReceived(*net.TCPConn) (time.Duration, bool) { return 0, false }
 
-// Stalled is not known here.
+// Stalled always returns false on this system.
 func Stalled(*net.TCPConn, time.Duration) bool { return false }

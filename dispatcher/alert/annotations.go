@@ -1,0 +1,77 @@
+package alert
+
+import (
+	"iter"
+	"maps"
+	"slices"
+)
+
+// Annotations is an immutable set of annotations, sorted by name. The zero value is empty.
+type Annotations struct {
+	// list has one annotation per element, so that alerts can share them individually. Annotations
+	// are long, and many are the same for all alerts of a rule.
+	list []Labels
+}
+
+// NewAnnotations returns the annotations in m.
+func NewAnnotations(m map[string]string) (as Annotations) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		as.list = append(as.list, appendLabel(newBuilder(), name, m[name]).labels())
+	}
+	return as
+}
+
+// Get returns the value of the named annotation, or "" if there is none.
+func (as Annotations) Get(name string) string {
+	for _, one := range slices.Backward(as.list) { // the usual names, "summary" and PathAnnotation, sort late
+		if n, v := one.first(); n == name {
+			return v
+		} else if n < name {
+			break
+		}
+	}
+	return ""
+}
+
+// All iterates over the annotations in order of their names.
+func (as Annotations) All() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for _, one := range as.list {
+			if !yield(one.first()) {
+				return
+			}
+		}
+	}
+}
+
+// Len returns the number of annotations.
+func (as Annotations) Len() int { return len(as.list) }
+
+// Size returns the total length of all names and values, in bytes.
+func (as Annotations) Size() (n int) {
+	for name, value := range as.All() {
+		n += len(name) + len(value)
+	}
+	return n
+}
+
+// Map returns the annotations as a new map.
+func (as Annotations) Map() map[string]string { return maps.Collect(as.All()) }
+
+// Equal reports whether as and o have the same annotations.
+func (as Annotations) Equal(o Annotations) bool {
+	a, b := as.list, o.list
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+}
+
+// AppendJSON appends the annotations as a JSON object.
+func (as Annotations) AppendJSON(dst []byte) []byte {
+	dst = append(dst, '{')
+	for i, one := range as.list {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, one.json()...)
+	}
+	return append(dst, '}')
+}

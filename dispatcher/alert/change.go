@@ -1,0 +1,94 @@
+package alert
+
+// ChangeKind classifies the effect of an update on a record.
+type ChangeKind uint8
+
+// Kinds of change.
+const (
+	// New means that the label set was not in the store.
+	New ChangeKind = iota + 1
+	// Changed means that the start time, annotations or generator URL changed, or that an alert
+	// that had ended or was about to end is firing again.
+	Changed
+	// Resolved means that the alert was firing until this update.
+	Resolved
+	// Refreshed means that at most the end time and the update time changed.
+	Refreshed
+)
+
+// String returns the kind's name in lower case.
+func (k ChangeKind) String() string {
+	switch k {
+	case New:
+		return "new"
+	case Changed:
+		return "changed"
+	case Resolved:
+		return "resolved"
+	case Refreshed:
+		return "refreshed"
+	default:
+		return "unknown"
+	}
+}
+
+// Change describes the effect of one update. Old is nil if Kind is New.
+//
+// Concurrent changes of one record can be observed out of order, so base decisions on Record.Load
+// rather than on the New field.
+type Change struct {
+	Record   *Record
+	Old, New *Alert
+	Kind     ChangeKind
+}
+
+// PutResult describes the effect of a batch of updates.
+type PutResult struct {
+	// Changes lists the changes in the order of the batch, except for refreshes.
+	Changes []Change
+	// Confirmed lists the alerts that were posted to this node for the first time, but were already
+	// known from another node or from before a restart.
+	Confirmed []*Record
+	// Refreshed counts the refreshes. Limited counts the alerts that were dropped because their
+	// alertname or team is at its limit. Collided counts those that were dropped because a
+	// different stored label set has the same hash.
+	Refreshed, Limited, Collided int
+	// Dropped lists the alerts counted in Limited and Collided.
+	Dropped []Drop
+}
+
+// Drop describes a valid alert that the store rejected.
+type Drop struct {
+	Labels Labels
+	// Collided is set if another alert has the same hash. Otherwise Team names the team that is at
+	// its limit, or is empty if the alertname is.
+	Collided bool
+	Team     string
+}
+
+// Origin identifies the source of an update.
+type Origin uint8
+
+// Origins of updates.
+const (
+	// Posted means that a client posted the update to this node.
+	Posted Origin = iota
+	// Merged means that the update came from another node, or was saved before a restart.
+	Merged
+	// Raised means that this node generated the update. See Store.Raise.
+	Raised
+)
+
+// String returns the origin's name in lower case.
+func (o Origin) String() string {
+	switch o {
+	case Posted:
+		return "posted"
+	case Merged:
+		return "merged"
+	case Raised:
+		return "raised"
+	default:
+		return "unknown"
+	}
+}

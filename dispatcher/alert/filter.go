@@ -1,0 +1,70 @@
+package alert
+
+import "github.com/prometheus/alertmanager/pkg/labels"
+
+// Filter is a list of matchers that must all match, with the semantics of the API's filter
+// parameter. It is immutable and safe for concurrent use. The zero Filter matches everything.
+type Filter struct {
+	terms []term
+	// required has the label values that every matching alert must have.
+	needs signature
+}
+
+type term struct {
+	matcher *labels.Matcher
+	matches func(*labels.Matcher, string) bool
+}
+
+// NewFilter returns a filter for the given matchers.
+func NewFilter(matchers []*labels.Matcher) Filter {
+	var terms []term
+	var needs signature
+	for _, m := range matchers {
+		terms = append(terms, term{m, (*labels.Matcher).Matches})
+		if m.Type == labels.MatchEqual && m.Value != "" {
+			needs.add(m.Value)
+		}
+	}
+	return Filter{terms, needs}
+}
+
+// WithMatchFunc returns a copy of f that calls matches to apply a matcher to a value.
+func (f Filter) WithMatchFunc(matches func(*labels.Matcher, string) bool) Filter {
+	terms := make([]term, len(f.terms))
+	for i, t := range f.terms {
+		terms[i] = term{t.matcher, matches}
+	}
+	return Filter{terms, f.needs}
+}
+
+// Match reports whether all matchers match the labels.
+func (f Filter) Match(ls Labels) bool {
+	for _, t := range f.terms {
+		if !t.matchText(ls.Lookup(t.matcher.Name)) {
+			return false
+		}
+	}
+	return true
+}
+
+// MatchMap is like Match, for labels in a map, such as those of a receiver.
+func (f Filter) MatchMap(ls map[string]string) bool {
+	for _, t := range f.terms {
+		v, present := ls[t.matcher.Name]
+		if !t.matchText(v, present) {
+			return false
+		}
+	}
+	return true
+}
+
+// matchValue applies the matcher to a label value. As in Alertmanager's API, a matcher with an
+// empty value tests for presence: x!="" and x!~"" match if label x exists, and x="" and x=~"" match
+// if it does not.
+func (t term) matchText(v string, present bool) bool {
+	negative := t.matcher.Type == labels.MatchNotEqual || t.matcher.Type == labels.MatchNotRegexp
+	if t.matcher.Value == "" && negative == present {
+		return true
+	}
+	return t.matches(t.matcher, v)
+}

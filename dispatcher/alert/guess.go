@@ -1,0 +1,54 @@
+package alert
+
+import (
+	"bytes"
+	"hash/maphash"
+)
+
+// jsonKey hashes the contents of an object up to the first closing brace, which is usually its end.
+// It also returns the number of bytes hashed.
+func jsonKey(json []byte) (key uint64, size int) {
+	json, _, _ = bytes.Cut(json, []byte("}"))
+	return maphash.Bytes(seed, json), len(json)
+}
+
+// Guess sets dst, which has at most 64 elements, to the stored alerts that probably correspond to
+// the first alerts in json. Elements without a candidate are nil. A guess can be wrong, so the
+// caller must compare it.
+func (s *Store) Guess(dst []*Alert, json []byte) {
+	keys := appendKeys(make([]uint64, 0, ahead), json)
+	prefetchSlots(len(keys), func(i int) (*index, uint64) { return &s.byJSON[keys[i]%shardCount], keys[i] })
+	var records [ahead]*Record
+	for i, key := range keys {
+		part := &s.byJSON[key%shardCount]
+		part.mu.RLock()
+		records[i] = part.get(key)
+		part.mu.RUnlock()
+	}
+	var alerts [ahead]*Alert
+	for i, r := range records {
+		if r != nil {
+			alerts[i] = r.Load()
+		}
+	}
+	prefetch(alerts[:])
+	copy(dst, alerts[:])
+}
+
+// appendKeys appends the key of each "labels" object in json, until keys is full.
+func appendKeys(keys []uint64, json []byte) []uint64 {
+	for len(keys) < cap(keys) {
+		at := bytes.IndexByte(json, '{')
+		if at < 0 {
+			break
+		}
+		size := 0
+		if bytes.HasSuffix(json[:at], []byte(`"labels":`)) {
+			var key uint64
+			key, size = jsonKey(json[at+1:])
+			keys = append(keys, key)
+		}
+		json = json[at+1+size:]
+	}
+	return keys
+}

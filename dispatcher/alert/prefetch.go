@@ -1,0 +1,91 @@
+package alert
+
+import (
+	"iter"
+	"runtime"
+	"slices"
+)
+
+// Prefetched iterates over items, loading the labels and annotations of their alerts into the CPU
+// cache ahead of time.
+//
+// A large number of alerts does not fit in the cache, and processing them one by one incurs about
+// five cache misses each. A tight loop that only reads lets those misses overlap. Prefetching never
+// changes a result.
+func Prefetched[T any](items []T, alertOf func(T) *Alert) iter.Seq2[int, T] {
+	return func(yield func(int, T) bool) {
+		var alerts [ahead]*Alert
+		n := 0
+		for some := range slices.Chunk(items, ahead) {
+			for i := range some {
+				alerts[i] = alertOf(some[i])
+			}
+			if len(some) > 1 {
+				prefetch(alerts[:len(some)])
+			}
+			for i := range some {
+				if !yield(n+i, some[i]) {
+					return
+				}
+			}
+			n += len(some)
+		}
+	}
+}
+
+// PrefetchTimes loads the records and their alerts into the CPU cache, but not their labels.
+func PrefetchTimes(records []*Record) {
+	var sum int64
+	for _, r := range records {
+		sum += r.Load().EndsAt
+	}
+	runtime.KeepAlive(sum)
+}
+
+// prefetch follows the pointers of all alerts, one level at a time. Elements may be nil.
+func prefetch(alerts []*Alert) {
+	const cacheLine, maxBytes = 64, 1 << 10
+	var sum byte
+	found := make([]*Alert, 0, ahead)
+	for _, a := range alerts {
+		if a != nil {
+			found = append(found, a)
+			sum += byte(a.Labels.Size()) + byte(a.EndsAt) + byte(a.keptUntil)
+		}
+	}
+	for _, a := range found {
+		if list := a.Annotations.list; len(list) > 0 {
+			sum += byte(list[0].Size() + list[len(list)-1].Size())
+		}
+		if text := a.Labels.text; text != "" {
+			for i := 0; i < min(len(text), maxBytes); i += cacheLine {
+				sum += text[i]
+			}
+			sum += text[len(text)-1]
+		}
+	}
+	for _, a := range found {
+		for _, one := range a.Annotations.list {
+			sum += one.text[0] + one.text[len(one.text)-1]
+		}
+	}
+	runtime.KeepAlive(sum)
+}
+
+// prefetchSlots loads the slots of n keys into the CPU cache. of returns the index and the key for
+// each. n must not exceed prefetchBatch.
+func prefetchSlots(n int, of func(i int) (*index, uint64)) {
+	homes := make([]*slot, 0, 2*ahead)
+	for i := range n {
+		x, key := of(i)
+		x.mu.RLock()
+		if x.used > 0 {
+			home := x.home(key) // probing often continues into the next cache line
+			homes = append(homes, &x.slots[home], &x.slots[min(home+4, len(x.slots)-1)])
+		}
+		x.mu.RUnlock()
+	}
+	for _, s := range homes {
+		s.key.Load()
+	}
+}

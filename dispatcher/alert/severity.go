@@ -1,0 +1,41 @@
+package alert
+
+import "strings"
+
+// SeverityLabel is the name of the label that holds an alert's severity.
+const SeverityLabel = "severity"
+
+// Severity is the urgency of an alert. Lower values are more urgent, so they sort first.
+type Severity uint8
+
+// Severities, from most to least urgent.
+const (
+	Critical Severity = iota
+	Warning
+	Info
+)
+
+// ParseSeverity returns the severity for a value of SeverityLabel, ignoring case. Unknown and empty
+// values are Info.
+func ParseSeverity(value string) Severity {
+	switch strings.ToLower(value) {
+	case "critical", "page", "error":
+		return Critical
+	case "warning":
+		return Warning
+	default:
+		return Info
+	}
+}
+
+// String returns the most common label value for s.
+func (s Severity) String() string {
+	switch s {
+	case Critical:
+		return "critical"
+	case Warning:
+		return "warning"
+	default:
+		return "info"
+	}
+}

@@ -1,0 +1,82 @@
+package alert
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// subscribers is the list of a Store's subscribers.
+type subscribers struct {
+	mu    sync.Mutex                    // serializes writes to all
+	all   atomic.Pointer[[]*subscriber] // copy-on-write; nil if there are no subscribers
+	rooms sync.Pool                     // of *[]Change
+}
+
+type subscriber struct {
+	notify func(changes []Change, from Origin)
+}
+
+// Subscribe registers notify to be called by every Put, Merge and Raise that changes something,
+// before it returns. notify receives the changes in the order of the batch, including refreshes,
+// but not updates that had no effect. cancel unsubscribes without waiting for calls in progress.
+//
+// notify runs concurrently on the updating goroutines, with no store lock held. It must not block,
+// and must not retain changes, which is reused. Changes of one record can arrive out of order, so
+// use Record.Load for the current state.
+func (s *Store) Subscribe(told func(changes []Change, from Origin)) (cancel func()) {
+	sub := &subscriber{notify: told}
+	s.subs.edit(func(all []*subscriber) []*subscriber { return append(slices.Clip(all), sub) })
+	return func() {
+		s.subs.edit(func(all []*subscriber) []*subscriber {
+			return slices.DeleteFunc(slices.Clone(all), func(o *subscriber) bool { return o == sub })
+		})
+	}
+}
+
+func (s *subscribers) edit(change func([]*subscriber) []*subscriber) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := change(s.list())
+	if len(all) == 0 {
+		s.all.Store(nil)
+		return
+	}
+	s.all.Store(&all)
+}
+
+func (s *subscribers) list() []*subscriber {
+	if all := s.all.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// buffer returns an empty slice for collecting changes, or nil if subs is empty.
+func (s *subscribers) room(subs []*subscriber) *[]Change {
+	if len(subs) == 0 {
+		return nil
+	}
+	if r, ok := s.rooms.Get().(*[]Change); ok {
+		return r
+	}
+	return new([]Change)
+}
+
+// publish passes the changes in buf to subs, and returns buf to the pool.
+func (s *subscribers) tell(subs []*subscriber, room *[]Change, from Origin) {
+	if room == nil {
+		return
+	}
+	if len(*room) > 0 {
+		for _, sub := range subs {
+			sub.notify(*room, from)
+		}
+	}
+	if cap(*room) > maxRoom {
+		return
+	}
+	clear(*room) // do not keep alerts alive
+	*room = (*room)[:0]
+	s.rooms.Put(room)
+}

@@ -1,0 +1,221 @@
+package alert
+
+import (
+	"slices"
+	"time"
+)
+
+// Put stores, in order, alerts that were posted to this node. It computes the hash and fingerprint
+// of any alert that lacks them. The store keeps copies, so the caller may reuse batch.
+//
+// A posted update supersedes everything previously received from other nodes. Posted updates are
+// ordered among themselves by UpdatedAt, so a request that was overtaken by a later one does not
+// undo it. An update that arrived LateThreshold or more before now may be older than the other
+// nodes' state, so it is applied as in Merge.
+func (s *Store) Put(now time.Time, batch []Alert) PutResult {
+	return s.apply(now, batch, Posted)
+}
+
+// Merge stores alerts that were received from another node, or saved before a restart. The later
+// UpdatedAt wins, and ties are broken by content, so the result does not depend on the order of
+// calls.
+func (s *Store) Merge(now time.Time, batch []Alert) PutResult {
+	return s.apply(now, batch, Merged)
+}
+
+// Raise is like Put, for an alert that this node generated. The alert counts as the newest update
+// even if the clock went backwards, and no limit applies to it.
+func (s *Store) Raise(now time.Time, a Alert) PutResult { return s.apply(now, []Alert{a}, Raised) }
+
+// update is the state of applying one batch to the store.
+type intake struct {
+	now  int64
+	from Origin
+	res  PutResult
+	// published collects the changes for subscribers. It is nil if there are no subscribers.
+	told *[]Change
+}
+
+func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
+	subs := s.subs.list()
+	b := intake{now: now.UnixNano(), from: from, told: s.subs.room(subs)}
+	for i := range batch {
+		if i%ahead == 0 {
+			prefetchSlots(min(ahead, len(batch)-i), func(j int) (*index, uint64) {
+				return s.shard(batch[i+j].Hash), uint64(batch[i+j].Hash)
+			})
+		}
+		in := &batch[i]
+		if in.Hash == 0 && in.Fingerprint == 0 {
+			in.Hash, in.Fingerprint = in.Labels.Hash(), in.Labels.Fingerprint()
+		}
+		s.applyOne(in, &b)
+		if i == 1 && len(b.res.Changes) == 2 { // the whole batch is probably changes
+			b.res.Changes = slices.Grow(b.res.Changes, len(batch)-2)
+		}
+	}
+	s.metrics.count(b.res)
+	s.subs.tell(subs, b.told, from)
+	return b.res
+}
+
+func (s *Store) applyOne(in *Alert, b *intake) {
+	sh := s.shard(in.Hash)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	r := sh.get(uint64(in.Hash))
+	if r == nil {
+		s.insert(in, b)
+		return
+	}
+	old := r.Load()
+	if !old.Labels.Equal(in.Labels) || old.IsMarker() && !in.IsMarker() {
+		b.res.Collided++
+		b.res.Dropped = append(b.res.Dropped, Drop{Labels: in.Labels, Collided: true})
+		return
+	}
+	unconfirmed := r.arrived == 0
+	upd := r.next(old, in, b)
+	if unconfirmed && r.arrived != 0 {
+		b.res.Confirmed = append(b.res.Confirmed, r)
+	}
+	kind := kindOf(old, upd, b.now)
+	if kind == Refreshed && upd == old {
+		b.res.Refreshed++
+		return
+	}
+	if !s.admit(r, old, upd, b) {
+		return
+	}
+	r.alert.Store(upd)
+	b.note(Change{Record: r, Old: old, New: upd, Kind: kind})
+}
+
+// admit reports whether the limits allow r to change from old to upd. If not, it records the drop.
+func (s *Store) admit(r *Record, old, upd *Alert, b *intake) bool {
+	team, ok := s.quotas.move(r, old, upd, b.now, b.from)
+	if ok {
+		return true
+	}
+	b.res.Limited++
+	b.res.Dropped = append(b.res.Dropped, Drop{Labels: upd.Labels, Team: team})
+	if team == "" {
+		s.metrics.limit(upd)
+	}
+	return false
+}
+
+// record adds c to the changes for subscribers and to the result, where a refresh is only counted.
+func (b *intake) note(c Change) {
+	if b.told != nil {
+		*b.told = append(*b.told, c)
+	}
+	if c.Kind == Refreshed {
+		b.res.Refreshed++
+		return
+	}
+	b.res.Changes = append(b.res.Changes, c)
+}
+
+// insert adds a record. The caller must hold the shard's lock.
+func (s *Store) insert(in *Alert, b *intake) {
+	a := *in
+	r := &Record{}
+	if b.from != Merged {
+		r.arrived = a.UpdatedAt
+	}
+	r.alert.Store(&a)
+	if !s.admit(r, nil, &a, b) {
+		return
+	}
+	s.shard(a.Hash).put(uint64(a.Hash), r)
+	s.table.add(r)
+	s.byJSON.add(r)
+	s.size.Add(1)
+	b.note(Change{Record: r, New: &a, Kind: New})
+}
+
+// nextState returns the result of applying in to old, the record's current alert. It returns old
+// itself if nothing changes.
+func (r *Record) next(old, in *Alert, b *intake) *Alert {
+	if in.IsMarker() && !old.IsMarker() {
+		return new(*in)
+	}
+	if b.from == Raised {
+		r.arrived = min(r.arrived, in.UpdatedAt)
+	}
+	if b.from != Merged && b.now-in.UpdatedAt < int64(LateThreshold) {
+		return r.post(old, in)
+	}
+	return merged(old, in)
+}
+
+// applyPost returns the result of applying a posted update to old.
+func (r *Record) post(old, in *Alert) *Alert {
+	if overtaken := in.UpdatedAt < r.arrived; overtaken {
+		if !overlaps(old, in) {
+			return old
+		}
+		return keep(old, mergePosts(in, old, r.arrived))
+	}
+	r.arrived = in.UpdatedAt
+	if old.UpdatedAt >= in.UpdatedAt && sameState(old, in) {
+		return old
+	}
+	upd := *in
+	if overlaps(old, in) {
+		upd = mergePosts(old, in, in.UpdatedAt)
+	}
+	upd.UpdatedAt = max(in.UpdatedAt, old.UpdatedAt+1)
+	upd.Labels, upd.keptUntil = old.Labels, 0
+	return &upd
+}
+
+// applyMerge returns the result of applying another node's version of the alert to old.
+func merged(old, in *Alert) *Alert {
+	switch {
+	case in.UpdatedAt == old.UpdatedAt:
+		return keep(old, mergeEqual(old, in))
+	case in.UpdatedAt < old.UpdatedAt && overlaps(old, in):
+		return keep(old, mergeStates(in, old))
+	case in.UpdatedAt < old.UpdatedAt:
+		return old
+	}
+	upd := *in
+	if overlaps(old, in) {
+		upd = mergeStates(old, in)
+	}
+	upd.Labels, upd.keptUntil = old.Labels, 0
+	if start, ok := old.restoredAt(); ok && upd.UpdatedAt < start {
+		upd = Restore(upd, Time(start), false)
+	}
+	return &upd
+}
+
+// reuseIfSame returns old if upd has the same state, and otherwise a pointer to upd.
+func keep(old *Alert, upd Alert) *Alert {
+	if sameState(old, &upd) {
+		return old
+	}
+	upd.Labels = old.Labels
+	return &upd
+}
+
+// expiryGrace is how long before its end an alert is treated as resolved when an update moves the
+// end. A group may drop an alert the moment it ends. An update that is classified just before that
+// and stored just after must not count as a mere refresh, because no group would have the alert.
+// Prometheus refreshes alerts minutes before they end.
+const grace = 15 * time.Second
+
+func kindOf(old, upd *Alert, now int64) ChangeKind {
+	over := upd.resolvedAt(now)
+	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= now+int64(grace)
+	switch {
+	case over && !old.resolvedAt(now):
+		return Resolved
+	case !over && revived || !sameContent(old, upd):
+		return Changed
+	default:
+		return Refreshed
+	}
+}

@@ -1,0 +1,77 @@
+package match
+
+import (
+	"slices"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+)
+
+// Index finds the sets that can match an alert. Each set is indexed under the rarest of the labels
+// that it requires. T is the caller's identifier for a set. An Index is immutable.
+type Index[T any] struct {
+	names []byValue[T]
+	rest  []T
+}
+
+// byValue has the items indexed under one label name. Even many sets use few distinct names.
+type byValue[T any] struct {
+	name  string
+	items map[string][]T
+}
+
+// Entry is a set and its identifier.
+type Entry[T any] struct {
+	Set  Set
+	Item T
+}
+
+// NewIndex indexes the entries. Entries under the same label keep their order.
+func NewIndex[T any](entries []Entry[T]) *Index[T] {
+	demanded := make(map[model.Pair]int)
+	for _, e := range entries {
+		for _, l := range e.Set.requiredLabels() {
+			demanded[l]++
+		}
+	}
+	x, byName := &Index[T]{}, make(map[string]map[string][]T)
+	for _, e := range entries {
+		l, ok := rarest(e.Set.requiredLabels(), demanded)
+		if !ok {
+			x.rest = append(x.rest, e.Item)
+			continue
+		}
+		items := byName[l.Name]
+		if items == nil {
+			items = make(map[string][]T)
+			byName[l.Name], x.names = items, append(x.names, byValue[T]{l.Name, items})
+		}
+		items[l.Value] = append(items[l.Value], e.Item)
+	}
+	return x
+}
+
+func rarest(demands []model.Pair, demanded map[model.Pair]int) (best model.Pair, ok bool) {
+	for _, l := range demands {
+		if !ok || demanded[l] < demanded[best] {
+			best, ok = l, true
+		}
+	}
+	return best, ok
+}
+
+// AppendCandidates appends the items whose sets can match ls, in no particular order. The caller
+// must still match each set.
+func (x *Index[T]) AppendCandidates(dst []T, ls alert.Labels) []T {
+	for _, n := range x.names {
+		if value, ok := ls.Lookup(n.name); ok {
+			dst = append(dst, n.items[value]...)
+		}
+	}
+	return append(dst, x.rest...)
+}
+
+// HasCandidates reports whether AppendCandidates would append any item.
+func (x *Index[T]) HasCandidates(ls alert.Labels) bool {
+	return len(x.rest) > 0 || slices.ContainsFunc(x.names, func(n byValue[T]) bool { return n.items[ls.Get(n.name)] != nil })
+}

@@ -1,0 +1,44 @@
+package route
+
+import (
+	"strconv"
+
+	"tocsin/dispatcher/alert"
+)
+
+// NewDirect returns a route outside the tree that sends one of Tocsin's own alerts to a receiver.
+// Its key cannot collide with the keys in the tree, which all begin with "{}". The caller must set
+// the intervals.
+func NewDirect(alertname, receiver string) *Route {
+	r := &Route{Key: "{alertname=" + strconv.Quote(alertname) + "}", Receiver: receiver, DirectAlertName: alertname}
+	r.ID = r.Key + "/" + receiver
+	r.setGroupBy([]string{"alertname"})
+	return r
+}
+
+// StormAlertName is the name of the alert that notifies a receiver that it has reached its limit.
+const StormAlertName = "AlertStorm"
+
+// StormLabels returns the labels of the storm alert for a receiver.
+func StormLabels(receiver string) alert.Labels {
+	return alert.NewLabels(map[string]string{"alertname": StormAlertName, "receiver": receiver, alert.SeverityLabel: "warning"})
+}
+
+// IsStorm reports whether ls are the StormLabels of some receiver.
+func IsStorm(ls alert.Labels) bool {
+	return ls.Get("alertname") == StormAlertName && ls.Equal(StormLabels(ls.Get("receiver")))
+}
+
+// WithStormRoutes returns a copy of the tree with a direct route for each receiver's storm alert.
+// These routes use the intervals of the root.
+func (t *Tree) WithStormRoutes(receivers []string) *Tree {
+	with := *t
+	with.storms = make(map[string]*Route, len(receivers))
+	for i, name := range receivers {
+		r := NewDirect(StormAlertName, name)
+		r.Idx = len(t.routes) + i
+		r.GroupWait, r.GroupInterval, r.RepeatInterval = t.root.GroupWait, t.root.GroupInterval, t.root.RepeatInterval
+		with.storms[name] = r
+	}
+	return &with
+}

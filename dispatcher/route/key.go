@@ -1,0 +1,52 @@
+package route
+
+import (
+	"strconv"
+	"strings"
+
+	"tocsin/dispatcher/alert"
+)
+
+// GroupKey returns Alertmanager's key for the group with the given labels. Notifications carry this
+// key.
+func (r *Route) GroupKey(group alert.Labels) string { return r.Key + ":" + group.String() }
+
+// LedgerKey returns the group's key in the ledger, for model.DeliveryKey.Group. It is GroupKey,
+// followed by "#2", "#3" and so on if earlier routes have the same key and receiver.
+func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) + r.sameness }
+
+// GroupKeyOf returns the group key that a ledger key was derived from.
+func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexByte(ledgerKey, '}')+1] }
+
+// ParseKeyLabels returns the group labels in a group key or ledger key, or nil if key is neither. A
+// key consists of the route key, a colon, labels such as {a="x", b="y"}, and an optional suffix
+// such as #2.
+func ParseKeyLabels(key string) map[string]string {
+	at := labelsAt(key)
+	if at < 0 {
+		return nil
+	}
+	out := make(map[string]string)
+	for rest := key[at:]; !strings.HasPrefix(rest, "}"); rest = strings.TrimPrefix(rest, ", ") {
+		name, after, ok := cutName(rest)
+		value, err := strconv.QuotedPrefix(after)
+		if !ok || err != nil {
+			return nil
+		}
+		if out[name], err = strconv.Unquote(value); err != nil {
+			return nil
+		}
+		rest = after[len(value):]
+	}
+	return out
+}
+
+// cutName splits name="value" at the equals sign. Names that are not identifiers are quoted.
+func cutName(text string) (name, rest string, ok bool) {
+	if quoted, err := strconv.QuotedPrefix(text); err == nil {
+		name, err = strconv.Unquote(quoted)
+		rest, ok = strings.CutPrefix(text[len(quoted):], "=")
+		return name, rest, ok && err == nil
+	}
+	return strings.Cut(text, "=")
+}

@@ -1,0 +1,80 @@
+package route
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	upstream "github.com/prometheus/alertmanager/alert"
+	"github.com/prometheus/alertmanager/template"
+	prommodel "github.com/prometheus/common/model"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/sandbox"
+)
+
+// unknownReason is the notification reason that Alertmanager passes to route label templates,
+// because route labels are the same for all messages of a group.
+const unknownReason = "unknown"
+
+// RenderLabels executes the templates of the route labels for a group and its alerts, as
+// Alertmanager does. Labels whose templates fail are omitted from the result and reported in the
+// error. tmpl must have a sandbox, in which all labels share one budget.
+func (r *Route) RenderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
+	return r.renderLabels(tmpl, group, alerts, false)
+}
+
+// RenderListingLabels is like RenderLabels, but uses the much smaller budget for listings.
+func (r *Route) RenderListingLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert) (map[string]string, error) {
+	return r.renderLabels(tmpl, group, alerts, true)
+}
+
+// maxExceeded is the number of labels that may exceed the budget before the remaining templates are
+// skipped.
+const maxExceeded = 8
+
+func (r *Route) renderLabels(tmpl *template.Template, group alert.Labels, alerts []*alert.Alert, listing bool) (map[string]string, error) {
+	if len(r.Labels) == 0 {
+		return nil, nil
+	}
+	raw := make(prommodel.LabelSet, len(r.Labels))
+	for _, p := range r.Labels {
+		raw[prommodel.LabelName(p.Name)] = prommodel.LabelValue(p.Value)
+	}
+	sent := make([]*upstream.Alert, len(alerts))
+	for i, a := range alerts {
+		sent[i] = a.ToUpstream()
+	}
+	data := tmpl.Data(r.Receiver, toLabelSet(group), raw, unknownReason, sent...)
+	out := make(map[string]string, len(r.Labels))
+	var errs error
+	exceeded := 0
+	for _, p := range r.Labels {
+		if !strings.Contains(p.Value, "{{") {
+			out[p.Name] = p.Value
+			continue
+		}
+		if exceeded == maxExceeded {
+			continue
+		}
+		value, err := tmpl.ExecuteTextString(sandbox.RouteLabel(p.Name, listing), data)
+		if err != nil {
+			if errors.Is(err, sandbox.ErrBudget) {
+				exceeded++
+			}
+			errs = errors.Join(errs, fmt.Errorf("render route label %s: %w", p.Name, err))
+			continue
+		}
+		out[p.Name] = value
+	}
+	return out, errs
+}
+
+// toLabelSet converts labels to the type that Alertmanager's packages use.
+func toLabelSet(ls alert.Labels) prommodel.LabelSet {
+	set := make(prommodel.LabelSet, ls.Len())
+	for n, v := range ls.All() {
+		set[prommodel.LabelName(n)] = prommodel.LabelValue(v)
+	}
+	return set
+}

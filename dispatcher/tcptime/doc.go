@@ -1,0 +1,7 @@
+// Package tcptime asks the kernel when a TCP connection last carried data.
+//
+// A process that was suspended cannot know this from its own clock readings. The same kernel
+// state also distinguishes a dead connection from one with a slow peer.
+//
+// Only Linux is supported. On other systems, every function returns false.
+package tcptime
