@@ -23,8 +23,8 @@ func NewAnnotations(m map[string]string) (as Annotations) {
 
 // Get returns the value of the named annotation, or "" if there is none.
 func (as Annotations) Get(name string) string {
-	for _, one := range slices.Backward(as.list) { // the usual names, "summary" and PathAnnotation, sort late
-		if n, v := one.first(); n == name {
+	for _, pair := range slices.Backward(as.list) { // the usual names, "summary" and PathAnnotation, sort late
+		if n, v := pair.first(); n == name {
 			return v
 		} else if n < name {
 			break
@@ -36,8 +36,8 @@ func (as Annotations) Get(name string) string {
 // All iterates over the annotations in order of their names.
 func (as Annotations) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for _, one := range as.list {
-			if !yield(one.first()) {
+		for _, pair := range as.list {
+			if !yield(pair.first()) {
 				return
 			}
 		}
@@ -67,11 +67,11 @@ func (as Annotations) Equal(o Annotations) bool {
 // AppendJSON appends the annotations as a JSON object.
 func (as Annotations) AppendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	for i, one := range as.list {
+	for i, pair := range as.list {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(dst, one.json()...)
+		dst = append(dst, pair.json()...)
 	}
 	return append(dst, '}')
 }

@@ -138,19 +138,19 @@ func (d *Decoder) Decode(body []byte, at Arrival) (Batch, error) {
 }
 
 // maxGuessBytes limits how far ahead in the body Guess searches for alerts.
-const maxGuessed = ahead * 4 << 10
+const maxGuessBytes = prefetchBatch * 4 << 10
 
 // scanArray is the fast path of decodeArray. It returns false if the scanner cannot handle the
 // body.
 func (d *Decoder) scanArray(s *scanner, r *reader, at Arrival, b *Batch) bool {
 	for i, more := 0, s.first('[', ']'); more; i, more = i+1, s.next(']') {
-		if i%ahead == 0 {
-			d.opts.Stored.Guess(r.guesses[:], s.body[s.at:min(s.at+maxGuessed, len(s.body))])
+		if i%prefetchBatch == 0 {
+			d.opts.Stored.Guess(r.guesses[:], s.body[s.at:min(s.at+maxGuessBytes, len(s.body))])
 		}
-		if s.alert(r, r.guesses[i%ahead]); s.gaveUp {
+		if s.scanAlert(r, r.guesses[i%prefetchBatch]); s.gaveUp {
 			return false
 		}
-		d.take(r, i, at, b)
+		d.addAlert(r, i, at, b)
 	}
 	return !s.gaveUp
 }
@@ -166,9 +166,9 @@ func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 		if err := r.skipUnexpected("an array of alerts"); err != nil {
 			return err
 		}
-		return r.flaw
+		return r.problem
 	}
-	if err := r.next(); err != nil {
+	if err := r.readDelimiter(); err != nil {
 		return err
 	}
 	for i := 0; r.json.PeekKind() != jsontext.KindEndArray; i++ {
@@ -176,23 +176,23 @@ func (d *Decoder) decodeArray(r *reader, at Arrival, b *Batch) error {
 		if err := r.readAlert(); err != nil {
 			return err
 		}
-		d.take(r, i, at, b)
+		d.addAlert(r, i, at, b)
 	}
-	return r.next()
+	return r.readDelimiter()
 }
 
 // addAlert validates the alert that r has just read, which has index i in the body, and adds it or
 // its error to b.
-func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
+func (d *Decoder) addAlert(r *reader, i int, at Arrival, b *Batch) {
 	switch {
-	case r.unreadable:
-		b.Reject(r.flaw)
+	case r.malformed:
+		b.Reject(r.problem)
 		return
 	case !r.hasLabels:
 		b.Reject(requiredError(strconv.Itoa(i) + ".labels"))
 		return
 	}
-	known := d.identify(r)
+	known := d.findStored(r)
 	a := Alert{StartsAt: r.startsAt, EndsAt: r.endsAt, UpdatedAt: at.Now.UnixNano()}
 	if a.StartsAt == 0 {
 		a.StartsAt = a.EndsAt
@@ -209,18 +209,18 @@ func (d *Decoder) take(r *reader, i int, at Arrival, b *Batch) {
 	} else {
 		b.Firing++
 	}
-	moved, linked := a.correctStart(), r.checkURL(known)
+	startCorrected, validURL := a.correctStart(), r.checkURL(known)
 	switch err := d.complete(r, known, &a); {
 	case err != nil:
 		b.Reject(err)
 		return
-	case !linked:
+	case !validURL:
 		b.noteRepair(&a, "generatorURL is not an absolute URL, and was removed")
-	case moved:
+	case startCorrected:
 		b.noteRepair(&a, "startsAt is after the end of the alert, and was moved back")
 	}
 	// Never shed the first alert: it shows that the sender is alive.
-	if at.Overloaded && len(b.Alerts) > 0 && known != nil && d.canWait(known, &a) {
+	if at.Overloaded && len(b.Alerts) > 0 && known != nil && d.canShed(known, &a) {
 		b.Shed++
 		return
 	}
@@ -248,7 +248,7 @@ func (a *Alert) correctStart() bool {
 // old, and that old will outlast the next two refreshes: it has at least two minutes left, and two
 // thirds of the lifetime that upd would give it. With Prometheus's default of one refresh a minute,
 // every second refresh qualifies.
-func (d *Decoder) canWait(old, upd *Alert) bool {
+func (d *Decoder) canShed(old, upd *Alert) bool {
 	left, given := old.EndsAt-upd.UpdatedAt, upd.EndsAt-upd.UpdatedAt
 	return old.EndsAt > upd.UpdatedAt && upd.EndsAt >= old.EndsAt && left >= max(int64(2*time.Minute), given/3*2) &&
 		old.Timeout == upd.Timeout && old.keptUntil == 0 && sameContent(old, upd) &&
@@ -272,14 +272,14 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 	} else {
 		a.Labels, a.Fingerprint, a.Hash = known.Labels, known.Fingerprint, known.Hash
 	}
-	r.notes.normalize(keepEmpty)
-	if r.notesOf != nil {
-		a.Annotations = r.notesOf.Annotations
-	} else if known != nil && r.notes.equal(known.Annotations.list...) {
+	r.annotations.normalize(keepEmpty)
+	if r.annotationsOf != nil {
+		a.Annotations = r.annotationsOf.Annotations
+	} else if known != nil && r.annotations.equal(known.Annotations.list...) {
 		a.Annotations = known.Annotations
 	} else {
-		a.Annotations = r.notes.annotations()
-		if err := r.notes.validate(d.opts.ValidName); err != nil {
+		a.Annotations = r.annotations.annotations()
+		if err := r.annotations.validate(d.opts.ValidName); err != nil {
 			return fmt.Errorf("invalid annotations: %w", err)
 		}
 	}
@@ -289,7 +289,7 @@ func (d *Decoder) complete(r *reader, known, a *Alert) error {
 
 // findStored returns the stored alert with the labels that r has read, or nil. It compares the
 // labels, not just their hash.
-func (d *Decoder) identify(r *reader) *Alert {
+func (d *Decoder) findStored(r *reader) *Alert {
 	if r.labelsOf != nil {
 		return r.labelsOf
 	}

@@ -7,7 +7,7 @@ import "github.com/prometheus/alertmanager/pkg/labels"
 type Filter struct {
 	terms []term
 	// required has the label values that every matching alert must have.
-	needs signature
+	required signature
 }
 
 type term struct {
@@ -18,14 +18,14 @@ type term struct {
 // NewFilter returns a filter for the given matchers.
 func NewFilter(matchers []*labels.Matcher) Filter {
 	var terms []term
-	var needs signature
+	var required signature
 	for _, m := range matchers {
 		terms = append(terms, term{m, (*labels.Matcher).Matches})
 		if m.Type == labels.MatchEqual && m.Value != "" {
-			needs.add(m.Value)
+			required.add(m.Value)
 		}
 	}
-	return Filter{terms, needs}
+	return Filter{terms, required}
 }
 
 // WithMatchFunc returns a copy of f that calls matches to apply a matcher to a value.
@@ -34,13 +34,13 @@ func (f Filter) WithMatchFunc(matches func(*labels.Matcher, string) bool) Filter
 	for i, t := range f.terms {
 		terms[i] = term{t.matcher, matches}
 	}
-	return Filter{terms, f.needs}
+	return Filter{terms, f.required}
 }
 
 // Match reports whether all matchers match the labels.
 func (f Filter) Match(ls Labels) bool {
 	for _, t := range f.terms {
-		if !t.matchText(ls.Lookup(t.matcher.Name)) {
+		if !t.matchValue(ls.Lookup(t.matcher.Name)) {
 			return false
 		}
 	}
@@ -51,7 +51,7 @@ func (f Filter) Match(ls Labels) bool {
 func (f Filter) MatchMap(ls map[string]string) bool {
 	for _, t := range f.terms {
 		v, present := ls[t.matcher.Name]
-		if !t.matchText(v, present) {
+		if !t.matchValue(v, present) {
 			return false
 		}
 	}
@@ -61,7 +61,7 @@ func (f Filter) MatchMap(ls map[string]string) bool {
 // matchValue applies the matcher to a label value. As in Alertmanager's API, a matcher with an
 // empty value tests for presence: x!="" and x!~"" match if label x exists, and x="" and x=~"" match
 // if it does not.
-func (t term) matchText(v string, present bool) bool {
+func (t term) matchValue(v string, present bool) bool {
 	negative := t.matcher.Type == labels.MatchNotEqual || t.matcher.Type == labels.MatchNotRegexp
 	if t.matcher.Value == "" && negative == present {
 		return true

@@ -73,9 +73,9 @@ func TestFilterNeedsAllMatchers(t *testing.T) {
 		}
 		m := drawLabelMap(rt, 4)
 		want := true
-		for _, one := range ms {
-			v, present := m[one.Name]
-			want = want && (one.Matches(v) || one.Value == "" && present && one.Type != labels.MatchEqual && one.Type != labels.MatchRegexp)
+		for _, pair := range ms {
+			v, present := m[pair.Name]
+			want = want && (pair.Matches(v) || pair.Value == "" && present && pair.Type != labels.MatchEqual && pair.Type != labels.MatchRegexp)
 		}
 		f := alert.NewFilter(ms)
 		if got := f.Match(alert.NewLabels(m)); got != want {

@@ -16,16 +16,16 @@ func jsonKey(json []byte) (key uint64, size int) {
 // the first alerts in json. Elements without a candidate are nil. A guess can be wrong, so the
 // caller must compare it.
 func (s *Store) Guess(dst []*Alert, json []byte) {
-	keys := appendKeys(make([]uint64, 0, ahead), json)
+	keys := appendKeys(make([]uint64, 0, prefetchBatch), json)
 	prefetchSlots(len(keys), func(i int) (*index, uint64) { return &s.byJSON[keys[i]%shardCount], keys[i] })
-	var records [ahead]*Record
+	var records [prefetchBatch]*Record
 	for i, key := range keys {
 		part := &s.byJSON[key%shardCount]
 		part.mu.RLock()
 		records[i] = part.get(key)
 		part.mu.RUnlock()
 	}
-	var alerts [ahead]*Alert
+	var alerts [prefetchBatch]*Alert
 	for i, r := range records {
 		if r != nil {
 			alerts[i] = r.Load()

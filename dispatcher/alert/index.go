@@ -76,7 +76,7 @@ func (x *index) put(key uint64, r *Record) {
 func (x *index) sweep() {
 	before := x.used
 	for i := range x.slots {
-		if s := &x.slots[i]; s.record != nil && s.record.left() {
+		if s := &x.slots[i]; s.record != nil && s.record.isRetired() {
 			s.record = nil
 			x.used--
 		}
@@ -111,12 +111,12 @@ func (x *index) rebuild() {
 // jsonIndex finds records by the JSON of their labels as Prometheus writes it: sorted and without
 // spaces. This lets the decoder compare a refresh with the stored alert without parsing it. Lock
 // order: a shard's lock comes first.
-type byJSON [shardCount]index
+type jsonIndex [shardCount]index
 
 // add indexes r, unless parsing the JSON of its labels might give different labels.
-func (x *byJSON) add(r *Record) {
+func (x *jsonIndex) add(r *Record) {
 	ls := r.Load().Labels
-	if !ls.plain() {
+	if !ls.isPlain() {
 		return
 	}
 	json, _, _ := strings.Cut(ls.json(), "}")
@@ -129,12 +129,12 @@ func (x *byJSON) add(r *Record) {
 
 // isPlain reports whether no name or value is empty or needs escaping. Only such labels have a zero
 // byte in their entry.
-func (ls Labels) plain() bool {
+func (ls Labels) isPlain() bool {
 	c := ls.cursor()
 	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0
 }
 
-func (x *byJSON) sweep() {
+func (x *jsonIndex) sweep() {
 	for i := range x {
 		x[i].mu.Lock()
 		x[i].sweep()

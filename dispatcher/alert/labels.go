@@ -190,7 +190,7 @@ func (ls Labels) AppendJSON(dst []byte) []byte {
 
 // AppendJSON appends s as a JSON string. Invalid UTF-8 is replaced with U+FFFD.
 func AppendJSON[S string | []byte](dst []byte, s S) []byte {
-	if literal(s) == len(s) {
+	if literalPrefixLen(s) == len(s) {
 		return append(append(append(dst, '"'), s...), '"')
 	}
 	dst, _ = jsontext.AppendQuote(dst, s) // the error only reports that invalid UTF-8 was replaced

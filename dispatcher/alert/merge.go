@@ -28,8 +28,8 @@ func mergePosts(older, newer *Alert, arrival int64) Alert {
 	if older.EndsAt <= newer.EndsAt {
 		return res
 	}
-	over := newer.resolvedAt(arrival)
-	if over && older.resolvedAt(arrival) || !over && !older.Timeout && !endsSoon(older, newer, arrival) {
+	resolved := newer.resolvedAt(arrival)
+	if resolved && older.resolvedAt(arrival) || !resolved && !older.Timeout && !endsSoon(older, newer, arrival) {
 		res.EndsAt = older.EndsAt
 	}
 	return res

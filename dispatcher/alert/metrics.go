@@ -41,7 +41,7 @@ func newMetrics(opts Options) *metrics {
 	return m
 }
 
-func (m *metrics) limit(a *Alert) {
+func (m *metrics) countLimited(a *Alert) {
 	if m.byName {
 		m.limited.WithLabelValues(strings.Clone(a.Name())).Inc()
 		return
@@ -49,7 +49,7 @@ func (m *metrics) limit(a *Alert) {
 	m.limited.WithLabelValues().Inc()
 }
 
-func (m *metrics) count(res PutResult) {
+func (m *metrics) countCollided(res PutResult) {
 	if res.Collided > 0 {
 		m.collided.Add(float64(res.Collided))
 	}

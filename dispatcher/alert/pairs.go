@@ -50,7 +50,7 @@ func (p *pairs) value(s span) []byte { return p.text[s.middle : s.end-1] }
 // normalize sorts the pairs by name, keeps only the last of any duplicates, and removes empty
 // values if drop is set. Afterwards p.text contains exactly the remaining pairs, in order.
 func (p *pairs) normalize(drop bool) {
-	if p.isNormal(drop) {
+	if p.isNormalized(drop) {
 		return
 	}
 	slices.SortStableFunc(p.spans, func(a, b span) int { return bytes.Compare(p.name(a), p.name(b)) })
@@ -72,7 +72,7 @@ func (p *pairs) normalize(drop bool) {
 // isNormalized reports whether normalize would change nothing. This is the usual case, because
 // Prometheus sorts its labels. A JSON null resets both text and spans, so the text always begins
 // with the first span.
-func (p *pairs) isNormal(drop bool) bool {
+func (p *pairs) isNormalized(drop bool) bool {
 	for i, s := range p.spans {
 		if drop && len(p.value(s)) == 0 {
 			return false
@@ -131,7 +131,7 @@ func (p *pairs) validate(valid func(string) bool) error {
 // labels converts the pairs, which must be normalized, to Labels.
 func (p *pairs) labels() Labels {
 	b := newBuilder()
-	if !p.verbatim() {
+	if !p.isVerbatim() {
 		for _, s := range p.spans {
 			b = appendLabel(b, p.name(s), p.value(s))
 		}
@@ -146,7 +146,7 @@ func (p *pairs) labels() Labels {
 // isVerbatim reports whether p.source can be used unchanged as the JSON of Labels. Comparing
 // lengths is enough, because any space or escape makes the source longer. Only the first name can
 // be empty.
-func (p *pairs) verbatim() bool {
+func (p *pairs) isVerbatim() bool {
 	const separators = 2
 	return p.len() > 0 && len(p.name(p.spans[0])) > 0 && len(p.source) == len(p.text)+p.len()*(punctuation-separators)
 }
@@ -155,7 +155,7 @@ func (p *pairs) verbatim() bool {
 func (p *pairs) annotations() Annotations {
 	list := slices.Grow([]Labels(nil), p.len())
 	for _, s := range p.spans {
-		list = append(list, shared(p.name(s), p.value(s)))
+		list = append(list, intern(p.name(s), p.value(s)))
 	}
 	return Annotations{list}
 }
@@ -164,52 +164,52 @@ func (p *pairs) annotations() Annotations {
 // eviction only costs an extra copy, so the cache needs no reference counts or cleanup. An
 // annotation enters as a candidate and becomes common when it is seen again. The many annotations
 // that are unique to one alert therefore evict only each other.
-var recent [2048]struct {
+var internCache [2048]struct {
 	sync.Mutex
-	common, new recentPair
+	common, candidate internEntry
 }
 
-type recentPair struct {
+type internEntry struct {
 	// hash is odd, or 0 if the entry is empty. It avoids comparing the text on most misses.
 	hash uint64
-	one  Labels
+	pair Labels
 }
 
-func (r *recentPair) is(hash uint64, name, value []byte) bool {
+func (r *internEntry) is(hash uint64, name, value []byte) bool {
 	if r.hash != hash {
 		return false
 	}
-	n, v := r.one.first()
+	n, v := r.pair.first()
 	return v == string(value) && n == string(name)
 }
 
 // maxInternBytes is the size of the largest annotation that is cached.
-const maxShared = 4 << 10
+const maxInternBytes = 4 << 10
 
 // intern returns an annotation as a single label, sharing memory with an equal annotation if one is
 // cached.
-func shared(name, value []byte) (one Labels) {
+func intern(name, value []byte) (pair Labels) {
 	hash := maphash.Bytes(seed, name)*31 + maphash.Bytes(seed, value) | 1
-	place := &recent[hash>>1%uint64(len(recent))]
-	place.Lock()
+	bucket := &internCache[hash>>1%uint64(len(internCache))]
+	bucket.Lock()
 	switch {
-	case place.common.is(hash, name, value):
-		one = place.common.one
-	case place.new.is(hash, name, value):
-		one = place.new.one
-		place.common, place.new = place.new, place.common
+	case bucket.common.is(hash, name, value):
+		pair = bucket.common.pair
+	case bucket.candidate.is(hash, name, value):
+		pair = bucket.candidate.pair
+		bucket.common, bucket.candidate = bucket.candidate, bucket.common
 	default:
-		if one = appendLabel(newBuilder(), name, value).labels(); one.Size() <= maxShared {
-			place.new = recentPair{hash, one}
+		if pair = appendLabel(newBuilder(), name, value).labels(); pair.Size() <= maxInternBytes {
+			bucket.candidate = internEntry{hash, pair}
 		}
 	}
-	place.Unlock()
-	return one
+	bucket.Unlock()
+	return pair
 }
 
 // internURL is like intern, for a generator URL. Package unique is not used because it makes a POST
 // wait for the garbage collector: pauses of 175 ms were measured while loading a million alerts.
-func sharedURL(url []byte) string {
-	_, text := shared([]byte("generatorURL"), url).first()
+func internURL(url []byte) string {
+	_, text := intern([]byte("generatorURL"), url).first()
 	return text
 }

@@ -14,21 +14,21 @@ import (
 // changes a result.
 func Prefetched[T any](items []T, alertOf func(T) *Alert) iter.Seq2[int, T] {
 	return func(yield func(int, T) bool) {
-		var alerts [ahead]*Alert
+		var alerts [prefetchBatch]*Alert
 		n := 0
-		for some := range slices.Chunk(items, ahead) {
-			for i := range some {
-				alerts[i] = alertOf(some[i])
+		for chunk := range slices.Chunk(items, prefetchBatch) {
+			for i := range chunk {
+				alerts[i] = alertOf(chunk[i])
 			}
-			if len(some) > 1 {
-				prefetch(alerts[:len(some)])
+			if len(chunk) > 1 {
+				prefetch(alerts[:len(chunk)])
 			}
-			for i := range some {
-				if !yield(n+i, some[i]) {
+			for i := range chunk {
+				if !yield(n+i, chunk[i]) {
 					return
 				}
 			}
-			n += len(some)
+			n += len(chunk)
 		}
 	}
 }
@@ -46,7 +46,7 @@ func PrefetchTimes(records []*Record) {
 func prefetch(alerts []*Alert) {
 	const cacheLine, maxBytes = 64, 1 << 10
 	var sum byte
-	found := make([]*Alert, 0, ahead)
+	found := make([]*Alert, 0, prefetchBatch)
 	for _, a := range alerts {
 		if a != nil {
 			found = append(found, a)
@@ -65,8 +65,8 @@ func prefetch(alerts []*Alert) {
 		}
 	}
 	for _, a := range found {
-		for _, one := range a.Annotations.list {
-			sum += one.text[0] + one.text[len(one.text)-1]
+		for _, pair := range a.Annotations.list {
+			sum += pair.text[0] + pair.text[len(pair.text)-1]
 		}
 	}
 	runtime.KeepAlive(sum)
@@ -75,7 +75,7 @@ func prefetch(alerts []*Alert) {
 // prefetchSlots loads the slots of n keys into the CPU cache. of returns the index and the key for
 // each. n must not exceed prefetchBatch.
 func prefetchSlots(n int, of func(i int) (*index, uint64)) {
-	homes := make([]*slot, 0, 2*ahead)
+	homes := make([]*slot, 0, 2*prefetchBatch)
 	for i := range n {
 		x, key := of(i)
 		x.mu.RLock()

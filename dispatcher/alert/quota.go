@@ -30,8 +30,8 @@ type TeamLimit struct {
 }
 
 type teamQuota struct {
-	TeamLimit
-	*quota
+	limit  TeamLimit
+	alerts *quota
 	// excessOf has the excess bytes of each oversized stored alert, and excess is their sum.
 	excessOf map[*Record]int
 	excess   int
@@ -56,11 +56,11 @@ func (a *Alert) excess() int {
 // r.
 func (t *teamQuota) fits(r *Record, a *Alert, factor int) bool {
 	growth := a.excess() - t.excessOf[r]
-	return growth <= 0 || ((t.excess+growth)/factor-baseExcess)/excessPerAlert <= t.Max
+	return growth <= 0 || ((t.excess+growth)/factor-baseExcess)/excessPerAlert <= t.limit.Max
 }
 
 // setExcess records the excess bytes of r.
-func (t *teamQuota) weigh(r *Record, excess int) {
+func (t *teamQuota) setExcess(r *Record, excess int) {
 	t.excess += excess - t.excessOf[r]
 	if delete(t.excessOf, r); excess > 0 {
 		t.excessOf[r] = excess
@@ -93,23 +93,23 @@ func (s *Store) SetTeamLimits(now time.Time, limits []TeamLimit) {
 		return
 	}
 	for _, l := range limits {
-		q.teams = append(q.teams, &teamQuota{TeamLimit: l, quota: newQuota(), excessOf: make(map[*Record]int)})
+		q.teams = append(q.teams, &teamQuota{limit: l, alerts: newQuota(), excessOf: make(map[*Record]int)})
 	}
 	for r := range s.All() {
 		a := r.Load()
 		if t := q.teamOf(a); t != nil {
-			t.put(r, a, a.Resolved(now))
-			t.weigh(r, a.excess())
+			t.alerts.put(r, a, a.Resolved(now))
+			t.setExcess(r, a.excess())
 		}
 	}
 }
 
-func (q *quotas) limiting() bool { return q.perName > 0 || q.hasTeams.Load() }
+func (q *quotas) enabled() bool { return q.perName > 0 || q.hasTeams.Load() }
 
 // teamOf returns the quota of the team that owns a, or nil if no limited team does.
 func (q *quotas) teamOf(a *Alert) *teamQuota {
 	for _, t := range q.teams {
-		if t.Owns(a.Labels) {
+		if t.limit.Owns(a.Labels) {
 			return t
 		}
 	}
@@ -126,13 +126,13 @@ func (q *quotas) teamOf(a *Alert) *teamQuota {
 //
 // If a stored alert grows beyond its team's byte limit, admit gives upd the annotations and URL of
 // old. Dropping the update instead would make the alert time out, or lose its resolution.
-func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
-	if !q.limiting() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
+func (q *quotas) admit(r *Record, old, upd *Alert, now int64, from Origin) (team string, ok bool) {
+	if !q.enabled() || old != nil && !old.resolvedAt(now) && upd.end() >= old.end() && upd.excess() == old.excess() {
 		return "", true
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	over := upd.resolvedAt(now)
+	resolved := upd.resolvedAt(now)
 	name, t := upd.Name(), q.teamOf(upd)
 	factor := 1
 	if from == Merged {
@@ -141,47 +141,47 @@ func (q *quotas) move(r *Record, old, upd *Alert, now int64, from Origin) (team 
 	if t != nil && old != nil && !t.fits(r, upd, factor) {
 		upd.Annotations, upd.GeneratorURL = old.Annotations, old.GeneratorURL
 	}
-	if old != nil && over {
+	if old != nil && resolved {
 		if t != nil {
-			t.weigh(r, upd.excess())
+			t.setExcess(r, upd.excess())
 		}
 		q.resolve(r, upd)
 		return "", true
 	}
 	n := q.names[name]
-	unknown := over && from == Posted
+	unknown := resolved && from == Posted
 	switch {
 	case from == Raised || upd.IsMarker() || old != nil && !old.resolvedAt(now):
-	case n != nil && (!n.room(r, q.perName, factor, now) || unknown && len(n.stored) >= q.perName):
+	case n != nil && (!n.hasCapacity(r, q.perName, factor, now) || unknown && len(n.stored) >= q.perName):
 		return "", false
-	case t != nil && (!t.room(r, t.Max, factor, now) || !t.fits(r, upd, factor) || unknown && len(t.stored) >= t.Max):
-		return t.Name, false
+	case t != nil && (!t.alerts.hasCapacity(r, t.limit.Max, factor, now) || !t.fits(r, upd, factor) || unknown && len(t.alerts.stored) >= t.limit.Max):
+		return t.limit.Name, false
 	}
 	if t != nil {
-		t.put(r, upd, over)
-		t.weigh(r, upd.excess())
+		t.alerts.put(r, upd, resolved)
+		t.setExcess(r, upd.excess())
 	}
 	if q.perName > 0 {
 		if n == nil {
 			n = newQuota()
 			q.names[strings.Clone(name)] = n
 		}
-		n.put(r, upd, over)
+		n.put(r, upd, resolved)
 	}
 	return "", true
 }
 
 // remove stops counting r, which has left the store.
-func (q *quotas) leave(r *Record, last *Alert) {
-	if !q.limiting() {
+func (q *quotas) remove(r *Record, last *Alert) {
+	if !q.enabled() {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.resolve(r, last)
 	if t := q.teamOf(last); t != nil {
-		delete(t.stored, r)
-		t.weigh(r, 0)
+		delete(t.alerts.stored, r)
+		t.setExcess(r, 0)
 	}
 	if n := q.names[last.Name()]; n != nil {
 		if delete(n.stored, r); len(n.stored) == 0 {
@@ -193,7 +193,7 @@ func (q *quotas) leave(r *Record, last *Alert) {
 // resolve stops counting r as firing. The caller must hold q.mu.
 func (q *quotas) resolve(r *Record, a *Alert) {
 	if t := q.teamOf(a); t != nil {
-		delete(t.firing, r)
+		delete(t.alerts.firing, r)
 	}
 	if n := q.names[a.Name()]; n != nil {
 		delete(n.firing, r)
@@ -211,7 +211,7 @@ func (n *quota) put(r *Record, a *Alert, resolved bool) {
 
 // hasCapacity reports whether r is already counted, or fewer than factor times limit alerts are
 // firing. It sweeps only if an alert may have timed out since the last sweep.
-func (n *quota) room(r *Record, limit, factor int, now int64) bool {
+func (n *quota) hasCapacity(r *Record, limit, factor int, now int64) bool {
 	if _, in := n.firing[r]; in {
 		return true
 	}

@@ -20,19 +20,19 @@ import (
 type reader struct {
 	src     bytes.Buffer
 	json    *jsontext.Decoder
-	guesses [ahead]*Alert
+	guesses [prefetchBatch]*Alert
 	// The following fields describe the alert that was read last.
-	labels, notes    pairs
-	hasLabels        bool
-	startsAt, endsAt int64
-	generator        []byte
+	labels, annotations pairs
+	hasLabels           bool
+	startsAt, endsAt    int64
+	generator           []byte
 	// malformed is set if a value has the wrong type or format. problem describes the first such
 	// value, unless quiet is set.
-	unreadable, quiet bool
-	flaw              error
+	malformed, quiet bool
+	problem          error
 	// labelsOf and annotationsOf, if set, are stored alerts with the same labels or annotations.
 	// The corresponding pairs are then empty.
-	labelsOf, notesOf *Alert
+	labelsOf, annotationsOf *Alert
 	// hash is the hash of labels. It is not set if labelsOf is.
 	hash model.AlertHash
 	// url is generator after validation.
@@ -44,7 +44,7 @@ type reader struct {
 }
 
 // maxPooledBytes limits the total size of the buffers that a pooled reader retains.
-const maxKept = 64 << 10
+const maxPooledBytes = 64 << 10
 
 func newReader() *reader {
 	r := &reader{}
@@ -62,7 +62,7 @@ func (r *reader) close() {
 	r.reset()
 	r.src = bytes.Buffer{}
 	r.json.Reset(&r.src)
-	if cap(r.labels.text)+cap(r.notes.text)+cap(r.generator)+cap(r.text) > maxKept {
+	if cap(r.labels.text)+cap(r.annotations.text)+cap(r.generator)+cap(r.text) > maxPooledBytes {
 		*r = reader{json: r.json}
 	}
 }
@@ -70,10 +70,10 @@ func (r *reader) close() {
 // reset clears the alert that was read last.
 func (r *reader) reset() {
 	r.labels.reset()
-	r.notes.reset()
-	r.labelsOf, r.notesOf, r.url = nil, nil, ""
+	r.annotations.reset()
+	r.labelsOf, r.annotationsOf, r.url = nil, nil, ""
 	r.hasLabels, r.startsAt, r.endsAt, r.generator = false, 0, 0, r.generator[:0]
-	r.unreadable, r.flaw = false, nil
+	r.malformed, r.problem = false, nil
 }
 
 // readAlert reads the next element of the array. As in encoding/json, field names are
@@ -85,7 +85,7 @@ func (r *reader) readAlert() error {
 	if r.json.PeekKind() != jsontext.KindBeginObject {
 		return r.skipUnexpected("an alert")
 	}
-	if err := r.next(); err != nil {
+	if err := r.readDelimiter(); err != nil {
 		return err
 	}
 	for r.json.PeekKind() != jsontext.KindEndObject {
@@ -93,7 +93,7 @@ func (r *reader) readAlert() error {
 			return err
 		}
 	}
-	return r.next()
+	return r.readDelimiter()
 }
 
 func (r *reader) readField() error {
@@ -106,7 +106,7 @@ func (r *reader) readField() error {
 		r.hasLabels = r.json.PeekKind() != jsontext.KindNull
 		return r.readPairs(&r.labels)
 	case fieldAnnotations:
-		return r.readPairs(&r.notes)
+		return r.readPairs(&r.annotations)
 	case fieldStartsAt:
 		return r.readTime(&r.startsAt)
 	case fieldEndsAt:
@@ -123,7 +123,7 @@ func (r *reader) readField() error {
 func (r *reader) readURL() error {
 	raw, err := r.json.ReadValue()
 	if err != nil {
-		return r.failed(err)
+		return r.bodyError(err)
 	}
 	switch r.generator = r.generator[:0]; raw.Kind() {
 	case jsontext.KindNull:
@@ -144,14 +144,14 @@ func (r *reader) readPairs(p *pairs) error {
 	default:
 		return r.skipUnexpected("an object of strings")
 	}
-	if err := r.next(); err != nil {
+	if err := r.readDelimiter(); err != nil {
 		return err
 	}
 	for r.json.PeekKind() != jsontext.KindEndObject {
 		start := len(p.text)
 		raw, err := r.json.ReadValue()
 		if err != nil {
-			return r.failed(err)
+			return r.bodyError(err)
 		}
 		p.text = append(unquote(p.text, raw), separator)
 		middle := len(p.text)
@@ -161,7 +161,7 @@ func (r *reader) readPairs(p *pairs) error {
 		p.text = append(p.text, separator)
 		p.add(start, middle)
 	}
-	return r.next()
+	return r.readDelimiter()
 }
 
 func (r *reader) readTime(t *int64) error {
@@ -175,8 +175,8 @@ func (r *reader) readTime(t *int64) error {
 	}
 	r.text = text
 	ns, err := parseTime(text)
-	if err != nil && r.markUnreadable() {
-		r.flaw = parseError(offset, fmt.Errorf("%.300s", err))
+	if err != nil && r.markMalformed() {
+		r.problem = parseError(offset, fmt.Errorf("%.300s", err))
 	}
 	*t = ns
 	return nil
@@ -194,7 +194,7 @@ func (r *reader) readString(dst []byte, want string) ([]byte, error) {
 	}
 	raw, err := r.json.ReadValue()
 	if err != nil {
-		return dst, r.failed(err)
+		return dst, r.bodyError(err)
 	}
 	return unquote(dst, raw), nil
 }
@@ -203,7 +203,7 @@ func (r *reader) readString(dst []byte, want string) ([]byte, error) {
 func (r *reader) readName() ([]byte, error) {
 	raw, err := r.json.ReadValue()
 	if err != nil {
-		return nil, r.failed(err)
+		return nil, r.bodyError(err)
 	}
 	r.text = unquote(r.text[:0], raw)
 	return r.text, nil
@@ -218,47 +218,47 @@ func unquote(dst []byte, raw jsontext.Value) []byte {
 
 // readDelimiter consumes a delimiter that the caller has peeked at. It fails if the delimiter is
 // not allowed there, for example after a comma.
-func (r *reader) next() error {
+func (r *reader) readDelimiter() error {
 	if _, err := r.json.ReadToken(); err != nil {
-		return r.failed(err)
+		return r.bodyError(err)
 	}
 	return nil
 }
 
 func (r *reader) skip() error {
 	if err := r.json.SkipValue(); err != nil {
-		return r.failed(err)
+		return r.bodyError(err)
 	}
 	return nil
 }
 
 // markMalformed marks the alert as malformed, and reports whether the caller should set r.problem.
-func (r *reader) markUnreadable() bool {
-	first := !r.unreadable
-	r.unreadable = true
+func (r *reader) markMalformed() bool {
+	first := !r.malformed
+	r.malformed = true
 	return first && !r.quiet
 }
 
 // skipUnexpected skips a value of the wrong type and marks the alert as malformed. It returns an
 // error if the value is not valid JSON.
 func (r *reader) skipUnexpected(want string) error {
-	if !r.markUnreadable() {
+	if !r.markMalformed() {
 		return r.skip()
 	}
 	offset, where, kind := r.json.InputOffset(), r.json.StackPointer(), r.json.PeekKind()
 	if err := r.json.SkipValue(); err != nil {
-		return r.failed(err)
+		return r.bodyError(err)
 	}
 	if p := r.json.StackPointer(); p != "" {
 		where = p
 	}
-	r.flaw = parseError(offset, fmt.Errorf("%s at %.200q after offset %d is not %s", kindName(kind), where, offset, want))
+	r.problem = parseError(offset, fmt.Errorf("%s at %.200q after offset %d is not %s", kindName(kind), where, offset, want))
 	return nil
 }
 
 // bodyError converts an error of the JSON decoder to a *BodyError. A body without any JSON value
 // counts as missing.
-func (r *reader) failed(err error) error {
+func (r *reader) bodyError(err error) error {
 	if errors.Is(err, io.EOF) && r.json.StackDepth() == 0 {
 		return requiredError("alerts")
 	}
@@ -284,7 +284,7 @@ func (r *reader) checkURL(known *Alert) bool {
 	case known != nil && known.GeneratorURL == string(r.generator):
 		r.url = known.GeneratorURL
 	case len(r.generator) == 0 || isURI(r.generator):
-		r.url = sharedURL(r.generator)
+		r.url = internURL(r.generator)
 	default:
 		return false
 	}

@@ -19,7 +19,7 @@ type Record struct {
 }
 
 // retired is the value of Record.holds after the record has left the store.
-const gone = -1
+const retired = -1
 
 // NewRecord returns a record that belongs to no store, so its alert never changes.
 func NewRecord(a Alert) *Record {
@@ -39,7 +39,7 @@ func (r *Record) Load() *Alert { return r.alert.Load() }
 func (r *Record) Hold() bool {
 	for {
 		n := r.holds.Load()
-		if n == gone {
+		if n == retired {
 			return false
 		}
 		if r.holds.CompareAndSwap(n, n+1) {
@@ -59,24 +59,24 @@ func (r *Record) Release() {
 func (r *Record) Holds() int { return max(0, int(r.holds.Load())) }
 
 // isRetired reports whether the record has left the store.
-func (r *Record) left() bool { return r.holds.Load() == gone }
+func (r *Record) isRetired() bool { return r.holds.Load() == retired }
 
 // retire marks the record as retired unless it is held, and reports whether it did.
-func (r *Record) retire() bool { return r.holds.CompareAndSwap(0, gone) }
+func (r *Record) retire() bool { return r.holds.CompareAndSwap(0, retired) }
 
 // maxRefreshWindow limits how long an alert is kept past its end after a restart. It equals
 // Alertmanager's default resolve_timeout.
-const maxPatience = 5 * time.Minute
+const maxRefreshWindow = 5 * time.Minute
 
 // canTimeOut reports whether the alert was firing at its last update and has an end time.
-func (a *Alert) timed() bool { return a.EndsAt > a.UpdatedAt && a.EndsAt != 0 }
+func (a *Alert) canTimeOut() bool { return a.EndsAt > a.UpdatedAt && a.EndsAt != 0 }
 
 // refreshWindow returns the time within which the sender promised to refresh the alert, up to
 // maxRefreshWindow.
-func (a *Alert) patience() time.Duration {
+func (a *Alert) refreshWindow() time.Duration {
 	span := a.EndsAt - a.UpdatedAt
-	if span < 0 || span > int64(maxPatience) { // negative on overflow
-		return maxPatience
+	if span < 0 || span > int64(maxRefreshWindow) { // negative on overflow
+		return maxRefreshWindow
 	}
 	return time.Duration(span)
 }

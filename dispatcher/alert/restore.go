@@ -17,12 +17,12 @@ import "time"
 //
 // The saved alert need not be the latest refresh, because all refreshes have the same time between
 // update and end. See Drifted.
-func Restore(a Alert, now time.Time, over bool) Alert {
+func Restore(a Alert, now time.Time, ended bool) Alert {
 	a.keptUntil = 0
-	if over || !a.timed() {
+	if ended || !a.canTimeOut() {
 		return a
 	}
-	if until := now.UnixNano() + int64(a.patience()); until > a.EndsAt {
+	if until := now.UnixNano() + int64(a.refreshWindow()); until > a.EndsAt {
 		a.keptUntil = until
 	}
 	return a
@@ -31,7 +31,7 @@ func Restore(a Alert, now time.Time, over bool) Alert {
 // restoredAt returns the time passed to Restore, in nanoseconds, and whether Restore extended the
 // alert.
 func (a *Alert) restoredAt() (int64, bool) {
-	return a.keptUntil - int64(a.patience()), a.keptUntil != 0
+	return a.keptUntil - int64(a.refreshWindow()), a.keptUntil != 0
 }
 
 // Kept reports whether the alert is past its end at now, but still counts as firing because the
@@ -49,7 +49,7 @@ func (a *Alert) Outlived(now time.Time) bool {
 
 // TimedOut reports whether the alert is resolved at now because its sender stopped refreshing it,
 // rather than resolving it explicitly.
-func (a *Alert) TimedOut(now time.Time) bool { return a.timed() && a.resolvedAt(now.UnixNano()) }
+func (a *Alert) TimedOut(now time.Time) bool { return a.canTimeOut() && a.resolvedAt(now.UnixNano()) }
 
 // minDrift is the change in the refresh window that is attributed to request jitter.
 const minDrift = 2 * time.Second
@@ -58,12 +58,12 @@ const minDrift = 2 * time.Second
 // differently. That is the case if the refresh window has changed, or if the end is further away
 // than Restore can extend an alert.
 func Drifted(old, upd *Alert) bool {
-	if old.timed() != upd.timed() || old.Timeout != upd.Timeout {
+	if old.canTimeOut() != upd.canTimeOut() || old.Timeout != upd.Timeout {
 		return true
 	}
-	was, is := old.patience(), upd.patience()
-	if is == maxPatience {
-		return was != maxPatience || old.EndsAt != upd.EndsAt
+	was, is := old.refreshWindow(), upd.refreshWindow()
+	if is == maxRefreshWindow {
+		return was != maxRefreshWindow || old.EndsAt != upd.EndsAt
 	}
 	return (is - was).Abs() > max(minDrift, was/8)
 }

@@ -14,7 +14,7 @@ func (s *Store) Resume(from, now time.Time) (kept int) {
 		sh.mu.Lock()
 		for j := range sh.slots {
 			if r := sh.slots[j].record; r != nil {
-				if a := resumed(r.Load(), from, now); a != nil {
+				if a := extendAfterSuspend(r.Load(), from, now); a != nil {
 					r.alert.Store(a)
 					kept++
 				}
@@ -26,8 +26,8 @@ func (s *Store) Resume(from, now time.Time) (kept int) {
 }
 
 // extendAfterSuspend returns the state of a after Resume, or nil if it is unchanged.
-func resumed(a *Alert, from, now time.Time) *Alert {
-	if !a.timed() || a.Resolved(from) || a.end() > now.Add(a.patience()/2).UnixNano() {
+func extendAfterSuspend(a *Alert, from, now time.Time) *Alert {
+	if !a.canTimeOut() || a.Resolved(from) || a.end() > now.Add(a.refreshWindow()/2).UnixNano() {
 		return nil
 	}
 	upd := Restore(*a, now, false)

@@ -40,7 +40,7 @@ func (s *scanner) skip(c byte) bool {
 	return false
 }
 
-func (s *scanner) need(c byte) {
+func (s *scanner) expect(c byte) {
 	if !s.skip(c) {
 		s.giveUp()
 	}
@@ -51,7 +51,7 @@ func (s *scanner) giveUp() { s.gaveUp, s.at = true, len(s.body) }
 
 // first enters an array or object, and reports whether it has any elements.
 func (s *scanner) first(begin, end byte) bool {
-	s.need(begin)
+	s.expect(begin)
 	return !s.gaveUp && !s.skip(end)
 }
 
@@ -60,14 +60,14 @@ func (s *scanner) next(end byte) bool {
 	if s.skip(',') {
 		return true
 	}
-	s.need(end)
+	s.expect(end)
 	return false
 }
 
 // rawString consumes a string up to the first quote, without handling escapes. The result is only
 // suitable as a key for looking up known strings.
-func (s *scanner) raw() []byte {
-	s.need('"')
+func (s *scanner) rawString() []byte {
+	s.expect('"')
 	rest := s.body[s.at:]
 	n := bytes.IndexByte(rest, '"')
 	if n < 0 {
@@ -79,28 +79,28 @@ func (s *scanner) raw() []byte {
 }
 
 // appendString appends the contents of the next string to dst.
-func (s *scanner) text(dst []byte) []byte {
-	s.need('"')
+func (s *scanner) appendString(dst []byte) []byte {
+	s.expect('"')
 	rest := s.body[s.at:]
-	n := literal(rest)
+	n := literalPrefixLen(rest)
 	dst = append(dst, rest[:n]...)
 	s.at += n
 	if n < len(rest) && rest[n] == '"' {
 		s.at++
 		return dst
 	}
-	return s.escaped(dst)
+	return s.appendEscaped(dst)
 }
 
 // appendEscaped appends the rest of a string, using the JSON library to validate and unquote it.
-func (s *scanner) escaped(dst []byte) []byte {
+func (s *scanner) appendEscaped(dst []byte) []byte {
 	for i := s.at; i < len(s.body); i++ {
 		switch s.body[i] {
 		case '\\':
 			i++
 		case '"':
-			var room [512]byte
-			out, err := jsontext.AppendUnquote(dst, append(append(room[:0], '"'), s.body[s.at:i+1]...))
+			var buf [512]byte
+			out, err := jsontext.AppendUnquote(dst, append(append(buf[:0], '"'), s.body[s.at:i+1]...))
 			if s.at = i + 1; err != nil {
 				s.giveUp()
 			}
@@ -113,29 +113,29 @@ func (s *scanner) escaped(dst []byte) []byte {
 
 // scanAlert is the fast version of reader.readAlert. It skips parsing labels and annotations that
 // equal those of guess, which may be nil.
-func (s *scanner) alert(r *reader, guess *Alert) {
+func (s *scanner) scanAlert(r *reader, guess *Alert) {
 	r.reset()
 	var seen [fieldGenerator + 1]bool
 	for more := s.first('{', '}'); more; more = s.next('}') {
-		f := exactField(s.raw())
-		s.need(':')
+		f := exactField(s.rawString())
+		s.expect(':')
 		switch {
 		case f == fieldUnknown || seen[f]:
 			s.giveUp()
-		case f == fieldLabels && guess != nil && s.same(guess.Labels):
+		case f == fieldLabels && guess != nil && s.skipIfEqual(guess.Labels):
 			r.labelsOf = guess
 		case f == fieldLabels:
-			s.pairs(&r.labels)
-		case f == fieldAnnotations && guess != nil && s.same(guess.Annotations.list...):
-			r.notesOf = guess
+			s.scanPairs(&r.labels)
+		case f == fieldAnnotations && guess != nil && s.skipIfEqual(guess.Annotations.list...):
+			r.annotationsOf = guess
 		case f == fieldAnnotations:
-			s.pairs(&r.notes)
+			s.scanPairs(&r.annotations)
 		case f == fieldStartsAt:
-			r.startsAt = s.time(r, &s.start)
+			r.startsAt = s.scanTime(r, &s.start)
 		case f == fieldEndsAt:
-			r.endsAt = s.time(r, &s.end)
+			r.endsAt = s.scanTime(r, &s.end)
 		default:
-			s.url(r, guess)
+			s.scanURL(r, guess)
 		}
 		seen[f] = true
 	}
@@ -144,7 +144,7 @@ func (s *scanner) alert(r *reader, guess *Alert) {
 
 // skipIfEqual consumes the next object if it is not empty and is byte for byte the JSON of parts.
 // It reports whether it did.
-func (s *scanner) same(parts ...Labels) bool {
+func (s *scanner) skipIfEqual(parts ...Labels) bool {
 	rest, before := s.body[s.at:], byte('{')
 	for _, ls := range parts {
 		json := ls.json()
@@ -160,14 +160,14 @@ func (s *scanner) same(parts ...Labels) bool {
 	return true
 }
 
-func (s *scanner) pairs(p *pairs) {
+func (s *scanner) scanPairs(p *pairs) {
 	more := s.first('{', '}')
 	from := s.at
 	for ; more; more = s.next('}') {
 		start := len(p.text)
-		name := append(s.text(p.text), separator)
-		s.need(':')
-		p.text = append(s.text(name), separator)
+		name := append(s.appendString(p.text), separator)
+		s.expect(':')
+		p.text = append(s.appendString(name), separator)
 		p.add(start, len(name))
 	}
 	p.source = s.body[from:s.at]
@@ -175,16 +175,16 @@ func (s *scanner) pairs(p *pairs) {
 
 // scanURL reads the generator URL. All alerts of a rule have the same URL, so the reader caches
 // valid ones.
-func (s *scanner) url(r *reader, guess *Alert) {
+func (s *scanner) scanURL(r *reader, guess *Alert) {
 	const maxURLs, maxBytes = 256, 4 << 10
 	from := s.at
-	raw := s.raw()
+	raw := s.rawString()
 	if r.url = r.urls[string(raw)]; r.url != "" || s.gaveUp {
 		return
 	}
 	end := s.at
 	s.at = from
-	r.generator = s.text(r.generator[:0])
+	r.generator = s.appendString(r.generator[:0])
 	if s.gaveUp || s.at != end || len(raw) == 0 || len(raw) > maxBytes || !r.checkURL(guess) {
 		return
 	}
@@ -194,20 +194,20 @@ func (s *scanner) url(r *reader, guess *Alert) {
 	r.urls[string(raw)] = r.url
 }
 
-func (s *scanner) time(r *reader, last *day) int64 {
+func (s *scanner) scanTime(r *reader, last *day) int64 {
 	rest := s.body[s.at:]
 	clock, usual := timeOfDay(rest)
 	if usual && last.midnight != 0 && string(rest[:len(last.json)]) == string(last.json[:]) {
-		s.at += len(usualTime)
+		s.at += len(prometheusTime)
 		return last.midnight + clock
 	}
-	r.text = s.text(r.text[:0])
+	r.text = s.appendString(r.text[:0])
 	ns, err := parseTime(r.text)
 	if err != nil {
 		s.giveUp()
 	}
 	// Do not cache a date at either end of the representable range, where times are clamped.
-	if usual && len(r.text) == len(usualTime)-2 && ns > 0 && ns < latest.UnixNano()-int64(24*time.Hour) {
+	if usual && len(r.text) == len(prometheusTime)-2 && ns > 0 && ns < maxTime.UnixNano()-int64(24*time.Hour) {
 		copy(last.json[:], rest)
 		last.midnight = ns - clock
 	}
@@ -215,12 +215,12 @@ func (s *scanner) time(r *reader, last *day) int64 {
 }
 
 // prometheusTime is the layout in which Prometheus writes times.
-const usualTime = `"2006-01-02T15:04:05.000Z"`
+const prometheusTime = `"2006-01-02T15:04:05.000Z"`
 
 // timeOfDay returns the nanoseconds since midnight if b begins with a time in the layout
 // prometheusTime. It does not validate the date.
 func timeOfDay(b []byte) (ns int64, ok bool) {
-	if len(b) < len(usualTime) {
+	if len(b) < len(prometheusTime) {
 		return 0, false
 	}
 	ok = b[0] == '"' && b[11] == 'T' && b[14] == ':' && b[17] == ':' && b[20] == '.' && b[24] == 'Z' && b[25] == '"'
@@ -235,7 +235,7 @@ func timeOfDay(b []byte) (ns int64, ok bool) {
 
 // literalPrefixLen returns the number of leading bytes of s that are ASCII and need no escaping in
 // a JSON string. It checks eight bytes at a time.
-func literal[S string | []byte](s S) int {
+func literalPrefixLen[S string | []byte](s S) int {
 	const each = 0x0101010101010101
 	i := 0
 	for ; i+8 <= len(s); i += 8 {

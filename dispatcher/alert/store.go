@@ -19,7 +19,7 @@ type Store struct {
 	// shards index the records by hash. A shard's lock serializes the updates of its records.
 	shards  [shardCount]index
 	table   table
-	byJSON  byJSON
+	byJSON  jsonIndex
 	size    atomic.Int64
 	quotas  quotas
 	subs    subscribers
@@ -100,7 +100,7 @@ func (s *Store) All() iter.Seq[*Record] {
 // caller must still apply f. The records are prefetched.
 func (s *Store) Candidates(f Filter) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
-		for batch := range s.table.batches(f.needs) {
+		for batch := range s.table.batches(f.required) {
 			for _, r := range Prefetched(batch, (*Record).Load) {
 				if !yield(r) {
 					return
@@ -127,7 +127,7 @@ func (s *Store) GC(now time.Time) []*Record {
 	slices.SortFunc(out, func(a, b *Record) int { return CompareFingerprint(a.Load(), b.Load()) })
 	s.size.Add(-int64(len(out)))
 	for _, r := range out {
-		s.quotas.leave(r, r.Load())
+		s.quotas.remove(r, r.Load())
 	}
 	return out
 }
@@ -135,4 +135,4 @@ func (s *Store) GC(now time.Time) []*Record {
 func (s *Store) shard(hash model.AlertHash) *index { return &s.shards[hash%shardCount] }
 
 // maxPooledChanges is the capacity of the largest buffer that is reused.
-const maxRoom = 4096
+const maxPooledChanges = 4096

@@ -8,9 +8,9 @@ import (
 
 // subscribers is the list of a Store's subscribers.
 type subscribers struct {
-	mu    sync.Mutex                    // serializes writes to all
-	all   atomic.Pointer[[]*subscriber] // copy-on-write; nil if there are no subscribers
-	rooms sync.Pool                     // of *[]Change
+	mu      sync.Mutex                    // serializes writes to all
+	all     atomic.Pointer[[]*subscriber] // copy-on-write; nil if there are no subscribers
+	buffers sync.Pool                     // of *[]Change
 }
 
 type subscriber struct {
@@ -24,8 +24,8 @@ type subscriber struct {
 // notify runs concurrently on the updating goroutines, with no store lock held. It must not block,
 // and must not retain changes, which is reused. Changes of one record can arrive out of order, so
 // use Record.Load for the current state.
-func (s *Store) Subscribe(told func(changes []Change, from Origin)) (cancel func()) {
-	sub := &subscriber{notify: told}
+func (s *Store) Subscribe(notify func(changes []Change, from Origin)) (cancel func()) {
+	sub := &subscriber{notify: notify}
 	s.subs.edit(func(all []*subscriber) []*subscriber { return append(slices.Clip(all), sub) })
 	return func() {
 		s.subs.edit(func(all []*subscriber) []*subscriber {
@@ -53,30 +53,30 @@ func (s *subscribers) list() []*subscriber {
 }
 
 // buffer returns an empty slice for collecting changes, or nil if subs is empty.
-func (s *subscribers) room(subs []*subscriber) *[]Change {
+func (s *subscribers) buffer(subs []*subscriber) *[]Change {
 	if len(subs) == 0 {
 		return nil
 	}
-	if r, ok := s.rooms.Get().(*[]Change); ok {
+	if r, ok := s.buffers.Get().(*[]Change); ok {
 		return r
 	}
 	return new([]Change)
 }
 
 // publish passes the changes in buf to subs, and returns buf to the pool.
-func (s *subscribers) tell(subs []*subscriber, room *[]Change, from Origin) {
-	if room == nil {
+func (s *subscribers) publish(subs []*subscriber, buf *[]Change, from Origin) {
+	if buf == nil {
 		return
 	}
-	if len(*room) > 0 {
+	if len(*buf) > 0 {
 		for _, sub := range subs {
-			sub.notify(*room, from)
+			sub.notify(*buf, from)
 		}
 	}
-	if cap(*room) > maxRoom {
+	if cap(*buf) > maxPooledChanges {
 		return
 	}
-	clear(*room) // do not keep alerts alive
-	*room = (*room)[:0]
-	s.rooms.Put(room)
+	clear(*buf) // do not keep alerts alive
+	*buf = (*buf)[:0]
+	s.buffers.Put(buf)
 }

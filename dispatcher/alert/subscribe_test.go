@@ -26,8 +26,8 @@ func (h *heardOf) told(changes []alert.Change, from alert.Origin) {
 
 func TestSubscribe(t *testing.T) {
 	s := alert.NewStore(alert.Options{PerAlertnameLimit: 2})
-	var one, two heardOf
-	cancel := s.Subscribe(one.told)
+	var pair, two heardOf
+	cancel := s.Subscribe(pair.told)
 	s.Put(base, []alert.Alert{build("a", "x", times{0, time.Hour, 0}), build("b", "x", times{0, time.Hour, 0})})
 	cancelTwo := s.Subscribe(two.told)
 	refresh := build("a", "x", times{0, 2 * time.Hour, time.Second})
@@ -44,8 +44,8 @@ func TestSubscribe(t *testing.T) {
 	s.Put(base.Add(4*time.Second), []alert.Alert{build("d", "x", times{0, time.Hour, 4 * time.Second})})
 
 	want := []string{"posted refreshed a", "posted changed b", "heard new c"}
-	if all := append([]string{"posted new a", "posted new b"}, want...); !slices.Equal(one.got, all) {
-		t.Errorf("the first subscriber was told %q, want %q", one.got, all)
+	if all := append([]string{"posted new a", "posted new b"}, want...); !slices.Equal(pair.got, all) {
+		t.Errorf("the first subscriber was told %q, want %q", pair.got, all)
 	}
 	if all := append(want, "posted resolved a"); !slices.Equal(two.got, all) {
 		t.Errorf("the second subscriber was told %q, want %q", two.got, all)

@@ -69,11 +69,11 @@ func (t *table) batches(labels signature) iter.Seq[[]*Record] {
 	return func(yield func([]*Record) bool) {
 		var batch []*Record
 		for i := range t {
-			if batch = t[i].list(batch, labels); len(batch) < ahead/2 && i < len(t)-1 {
+			if batch = t[i].list(batch, labels); len(batch) < prefetchBatch/2 && i < len(t)-1 {
 				continue
 			}
 			// Until the next sweep, a label set can have a retired record as well as a live one.
-			if !yield(slices.DeleteFunc(batch, (*Record).left)) {
+			if !yield(slices.DeleteFunc(batch, (*Record).isRetired)) {
 				return
 			}
 			batch = batch[:0]
@@ -111,7 +111,7 @@ func (p *tablePart) sweep() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sort()
-	p.rows = slices.DeleteFunc(p.rows, func(r row) bool { return r.record.left() })
+	p.rows = slices.DeleteFunc(p.rows, func(r row) bool { return r.record.isRetired() })
 	p.sorted = len(p.rows)
 	if len(p.rows) < cap(p.rows)/4 { // shrink after an alert storm
 		p.rows = append([]row(nil), p.rows...)
@@ -119,4 +119,4 @@ func (p *tablePart) sweep() {
 }
 
 // prefetchBatch is the number of alerts that are prefetched together.
-const ahead = 64
+const prefetchBatch = 64

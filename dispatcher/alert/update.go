@@ -28,20 +28,20 @@ func (s *Store) Merge(now time.Time, batch []Alert) PutResult {
 func (s *Store) Raise(now time.Time, a Alert) PutResult { return s.apply(now, []Alert{a}, Raised) }
 
 // update is the state of applying one batch to the store.
-type intake struct {
+type update struct {
 	now  int64
 	from Origin
 	res  PutResult
 	// published collects the changes for subscribers. It is nil if there are no subscribers.
-	told *[]Change
+	published *[]Change
 }
 
 func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
 	subs := s.subs.list()
-	b := intake{now: now.UnixNano(), from: from, told: s.subs.room(subs)}
+	b := update{now: now.UnixNano(), from: from, published: s.subs.buffer(subs)}
 	for i := range batch {
-		if i%ahead == 0 {
-			prefetchSlots(min(ahead, len(batch)-i), func(j int) (*index, uint64) {
+		if i%prefetchBatch == 0 {
+			prefetchSlots(min(prefetchBatch, len(batch)-i), func(j int) (*index, uint64) {
 				return s.shard(batch[i+j].Hash), uint64(batch[i+j].Hash)
 			})
 		}
@@ -54,12 +54,12 @@ func (s *Store) apply(now time.Time, batch []Alert, from Origin) PutResult {
 			b.res.Changes = slices.Grow(b.res.Changes, len(batch)-2)
 		}
 	}
-	s.metrics.count(b.res)
-	s.subs.tell(subs, b.told, from)
+	s.metrics.countCollided(b.res)
+	s.subs.publish(subs, b.published, from)
 	return b.res
 }
 
-func (s *Store) applyOne(in *Alert, b *intake) {
+func (s *Store) applyOne(in *Alert, b *update) {
 	sh := s.shard(in.Hash)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -75,11 +75,11 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 		return
 	}
 	unconfirmed := r.arrived == 0
-	upd := r.next(old, in, b)
+	upd := r.nextState(old, in, b)
 	if unconfirmed && r.arrived != 0 {
 		b.res.Confirmed = append(b.res.Confirmed, r)
 	}
-	kind := kindOf(old, upd, b.now)
+	kind := classifyChange(old, upd, b.now)
 	if kind == Refreshed && upd == old {
 		b.res.Refreshed++
 		return
@@ -88,27 +88,27 @@ func (s *Store) applyOne(in *Alert, b *intake) {
 		return
 	}
 	r.alert.Store(upd)
-	b.note(Change{Record: r, Old: old, New: upd, Kind: kind})
+	b.record(Change{Record: r, Old: old, New: upd, Kind: kind})
 }
 
 // admit reports whether the limits allow r to change from old to upd. If not, it records the drop.
-func (s *Store) admit(r *Record, old, upd *Alert, b *intake) bool {
-	team, ok := s.quotas.move(r, old, upd, b.now, b.from)
+func (s *Store) admit(r *Record, old, upd *Alert, b *update) bool {
+	team, ok := s.quotas.admit(r, old, upd, b.now, b.from)
 	if ok {
 		return true
 	}
 	b.res.Limited++
 	b.res.Dropped = append(b.res.Dropped, Drop{Labels: upd.Labels, Team: team})
 	if team == "" {
-		s.metrics.limit(upd)
+		s.metrics.countLimited(upd)
 	}
 	return false
 }
 
 // record adds c to the changes for subscribers and to the result, where a refresh is only counted.
-func (b *intake) note(c Change) {
-	if b.told != nil {
-		*b.told = append(*b.told, c)
+func (b *update) record(c Change) {
+	if b.published != nil {
+		*b.published = append(*b.published, c)
 	}
 	if c.Kind == Refreshed {
 		b.res.Refreshed++
@@ -118,7 +118,7 @@ func (b *intake) note(c Change) {
 }
 
 // insert adds a record. The caller must hold the shard's lock.
-func (s *Store) insert(in *Alert, b *intake) {
+func (s *Store) insert(in *Alert, b *update) {
 	a := *in
 	r := &Record{}
 	if b.from != Merged {
@@ -132,12 +132,12 @@ func (s *Store) insert(in *Alert, b *intake) {
 	s.table.add(r)
 	s.byJSON.add(r)
 	s.size.Add(1)
-	b.note(Change{Record: r, New: &a, Kind: New})
+	b.record(Change{Record: r, New: &a, Kind: New})
 }
 
 // nextState returns the result of applying in to old, the record's current alert. It returns old
 // itself if nothing changes.
-func (r *Record) next(old, in *Alert, b *intake) *Alert {
+func (r *Record) nextState(old, in *Alert, b *update) *Alert {
 	if in.IsMarker() && !old.IsMarker() {
 		return new(*in)
 	}
@@ -145,18 +145,18 @@ func (r *Record) next(old, in *Alert, b *intake) *Alert {
 		r.arrived = min(r.arrived, in.UpdatedAt)
 	}
 	if b.from != Merged && b.now-in.UpdatedAt < int64(LateThreshold) {
-		return r.post(old, in)
+		return r.applyPost(old, in)
 	}
-	return merged(old, in)
+	return applyMerge(old, in)
 }
 
 // applyPost returns the result of applying a posted update to old.
-func (r *Record) post(old, in *Alert) *Alert {
+func (r *Record) applyPost(old, in *Alert) *Alert {
 	if overtaken := in.UpdatedAt < r.arrived; overtaken {
 		if !overlaps(old, in) {
 			return old
 		}
-		return keep(old, mergePosts(in, old, r.arrived))
+		return reuseIfSame(old, mergePosts(in, old, r.arrived))
 	}
 	r.arrived = in.UpdatedAt
 	if old.UpdatedAt >= in.UpdatedAt && sameState(old, in) {
@@ -172,12 +172,12 @@ func (r *Record) post(old, in *Alert) *Alert {
 }
 
 // applyMerge returns the result of applying another node's version of the alert to old.
-func merged(old, in *Alert) *Alert {
+func applyMerge(old, in *Alert) *Alert {
 	switch {
 	case in.UpdatedAt == old.UpdatedAt:
-		return keep(old, mergeEqual(old, in))
+		return reuseIfSame(old, mergeEqual(old, in))
 	case in.UpdatedAt < old.UpdatedAt && overlaps(old, in):
-		return keep(old, mergeStates(in, old))
+		return reuseIfSame(old, mergeStates(in, old))
 	case in.UpdatedAt < old.UpdatedAt:
 		return old
 	}
@@ -193,7 +193,7 @@ func merged(old, in *Alert) *Alert {
 }
 
 // reuseIfSame returns old if upd has the same state, and otherwise a pointer to upd.
-func keep(old *Alert, upd Alert) *Alert {
+func reuseIfSame(old *Alert, upd Alert) *Alert {
 	if sameState(old, &upd) {
 		return old
 	}
@@ -205,15 +205,15 @@ func keep(old *Alert, upd Alert) *Alert {
 // end. A group may drop an alert the moment it ends. An update that is classified just before that
 // and stored just after must not count as a mere refresh, because no group would have the alert.
 // Prometheus refreshes alerts minutes before they end.
-const grace = 15 * time.Second
+const expiryGrace = 15 * time.Second
 
-func kindOf(old, upd *Alert, now int64) ChangeKind {
-	over := upd.resolvedAt(now)
-	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= now+int64(grace)
+func classifyChange(old, upd *Alert, now int64) ChangeKind {
+	resolved := upd.resolvedAt(now)
+	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= now+int64(expiryGrace)
 	switch {
-	case over && !old.resolvedAt(now):
+	case resolved && !old.resolvedAt(now):
 		return Resolved
-	case !over && revived || !sameContent(old, upd):
+	case !resolved && revived || !sameContent(old, upd):
 		return Changed
 	default:
 		return Refreshed

@@ -14,9 +14,9 @@ import (
 // its length as a varint. Labels and annotations are sequences of length-prefixed names and values,
 // sorted by name. The format is canonical: equal alerts have equal encodings.
 const (
-	wireVersion = 1
-	wireTimeout = 1 << 0 // the only flag
-	wireHead    = 2 + 3*8
+	wireVersion    = 1
+	wireTimeout    = 1 << 0 // the only flag
+	wireHeaderSize = 2 + 3*8
 )
 
 // MaxWireSection is the maximum size in bytes of the generator URL, of the labels, and of the
@@ -52,9 +52,9 @@ func AppendWire(dst []byte, a *Alert) []byte {
 
 // Size estimates the size of the alert's encoding in bytes, without reading the text of its labels.
 func (a *Alert) Size() int {
-	n := wireHead + len(a.GeneratorURL) + a.Labels.Size()
-	for _, one := range a.Annotations.list {
-		n += one.Size()
+	n := wireHeaderSize + len(a.GeneratorURL) + a.Labels.Size()
+	for _, pair := range a.Annotations.list {
+		n += pair.Size()
 	}
 	// The encoding has no JSON punctuation, and each of these texts has at least one pair's worth.
 	return n - (1+a.Annotations.Len())*punctuation
@@ -91,7 +91,7 @@ func ReadWire(b []byte) (Alert, error) {
 	if len(b) > 0 && b[0] > wireVersion {
 		return Alert{}, fmt.Errorf("%w: version %d", ErrWireVersion, b[0])
 	}
-	if len(b) < wireHead || b[0] != wireVersion || b[1]&^wireTimeout != 0 {
+	if len(b) < wireHeaderSize || b[0] != wireVersion || b[1]&^wireTimeout != 0 {
 		return Alert{}, fmt.Errorf("%w: bad header", ErrWire)
 	}
 	a := Alert{
@@ -100,14 +100,14 @@ func ReadWire(b []byte) (Alert, error) {
 		EndsAt:    int64(binary.LittleEndian.Uint64(b[10:])),
 		UpdatedAt: int64(binary.LittleEndian.Uint64(b[18:])),
 	}
-	generator, rest, ok1 := wireSection(b[wireHead:])
-	labels, rest, ok2 := wireSection(rest)
-	annotations, rest, ok3 := wireSection(rest)
+	generator, rest, ok1 := cutSection(b[wireHeaderSize:])
+	labels, rest, ok2 := cutSection(rest)
+	annotations, rest, ok3 := cutSection(rest)
 	if !ok1 || !ok2 || !ok3 || len(rest) > 0 || !utf8.Valid(generator) {
 		return Alert{}, fmt.Errorf("%w: bad section", ErrWire)
 	}
 	if len(generator) > 0 {
-		a.GeneratorURL = sharedURL(generator)
+		a.GeneratorURL = internURL(generator)
 	}
 	var err error
 	if a.Labels, err = readLabels(labels); err != nil {
@@ -122,22 +122,22 @@ func ReadWire(b []byte) (Alert, error) {
 
 func readLabels(section []byte) (Labels, error) {
 	b := newBuilder()
-	err := wirePairs(section, func(name, value []byte) { b = appendLabel(b, name, value) })
+	err := readPairs(section, func(name, value []byte) { b = appendLabel(b, name, value) })
 	return b.labels(), err
 }
 
 func readAnnotations(section []byte) (Annotations, error) {
 	list := make([]Labels, 0, 8)
-	err := wirePairs(section, func(name, value []byte) { list = append(list, shared(name, value)) })
+	err := readPairs(section, func(name, value []byte) { list = append(list, intern(name, value)) })
 	return Annotations{append([]Labels(nil), list...)}, err
 }
 
 // readPairs calls each for every packed name and value in b. Names must be strictly ascending. All
 // text must be valid UTF-8, because label hashes depend on that.
-func wirePairs(b []byte, each func(name, value []byte)) error {
+func readPairs(b []byte, each func(name, value []byte)) error {
 	for last, first := []byte(nil), true; len(b) > 0; first = false {
-		name, rest, ok1 := wireSection(b)
-		value, rest, ok2 := wireSection(rest)
+		name, rest, ok1 := cutSection(b)
+		value, rest, ok2 := cutSection(rest)
 		switch {
 		case !ok1 || !ok2 || !utf8.Valid(name) || !utf8.Valid(value):
 			return fmt.Errorf("%w: bad name or value", ErrWire)
@@ -152,7 +152,7 @@ func wirePairs(b []byte, each func(name, value []byte)) error {
 
 // cutSection splits a length-prefixed section off the front of b. It rejects a length that is not
 // minimally encoded, to keep the format canonical.
-func wireSection(b []byte) (section, rest []byte, ok bool) {
+func cutSection(b []byte) (section, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > MaxWireSection || n != uvarintLen(size) || size > uint64(len(b)-n) {
 		return nil, nil, false
@@ -162,8 +162,8 @@ func wireSection(b []byte) (section, rest []byte, ok bool) {
 
 // Checksum returns a hash of all fields of the alert except EndsAt and UpdatedAt.
 func (a *Alert) Checksum() uint64 {
-	var room [1024]byte
-	b := binary.LittleEndian.AppendUint64(room[:0], a.Fingerprint)
+	var buf [1024]byte
+	b := binary.LittleEndian.AppendUint64(buf[:0], a.Fingerprint)
 	b = binary.LittleEndian.AppendUint64(b, uint64(a.StartsAt))
 	var flags byte
 	if a.Timeout {

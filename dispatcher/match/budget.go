@@ -23,12 +23,12 @@ const (
 //
 // The zero Budget is ready to use.
 type Budget struct {
-	spent   int64
-	refused bool
+	spent    int64
+	exceeded bool
 }
 
 // Exceeded reports whether Allow has ever returned false.
-func (b *Budget) Exceeded() bool { return b.refused }
+func (b *Budget) Exceeded() bool { return b.exceeded }
 
 // Allow reports whether an expression with the given work may be applied to value, and if so,
 // charges the budget.
@@ -38,7 +38,7 @@ func (b *Budget) Allow(w Work, value string) bool {
 	}
 	cost := int64(w) * int64(len(value)/64+1)
 	if b.spent+cost > maxLongWork {
-		b.refused = true
+		b.exceeded = true
 		return false
 	}
 	b.spent += cost

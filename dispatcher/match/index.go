@@ -28,15 +28,15 @@ type Entry[T any] struct {
 
 // NewIndex indexes the entries. Entries under the same label keep their order.
 func NewIndex[T any](entries []Entry[T]) *Index[T] {
-	demanded := make(map[model.Pair]int)
+	counts := make(map[model.Pair]int)
 	for _, e := range entries {
 		for _, l := range e.Set.requiredLabels() {
-			demanded[l]++
+			counts[l]++
 		}
 	}
 	x, byName := &Index[T]{}, make(map[string]map[string][]T)
 	for _, e := range entries {
-		l, ok := rarest(e.Set.requiredLabels(), demanded)
+		l, ok := rarest(e.Set.requiredLabels(), counts)
 		if !ok {
 			x.rest = append(x.rest, e.Item)
 			continue
@@ -51,9 +51,9 @@ func NewIndex[T any](entries []Entry[T]) *Index[T] {
 	return x
 }
 
-func rarest(demands []model.Pair, demanded map[model.Pair]int) (best model.Pair, ok bool) {
-	for _, l := range demands {
-		if !ok || demanded[l] < demanded[best] {
+func rarest(required []model.Pair, counts map[model.Pair]int) (best model.Pair, ok bool) {
+	for _, l := range required {
+		if !ok || counts[l] < counts[best] {
 			best, ok = l, true
 		}
 	}

@@ -14,21 +14,21 @@ import (
 // immutable and safe for concurrent use.
 type Set struct {
 	// matchers are sorted by work, so that a cheap mismatch skips the expensive ones.
-	matchers []costed
+	matchers []weightedMatcher
 }
 
-type costed struct {
+type weightedMatcher struct {
 	*labels.Matcher
 	work Work
 }
 
 // NewSet returns a set of the given matchers, which must not be modified afterwards.
 func NewSet(ms []*labels.Matcher) Set {
-	all := make([]costed, len(ms))
+	all := make([]weightedMatcher, len(ms))
 	for i, m := range ms {
-		all[i] = costed{m, WorkOf(m)}
+		all[i] = weightedMatcher{m, WorkOf(m)}
 	}
-	slices.SortStableFunc(all, func(a, b costed) int { return cmp.Compare(a.work, b.work) })
+	slices.SortStableFunc(all, func(a, b weightedMatcher) int { return cmp.Compare(a.work, b.work) })
 	return Set{all}
 }
 

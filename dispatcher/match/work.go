@@ -50,16 +50,16 @@ func isCostly(err error) bool { return errors.Is(err, ErrCostly) }
 
 // positions is a bit set of the offsets in a value, modulo 64, at which a match can reach some
 // point of the expression.
-type places uint64
+type positions uint64
 
-const anywhere = ^places(0)
+const anywhere = ^positions(0)
 
-func (p places) count() Work            { return Work(bits.OnesCount64(uint64(p))) }
-func (p places) after(runes int) places { return places(bits.RotateLeft64(uint64(p), runes)) }
+func (p positions) count() Work               { return Work(bits.OnesCount64(uint64(p))) }
+func (p positions) after(runes int) positions { return positions(bits.RotateLeft64(uint64(p), runes)) }
 
 // walk adds the work of re for matches that start at from, and returns the positions at which they
 // can end.
-func (w *Work) walk(re *syntax.Regexp, from places) places {
+func (w *Work) walk(re *syntax.Regexp, from positions) positions {
 	if *w > MaxWork {
 		return from
 	}
@@ -79,7 +79,7 @@ func (w *Work) walk(re *syntax.Regexp, from places) places {
 		}
 		return from
 	case syntax.OpAlternate:
-		var ends places
+		var ends positions
 		for _, sub := range re.Sub {
 			ends |= w.walk(sub, from)
 		}
@@ -96,8 +96,8 @@ func (w *Work) walk(re *syntax.Regexp, from places) places {
 	}
 }
 
-func (w *Work) repeat(re *syntax.Regexp, from places) places {
-	var ends places
+func (w *Work) repeat(re *syntax.Regexp, from positions) positions {
+	var ends positions
 	if re.Min == 0 {
 		ends = from
 	}

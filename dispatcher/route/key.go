@@ -13,7 +13,7 @@ func (r *Route) GroupKey(group alert.Labels) string { return r.Key + ":" + group
 
 // LedgerKey returns the group's key in the ledger, for model.DeliveryKey.Group. It is GroupKey,
 // followed by "#2", "#3" and so on if earlier routes have the same key and receiver.
-func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) + r.sameness }
+func (r *Route) LedgerKey(group alert.Labels) string { return r.GroupKey(group) + r.keySuffix }
 
 // GroupKeyOf returns the group key that a ledger key was derived from.
 func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexByte(ledgerKey, '}')+1] }
@@ -22,7 +22,7 @@ func GroupKeyOf(ledgerKey string) string { return ledgerKey[:strings.LastIndexBy
 // key consists of the route key, a colon, labels such as {a="x", b="y"}, and an optional suffix
 // such as #2.
 func ParseKeyLabels(key string) map[string]string {
-	at := labelsAt(key)
+	at := labelsOffset(key)
 	if at < 0 {
 		return nil
 	}

@@ -15,9 +15,9 @@ import (
 
 // matcher is a label matcher compiled for speed. kind selects which of value, literals, prefix and
 // regexp is used.
-type test struct {
+type matcher struct {
 	name   string
-	how    how
+	kind   matcherKind
 	negate bool
 
 	value    string
@@ -26,78 +26,78 @@ type test struct {
 	regexp   *regexp.Regexp
 	work     match.Work
 	// matchesEmpty is the result for a missing label, before negation.
-	empty bool
+	matchesEmpty bool
 }
 
-type how uint8
+type matcherKind uint8
 
 const (
-	howEqual how = iota
-	howOneOf
-	howPrefix
-	howRegexp
+	kindEqual matcherKind = iota
+	kindSet
+	kindPrefix
+	kindRegexp
 )
 
 // compileMatcher returns the fastest matcher that is equivalent to m.
-func compile(m *labels.Matcher) test {
-	t := test{
+func compileMatcher(m *labels.Matcher) matcher {
+	cm := matcher{
 		name:   m.Name,
 		negate: m.Type == labels.MatchNotEqual || m.Type == labels.MatchNotRegexp,
 	}
 	if m.Type == labels.MatchEqual || m.Type == labels.MatchNotEqual {
-		t.how, t.value, t.empty = howEqual, m.Value, m.Value == ""
-		return t
+		cm.kind, cm.value, cm.matchesEmpty = kindEqual, m.Value, m.Value == ""
+		return cm
 	}
 	anchored := "^(?:" + m.Value + ")$"
 	// labels.NewMatcher has already compiled this expression, so it is valid.
-	t.regexp = regexp.MustCompile(anchored)
-	t.empty = t.regexp.MatchString("")
-	t.how, t.work = howRegexp, match.WorkOf(m)
+	cm.regexp = regexp.MustCompile(anchored)
+	cm.matchesEmpty = cm.regexp.MatchString("")
+	cm.kind, cm.work = kindRegexp, match.WorkOf(m)
 	tree, err := syntax.Parse(m.Value, syntax.Perl)
 	if err != nil {
-		return t
+		return cm
 	}
 	if prefix, ok := prefixOf(tree.Simplify()); ok {
-		t.how, t.prefix = howPrefix, prefix
+		cm.kind, cm.prefix = kindPrefix, prefix
 	} else if texts, ok := literalsOf(tree.Simplify()); ok {
-		t.how, t.literals = howOneOf, make(map[string]struct{}, len(texts))
+		cm.kind, cm.literals = kindSet, make(map[string]struct{}, len(texts))
 		for _, s := range texts {
-			t.literals[s] = struct{}{}
+			cm.literals[s] = struct{}{}
 		}
 	}
-	return t
+	return cm
 }
 
-func (t *test) matches(ls alert.Labels, b *match.Budget) bool {
-	v, ok := ls.Lookup(t.name)
+func (cm *matcher) matches(ls alert.Labels, b *match.Budget) bool {
+	v, ok := ls.Lookup(cm.name)
 	if !ok {
-		return t.empty != t.negate
+		return cm.matchesEmpty != cm.negate
 	}
 	var hit bool
-	switch t.how {
-	case howEqual:
-		hit = v == t.value
-	case howOneOf:
-		_, hit = t.literals[v]
-	case howPrefix:
-		hit = strings.HasPrefix(v, t.prefix) && strings.IndexByte(v[len(t.prefix):], '\n') < 0
+	switch cm.kind {
+	case kindEqual:
+		hit = v == cm.value
+	case kindSet:
+		_, hit = cm.literals[v]
+	case kindPrefix:
+		hit = strings.HasPrefix(v, cm.prefix) && strings.IndexByte(v[len(cm.prefix):], '\n') < 0
 	default:
-		if !b.Allow(t.work, v) {
+		if !b.Allow(cm.work, v) {
 			return false
 		}
-		hit = t.regexp.MatchString(v)
+		hit = cm.regexp.MatchString(v)
 	}
-	return hit != t.negate
+	return hit != cm.negate
 }
 
 // prefixOf returns the prefix if re consists of a literal prefix followed by ".*".
 func prefixOf(re *syntax.Regexp) (string, bool) {
 	switch {
-	case anything(re):
+	case isDotStar(re):
 		return "", true
 	case re.Op == syntax.OpCapture:
 		return prefixOf(re.Sub[0])
-	case re.Op == syntax.OpConcat && len(re.Sub) == 2 && literal(re.Sub[0]) && anything(re.Sub[1]):
+	case re.Op == syntax.OpConcat && len(re.Sub) == 2 && isLiteral(re.Sub[0]) && isDotStar(re.Sub[1]):
 		return string(re.Sub[0].Rune), true
 	default:
 		return "", false
@@ -105,14 +105,14 @@ func prefixOf(re *syntax.Regexp) (string, bool) {
 }
 
 // isDotStar reports whether re is ".*" without the s flag.
-func anything(re *syntax.Regexp) bool {
+func isDotStar(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpStar && re.Sub[0].Op == syntax.OpAnyCharNotNL
 }
 
 // isLiteral reports whether re can be matched by comparing strings. It excludes U+FFFD, which
 // package regexp also matches against invalid UTF-8, and surrogates, which become U+FFFD in a
 // string.
-func literal(re *syntax.Regexp) bool {
+func isLiteral(re *syntax.Regexp) bool {
 	return re.Op == syntax.OpLiteral && re.Flags&syntax.FoldCase == 0 && !strings.ContainsRune(string(re.Rune), unicode.ReplacementChar)
 }
 
@@ -125,7 +125,7 @@ func literalsOf(re *syntax.Regexp) ([]string, bool) {
 	case syntax.OpEmptyMatch:
 		return []string{""}, true
 	case syntax.OpLiteral:
-		return []string{string(re.Rune)}, literal(re)
+		return []string{string(re.Rune)}, isLiteral(re)
 	case syntax.OpCharClass:
 		return classOf(re)
 	case syntax.OpCapture:

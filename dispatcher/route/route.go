@@ -46,12 +46,12 @@ type Route struct {
 	// Routes are the children, in the order of the configuration.
 	Routes []*Route
 
-	tests []test
+	compiled []matcher
 	// children indexes the positions in Routes by their matchers. It is nil if Routes is empty.
 	children *match.Index[int]
 	// keySuffix distinguishes the route from earlier ones with the same key and receiver. See
 	// LedgerKey.
-	sameness string
+	keySuffix string
 }
 
 // GroupLabels returns the labels in ls that the route groups by. Huge label sets are abbreviated.
@@ -78,21 +78,21 @@ func (r *Route) groupsBy(name string) bool { return r.GroupByAll || slices.Conta
 const maxRoutedBytes = 8 << 20
 
 // appendMatches appends the routes in the subtree of r that ls is routed to.
-func (r *Route) append(dst []*Route, ls alert.Labels, b *match.Budget) []*Route {
-	for i := range r.tests {
-		if !r.tests[i].matches(ls, b) {
+func (r *Route) appendMatches(dst []*Route, ls alert.Labels, b *match.Budget) []*Route {
+	for i := range r.compiled {
+		if !r.compiled[i].matches(ls, b) {
 			return dst
 		}
 	}
 	if r.children == nil {
 		return append(dst, r)
 	}
-	var room [32]int
-	before, places := len(dst), r.children.AppendCandidates(room[:0], ls)
-	slices.Sort(places)
-	for _, i := range places {
+	var buf [32]int
+	before, candidates := len(dst), r.children.AppendCandidates(buf[:0], ls)
+	slices.Sort(candidates)
+	for _, i := range candidates {
 		child, was := r.Routes[i], len(dst)
-		if dst = child.append(dst, ls, b); len(dst) > was && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
+		if dst = child.appendMatches(dst, ls, b); len(dst) > was && (!child.Continue || len(dst)*ls.Size() > maxRoutedBytes) {
 			break
 		}
 	}
@@ -117,7 +117,7 @@ func (r *Route) setGroupBy(names []string) {
 
 // labelsOffset returns the offset after the last unquoted ":{" in key, where the group labels
 // begin. It returns -1 if there is none.
-func labelsAt(key string) int {
+func labelsOffset(key string) int {
 	at, quoted := -1, false
 	for i := 0; i < len(key); i++ {
 		switch {

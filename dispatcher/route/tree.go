@@ -38,7 +38,7 @@ func New(cr *amconfig.Route) (*Tree, error) {
 	if size := EstimateSize(cr); size > maxTreeSize {
 		return nil, fmt.Errorf("the routes need %d bytes of memory, but the limit is %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTreeSize)
 	}
-	b := builder{same: make(map[sameKey]int)}
+	b := builder{seen: make(map[routeIdentity]int)}
 	root, err := b.build(cr, nil, 0)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func New(cr *amconfig.Route) (*Tree, error) {
 	t := &Tree{root: root, routes: make([]*Route, b.count)}
 	root.walk(func(r *Route) {
 		t.routes[r.Idx] = r
-		r.sameness = b.sameness(r)
+		r.keySuffix = b.nextKeySuffix(r)
 	})
 	return t, nil
 }
@@ -82,10 +82,10 @@ func (t *Tree) Match(ls alert.Labels) []*Route { return t.AppendMatch(nil, ls) }
 
 // AppendMatch is like Match, but appends to dst. It allocates only if dst is too small.
 func (t *Tree) AppendMatch(dst []*Route, ls alert.Labels) []*Route {
-	if r := t.storm(ls); r != nil {
+	if r := t.stormRoute(ls); r != nil {
 		return append(dst, r)
 	}
-	return t.root.append(dst, ls, new(match.Budget))
+	return t.root.appendMatches(dst, ls, new(match.Budget))
 }
 
 // LedgerKeys returns the ledger keys that correspond to an Alertmanager group key and receiver. It
@@ -94,7 +94,7 @@ func (t *Tree) LedgerKeys(groupKey, receiver string) []string {
 	var out []string
 	for _, r := range t.routes {
 		if r.Receiver == receiver && strings.HasPrefix(groupKey, r.Key+":{") {
-			out = append(out, groupKey+r.sameness)
+			out = append(out, groupKey+r.keySuffix)
 		}
 	}
 	return out
@@ -103,12 +103,12 @@ func (t *Tree) LedgerKeys(groupKey, receiver string) []string {
 // builder numbers the routes of one tree.
 type builder struct {
 	count int
-	same  map[sameKey]int
+	seen  map[routeIdentity]int
 }
 
-type sameKey struct{ key, receiver string }
+type routeIdentity struct{ key, receiver string }
 
-func (b *builder) build(cr *amconfig.Route, parent *Route, place int) (*Route, error) {
+func (b *builder) build(cr *amconfig.Route, parent *Route, position int) (*Route, error) {
 	matchers, err := matchersOf(cr)
 	if err != nil {
 		return nil, err
@@ -118,10 +118,10 @@ func (b *builder) build(cr *amconfig.Route, parent *Route, place int) (*Route, e
 	r.Key, r.ID = matchers.String(), matchers.String()
 	if parent != nil {
 		r.Key = parent.Key + "/" + r.Key
-		r.ID = parent.ID + "/" + r.ID + "/" + strconv.Itoa(place)
+		r.ID = parent.ID + "/" + r.ID + "/" + strconv.Itoa(position)
 	}
 	for _, m := range matchers {
-		r.tests = append(r.tests, compile(m))
+		r.compiled = append(r.compiled, compileMatcher(m))
 	}
 	for i, c := range cr.Routes {
 		child, err := b.build(c, r, i)
@@ -149,10 +149,10 @@ func indexOf(routes []*Route) *match.Index[int] {
 
 // nextKeySuffix returns the suffix that distinguishes r from previously visited routes with the
 // same key and receiver.
-func (b *builder) sameness(r *Route) string {
-	k := sameKey{r.Key, r.Receiver}
-	b.same[k]++
-	if n := b.same[k]; n > 1 {
+func (b *builder) nextKeySuffix(r *Route) string {
+	k := routeIdentity{r.Key, r.Receiver}
+	b.seen[k]++
+	if n := b.seen[k]; n > 1 {
 		return "#" + strconv.Itoa(n)
 	}
 	return ""
@@ -245,7 +245,7 @@ func mergeLabels(parent []model.Pair, cr *amconfig.Route) []model.Pair {
 }
 
 // stormRoute returns the route of a storm alert, or nil for any other alert.
-func (t *Tree) storm(ls alert.Labels) *Route {
+func (t *Tree) stormRoute(ls alert.Labels) *Route {
 	if !IsStorm(ls) {
 		return nil
 	}

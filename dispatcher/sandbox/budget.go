@@ -21,7 +21,7 @@ const (
 
 	// executionTimeout catches work that the step count underestimates. It includes the wait for a
 	// lane.
-	maxTime = 10 * time.Second
+	executionTimeout = 10 * time.Second
 	// maxDepth limits the nesting of actions across all template calls, and therefore the stack.
 	maxDepth = 2000
 
@@ -83,7 +83,7 @@ func (b *budget) limitToLabels(listing bool) {
 
 // execution is the state of rendering one text of a message.
 type execution struct {
-	*budget
+	budget  *budget
 	sandbox *Sandbox
 	ctx     context.Context
 	data    *template.Data
@@ -101,7 +101,7 @@ type execution struct {
 }
 
 func (x *execution) end() {
-	x.spent += time.Since(x.began)
+	x.budget.spent += time.Since(x.began)
 	if x.lane != nil {
 		<-x.lane
 	}
@@ -115,32 +115,34 @@ func (x *execution) fail(format string, args ...any) error {
 // step charges n steps.
 func (x *execution) step(n int) error {
 	const stepsPerClock = 64
-	if x.steps += n; x.steps > x.stepLimit {
-		return x.fail("takes more than %d steps", x.stepLimit)
+	if x.budget.steps += n; x.budget.steps > x.budget.stepLimit {
+		return x.fail("takes more than %d steps", x.budget.stepLimit)
 	}
-	if x.steps < x.nextClock {
+	if x.budget.steps < x.nextClock {
 		return nil
 	}
-	x.nextClock = x.steps + stepsPerClock
+	x.nextClock = x.budget.steps + stepsPerClock
 	if err := x.ctx.Err(); err != nil {
 		x.exceeded = err
 		return err
 	}
 	if x.timeLeft() <= 0 {
-		return x.fail("runs for more than %s", maxTime)
+		return x.fail("runs for more than %s", executionTimeout)
 	}
-	if x.steps > cheapSteps {
+	if x.budget.steps > cheapSteps {
 		return x.enterLane()
 	}
 	return nil
 }
 
-func (x *execution) timeLeft() time.Duration { return maxTime - x.spent - time.Since(x.began) }
+func (x *execution) timeLeft() time.Duration {
+	return executionTimeout - x.budget.spent - time.Since(x.began)
+}
 
 // checkMemory returns an error unless n more bytes can be allocated.
-func (x *execution) fits(n int) error {
-	if n > x.memoryLimit-x.held {
-		return x.fail("needs more than %d bytes of memory", x.memoryLimit)
+func (x *execution) checkMemory(n int) error {
+	if n > x.budget.memoryLimit-x.held {
+		return x.fail("needs more than %d bytes of memory", x.budget.memoryLimit)
 	}
 	if x.held+n > cheapMemory {
 		return x.enterLane()
@@ -151,7 +153,7 @@ func (x *execution) fits(n int) error {
 // allocate charges n bytes, and the steps that it takes to write them.
 func (x *execution) allocate(n int) error {
 	const bytesPerStep = 128
-	if err := x.fits(n); err != nil {
+	if err := x.checkMemory(n); err != nil {
 		return err
 	}
 	x.held += n
@@ -160,14 +162,14 @@ func (x *execution) allocate(n int) error {
 
 // chargeOutput charges for an output that stays in memory until the message is sent. If err is not
 // nil, it returns err instead.
-func (x *execution) keep(out string, err error) (string, error) {
+func (x *execution) chargeOutput(out string, err error) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if len(out) > x.outputLimit-x.output {
-		return "", x.fail("writes more than %d bytes", x.outputLimit)
+	if len(out) > x.budget.outputLimit-x.budget.output {
+		return "", x.fail("writes more than %d bytes", x.budget.outputLimit)
 	}
-	x.output += len(out)
+	x.budget.output += len(out)
 	return out, nil
 }
 
@@ -186,7 +188,7 @@ func (x *execution) enterLane() error {
 		x.lane = lane
 		return nil
 	case <-timeout.C:
-		return x.fail("waited %s for other expensive templates", maxTime)
+		return x.fail("waited %s for other expensive templates", executionTimeout)
 	case <-x.ctx.Done():
 		x.exceeded = x.ctx.Err()
 		return x.exceeded

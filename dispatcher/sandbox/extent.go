@@ -80,7 +80,7 @@ func (x *execution) measure(e *extent, v any) error {
 	case template.Alerts:
 		e.addAlerts(v...)
 	case *template.Data:
-		e.add(x.dataSize)
+		e.add(x.budget.dataSize)
 		before = e.values // measured when the budget was created
 	case []any:
 		e.addStrings("")
@@ -100,17 +100,17 @@ func (x *execution) measure(e *extent, v any) error {
 		}
 		before = e.values
 	default:
-		size := ownSize(reflect.ValueOf(v))
+		size := shallowSize(reflect.ValueOf(v))
 		e.add(extent{4*valueBytes + size, 1 + size/valueBytes})
 	}
-	if e.bytes > x.memoryLimit {
-		return x.fits(e.bytes)
+	if e.bytes > x.budget.memoryLimit {
+		return x.checkMemory(e.bytes)
 	}
 	return x.step(1 + (e.values-before)/valuesPerStep)
 }
 
 // shallowSize returns the memory of v in bytes, excluding the values that v refers to.
-func ownSize(v reflect.Value) int {
+func shallowSize(v reflect.Value) int {
 	switch v.Kind() {
 	case reflect.String:
 		return v.Len()
@@ -119,7 +119,7 @@ func ownSize(v reflect.Value) int {
 	case reflect.Map:
 		return v.Len() * 4 * valueBytes
 	case reflect.Interface:
-		return ownSize(v.Elem())
+		return shallowSize(v.Elem())
 	default:
 		return 0
 	}
@@ -156,10 +156,10 @@ func (x *execution) checkAliases(out string) error {
 		return total
 	}
 	size(&root)
-	if added > x.outputLimit-x.output {
-		return x.fail("writes YAML aliases that expand to more than %d bytes", x.outputLimit)
+	if added > x.budget.outputLimit-x.budget.output {
+		return x.fail("writes YAML aliases that expand to more than %d bytes", x.budget.outputLimit)
 	}
-	x.output += added
+	x.budget.output += added
 	return nil
 }
 

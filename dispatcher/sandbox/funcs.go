@@ -34,7 +34,7 @@ func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemp
 			return true
 		},
 		resultFunc: func(v reflect.Value) reflect.Value {
-			must(p.x.allocate(ownSize(v)))
+			must(p.x.allocate(shallowSize(v)))
 			return v
 		},
 		joinFunc: func(v any) any {
@@ -53,11 +53,11 @@ func (p *program) funcs(all texttemplate.FuncMap, used map[string]bool) texttemp
 		case name == "append":
 			// Alertmanager's append can write into its argument, creating a list that contains
 			// itself.
-			funcs[name] = p.charged(name, func(list []any, items ...any) []any { return slices.Concat(list, items) })
+			funcs[name] = p.withCharge(name, func(list []any, items ...any) []any { return slices.Concat(list, items) })
 		case all[name] != nil:
-			funcs[name] = p.charged(name, all[name])
+			funcs[name] = p.withCharge(name, all[name])
 		case builtins[name] != nil:
-			funcs[name] = p.charged(name, builtins[name])
+			funcs[name] = p.withCharge(name, builtins[name])
 		}
 	}
 	return funcs
@@ -71,7 +71,7 @@ func must(err error) {
 
 // withCharge wraps the function f. The wrapper calls f only if the largest possible result fits in
 // the budget, and then charges for the actual result.
-func (p *program) charged(name string, f any) any {
+func (p *program) withCharge(name string, f any) any {
 	fn := reflect.ValueOf(f)
 	invoke := fn.Call
 	if fn.Type().IsVariadic() {
@@ -82,9 +82,9 @@ func (p *program) charged(name string, f any) any {
 		for _, arg := range args {
 			must(p.x.measure(&size, arg.Interface()))
 		}
-		must(p.x.fits(int(min(largestResult(name, args, size), maxMemory+1))))
+		must(p.x.checkMemory(int(min(largestResult(name, args, size), maxMemory+1))))
 		results := invoke(args)
-		must(p.x.allocate(ownSize(results[0])))
+		must(p.x.allocate(shallowSize(results[0])))
 		return results
 	}).Interface()
 }

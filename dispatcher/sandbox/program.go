@@ -29,7 +29,7 @@ const (
 )
 
 // allocatingMethods are the methods of a message's data that take no arguments but allocate.
-var allocating = []string{"Firing", "Resolved", "SortedPairs", "Names", "Values", "String", "GoString"}
+var allocatingMethods = []string{"Firing", "Resolved", "SortedPairs", "Names", "Values", "String", "GoString"}
 
 // maxEscapeWork limits the number of nodes that html/template visits before the first execution,
 // which cannot be interrupted.
@@ -114,7 +114,7 @@ func (c *compiler) template(name string) int {
 	tree := t.Copy()
 	c.trees[name] = tree
 	body := c.list(tree.Root)
-	tree.Root.Nodes = slices.Concat(enter(body.steps, body.depth), tree.Root.Nodes, enter(0, -body.depth))
+	tree.Root.Nodes = slices.Concat(enterAction(body.steps, body.depth), tree.Root.Nodes, enterAction(0, -body.depth))
 	c.escapeWork[name] = 2 * body.escapeWork
 	return c.escapeWork[name]
 }
@@ -148,7 +148,7 @@ func (c *compiler) list(l *parse.ListNode) (total cost) {
 func (c *compiler) branch(n *parse.BranchNode) cost {
 	total := c.list(n.List)
 	if n.NodeType == parse.NodeRange {
-		n.List.Nodes = append(enter(total.steps, 0), n.List.Nodes...)
+		n.List.Nodes = append(enterAction(total.steps, 0), n.List.Nodes...)
 		total.steps, total.escapeWork = 0, 2*total.escapeWork+1
 	}
 	total.add(c.pipe(n.Pipe))
@@ -165,7 +165,7 @@ func (c *compiler) pipe(p *parse.PipeNode) (total cost) {
 	for i, cmd := range p.Cmds {
 		for j, arg := range cmd.Args {
 			total.add(c.operand(arg))
-			if _, name := splitField(arg); j > 0 && slices.Contains(allocating, name) {
+			if _, name := splitField(arg); j > 0 && slices.Contains(allocatingMethods, name) {
 				cmd.Args[j] = pipeline(command(arg), call(resultFunc))
 			}
 		}
@@ -174,7 +174,7 @@ func (c *compiler) pipe(p *parse.PipeNode) (total cost) {
 		hasArgs := i > 0 || len(cmd.Args) > 1
 		if name == "Join" && hasArgs {
 			cmd.Args[0] = &parse.ChainNode{NodeType: parse.NodeChain, Node: pipeline(call(joinFunc, receiver)), Field: []string{name}}
-		} else if name != "" && hasArgs || slices.Contains(allocating, name) {
+		} else if name != "" && hasArgs || slices.Contains(allocatingMethods, name) {
 			commands = append(commands, call(resultFunc))
 		}
 	}
@@ -228,7 +228,7 @@ func splitField(n parse.Node) (receiver parse.Node, name string) {
 // enterAction returns an action that charges steps and adjusts the depth. The action declares a
 // variable, because a declaration produces no output and html/template does not escape it. No
 // template can refer to the variable's name.
-func enter(steps, depth int) []parse.Node {
+func enterAction(steps, depth int) []parse.Node {
 	p := pipeline(call(enterFunc, number(steps+1), number(depth)))
 	p.Decl = []*parse.VariableNode{{NodeType: parse.NodeVariable, Ident: []string{"$-"}}}
 	return []parse.Node{&parse.ActionNode{NodeType: parse.NodeAction, Pipe: p}}

@@ -34,7 +34,7 @@ type expression struct {
 }
 
 // compileRegexp compiles a pattern, at most once per execution.
-func (x *execution) expression(pattern string) (*expression, error) {
+func (x *execution) compileRegexp(pattern string) (*expression, error) {
 	if e := x.expressions[pattern]; e != nil {
 		return e, nil
 	}
@@ -79,7 +79,7 @@ func instructions(re *syntax.Regexp) int {
 
 // match implements the template function match.
 func (x *execution) match(pattern, text string) (bool, error) {
-	e, err := x.expression(pattern)
+	e, err := x.compileRegexp(pattern)
 	if err != nil {
 		return false, err
 	}
@@ -93,7 +93,7 @@ func (x *execution) match(pattern, text string) (bool, error) {
 
 // replaceAll implements the template function reReplaceAll.
 func (x *execution) replaceAll(pattern, with, text string) (string, error) {
-	e, err := x.expression(pattern)
+	e, err := x.compileRegexp(pattern)
 	if err != nil {
 		return "", err
 	}
@@ -120,7 +120,7 @@ func (x *execution) replaceEach(e *expression, with, text string) (string, error
 		if at == nil {
 			break
 		}
-		if err := x.fits(len(with) + references*(at[1]-at[0])); err != nil {
+		if err := x.checkMemory(len(with) + references*(at[1]-at[0])); err != nil {
 			return "", err
 		}
 		before := len(out)

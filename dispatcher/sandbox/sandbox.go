@@ -57,8 +57,8 @@ func New(text *texttemplate.Template, html *htmltemplate.Template, extra texttem
 		labelFunc: s.routeLabel,
 	})
 	html.Funcs(extra).Funcs(htmltemplate.FuncMap{textFunc: func(text string, data *template.Data) (htmltemplate.HTML, error) {
-		page, err := s.Render(text, true, data, nil)
-		return htmltemplate.HTML(page), err
+		out, err := s.Render(text, true, data, nil)
+		return htmltemplate.HTML(out), err
 	}})
 	return s
 }
@@ -81,9 +81,9 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, choose fun
 		return out, err
 	}
 	if choose == nil {
-		return x.keep(render(data))
+		return x.chargeOutput(render(data))
 	}
-	return x.keep(choose(render))
+	return x.chargeOutput(choose(render))
 }
 
 // routeLabel renders one of data's route labels, whose values are templates. The label may use half
@@ -92,13 +92,13 @@ func (s *Sandbox) Render(text string, html bool, data *template.Data, choose fun
 func (s *Sandbox) routeLabel(listing bool, name string, data *template.Data) (string, error) {
 	x := s.begin(context.Background(), data)
 	defer x.end()
-	if x.labels == nil {
-		x.limitToLabels(listing)
+	if x.budget.labels == nil {
+		x.budget.limitToLabels(listing)
 	}
-	defer func(steps, output int) { x.stepLimit, x.outputLimit = steps, output }(x.stepLimit, x.outputLimit)
-	x.stepLimit -= (x.stepLimit - x.steps) / 2
+	defer func(steps, output int) { x.budget.stepLimit, x.budget.outputLimit = steps, output }(x.budget.stepLimit, x.budget.outputLimit)
+	x.budget.stepLimit -= (x.budget.stepLimit - x.budget.steps) / 2
 	if !listing {
-		x.outputLimit -= (x.outputLimit - x.output) / 2
+		x.budget.outputLimit -= (x.budget.outputLimit - x.budget.output) / 2
 	}
 	if err := x.step(stepsPerLabel); err != nil {
 		return "", err
@@ -118,7 +118,7 @@ func (s *Sandbox) Check(ctx context.Context, text string, data *template.Data) e
 	}
 	for _, t := range parsed.Templates() {
 		if p, err := s.compile(parsed, t.Name(), false); err == nil {
-			_, _ = x.keep(x.run(p, data)) // only x.exceeded matters
+			_, _ = x.chargeOutput(x.run(p, data)) // only x.exceeded matters
 		}
 		if x.exceeded != nil {
 			return x.exceeded
@@ -220,21 +220,21 @@ func (x *execution) run(p *program, data *template.Data) (string, error) {
 // routeLabel implements the template function routeLabels.
 func (x *execution) routeLabel(name string) (string, error) {
 	text := x.data.RouteLabels[name]
-	if x.labels == nil || !strings.Contains(text, "{{") {
+	if x.budget.labels == nil || !strings.Contains(text, "{{") {
 		return text, nil
 	}
-	if value, seen := x.labels[name]; seen && value == nil {
+	if value, seen := x.budget.labels[name]; seen && value == nil {
 		return "", fmt.Errorf("route label cycle detected at %s", name)
 	} else if seen {
 		return *value, nil
 	}
-	x.labels[name] = nil
-	value, err := x.keep(x.execute(source{text: text}, x.data))
+	x.budget.labels[name] = nil
+	value, err := x.chargeOutput(x.execute(source{text: text}, x.data))
 	if err != nil {
-		delete(x.labels, name)
+		delete(x.budget.labels, name)
 		return "", err
 	}
-	x.labels[name] = &value
+	x.budget.labels[name] = &value
 	return value, nil
 }
 

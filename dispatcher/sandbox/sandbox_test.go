@@ -169,7 +169,7 @@ func TestOnlyTheSameTeamWaitsForAnExpensiveTemplate(t *testing.T) {
 		if otherErr != nil || cheapErr != nil || time.Since(began) > 0 {
 			t.Errorf("another team: %v; a cheap template: %v; after %s", otherErr, cheapErr, time.Since(began))
 		}
-		if _, err := s.Render(expensive, false, message(1), nil); !errors.Is(err, ErrBudget) || time.Since(began) != maxTime {
+		if _, err := s.Render(expensive, false, message(1), nil); !errors.Is(err, ErrBudget) || time.Since(began) != executionTimeout {
 			t.Errorf("the same team: %v after %s", err, time.Since(began))
 		}
 	})
@@ -189,7 +189,7 @@ func TestReplaceEachIsReplaceAll(t *testing.T) {
 	for _, pattern := range []string{``, `a*`, `^a`, `(?m)^.`, `\b`, `\Ba`, `$`, `(?P<x>a)|(b)`, `(?i)A+?`, `é|`, `\Qa.`, `(?U)a.*`, `(?s).`, `\pL{2}`} {
 		for _, text := range []string{"", "a", "baaac", "aa ab\néa.\n\xffa"} {
 			x := s.begin(t.Context(), message(1))
-			e, err := x.expression(pattern)
+			e, err := x.compileRegexp(pattern)
 			must(err)
 			const with = "<$0|${x}|$2>"
 			want := regexp.MustCompile(pattern).ReplaceAllString(text, with)

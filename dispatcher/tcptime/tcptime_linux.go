@@ -19,7 +19,7 @@ func SinceReceived(c *net.TCPConn) (time.Duration, bool) {
 }
 
 func since(c *net.TCPConn, of func(*unix.TCPInfo) uint32) (time.Duration, bool) {
-	i := info(c)
+	i := tcpInfo(c)
 	if i == nil {
 		return 0, false
 	}
@@ -30,7 +30,7 @@ func since(c *net.TCPConn, of func(*unix.TCPInfo) uint32) (time.Duration, bool) 
 // probes were sent in that time. Unlike TCP_USER_TIMEOUT, it does not count a live peer that keeps
 // its window closed. It returns false if the state is unknown.
 func Stalled(c *net.TCPConn, limit time.Duration) bool {
-	i := info(c)
+	i := tcpInfo(c)
 	if i == nil || time.Duration(i.Last_ack_recv)*time.Millisecond < limit {
 		return false
 	}
@@ -38,7 +38,7 @@ func Stalled(c *net.TCPConn, limit time.Duration) bool {
 }
 
 // tcpInfo returns the kernel's state for c, or nil if c is nil or closed.
-func info(c *net.TCPConn) (i *unix.TCPInfo) {
+func tcpInfo(c *net.TCPConn) (i *unix.TCPInfo) {
 	if c == nil {
 		return nil
 	}
