@@ -1,5 +1,7 @@
 package alert
 
+import "time"
+
 // ChangeKind classifies the effect of an update on a record.
 type ChangeKind uint8
 
@@ -90,5 +92,24 @@ func (o Origin) String() string {
 		return "raised"
 	default:
 		return "unknown"
+	}
+}
+
+// expiryGrace is how long before its end an alert is treated as resolved when an update moves the
+// end. A group may drop an alert the moment it ends. An update that is classified just before that
+// and stored just after must not count as a mere refresh, because no group would have the alert.
+// Prometheus refreshes alerts minutes before they end.
+const expiryGrace = 15 * time.Second
+
+func classifyChange(old, upd *Alert, now int64) ChangeKind {
+	resolved := upd.resolvedAt(now)
+	revived := old.EndsAt != upd.EndsAt && old.EndsAt != 0 && old.EndsAt <= now+int64(expiryGrace)
+	switch {
+	case resolved && !old.resolvedAt(now):
+		return Resolved
+	case !resolved && revived || !sameContent(old, upd):
+		return Changed
+	default:
+		return Refreshed
 	}
 }

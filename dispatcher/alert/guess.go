@@ -3,13 +3,48 @@ package alert
 import (
 	"bytes"
 	"hash/maphash"
+	"strings"
 )
+
+// jsonIndex finds records by the JSON of their labels as Prometheus writes it: sorted and without
+// spaces. This lets the decoder compare a refresh with the stored alert without parsing it. Lock
+// order: a shard's lock comes first.
+type jsonIndex [shardCount]index
 
 // jsonKey hashes the contents of an object up to the first closing brace, which is usually its end.
 // It also returns the number of bytes hashed.
 func jsonKey(json []byte) (key uint64, size int) {
 	json, _, _ = bytes.Cut(json, []byte("}"))
 	return maphash.Bytes(seed, json), len(json)
+}
+
+// add indexes r, unless parsing the JSON of its labels might give different labels.
+func (x *jsonIndex) add(r *Record) {
+	ls := r.Load().Labels
+	if !ls.isPlain() {
+		return
+	}
+	json, _, _ := strings.Cut(ls.json(), "}")
+	key := maphash.String(seed, json) // the same as jsonKey
+	part := &x[key%shardCount]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.put(key, r)
+}
+
+// isPlain reports whether no name or value is empty or needs escaping. Only such labels have a zero
+// byte in their entry.
+func (ls Labels) isPlain() bool {
+	c := ls.cursor()
+	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0
+}
+
+func (x *jsonIndex) sweep() {
+	for i := range x {
+		x[i].mu.Lock()
+		x[i].sweep()
+		x[i].mu.Unlock()
+	}
 }
 
 // Guess sets dst, which has at most 64 elements, to the stored alerts that probably correspond to

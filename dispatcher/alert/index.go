@@ -3,7 +3,6 @@ package alert
 import (
 	"hash/maphash"
 	"math/bits"
-	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -105,39 +104,5 @@ func (x *index) rebuild() {
 		if s := &old[i]; s.record != nil {
 			x.put(s.key.Load(), s.record)
 		}
-	}
-}
-
-// jsonIndex finds records by the JSON of their labels as Prometheus writes it: sorted and without
-// spaces. This lets the decoder compare a refresh with the stored alert without parsing it. Lock
-// order: a shard's lock comes first.
-type jsonIndex [shardCount]index
-
-// add indexes r, unless parsing the JSON of its labels might give different labels.
-func (x *jsonIndex) add(r *Record) {
-	ls := r.Load().Labels
-	if !ls.isPlain() {
-		return
-	}
-	json, _, _ := strings.Cut(ls.json(), "}")
-	key := maphash.String(seed, json) // the same as jsonKey
-	part := &x[key%shardCount]
-	part.mu.Lock()
-	defer part.mu.Unlock()
-	part.put(key, r)
-}
-
-// isPlain reports whether no name or value is empty or needs escaping. Only such labels have a zero
-// byte in their entry.
-func (ls Labels) isPlain() bool {
-	c := ls.cursor()
-	return strings.IndexByte(ls.text[c.entry:c.json], 0) < 0
-}
-
-func (x *jsonIndex) sweep() {
-	for i := range x {
-		x[i].mu.Lock()
-		x[i].sweep()
-		x[i].mu.Unlock()
 	}
 }

@@ -10,6 +10,72 @@ import (
 // late. See Store.Put.
 const LateThreshold = time.Second
 
+// nextState returns the result of applying in to old, the record's current alert. It returns old
+// itself if nothing changes.
+func (r *Record) nextState(old, in *Alert, b *update) *Alert {
+	if in.IsMarker() && !old.IsMarker() {
+		return new(*in)
+	}
+	if b.from == Raised {
+		r.arrived = min(r.arrived, in.UpdatedAt)
+	}
+	if b.from != Merged && b.now-in.UpdatedAt < int64(LateThreshold) {
+		return r.applyPost(old, in)
+	}
+	return applyMerge(old, in)
+}
+
+// applyPost returns the result of applying a posted update to old.
+func (r *Record) applyPost(old, in *Alert) *Alert {
+	if overtaken := in.UpdatedAt < r.arrived; overtaken {
+		if !overlaps(old, in) {
+			return old
+		}
+		return reuseIfSame(old, mergePosts(in, old, r.arrived))
+	}
+	r.arrived = in.UpdatedAt
+	if old.UpdatedAt >= in.UpdatedAt && sameState(old, in) {
+		return old
+	}
+	upd := *in
+	if overlaps(old, in) {
+		upd = mergePosts(old, in, in.UpdatedAt)
+	}
+	upd.UpdatedAt = max(in.UpdatedAt, old.UpdatedAt+1)
+	upd.Labels, upd.keptUntil = old.Labels, 0
+	return &upd
+}
+
+// applyMerge returns the result of applying another node's version of the alert to old.
+func applyMerge(old, in *Alert) *Alert {
+	switch {
+	case in.UpdatedAt == old.UpdatedAt:
+		return reuseIfSame(old, mergeEqual(old, in))
+	case in.UpdatedAt < old.UpdatedAt && overlaps(old, in):
+		return reuseIfSame(old, mergeStates(in, old))
+	case in.UpdatedAt < old.UpdatedAt:
+		return old
+	}
+	upd := *in
+	if overlaps(old, in) {
+		upd = mergeStates(old, in)
+	}
+	upd.Labels, upd.keptUntil = old.Labels, 0
+	if start, ok := old.restoredAt(); ok && upd.UpdatedAt < start {
+		upd = Restore(upd, Time(start), false)
+	}
+	return &upd
+}
+
+// reuseIfSame returns old if upd has the same state, and otherwise a pointer to upd.
+func reuseIfSame(old *Alert, upd Alert) *Alert {
+	if sameState(old, &upd) {
+		return old
+	}
+	upd.Labels = old.Labels
+	return &upd
+}
+
 // overlaps reports whether in starts or ends strictly within old. Only then do both describe the
 // same occurrence of the alert.
 func overlaps(old, in *Alert) bool {

@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// prefetchBatch is the number of alerts that are prefetched together.
+const prefetchBatch = 64
+
 // Prefetched iterates over items, loading the labels and annotations of their alerts into the CPU
 // cache ahead of time.
 //

@@ -1,9 +1,6 @@
 package alert
 
-import (
-	"sync/atomic"
-	"time"
-)
+import "sync/atomic"
 
 // Record is the entry of one label set in a Store. All methods are safe for concurrent use.
 type Record struct {
@@ -63,20 +60,3 @@ func (r *Record) isRetired() bool { return r.holds.Load() == retired }
 
 // retire marks the record as retired unless it is held, and reports whether it did.
 func (r *Record) retire() bool { return r.holds.CompareAndSwap(0, retired) }
-
-// maxRefreshWindow limits how long an alert is kept past its end after a restart. It equals
-// Alertmanager's default resolve_timeout.
-const maxRefreshWindow = 5 * time.Minute
-
-// canTimeOut reports whether the alert was firing at its last update and has an end time.
-func (a *Alert) canTimeOut() bool { return a.EndsAt > a.UpdatedAt && a.EndsAt != 0 }
-
-// refreshWindow returns the time within which the sender promised to refresh the alert, up to
-// maxRefreshWindow.
-func (a *Alert) refreshWindow() time.Duration {
-	span := a.EndsAt - a.UpdatedAt
-	if span < 0 || span > int64(maxRefreshWindow) { // negative on overflow
-		return maxRefreshWindow
-	}
-	return time.Duration(span)
-}

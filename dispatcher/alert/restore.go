@@ -2,6 +2,10 @@ package alert
 
 import "time"
 
+// maxRefreshWindow limits how long an alert is kept past its end after a restart. It equals
+// Alertmanager's default resolve_timeout.
+const maxRefreshWindow = 5 * time.Minute
+
 // Restore returns the state of a saved alert for a process that starts at now. ended reports
 // whether the alert had already ended while the previous process was running.
 //
@@ -66,4 +70,17 @@ func Drifted(old, upd *Alert) bool {
 		return was != maxRefreshWindow || old.EndsAt != upd.EndsAt
 	}
 	return (is - was).Abs() > max(minDrift, was/8)
+}
+
+// canTimeOut reports whether the alert was firing at its last update and has an end time.
+func (a *Alert) canTimeOut() bool { return a.EndsAt > a.UpdatedAt && a.EndsAt != 0 }
+
+// refreshWindow returns the time within which the sender promised to refresh the alert, up to
+// maxRefreshWindow.
+func (a *Alert) refreshWindow() time.Duration {
+	span := a.EndsAt - a.UpdatedAt
+	if span < 0 || span > int64(maxRefreshWindow) { // negative on overflow
+		return maxRefreshWindow
+	}
+	return time.Duration(span)
 }

@@ -133,6 +133,3 @@ func (s *Store) GC(now time.Time) []*Record {
 }
 
 func (s *Store) shard(hash model.AlertHash) *index { return &s.shards[hash%shardCount] }
-
-// maxPooledChanges is the capacity of the largest buffer that is reused.
-const maxPooledChanges = 4096

@@ -80,3 +80,6 @@ func (s *subscribers) publish(subs []*subscriber, buf *[]Change, from Origin) {
 	*buf = (*buf)[:0]
 	s.buffers.Put(buf)
 }
+
+// maxPooledChanges is the capacity of the largest buffer that is reused.
+const maxPooledChanges = 4096

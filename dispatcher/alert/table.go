@@ -117,6 +117,3 @@ func (p *tablePart) sweep() {
 		p.rows = append([]row(nil), p.rows...)
 	}
 }
-
-// prefetchBatch is the number of alerts that are prefetched together.
-const prefetchBatch = 64

@@ -42,3 +42,11 @@ func (t *Tree) WithStormRoutes(receivers []string) *Tree {
 	}
 	return &with
 }
+
+// stormRoute returns the route of a storm alert, or nil for any other alert.
+func (t *Tree) stormRoute(ls alert.Labels) *Route {
+	if !IsStorm(ls) {
+		return nil
+	}
+	return t.storms[ls.Get("receiver")]
+}

@@ -50,3 +50,20 @@ func cutName(text string) (name, rest string, ok bool) {
 	}
 	return strings.Cut(text, "=")
 }
+
+// labelsOffset returns the offset after the last unquoted ":{" in key, where the group labels
+// begin. It returns -1 if there is none.
+func labelsOffset(key string) int {
+	at, quoted := -1, false
+	for i := 0; i < len(key); i++ {
+		switch {
+		case quoted && key[i] == '\\':
+			i++
+		case key[i] == '"':
+			quoted = !quoted
+		case !quoted && strings.HasPrefix(key[i:], ":{"):
+			at = i + len(":{")
+		}
+	}
+	return at
+}

@@ -2,7 +2,6 @@ package route
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/alertmanager/pkg/labels"
@@ -113,21 +112,4 @@ func (r *Route) walk(visit func(*Route)) {
 // setGroupBy sets GroupBy to names, sorted and without duplicates.
 func (r *Route) setGroupBy(names []string) {
 	r.GroupBy = slices.Compact(slices.Sorted(slices.Values(names)))
-}
-
-// labelsOffset returns the offset after the last unquoted ":{" in key, where the group labels
-// begin. It returns -1 if there is none.
-func labelsOffset(key string) int {
-	at, quoted := -1, false
-	for i := 0; i < len(key); i++ {
-		switch {
-		case quoted && key[i] == '\\':
-			i++
-		case key[i] == '"':
-			quoted = !quoted
-		case !quoted && strings.HasPrefix(key[i:], ":{"):
-			at = i + len(":{")
-		}
-	}
-	return at
 }

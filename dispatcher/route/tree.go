@@ -243,11 +243,3 @@ func mergeLabels(parent []model.Pair, cr *amconfig.Route) []model.Pair {
 	}
 	return out
 }
-
-// stormRoute returns the route of a storm alert, or nil for any other alert.
-func (t *Tree) stormRoute(ls alert.Labels) *Route {
-	if !IsStorm(ls) {
-		return nil
-	}
-	return t.storms[ls.Get("receiver")]
-}

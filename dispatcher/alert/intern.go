@@ -1,0 +1,60 @@
+package alert
+
+import (
+	"hash/maphash"
+	"sync"
+)
+
+// internCache holds recently decoded annotations, so that alerts share the text of common ones. An
+// eviction only costs an extra copy, so the cache needs no reference counts or cleanup. An
+// annotation enters as a candidate and becomes common when it is seen again. The many annotations
+// that are unique to one alert therefore evict only each other.
+var internCache [2048]struct {
+	sync.Mutex
+	common, candidate internEntry
+}
+
+type internEntry struct {
+	// hash is odd, or 0 if the entry is empty. It avoids comparing the text on most misses.
+	hash uint64
+	pair Labels
+}
+
+func (r *internEntry) is(hash uint64, name, value []byte) bool {
+	if r.hash != hash {
+		return false
+	}
+	n, v := r.pair.first()
+	return v == string(value) && n == string(name)
+}
+
+// maxInternBytes is the size of the largest annotation that is cached.
+const maxInternBytes = 4 << 10
+
+// intern returns an annotation as a single label, sharing memory with an equal annotation if one is
+// cached.
+func intern(name, value []byte) (pair Labels) {
+	hash := maphash.Bytes(seed, name)*31 + maphash.Bytes(seed, value) | 1
+	bucket := &internCache[hash>>1%uint64(len(internCache))]
+	bucket.Lock()
+	switch {
+	case bucket.common.is(hash, name, value):
+		pair = bucket.common.pair
+	case bucket.candidate.is(hash, name, value):
+		pair = bucket.candidate.pair
+		bucket.common, bucket.candidate = bucket.candidate, bucket.common
+	default:
+		if pair = appendLabel(newBuilder(), name, value).labels(); pair.Size() <= maxInternBytes {
+			bucket.candidate = internEntry{hash, pair}
+		}
+	}
+	bucket.Unlock()
+	return pair
+}
+
+// internURL is like intern, for a generator URL. Package unique is not used because it makes a POST
+// wait for the garbage collector: pauses of 175 ms were measured while loading a million alerts.
+func internURL(url []byte) string {
+	_, text := intern([]byte("generatorURL"), url).first()
+	return text
+}
