@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 const (
@@ -27,39 +27,39 @@ const (
 type bodyLimits struct {
 	maxBytes       int64
 	prefix         string
-	alerts, others *bodyRoom
+	alerts, others *bodyBudget
 	// rejectAlerts is called for a POST of alerts whose Content-Length exceeds the limit.
-	alertsRefused func(*http.Request, error)
+	rejectAlerts func(*http.Request, error)
 }
 
-func newBodyLimits(maxBytes int64, prefix string, alertsRefused func(*http.Request, error)) *bodyLimits {
-	return &bodyLimits{maxBytes, prefix, newBodyRoom(alertBodies, maxBytes), newBodyRoom(otherBodies, maxBytes), alertsRefused}
+func newBodyLimits(maxBytes int64, prefix string, rejectAlerts func(*http.Request, error)) *bodyLimits {
+	return &bodyLimits{maxBytes, prefix, newBodyBudget(alertBodies, maxBytes), newBodyBudget(otherBodies, maxBytes), rejectAlerts}
 }
 
 func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		path := below(l.prefix, r.URL.Path)
+		path := trimRoutePrefix(l.prefix, r.URL.Path)
 		if r.Body == nil || r.Body == http.NoBody || path == admin.Path+admin.RestorePath {
 			next.ServeHTTP(w, r)
 			return
 		}
-		limit, room := l.maxBytes, l.others
+		limit, budget := l.maxBytes, l.others
 		switch path {
 		case "/api/v2/alerts", "/api/v1/alerts":
-			room = l.alerts
+			budget = l.alerts
 		case "/sign-in":
 			limit = min(limit, maxSignInBytes)
 		}
 		if r.ContentLength > limit {
-			if room == l.alerts {
-				l.alertsRefused(r, fmt.Errorf("the body has %d bytes; the limit is %d", r.ContentLength, limit))
+			if budget == l.alerts {
+				l.rejectAlerts(r, fmt.Errorf("the body has %d bytes; the limit is %d", r.ContentLength, limit))
 			}
 			w.Header().Set("Connection", "close")
 			http.Error(w, fmt.Sprintf("The request's body has %d bytes; the limit is %d.", r.ContentLength, limit),
 				http.StatusRequestEntityTooLarge)
 			return
 		}
-		body := room.enter(w, r, limit)
+		body := budget.newBody(w, r, limit)
 		defer body.Close()
 		r.Body = body
 		next.ServeHTTP(w, r)
@@ -74,63 +74,63 @@ func (l *bodyLimits) wrap(next http.Handler) http.Handler {
 //
 // A body that has arrived completely cannot be evicted. If such bodies exhaust the budget, small
 // bodies may still use a reserve.
-type bodyRoom struct {
+type bodyBudget struct {
 	size, reserve, small int64
 
 	mu       sync.Mutex // guards the fields below, and the mutable fields of each limitedBody
 	held     int64
 	byCaller map[string]int64
-	arriving map[*boundedBody]struct{}
+	arriving map[*limitedBody]struct{}
 }
 
-func newBodyRoom(bodies, maxBytes int64) *bodyRoom {
-	return &bodyRoom{
+func newBodyBudget(bodies, maxBytes int64) *bodyBudget {
+	return &bodyBudget{
 		size: bodies * maxBytes, reserve: maxBytes, small: maxBytes / smallFraction,
-		byCaller: make(map[string]int64), arriving: make(map[*boundedBody]struct{}),
+		byCaller: make(map[string]int64), arriving: make(map[*limitedBody]struct{}),
 	}
 }
 
 // limitedBody is a request body that counts against a budget until it is closed. Read returns
 // respond.ErrBusy once the body has been evicted.
-type boundedBody struct {
+type limitedBody struct {
 	reader   io.Reader
-	room     *bodyRoom
+	budget   *bodyBudget
 	response http.ResponseWriter
 	caller   string
 	began    time.Time
 	// read is the number of bytes charged to the budget. released is set once the body is evicted
 	// or closed.
-	read int64
-	gone bool
+	read     int64
+	released bool
 }
 
-func (m *bodyRoom) enter(w http.ResponseWriter, r *http.Request, limit int64) *boundedBody {
+func (m *bodyBudget) newBody(w http.ResponseWriter, r *http.Request, limit int64) *limitedBody {
 	caller, _, _ := net.SplitHostPort(r.RemoteAddr) // empty on the admin socket
-	return &boundedBody{reader: http.MaxBytesReader(w, r.Body, limit), room: m, response: w, caller: caller, began: time.Now()}
+	return &limitedBody{reader: http.MaxBytesReader(w, r.Body, limit), budget: m, response: w, caller: caller, began: time.Now()}
 }
 
-func (b *boundedBody) Read(p []byte) (int, error) {
+func (b *limitedBody) Read(p []byte) (int, error) {
 	n, err := b.reader.Read(p)
-	if !b.room.hold(b, int64(n), err == nil) {
-		return 0, answer.ErrBusy
+	if !b.budget.charge(b, int64(n), err == nil) {
+		return 0, respond.ErrBusy
 	}
 	return n, err
 }
 
 // Close returns the body's bytes to the budget. The HTTP server closes the underlying body.
-func (b *boundedBody) Close() error {
-	b.room.mu.Lock()
-	defer b.room.mu.Unlock()
-	b.room.release(b)
+func (b *limitedBody) Close() error {
+	b.budget.mu.Lock()
+	defer b.budget.mu.Unlock()
+	b.budget.release(b)
 	return nil
 }
 
 // charge adds n bytes of b to the budget, and reports whether b may continue. more is set if
 // further bytes may arrive.
-func (m *bodyRoom) hold(b *boundedBody, n int64, more bool) bool {
+func (m *bodyBudget) charge(b *limitedBody, n int64, more bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if b.gone {
+	if b.released {
 		return false
 	}
 	b.read += n
@@ -153,11 +153,11 @@ func (m *bodyRoom) hold(b *boundedBody, n int64, more bool) bool {
 	if !more {
 		delete(m.arriving, b)
 	}
-	return !b.gone
+	return !b.released
 }
 
 // victim returns the arriving body to evict first. The caller must hold m.mu.
-func (m *bodyRoom) victim() (worst *boundedBody) {
+func (m *bodyBudget) victim() (worst *limitedBody) {
 	now := time.Now()
 	var mostHeld int64
 	var mostCost float64
@@ -171,11 +171,11 @@ func (m *bodyRoom) victim() (worst *boundedBody) {
 }
 
 // release removes b from the budget. The caller must hold m.mu.
-func (m *bodyRoom) release(b *boundedBody) {
+func (m *bodyBudget) release(b *limitedBody) {
 	m.held -= b.read
 	if m.byCaller[b.caller] -= b.read; m.byCaller[b.caller] == 0 {
 		delete(m.byCaller, b.caller)
 	}
 	delete(m.arriving, b)
-	b.read, b.gone = 0, true
+	b.read, b.released = 0, true
 }

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // deadlined is a response whose request can be interrupted.
@@ -27,10 +27,10 @@ func (d *deadlined) SetReadDeadline(time.Time) error {
 const testMaxBody = 3200
 
 // arrive starts a request in the room, and reads n bytes of its body of the maximum size.
-func arrive(m *bodyRoom, from string, n int) (*boundedBody, error) {
+func arrive(m *bodyBudget, from string, n int) (*limitedBody, error) {
 	r := httptest.NewRequest("POST", "/", strings.NewReader(strings.Repeat(" ", testMaxBody)))
 	r.RemoteAddr = from + ":1"
-	b := m.enter(&deadlined{ResponseWriter: httptest.NewRecorder()}, r, testMaxBody)
+	b := m.newBody(&deadlined{ResponseWriter: httptest.NewRecorder()}, r, testMaxBody)
 	_, err := b.Read(make([]byte, n))
 	return b, err
 }
@@ -49,13 +49,13 @@ func TestNoCallerCanHoldTheRoom(t *testing.T) {
 		"small bodies behind one proxy":  {"10.0.0.1", 50, -time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m := newBodyRoom(alertBodies, testMaxBody)
-			var honest *boundedBody
+			m := newBodyBudget(alertBodies, testMaxBody)
+			var honest *limitedBody
 			if c.lead > 0 {
 				honest, _ = arrive(m, "10.0.0.1", 1000)
 				time.Sleep(c.lead)
 			}
-			var hostile []*boundedBody
+			var hostile []*limitedBody
 			for range 2 * alertBodies * testMaxBody / c.each {
 				b, _ := arrive(m, c.from, c.each)
 				hostile = append(hostile, b)
@@ -71,7 +71,7 @@ func TestNoCallerCanHoldTheRoom(t *testing.T) {
 			if _, err := io.ReadAll(honest); err != nil || m.held > m.size+m.reserve {
 				t.Errorf("%s: the honest request got %v, and %d bytes are held", name, err, m.held)
 			}
-			if _, err := hostile[0].Read(make([]byte, 1)); !errors.Is(err, answer.ErrBusy) || !hostile[0].response.(*deadlined).interrupted {
+			if _, err := hostile[0].Read(make([]byte, 1)); !errors.Is(err, respond.ErrBusy) || !hostile[0].response.(*deadlined).interrupted {
 				t.Errorf("%s: the oldest hostile request was not ended: %v", name, err)
 			}
 			for _, b := range append(hostile, honest) {
@@ -85,7 +85,7 @@ func TestNoCallerCanHoldTheRoom(t *testing.T) {
 }
 
 func TestSmallBodyPassesBodiesThatHaveArrived(t *testing.T) {
-	m := newBodyRoom(alertBodies, testMaxBody)
+	m := newBodyBudget(alertBodies, testMaxBody)
 	for range alertBodies {
 		b, _ := arrive(m, "10.0.0.9", 0)
 		if _, err := io.ReadAll(b); err != nil {
@@ -95,7 +95,7 @@ func TestSmallBodyPassesBodiesThatHaveArrived(t *testing.T) {
 	if _, err := arrive(m, "10.0.0.1", testMaxBody/smallFraction); err != nil {
 		t.Errorf("a small body: %v", err)
 	}
-	if _, err := arrive(m, "10.0.0.9", testMaxBody); !errors.Is(err, answer.ErrBusy) {
+	if _, err := arrive(m, "10.0.0.9", testMaxBody); !errors.Is(err, respond.ErrBusy) {
 		t.Errorf("another large body: %v", err)
 	}
 }

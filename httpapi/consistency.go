@@ -28,7 +28,7 @@ func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 }
 
 func (s *Server) needsCurrentState(c echo.Context) bool {
-	method, route := c.Request().Method, below(s.prefix, c.Path())
+	method, route := c.Request().Method, trimRoutePrefix(s.prefix, c.Path())
 	switch {
 	case !s.gate.Routed(c):
 		return false

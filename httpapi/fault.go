@@ -14,11 +14,11 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // writePlainError writes an error outside the APIs, with the texts of Alertmanager's router.
-func plainFault(err error, c echo.Context) {
+func writePlainError(err error, c echo.Context) {
 	status := http.StatusInternalServerError
 	var he *echo.HTTPError
 	if errors.As(err, &he) {
@@ -26,7 +26,7 @@ func plainFault(err error, c echo.Context) {
 	}
 	text := http.StatusText(status)
 	if e, ok := model.AsError(err); ok && access.IsDenied(e) {
-		status, text = answer.Status(e.Kind), answer.WithHint(e)
+		status, text = respond.Status(e.Kind), respond.WithHint(e)
 	}
 	if status == http.StatusNotFound {
 		text = "404 page not found"
@@ -36,10 +36,10 @@ func plainFault(err error, c echo.Context) {
 
 // rejectOptions treats OPTIONS below /api/ like any other unsupported method. The CORS middleware
 // has already responded to permitted preflight requests.
-func (s *Server) refuseOptions(next echo.HandlerFunc) echo.HandlerFunc {
+func (s *Server) rejectOptions(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		r := c.Request()
-		if r.Method == http.MethodOptions && strings.HasPrefix(below(s.prefix, r.URL.Path), "/api/") {
+		if r.Method == http.MethodOptions && strings.HasPrefix(trimRoutePrefix(s.prefix, r.URL.Path), "/api/") {
 			if c.Get(echo.ContextKeyHeaderAllow) == nil {
 				return echo.ErrNotFound
 			}
@@ -51,7 +51,7 @@ func (s *Server) refuseOptions(next echo.HandlerFunc) echo.HandlerFunc {
 
 // recoverPanics responds with 500 if a handler panics, instead of dropping the connection. If the
 // response has already begun, it is aborted, so that the client does not take it for complete.
-func (s *Server) recover(next http.Handler) http.Handler {
+func (s *Server) recoverPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			v := recover()
@@ -91,14 +91,14 @@ func (s *Server) routeHealth(g *echo.Group) {
 
 // healthy reports that the process is serving. It ignores the cluster: a partitioned node is
 // healthy, because it still sends notifications.
-func (s *Server) healthy(c echo.Context) error { return text(c, http.StatusOK, "OK") }
+func (s *Server) healthy(c echo.Context) error { return writeText(c, http.StatusOK, "OK") }
 
 // ready reports whether the node can accept alerts.
 func (s *Server) ready(c echo.Context) error {
 	if err := s.opts.Ready(); err != nil {
-		return text(c, http.StatusServiceUnavailable, fmt.Sprintf("Not ready: %v.\n", err))
+		return writeText(c, http.StatusServiceUnavailable, fmt.Sprintf("Not ready: %v.\n", err))
 	}
-	return text(c, http.StatusOK, "OK")
+	return writeText(c, http.StatusOK, "OK")
 }
 
 // quorum reports whether the cluster can accept writes through this node.
@@ -107,10 +107,10 @@ func (s *Server) quorum(c echo.Context) error {
 	leader := st.LeaderName()
 	if !st.Quorum.Held {
 		r := model.NoQuorum(leader)
-		answer.SetRetryAfter(c.Response(), r)
-		return text(c, http.StatusServiceUnavailable, r.Error()+"\n")
+		respond.SetRetryAfter(c.Response(), r)
+		return writeText(c, http.StatusServiceUnavailable, r.Error()+"\n")
 	}
-	return text(c, http.StatusOK, fmt.Sprintf("OK: %s is the leader, %d of %d voters are reachable.\n",
+	return writeText(c, http.StatusOK, fmt.Sprintf("OK: %s is the leader, %d of %d voters are reachable.\n",
 		leader, st.Quorum.Reachable, st.Quorum.Voters))
 }
 
@@ -120,15 +120,15 @@ func (s *Server) reload(c echo.Context) error {
 		// Alertmanager responds to every failed reload with 500. A conflict and a missing quorum
 		// get their own status, because the file is not at fault.
 		if e, ok := model.AsError(err); ok && (e.Temporary() || e.Kind == model.ErrConflict) {
-			status, err = answer.Status(e.Kind), e
-			answer.SetRetryAfter(c.Response(), e)
+			status, err = respond.Status(e.Kind), e
+			respond.SetRetryAfter(c.Response(), e)
 		}
 		http.Error(c.Response(), fmt.Sprintf("failed to reload config: %s", err), status)
 	}
 	return nil
 }
 
-func text(c echo.Context, status int, s string) error {
+func writeText(c echo.Context, status int, s string) error {
 	if c.Request().Method == http.MethodHead {
 		return c.NoContent(status)
 	}

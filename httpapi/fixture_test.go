@@ -38,7 +38,7 @@ type node struct {
 	reload   error
 	reloads  int
 	records  *accesstest.Records
-	keys     *access.Keys
+	keys     *access.Store
 	server   *httpapi.Server
 }
 
@@ -46,7 +46,7 @@ type node struct {
 func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	t.Helper()
 	n := &node{registry: prometheus.NewRegistry(), records: &accesstest.Records{}}
-	n.keys = access.NewKeys(access.KeysOptions{
+	n.keys = access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now,
 	})
 	self := model.Peer{ID: "id-a", Name: "a", Gossip: "10.0.0.1:9094", Alive: true, Role: model.RoleLeader, Voter: true}

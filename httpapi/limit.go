@@ -18,10 +18,10 @@ import (
 // evicted to free a slot.
 type getLimit struct {
 	slots    chan struct{}
-	readers  waits
+	blocked  blockedWrites
 	prefix   string
 	inFlight prometheus.Gauge
-	refused  prometheus.Counter
+	rejected prometheus.Counter
 }
 
 func newGetLimit(n int, prefix string, reg prometheus.Registerer) *getLimit {
@@ -33,7 +33,7 @@ func newGetLimit(n int, prefix string, reg prometheus.Registerer) *getLimit {
 			Name: "alertmanager_http_requests_in_flight", ConstLabels: get,
 			Help: "Current number of HTTP requests being processed.",
 		}),
-		refused: promauto.With(reg).NewCounter(prometheus.CounterOpts{
+		rejected: promauto.With(reg).NewCounter(prometheus.CounterOpts{
 			Name: "alertmanager_http_concurrency_limit_exceeded_total", ConstLabels: get,
 			Help: "Total number of times an HTTP request failed because the concurrency limit was reached.",
 		}),
@@ -42,7 +42,7 @@ func newGetLimit(n int, prefix string, reg prometheus.Registerer) *getLimit {
 
 // isHealthPath reports whether path is a health or metrics endpoint. These must respond even when
 // all slots are taken.
-func exempt(path string) bool {
+func isHealthPath(path string) bool {
 	switch path {
 	case "/-/healthy", "/-/ready", "/-/quorum", "/metrics":
 		return true
@@ -53,12 +53,12 @@ func exempt(path string) bool {
 
 func (l *getLimit) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet || exempt(below(l.prefix, r.URL.Path)) {
+		if r.Method != http.MethodGet || isHealthPath(trimRoutePrefix(l.prefix, r.URL.Path)) {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if !l.enter() {
-			l.refused.Inc()
+		if !l.acquire() {
+			l.rejected.Inc()
 			http.Error(w, fmt.Sprintf("Limit of concurrent GET requests reached (%d), try again later.\n", cap(l.slots)),
 				http.StatusServiceUnavailable)
 			return
@@ -68,31 +68,31 @@ func (l *getLimit) wrap(next http.Handler) http.Handler {
 			<-l.slots
 			l.inFlight.Dec()
 		}()
-		next.ServeHTTP(&reader{w, &l.readers}, r)
+		next.ServeHTTP(&trackedWriter{w, &l.blocked}, r)
 	})
 }
 
 // acquire takes a slot, and evicts a slow client if none is free. It reports whether it got a slot.
-func (l *getLimit) enter() bool {
+func (l *getLimit) acquire() bool {
 	select {
 	case l.slots <- struct{}{}:
 		return true
 	default:
 	}
-	if !l.readers.cut() {
+	if !l.blocked.evictSlowest() {
 		return false
 	}
 	select {
 	case l.slots <- struct{}{}:
 		return true
-	case <-time.After(slow):
+	case <-time.After(slowClientTimeout):
 		return false
 	}
 }
 
 // clone returns a limit with its own slots and the same metrics.
-func (l *getLimit) apart() *getLimit {
-	return &getLimit{slots: make(chan struct{}, cap(l.slots)), prefix: l.prefix, inFlight: l.inFlight, refused: l.refused}
+func (l *getLimit) clone() *getLimit {
+	return &getLimit{slots: make(chan struct{}, cap(l.slots)), prefix: l.prefix, inFlight: l.inFlight, rejected: l.rejected}
 }
 
 // Limits on the query string. Filters are short, so a longer query is a mistake or an attack.
@@ -101,7 +101,7 @@ const (
 	maxQueryParams = 512
 )
 
-func boundQuery(next http.Handler) http.Handler {
+func limitQuery(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch q := r.URL.RawQuery; {
 		case len(q) > maxQueryBytes:
@@ -138,17 +138,17 @@ func newConnLimit(limit int) *connLimit {
 }
 
 // track implements http.Server.ConnState.
-func (c *connLimit) note(conn net.Conn, state http.ConnState) {
-	if leaves := c.change(conn, state); leaves != nil {
-		if t, ok := leaves.(*tls.Conn); ok {
-			leaves = t.NetConn() // closing the TLS layer would block on a client that does not read
+func (c *connLimit) track(conn net.Conn, state http.ConnState) {
+	if evict := c.update(conn, state); evict != nil {
+		if t, ok := evict.(*tls.Conn); ok {
+			evict = t.NetConn() // closing the TLS layer would block on a client that does not read
 		}
-		_ = leaves.Close()
+		_ = evict.Close()
 	}
 }
 
 // update records the state of conn, and returns the connection to evict, or nil.
-func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn) {
+func (c *connLimit) update(conn net.Conn, state http.ConnState) (evict net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clock++
@@ -156,8 +156,8 @@ func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn
 	switch {
 	case state == http.StateNew:
 		if len(c.open) >= c.limit {
-			leaves = c.longest()
-			delete(c.open, leaves)
+			evict = c.victim()
+			delete(c.open, evict)
 		}
 		c.open[conn] = connState{since: c.clock}
 	case state == http.StateClosed || state == http.StateHijacked:
@@ -165,7 +165,7 @@ func (c *connLimit) change(conn net.Conn, state http.ConnState) (leaves net.Conn
 	case known: // an unknown connection has been evicted
 		c.open[conn] = connState{busy: state == http.StateActive, idle: state == http.StateIdle, since: c.clock}
 	}
-	return leaves
+	return evict
 }
 
 // allIdle reports whether every open connection is between two requests.
@@ -180,7 +180,7 @@ func (c *connLimit) allIdle() bool {
 	return true
 }
 
-func (c *connLimit) longest() (found net.Conn) {
+func (c *connLimit) victim() (found net.Conn) {
 	var best connState
 	for conn, s := range c.open {
 		if found == nil || best.busy && !s.busy || best.busy == s.busy && s.since < best.since {
@@ -191,15 +191,15 @@ func (c *connLimit) longest() (found net.Conn) {
 }
 
 // slowClientTimeout is how long a write to a client may block before the request can be evicted.
-const slow = time.Second
+const slowClientTimeout = time.Second
 
 // blockedWrites tracks the responses that are blocked in Write. The zero value is ready to use.
-type waits struct {
+type blockedWrites struct {
 	mu    sync.Mutex
 	since map[http.ResponseWriter]time.Time
 }
 
-func (a *waits) begin(w http.ResponseWriter) {
+func (a *blockedWrites) begin(w http.ResponseWriter) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.since == nil {
@@ -208,7 +208,7 @@ func (a *waits) begin(w http.ResponseWriter) {
 	a.since[w] = time.Now()
 }
 
-func (a *waits) end(w http.ResponseWriter) {
+func (a *blockedWrites) end(w http.ResponseWriter) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.since, w)
@@ -216,11 +216,11 @@ func (a *waits) end(w http.ResponseWriter) {
 
 // evictSlowest aborts the response that has been blocked longest, if that exceeds
 // slowClientTimeout. It reports whether it aborted one.
-func (a *waits) cut() bool {
+func (a *blockedWrites) evictSlowest() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var slowest http.ResponseWriter
-	since := time.Now().Add(-slow)
+	since := time.Now().Add(-slowClientTimeout)
 	for w, t := range a.since {
 		if t.Before(since) {
 			slowest, since = w, t
@@ -235,16 +235,16 @@ func (a *waits) cut() bool {
 }
 
 // trackedWriter is a ResponseWriter that registers each Write with blockedWrites.
-type reader struct {
+type trackedWriter struct {
 	http.ResponseWriter
-	waits *waits
+	blocked *blockedWrites
 }
 
-func (r *reader) Write(p []byte) (int, error) {
-	r.waits.begin(r.ResponseWriter)
-	defer r.waits.end(r.ResponseWriter)
+func (r *trackedWriter) Write(p []byte) (int, error) {
+	r.blocked.begin(r.ResponseWriter)
+	defer r.blocked.end(r.ResponseWriter)
 	return r.ResponseWriter.Write(p)
 }
 
 // Unwrap supports http.ResponseController.
-func (r *reader) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+func (r *trackedWriter) Unwrap() http.ResponseWriter { return r.ResponseWriter }

@@ -69,7 +69,7 @@ func socket(r *http.Request) {
 
 func (n *node) token(t *testing.T, name string, role access.Role, ttl time.Duration) string {
 	t.Helper()
-	_, secret, err := n.keys.Create(context.Background(), access.NewToken{Name: name, Role: role, TTL: ttl})
+	_, secret, err := n.keys.Create(context.Background(), access.TokenSpec{Name: name, Role: role, TTL: ttl})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func (n *node) token(t *testing.T, name string, role access.Role, ttl time.Durat
 func TestRoleMatrix(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) { o.Web.Pprof = true })
 	for _, r := range n.server.Routes() {
-		if _, ok := access.Need(r.Method, r.Path); !ok {
+		if _, ok := access.RequiredRole(r.Method, r.Path); !ok {
 			t.Fatalf("%s %s is not listed in httpapi/access/routes.go", r.Method, r.Path)
 		}
 	}
@@ -149,7 +149,7 @@ func (n *node) matrix(t *testing.T, callers []matrixCaller) {
 	t.Helper()
 	asked := 0
 	for _, route := range n.server.Routes() {
-		need, _ := access.Need(route.Method, route.Path)
+		need, _ := access.RequiredRole(route.Method, route.Path)
 		for _, c := range callers {
 			may := c.may
 			if need != access.Ingest && strings.HasPrefix(route.Path, admin.Path) && !likeSilences(route.Path) || route.Path == "/receiver-test" {
@@ -177,7 +177,7 @@ func likeSilences(path string) bool {
 func TestNoWriteIsForReaders(t *testing.T) {
 	n := newNode(t, nil)
 	for _, r := range n.server.Routes() {
-		need, _ := access.Need(r.Method, r.Path)
+		need, _ := access.RequiredRole(r.Method, r.Path)
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 		alerts := strings.HasSuffix(strings.TrimSuffix(r.Path, "/"), "/alerts") || r.Path == admin.Path+"/heartbeats/:name"
 		signs := strings.HasPrefix(r.Path, "/sign-") // in or out: that changes nothing here

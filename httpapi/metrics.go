@@ -53,32 +53,32 @@ type routeKey struct{}
 
 // routeLabel receives the handler label of a request. It is atomic because a request that has timed
 // out may still be routed afterwards.
-type routed struct{ label atomic.Pointer[string] }
+type routeLabel struct{ label atomic.Pointer[string] }
 
 // wrap returns a handler that measures every request to next.
 func (m *metrics) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
-		place, out := &routed{}, &countingWriter{ResponseWriter: w, status: http.StatusOK}
+		route, out := &routeLabel{}, &countingWriter{ResponseWriter: w, status: http.StatusOK}
 		defer func() {
 			handler := unmatched
-			if l := place.label.Load(); l != nil {
+			if l := route.label.Load(); l != nil {
 				handler = *l
 			}
 			method := methodLabel(r.Method)
 			m.duration.WithLabelValues(handler, method, strconv.Itoa(out.status)).Observe(time.Since(start).Seconds())
 			m.size.WithLabelValues(handler, method).Observe(float64(out.bytes))
 		}()
-		next.ServeHTTP(out, r.WithContext(context.WithValue(r.Context(), routeKey{}, place)))
+		next.ServeHTTP(out, r.WithContext(context.WithValue(r.Context(), routeKey{}, route)))
 	})
 }
 
 // setRoutes computes the handler label of each route: its pattern without the prefix, with
 // parameters written as in Alertmanager.
-func (m *metrics) name(prefix string, routes []*echo.Route) {
+func (m *metrics) setRoutes(prefix string, routes []*echo.Route) {
 	for _, r := range routes {
 		label := r.Path
-		if rest := below(prefix, label); rest != "" {
+		if rest := trimRoutePrefix(prefix, label); rest != "" {
 			label = rest
 		}
 		if len(label) > 1 {
@@ -95,11 +95,11 @@ func (m *metrics) name(prefix string, routes []*echo.Route) {
 }
 
 // recordRoute is the echo middleware that fills in the routeLabel for wrap.
-func (m *metrics) note(next echo.HandlerFunc) echo.HandlerFunc {
+func (m *metrics) recordRoute(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
-		if place, ok := c.Request().Context().Value(routeKey{}).(*routed); ok {
+		if route, ok := c.Request().Context().Value(routeKey{}).(*routeLabel); ok {
 			if label, known := m.labels[c.Path()]; known {
-				place.label.Store(&label)
+				route.label.Store(&label)
 			}
 		}
 		return next(c)

@@ -86,11 +86,11 @@ type Options struct {
 	// yet. It must not block. Nil means never.
 	LacksState func() bool
 	// Keys are the API tokens, and what those without one may do. Needed.
-	Keys *access.Keys
+	Keys *access.Store
 	// Losses counts the posted alerts that are dropped or repaired; it may be nil.
 	Losses *intake.Losses
 	// Posts remembers who posts alerts without a token; nil: nobody does.
-	Posts *access.Posts
+	Posts *access.PosterLog
 	// Changes remembers what changed about alerts; nil: nobody does.
 	Changes *event.History
 

@@ -31,14 +31,14 @@ const (
 
 // serverSet holds the running HTTP servers. Each listener has its own, because exporter-toolkit
 // modifies the server that it is given.
-type serving struct {
+type serverSet struct {
 	mu     sync.Mutex
 	all    []*http.Server
 	closed bool
 }
 
 // newHTTPServer returns an http.Server for one network listener.
-func (s *Server) HTTPServer() *http.Server {
+func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           s.handler,
 		ReadHeaderTimeout: readHeaderTimeout,
@@ -47,7 +47,7 @@ func (s *Server) HTTPServer() *http.Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       intake.WithConn,
-		ConnState:         s.connLimit.note,
+		ConnState:         s.connLimit.track,
 	}
 }
 
@@ -58,7 +58,7 @@ func (s *Server) Serve(listeners ...net.Listener) error {
 	var wg sync.WaitGroup
 	errs := make(chan error, len(listeners))
 	for _, l := range listeners {
-		srv, ok := s.serving.add(s.HTTPServer())
+		srv, ok := s.servers.add(s.newHTTPServer())
 		if !ok {
 			_ = l.Close()
 			continue
@@ -73,7 +73,7 @@ func (s *Server) Serve(listeners ...net.Listener) error {
 	for err := range errs {
 		if err != nil && failed == nil {
 			failed = err
-			s.serving.close()
+			s.servers.close()
 		}
 	}
 	return failed
@@ -94,7 +94,7 @@ func (s *Server) Idle() bool { return s.connLimit.allIdle() }
 // Shutdown stops accepting requests and waits for the active ones. If ctx ends first, it closes
 // their connections and returns ctx's error.
 func (s *Server) Shutdown(ctx context.Context) error {
-	all := s.serving.stop()
+	all := s.servers.stop()
 	errs := make(chan error, len(all))
 	for _, srv := range all {
 		go func() {
@@ -115,7 +115,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-func (v *serving) add(srv *http.Server) (*http.Server, bool) {
+func (v *serverSet) add(srv *http.Server) (*http.Server, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !v.closed {
@@ -124,14 +124,14 @@ func (v *serving) add(srv *http.Server) (*http.Server, bool) {
 	return srv, !v.closed
 }
 
-func (v *serving) stop() []*http.Server {
+func (v *serverSet) stop() []*http.Server {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.closed = true
 	return v.all
 }
 
-func (v *serving) close() {
+func (v *serverSet) close() {
 	for _, srv := range v.stop() {
 		_ = srv.Close()
 	}
@@ -141,7 +141,7 @@ func (v *serving) close() {
 const socketMode = 0o600
 
 // maxSocketConnections limits the connections to the admin socket.
-const socketConnections = 64
+const maxSocketConnections = 64
 
 // ErrSocketInUse is returned if another process is listening on the admin socket.
 var ErrSocketInUse = errors.New("another process is listening on it")
@@ -149,11 +149,11 @@ var ErrSocketInUse = errors.New("another process is listening on it")
 // ListenSocket opens the admin socket at path, accessible only to its owner. It removes a stale
 // socket, but no other kind of file.
 func ListenSocket(path string) (net.Listener, error) {
-	if err := clearSocket(path); err != nil {
+	if err := removeStaleSocket(path); err != nil {
 		return nil, fmt.Errorf("listen on the admin socket %s: %w", path, err)
 	}
 	// Set the mode before the file exists, so that no other user can connect in between.
-	lc := net.ListenConfig{Control: ownersOnly}
+	lc := net.ListenConfig{Control: setSocketMode}
 	l, err := lc.Listen(context.Background(), "unix", path)
 	if err != nil {
 		return nil, fmt.Errorf("listen on the admin socket %s: %w", path, err)
@@ -164,7 +164,7 @@ func ListenSocket(path string) (net.Listener, error) {
 	return l, nil
 }
 
-func clearSocket(path string) error {
+func removeStaleSocket(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -187,13 +187,13 @@ func clearSocket(path string) error {
 // TLS and no basic authentication. The route prefix is optional, because local commands do not know
 // it.
 func (s *Server) ServeSocket(l net.Listener) error {
-	srv := s.HTTPServer()
-	srv.Handler = withPrefix(s.prefix, s.admin)
-	srv.ConnState = newConnLimit(socketConnections).note
+	srv := s.newHTTPServer()
+	srv.Handler = withPrefix(s.prefix, s.socketHandler)
+	srv.ConnState = newConnLimit(maxSocketConnections).track
 	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return access.WithPeer(ctx, access.PeerOf(c))
 	}
-	if _, ok := s.serving.add(srv); !ok {
+	if _, ok := s.servers.add(srv); !ok {
 		return l.Close()
 	}
 	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -26,18 +26,18 @@ type Server struct {
 	metrics *metrics
 	// handler serves the network listeners and socketHandler the admin socket. They have separate
 	// limits, so a flood from the network cannot lock out an administrator.
-	handler, admin http.Handler
+	handler, socketHandler http.Handler
 	// connLimit limits the connections from the network.
-	connLimit *connLimit
-	faults    []faultOf
-	gate      *access.Gate
-	door      *intake.Door
-	pages     *ui.Pages
-	serving   serving
+	connLimit     *connLimit
+	errorHandlers []errorHandler
+	gate          *access.Gate
+	door          *intake.Door
+	pages         *ui.Pages
+	servers       serverSet
 }
 
 // errorHandler writes the error responses for all paths below a base path.
-type faultOf struct {
+type errorHandler struct {
 	below string
 	fault echo.HTTPErrorHandler
 }
@@ -55,11 +55,11 @@ func New(opts Options) (*Server, error) {
 		echo:    echo.New(),
 		metrics: newMetrics(opts.Registerer),
 	}
-	if err := s.route(); err != nil {
+	if err := s.addRoutes(); err != nil {
 		return nil, fmt.Errorf("create HTTP server: %w", err)
 	}
 	limit := newGetLimit(opts.Web.GetConcurrency, s.prefix, opts.Registerer)
-	s.handler, s.admin = s.chain(limit), s.chain(limit.apart())
+	s.handler, s.socketHandler = s.chain(limit), s.chain(limit.clone())
 	s.connLimit = newConnLimit(opts.Web.MaxConnections)
 	return s, nil
 }
@@ -71,27 +71,27 @@ func (s *Server) Handler() http.Handler { return s.handler }
 // chain wraps the router in the middleware that applies to every request. From the outside in: path
 // cleaning, metrics, panic recovery, body limits, the timeout, the GET limit, and query limits.
 func (s *Server) chain(limit *getLimit) http.Handler {
-	h := boundQuery(s.echo)
+	h := limitQuery(s.echo)
 	h = limit.wrap(h)
 	if d := s.opts.Web.Timeout; d > 0 {
 		h = http.TimeoutHandler(h, d, fmt.Sprintf("Exceeded configured timeout of %v.\n", d))
 	}
 	h = newBodyLimits(s.opts.Web.MaxBodyBytes, s.prefix, s.door.Refused).wrap(h)
-	return withoutSlashes(s.prefix, s.metrics.wrap(s.recover(h)))
+	return withCleanPath(s.prefix, s.metrics.wrap(s.recoverPanics(h)))
 }
 
-func (s *Server) route() error {
+func (s *Server) addRoutes() error {
 	e := s.echo
 	e.HideBanner, e.HidePort = true, true
 	e.IPExtractor = echo.ExtractIPDirect()
-	e.HTTPErrorHandler = s.fault
-	e.Use(s.metrics.note)
-	if err := s.useOrigins(); err != nil {
+	e.HTTPErrorHandler = s.handleError
+	e.Use(s.metrics.recordRoute)
+	if err := s.useOriginChecks(); err != nil {
 		return err
 	}
-	e.Use(s.refuseOptions)
+	e.Use(s.rejectOptions)
 	s.gate = access.NewGate(access.Options{
-		Keys: s.opts.Keys, WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix, Posts: s.opts.Posts,
+		Store: s.opts.Keys, WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix, Posters: s.opts.Posts,
 		Teams: s.opts.teams, Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
 	})
 	e.Use(s.gate.Middleware, s.catchUp)
@@ -103,9 +103,9 @@ func (s *Server) route() error {
 		return err
 	}
 	if s.prefix != "" {
-		s.routeOutside()
+		s.routeOutsidePrefix()
 	}
-	s.metrics.name(s.prefix, e.Routes())
+	s.metrics.setRoutes(s.prefix, e.Routes())
 	s.gate.Bind(e.Routes())
 	return nil
 }
@@ -127,7 +127,7 @@ func (s *Server) routeAPIs(root *echo.Group) error {
 	own.Register(root.Group(admin.Path))
 	page.Register(root)
 	s.pages = page
-	s.faults = []faultOf{
+	s.errorHandlers = []errorHandler{
 		{"/api/v2", two.Fault}, {admin.Path, own.Fault},
 	}
 	return nil
@@ -135,7 +135,7 @@ func (s *Server) routeAPIs(root *echo.Group) error {
 
 // routeOutsidePrefix redirects "/" to the route prefix, as Alertmanager does. Nothing else is
 // served outside the prefix.
-func (s *Server) routeOutside() {
+func (s *Server) routeOutsidePrefix() {
 	s.echo.GET("/", func(c echo.Context) error { return c.Redirect(http.StatusFound, s.prefix) })
 	s.echo.GET(s.prefix, func(c echo.Context) error {
 		return c.Redirect(http.StatusMovedPermanently, s.prefix+"/")
@@ -143,12 +143,12 @@ func (s *Server) routeOutside() {
 }
 
 // handleError writes err in the format of the API that the request belongs to.
-func (s *Server) fault(err error, c echo.Context) {
+func (s *Server) handleError(err error, c echo.Context) {
 	if c.Response().Committed {
 		return
 	}
-	path := below(s.prefix, c.Request().URL.Path)
-	for _, f := range s.faults {
+	path := trimRoutePrefix(s.prefix, c.Request().URL.Path)
+	for _, f := range s.errorHandlers {
 		if path == f.below || strings.HasPrefix(path, f.below+"/") {
 			f.fault(err, c)
 			return
@@ -164,7 +164,7 @@ func (s *Server) fault(err error, c echo.Context) {
 			return
 		}
 	}
-	plainFault(err, c)
+	writePlainError(err, c)
 }
 
 // corsMaxAge is how long browsers may cache a preflight response, in seconds.
@@ -173,17 +173,17 @@ const corsMaxAge = 600
 // useOriginChecks installs the cross-origin rules. Pages whose origin matches Web.CORSOrigin may
 // call API v2; other cross-origin requests may not change anything. Clients other than browsers are
 // not affected.
-func (s *Server) useOrigins() error {
+func (s *Server) useOriginChecks() error {
 	allowed, err := s.opts.Web.origin()
 	if err != nil {
 		return err
 	}
-	s.echo.Use(s.refuseForeign)
+	s.echo.Use(s.rejectCrossOrigin)
 	if allowed == nil {
 		return nil
 	}
 	s.echo.Use(middleware.CORSWithConfig(middleware.CORSConfig{
-		Skipper:         func(c echo.Context) bool { return !s.inV2(c.Request()) },
+		Skipper:         func(c echo.Context) bool { return !s.isAPIv2(c.Request()) },
 		AllowOriginFunc: func(origin string) (bool, error) { return allowed.MatchString(origin), nil },
 		AllowMethods:    []string{http.MethodGet, http.MethodPost, http.MethodDelete},
 		MaxAge:          corsMaxAge,
@@ -191,16 +191,16 @@ func (s *Server) useOrigins() error {
 	return nil
 }
 
-func (s *Server) inV2(r *http.Request) bool {
-	return strings.HasPrefix(below(s.prefix, r.URL.Path), "/api/v2/")
+func (s *Server) isAPIv2(r *http.Request) bool {
+	return strings.HasPrefix(trimRoutePrefix(s.prefix, r.URL.Path), "/api/v2/")
 }
 
 // rejectCrossOrigin protects against cross-site request forgery. API v2 needs no such check: it
 // accepts only JSON, which browsers do not send to another origin without a preflight.
-func (s *Server) refuseForeign(next echo.HandlerFunc) echo.HandlerFunc {
+func (s *Server) rejectCrossOrigin(next echo.HandlerFunc) echo.HandlerFunc {
 	guard := http.NewCrossOriginProtection()
 	return func(c echo.Context) error {
-		if r := c.Request(); !s.inV2(r) && guard.Check(r) != nil && !s.ownOriginBehindProxy(r) {
+		if r := c.Request(); !s.isAPIv2(r) && guard.Check(r) != nil && !s.isOwnOriginBehindProxy(r) {
 			return &model.Error{
 				Kind: model.ErrPermissionDenied, Message: "cross-origin request denied",
 				Hint: "behind a reverse proxy, pass the Host header on, or set --web.external-url to the URL that browsers use",
@@ -213,7 +213,7 @@ func (s *Server) refuseForeign(next echo.HandlerFunc) echo.HandlerFunc {
 // isOwnOriginBehindProxy reports whether a request comes from this node's web UI through a proxy
 // that rewrites Host. Over plain HTTP, browsers send no Sec-Fetch-Site, so the check relies on
 // Origin. Another site cannot forge X-Forwarded-Host, because that would need a preflight.
-func (s *Server) ownOriginBehindProxy(r *http.Request) bool {
+func (s *Server) isOwnOriginBehindProxy(r *http.Request) bool {
 	origin, err := url.Parse(r.Header.Get("Origin"))
 	if err != nil || origin.Host == "" || r.Header.Get("Sec-Fetch-Site") != "" {
 		return false
@@ -225,7 +225,7 @@ func (s *Server) ownOriginBehindProxy(r *http.Request) bool {
 }
 
 // trimRoutePrefix returns path without prefix, or "" if path is not below prefix.
-func below(prefix, path string) string {
+func trimRoutePrefix(prefix, path string) string {
 	rest, ok := strings.CutPrefix(path, prefix)
 	if !ok || rest != "" && rest[0] != '/' {
 		return ""
@@ -239,7 +239,7 @@ func withPrefix(prefix string, h http.Handler) http.Handler {
 		return h
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if below(prefix, r.URL.Path) == "" {
+		if trimRoutePrefix(prefix, r.URL.Path) == "" {
 			r = withPath(r, func(path string) string { return prefix + path })
 		}
 		h.ServeHTTP(w, r)
@@ -257,15 +257,15 @@ func withPath(r *http.Request, change func(string) string) *http.Request {
 	return &other
 }
 
-var slashes = regexp.MustCompile("//+")
+var repeatedSlashes = regexp.MustCompile("//+")
 
 // withCleanPath returns a handler that removes repeated and trailing slashes from the path. A
 // client whose base URL ends in a slash posts alerts to //api/v2/alerts, and not every client
 // follows the redirect that Alertmanager sends. Index pages keep their trailing slash, because
 // their links are relative to it.
-func withoutSlashes(prefix string, h http.Handler) http.Handler {
+func withCleanPath(prefix string, h http.Handler) http.Handler {
 	tidy := func(path string) string {
-		path = slashes.ReplaceAllString(path, "/")
+		path = repeatedSlashes.ReplaceAllString(path, "/")
 		switch short := strings.TrimSuffix(path, "/"); short {
 		case "", prefix, prefix + "/debug/pprof":
 			return path

@@ -6,7 +6,7 @@ import (
 )
 
 // setSocketMode sets the mode of a socket before bind creates its file.
-func ownersOnly(_, _ string, c syscall.RawConn) error {
+func setSocketMode(_, _ string, c syscall.RawConn) error {
 	var err error
 	cerr := c.Control(func(fd uintptr) { err = syscall.Fchmod(int(fd), socketMode) })
 	return errors.Join(cerr, err)

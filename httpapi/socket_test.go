@@ -64,7 +64,7 @@ func TestAdminSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	said := n.records.Said()
+	said := n.records.Audit()
 	if want := fmt.Sprintf("unix:%d token.create a", os.Getuid()); resp.StatusCode != 201 || !strings.HasPrefix(said[len(said)-1], want) {
 		t.Errorf("got %d, the audit has %q", resp.StatusCode, said)
 	}

@@ -24,13 +24,13 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 	})
 	passes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|notes|audit)(/:id)?)$`)
 	for _, team := range []string{"db", "gone"} {
-		_, secret, err := n.keys.Create(t.Context(), access.NewToken{Name: team, Role: access.Admin, Team: team})
+		_, secret, err := n.keys.Create(t.Context(), access.TokenSpec{Name: team, Role: access.Admin, Team: team})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, route := range access.Routes() {
 			method, path, _ := strings.Cut(route, " ")
-			need, _ := access.Need(method, path)
+			need, _ := access.RequiredRole(method, path)
 			want := need == none || need == viewer || team == "db" && passes.MatchString(path)
 			if code := n.ask(method, path, bearer(secret)); (code != http.StatusForbidden) != want {
 				t.Errorf("%s answers the team %s with %d", route, team, code)

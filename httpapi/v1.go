@@ -9,8 +9,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 // apiV1 serves the two endpoints of Alertmanager's API v1 that are still widely used, although
@@ -54,31 +54,31 @@ type (
 	}
 )
 
-func v1Fail(w http.ResponseWriter, status int, errorType, text string) error {
-	answer.JSON(w, status, v1Failure{"error", errorType, text})
+func writeV1Error(w http.ResponseWriter, status int, errorType, text string) error {
+	respond.JSON(w, status, v1Failure{"error", errorType, text})
 	return nil
 }
 
 func (a *apiV1) postAlerts(c echo.Context) error {
-	noStore(c)
+	disableCaching(c)
 	batch, err := a.door.Take(c.Request(), "v1")
 	if err != nil {
-		if status, text, ok := answer.BodyFault(err); ok {
-			return v1Fail(c.Response(), status, "bad_data", text)
+		if status, text, ok := respond.BodyError(err); ok {
+			return writeV1Error(c.Response(), status, "bad_data", text)
 		}
-		return v1Fail(c.Response(), http.StatusBadRequest, "bad_data", err.Error())
+		return writeV1Error(c.Response(), http.StatusBadRequest, "bad_data", err.Error())
 	}
-	if complaint := intake.Complaint(&batch); complaint != "" {
-		return v1Fail(c.Response(), http.StatusBadRequest, "bad_data", complaint)
+	if message := intake.Complaint(&batch); message != "" {
+		return writeV1Error(c.Response(), http.StatusBadRequest, "bad_data", message)
 	}
-	answer.JSON(c.Response(), http.StatusOK, v1Success{Status: "success"})
+	respond.JSON(c.Response(), http.StatusOK, v1Success{Status: "success"})
 	return nil
 }
 
 // removed responds as Alertmanager does since 0.27.
 func (a *apiV1) removed(c echo.Context) error {
 	a.logger.Warn("Request to a removed API v1 endpoint", "path", c.Path(), "method", c.Request().Method, "from", c.RealIP())
-	answer.JSON(c.Response(), http.StatusGone, v1Failure{
+	respond.JSON(c.Response(), http.StatusGone, v1Failure{
 		Status: "deprecated",
 		Error: "The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 - " +
 			"please use the equivalent route in the v2 API",
@@ -86,7 +86,7 @@ func (a *apiV1) removed(c echo.Context) error {
 	return nil
 }
 
-func noStore(c echo.Context) {
+func disableCaching(c echo.Context) {
 	c.Response().Header().Set("Cache-Control", "no-cache, no-store, must-revalidate")
 }
 
@@ -112,9 +112,9 @@ type (
 )
 
 func (a *apiV1) getStatus(c echo.Context) error {
-	noStore(c)
-	own := a.status()
-	st := v1Status{VersionInfo: own.Build, Uptime: own.Node.Started.UTC(), ClusterStatus: v1ClusterOf(&own)}
+	disableCaching(c)
+	status := a.status()
+	st := v1Status{VersionInfo: status.Build, Uptime: status.Node.Started.UTC(), ClusterStatus: newV1Cluster(&status)}
 	st.VersionInfo.Version = intake.AlertmanagerVersion
 	st.Cluster = st.ClusterStatus
 	if cfg := a.config(); cfg != nil {
@@ -123,12 +123,12 @@ func (a *apiV1) getStatus(c echo.Context) error {
 			a.logger.Error("Failed to parse the active configuration", "err", err)
 		}
 	}
-	answer.JSON(c.Response(), http.StatusOK, v1Success{Status: "success", Data: st})
+	respond.JSON(c.Response(), http.StatusOK, v1Success{Status: "success", Data: st})
 	return nil
 }
 
 // newV1Cluster returns nil if clustering is disabled, as Alertmanager did.
-func v1ClusterOf(st *model.Status) *v1Cluster {
+func newV1Cluster(st *model.Status) *v1Cluster {
 	if !st.Cluster.Enabled {
 		return nil
 	}

@@ -15,12 +15,12 @@ import (
 // that the token secret identifies, or with the anonymous caller if secret is empty. It returns an
 // error if the token is invalid, or if the caller lacks the role need. If the token belongs to a
 // team, the caller of Authorize must keep the write within TeamOf.
-func (k *Keys) Authorize(ctx context.Context, secret string, need Role, teams config.Teams) (context.Context, error) {
-	n := k.current()
+func (s *Store) Authorize(ctx context.Context, secret string, need Role, teams config.Teams) (context.Context, error) {
+	n := s.current()
 	who := caller{actor: model.Actor{Name: Anonymous}, role: n.policy.Anonymous}
 	subject := "anonymous requests have"
 	if secret != "" {
-		t, err := k.find(n, secret)
+		t, err := s.find(n, secret)
 		if err != nil {
 			return nil, err
 		}
@@ -32,19 +32,19 @@ func (k *Keys) Authorize(ctx context.Context, secret string, need Role, teams co
 	if err := requireRole(need, subject, who.role); err != nil {
 		return nil, err
 	}
-	return who.in(ctx), nil
+	return who.attach(ctx), nil
 }
 
 // AuthorizeActor checks a write that some node accepted from actor at the given time, against this
 // node's tokens and policy. It returns an error if the token has been revoked, or if the actor
 // lacks the role need. The accepting node has already checked the secret, the password and the
 // team.
-func (k *Keys) AuthorizeActor(who model.Actor, at time.Time, need Role) error {
-	n := k.current()
-	if who.Name == Anonymous || who.Name == Local && n.policy.LoopbackOff {
+func (s *Store) AuthorizeActor(actor model.Actor, at time.Time, need Role) error {
+	n := s.current()
+	if actor.Name == Anonymous || actor.Name == Local && n.policy.LoopbackOff {
 		return requireRole(need, "anonymous requests have", n.policy.Anonymous)
 	}
-	name, ok := strings.CutPrefix(who.Name, "token:")
+	name, ok := strings.CutPrefix(actor.Name, "token:")
 	if !ok {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (k *Keys) AuthorizeActor(who model.Actor, at time.Time, need Role) error {
 			return requireRole(need, "the token has", t.Role)
 		}
 	}
-	return errUnknown
+	return errUnknownToken
 }
 
 func requireRole(need Role, subject string, have Role) error {
@@ -67,7 +67,7 @@ func requireRole(need Role, subject string, have Role) error {
 type admission struct {
 	gate    *Gate
 	request *http.Request
-	need    need
+	need    requirement
 }
 
 type admissionKey struct{}
@@ -81,8 +81,8 @@ func Reauthorize(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	if _, refusal := a.gate.admit(a.request, a.need); refusal != nil {
-		return refusal
+	if _, err := a.gate.admit(a.request, a.need); err != nil {
+		return err
 	}
 	return nil
 }

@@ -23,11 +23,11 @@ type caller struct {
 	// team is the team of the caller's token, or nil.
 	team *config.Team
 	// anonymous is set if the caller has no credentials and is not on a trusted local connection.
-	stranger bool
+	anonymous bool
 }
 
 // attach returns a copy of ctx that carries the caller.
-func (c *caller) in(ctx context.Context) context.Context {
+func (c *caller) attach(ctx context.Context) context.Context {
 	if c.team != nil {
 		ctx = context.WithValue(ctx, teamKey{}, c.team)
 	}
@@ -36,7 +36,7 @@ func (c *caller) in(ctx context.Context) context.Context {
 
 // isTokenless reports whether the caller is identified only by its address: it is anonymous, or
 // local over loopback.
-func (c *caller) tokenless() bool { return c.stranger || c.actor.Name == Local }
+func (c *caller) isTokenless() bool { return c.anonymous || c.actor.Name == Local }
 
 // Peer holds the credentials of a client of the admin socket.
 type Peer struct {
@@ -52,13 +52,13 @@ func WithPeer(ctx context.Context, p Peer) context.Context {
 }
 
 // forwardingHeaders are the headers by which proxies mark a forwarded request.
-var forwarding = [...]string{
+var forwardingHeaders = [...]string{
 	"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-Ip", "Via",
 }
 
 // identifyByAddress returns the caller of a request without credentials: an admin on the node's own
 // machine, and otherwise anonymous.
-func (g *Gate) byPlace(r *http.Request, n *known) caller {
+func (g *Gate) identifyByAddress(r *http.Request, n *snapshot) caller {
 	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
 		name := "unix"
 		if p.UID >= 0 {
@@ -66,10 +66,10 @@ func (g *Gate) byPlace(r *http.Request, n *known) caller {
 		}
 		return caller{actor: model.Actor{Name: name}, role: Admin}
 	}
-	if !n.policy.LoopbackOff && local(r) {
+	if !n.policy.LoopbackOff && isLocal(r) {
 		return caller{actor: model.Actor{Name: Local}, role: Admin}
 	}
-	return caller{actor: model.Actor{Name: Anonymous, Address: address(r)}, role: n.policy.Anonymous, stranger: true}
+	return caller{actor: model.Actor{Name: Anonymous, Address: remoteHost(r)}, role: n.policy.Anonymous, anonymous: true}
 }
 
 // isLocal reports whether a request comes from this machine. The connection must come from a
@@ -80,16 +80,16 @@ func (g *Gate) byPlace(r *http.Request, n *known) caller {
 //     sets Host to the upstream address.
 //   - Host is a loopback name. After DNS rebinding it is the attacker's name, and behind a
 //     TCP proxy it is the machine's.
-func local(r *http.Request) bool {
+func isLocal(r *http.Request) bool {
 	if !r.ProtoAtLeast(1, 1) {
 		return false
 	}
-	for _, h := range forwarding {
+	for _, h := range forwardingHeaders {
 		if r.Header.Get(h) != "" {
 			return false
 		}
 	}
-	ip := net.ParseIP(address(r))
+	ip := net.ParseIP(remoteHost(r))
 	return ip != nil && ip.IsLoopback() && isLoopback(r.Host)
 }
 
@@ -105,7 +105,7 @@ func isLoopback(host string) bool {
 }
 
 // remoteHost returns the IP address of the client, or "" on the admin socket.
-func address(r *http.Request) string {
+func remoteHost(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		return ""
@@ -133,7 +133,7 @@ func (g *Gate) credentialOf(r *http.Request) credential {
 		user, password, ok := r.BasicAuth()
 		switch {
 		case !ok:
-		case g.users.has(user):
+		case g.basicAuth.has(user):
 			c.user = user
 		default:
 			c.secret = password
@@ -198,27 +198,27 @@ var teamRoutes = []string{
 	"POST /silences", "POST /silence-expire", "POST /silence-extend", "POST /silence-renew", "POST /silence-skip",
 	"POST " + acksPath, "DELETE " + acksPath + "/:id", "GET /ack", "POST /ack", "POST /ack-end",
 	"POST " + notesPath, "DELETE " + notesPath + "/:id", "GET /note", "POST /note", "POST /note-remove",
-	"POST " + ownPath + "/receivers/:name/test", "POST /receiver-test",
-	"POST " + ownPath + "/config", "PUT " + ownPath + "/config", "POST " + ownPath + "/config/check", "POST " + ownPath + "/config/plan",
-	"GET " + ownPath + "/audit",
+	"POST " + adminPath + "/receivers/:name/test", "POST /receiver-test",
+	"POST " + adminPath + "/config", "PUT " + adminPath + "/config", "POST " + adminPath + "/config/check", "POST " + adminPath + "/config/plan",
+	"GET " + adminPath + "/audit",
 }
 
-func forTeams(method, path string) bool {
+func isTeamRoute(method, path string) bool {
 	return slices.Contains(teamRoutes, method+" "+strings.TrimSuffix(path, "/"))
 }
 
 // resolveTeam replaces the name of the caller's team with its configuration. It returns an error if
 // the team does not exist, or if the route is closed to teams.
-func (g *Gate) bind(who *caller, need need) *model.Error {
+func (g *Gate) resolveTeam(who *caller, need requirement) *model.Error {
 	if who.team == nil || need.role == None || need.role == Viewer {
 		return nil
 	}
 	t := g.teams()[who.team.Name]
 	switch {
-	case !need.teams:
-		return NotTheTeams(who.team, "this request affects the whole cluster")
+	case !need.openToTeams:
+		return TeamError(who.team, "this request affects the whole cluster")
 	case t == nil:
-		return NotTheTeams(who.team, config.ExtensionsFile+" has no such team")
+		return TeamError(who.team, config.ExtensionsFile+" has no such team")
 	}
 	who.team = t
 	return nil
@@ -226,7 +226,7 @@ func (g *Gate) bind(who *caller, need need) *model.Error {
 
 // TeamError returns the error for a request that reaches beyond the caller's team. detail completes
 // the message.
-func NotTheTeams(t *config.Team, detail string) *model.Error {
+func TeamError(t *config.Team, detail string) *model.Error {
 	return &model.Error{
 		Kind: model.ErrPermissionDenied, Cause: reason(reasonRole),
 		Message: fmt.Sprintf("this token is for the team %s, and %s", t.Name, detail), Hint: "see `tocsin help teams`",
@@ -252,9 +252,9 @@ func TeamName(ctx context.Context) string {
 
 // CheckReceiverTest returns an error if the caller belongs to a team that does not own the
 // receiver.
-func MayTest(ctx context.Context, receiver string) error {
+func CheckReceiverTest(ctx context.Context, receiver string) error {
 	if t := TeamOf(ctx); t != nil && !t.Owns(receiver) {
-		return NotTheTeams(t, "the names of its receivers begin with "+t.Name+"/")
+		return TeamError(t, "the names of its receivers begin with "+t.Name+"/")
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // door is a gate with some routes of the table behind it, and a clock.
@@ -28,8 +28,8 @@ type door struct {
 	t        *testing.T
 	now      time.Time
 	records  accesstest.Records
-	keys     *access.Keys
-	posts    *access.Posts
+	keys     *access.Store
+	posts    *access.PosterLog
 	registry *prometheus.Registry
 	log      strings.Builder
 	echo     *echo.Echo
@@ -42,17 +42,17 @@ func newDoor(t *testing.T, webConfig string) *door {
 	t.Helper()
 	d := &door{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), registry: prometheus.NewRegistry(), echo: echo.New()}
 	clock := func() time.Time { return d.now }
-	d.keys = access.NewKeys(access.KeysOptions{
+	d.keys = access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return &d.records }, Writer: &d.records, Now: clock,
 	})
-	d.posts = access.NewPosts(clock)
+	d.posts = access.NewPosterLog(clock)
 	g := access.NewGate(access.Options{
-		Keys: d.keys, Posts: d.posts, Now: clock, Logger: slog.New(slog.NewTextHandler(&d.log, nil)), Registerer: d.registry, WebConfigFile: webConfig,
+		Store: d.keys, Posters: d.posts, Now: clock, Logger: slog.New(slog.NewTextHandler(&d.log, nil)), Registerer: d.registry, WebConfigFile: webConfig,
 	})
 	d.gate = g
 	d.echo.HTTPErrorHandler = func(err error, c echo.Context) {
 		if e, ok := model.AsError(err); ok {
-			_ = c.String(answer.Status(e.Kind), answer.WithHint(e))
+			_ = c.String(respond.Status(e.Kind), respond.WithHint(e))
 			return
 		}
 		_ = c.NoContent(http.StatusNotFound)
@@ -77,7 +77,7 @@ func newDoor(t *testing.T, webConfig string) *door {
 
 func (d *door) token(name string, role access.Role, ttl time.Duration) string {
 	d.t.Helper()
-	_, secret, err := d.keys.Create(context.Background(), access.NewToken{Name: name, Role: role, TTL: ttl})
+	_, secret, err := d.keys.Create(context.Background(), access.TokenSpec{Name: name, Role: role, TTL: ttl})
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -339,16 +339,16 @@ func TestAnonymous(t *testing.T) {
 	}
 	d.expect(403, "", reads)
 	d.expect(200, "local", applies, "from", "127.0.0.1:1", "host", "localhost")
-	d.records.Plant(model.RecordAPIToken, "x", "{")
-	d.records.Plant(model.RecordAPIToken, "z", `{"id":"000000000000","hash":"","role":"admin"}`)
+	d.records.Insert(model.RecordAPIToken, "x", "{")
+	d.records.Insert(model.RecordAPIToken, "z", `{"id":"000000000000","hash":"","role":"admin"}`)
 	secret := d.token("y", access.Viewer, 0)
 	d.expect(200, "token:y", reads, "Authorization", "Bearer "+secret)
-	if said := d.records.Said(); len(said) != 6 || said[0] != "unix:0 access.set access anonymous may do what none does" {
+	if said := d.records.Audit(); len(said) != 6 || said[0] != "unix:0 access.set access anonymous may do what none does" {
 		t.Errorf("the audit has %q", said)
 	}
 	for _, body := range []string{"{", "", `{"anonymous":"admin"}`, `{"anonymous":"root"}`} {
 		d = newDoor(t, "")
-		d.records.Plant(model.RecordPolicy, "access", body)
+		d.records.Insert(model.RecordPolicy, "access", body)
 		d.expect(403, "", reads)
 	}
 }
@@ -374,7 +374,7 @@ func TestLoopbackOff(t *testing.T) {
 	d.expect(401, "", applies, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
 	d.expect(401, "", silences, "from", "[::1]:1", "host", "localhost")
 	d.expect(200, "anonymous", reads, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
-	if said := d.records.Said(); !strings.HasSuffix(said[len(said)-1], "anonymous may do what viewer does, so may who comes by loopback") {
+	if said := d.records.Audit(); !strings.HasSuffix(said[len(said)-1], "anonymous may do what viewer does, so may who comes by loopback") {
 		t.Errorf("the audit has %q", said)
 	}
 	secret := d.token("boss", access.Admin, 0)
@@ -438,7 +438,7 @@ func TestUsersOfTheWebConfiguration(t *testing.T) {
 func TestNewTokens(t *testing.T) {
 	d := newDoor(t, "")
 	ctx := access.WithActor(context.Background(), model.Actor{Name: "token:boss"})
-	for _, n := range []access.NewToken{
+	for _, n := range []access.TokenSpec{
 		{Name: "", Role: access.Viewer},
 		{Name: "a b", Role: access.Viewer},
 		{Name: "-a", Role: access.Viewer},
@@ -449,15 +449,15 @@ func TestNewTokens(t *testing.T) {
 		{Name: "a", Role: access.Viewer, TTL: -1},
 		{Name: "a", Role: access.Viewer, TTL: access.MaxTTL + 1},
 	} {
-		if _, _, err := d.keys.Create(ctx, n); !errors.Is(err, access.ErrNewToken) {
+		if _, _, err := d.keys.Create(ctx, n); !errors.Is(err, access.ErrTokenSpec) {
 			t.Errorf("%+v: %v", n, err)
 		}
 	}
-	tok, secret, err := d.keys.Create(ctx, access.NewToken{Name: "ann@x.org", Role: access.Operator, TTL: time.Hour})
+	tok, secret, err := d.keys.Create(ctx, access.TokenSpec{Name: "ann@x.org", Role: access.Operator, TTL: time.Hour})
 	if err != nil || tok.Hash != nil || tok.CreatedBy != "token:boss" || tok.Expires != model.Millis(d.now.Add(time.Hour).UnixMilli()) {
 		t.Errorf("got %+v, %v", tok, err)
 	}
-	if _, _, err := d.keys.Create(ctx, access.NewToken{Name: "ann@x.org", Role: access.Viewer}); !errors.Is(err, model.ErrConflict) {
+	if _, _, err := d.keys.Create(ctx, access.TokenSpec{Name: "ann@x.org", Role: access.Viewer}); !errors.Is(err, model.ErrConflict) {
 		t.Errorf("a second one of that name: %v", err)
 	}
 	all := d.keys.Tokens()
@@ -465,11 +465,11 @@ func TestNewTokens(t *testing.T) {
 		t.Errorf("listed are %+v", all)
 	}
 	r, _ := d.records.Record(model.RecordAPIToken, "ann@x.org")
-	if strings.Contains(string(r.Body), secret[20:]) || strings.Contains(strings.Join(d.records.Said(), ""), secret[20:]) {
+	if strings.Contains(string(r.Body), secret[20:]) || strings.Contains(strings.Join(d.records.Audit(), ""), secret[20:]) {
 		t.Error("the secret is kept")
 	}
-	if d.records.Said()[0] != "token:boss token.create ann@x.org role operator, until 2026-01-02T04:04:05Z" {
-		t.Errorf("the audit has %q", d.records.Said())
+	if d.records.Audit()[0] != "token:boss token.create ann@x.org role operator, until 2026-01-02T04:04:05Z" {
+		t.Errorf("the audit has %q", d.records.Audit())
 	}
 }
 

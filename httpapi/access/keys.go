@@ -33,18 +33,18 @@ type Writer interface {
 
 // Store holds the cluster's API tokens and its policy for anonymous requests. It is safe for
 // concurrent use.
-type Keys struct {
+type Store struct {
 	records func() Records
 	writer  Writer
 	now     func() time.Time
 	logger  *slog.Logger
 
-	mu   sync.Mutex // held while cache is rebuilt
-	read atomic.Pointer[known]
+	mu    sync.Mutex // held while cache is rebuilt
+	cache atomic.Pointer[snapshot]
 }
 
 // snapshot holds the decoded tokens and policy at one revision of the records.
-type known struct {
+type snapshot struct {
 	rev    uint64
 	byID   map[string]*Token
 	policy Policy
@@ -53,7 +53,7 @@ type known struct {
 }
 
 // StoreOptions configures a Store. Logger is optional, and Writer is needed only for changes.
-type KeysOptions struct {
+type StoreOptions struct {
 	Records func() Records
 	Writer  Writer
 	Now     func() time.Time
@@ -61,74 +61,74 @@ type KeysOptions struct {
 }
 
 // NewStore returns a Store that reads o.Records.
-func NewKeys(o KeysOptions) *Keys {
+func NewStore(o StoreOptions) *Store {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Keys{records: o.Records, writer: o.Writer, now: o.Now, logger: o.Logger}
+	return &Store{records: o.Records, writer: o.Writer, now: o.Now, logger: o.Logger}
 }
 
 // current returns the tokens and policy, decoding them again if the records have changed.
-func (k *Keys) current() *known {
-	records := k.records()
+func (s *Store) current() *snapshot {
+	records := s.records()
 	rev := records.RecordRev()
-	if n := k.read.Load(); n != nil && n.rev == rev {
+	if n := s.cache.Load(); n != nil && n.rev == rev {
 		return n
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if n := k.read.Load(); n != nil && n.rev == rev {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := s.cache.Load(); n != nil && n.rev == rev {
 		return n
 	}
-	n := k.learn(records)
-	k.read.Store(n)
+	n := s.decode(records)
+	s.cache.Store(n)
 	return n
 }
 
-func (k *Keys) learn(records Records) *known {
-	n := &known{rev: records.RecordRev(), byID: map[string]*Token{}}
+func (s *Store) decode(records Records) *snapshot {
+	n := &snapshot{rev: records.RecordRev(), byID: map[string]*Token{}}
 	for r := range records.Records(model.RecordAPIToken) {
-		t, err := tokenOf(r)
+		t, err := decodeToken(r)
 		if err != nil {
-			k.logger.Error("Failed to read API token; rejecting it", "token", r.Name, "err", err)
+			s.logger.Error("Failed to read API token; rejecting it", "token", r.Name, "err", err)
 			continue
 		}
 		n.byID[t.ID] = &t
 	}
-	r, there := records.Record(model.RecordPolicy, policyName)
-	p, err := policyOf(r, there)
+	r, exists := records.Record(model.RecordPolicy, policyName)
+	p, err := decodePolicy(r, exists)
 	if err != nil {
-		k.logger.Error("Failed to read access policy; denying anonymous requests", "err", err)
+		s.logger.Error("Failed to read access policy; denying anonymous requests", "err", err)
 	}
 	n.policy, n.policyRev = p, r.Rev
 	return n
 }
 
 var (
-	errUnknown = errors.New("unknown token: it was revoked, or belongs to another cluster")
-	errExpired = errors.New("this token has expired")
+	errUnknownToken = errors.New("unknown token: it was revoked, or belongs to another cluster")
+	errExpiredToken = errors.New("this token has expired")
 )
 
 // find returns the token that secret belongs to.
-func (k *Keys) find(n *known, secret string) (*Token, error) {
-	id, ok := idOf(secret)
+func (s *Store) find(n *snapshot, secret string) (*Token, error) {
+	id, ok := parseSecretID(secret)
 	if !ok {
-		return nil, errUnknown
+		return nil, errUnknownToken
 	}
 	t, ok := n.byID[id]
-	if !ok || !t.is(secret) {
-		return nil, errUnknown
+	if !ok || !t.matches(secret) {
+		return nil, errUnknownToken
 	}
-	if t.Expired(k.now()) {
-		return nil, errExpired
+	if t.Expired(s.now()) {
+		return nil, errExpiredToken
 	}
 	return t, nil
 }
 
 // Tokens returns all tokens without their hashes, sorted by name.
-func (k *Keys) Tokens() []Token {
+func (s *Store) Tokens() []Token {
 	var all []Token
-	for _, t := range k.current().byID {
+	for _, t := range s.current().byID {
 		shown := *t
 		shown.Hash = nil
 		all = append(all, shown)
@@ -138,7 +138,7 @@ func (k *Keys) Tokens() []Token {
 }
 
 // TokenSpec describes a token to create.
-type NewToken struct {
+type TokenSpec struct {
 	Name string
 	Role Role
 	// Team, if set, restricts the token to a team of tocsin.yml.
@@ -151,23 +151,23 @@ type NewToken struct {
 const MaxTTL = 100 * 365 * 24 * time.Hour
 
 // ErrTokenSpec is returned for an invalid TokenSpec.
-var ErrNewToken = errors.New("cannot create token")
+var ErrTokenSpec = errors.New("cannot create token")
 
 // Create creates a token and returns it with its secret, which is not stored anywhere. It returns
 // ErrTokenSpec if n is invalid, and model.ErrConflict if the name is taken.
-func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
+func (s *Store) Create(ctx context.Context, n TokenSpec) (Token, string, error) {
 	switch {
 	case !tokenName.MatchString(n.Name):
-		return Token{}, "", fmt.Errorf("%w: %w", ErrNewToken, ErrTokenName)
+		return Token{}, "", fmt.Errorf("%w: %w", ErrTokenSpec, errTokenName)
 	case n.Role == None || n.Role > Partner:
-		return Token{}, "", fmt.Errorf("%w: the role must be ingest, viewer, operator, admin or partner", ErrNewToken)
+		return Token{}, "", fmt.Errorf("%w: the role must be ingest, viewer, operator, admin or partner", ErrTokenSpec)
 	case n.Role == Partner && n.Team != "":
-		return Token{}, "", fmt.Errorf("%w: a partner token reads the data of all teams, so it cannot have a team", ErrNewToken)
+		return Token{}, "", fmt.Errorf("%w: a partner token reads the data of all teams, so it cannot have a team", ErrTokenSpec)
 	case n.TTL < 0 || n.TTL > MaxTTL:
-		return Token{}, "", fmt.Errorf("%w: the TTL must be between 0 (never expires) and 100 years", ErrNewToken)
+		return Token{}, "", fmt.Errorf("%w: the TTL must be between 0 (never expires) and 100 years", ErrTokenSpec)
 	}
-	secret, t := mint(n.Name, n.Role)
-	now := k.now()
+	secret, t := generateToken(n.Name, n.Role)
+	now := s.now()
 	t.Created, t.CreatedBy = model.MillisOf(now), Actor(ctx).Name
 	detail := "role " + n.Role.String() + ", never expires"
 	if n.TTL > 0 {
@@ -178,8 +178,8 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 	if t.Team = n.Team; t.Team != "" {
 		detail += ", team " + t.Team
 	}
-	record := model.Record{Kind: model.RecordAPIToken, Name: t.Name, Body: t.body()}
-	if err := k.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "token.create", Detail: detail}); err != nil {
+	record := model.Record{Kind: model.RecordAPIToken, Name: t.Name, Body: t.encode()}
+	if err := s.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "token.create", Detail: detail}); err != nil {
 		return Token{}, "", err
 	}
 	t.Hash = nil
@@ -187,12 +187,12 @@ func (k *Keys) Create(ctx context.Context, n NewToken) (Token, string, error) {
 }
 
 // Revoke deletes the named token. It returns false if there is no such token.
-func (k *Keys) Revoke(ctx context.Context, name string) (bool, error) {
-	r, ok := k.records().Record(model.RecordAPIToken, name)
+func (s *Store) Revoke(ctx context.Context, name string) (bool, error) {
+	r, ok := s.records().Record(model.RecordAPIToken, name)
 	if !ok {
 		return false, nil
 	}
-	return true, k.writer.DropRecord(ctx, Actor(ctx), r, model.AuditNote{Action: "token.revoke"})
+	return true, s.writer.DropRecord(ctx, Actor(ctx), r, model.AuditNote{Action: "token.revoke"})
 }
 
 // Policy defines what requests without a token may do.
@@ -212,18 +212,18 @@ const DefaultAnonymous = Operator
 const policyName = "access"
 
 // policyRecord is the body of the policy record.
-type policy struct {
+type policyRecord struct {
 	Anonymous   Role `json:"anonymous"`
 	LoopbackOff bool `json:"loopback_off,omitempty"`
 }
 
 // decodePolicy decodes the policy record, or returns the default if there is none. An unreadable
 // policy denies all anonymous access, but keeps the node's own machine trusted.
-func policyOf(r model.Record, there bool) (Policy, error) {
-	if !there {
+func decodePolicy(r model.Record, exists bool) (Policy, error) {
+	if !exists {
 		return Policy{Anonymous: DefaultAnonymous}, nil
 	}
-	var p policy
+	var p policyRecord
 	if err := json.Unmarshal(r.Body, &p); err != nil {
 		return Policy{Anonymous: None}, err
 	}
@@ -234,7 +234,7 @@ func policyOf(r model.Record, there bool) (Policy, error) {
 }
 
 // Policy returns the current policy.
-func (k *Keys) Policy() Policy { return k.current().policy }
+func (s *Store) Policy() Policy { return s.current().policy }
 
 var (
 	// ErrAnonymous is returned for a policy that gives anonymous requests more than Operator.
@@ -247,35 +247,35 @@ var (
 // ChangePolicy applies change to the current policy and stores the result. It returns ErrAnonymous
 // or ErrLockedOut if the result is not allowed, and model.ErrConflict if the policy was changed
 // concurrently.
-func (k *Keys) ChangePolicy(ctx context.Context, change func(*Policy)) error {
-	was := k.current()
-	p := was.policy
+func (s *Store) ChangePolicy(ctx context.Context, change func(*Policy)) error {
+	old := s.current()
+	p := old.policy
 	change(&p)
 	if p.Anonymous > Operator {
 		return ErrAnonymous
 	}
-	if p.LoopbackOff && !was.policy.LoopbackOff && !k.opensElsewhere(ctx) {
+	if p.LoopbackOff && !old.policy.LoopbackOff && !s.hasAdminWithoutLoopback(ctx) {
 		return ErrLockedOut
 	}
-	body, err := json.Marshal(policy(p))
+	body, err := json.Marshal(policyRecord(p))
 	if err != nil {
 		return fmt.Errorf("encode the policy: %w", err)
 	}
-	record := model.Record{Kind: model.RecordPolicy, Name: policyName, Rev: was.policyRev, Body: body}
+	record := model.Record{Kind: model.RecordPolicy, Name: policyName, Rev: old.policyRev, Body: body}
 	detail := "anonymous requests have the " + p.Anonymous.String() + " role"
 	if p.LoopbackOff {
 		detail += ", including those over loopback"
 	}
-	return k.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "access.set", Detail: detail})
+	return s.writer.PutRecord(ctx, Actor(ctx), record, model.AuditNote{Action: "access.set", Detail: detail})
 }
 
 // hasAdminWithoutLoopback reports whether an admin remains if loopback is not trusted: the caller
 // uses the admin socket, or there is an admin token that never expires.
-func (k *Keys) opensElsewhere(ctx context.Context) bool {
+func (s *Store) hasAdminWithoutLoopback(ctx context.Context) bool {
 	if name := Actor(ctx).Name; name == "unix" || strings.HasPrefix(name, "unix:") {
 		return true
 	}
-	for _, t := range k.current().byID {
+	for _, t := range s.current().byID {
 		if t.Role == Admin && t.Team == "" && t.Expires == 0 {
 			return true
 		}

@@ -6,25 +6,25 @@ import (
 )
 
 // requirement describes what a route requires of its caller.
-type need struct {
+type requirement struct {
 	role Role
 	// adminAPI is set for routes of Tocsin's own API, except acknowledgements and notes.
-	own bool
+	adminAPI bool
 	// webUI is set for routes of the web UI, the only ones that accept the session cookie.
-	page bool
+	webUI bool
 	// openToTeams is set for the routes in teamRoutes.
-	teams bool
+	openToTeams bool
 }
 
 // The API routes whose permission the web UI also checks; see MayCall.
 const (
-	ReadAudit    = "GET " + ownPath + "/audit"
-	TestReceiver = "POST " + ownPath + "/receivers/:name/test"
+	ReadAudit    = "GET " + adminPath + "/audit"
+	TestReceiver = "POST " + adminPath + "/receivers/:name/test"
 )
 
 // formRoutes maps each form of the web UI to the API route for the same action, so that both have
 // the same requirement.
-var apiOf = map[string]string{
+var formRoutes = map[string]string{
 	"POST /ack":             "POST " + acksPath,
 	"POST /ack-end":         "DELETE " + acksPath + "/:id",
 	"POST /note":            "POST " + notesPath,
@@ -35,24 +35,24 @@ var apiOf = map[string]string{
 	"POST /silence-renew":   "POST /api/v2/silences",
 	"POST /silence-expire":  "DELETE /api/v2/silence/:silenceID",
 	"POST /receiver-test":   TestReceiver,
-	"POST /config-rollback": "POST " + ownPath + "/config",
+	"POST /config-rollback": "POST " + adminPath + "/config",
 }
 
 // requirementOf returns the requirement of a route. path has no route prefix.
-func needOf(method, path string) need {
-	role, _ := Need(method, path)
-	n := need{role: role, page: strings.Count(path, "/") == 1 && path != "/metrics", teams: forTeams(method, path)}
-	if api, ok := apiOf[method+" "+path]; ok {
+func requirementOf(method, path string) requirement {
+	role, _ := RequiredRole(method, path)
+	n := requirement{role: role, webUI: strings.Count(path, "/") == 1 && path != "/metrics", openToTeams: isTeamRoute(method, path)}
+	if api, ok := formRoutes[method+" "+path]; ok {
 		_, path, _ = strings.Cut(api, " ")
 	}
-	n.own = strings.HasPrefix(path, ownPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath)
+	n.adminAPI = strings.HasPrefix(path, adminPath) && !strings.HasPrefix(path, acksPath) && !strings.HasPrefix(path, notesPath)
 	return n
 }
 
 // effectiveRole returns the role that applies on this route. Alertmanager lets anyone create
 // silences, but in Tocsin's own API an anonymous caller may only read or send a heartbeat.
-func (n need) limit(role Role, anonymous bool) Role {
-	if anonymous && n.own && n.role != Ingest {
+func (n requirement) effectiveRole(role Role, anonymous bool) Role {
+	if anonymous && n.adminAPI && n.role != Ingest {
 		return min(role, Viewer)
 	}
 	return role
@@ -62,7 +62,7 @@ func (n need) limit(role Role, anonymous bool) Role {
 // UI uses it for content that belongs to another route.
 func MayCall(ctx context.Context, route string) bool {
 	method, path, _ := strings.Cut(route, " ")
-	n := needOf(method, path)
+	n := requirementOf(method, path)
 	role, _ := ctx.Value(roleKey{}).(Role)
-	return n.limit(role, Actor(ctx).Name == Anonymous).Allows(n.role) && (TeamOf(ctx) == nil || n.teams || n.role == Viewer)
+	return n.effectiveRole(role, Actor(ctx).Name == Anonymous).Allows(n.role) && (TeamOf(ctx) == nil || n.openToTeams || n.role == Viewer)
 }

@@ -8,17 +8,17 @@ import (
 )
 
 func TestFormsNeedWhatTheAPINeeds(t *testing.T) {
-	for _, r := range table {
-		form := needOf(r.method, r.path)
-		if !form.page || r.method == "GET" || r.need == None {
+	for _, r := range routeTable {
+		form := requirementOf(r.method, r.path)
+		if !form.webUI || r.method == "GET" || r.role == None {
 			continue
 		}
-		method, path, ok := strings.Cut(apiOf[r.method+" "+r.path], " ")
+		method, path, ok := strings.Cut(formRoutes[r.method+" "+r.path], " ")
 		if !ok {
 			t.Errorf("%s %s is missing in apiOf", r.method, r.path)
 			continue
 		}
-		if api := needOf(method, path); form.role != api.role || form.own != api.own || form.teams && !api.teams {
+		if api := requirementOf(method, path); form.role != api.role || form.adminAPI != api.adminAPI || form.openToTeams && !api.openToTeams {
 			t.Errorf("%s %s needs %+v, but %s %s needs %+v", r.method, r.path, form, method, path, api)
 		}
 	}
@@ -37,8 +37,8 @@ func TestMayCall(t *testing.T) {
 
 // The session cookie counts only on pages.
 func TestOnlyPagesTakeTheCookie(t *testing.T) {
-	for path, want := range map[string]bool{"/silences": true, "/metrics": false, "/api/v2/alerts": false, ownPath + "/snapshot": false} {
-		if got := needOf("GET", path).page; got != want {
+	for path, want := range map[string]bool{"/silences": true, "/metrics": false, "/api/v2/alerts": false, adminPath + "/snapshot": false} {
+		if got := requirementOf("GET", path).webUI; got != want {
 			t.Errorf("%s: page = %v, want %v", path, got, want)
 		}
 	}

@@ -29,24 +29,24 @@ type Poster struct {
 
 // PosterLog records, in memory, the addresses whose alerts this node rejected, and those that post
 // without a token. A nil *PosterLog records nothing. It is safe for concurrent use.
-type Posts struct {
+type PosterLog struct {
 	now func() time.Time
 
-	mu      sync.Mutex
-	refused posters // guarded by mu
-	open    posters // guarded by mu
+	mu        sync.Mutex
+	refused   posterSet // guarded by mu
+	tokenless posterSet // guarded by mu
 }
 
 // NewPosterLog returns an empty log. If now is nil, it uses time.Now.
-func NewPosts(now func() time.Time) *Posts {
+func NewPosterLog(now func() time.Time) *PosterLog {
 	if now == nil {
 		now = time.Now
 	}
-	return &Posts{now: now, refused: posters{}, open: posters{}}
+	return &PosterLog{now: now, refused: posterSet{}, tokenless: posterSet{}}
 }
 
 // Refused returns the posters whose requests were rejected, newest first.
-func (p *Posts) Refused() []Poster {
+func (p *PosterLog) Refused() []Poster {
 	if p == nil {
 		return nil
 	}
@@ -56,74 +56,74 @@ func (p *Posts) Refused() []Poster {
 }
 
 // BlockedBy returns the posters without a token that the given policy would reject, newest first.
-func (p *Posts) CutOff(under Policy) []Poster {
-	if p == nil || under.Anonymous.Allows(Ingest) {
+func (p *PosterLog) BlockedBy(policy Policy) []Poster {
+	if p == nil || policy.Anonymous.Allows(Ingest) {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(p.open.list(p.now()), func(x Poster) bool { return x.Local && !under.LoopbackOff })
+	return slices.DeleteFunc(p.tokenless.list(p.now()), func(x Poster) bool { return x.Local && !policy.LoopbackOff })
 }
 
-func (p *Posts) refuse(address, reason string) {
+func (p *PosterLog) recordRejected(address, reason string) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.refused.note(Poster{Address: address, Reason: reason, Last: p.now()})
+	p.refused.record(Poster{Address: address, Reason: reason, Last: p.now()})
 }
 
 // recordAccepted records an accepted request. A request with a token removes its address from the
 // tokenless posters. Earlier rejections stay on record, because other senders behind the same
 // address may still be losing alerts.
-func (p *Posts) take(address string, who *caller) {
+func (p *PosterLog) recordAccepted(address string, who *caller) {
 	if p == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !who.tokenless() {
-		delete(p.open, address)
+	if !who.isTokenless() {
+		delete(p.tokenless, address)
 		return
 	}
-	p.open.note(Poster{Address: address, Local: !who.stranger, Last: p.now()})
+	p.tokenless.record(Poster{Address: address, Local: !who.anonymous, Last: p.now()})
 }
 
 // Requests are counted in time buckets.
 const (
-	postSlices = 5
-	postSlice  = PostsWindow / postSlices
+	postBuckets = 5
+	bucketWidth = PostsWindow / postBuckets
 )
 
 // postCounter counts the requests of one address. counts is a ring buffer indexed by bucket number,
 // and bucket is the number of the newest bucket, counted from the Unix epoch.
-type tally struct {
+type postCounter struct {
 	poster Poster
-	slice  int64
-	counts [postSlices]int
+	bucket int64
+	counts [postBuckets]int
 }
 
 // posterSet holds at most maxPosters counters, by address.
-type posters map[string]*tally
+type posterSet map[string]*postCounter
 
-func (p posters) note(x Poster) {
+func (p posterSet) record(x Poster) {
 	t := p[x.Address]
 	if t == nil {
-		p.makeRoom()
-		t = &tally{}
+		p.evictIfFull()
+		t = &postCounter{}
 		p[x.Address] = t
 	}
 	t.poster = x
-	t.turn(x.Last)
-	t.counts[t.slice%postSlices]++
+	t.advance(x.Last)
+	t.counts[t.bucket%postBuckets]++
 }
 
-func (p posters) makeRoom() {
+func (p posterSet) evictIfFull() {
 	if len(p) < maxPosters {
 		return
 	}
-	var oldest *tally
+	var oldest *postCounter
 	for _, t := range p {
 		if oldest == nil || t.poster.Last.Before(oldest.poster.Last) {
 			oldest = t
@@ -133,10 +133,10 @@ func (p posters) makeRoom() {
 }
 
 // list returns the posters seen within PostsWindow before now, and forgets older ones.
-func (p posters) list(now time.Time) []Poster {
+func (p posterSet) list(now time.Time) []Poster {
 	var out []Poster
 	for address, t := range p {
-		t.turn(now)
+		t.advance(now)
 		if now.Sub(t.poster.Last) >= PostsWindow {
 			delete(p, address)
 			continue
@@ -156,14 +156,14 @@ func (p posters) list(now time.Time) []Poster {
 
 // advance clears the buckets that have left the window. If the clock was set back, the current
 // bucket stays in use.
-func (t *tally) turn(now time.Time) {
-	slice := now.UnixNano() / int64(postSlice)
-	if slice-t.slice >= postSlices {
-		t.counts = [postSlices]int{}
-		t.slice = slice
+func (t *postCounter) advance(now time.Time) {
+	bucket := now.UnixNano() / int64(bucketWidth)
+	if bucket-t.bucket >= postBuckets {
+		t.counts = [postBuckets]int{}
+		t.bucket = bucket
 	}
-	for t.slice < slice {
-		t.slice++
-		t.counts[t.slice%postSlices] = 0
+	for t.bucket < bucket {
+		t.bucket++
+		t.counts[t.bucket%postBuckets] = 0
 	}
 }

@@ -25,13 +25,13 @@ func TestWhoPosts(t *testing.T) {
 	d.ask(posts, local...)
 	d.ask(posts, "from", "10.0.0.7:1", "Authorization", "Bearer "+secret)
 	d.ask(reads, "from", "10.0.0.6:1")
-	if got := d.posts.CutOff(access.Policy{Anonymous: access.Ingest}); got != nil {
+	if got := d.posts.BlockedBy(access.Policy{Anonymous: access.Ingest}); got != nil {
 		t.Errorf("cut off by what allows all: %v", got)
 	}
-	if got := d.posts.CutOff(access.Policy{Anonymous: access.Viewer}); len(got) != 1 || got[0].Address != "10.0.0.9" || got[0].Posts != 2 || !got[0].Last.Equal(d.now) {
+	if got := d.posts.BlockedBy(access.Policy{Anonymous: access.Viewer}); len(got) != 1 || got[0].Address != "10.0.0.9" || got[0].Posts != 2 || !got[0].Last.Equal(d.now) {
 		t.Errorf("cut off: %v", got)
 	}
-	if got := d.posts.CutOff(access.Policy{Anonymous: access.None, LoopbackOff: true}); len(got) != 2 {
+	if got := d.posts.BlockedBy(access.Policy{Anonymous: access.None, LoopbackOff: true}); len(got) != 2 {
 		t.Errorf("cut off without loopback: %v", got)
 	}
 	if got := d.posts.Refused(); got != nil {
@@ -49,7 +49,7 @@ func TestWhoPosts(t *testing.T) {
 		t.Errorf("refused: %v", got)
 	}
 	// Who has got a token since is not cut off.
-	cutOff := func() int { return len(d.posts.CutOff(d.keys.Policy())) }
+	cutOff := func() int { return len(d.posts.BlockedBy(d.keys.Policy())) }
 	before := cutOff()
 	d.expect(200, "token:prom", posts, "Authorization", "Bearer "+secret)
 	if before != 1 || cutOff() != 0 || len(d.posts.Refused()) != 2 {

@@ -8,22 +8,22 @@ import (
 
 // route is an entry of routeTable. path is the router's pattern, without the route prefix and
 // without a trailing slash.
-type row struct {
+type route struct {
 	method, path string
-	need         Role
+	role         Role
 }
 
 // adminPath is the base path of Tocsin's own API.
-const ownPath = "/api/tocsin/v1"
+const adminPath = "/api/tocsin/v1"
 
 const (
-	acksPath  = ownPath + "/acks"
-	notesPath = ownPath + "/notes"
+	acksPath  = adminPath + "/acks"
+	notesPath = adminPath + "/notes"
 )
 
 // routeTable lists the role that each route requires. A route that is missing requires Admin, and fails
 // a test.
-var table = [...]row{
+var routeTable = [...]route{
 	// Health checks and static files.
 	{"GET", "/-/healthy", None},
 	{"HEAD", "/-/healthy", None},
@@ -96,9 +96,9 @@ var table = [...]row{
 	{"GET", "/api/v1/silence/:sid", Viewer},
 	{"DELETE", "/api/v1/silence/:sid", Operator},
 
-	{"GET", ownPath + "/heartbeats", Viewer},
-	{"POST", ownPath + "/heartbeats/:name", Ingest},
-	{"POST", ownPath + "/heartbeats/:name/forget", Operator},
+	{"GET", adminPath + "/heartbeats", Viewer},
+	{"POST", adminPath + "/heartbeats/:name", Ingest},
+	{"POST", adminPath + "/heartbeats/:name/forget", Operator},
 
 	// Tocsin's own API. A caller that may create silences may also acknowledge alerts and write
 	// notes.
@@ -108,68 +108,68 @@ var table = [...]row{
 	{"GET", notesPath, Viewer},
 	{"POST", notesPath, Operator},
 	{"DELETE", notesPath + "/:id", Operator},
-	{"GET", ownPath + "/openapi.yaml", Viewer},
-	{"GET", ownPath + "/status", Viewer},
-	{"GET", ownPath + "/config", Viewer},
-	{"POST", ownPath + "/config", Admin},
-	{"PUT", ownPath + "/config", Admin},
-	{"GET", ownPath + "/config/:rev", Viewer},
-	{"POST", ownPath + "/config/check", Operator},
-	{"POST", ownPath + "/config/plan", Operator},
-	{"GET", ownPath + "/config/diff", Viewer},
-	{"GET", ownPath + "/config/history", Viewer},
-	{"GET", ownPath + "/config/routes", Viewer},
-	{"GET", ownPath + "/config/routes/test", Viewer},
-	{"GET", ownPath + "/deliveries", Viewer},
-	{"GET", ownPath + "/doctor", Operator},
-	{"GET", ownPath + "/ledger", Viewer},
-	{"GET", ownPath + "/partner/report", Partner},
-	{"GET", ownPath + "/raft/peers", Viewer},
-	{"POST", ownPath + "/raft/peers", Admin},
-	{"DELETE", ownPath + "/raft/peers/:id", Admin},
-	{"POST", ownPath + "/raft/peers/:id/promote", Admin},
-	{"POST", ownPath + "/raft/peers/:id/demote", Admin},
-	{"PUT", ownPath + "/raft/peers/:id/address", Admin},
-	{"GET", ownPath + "/raft/autopilot", Viewer},
-	{"PUT", ownPath + "/raft/autopilot", Admin},
-	{"POST", ownPath + "/raft/admit", Admin},
-	{"POST", ownPath + "/raft/join", Admin},
-	{"PUT", ownPath + "/raft/join-policy", Admin},
-	{"POST", ownPath + "/raft/keys/rotate", Admin},
-	{"GET", ownPath + "/raft/security", Viewer},
-	{"GET", ownPath + "/raft/tokens", Admin},
-	{"POST", ownPath + "/raft/tokens", Admin},
-	{"DELETE", ownPath + "/raft/tokens/:id", Admin},
-	{"POST", ownPath + "/raft/transfer-leadership", Admin},
-	{"POST", ownPath + "/raft/leave", Admin},
-	{"GET", ownPath + "/receivers", Viewer},
-	{"POST", ownPath + "/receivers/:name/test", Operator},
-	{"GET", ownPath + "/report", Viewer},
-	{"GET", ownPath + "/snapshot", Admin}, // a backup contains every secret
-	{"POST", ownPath + "/snapshot/restore", Admin},
-	{"GET", ownPath + "/snapshot/schedule", Viewer},
-	{"PUT", ownPath + "/snapshot/schedule", Admin},
-	{"GET", ownPath + "/audit", Operator},
-	{"GET", ownPath + "/access", Admin},
-	{"PUT", ownPath + "/access", Admin},
-	{"GET", ownPath + "/why", Viewer},
-	{"GET", ownPath + "/tokens", Admin},
-	{"POST", ownPath + "/tokens", Admin},
-	{"DELETE", ownPath + "/tokens/:name", Admin},
+	{"GET", adminPath + "/openapi.yaml", Viewer},
+	{"GET", adminPath + "/status", Viewer},
+	{"GET", adminPath + "/config", Viewer},
+	{"POST", adminPath + "/config", Admin},
+	{"PUT", adminPath + "/config", Admin},
+	{"GET", adminPath + "/config/:rev", Viewer},
+	{"POST", adminPath + "/config/check", Operator},
+	{"POST", adminPath + "/config/plan", Operator},
+	{"GET", adminPath + "/config/diff", Viewer},
+	{"GET", adminPath + "/config/history", Viewer},
+	{"GET", adminPath + "/config/routes", Viewer},
+	{"GET", adminPath + "/config/routes/test", Viewer},
+	{"GET", adminPath + "/deliveries", Viewer},
+	{"GET", adminPath + "/doctor", Operator},
+	{"GET", adminPath + "/ledger", Viewer},
+	{"GET", adminPath + "/partner/report", Partner},
+	{"GET", adminPath + "/raft/peers", Viewer},
+	{"POST", adminPath + "/raft/peers", Admin},
+	{"DELETE", adminPath + "/raft/peers/:id", Admin},
+	{"POST", adminPath + "/raft/peers/:id/promote", Admin},
+	{"POST", adminPath + "/raft/peers/:id/demote", Admin},
+	{"PUT", adminPath + "/raft/peers/:id/address", Admin},
+	{"GET", adminPath + "/raft/autopilot", Viewer},
+	{"PUT", adminPath + "/raft/autopilot", Admin},
+	{"POST", adminPath + "/raft/admit", Admin},
+	{"POST", adminPath + "/raft/join", Admin},
+	{"PUT", adminPath + "/raft/join-policy", Admin},
+	{"POST", adminPath + "/raft/keys/rotate", Admin},
+	{"GET", adminPath + "/raft/security", Viewer},
+	{"GET", adminPath + "/raft/tokens", Admin},
+	{"POST", adminPath + "/raft/tokens", Admin},
+	{"DELETE", adminPath + "/raft/tokens/:id", Admin},
+	{"POST", adminPath + "/raft/transfer-leadership", Admin},
+	{"POST", adminPath + "/raft/leave", Admin},
+	{"GET", adminPath + "/receivers", Viewer},
+	{"POST", adminPath + "/receivers/:name/test", Operator},
+	{"GET", adminPath + "/report", Viewer},
+	{"GET", adminPath + "/snapshot", Admin}, // a backup contains every secret
+	{"POST", adminPath + "/snapshot/restore", Admin},
+	{"GET", adminPath + "/snapshot/schedule", Viewer},
+	{"PUT", adminPath + "/snapshot/schedule", Admin},
+	{"GET", adminPath + "/audit", Operator},
+	{"GET", adminPath + "/access", Admin},
+	{"PUT", adminPath + "/access", Admin},
+	{"GET", adminPath + "/why", Viewer},
+	{"GET", adminPath + "/tokens", Admin},
+	{"POST", adminPath + "/tokens", Admin},
+	{"DELETE", adminPath + "/tokens/:name", Admin},
 }
 
 // RequiredRole returns the role that a route requires. For a route that is not listed, it returns
 // Admin and false.
-func Need(method, path string) (Role, bool) {
+func RequiredRole(method, path string) (Role, bool) {
 	if len(path) > 1 {
 		path = strings.TrimSuffix(path, "/")
 	}
 	if path == "" {
 		path = "/"
 	}
-	for _, r := range table {
+	for _, r := range routeTable {
 		if r.method == method && r.path == path {
-			return r.need, true
+			return r.role, true
 		}
 	}
 	return Admin, false
@@ -177,8 +177,8 @@ func Need(method, path string) (Role, bool) {
 
 // Routes returns every listed route as "METHOD path", for tests that try them all.
 func Routes() []string {
-	all := make([]string, 0, len(table))
-	for _, r := range table {
+	all := make([]string, 0, len(routeTable))
+	for _, r := range routeTable {
 		all = append(all, r.method+" "+r.path)
 	}
 	return all

@@ -56,34 +56,34 @@ var secretLength = len(secretPrefix) + hex.EncodedLen(idBytes) + 1 + base64.RawU
 var tokenName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 var (
-	ErrTokenName   = errors.New("the name must have 1 to 64 letters, digits, dots, dashes, underscores or at signs, and begin with a letter or a digit")
-	ErrTokenRecord = errors.New("malformed token record")
+	errTokenName   = errors.New("the name must have 1 to 64 letters, digits, dots, dashes, underscores or at signs, and begin with a letter or a digit")
+	errTokenRecord = errors.New("malformed token record")
 )
 
 // generateToken returns a random secret and a token that holds its hash.
-func mint(name string, role Role) (secret string, t Token) {
+func generateToken(name string, role Role) (secret string, t Token) {
 	random := make([]byte, idBytes+secretBytes)
 	rand.Read(random) // never fails
 	id := hex.EncodeToString(random[:idBytes])
 	secret = secretPrefix + id + "_" + base64.RawURLEncoding.EncodeToString(random[idBytes:])
-	return secret, Token{Name: name, ID: id, Hash: hashOf(secret), Role: role}
+	return secret, Token{Name: name, ID: id, Hash: hashSecret(secret), Role: role}
 }
 
-func hashOf(secret string) []byte {
+func hashSecret(secret string) []byte {
 	sum := sha256.Sum256([]byte(secret))
 	return sum[:]
 }
 
 // parseSecretID returns the token ID in a secret, or false if the secret is malformed.
-func idOf(secret string) (string, bool) {
+func parseSecretID(secret string) (string, bool) {
 	rest, ok := strings.CutPrefix(secret, secretPrefix)
 	id, _, cut := strings.Cut(rest, "_")
 	return id, ok && cut && len(secret) == secretLength && len(id) == hex.EncodedLen(idBytes)
 }
 
 // matches reports whether secret belongs to t. It runs in constant time.
-func (t *Token) is(secret string) bool {
-	return subtle.ConstantTimeCompare(t.Hash, hashOf(secret)) == 1
+func (t *Token) matches(secret string) bool {
+	return subtle.ConstantTimeCompare(t.Hash, hashSecret(secret)) == 1
 }
 
 // Expired reports whether the token has expired at now.
@@ -91,7 +91,7 @@ func (t *Token) Expired(now time.Time) bool {
 	return t.Expires != 0 && now.UnixMilli() >= int64(t.Expires)
 }
 
-func (t *Token) body() []byte {
+func (t *Token) encode() []byte {
 	b, err := json.Marshal(t)
 	if err != nil {
 		panic("BUG: a token cannot be encoded: " + err.Error())
@@ -99,10 +99,10 @@ func (t *Token) body() []byte {
 	return b
 }
 
-func tokenOf(r model.Record) (Token, error) {
+func decodeToken(r model.Record) (Token, error) {
 	var t Token
 	if err := json.Unmarshal(r.Body, &t); err != nil || t.ID == "" || len(t.Hash) != sha256.Size {
-		return Token{}, fmt.Errorf("token %q: %w", r.Name, ErrTokenRecord)
+		return Token{}, fmt.Errorf("token %q: %w", r.Name, errTokenRecord)
 	}
 	t.Name = r.Name
 	return t, nil
@@ -111,9 +111,9 @@ func tokenOf(r model.Record) (Token, error) {
 // basicAuthUsers looks up users in exporter-toolkit's configuration file. The toolkit has already
 // checked the password. Like the toolkit, it reads the file on each request, so the file can change
 // while the node runs.
-type users struct{ file string }
+type basicAuthUsers struct{ file string }
 
-func (u users) has(name string) bool {
+func (u basicAuthUsers) has(name string) bool {
 	if u.file == "" || name == "" {
 		return false
 	}
@@ -133,7 +133,7 @@ func (u users) has(name string) bool {
 
 // expiryCollector exports the expiry time of each token that has one. The limit on records also
 // limits the number of series.
-type expiries struct{ keys *Keys }
+type expiryCollector struct{ store *Store }
 
 var expiryDesc = prometheus.NewDesc(
 	"tocsin_api_token_expiry_timestamp_seconds",
@@ -142,11 +142,11 @@ var expiryDesc = prometheus.NewDesc(
 )
 
 // Describe implements prometheus.Collector.
-func (e expiries) Describe(ch chan<- *prometheus.Desc) { ch <- expiryDesc }
+func (e expiryCollector) Describe(ch chan<- *prometheus.Desc) { ch <- expiryDesc }
 
 // Collect implements prometheus.Collector.
-func (e expiries) Collect(ch chan<- prometheus.Metric) {
-	for _, t := range e.keys.Tokens() {
+func (e expiryCollector) Collect(ch chan<- prometheus.Metric) {
+	for _, t := range e.store.Tokens() {
 		if t.Expires != 0 {
 			ch <- prometheus.MustNewConstMetric(expiryDesc, prometheus.GaugeValue, float64(t.Expires)/1000, t.Name, t.Role.String())
 		}
@@ -170,7 +170,7 @@ const (
 )
 
 // sessionCipher returns the cipher for the token's session cookies.
-func (t *Token) sealer() cipher.AEAD {
+func (t *Token) sessionCipher() cipher.AEAD {
 	key := hmac.New(sha256.New, t.Hash)
 	key.Write([]byte("tocsin session"))
 	block, err := aes.NewCipher(key.Sum(nil))
@@ -185,14 +185,14 @@ func (t *Token) sealer() cipher.AEAD {
 }
 
 // newSession returns the value of a session cookie for the token's secret.
-func (t *Token) session(secret string, expires time.Time) string {
+func (t *Token) newSession(secret string, expires time.Time) string {
 	head := t.ID + "." + strconv.FormatInt(expires.Unix(), 10)
-	return head + "." + base64.RawURLEncoding.EncodeToString(t.sealer().Seal(nil, nil, []byte(secret), []byte(head)))
+	return head + "." + base64.RawURLEncoding.EncodeToString(t.sessionCipher().Seal(nil, nil, []byte(secret), []byte(head)))
 }
 
 // sessionToken returns the token of the request's session cookie, or nil if there is no valid
 // cookie.
-func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
+func (s *Store) sessionToken(n *snapshot, r *http.Request, name string) *Token {
 	cookie, err := r.Cookie(name)
 	if err != nil {
 		return nil
@@ -201,15 +201,15 @@ func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
 	id, expires, ok := strings.Cut(cookie.Value[:max(0, end)], ".")
 	t := n.byID[id]
 	until, err := strconv.ParseInt(expires, 10, 64)
-	if !ok || t == nil || err != nil || k.now().Unix() >= until || t.Expired(k.now()) {
+	if !ok || t == nil || err != nil || s.now().Unix() >= until || t.Expired(s.now()) {
 		return nil
 	}
 	sealed, err := base64.RawURLEncoding.DecodeString(cookie.Value[end+1:])
 	if err != nil {
 		return nil
 	}
-	secret, err := t.sealer().Open(nil, nil, sealed, []byte(cookie.Value[:end]))
-	if err != nil || !t.is(string(secret)) {
+	secret, err := t.sessionCipher().Open(nil, nil, sealed, []byte(cookie.Value[:end]))
+	if err != nil || !t.matches(string(secret)) {
 		return nil
 	}
 	return t
@@ -217,38 +217,38 @@ func (k *Keys) resume(n *known, r *http.Request, name string) *Token {
 
 // SignIn checks a token's secret and returns a session cookie. Its error is a *model.Error.
 func (g *Gate) SignIn(r *http.Request, secret string) (*http.Cookie, error) {
-	t, err := g.keys.find(g.keys.current(), strings.TrimSpace(secret))
+	t, err := g.store.find(g.store.current(), strings.TrimSpace(secret))
 	if err != nil {
-		refusal := badToken(err)
-		if !g.failures.take(address(r)) {
-			refusal = throttled()
+		denied := badTokenError(err)
+		if !g.failures.allow(remoteHost(r)) {
+			denied = throttledError()
 		}
-		g.refused.WithLabelValues(reasonOf(refusal)).Inc()
-		return nil, refusal
+		g.refused.WithLabelValues(reasonOf(denied)).Inc()
+		return nil, denied
 	}
-	c := g.cookie(r)
-	expires := g.keys.now().Add(sessionTTL)
-	c.Value, c.MaxAge = t.session(strings.TrimSpace(secret), expires), int(sessionTTL.Seconds())
+	c := g.newCookie(r)
+	expires := g.store.now().Add(sessionTTL)
+	c.Value, c.MaxAge = t.newSession(strings.TrimSpace(secret), expires), int(sessionTTL.Seconds())
 	return c, nil
 }
 
 // SignOut returns a cookie that deletes the session cookie.
 func (g *Gate) SignOut(r *http.Request) *http.Cookie {
-	c := g.cookie(r)
+	c := g.newCookie(r)
 	c.MaxAge = -1
 	return c
 }
 
 // newCookie returns a session cookie without a value. It sets no path, so the browser uses the
 // directory of the web UI, which may be known only to a proxy.
-func (g *Gate) cookie(r *http.Request) *http.Cookie {
+func (g *Gate) newCookie(r *http.Request) *http.Cookie {
 	c := &http.Cookie{
 		Name: sessionCookie, HttpOnly: true, SameSite: http.SameSiteLaxMode,
 		Secure: r.TLS != nil || strings.EqualFold(r.Header.Get("X-Forwarded-Proto"), "https"),
 	}
 	// Browsers reject a domain cookie from a host outside that domain, such as an IP address.
-	if host := (&url.URL{Host: r.Host}).Hostname(); g.domain != "" && strings.HasSuffix("."+host, "."+g.domain) {
-		c.Name, c.Domain = domainCookie, g.domain
+	if host := (&url.URL{Host: r.Host}).Hostname(); g.cookieDomain != "" && strings.HasSuffix("."+host, "."+g.cookieDomain) {
+		c.Name, c.Domain = domainCookie, g.cookieDomain
 	}
 	return c
 }

@@ -13,15 +13,15 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // accessAPI serves API tokens, the access policy and the audit.
 type accessAPI struct {
 	status func() model.Status
 	audit  Audit
-	keys   *access.Keys
-	posts  *access.Posts
+	keys   *access.Store
+	posts  *access.PosterLog
 	now    func() time.Time
 	teams  func() config.Teams
 }
@@ -63,7 +63,7 @@ func (a *accessAPI) getTokens(c echo.Context) error {
 	for _, t := range a.keys.Tokens() {
 		out.Tokens = append(out.Tokens, a.tokenOf(&t))
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -92,11 +92,11 @@ func (a *accessAPI) createToken(c echo.Context) error {
 	if n.Team != "" && a.teams()[n.Team] == nil {
 		return errNoTeam
 	}
-	t, secret, err := a.keys.Create(c.Request().Context(), access.NewToken{
+	t, secret, err := a.keys.Create(c.Request().Context(), access.TokenSpec{
 		Name: n.Name, Role: role, Team: n.Team, TTL: time.Duration(n.TTL) * time.Second,
 	})
 	switch {
-	case errors.Is(err, access.ErrNewToken):
+	case errors.Is(err, access.ErrTokenSpec):
 		return badRequest(err.Error(), "")
 	case errors.Is(err, model.ErrConflict):
 		return &fault{http.StatusConflict, faultBody{
@@ -107,7 +107,7 @@ func (a *accessAPI) createToken(c echo.Context) error {
 	}
 	out := a.tokenOf(&t)
 	out.Secret = secret
-	answer.JSON(c.Response(), http.StatusCreated, out)
+	respond.JSON(c.Response(), http.StatusCreated, out)
 	return nil
 }
 
@@ -138,8 +138,8 @@ type Access struct {
 
 func (a *accessAPI) getAccess(c echo.Context) error {
 	p := a.keys.Policy()
-	answer.JSON(c.Response(), http.StatusOK, Access{
-		p.Anonymous, !p.LoopbackOff, len(a.keys.Tokens()), a.posts.CutOff(p), a.posts.Refused(),
+	respond.JSON(c.Response(), http.StatusOK, Access{
+		p.Anonymous, !p.LoopbackOff, len(a.keys.Tokens()), a.posts.BlockedBy(p), a.posts.Refused(),
 	})
 	return nil
 }
@@ -226,7 +226,7 @@ func (a *accessAPI) getAudit(c echo.Context) error {
 			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: r.Detail, Index: r.Index,
 		})
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 

@@ -62,7 +62,7 @@ func TestAcks(t *testing.T) {
 	n.groups = n.groups[1:] // the disk has room again
 	n.expect(t, "GET", "/acks", "", 200, `{"acks":[{"id":"`+a.ID+`","by":"ann","comment":"new disk","at":"2026-11-21T02:03:04.567Z","until":"2026-11-21T04:03:04.567Z",`+
 		`"firing":1,"alerts":[{"fingerprint":"`+fingerprint(n.groups[2].Alerts[0].Alert)+`","labels":{"alertname":"Slow","instance":"db1"}}]}]}`)
-	said := n.records.Said()
+	said := n.records.Audit()
 	if last := said[len(said)-1]; !strings.Contains(last, "ack.create "+a.ID+" alerts: 2, until 2026-11-21T04:03:04Z, by ann: new disk") {
 		t.Errorf("the audit says %q", last)
 	}

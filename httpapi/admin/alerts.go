@@ -18,8 +18,8 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 // alertsAPI serves acknowledgements, notes and explanations of alerts.
@@ -83,7 +83,7 @@ func (a *alertsAPI) getAcks(c echo.Context) error {
 		return err
 	}
 	acks := a.currentAcks()
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		Acks []Ack `json:"acks"`
 	}{acks[:min(len(acks), limit)]})
 	return nil
@@ -161,7 +161,7 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 			out.add(x)
 		}
 	}
-	answer.JSON(c.Response(), http.StatusCreated, out)
+	respond.JSON(c.Response(), http.StatusCreated, out)
 	return nil
 }
 
@@ -259,7 +259,7 @@ func (a *alertsAPI) getNotes(c echo.Context) error {
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
 		out = append(out, noteOf(n))
 	}
-	answer.JSON(c.Response(), http.StatusOK, Notes{out})
+	respond.JSON(c.Response(), http.StatusOK, Notes{out})
 	return nil
 }
 
@@ -280,7 +280,7 @@ func (a *alertsAPI) addNote(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	answer.JSON(c.Response(), http.StatusCreated, noteOf(made))
+	respond.JSON(c.Response(), http.StatusCreated, noteOf(made))
 	return nil
 }
 
@@ -332,6 +332,6 @@ func (a *alertsAPI) getWhy(c echo.Context) error {
 	if len(ms) == 0 {
 		return badRequest("no alert is named", "give filter=alertname=\"NAME\"")
 	}
-	answer.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
+	respond.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
 	return nil
 }

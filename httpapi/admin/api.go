@@ -73,9 +73,9 @@ type Options struct {
 	// Silences are all silences, as this node's state has them.
 	Silences func() iter.Seq[*model.Silence]
 	// Keys are the API tokens.
-	Keys *access.Keys
+	Keys *access.Store
 	// Posts knows who posts alerts without a token; may be nil.
-	Posts *access.Posts
+	Posts *access.PosterLog
 	// Now is the wall clock by which tokens expire.
 	Now    func() time.Time
 	Logger *slog.Logger

@@ -10,7 +10,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Versions are the versions of the configuration.
@@ -139,7 +139,7 @@ func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differ
 		out.Teams = append(out.Teams, Template{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (a *configAPI) getHistory(c echo.Context) error {
 	for _, v := range versions {
 		out.Versions = append(out.Versions, a.meta(v))
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -197,7 +197,7 @@ func (a *configAPI) getDiff(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	answer.JSON(c.Response(), http.StatusOK, ConfigDiff{From: revOf(from), To: revOf(to), Diff: diff})
+	respond.JSON(c.Response(), http.StatusOK, ConfigDiff{From: revOf(from), To: revOf(to), Diff: diff})
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Planner says what would change if the cluster ran another version.
@@ -89,7 +89,7 @@ func (a *configAPI) planConfig(c echo.Context) error {
 	}
 	out := ConfigPlan{Base: revOf(active), Moves: []Move{}, Notifications: []PlannedNotification{}, LeftOpen: []LeftOpen{}}
 	if out.Problems = a.versions.Check(c.Request().Context(), v); len(out.Problems) > 0 {
-		answer.JSON(c.Response(), http.StatusOK, out)
+		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
 	if out.Diff, err = config.Compare(active, v); err != nil {
@@ -105,7 +105,7 @@ func (a *configAPI) planConfig(c echo.Context) error {
 		return err
 	}
 	out.fill(&found)
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Route is one route with those below it.
@@ -49,7 +49,7 @@ func (a *configAPI) getRoutes(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		Rev   uint64 `json:"rev"`
 		Route Route  `json:"route"`
 	}{v, RouteOf(tree.Root())})
@@ -109,7 +109,7 @@ func (a *configAPI) testRoutes(c echo.Context) error {
 			out.Routes[i].Integrations = integrations[out.Routes[i].Receiver]
 		}
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 

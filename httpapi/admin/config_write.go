@@ -16,7 +16,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Bounds of a proposed version, far below what a Raft entry may hold.
@@ -51,7 +51,7 @@ func (a *configAPI) readProposal(c echo.Context, p *Proposal) error {
 		return err
 	}
 	if t := access.TeamOf(c.Request().Context()); t != nil && p.Team != t.Name {
-		return access.NotTheTeams(t, "it changes only the team's file, with --team "+t.Name)
+		return access.TeamError(t, "it changes only the team's file, with --team "+t.Name)
 	}
 	if p.Team != "" && a.teams()[p.Team] == nil {
 		return errNoTeam
@@ -74,7 +74,7 @@ func (a *configAPI) checkConfig(c echo.Context) error {
 	if out.Problems == nil {
 		out.Problems = config.Problems{}
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -97,7 +97,7 @@ func (a *configAPI) applyConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -277,7 +277,7 @@ func readBody(c echo.Context, into any) error {
 		}
 		err = errors.New("there is something behind the value")
 	}
-	if status, text, ok := answer.BodyFault(err); ok {
+	if status, text, ok := respond.BodyError(err); ok {
 		return &fault{status, faultBody{Error: text}}
 	}
 	return badRequest("the body is not the JSON that is expected: "+err.Error(), "the package documentation lists the fields")

@@ -113,7 +113,7 @@ func TestDescriptionIsComplete(t *testing.T) {
 			if op.Summary == "" || len(op.Tags) != 1 || !tags[op.Tags[0]] {
 				t.Errorf("%s needs a summary and one known tag", what)
 			}
-			need, _ := access.Need(strings.ToUpper(method), admin.Path+echoParam.ReplaceAllString(path, ":$1"))
+			need, _ := access.RequiredRole(strings.ToUpper(method), admin.Path+echoParam.ReplaceAllString(path, ":$1"))
 			if op.Role != need.String() {
 				t.Errorf("%s needs the role %v: write x-tocsin-role: %v below its operationId, it has %q", what, need, need, op.Role)
 			}

@@ -10,7 +10,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // fault is an error with its answer.
@@ -39,7 +39,7 @@ func badRequest(text, hint string) error {
 func (a *API) Fault(err error, c echo.Context) {
 	c.Response().Header().Set("Cache-Control", "no-store")
 	f := a.faultOf(err, c)
-	answer.JSON(c.Response(), f.status, f.body)
+	respond.JSON(c.Response(), f.status, f.body)
 }
 
 func (a *API) faultOf(err error, c echo.Context) *fault {
@@ -58,8 +58,8 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 		if e.Temporary() {
 			a.opts.Logger.Warn("A write was refused", "path", c.Path(), "from", c.RealIP(), "err", e, "cause", e.Cause)
 		}
-		answer.SetRetryAfter(c.Response(), e)
-		return &fault{answer.Status(e.Kind), faultBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
+		respond.SetRetryAfter(c.Response(), e)
+		return &fault{respond.Status(e.Kind), faultBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
 	case errors.As(err, &he):
 		return routing(he, c)
 	default:

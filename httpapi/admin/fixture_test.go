@@ -56,7 +56,7 @@ func newNode(t *testing.T) *node {
 		RefusedNodes: []model.RefusedNode{{Address: "secret"}}, AbsentPeers: []string{"secret"},
 	}}
 	n.status.Cluster.Leader = &n.status.Peers[1]
-	keys := access.NewKeys(access.KeysOptions{
+	keys := access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return &n.records }, Writer: &n.records, Now: func() time.Time { return now },
 	})
 	api := admin.New(admin.Options{

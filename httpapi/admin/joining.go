@@ -11,7 +11,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Joining says who may join the cluster, and by what the nodes know each other, and has this
@@ -52,7 +52,7 @@ func registerJoining(g *echo.Group, o *Options) {
 }
 
 func (a *joiningAPI) getJoinTokens(c echo.Context) error {
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		model.JoinPolicy
 		Tokens []model.JoinToken `json:"tokens"`
 	}{a.joining.JoinPolicy(), a.joining.JoinTokens()})
@@ -85,7 +85,7 @@ func (a *joiningAPI) createJoinToken(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("A join token was made", "id", t.ID, "uses", t.Uses, "expires", t.Expires, "from", c.RealIP())
-	answer.JSON(c.Response(), http.StatusCreated, t)
+	respond.JSON(c.Response(), http.StatusCreated, t)
 	return nil
 }
 
@@ -113,7 +113,7 @@ func (a *joiningAPI) setJoinPolicy(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	answer.JSON(c.Response(), http.StatusOK, map[string]any{"require": p.Require, "changed": changed})
+	respond.JSON(c.Response(), http.StatusOK, map[string]any{"require": p.Require, "changed": changed})
 	return nil
 }
 
@@ -130,7 +130,7 @@ func (a *joiningAPI) admit(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("A node was admitted", "node", p.Address, "from", c.RealIP())
-	answer.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
+	respond.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
 	return nil
 }
 
@@ -156,12 +156,12 @@ func (a *joiningAPI) join(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("This node was asked to join", "address", j.Address, "did", result.Did, "from", c.RealIP())
-	answer.JSON(c.Response(), http.StatusOK, result)
+	respond.JSON(c.Response(), http.StatusOK, result)
 	return nil
 }
 
 func (a *joiningAPI) getSecurity(c echo.Context) error {
-	answer.JSON(c.Response(), http.StatusOK, a.joining.Security(c.Request().Context()))
+	respond.JSON(c.Response(), http.StatusOK, a.joining.Security(c.Request().Context()))
 	return nil
 }
 

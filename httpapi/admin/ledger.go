@@ -9,7 +9,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Ledger is what was sent to receivers, as this node's state has it.
@@ -107,7 +107,7 @@ func (a *ledgerAPI) getDeliveries(c echo.Context) error {
 			At: model.AtMillis(d.At), TookMillis: d.Took, Error: d.Error, Degraded: d.Degraded, Unmerged: d.Seq == 0,
 		})
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -168,7 +168,7 @@ func (a *ledgerAPI) getLedger(c echo.Context) error {
 		}
 		out.Entries = append(out.Entries, entryOf(e))
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -212,6 +212,6 @@ func (a *ledgerAPI) getPartnerReport(c echo.Context) error {
 	if err != nil {
 		return &fault{http.StatusServiceUnavailable, faultBody{Error: err.Error(), Hint: "ask another node"}}
 	}
-	answer.JSON(c.Response(), http.StatusOK, report)
+	respond.JSON(c.Response(), http.StatusOK, report)
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Members changes who is in the cluster. Errors are as with Versions.Apply;
@@ -65,7 +65,7 @@ func registerMembers(g *echo.Group, o *Options) {
 }
 
 func (a *membersAPI) getPeers(c echo.Context) error {
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		Peers []model.Peer `json:"peers"`
 	}{a.status().Peers})
 	return nil
@@ -154,7 +154,7 @@ const maxAddress = 300
 
 // answerDid says what was done, and how the members are now.
 func (a *membersAPI) answerDid(c echo.Context, did string) error {
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		Did   string       `json:"did"`
 		Peers []model.Peer `json:"peers"`
 	}{did, a.status().Peers})
@@ -192,7 +192,7 @@ func (a *membersAPI) leave(c echo.Context) error {
 }
 
 func (a *membersAPI) getAutopilot(c echo.Context) error {
-	answer.JSON(c.Response(), http.StatusOK, a.members.Autopilot())
+	respond.JSON(c.Response(), http.StatusOK, a.members.Autopilot())
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // nodeAPI serves the node's status, its facts for the doctor, and the API's description.
@@ -25,7 +25,7 @@ func registerNode(g *echo.Group, o *Options) {
 }
 
 func (a *nodeAPI) getStatus(c echo.Context) error {
-	answer.JSON(c.Response(), http.StatusOK, a.status())
+	respond.JSON(c.Response(), http.StatusOK, a.status())
 	return nil
 }
 
@@ -44,7 +44,7 @@ func (a *nodeAPI) getDoctor(c echo.Context) error {
 	if a.doctor == nil {
 		return &fault{http.StatusNotFound, faultBody{Error: "this node reports no facts"}}
 	}
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		Nodes any `json:"nodes"`
 	}{a.doctor(c.Request().Context())})
 	return nil

@@ -14,7 +14,7 @@ import (
 	"tocsin/dispatcher/heartbeat"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // receiversAPI serves the receivers and their tests.
@@ -71,7 +71,7 @@ func ReceiversOf(running dispatcher.Running) []Receiver {
 }
 
 func (a *receiversAPI) getReceivers(c echo.Context) error {
-	answer.JSON(c.Response(), http.StatusOK, struct {
+	respond.JSON(c.Response(), http.StatusOK, struct {
 		Receivers []Receiver `json:"receivers"`
 	}{ReceiversOf(a.receivers.Running())})
 	return nil
@@ -111,7 +111,7 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 			name = plain
 		}
 	}
-	if err := access.MayTest(ctx, name); err != nil {
+	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
 	tried, err := a.receivers.Try(ctx, dispatcher.Trial{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
@@ -129,7 +129,7 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 	for i := range tried {
 		out.Results = append(out.Results, triedOf(&tried[i]))
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -170,7 +170,7 @@ func registerHeartbeats(g *echo.Group, o *Options) {
 
 func (h heartbeatsAPI) list(c echo.Context) error {
 	all := h.of.List()
-	answer.JSON(c.Response(), http.StatusOK, model.Heartbeats{
+	respond.JSON(c.Response(), http.StatusOK, model.Heartbeats{
 		Heartbeats: append([]model.Heartbeat{}, all.Heartbeats...), Pings: append([]model.Ping{}, all.Pings...),
 	})
 	return nil
@@ -192,7 +192,7 @@ func (h heartbeatsAPI) forget(c echo.Context) error {
 	if err != nil {
 		return heartbeatFault(err)
 	}
-	answer.JSON(c.Response(), http.StatusOK, gone)
+	respond.JSON(c.Response(), http.StatusOK, gone)
 	return nil
 }
 

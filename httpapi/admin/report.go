@@ -13,7 +13,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // reportAPI serves the report of a shift.
@@ -60,7 +60,7 @@ func (a *reportAPI) getReport(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	answer.JSON(c.Response(), http.StatusOK, r)
+	respond.JSON(c.Response(), http.StatusOK, r)
 	return nil
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // snapshotAPI serves backups and their schedule.
@@ -143,7 +143,7 @@ func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
 	giveTime(c.Response())
 	body := http.MaxBytesReader(c.Response(), c.Request().Body, maxSnapshotBytes)
 	done, err := a.backups.Restore(c.Request().Context(), body, o)
-	if status, text, ok := answer.BodyFault(err); ok {
+	if status, text, ok := respond.BodyError(err); ok {
 		return &fault{status, faultBody{Error: text}}
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
 	if !o.DryRun {
 		a.logger.Warn("A backup was restored", "cluster", done.Cluster, "index", done.Index, "changes", done.Changes, "from", c.RealIP())
 	}
-	answer.JSON(c.Response(), http.StatusOK, done)
+	respond.JSON(c.Response(), http.StatusOK, done)
 	return nil
 }
 
@@ -174,7 +174,7 @@ type Scheduled struct {
 
 func (a *snapshotAPI) getSchedule(c echo.Context) error {
 	s, last := a.backups.Schedule()
-	answer.JSON(c.Response(), http.StatusOK, Scheduled{s, last})
+	respond.JSON(c.Response(), http.StatusOK, Scheduled{s, last})
 	return nil
 }
 

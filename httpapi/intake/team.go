@@ -27,9 +27,9 @@ func refuseForeign(ctx context.Context, b *alert.Batch) {
 	b.Alerts = slices.DeleteFunc(b.Alerts, func(a alert.Alert) bool {
 		switch {
 		case !t.Matchers.Match(a.Labels):
-			b.Reject(access.NotTheTeams(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
+			b.Reject(access.TeamError(t, fmt.Sprintf("the alert %.100q does not match %.200s", a.Labels.Get("alertname"), t.Matchers)))
 		case route.IsStorm(a.Labels): // it would go to any receiver, past the routes
-			b.Reject(access.NotTheTeams(t, "only Tocsin raises "+route.StormAlertName))
+			b.Reject(access.TeamError(t, "only Tocsin raises "+route.StormAlertName))
 		default:
 			return false
 		}
@@ -60,13 +60,13 @@ func ownAlerts(ctx context.Context, alerts []*alert.Alert) ([]*alert.Alert, erro
 }
 
 func foreignAlerts(t *config.Team) error {
-	return access.NotTheTeams(t, "these alerts do not match "+t.Matchers.String())
+	return access.TeamError(t, "these alerts do not match "+t.Matchers.String())
 }
 
 // madeByTeam refuses a record that was not written with a token of the same team.
 func madeByTeam(ctx context.Context, team string) error {
 	if t := access.TeamOf(ctx); t != nil && t.Name != team {
-		return access.NotTheTeams(t, "somebody outside of it wrote this")
+		return access.TeamError(t, "somebody outside of it wrote this")
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func MayWriteSilence(ctx context.Context, s *model.Silence) error { return ownSi
 func ownSilence(ctx context.Context, s *model.Silence) error {
 	t := access.TeamOf(ctx)
 	if t != nil && s != nil && slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool { return len(lacking(t, set)) > 0 }) {
-		return access.NotTheTeams(t, "this silence does not have the matchers "+t.Matchers.String())
+		return access.TeamError(t, "this silence does not have the matchers "+t.Matchers.String())
 	}
 	return nil
 }

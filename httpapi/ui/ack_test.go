@@ -152,7 +152,7 @@ func TestAckLink(t *testing.T) {
 	const link = "/ack?receiver=team&filter=alertname%3DDown&filter=cluster%3Deu"
 	p := read(t, get(h, link))
 	p.says("form", "Nobody can pay", "Acknowledge 1 critical alert")
-	if said := n.records.Said(); len(said) > 0 {
+	if said := n.records.Audit(); len(said) > 0 {
 		t.Errorf("opening the link did %v", said)
 	}
 	post(h, "/"+attr(p.all("form")[0], "action"), "comment=calling+the+bank")

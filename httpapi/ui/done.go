@@ -13,8 +13,8 @@ import (
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 // toast says what was done, or why it was not. Undo is the address that takes it back; empty
@@ -77,7 +77,7 @@ func (p *Pages) reason(err error) (int, string) {
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
 	case access.IsDenied(err):
-		return answer.Status(r.Kind), "Not saved: " + r.Message + "."
+		return respond.Status(r.Kind), "Not saved: " + r.Message + "."
 	case public && err != model.ErrConflict:
 		return http.StatusBadRequest, "Not saved: " + r.Message + "."
 	case errors.Is(err, model.ErrConflict):

@@ -248,7 +248,7 @@ type Receivers interface {
 // testReceiver sends a test message to a receiver, and says what each service answered.
 func (p *Pages) testReceiver(c echo.Context) error {
 	ctx := c.Request().Context()
-	if err := access.MayTest(ctx, c.QueryParam("receiver")); err != nil {
+	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
 		return p.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
 	tried, err := p.opts.Receivers.Try(ctx, dispatcher.Trial{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})

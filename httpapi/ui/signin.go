@@ -9,7 +9,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // Sessions sign browsers in and out. *access.Gate is one.
@@ -44,7 +44,7 @@ func (p *Pages) postSignIn(c echo.Context) error {
 	}
 	status, why := http.StatusUnauthorized, err.Error()
 	if r, ok := model.AsError(err); ok {
-		status, why = answer.Status(r.Kind), r.Message
+		status, why = respond.Status(r.Kind), r.Message
 	}
 	return p.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + why + ".", Next: next, Form: true}})
 }
@@ -67,11 +67,11 @@ func pageOf(next string) string {
 // Refuse answers who may not see a page, or not do what is on it, and offers to sign in.
 func (p *Pages) Refuse(c echo.Context, no *model.Error) error {
 	r := c.Request()
-	b := signInBody{Why: no.Message + ".", Form: answer.Status(no.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
+	b := signInBody{Why: no.Message + ".", Form: respond.Status(no.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
 	if !b.Form {
 		b.Why += " " + strings.ToUpper(no.Hint[:1]) + no.Hint[1:] + "."
 	}
-	f := frame{Status: answer.Status(no.Kind), Title: "Sign in"}
+	f := frame{Status: respond.Status(no.Kind), Title: "Sign in"}
 	if r.Method == http.MethodGet {
 		b.Next = r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:] + "?" + r.URL.RawQuery
 	} else {

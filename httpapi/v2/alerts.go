@@ -11,8 +11,8 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 // selection is what the parameters of a listing ask for.
@@ -103,7 +103,7 @@ func (a *API) postAlerts(c echo.Context) error {
 
 // bodyRefused says why a body of alerts was not taken at all.
 func (a *API) bodyRefused(c echo.Context, err error) error {
-	if status, text, ok := answer.BodyFault(err); ok {
+	if status, text, ok := respond.BodyError(err); ok {
 		return faultf(status, "%s", text)
 	}
 	var be *alert.BodyError
@@ -184,7 +184,7 @@ func (a *API) getReceivers(c echo.Context) error {
 			out = append(out, receiver{Labels: r.Labels, Name: r.Name})
 		}
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 

@@ -42,8 +42,8 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 // Options are what an API is made of; all are needed.
@@ -168,7 +168,7 @@ type (
 func (a *API) getStatus(c echo.Context) error {
 	st := a.opts.Status()
 	b := st.Build
-	answer.JSON(c.Response(), http.StatusOK, nodeStatus{
+	respond.JSON(c.Response(), http.StatusOK, nodeStatus{
 		Cluster: clusterStatusOf(&st),
 		Config:  configStatus{Original: a.config().Original},
 		Uptime:  strfmt.DateTime(st.Node.Started.Time),
@@ -242,17 +242,17 @@ func (a *API) Fault(err error, c echo.Context) {
 	w.Header().Set("Cache-Control", "no-store")
 	var no *refused
 	if errors.As(err, &no) {
-		answer.JSON(w, no.status, no.text)
+		respond.JSON(w, no.status, no.text)
 		return
 	}
 	if r, ok := model.AsError(err); ok && r.Temporary() {
-		answer.SetRetryAfter(w, r)
-		answer.JSON(w, http.StatusServiceUnavailable, r.Error())
+		respond.SetRetryAfter(w, r)
+		respond.JSON(w, http.StatusServiceUnavailable, r.Error())
 		return
 	}
 	f := a.faultOf(err, c)
 	body, _ := encode(f) // strings and a number: cannot fail
-	answer.Bytes(w, f.status(), body)
+	respond.Bytes(w, f.status(), body)
 }
 
 func (a *API) faultOf(err error, c echo.Context) *fault {
@@ -261,7 +261,7 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 		return f
 	}
 	if e, ok := model.AsError(err); ok && access.IsDenied(e) {
-		return faultf(answer.Status(e.Kind), "%s", answer.WithHint(e))
+		return faultf(respond.Status(e.Kind), "%s", respond.WithHint(e))
 	}
 	var he *echo.HTTPError
 	if !errors.As(err, &he) {

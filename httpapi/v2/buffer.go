@@ -11,7 +11,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // buffer is JSON in the making. Text is appended to it and sent in pieces, so
@@ -79,7 +79,7 @@ func (b *buffer) send(piece []byte) {
 	// request) that is as good.
 	_ = b.rc.SetWriteDeadline(time.Now().Add(pieceTimeout))
 	if !b.sent {
-		b.w.Header().Set("Content-Type", answer.ContentType)
+		b.w.Header().Set("Content-Type", respond.ContentType)
 		b.w.WriteHeader(http.StatusOK)
 		b.sent = true
 	}

@@ -13,8 +13,8 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 // flag reads a query's boolean as Alertmanager's framework does: absent and
@@ -148,7 +148,7 @@ func jsonBody(r *http.Request) error {
 	if err != nil {
 		return faultf(http.StatusBadRequest, "parsing Content-Type header from %q failed, because %v", header, err)
 	}
-	if mediaType != answer.ContentType {
+	if mediaType != respond.ContentType {
 		return faultf(http.StatusUnsupportedMediaType,
 			"unsupported media type %q, only [application/json] are allowed", mediaType)
 	}
@@ -167,7 +167,7 @@ func acceptable(r *http.Request) error {
 			continue
 		}
 		switch mediaType {
-		case answer.ContentType, "application/*", "*/*":
+		case respond.ContentType, "application/*", "*/*":
 			return nil
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/go-openapi/strfmt"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 // gettableSilence is a silence as it is answered, with its fields in
@@ -112,7 +112,7 @@ func readSilence(w http.ResponseWriter, r *http.Request) (*postableSilence, erro
 	if errors.Is(err, io.EOF) {
 		return nil, faultf(codeRequired, "silence in body is required")
 	}
-	if status, text, ok := answer.BodyFault(err); ok {
+	if status, text, ok := respond.BodyError(err); ok {
 		return nil, faultf(status, "%s", text)
 	}
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/answer"
 	"tocsin/httpapi/intake"
+	"tocsin/httpapi/respond"
 )
 
 func (a *API) getSilences(c echo.Context) error {
@@ -41,7 +41,7 @@ func (a *API) getSilences(c echo.Context) error {
 	for i, s := range list {
 		out[i] = gettable(s, now)
 	}
-	answer.JSON(c.Response(), http.StatusOK, out)
+	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
@@ -54,7 +54,7 @@ func (a *API) getSilence(c echo.Context) error {
 	if !ok {
 		return c.NoContent(http.StatusNotFound)
 	}
-	answer.JSON(c.Response(), http.StatusOK, gettable(s, a.nowMillis()))
+	respond.JSON(c.Response(), http.StatusOK, gettable(s, a.nowMillis()))
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (a *API) postSilence(c echo.Context) error {
 	if err != nil {
 		return a.writeRefused(c, err)
 	}
-	answer.JSON(c.Response(), http.StatusOK, silenceCreated{id})
+	respond.JSON(c.Response(), http.StatusOK, silenceCreated{id})
 	return nil
 }
 

@@ -61,7 +61,7 @@ func (e *factsCache) take(ctx context.Context) error {
 // hearSources remembers who posts to this node.
 func (n *Node) hearSources() {
 	n.sources = health.NewSources()
-	n.posts = access.NewPosts(n.cluster.Now)
+	n.posts = access.NewPosterLog(n.cluster.Now)
 	n.losses = intake.NewLosses(n.cluster.Now, n.opts.Registerer)
 	cancel := n.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from == alert.Posted && len(changes) > 0 {

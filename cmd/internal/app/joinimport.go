@@ -233,7 +233,7 @@ func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id strin
 			check: func(ctx context.Context) error {
 				if team := access.TeamOf(ctx); team != nil {
 					// An acknowledgement holds hashes, so its alerts cannot be matched with the team's.
-					return access.NotTheTeams(team, "a team's token cannot import acknowledgements")
+					return access.TeamError(team, "a team's token cannot import acknowledgements")
 				}
 				return nil
 			},

@@ -78,7 +78,7 @@ type Node struct {
 	inherited  atomic.Pointer[model.Inherited] // nil: nothing
 	proofs     *proofs
 	sources    *health.Sources
-	posts      *access.Posts
+	posts      *access.PosterLog
 	losses     *intake.Losses
 	factsCache factsCache
 	tlsFile    tlsFile

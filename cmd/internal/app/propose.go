@@ -56,7 +56,7 @@ func (n *Node) reauthorize(ctx context.Context) error {
 
 // authorizeWaiting returns the check for changes that were made without a quorum.
 func (n *Node) authorizeWaiting() func(model.Actor, model.Millis) error {
-	keys := access.NewKeys(access.KeysOptions{Records: func() access.Records { return n.machine.View() }, Now: n.opts.Now})
+	keys := access.NewStore(access.StoreOptions{Records: func() access.Records { return n.machine.View() }, Now: n.opts.Now})
 	return func(who model.Actor, made model.Millis) error {
 		return keys.AuthorizeActor(who, made.Time(), access.Operator)
 	}
@@ -139,8 +139,8 @@ func silenceText(s *model.Silence) string {
 }
 
 // keys are the cluster's API tokens.
-func (n *Node) keys() *access.Keys {
-	return access.NewKeys(access.KeysOptions{
+func (n *Node) keys() *access.Store {
+	return access.NewStore(access.StoreOptions{
 		Records: n.join.accessRecords,
 		Writer:  records{propose: n.propose},
 		Now:     n.cluster.Now,

@@ -14,10 +14,10 @@ import (
 // Records is an in-memory implementation of access.Records and access.Writer. The zero value is
 // empty. It is safe for concurrent use.
 type Records struct {
-	mu   sync.Mutex
-	rev  uint64
-	all  []model.Record
-	said []string
+	mu    sync.Mutex
+	rev   uint64
+	all   []model.Record
+	audit []string
 	// Fail, if set, is returned by every change.
 	Fail error
 }
@@ -58,7 +58,7 @@ func (r *Records) Records(k model.RecordKind) iter.Seq[model.Record] {
 }
 
 // PutRecord changes a record as the state machine would.
-func (r *Records) PutRecord(_ context.Context, actor model.Actor, rec model.Record, words model.AuditNote) error {
+func (r *Records) PutRecord(_ context.Context, actor model.Actor, rec model.Record, note model.AuditNote) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Fail != nil {
@@ -75,12 +75,12 @@ func (r *Records) PutRecord(_ context.Context, actor model.Actor, rec model.Reco
 	} else {
 		r.all[i] = rec
 	}
-	r.say(actor, rec, words)
+	r.addAudit(actor, rec, note)
 	return nil
 }
 
 // DropRecord drops a record as the state machine would.
-func (r *Records) DropRecord(_ context.Context, actor model.Actor, rec model.Record, words model.AuditNote) error {
+func (r *Records) DropRecord(_ context.Context, actor model.Actor, rec model.Record, note model.AuditNote) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Fail != nil {
@@ -90,24 +90,24 @@ func (r *Records) DropRecord(_ context.Context, actor model.Actor, rec model.Rec
 		r.all = slices.Delete(r.all, i, i+1)
 	}
 	r.rev++
-	r.say(actor, rec, words)
+	r.addAudit(actor, rec, note)
 	return nil
 }
 
-func (r *Records) say(actor model.Actor, rec model.Record, words model.AuditNote) {
-	line := []string{actor.Name, words.Action, rec.Name, words.Detail}
-	r.said = append(r.said, strings.TrimSpace(strings.Join(line, " ")))
+func (r *Records) addAudit(actor model.Actor, rec model.Record, note model.AuditNote) {
+	line := []string{actor.Name, note.Action, rec.Name, note.Detail}
+	r.audit = append(r.audit, strings.TrimSpace(strings.Join(line, " ")))
 }
 
 // Audit returns one line for each change, as the audit log would record it.
-func (r *Records) Said() []string {
+func (r *Records) Audit() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Clone(r.said)
+	return slices.Clone(r.audit)
 }
 
 // Insert adds a record without validating its body.
-func (r *Records) Plant(k model.RecordKind, name, body string) {
+func (r *Records) Insert(k model.RecordKind, name, body string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rev++
@@ -115,6 +115,6 @@ func (r *Records) Plant(k model.RecordKind, name, body string) {
 }
 
 // SetPolicy replaces the whole policy with p.
-func SetPolicy(ctx context.Context, k *access.Keys, p access.Policy) error {
+func SetPolicy(ctx context.Context, k *access.Store, p access.Policy) error {
 	return k.ChangePolicy(ctx, func(now *access.Policy) { *now = p })
 }

@@ -1,4 +1,4 @@
-package answer_test
+package respond_test
 
 import (
 	"net/http/httptest"
@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/answer"
+	"tocsin/httpapi/respond"
 )
 
 func TestSetRetryAfter(t *testing.T) {
 	for delay, want := range map[time.Duration]string{0: "2", -1: "2", time.Millisecond: "1", 3500 * time.Millisecond: "4"} {
 		w := httptest.NewRecorder()
-		answer.SetRetryAfter(w, &model.Error{Kind: model.ErrUnavailable, RetryAfter: delay})
+		respond.SetRetryAfter(w, &model.Error{Kind: model.ErrUnavailable, RetryAfter: delay})
 		if got := w.Header().Get("Retry-After"); got != want {
 			t.Errorf("Retry-After for %v = %q, want %q", delay, got, want)
 		}

@@ -2,4 +2,4 @@
 //
 // It encodes JSON and maps errors to statuses. Each API wraps the message of an error in the
 // format that its clients expect.
-package answer
+package respond

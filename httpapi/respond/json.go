@@ -1,4 +1,4 @@
-package answer
+package respond
 
 import (
 	"bytes"
@@ -40,7 +40,7 @@ var ErrBusy = errors.New("too many large requests are being read at once; try ag
 
 // BodyError returns the status and message for an error from reading a request body. ok is false
 // for any other error, such as a syntax error, which each API reports in its own way.
-func BodyFault(err error) (status int, sentence string, ok bool) {
+func BodyError(err error) (status int, message string, ok bool) {
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
