@@ -12,36 +12,19 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
-
-// Answer is what became of the alerts that somebody asks about.
-type Answer struct {
-	// Now is when it was asked, by the node's clock.
-	Now     model.Time    `json:"now"`
-	Stories []Explanation `json:"stories"`
-	// More counts the groups that are left out.
-	More int `json:"more_groups,omitempty"`
-	// Nothing says, where this node remembers no such alert, what is known instead, a
-	// sentence each. Stories are of the delivery history then.
-	Nothing []string `json:"nothing,omitempty"`
-}
-
-// Explanation is a story with its verdict.
-type Explanation struct {
-	Verdict Verdict `json:"verdict"`
-	Story
-}
 
 // MaxStories bounds the stories of an answer.
 const MaxStories = 3
 
 // Ask explains the alerts that all matchers match, the worst group first. What fires comes
 // before what is over; that is included only if nothing fires.
-func (t *Explainer) Ask(ms []*labels.Matcher) Answer {
+func (t *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 	filter := match.NewFilter(ms)
 	takes := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }
-	answer := Answer{Now: model.At(t.opts.Now()), Stories: []Explanation{}}
+	answer := timeline.Answer{Now: model.At(t.opts.Now()), Stories: []timeline.Explanation{}}
 	firing := t.opts.Dispatcher.Groups(dispatcher.GroupFilter{Alert: takes})
 	groups := make([]Group, len(firing))
 	for i := range firing {
@@ -70,8 +53,8 @@ func (t *Explainer) Ask(ms []*labels.Matcher) Answer {
 	return answer
 }
 
-func (t *Explainer) explain(g *Group) Explanation {
-	out := Explanation{Story: t.Story(g)}
+func (t *Explainer) explain(g *Group) timeline.Explanation {
+	out := timeline.Explanation{Story: t.Story(g)}
 	switch ack := t.Ack(g); {
 	case ack != nil:
 		out.Verdict = Acked(ack)
@@ -83,8 +66,8 @@ func (t *Explainer) explain(g *Group) Explanation {
 	return out
 }
 
-func (t *Explainer) explainEnded(e *Ended) Explanation {
-	out := Explanation{Story: t.OverStory(e), Verdict: Verdict{First: "Over", Then: "no one was notified"}}
+func (t *Explainer) explainEnded(e *Ended) timeline.Explanation {
+	out := timeline.Explanation{Story: t.OverStory(e), Verdict: timeline.Verdict{First: "Over", Then: "no one was notified"}}
 	if out.Notified {
 		out.Verdict.Then = "receiver " + e.Receiver + " was notified"
 	}
@@ -116,7 +99,7 @@ func (t *Explainer) nothing(ms []*labels.Matcher, hints bool) []string {
 	if t.opts.Dispatcher.Running().Routes == nil {
 		return []string{"There is no configuration yet, so no one is notified."}
 	}
-	since, drops := clock(t.opts.Changes.Since(), now), t.drops(now)
+	since, drops := timeline.Clock(t.opts.Changes.Since(), now), t.drops(now)
 	out := []string{"No node has heard of an alert like this since " + since + " UTC."}
 	if len(drops) > 0 {
 		out = append([]string{"No alert like this was accepted since " + since + " UTC. It may be among the alerts that this node dropped; `tocsin doctor` says what to do."}, drops...)
@@ -134,7 +117,7 @@ func (t *Explainer) nothing(ms []*labels.Matcher, hints bool) []string {
 	case at.IsZero():
 		out = append(out, "No Prometheus has sent alerts to this node since then. Is this node among its alertmanagers? `tocsin doctor` checks it.")
 	default:
-		out = append(out, fmt.Sprintf("Alerts do come in: the last ones %s ago, from %s. Does the rule fire? Prometheus shows it at /alerts.", Span(now.Sub(at)), from))
+		out = append(out, fmt.Sprintf("Alerts do come in: the last ones %s ago, from %s. Does the rule fire? Prometheus shows it at /alerts.", timeline.Span(now.Sub(at)), from))
 	}
 	return out
 }
@@ -157,7 +140,7 @@ func (t *Explainer) drops(now time.Time) (out []string) {
 			what = "Alerts dropped at their team's max_alerts"
 		default:
 		}
-		out = append(out, fmt.Sprintf("%s: %d, the last at %s UTC from %s (%s).", what, l.Count, clock(l.Last.Time, now), l.From, l.Example))
+		out = append(out, fmt.Sprintf("%s: %d, the last at %s UTC from %s (%s).", what, l.Count, timeline.Clock(l.Last.Time, now), l.From, l.Example))
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher/inhibit"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
@@ -38,10 +39,10 @@ func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*ev
 func isOver(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
 
 // held lists what muted an alert, and when nothing did any more.
-func (t *Explainer) held(all []*event.Change, rt *route.Route) []Step {
-	var out []Step
+func (t *Explainer) held(all []*event.Change, rt *route.Route) []timeline.Step {
+	var out []timeline.Step
 	for _, c := range all {
-		var s Step
+		var s timeline.Step
 		switch c.Kind {
 		case event.Silenced:
 			// The group noticed it at a tick, or when nothing else muted the alert any more.
@@ -53,9 +54,9 @@ func (t *Explainer) held(all []*event.Change, rt *route.Route) []Step {
 			s = inhibited(c.Source, c.By)
 			s.At = model.At(c.At)
 		case event.Muted:
-			s = Step{At: model.At(c.At), Kind: Held, Text: mutedText(rt, c.By)}
+			s = timeline.Step{At: model.At(c.At), Kind: timeline.Held, Text: mutedText(rt, c.By)}
 		case event.Unmuted:
-			if len(out) == 0 || out[len(out)-1].Kind == Freed {
+			if len(out) == 0 || out[len(out)-1].Kind == timeline.Freed {
 				continue
 			}
 			s = freed(&out[len(out)-1], c.At)
@@ -71,8 +72,8 @@ func (t *Explainer) held(all []*event.Change, rt *route.Route) []Step {
 }
 
 // freed says that what a step describes has ended.
-func freed(was *Step, at time.Time) Step {
-	s := Step{At: model.At(at), Kind: Freed, Text: "Not muted any more"}
+func freed(was *timeline.Step, at time.Time) timeline.Step {
+	s := timeline.Step{At: model.At(at), Kind: timeline.Freed, Text: "Not muted any more"}
 	switch {
 	case was.Silence != "":
 		s.Text, s.Silence = "The silence expired", was.Silence
@@ -83,25 +84,25 @@ func freed(was *Step, at time.Time) Step {
 }
 
 // holdNow is what holds a group back now.
-func (t *Explainer) holdNow(g *Group) Step {
+func (t *Explainer) holdNow(g *Group) timeline.Step {
 	a, now := g.Lead, t.opts.Now()
 	switch StateOf(a) {
 	case Inhibited:
 		by, rule, ok := t.opts.Dispatcher.InhibitedBy(a.Alert)
 		rules := t.opts.Dispatcher.Running().InhibitRules
 		if !ok || rule >= len(rules) {
-			return Step{At: model.At(now), Kind: Held, Text: "Inhibited by another alert"}
+			return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: "Inhibited by another alert"}
 		}
 		s := inhibited(by.Labels, inhibit.Explain(rule, rules[rule].Equal, a.Labels, by.Labels))
 		s.At = model.At(later(alert.Time(by.StartsAt), alert.Time(a.StartsAt)))
 		return s
 	case Muted:
 		_, until := t.opts.Dispatcher.Muted(g.Route)
-		return Step{At: model.At(now), Kind: Held, Text: mutedText(g.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
+		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: mutedText(g.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
 	default:
 		last := t.lastSilence(a.Status.SilencedBy)
 		if last == nil {
-			return Step{At: model.At(now), Kind: Held, Text: "Silenced"}
+			return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: "Silenced"}
 		}
 		s := t.silenced(last.ID)
 		s.Until = model.AtMillis(last.EndsAt)
@@ -112,9 +113,9 @@ func (t *Explainer) holdNow(g *Group) Step {
 
 // joinHold ends the steps about muting with what holds back now; nil: nothing does. If that
 // is the last one, it gets its end.
-func joinHold(all []Step, now *Step, at time.Time) []Step {
+func joinHold(all []timeline.Step, now *timeline.Step, at time.Time) []timeline.Step {
 	n := len(all)
-	holds := n > 0 && all[n-1].Kind == Held
+	holds := n > 0 && all[n-1].Kind == timeline.Held
 	switch {
 	case now == nil && holds:
 		return append(all, freed(&all[n-1], at))
@@ -134,8 +135,8 @@ func joinHold(all []Step, now *Step, at time.Time) []Step {
 	}
 }
 
-func (t *Explainer) silenced(id string) Step {
-	s := Step{Kind: Held, Text: "Silenced", Silence: id}
+func (t *Explainer) silenced(id string) timeline.Step {
+	s := timeline.Step{Kind: timeline.Held, Text: "Silenced", Silence: id}
 	if known, ok := t.opts.Silence(id); ok {
 		s.At, s.Text, s.Note = model.AtMillis(known.StartsAt), silencedText(known), known.Comment
 	}
@@ -149,7 +150,7 @@ func withRule(s *model.Silence, now time.Time) string {
 	case rule == "":
 		return s.Comment
 	case silence.IsUntilResolved(s):
-		rule = "expires earlier when its alerts have been resolved for " + Span(silence.ResolveDelay)
+		rule = "expires earlier when its alerts have been resolved for " + timeline.Span(silence.ResolveDelay)
 	case len(next) == 0:
 		rule += "; this is the last window"
 	default:
@@ -158,8 +159,8 @@ func withRule(s *model.Silence, now time.Time) string {
 	return strings.TrimSpace(s.Comment + " (" + rule + ")")
 }
 
-func inhibited(by alert.Labels, rule string) Step {
-	return Step{Kind: Held, Text: "Inhibited by " + Describe(by), Note: rule, By: by.Map()}
+func inhibited(by alert.Labels, rule string) timeline.Step {
+	return timeline.Step{Kind: timeline.Held, Text: "Inhibited by " + Describe(by), Note: rule, By: by.Map()}
 }
 
 // mutedText names the time intervals that mute a route.
@@ -187,21 +188,8 @@ func Describe(ls alert.Labels) string {
 	return strings.Join(words, " ")
 }
 
-// Verdict is a story in one line: who was notified, or why no one is.
-type Verdict struct {
-	// First is the fact, Then explains it. At stands behind Then, as the time from or until
-	// then, and After behind At. Note is a comment of somebody.
-	First string     `json:"first"`
-	Then  string     `json:"then,omitempty"`
-	At    model.Time `json:"at,omitzero"`
-	After string     `json:"after,omitempty"`
-	Note  string     `json:"note,omitempty"`
-	// Failed: somebody should have been notified, and was not.
-	Failed bool `json:"failed,omitempty"`
-}
-
 // Verdict says who was notified of a group, or why no one is.
-func (t *Explainer) Verdict(g *Group) Verdict {
+func (t *Explainer) Verdict(g *Group) timeline.Verdict {
 	if g.Held {
 		return t.heldBy(g)
 	}
@@ -211,9 +199,9 @@ func (t *Explainer) Verdict(g *Group) Verdict {
 const noOneReached = "No one reached: "
 
 // verdictOf puts failures first, then who knows.
-func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) Verdict {
+func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
 	if len(all) == 0 {
-		return Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
+		return timeline.Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
 	}
 	names := IntegrationNames(all)
 	var known, failed []string
@@ -246,27 +234,27 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) Verdict
 	}
 	switch {
 	case len(failed) > 0 && len(all) == 1 && all[0].Valid > 0: // people are reached by other routes
-		return Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
+		return timeline.Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0 && len(known) == 0:
-		return Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
+		return timeline.Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0:
-		return Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
+		return timeline.Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
 	case len(known) > 0 && all[0].Valid > 0 && all[0].Notified:
-		return Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
+		return timeline.Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
 	case len(known) > 0:
-		return Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
+		return timeline.Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
 	case all[0].Limit != nil:
-		return Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
+		return timeline.Verdict{First: "Waits", Then: "receiver " + receiver + " is at " + limitText(all[0].Limit)}
 	case all[0].Partner.Due:
-		return Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
+		return timeline.Verdict{First: to, Then: "left to partner " + all[0].Partner.Name}
 	case !hangs.IsZero():
-		return Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangs)}
+		return timeline.Verdict{First: to, Then: "is being notified, no response for", At: model.At(hangs)}
 	case sending:
-		return Verdict{First: to, Then: "is being notified"}
+		return timeline.Verdict{First: to, Then: "is being notified"}
 	case next.IsZero():
-		return Verdict{First: to, Then: "not notified"}
+		return timeline.Verdict{First: to, Then: "not notified"}
 	default:
-		return Verdict{First: to, Then: "will be notified in", At: model.At(next)}
+		return timeline.Verdict{First: to, Then: "will be notified in", At: model.At(next)}
 	}
 }
 
@@ -279,15 +267,15 @@ func nextTry(at time.Time) string {
 }
 
 // heldBy says what holds a group back.
-func (t *Explainer) heldBy(g *Group) Verdict {
+func (t *Explainer) heldBy(g *Group) timeline.Verdict {
 	switch s := g.Lead.Status; StateOf(g.Lead) {
 	case Inhibited:
 		if by, _, ok := t.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
-			return Verdict{First: "Inhibited by " + by.Name()}
+			return timeline.Verdict{First: "Inhibited by " + by.Name()}
 		}
-		return Verdict{First: "Inhibited by another alert"}
+		return timeline.Verdict{First: "Inhibited by another alert"}
 	case Muted:
-		v := Verdict{First: mutedText(g.Route, strings.Join(s.MutedBy, ", "))}
+		v := timeline.Verdict{First: mutedText(g.Route, strings.Join(s.MutedBy, ", "))}
 		if _, until := t.opts.Dispatcher.Muted(g.Route); !until.IsZero() {
 			v.Then, v.At = "for another", model.At(until)
 		}
@@ -295,13 +283,13 @@ func (t *Explainer) heldBy(g *Group) Verdict {
 	default:
 		last := t.lastSilence(s.SilencedBy)
 		if last == nil {
-			return Verdict{First: "Silenced"}
+			return timeline.Verdict{First: "Silenced"}
 		}
 		then := "for another"
 		if silence.IsUntilResolved(last) {
 			then = "until resolved, at most"
 		}
-		return Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}
+		return timeline.Verdict{First: silencedText(last), Then: then, At: model.AtMillis(last.EndsAt), Note: last.Comment}
 	}
 }
 

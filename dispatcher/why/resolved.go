@@ -14,6 +14,7 @@ import (
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
@@ -121,12 +122,12 @@ func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 }
 
 // OverStory is the story of a group whose alerts are over.
-func (t *Explainer) OverStory(e *Ended) Story {
+func (t *Explainer) OverStory(e *Ended) timeline.Story {
 	c := e.last
 	running := t.opts.Dispatcher.Running()
 	ids := running.Integrations[e.Receiver]
 	names := namesOf(ids)
-	s := Story{Labels: c.Labels.Map(), More: e.More, State: StateOver, Receiver: e.Receiver, Group: e.Group}
+	s := timeline.Story{Labels: c.Labels.Map(), More: e.More, State: StateOver, Receiver: e.Receiver, Group: e.Group}
 	known := t.remembered(c.Hash, e.Receiver, e.Group)
 	holds := t.held(known, e.route)
 	s.Steps = append(received(c.StartsAt, known), t.routed(e.route, c.Labels, e.Receiver, names))
@@ -141,17 +142,19 @@ func (t *Explainer) OverStory(e *Ended) Story {
 	}
 	sent := t.sent(q)
 	s.Steps = append(s.Steps, sent...)
-	s.Notified = slices.ContainsFunc(sent, func(s Step) bool { return s.Kind == Sent && (s.At.Before(c.At) || !heldAt(holds, c.At)) })
+	s.Notified = slices.ContainsFunc(sent, func(s timeline.Step) bool {
+		return s.Kind == timeline.Sent && (s.At.Before(c.At) || !heldAt(holds, c.At))
+	})
 	if len(ids) == 0 {
 		s.Steps = append(s.Steps, nobody(e.Receiver))
 	}
 	s.Steps = append(s.Steps, ending(c, s.Notified, e.unnotified(holds, ids)))
 	for i, id := range ids {
 		if s.Notified && running.NoResolved[e.Receiver+"/"+id] {
-			s.Steps = append(s.Steps, Step{At: model.At(c.At), Kind: Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
+			s.Steps = append(s.Steps, timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
 		} else if s.Notified && heldAt(holds, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
-			s.Steps = append(s.Steps, Step{
-				At: model.At(c.At), Kind: Over, Text: names[i] + " gets no resolved notification",
+			s.Steps = append(s.Steps, timeline.Step{
+				At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " gets no resolved notification",
 				Note: "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true.",
 			})
 		}
@@ -168,8 +171,8 @@ func (t *Explainer) OverStory(e *Ended) Story {
 const StateOver = "over"
 
 // ending is the end of an alert, with why no one was notified of it until then.
-func ending(c *event.Change, notified bool, unnotified string) Step {
-	s := Step{At: model.At(c.At), Kind: Over, Text: "Resolved"}
+func ending(c *event.Change, notified bool, unnotified string) timeline.Step {
+	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
 	if c.Kind == event.TimedOut {
 		s.Text, s.Note = "Over, because its source stopped sending it", "It did not say that the alert is resolved."
 	}
@@ -180,16 +183,16 @@ func ending(c *event.Change, notified bool, unnotified string) Step {
 }
 
 // unnotified says why no one was notified while the alert fired; empty if other steps do.
-func (e *Ended) unnotified(holds []Step, integrations []string) string {
+func (e *Ended) unnotified(holds []timeline.Step, integrations []string) string {
 	lasted := e.last.At.Sub(e.last.StartsAt)
 	switch {
 	case len(integrations) == 0:
 		return ""
-	case len(holds) > 0 && holds[len(holds)-1].Kind == Held:
+	case len(holds) > 0 && holds[len(holds)-1].Kind == timeline.Held:
 		by := holds[len(holds)-1].Text
 		return "No one was notified: it was " + strings.ToLower(by[:1]) + by[1:] + " until then."
 	case lasted < e.route.GroupWait:
-		return fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", Span(lasted), Span(e.route.GroupWait))
+		return fmt.Sprintf("No one was notified: it lasted %s, and group_wait is %s.", timeline.Span(lasted), timeline.Span(e.route.GroupWait))
 	default:
 		return "No one was notified."
 	}
@@ -215,17 +218,17 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 
 // Recorded explains a group that this node does not remember, because its alerts were over
 // before it started: what the delivery history has of it.
-func (t *Explainer) Recorded(receiver, group string) Explanation {
-	s := Story{Labels: route.ParseKeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
+func (t *Explainer) Recorded(receiver, group string) timeline.Explanation {
+	s := timeline.Story{Labels: route.ParseKeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
 	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
-	s.Notified = slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Kind == Sent })
+	s.Notified = slices.ContainsFunc(s.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Sent })
 	t.addNotes(&s)
-	return Explanation{Story: s, Verdict: Verdict{First: "Over", Then: "only the notifications of its group are known"}}
+	return timeline.Explanation{Story: s, Verdict: timeline.Verdict{First: "Over", Then: "only the notifications of its group are known"}}
 }
 
 // recorded are the groups in the delivery history that such an alert may have been in, the
 // last that was notified first. Those that still fire hold other alerts.
-func (t *Explainer) recorded(ms []*labels.Matcher) []Explanation {
+func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
 	last := make(map[model.DeliveryKey]time.Time)
 	for e := range t.opts.Entries() {
 		var key model.DeliveryKey
@@ -241,7 +244,7 @@ func (t *Explainer) recorded(ms []*labels.Matcher) []Explanation {
 	slices.SortFunc(keys, func(a, b model.DeliveryKey) int {
 		return cmp.Or(last[b].Compare(last[a]), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Receiver, b.Receiver))
 	})
-	out := make([]Explanation, len(keys))
+	out := make([]timeline.Explanation, len(keys))
 	for i, key := range keys {
 		if i < MaxStories {
 			out[i] = t.Recorded(key.Receiver, key.Group)

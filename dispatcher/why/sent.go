@@ -10,6 +10,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
@@ -26,7 +27,7 @@ type sendings struct {
 	receiver, group string
 	since           time.Time
 	// holds say when an alert was held back: a message that went out then was about others.
-	holds []Step
+	holds []timeline.Step
 	// over is when the alert resolved; a later resolved notification is shown although
 	// the alert was muted. It is zero unless the receiver gets such notifications.
 	over time.Time
@@ -35,13 +36,13 @@ type sendings struct {
 }
 
 // sent are notifications, with the failures of an integration until it was notified as one.
-func (t *Explainer) sent(q *sendings) []Step {
+func (t *Explainer) sent(q *sendings) []timeline.Step {
 	rows, err := t.opts.History(model.HistoryQuery{Receiver: q.receiver, Group: q.group, Limit: maxHistory})
 	if err != nil {
 		t.opts.Logger.Error("The history of a group cannot be read", "err", err)
-		return []Step{{At: model.At(t.opts.Now()), Kind: Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
+		return []timeline.Step{{At: model.At(t.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
 	}
-	var out []Step
+	var out []timeline.Step
 	tries := make(map[string]int)    // of the failures
 	failed := make(map[string]int)   // the place of the step about them
 	first := make(map[string]string) // the error of the first of them
@@ -56,7 +57,7 @@ func (t *Explainer) sent(q *sendings) []Step {
 			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
 		}
 		s := stepOf(&d, name)
-		if s.Kind != Failed {
+		if s.Kind != timeline.Failed {
 			delete(tries, id)
 			out = append(out, s)
 			continue
@@ -68,7 +69,7 @@ func (t *Explainer) sent(q *sendings) []Step {
 		step := &out[failed[id]]
 		step.Text, step.Note = s.Text, s.Note
 		if s.Note != first[id] { // the step has the time of the first failure
-			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", first[id], clock(at, t.opts.Now()), s.Note)
+			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", first[id], timeline.Clock(at, t.opts.Now()), s.Note)
 		}
 		if tries[id] += max(1, int(d.Tries)); tries[id] > 1 {
 			step.Text += fmt.Sprintf(" %d times", tries[id])
@@ -78,35 +79,35 @@ func (t *Explainer) sent(q *sendings) []Step {
 }
 
 // heldAt reports whether an alert was held back at that time.
-func heldAt(holds []Step, at time.Time) bool {
+func heldAt(holds []timeline.Step, at time.Time) bool {
 	held := false
 	for i := range holds {
 		if !holds[i].At.After(at) {
-			held = holds[i].Kind == Held
+			held = holds[i].Kind == timeline.Held
 		}
 	}
 	return held
 }
 
 // shortened leaves out the middle of a long list.
-func shortened(all []Step) []Step {
+func shortened(all []timeline.Step) []timeline.Step {
 	left := len(all) - firstSent - lastSent
 	if left < 2 {
 		return all
 	}
 	hidden := all[firstSent : firstSent+left]
-	middle := Step{At: hidden[0].At, Kind: Sent, Text: fmt.Sprintf("%d more notifications", left)}
-	if slices.ContainsFunc(hidden, func(s Step) bool { return s.Kind == Failed }) {
+	middle := timeline.Step{At: hidden[0].At, Kind: timeline.Sent, Text: fmt.Sprintf("%d more notifications", left)}
+	if slices.ContainsFunc(hidden, func(s timeline.Step) bool { return s.Kind == timeline.Failed }) {
 		middle.Note = "Some of them failed."
 	}
-	return slices.Concat(all[:firstSent], []Step{middle}, all[firstSent+left:])
+	return slices.Concat(all[:firstSent], []timeline.Step{middle}, all[firstSent+left:])
 }
 
-func stepOf(d *model.Delivery, name string) Step {
-	s := Step{At: model.AtMillis(d.At), Delivery: d.Seq}
+func stepOf(d *model.Delivery, name string) timeline.Step {
+	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq}
 	switch d.Outcome {
 	case model.OutcomeSent:
-		s.Kind, s.Text = Sent, name+" notified"
+		s.Kind, s.Text = timeline.Sent, name+" notified"
 		if notify.IsForward(d.Key.Integration) {
 			s.Text = "Forwarded to " + d.Key.Receiver
 		}
@@ -118,9 +119,9 @@ func stepOf(d *model.Delivery, name string) Step {
 			s.Note += ". " + d.Error
 		}
 	case model.OutcomeExpired:
-		s.Kind, s.Text, s.Note = Failed, name+" may not have been notified", "The node that was sending did not answer any more. Another one took over."
+		s.Kind, s.Text, s.Note = timeline.Failed, name+" may not have been notified", "The node that was sending did not answer any more. Another one took over."
 	default:
-		s.Kind, s.Text, s.Note = Failed, name+" failed", d.Error
+		s.Kind, s.Text, s.Note = timeline.Failed, name+" failed", d.Error
 	}
 	return s
 }
@@ -138,31 +139,31 @@ func MessageText(d *model.Delivery) string {
 }
 
 // forwarding is the next post of alerts to another cluster.
-func forwarding(o *dispatcher.Outlook) Step {
-	s := Step{At: model.At(o.Next), Kind: Next, Text: "Forwarded to " + o.Key.Receiver}
+func forwarding(o *dispatcher.Outlook) timeline.Step {
+	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
 	if o.Notified {
 		s.Text += " again"
-		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", Span(o.Valid))
+		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", timeline.Span(o.Valid))
 	}
 	return s
 }
 
 // sentByPartner are the last messages, where the partner cluster has sent them. They are not in
 // this cluster's history.
-func sentByPartner(out []dispatcher.Outlook) (steps []Step) {
+func sentByPartner(out []dispatcher.Outlook) (steps []timeline.Step) {
 	for i, name := range IntegrationNames(out) {
 		if o := &out[i]; o.Notified && o.Partner.SentLast {
-			steps = append(steps, Step{At: model.At(o.Last), Kind: Sent, Text: name + " notified by partner " + o.Partner.Name})
+			steps = append(steps, timeline.Step{At: model.At(o.Last), Kind: timeline.Sent, Text: name + " notified by partner " + o.Partner.Name})
 		}
 	}
 	return steps
 }
 
 // leftToPartner returns the step of the next message, with the partner's part in it.
-func leftToPartner(s Step, p *dispatcher.PartnerOutlook) Step {
+func leftToPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name
-		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, Span(p.After)))
+		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, timeline.Span(p.After)))
 	}
 	return s
 }
@@ -193,9 +194,9 @@ func (t *Explainer) further(g *Group) (all []further) {
 }
 
 // escalating are the steps to come about further receivers.
-func (t *Explainer) escalating(g *Group) (steps []Step) {
+func (t *Explainer) escalating(g *Group) (steps []timeline.Step) {
 	for _, f := range t.further(g) {
-		s := Step{At: model.At(f.next), Kind: Next}
+		s := timeline.Step{At: model.At(f.next), Kind: timeline.Next}
 		switch {
 		case f.next.IsZero():
 			continue
@@ -213,7 +214,7 @@ func (t *Explainer) escalating(g *Group) (steps []Step) {
 
 // withEscalation puts the next further receiver into a verdict, or else the last that was
 // notified. That the group's own receiver failed stays in front.
-func (t *Explainer) withEscalation(g *Group, v Verdict) Verdict {
+func (t *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
 	if !v.Failed && v.After == "" {
 		return v // the first notification is still to come
 	}
@@ -246,15 +247,15 @@ func (t *Explainer) withEscalation(g *Group, v Verdict) Verdict {
 
 func limitText(l *config.Limit) string {
 	if l.Messages == 1 {
-		return "its limit of 1 message in " + Span(l.Per)
+		return "its limit of 1 message in " + timeline.Span(l.Per)
 	}
-	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, Span(l.Per))
+	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, timeline.Span(l.Per))
 }
 
 // limited is the step of a message that waits for the limit of its receiver.
-func limited(name string, o *dispatcher.Outlook, now time.Time) Step {
-	return Step{
-		At: model.At(now), Kind: Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),
+func limited(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
+	return timeline.Step{
+		At: model.At(now), Kind: timeline.Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),
 		Note: "The oldest messages go first. Alerts that match `" + o.Limit.Always.String() + "` never wait.",
 	}
 }

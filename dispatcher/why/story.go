@@ -11,14 +11,15 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
 // Story is the story of a group with alerts that fire.
-func (t *Explainer) Story(g *Group) Story {
+func (t *Explainer) Story(g *Group) timeline.Story {
 	a, now := g.Lead.Alert, t.opts.Now()
 	out := t.outlook(g)
-	s := Story{
+	s := timeline.Story{
 		Labels: a.Labels.Map(), More: len(g.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.Receiver, Group: g.LedgerKey,
 		Notified: slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }),
 	}
@@ -35,7 +36,7 @@ func (t *Explainer) Story(g *Group) Story {
 	if len(out) == 0 {
 		s.Steps = append(s.Steps, nobody(g.Receiver))
 	}
-	var hold *Step
+	var hold *timeline.Step
 	if g.Held {
 		hold = new(t.holdNow(g))
 	}
@@ -64,11 +65,11 @@ func (t *Explainer) Story(g *Group) Story {
 // inOrder sorts steps by time. The route and what follows from it come after the alert.
 // If a notification precedes the alert's arrival at this node, as after a restart, the story
 // starts at began, when the alert started firing.
-func inOrder(steps []Step, began time.Time) []Step {
-	if slices.ContainsFunc(steps, func(s Step) bool {
-		return (s.Kind == Sent || s.Kind == Failed || s.Kind == Attended) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
+func inOrder(steps []timeline.Step, began time.Time) []timeline.Step {
+	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
+		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Attended) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
 	}) {
-		steps = slices.Insert(steps, 0, Step{At: model.At(began), Kind: Received, Text: "Started firing", Note: steps[0].Note})
+		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(began), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
 		steps[1].Note = ""
 	}
 	first := steps[0].At
@@ -81,7 +82,7 @@ func inOrder(steps []Step, began time.Time) []Step {
 	return steps
 }
 
-func byTime(a, b Step) int { return a.At.Compare(b.At.Time) }
+func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 
 // outlook is the dispatcher's, but for the alert that stands for the group: one that came
 // after the last message is not notified.
@@ -99,25 +100,25 @@ func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
 const soon = time.Minute
 
 // received says when an alert came and from where, as far as this node knows.
-func received(began time.Time, known []*event.Change) []Step {
+func received(began time.Time, known []*event.Change) []timeline.Step {
 	i := slices.IndexFunc(known, func(c *event.Change) bool { return c.Kind == event.Received })
 	if i < 0 {
-		return []Step{{At: model.At(began), Kind: Received, Text: "Started firing"}}
+		return []timeline.Step{{At: model.At(began), Kind: timeline.Received, Text: "Started firing"}}
 	}
 	from := known[i].By
 	if from == "" || from == "@" {
 		from = "this machine"
 	}
-	s := Step{At: model.At(known[i].At), Kind: Received, Text: "Received from " + from}
+	s := timeline.Step{At: model.At(known[i].At), Kind: timeline.Received, Text: "Received from " + from}
 	if known[i].At.Sub(began) > soon {
-		return []Step{{At: model.At(began), Kind: Received, Text: "Started firing"}, s}
+		return []timeline.Step{{At: model.At(began), Kind: timeline.Received, Text: "Started firing"}, s}
 	}
-	return []Step{s}
+	return []timeline.Step{s}
 }
 
 // routed is the route that an alert took, and where else it went.
-func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) Step {
-	s := Step{Kind: Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
+func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) timeline.Step {
+	s := timeline.Step{Kind: timeline.Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
 	running := t.opts.Dispatcher.Running()
 	if running.Routes == nil || rt == nil {
 		return s
@@ -162,19 +163,19 @@ func trail(from, to *route.Route) []string {
 	return nil
 }
 
-func nobody(receiver string) Step {
-	return Step{Kind: Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
+func nobody(receiver string) timeline.Step {
+	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
 }
 
 // coming is what comes next, if nothing changes until then.
-func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []Step {
+func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
 	if len(out) == 0 {
 		return nil
 	}
-	var steps []Step
+	var steps []timeline.Step
 	status := t.opts.Status()
 	if node := &status.Node; node.Paused != "" {
-		steps = append(steps, Step{At: model.At(t.opts.Now()), Kind: Paused, Text: "Paused", Note: node.Paused})
+		steps = append(steps, timeline.Step{At: model.At(t.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
 	}
 	names := IntegrationNames(out)
 	for i := range out {
@@ -198,10 +199,10 @@ func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) [
 }
 
 // sending is the step of a send that has no result yet.
-func sending(name, node string, began, now time.Time) Step {
-	s := Step{At: model.At(now), Kind: Sending, Text: name + " is being notified", Note: "By " + node + "."}
+func sending(name, node string, began, now time.Time) timeline.Step {
+	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified", Note: "By " + node + "."}
 	if waited(began, now) {
-		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, Span(now.Sub(began)))
+		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, timeline.Span(now.Sub(began)))
 	}
 	return s
 }
@@ -220,8 +221,8 @@ func sender(s *model.Status, id model.NodeID) string {
 }
 
 // next is the next message to an integration.
-func next(name string, o *dispatcher.Outlook, g *Group) Step {
-	s := Step{At: model.At(o.Next), Kind: Next, Text: name + " is notified"}
+func next(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
+	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: name + " is notified"}
 	switch {
 	case o.Failures > 0:
 		s.Text = name + " is tried again"
@@ -233,9 +234,9 @@ func next(name string, o *dispatcher.Outlook, g *Group) Step {
 		s.Note = "If it still fires, and nothing else mutes it."
 	case g.Route == nil:
 	case o.Reason == model.ReasonNewAlerts:
-		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", Span(g.Route.GroupInterval))
+		s.Note = fmt.Sprintf("New alerts of a group that was notified wait for the group_interval of %s.", timeline.Span(g.Route.GroupInterval))
 	case o.Reason == model.ReasonFirst:
-		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", Span(g.Route.GroupWait))
+		s.Note = fmt.Sprintf("Alerts of a new group wait for others like them: group_wait is %s.", timeline.Span(g.Route.GroupWait))
 	}
 	return s
 }
@@ -257,22 +258,22 @@ func (t *Explainer) Ack(g *Group) *model.Ack {
 }
 
 // Acked says who works on alerts, and since when.
-func Acked(a *model.Ack) Verdict {
-	return Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
+func Acked(a *model.Ack) timeline.Verdict {
+	return timeline.Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
 }
 
 // acked is the step of a story about who works on it.
-func acked(a *model.Ack) Step {
-	return Step{At: model.AtMillis(a.At), Kind: Attended, Text: a.By + " is on it", Note: a.Comment}
+func acked(a *model.Ack) timeline.Step {
+	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Attended, Text: a.By + " is on it", Note: a.Comment}
 }
 
 // addNotes puts the notes of the group among the steps. Those of an earlier time that it
 // fired come first.
-func (t *Explainer) addNotes(s *Story) {
+func (t *Explainer) addNotes(s *timeline.Story) {
 	for _, n := range t.opts.Notes(GroupID(s.Receiver, s.Group)) {
-		s.Steps = append(s.Steps, Step{At: model.AtMillis(n.At), Kind: Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
+		s.Steps = append(s.Steps, timeline.Step{At: model.AtMillis(n.At), Kind: timeline.Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
 	}
-	slices.SortStableFunc(s.Steps, func(a, b Step) int { return a.At.Compare(b.At.Time) })
+	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
 }
 
 // Recent is what a list says about the last 24 hours of an alert, as far as this node

@@ -65,60 +65,6 @@ type Explainer struct{ opts Options }
 // New makes a Explainer.
 func New(o Options) *Explainer { return &Explainer{o} }
 
-// Story describes a group of alerts, by the one that stands for it.
-type Story struct {
-	// Labels are those of that alert. More counts the others of the group that were asked for.
-	Labels map[string]string `json:"labels"`
-	More   int               `json:"more_alerts,omitempty"`
-	// State is firing, silenced, inhibited, muted or over.
-	State    string `json:"state"`
-	Receiver string `json:"receiver"`
-	// Group is the key of the group in the delivery history.
-	Group string `json:"group"`
-	// Notified: some integration was notified that the alert fires.
-	Notified bool   `json:"notified"`
-	Steps    []Step `json:"steps"`
-}
-
-// Step is one line of a story.
-type Step struct {
-	// At is when it happened, or when it will.
-	At   model.Time `json:"at"`
-	Kind Kind       `json:"kind"`
-	// Text is what happened, with matchers in backticks. Until is when that ends, if it is
-	// known and to come.
-	Text  string     `json:"text"`
-	Until model.Time `json:"until,omitzero"`
-	// Note explains it.
-	Note string `json:"note,omitempty"`
-	// Silence is the ID of a silence, By the labels of an alert that inhibits, Delivery the
-	// number of a notification in the history, where the step is about one.
-	Silence  string            `json:"silence,omitempty"`
-	By       map[string]string `json:"by,omitempty"`
-	Delivery uint64            `json:"delivery,omitempty"`
-	// NoteID is the ID of the note, in a step of the kind Noted.
-	NoteID string `json:"note_id,omitempty"`
-}
-
-// Kind is the kind of a step.
-type Kind string
-
-// The kinds.
-const (
-	Received Kind = "received"
-	Routed   Kind = "route"
-	Held     Kind = "held"    // silenced, inhibited or muted
-	Freed    Kind = "freed"   // and not any more
-	Attended Kind = "acked"   // somebody works on it
-	Noted    Kind = "noted"   // somebody wrote a note
-	Sending  Kind = "sending" // a send began, and has no result yet
-	Sent     Kind = "sent"    // an integration was notified
-	Failed   Kind = "failed"  // it was not, and should have been
-	Paused   Kind = "paused"  // nothing is sent now
-	Next     Kind = "next"    // what comes if nothing changes until then
-	Over     Kind = "over"
-)
-
 // Group is a group of alerts with what decides its place among others.
 type Group struct {
 	*dispatcher.GroupView

@@ -13,8 +13,8 @@ type JoinRequest struct {
 
 // JoinResult is the response to a JoinRequest.
 type JoinResult struct {
-	// Did describes the outcome in one sentence.
-	Did string `json:"did"`
+	// Message describes the outcome in one sentence.
+	Message string `json:"message"`
 	// Pending reports that the join is in progress. Repeat the request to get its outcome.
 	Pending bool `json:"pending,omitempty"`
 	// Import is set if the node came from a cluster of its own.

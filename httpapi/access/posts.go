@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"tocsin/httpapi/apitypes"
 )
 
 // PostsWindow is how long a poster is remembered. Prometheus resends firing alerts within this
@@ -13,19 +15,6 @@ const PostsWindow = 5 * time.Minute
 
 // maxPosters limits each set of posters. The least recently seen address is evicted.
 const maxPosters = 64
-
-// Poster is an address that posted alerts to this node within PostsWindow.
-type Poster struct {
-	Address string `json:"address"`
-	// Posts is the number of requests, and Last the time of the latest one.
-	Posts int       `json:"posts"`
-	Last  time.Time `json:"last"`
-	// Reason is the metric label for why the latest request was rejected, or empty if it was
-	// accepted.
-	Reason string `json:"reason,omitempty"`
-	// Local is set if the request came from the node's own machine.
-	Local bool `json:"local,omitempty"`
-}
 
 // PosterLog records, in memory, the addresses whose alerts this node rejected, and those that post
 // without a token. A nil *PosterLog records nothing. It is safe for concurrent use.
@@ -46,7 +35,7 @@ func NewPosterLog(now func() time.Time) *PosterLog {
 }
 
 // Refused returns the posters whose requests were rejected, newest first.
-func (p *PosterLog) Refused() []Poster {
+func (p *PosterLog) Refused() []apitypes.AlertSender {
 	if p == nil {
 		return nil
 	}
@@ -56,13 +45,13 @@ func (p *PosterLog) Refused() []Poster {
 }
 
 // BlockedBy returns the posters without a token that the given policy would reject, newest first.
-func (p *PosterLog) BlockedBy(policy Policy) []Poster {
+func (p *PosterLog) BlockedBy(policy Policy) []apitypes.AlertSender {
 	if p == nil || policy.Anonymous.Allows(Ingest) {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(p.tokenless.list(p.now()), func(x Poster) bool { return x.Local && !policy.LoopbackOff })
+	return slices.DeleteFunc(p.tokenless.list(p.now()), func(x apitypes.AlertSender) bool { return x.Local && !policy.LoopbackOff })
 }
 
 func (p *PosterLog) recordRejected(address, reason string) {
@@ -71,7 +60,7 @@ func (p *PosterLog) recordRejected(address, reason string) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.refused.record(Poster{Address: address, Reason: reason, Last: p.now()})
+	p.refused.record(apitypes.AlertSender{Address: address, Reason: reason, Last: p.now()})
 }
 
 // recordAccepted records an accepted request. A request with a token removes its address from the
@@ -87,7 +76,7 @@ func (p *PosterLog) recordAccepted(address string, who *caller) {
 		delete(p.tokenless, address)
 		return
 	}
-	p.tokenless.record(Poster{Address: address, Local: !who.anonymous, Last: p.now()})
+	p.tokenless.record(apitypes.AlertSender{Address: address, Local: !who.anonymous, Last: p.now()})
 }
 
 // Requests are counted in time buckets.
@@ -99,7 +88,7 @@ const (
 // postCounter counts the requests of one address. counts is a ring buffer indexed by bucket number,
 // and bucket is the number of the newest bucket, counted from the Unix epoch.
 type postCounter struct {
-	poster Poster
+	poster apitypes.AlertSender
 	bucket int64
 	counts [postBuckets]int
 }
@@ -107,7 +96,7 @@ type postCounter struct {
 // posterSet holds at most maxPosters counters, by address.
 type posterSet map[string]*postCounter
 
-func (p posterSet) record(x Poster) {
+func (p posterSet) record(x apitypes.AlertSender) {
 	t := p[x.Address]
 	if t == nil {
 		p.evictIfFull()
@@ -133,8 +122,8 @@ func (p posterSet) evictIfFull() {
 }
 
 // list returns the posters seen within PostsWindow before now, and forgets older ones.
-func (p posterSet) list(now time.Time) []Poster {
-	var out []Poster
+func (p posterSet) list(now time.Time) []apitypes.AlertSender {
+	var out []apitypes.AlertSender
 	for address, t := range p {
 		t.advance(now)
 		if now.Sub(t.poster.Last) >= PostsWindow {
@@ -148,7 +137,7 @@ func (p posterSet) list(now time.Time) []Poster {
 		x.Posts = max(1, x.Posts) // the latest request may be in the bucket that was just dropped
 		out = append(out, x)
 	}
-	slices.SortFunc(out, func(a, b Poster) int {
+	slices.SortFunc(out, func(a, b apitypes.AlertSender) int {
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Address, b.Address))
 	})
 	return out

@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -36,30 +37,17 @@ func registerAccess(g *echo.Group, o *Options) {
 	g.DELETE("/tokens/:name", a.revokeToken, noStore)
 }
 
-// Token is a token. Secret is only in the answer that makes it.
-type Token struct {
-	Name      string      `json:"name"`
-	Role      access.Role `json:"role"`
-	Team      string      `json:"team,omitempty"`
-	ID        string      `json:"id"`
-	Created   model.Time  `json:"created,omitzero"`
-	CreatedBy string      `json:"created_by,omitempty"`
-	Expires   model.Time  `json:"expires,omitzero"`
-	Expired   bool        `json:"expired,omitempty"`
-	Secret    string      `json:"secret,omitempty"`
-}
-
-func (a *accessAPI) tokenOf(t *access.Token) Token {
-	return Token{
-		Name: t.Name, Role: t.Role, Team: t.Team, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
+func (a *accessAPI) tokenOf(t *access.Token) apitypes.Token {
+	return apitypes.Token{
+		Name: t.Name, Role: t.Role.String(), Team: t.Team, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
 		Expires: model.AtMillis(t.Expires), Expired: t.Expired(a.now()),
 	}
 }
 
 func (a *accessAPI) getTokens(c echo.Context) error {
 	out := struct {
-		Tokens []Token `json:"tokens"`
-	}{[]Token{}}
+		Tokens []apitypes.Token `json:"tokens"`
+	}{[]apitypes.Token{}}
 	for _, t := range a.keys.Tokens() {
 		out.Tokens = append(out.Tokens, a.tokenOf(&t))
 	}
@@ -67,18 +55,8 @@ func (a *accessAPI) getTokens(c echo.Context) error {
 	return nil
 }
 
-// NewToken is the body of POST /tokens.
-type NewToken struct {
-	Name string `json:"name"`
-	Role string `json:"role"`
-	// Team binds it to a team of tocsin.yml.
-	Team string `json:"team,omitempty"`
-	// TTL is in seconds; 0 = for ever.
-	TTL int64 `json:"ttl_seconds,omitempty"`
-}
-
 func (a *accessAPI) createToken(c echo.Context) error {
-	var n NewToken
+	var n apitypes.CreateTokenRequest
 	if err := readBody(c, &n); err != nil {
 		return err
 	}
@@ -123,36 +101,18 @@ func (a *accessAPI) revokeToken(c echo.Context) error {
 	return a.getTokens(c)
 }
 
-// Access is what those without a token may do.
-type Access struct {
-	Anonymous access.Role `json:"anonymous"`
-	// Loopback: callers on loopback may do everything.
-	Loopback bool `json:"loopback"`
-	// Tokens is how many there are.
-	Tokens int `json:"tokens"`
-	// CutOff posted alerts to this node without a token within the last minutes,
-	// and may no more; Refused were refused within them.
-	CutOff  []access.Poster `json:"cut_off,omitempty"`
-	Refused []access.Poster `json:"posts_refused,omitempty"`
-}
-
 func (a *accessAPI) getAccess(c echo.Context) error {
 	p := a.keys.Policy()
-	respond.JSON(c.Response(), http.StatusOK, Access{
-		p.Anonymous, !p.LoopbackOff, len(a.keys.Tokens()), a.posts.BlockedBy(p), a.posts.Refused(),
+	respond.JSON(c.Response(), http.StatusOK, apitypes.AccessPolicy{
+		Anonymous: p.Anonymous.String(), Loopback: !p.LoopbackOff, Tokens: len(a.keys.Tokens()),
+		CutOff: a.posts.BlockedBy(p), Refused: a.posts.Refused(),
 	})
 	return nil
 }
 
-// AccessChange is the body of PUT /access; nil stays as it is.
-type AccessChange struct {
-	Anonymous *string `json:"anonymous,omitempty"`
-	Loopback  *bool   `json:"loopback,omitempty"`
-}
-
 // setAccess changes what is given, and leaves the rest as it is.
 func (a *accessAPI) setAccess(c echo.Context) error {
-	var set AccessChange
+	var set apitypes.SetAccessRequest
 	if err := readBody(c, &set); err != nil {
 		return err
 	}
@@ -191,21 +151,6 @@ type Audit interface {
 	Audit(q model.AuditQuery) ([]model.AuditRow, error)
 }
 
-// AuditRow is a change that somebody made.
-type AuditRow struct {
-	Seq      uint64     `json:"seq"`
-	At       model.Time `json:"at,omitzero"`
-	Who      string     `json:"who"`
-	From     string     `json:"from,omitempty"`
-	Node     string     `json:"node,omitempty"`
-	NodeName string     `json:"node_name,omitempty"`
-	Action   string     `json:"action"`
-	Target   string     `json:"target,omitempty"`
-	Outcome  string     `json:"outcome"`
-	Detail   string     `json:"detail,omitempty"`
-	Index    uint64     `json:"index"`
-}
-
 func (a *accessAPI) getAudit(c echo.Context) error {
 	q, err := auditQueryOf(c)
 	if err != nil {
@@ -217,11 +162,11 @@ func (a *accessAPI) getAudit(c echo.Context) error {
 	}
 	names := nodeNames(a.status().Peers)
 	out := struct {
-		Audit []AuditRow `json:"audit"`
-	}{make([]AuditRow, 0, len(rows))}
+		Audit []apitypes.AuditEntry `json:"audit"`
+	}{make([]apitypes.AuditEntry, 0, len(rows))}
 	for i := range rows {
 		r := &rows[i]
-		out.Audit = append(out.Audit, AuditRow{
+		out.Audit = append(out.Audit, apitypes.AuditEntry{
 			Seq: r.Seq, At: model.AtMillis(r.Stamp), Who: r.Who.Name, From: r.Who.Address, Node: string(r.Node), NodeName: names[r.Node],
 			Action: r.Action, Target: r.Target, Outcome: r.Outcome, Detail: r.Detail, Index: r.Index,
 		})

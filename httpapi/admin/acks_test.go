@@ -11,7 +11,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // fires puts an alert into a group of its name.
@@ -25,10 +25,10 @@ func (n *node) fires(name, instance string, state dispatcher.State) *alert.Alert
 	return &a
 }
 
-func (n *node) ack(t *testing.T, body string) admin.Ack {
+func (n *node) ack(t *testing.T, body string) apitypes.Ack {
 	t.Helper()
 	w := n.do("POST", "/acks", body)
-	var a admin.Ack
+	var a apitypes.Ack
 	if err := json.Unmarshal(w.Body.Bytes(), &a); err != nil || w.Code != http.StatusCreated {
 		t.Fatalf("%s: got %d %s", body, w.Code, w.Body)
 	}

@@ -16,8 +16,10 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/respond"
 )
@@ -42,40 +44,8 @@ func registerAlerts(g *echo.Group, o *Options) {
 	g.GET("/why", a.getWhy, noStore)
 }
 
-// Ack is an acknowledgement: somebody works on alerts.
-type Ack struct {
-	ID      string     `json:"id"`
-	By      string     `json:"by"`
-	Comment string     `json:"comment,omitempty"`
-	At      model.Time `json:"at"`
-	Until   model.Time `json:"until"`
-	// Firing counts its alerts that still fire, Alerts are the first maxAcked of them.
-	Firing int          `json:"firing"`
-	Alerts []AckedAlert `json:"alerts"`
-}
-
-// AckedAlert is an alert that somebody works on.
-type AckedAlert struct {
-	Fingerprint string            `json:"fingerprint"`
-	Labels      map[string]string `json:"labels"`
-}
-
 // maxAcked bounds the alerts that are listed of an acknowledgement.
 const maxAcked = 20
-
-// NewAck is the body of POST /acks. It chooses alerts that have all that is given, and at
-// least one thing must be.
-type NewAck struct {
-	Matchers []string `json:"matchers,omitempty"`
-	// Group is a group key, as the history of notifications has it.
-	Group        string   `json:"group,omitempty"`
-	Fingerprints []string `json:"fingerprints,omitempty"`
-	// By is who works on them; empty: the caller.
-	By      string `json:"by,omitempty"`
-	Comment string `json:"comment,omitempty"`
-	// TTL is in seconds; 0 = as long as can be.
-	TTL int64 `json:"ttl_seconds,omitempty"`
-}
 
 func (a *alertsAPI) getAcks(c echo.Context) error {
 	limit, err := limitOf(c)
@@ -84,14 +54,14 @@ func (a *alertsAPI) getAcks(c echo.Context) error {
 	}
 	acks := a.currentAcks()
 	respond.JSON(c.Response(), http.StatusOK, struct {
-		Acks []Ack `json:"acks"`
+		Acks []apitypes.Ack `json:"acks"`
 	}{acks[:min(len(acks), limit)]})
 	return nil
 }
 
 // currentAcks are those whose alerts still fire, the newest first: the others have ended.
-func (a *alertsAPI) currentAcks() []Ack {
-	out := []Ack{}
+func (a *alertsAPI) currentAcks() []apitypes.Ack {
+	out := []apitypes.Ack{}
 	at := make(map[string]int)
 	seen := make(map[model.AlertHash]struct{})
 	now := a.now()
@@ -108,23 +78,23 @@ func (a *alertsAPI) currentAcks() []Ack {
 					at[k.ID] = i
 					out = append(out, ackOf(k))
 				}
-				out[i].add(x.Alert)
+				addAckedAlert(&out[i], x.Alert)
 			}
 		}
 	}
-	slices.SortFunc(out, func(x, y Ack) int { return cmp.Or(y.At.Compare(x.At.Time), cmp.Compare(x.ID, y.ID)) })
+	slices.SortFunc(out, func(x, y apitypes.Ack) int { return cmp.Or(y.At.Compare(x.At.Time), cmp.Compare(x.ID, y.ID)) })
 	return out
 }
 
-func ackOf(k *model.Ack) Ack {
-	return Ack{ID: k.ID, By: k.By, Comment: k.Comment, At: model.AtMillis(k.At), Until: model.AtMillis(k.Until), Alerts: []AckedAlert{}}
+func ackOf(k *model.Ack) apitypes.Ack {
+	return apitypes.Ack{ID: k.ID, By: k.By, Comment: k.Comment, At: model.AtMillis(k.At), Until: model.AtMillis(k.Until), Alerts: []apitypes.AckedAlert{}}
 }
 
-func (k *Ack) add(x *alert.Alert) {
+func addAckedAlert(k *apitypes.Ack, x *alert.Alert) {
 	if k.Firing++; len(k.Alerts) == maxAcked {
 		return
 	}
-	shown := AckedAlert{fmt.Sprintf("%016x", x.Fingerprint), make(map[string]string, x.Labels.Len())}
+	shown := apitypes.AckedAlert{fmt.Sprintf("%016x", x.Fingerprint), make(map[string]string, x.Labels.Len())}
 	for n, v := range x.Labels.All() {
 		shown.Labels[n] = v
 	}
@@ -132,11 +102,11 @@ func (k *Ack) add(x *alert.Alert) {
 }
 
 func (a *alertsAPI) addAck(c echo.Context) error {
-	var n NewAck
+	var n apitypes.CreateAckRequest
 	if err := readBody(c, &n); err != nil {
 		return err
 	}
-	chosen, err := n.chooses()
+	chosen, err := ackFilter(&n)
 	if err != nil {
 		return err
 	}
@@ -158,7 +128,7 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	out := ackOf(made)
 	for _, x := range alerts {
 		if made.Alerts.Has(x.Hash) {
-			out.add(x)
+			addAckedAlert(&out, x)
 		}
 	}
 	respond.JSON(c.Response(), http.StatusCreated, out)
@@ -175,8 +145,8 @@ func shareFingerprint(alerts []*alert.Alert) bool {
 	return len(seen) < len(alerts)
 }
 
-// chooses selects the alerts to acknowledge.
-func (n *NewAck) chooses() (func(*dispatcher.GroupView, *alert.Alert) bool, error) {
+// ackFilter selects the alerts to acknowledge.
+func ackFilter(n *apitypes.CreateAckRequest) (func(*dispatcher.GroupView, *alert.Alert) bool, error) {
 	ms, err := match.Parse(n.Matchers)
 	if err != nil {
 		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
@@ -220,34 +190,8 @@ func notifying(groups []dispatcher.GroupView, chosen func(*dispatcher.GroupView,
 	return out
 }
 
-// Note is what somebody wrote down about groups of alerts.
-type Note struct {
-	ID   string     `json:"id"`
-	By   string     `json:"by"`
-	Text string     `json:"text"`
-	At   model.Time `json:"at"`
-	// Groups are the IDs of its groups, as in the addresses of their pages. About names an
-	// alert of the first.
-	Groups []string `json:"groups"`
-	About  string   `json:"about"`
-}
-
-// Notes is the answer of GET /notes, the newest first.
-type Notes struct {
-	Notes []Note `json:"notes"`
-}
-
-// NewNote is the body of POST /notes.
-type NewNote struct {
-	// Matchers choose groups as they do for GET /why.
-	Matchers []string `json:"matchers"`
-	Text     string   `json:"text"`
-	// By is the author; empty: the caller.
-	By string `json:"by,omitempty"`
-}
-
-func noteOf(n *model.Note) Note {
-	return Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
+func noteOf(n *model.Note) apitypes.Note {
+	return apitypes.Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
 }
 
 func (a *alertsAPI) getNotes(c echo.Context) error {
@@ -255,16 +199,16 @@ func (a *alertsAPI) getNotes(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	all, out := a.notes.All(), []Note{}
+	all, out := a.notes.All(), []apitypes.Note{}
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
 		out = append(out, noteOf(n))
 	}
-	respond.JSON(c.Response(), http.StatusOK, Notes{out})
+	respond.JSON(c.Response(), http.StatusOK, apitypes.NoteList{out})
 	return nil
 }
 
 func (a *alertsAPI) addNote(c echo.Context) error {
-	var n NewNote
+	var n apitypes.CreateNoteRequest
 	if err := readBody(c, &n); err != nil {
 		return err
 	}
@@ -285,7 +229,7 @@ func (a *alertsAPI) addNote(c echo.Context) error {
 }
 
 // storiesOf finds the groups that a note is for.
-func (a *alertsAPI) storiesOf(matchers []string) ([]*why.Story, error) {
+func (a *alertsAPI) storiesOf(matchers []string) ([]*timeline.Story, error) {
 	ms, err := match.Parse(matchers)
 	if err != nil {
 		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
@@ -300,7 +244,7 @@ func (a *alertsAPI) storiesOf(matchers []string) ([]*why.Story, error) {
 	case found.More > 0:
 		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, and a note is for %d at most", n, why.MaxStories), "add a matcher")
 	}
-	stories := make([]*why.Story, len(found.Stories))
+	stories := make([]*timeline.Story, len(found.Stories))
 	for i := range stories {
 		stories[i] = &found.Stories[i].Story
 	}
@@ -321,7 +265,7 @@ func (a *alertsAPI) removeNote(c echo.Context) error {
 // Why explains why somebody was notified of the alerts that all matchers match, or why no one
 // was. *why.Explainer is one.
 type Why interface {
-	Ask([]*labels.Matcher) why.Answer
+	Ask([]*labels.Matcher) timeline.Answer
 }
 
 func (a *alertsAPI) getWhy(c echo.Context) error {

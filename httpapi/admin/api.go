@@ -35,17 +35,12 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/intake"
 )
 
 // Path is the API's base path below the route prefix.
 const Path = "/api/tocsin/v1"
-
-// Bounds of what one call may ask for.
-const (
-	DefaultLimit = 100
-	MaxLimit     = 1000
-)
 
 // Options are what an API is made of; all but Partner, Doctor and Posts are needed.
 type Options struct {
@@ -116,10 +111,10 @@ func noStore(next echo.HandlerFunc) echo.HandlerFunc {
 func limitOf(c echo.Context) (int, error) {
 	text := c.QueryParam("limit")
 	if text == "" {
-		return DefaultLimit, nil
+		return apitypes.DefaultLimit, nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > MaxLimit {
+	if err != nil || n < 1 || n > apitypes.MaxLimit {
 		return 0, badRequest("limit must be a number from 1 to 1000", "leave it out for 100")
 	}
 	return n, nil

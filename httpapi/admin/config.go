@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -55,35 +56,6 @@ func registerConfig(g *echo.Group, o *Options) {
 	g.POST("/config/plan", a.planConfig, noStore)
 	g.POST("/config", a.applyConfig, noStore)
 	g.PUT("/config", a.applyConfig, noStore)
-}
-
-// ConfigVersion is a version of the configuration. The files are left
-// out of lists.
-type ConfigVersion struct {
-	Rev     uint64     `json:"rev"`
-	Hash    string     `json:"hash"`
-	Active  bool       `json:"active"`
-	Author  string     `json:"author,omitempty"`
-	Comment string     `json:"comment,omitempty"`
-	At      model.Time `json:"at,omitzero"`
-	// Unchanged: what was to be applied runs already, so there is no new version.
-	Unchanged bool `json:"unchanged,omitempty"`
-	// FileWarnings are those of config.Warnings; only in the answer to an apply.
-	FileWarnings config.Problems `json:"file_warnings,omitempty"`
-	// DifferingFile is only in GET /config.
-	DifferingFile string     `json:"differing_file,omitempty"`
-	YAML          string     `json:"yaml,omitempty"`
-	Templates     []Template `json:"templates,omitempty"`
-	// Tocsin is tocsin.yml.
-	Tocsin string `json:"tocsin,omitempty"`
-	// Teams are the teams' files, by the teams' names.
-	Teams []Template `json:"teams,omitempty"`
-}
-
-// Template is a template file.
-type Template struct {
-	Name string `json:"name"`
-	Text string `json:"text"`
 }
 
 // errNoConfig is for a cluster that was not given a configuration yet.
@@ -132,20 +104,20 @@ func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differ
 		return err
 	}
 	for _, t := range v.Templates {
-		out.Templates = append(out.Templates, Template{Name: t.Name, Text: shown[t.Name]})
+		out.Templates = append(out.Templates, apitypes.File{Name: t.Name, Text: shown[t.Name]})
 	}
 	out.Tocsin = shown[config.ExtensionsFile]
 	for _, f := range v.Teams {
-		out.Teams = append(out.Teams, Template{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
+		out.Teams = append(out.Teams, apitypes.File{Name: f.Name, Text: shown[config.TeamFile(f.Name)]})
 	}
 	c.Response().Header().Set("ETag", strconv.Quote(strconv.FormatUint(v.Rev, 10)))
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
-func (a *configAPI) meta(v *model.ConfigVersion) ConfigVersion {
+func (a *configAPI) meta(v *model.ConfigVersion) apitypes.ConfigVersion {
 	active := a.versions.Active()
-	return ConfigVersion{
+	return apitypes.ConfigVersion{
 		Rev: v.Rev, Hash: v.Hash(), Active: active != nil && active.Rev == v.Rev,
 		Author: v.Author, Comment: v.Comment, At: model.AtMillis(v.Stamp),
 	}
@@ -161,20 +133,13 @@ func (a *configAPI) getHistory(c echo.Context) error {
 		return err
 	}
 	out := struct {
-		Versions []ConfigVersion `json:"versions"`
-	}{[]ConfigVersion{}}
+		Versions []apitypes.ConfigVersion `json:"versions"`
+	}{[]apitypes.ConfigVersion{}}
 	for _, v := range versions {
 		out.Versions = append(out.Versions, a.meta(v))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
-}
-
-// ConfigDiff is the answer of GET /config/diff.
-type ConfigDiff struct {
-	From uint64 `json:"from"`
-	To   uint64 `json:"to"`
-	config.Diff
 }
 
 // getDiff compares two versions; without from the one before to, without to the
@@ -197,7 +162,7 @@ func (a *configAPI) getDiff(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	respond.JSON(c.Response(), http.StatusOK, ConfigDiff{From: revOf(from), To: revOf(to), Diff: diff})
+	respond.JSON(c.Response(), http.StatusOK, apitypes.ConfigDiff{From: revOf(from), To: revOf(to), ConfigDiff: diff})
 	return nil
 }
 
@@ -219,7 +184,7 @@ func (a *configAPI) versionParam(c echo.Context, name string) (*model.ConfigVers
 
 // before is the version before v; nil if v is the oldest that is kept.
 func (a *configAPI) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
-	all, err := a.versions.History(MaxLimit)
+	all, err := a.versions.History(apitypes.MaxLimit)
 	if err != nil {
 		return nil, err
 	}

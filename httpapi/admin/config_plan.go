@@ -9,6 +9,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -21,64 +22,9 @@ type Planner interface {
 	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
 }
 
-// ConfigPlan is the answer of POST /config/plan.
-type ConfigPlan struct {
-	// Base is the version that runs now.
-	Base uint64 `json:"base_rev"`
-	// Changes: an apply would make a version that says something else.
-	Changes bool `json:"changes"`
-	config.Diff
-	Problems      config.Problems       `json:"problems,omitempty"`
-	Objections    []Objection           `json:"objections,omitempty"`
-	Receivers     ReceiverChanges       `json:"receivers"`
-	Alerts        int                   `json:"alerts"`
-	Moves         []Move                `json:"moves"`
-	Notifications []PlannedNotification `json:"notifications"`
-	LeftOpen      []LeftOpen            `json:"left_open"`
-	Warnings      []string              `json:"warnings,omitempty"`
-	// FileWarnings are those of config.Warnings.
-	FileWarnings config.Problems `json:"file_warnings,omitempty"`
-	// More: the lists are cut.
-	More bool `json:"more,omitempty"`
-}
-
-type (
-	// Objection is why a voter could not load the version.
-	Objection struct {
-		Node     string          `json:"node"`
-		Problems config.Problems `json:"problems"`
-	}
-	// ReceiverChanges are names of receivers.
-	ReceiverChanges struct {
-		Added   []string `json:"added,omitempty"`
-		Removed []string `json:"removed,omitempty"`
-		Changed []string `json:"changed,omitempty"`
-	}
-	// Move is what alerts go elsewhere.
-	Move struct {
-		Alerts  int               `json:"alerts"`
-		Example map[string]string `json:"example"`
-		From    []plan.Place      `json:"from"`
-		To      []plan.Place      `json:"to"`
-	}
-	// PlannedNotification would be sent because of the version.
-	PlannedNotification struct {
-		DeliveryKey
-		Reason  string            `json:"reason"`
-		Firing  int               `json:"firing"`
-		Example map[string]string `json:"example"`
-	}
-	// LeftOpen is who was notified of alerts, and would not be of their end.
-	LeftOpen struct {
-		DeliveryKey
-		Alerts  int               `json:"alerts"`
-		Example map[string]string `json:"example"`
-	}
-)
-
 // planConfig says what would change, and changes nothing.
 func (a *configAPI) planConfig(c echo.Context) error {
-	var p Proposal
+	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
@@ -87,50 +33,58 @@ func (a *configAPI) planConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	out := ConfigPlan{Base: revOf(active), Moves: []Move{}, Notifications: []PlannedNotification{}, LeftOpen: []LeftOpen{}}
+	out := apitypes.ConfigPlan{BaseRev: revOf(active), Moves: []apitypes.RoutingChange{}, Notifications: []apitypes.PlannedNotification{}, MissedResolved: []apitypes.MissedResolved{}}
 	if out.Problems = a.versions.Check(c.Request().Context(), v); len(out.Problems) > 0 {
 		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
-	if out.Diff, err = config.Compare(active, v); err != nil {
+	if out.ConfigDiff, err = config.Compare(active, v); err != nil {
 		return err
 	}
-	out.FileWarnings = p.warnings(v)
-	out.Changes = out.Diff.Text != "" || len(out.Diff.Secrets) > 0
+	out.FileWarnings = proposalWarnings(&p, v)
+	out.Changes = out.ConfigDiff.Text != "" || len(out.ConfigDiff.Secrets) > 0
 	for _, o := range a.planner.Objections(c.Request().Context(), v) {
-		out.Objections = append(out.Objections, Objection{o.Node, o.Problems})
+		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
 	}
 	found, err := a.planner.Plan(c.Request().Context(), v)
 	if err != nil {
 		return err
 	}
-	out.fill(&found)
+	fillPlan(&out, &found)
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
-func (out *ConfigPlan) fill(p *plan.Plan) {
+func fillPlan(out *apitypes.ConfigPlan, p *plan.Plan) {
 	out.Alerts, out.Warnings = p.Alerts, p.Warnings
-	out.Receivers = ReceiverChanges{Added: p.Added, Removed: p.Removed, Changed: p.Changed}
-	for i := range bounded(p.Moves, &out.More) {
+	out.Receivers = apitypes.ReceiverChanges{Added: p.Added, Removed: p.Removed, Changed: p.Changed}
+	for i := range bounded(p.Moves, &out.Truncated) {
 		m := &p.Moves[i]
-		out.Moves = append(out.Moves, Move{Alerts: m.Alerts, Example: m.Example.Map(), From: append([]plan.Place{}, m.From...), To: append([]plan.Place{}, m.To...)})
+		out.Moves = append(out.Moves, apitypes.RoutingChange{Alerts: m.Alerts, Example: m.Example.Map(), From: destinations(m.From), To: destinations(m.To)})
 	}
-	for i := range bounded(p.Notifications, &out.More) {
+	for i := range bounded(p.Notifications, &out.Truncated) {
 		t := &p.Notifications[i]
-		out.Notifications = append(out.Notifications, PlannedNotification{keyOf(t.Key), t.Reason.String(), t.Firing, t.Example.Map()})
+		out.Notifications = append(out.Notifications, apitypes.PlannedNotification{DeliveryKey: keyOf(t.Key), Reason: t.Reason.String(), Firing: t.Firing, Example: t.Example.Map()})
 	}
-	for i := range bounded(p.MissedResolved, &out.More) {
+	for i := range bounded(p.MissedResolved, &out.Truncated) {
 		o := &p.MissedResolved[i]
-		out.LeftOpen = append(out.LeftOpen, LeftOpen{keyOf(o.Key), o.Alerts, o.Example.Map()})
+		out.MissedResolved = append(out.MissedResolved, apitypes.MissedResolved{DeliveryKey: keyOf(o.Key), Alerts: o.Alerts, Example: o.Example.Map()})
 	}
+}
+
+func destinations(places []plan.Place) []apitypes.Destination {
+	out := make([]apitypes.Destination, len(places))
+	for i, p := range places {
+		out[i] = apitypes.Destination(p)
+	}
+	return out
 }
 
 // bounded is the part of a list that an answer shows.
 func bounded[T any](all []T, more *bool) []T {
-	if len(all) <= MaxLimit {
+	if len(all) <= apitypes.MaxLimit {
 		return all
 	}
 	*more = true
-	return all[:MaxLimit]
+	return all[:apitypes.MaxLimit]
 }

@@ -10,25 +10,13 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
-// Route is one route with those below it.
-type Route struct {
-	ID             string   `json:"id"`
-	Receiver       string   `json:"receiver"`
-	Matchers       []string `json:"matchers,omitempty"`
-	Continue       bool     `json:"continue,omitempty"`
-	GroupBy        []string `json:"group_by,omitempty"`
-	GroupWait      string   `json:"group_wait"`
-	GroupInterval  string   `json:"group_interval"`
-	RepeatInterval string   `json:"repeat_interval"`
-	Routes         []Route  `json:"routes,omitempty"`
-}
-
 // RouteOf is a route with those below it.
-func RouteOf(r *route.Route) Route {
-	out := Route{
+func RouteOf(r *route.Route) apitypes.Route {
+	out := apitypes.Route{
 		ID: r.ID, Receiver: r.Receiver, Continue: r.Continue, GroupBy: r.GroupBy,
 		GroupWait: r.GroupWait.String(), GroupInterval: r.GroupInterval.String(), RepeatInterval: r.RepeatInterval.String(),
 	}
@@ -50,35 +38,16 @@ func (a *configAPI) getRoutes(c echo.Context) error {
 		return err
 	}
 	respond.JSON(c.Response(), http.StatusOK, struct {
-		Rev   uint64 `json:"rev"`
-		Route Route  `json:"route"`
+		Rev   uint64         `json:"rev"`
+		Route apitypes.Route `json:"route"`
 	}{v, RouteOf(tree.Root())})
 	return nil
 }
 
-// TakenRoute is a route that labels take.
-type TakenRoute struct {
-	ID             string   `json:"id"`
-	Receiver       string   `json:"receiver"`
-	GroupKey       string   `json:"group_key"`
-	GroupWait      string   `json:"group_wait"`
-	RepeatInterval string   `json:"repeat_interval"`
-	MutedIn        []string `json:"muted_in,omitempty"`
-	// Integrations are those of the receiver, if the version is the one that runs.
-	Integrations []string `json:"integrations,omitempty"`
-}
-
-// Taken is where an alert goes, by a version of the configuration.
-type Taken struct {
-	Rev       uint64       `json:"rev"`
-	Receivers []string     `json:"receivers"`
-	Routes    []TakenRoute `json:"routes"`
-}
-
 // TakenBy is where an alert with these labels goes.
-func TakenBy(tree *route.Tree, labels alert.Labels) (out Taken) {
+func TakenBy(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResult) {
 	for _, r := range tree.Match(labels) {
-		out.Routes = append(out.Routes, TakenRoute{
+		out.Routes = append(out.Routes, apitypes.MatchedRoute{
 			ID: r.ID, Receiver: r.Receiver, GroupKey: r.GroupKey(r.GroupLabels(labels)),
 			GroupWait: r.GroupWait.String(), RepeatInterval: r.RepeatInterval.String(), MutedIn: r.MuteTimeIntervals,
 		})

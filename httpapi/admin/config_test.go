@@ -114,7 +114,7 @@ func TestPlan(t *testing.T) {
 		`{"base_rev":1,"changes":false,"diff":"","receivers":{"added":["new"]},"alerts":7,`,
 		`"moves":[{"alerts":2,"example":{"a":"b"},"from":[],"to":[{"receiver":"r","group":"g","muted":"inhibition"}]}]`,
 		`"notifications":[{"receiver":"r","integration":"i","group":"g","reason":"first notification","firing":3,"example":{"a":"b"}}]`,
-		`"left_open":[{"receiver":"r","integration":"i","group":"g","alerts":4,"example":{"a":"b"}}]`,
+		`"missed_resolved":[{"receiver":"r","integration":"i","group":"g","alerts":4,"example":{"a":"b"}}]`,
 	} {
 		if w.Code != 200 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%d %s, want %s", w.Code, w.Body, want)
@@ -127,7 +127,7 @@ func TestPlan(t *testing.T) {
 	}
 	n.fake.planned, n.fake.problems = nil, config.Problems{{File: "f", Message: "m"}}
 	n.expect(t, "POST", "/config/plan", `{"yaml":"{"}`, 200,
-		`{"base_rev":1,"changes":false,"diff":"","problems":[{"file":"f","message":"m"}],"receivers":{},"alerts":0,"moves":[],"notifications":[],"left_open":[]}`)
+		`{"base_rev":1,"changes":false,"diff":"","problems":[{"file":"f","message":"m"}],"receivers":{},"alerts":0,"moves":[],"notifications":[],"missed_resolved":[]}`)
 	if n.fake.planned != nil || n.fake.applied != nil {
 		t.Error("what cannot be loaded was planned, or applied")
 	}

@@ -16,6 +16,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -27,26 +28,10 @@ const (
 	maxRemark    = 4 << 10
 )
 
-// Proposal is the body of POST /config and POST /config/check. A file that it does not
-// have stays as it is.
-type Proposal struct {
-	// Team changes only that team's file: to YAML, which removes it if it is empty, or to what
-	// it was in FromRev.
-	Team      string     `json:"team,omitempty"`
-	YAML      string     `json:"yaml,omitempty"`
-	Templates []Template `json:"templates,omitempty"`
-	// Tocsin is tocsin.yml; an empty one removes.
-	Tocsin  *string `json:"tocsin,omitempty"`
-	Author  string  `json:"author,omitempty"`
-	Comment string  `json:"comment,omitempty"`
-	BaseRev uint64  `json:"base_rev,omitempty"`
-	FromRev uint64  `json:"from_rev,omitempty"`
-}
-
 var errNoTeam = badRequest("tocsin.yml has no such team", "add it under teams and apply that file first: `tocsin help teams`")
 
 // readProposal reads the body. A team's token can propose that team's file only.
-func (a *configAPI) readProposal(c echo.Context, p *Proposal) error {
+func (a *configAPI) readProposal(c echo.Context, p *apitypes.ConfigProposal) error {
 	if err := readBody(c, p); err != nil {
 		return err
 	}
@@ -60,7 +45,7 @@ func (a *configAPI) readProposal(c echo.Context, p *Proposal) error {
 }
 
 func (a *configAPI) checkConfig(c echo.Context) error {
-	var p Proposal
+	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
@@ -79,7 +64,7 @@ func (a *configAPI) checkConfig(c echo.Context) error {
 }
 
 func (a *configAPI) applyConfig(c echo.Context) error {
-	var p Proposal
+	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
@@ -106,30 +91,30 @@ const applyTries = 32
 
 // apply makes the version after the active one, and after no other: the files that p does not
 // have are taken from it. Error: model.ErrConflict if another version was first.
-func (a *configAPI) apply(c echo.Context, p *Proposal, base uint64) (ConfigVersion, error) {
+func (a *configAPI) apply(c echo.Context, p *apitypes.ConfigProposal, base uint64) (apitypes.ConfigVersion, error) {
 	ctx, active := c.Request().Context(), a.versions.Active()
 	v, err := a.proposed(p, active)
 	switch {
 	case err != nil:
-		return ConfigVersion{}, err
+		return apitypes.ConfigVersion{}, err
 	case base != 0 && revOf(active) != base:
-		return ConfigVersion{}, model.ErrConflict
+		return apitypes.ConfigVersion{}, model.ErrConflict
 	case active != nil && active.Sum() == v.Sum():
 		same := a.meta(active)
-		same.Unchanged, same.FileWarnings = true, p.warnings(v)
+		same.Unchanged, same.FileWarnings = true, proposalWarnings(p, v)
 		return same, nil
 	}
 	v.Author, v.Comment = authorOf(access.Actor(ctx), p.Author), p.Comment
 	rev, err := a.versions.Apply(ctx, v, revOf(active))
 	if err != nil {
-		return ConfigVersion{}, err
+		return apitypes.ConfigVersion{}, err
 	}
 	a.logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
-	return ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment, FileWarnings: p.warnings(v)}, nil
+	return apitypes.ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment, FileWarnings: proposalWarnings(p, v)}, nil
 }
 
-// warnings are those of the main files of v. A team gets none: it cannot change these.
-func (p *Proposal) warnings(v *model.ConfigVersion) config.Problems {
+// proposalWarnings are those of the main files of v. A team gets none: it cannot change these.
+func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config.Problems {
 	if p.Team != "" {
 		return nil
 	}
@@ -186,12 +171,12 @@ func revOf(v *model.ConfigVersion) uint64 {
 }
 
 // proposed is the texts, with their sum, that the body makes of active, which may be nil.
-func (a *configAPI) proposed(p *Proposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
-	if err := p.check(); err != nil {
+func (a *configAPI) proposed(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
+	if err := validateProposal(p); err != nil {
 		return nil, err
 	}
 	if p.FromRev == 0 {
-		return p.files().Over(active), nil
+		return proposalFiles(p).Over(active), nil
 	}
 	old, err := a.version(p.FromRev)
 	if err != nil {
@@ -200,15 +185,15 @@ func (a *configAPI) proposed(p *Proposal, active *model.ConfigVersion) (*model.C
 	if p.Team == "" {
 		return old.Texts(), nil
 	}
-	files := p.files() // without a file then, it has none now
+	files := proposalFiles(p) // without a file then, it has none now
 	if i := slices.IndexFunc(old.Teams, func(f model.ConfigFile) bool { return f.Name == p.Team }); i >= 0 {
 		files.Teams[0] = old.Teams[i]
 	}
 	return files.Over(active), nil
 }
 
-// files has the files of the proposal; the others are nil.
-func (p *Proposal) files() *model.ConfigVersion {
+// proposalFiles has the files of the proposal; the others are nil.
+func proposalFiles(p *apitypes.ConfigProposal) *model.ConfigVersion {
 	if p.Team != "" {
 		return &model.ConfigVersion{Teams: []model.ConfigFile{{Name: p.Team, Text: []byte(p.YAML)}}}
 	}
@@ -226,7 +211,7 @@ func (p *Proposal) files() *model.ConfigVersion {
 	return v
 }
 
-func (p *Proposal) check() error {
+func validateProposal(p *apitypes.ConfigProposal) error {
 	switch {
 	case p.FromRev != 0 && (p.YAML != "" || len(p.Templates) > 0 || p.Tocsin != nil):
 		return badRequest("from_rev excludes yaml, templates and tocsin", "give one or the other")
@@ -254,7 +239,7 @@ func (p *Proposal) check() error {
 
 // baseRev is the version that the change is based on, from the body or from
 // If-Match; 0: any.
-func baseRev(p *Proposal, ifMatch string) (uint64, error) {
+func baseRev(p *apitypes.ConfigProposal, ifMatch string) (uint64, error) {
 	if ifMatch == "" || ifMatch == "*" {
 		return p.BaseRev, nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -24,7 +25,7 @@ type faultBody struct {
 	Hint     string          `json:"hint,omitempty"`
 	Problems config.Problems `json:"problems,omitempty"`
 	// Since are the versions that came in between, newest first.
-	Since []ConfigVersion `json:"since,omitempty"`
+	Since []apitypes.ConfigVersion `json:"since,omitempty"`
 }
 
 // Error is the sentence of the answer.

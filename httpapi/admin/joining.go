@@ -11,6 +11,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -59,15 +60,8 @@ func (a *joiningAPI) getJoinTokens(c echo.Context) error {
 	return nil
 }
 
-// NewJoinToken is the body of POST /raft/tokens.
-type NewJoinToken struct {
-	// TTL is in seconds; 0 = an hour. Uses: 0 = once, below 0 = any number.
-	TTL  int64 `json:"ttl_seconds"`
-	Uses int   `json:"uses"`
-}
-
 func (a *joiningAPI) createJoinToken(c echo.Context) error {
-	n := NewJoinToken{TTL: 3600, Uses: 1}
+	n := apitypes.CreateJoinTokenRequest{TTL: 3600, Uses: 1}
 	if c.Request().ContentLength != 0 {
 		if err := readBody(c, &n); err != nil {
 			return err
@@ -130,7 +124,7 @@ func (a *joiningAPI) admit(c echo.Context) error {
 		return err
 	}
 	a.logger.Info("A node was admitted", "node", p.Address, "from", c.RealIP())
-	respond.JSON(c.Response(), http.StatusOK, map[string]string{"did": did})
+	respond.JSON(c.Response(), http.StatusOK, map[string]string{"message": did})
 	return nil
 }
 
@@ -155,7 +149,7 @@ func (a *joiningAPI) join(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	a.logger.Info("This node was asked to join", "address", j.Address, "did", result.Did, "from", c.RealIP())
+	a.logger.Info("This node was asked to join", "address", j.Address, "did", result.Message, "from", c.RealIP())
 	respond.JSON(c.Response(), http.StatusOK, result)
 	return nil
 }

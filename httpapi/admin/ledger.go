@@ -9,6 +9,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -37,33 +38,8 @@ func registerLedger(g *echo.Group, o *Options) {
 
 // The answers of GET /deliveries and GET /ledger.
 type (
-	// DeliveryKey names who is notified of what.
-	DeliveryKey struct {
-		Receiver    string `json:"receiver"`
-		Integration string `json:"integration"`
-		Group       string `json:"group"`
-	}
-	// Delivery is a row of the delivery history: a message, or a failed try.
-	Delivery struct {
-		Seq uint64 `json:"seq"`
-		ID  string `json:"id"`
-		DeliveryKey
-		Node       model.NodeID `json:"node"`
-		NodeName   string       `json:"node_name,omitempty"`
-		Outcome    string       `json:"outcome"`
-		Reason     string       `json:"reason"`
-		Firing     uint32       `json:"firing"`
-		Resolved   uint32       `json:"resolved"`
-		Tries      uint32       `json:"tries"`
-		At         model.Time   `json:"at"`
-		TookMillis int64        `json:"took_ms"`
-		Error      string       `json:"error,omitempty"`
-		Degraded   bool         `json:"degraded,omitempty"`
-		// Unmerged: sent without a quorum, and in no history yet. Seq is 0.
-		Unmerged bool `json:"unmerged,omitempty"`
-	}
 	entryJSON struct {
-		DeliveryKey
+		apitypes.DeliveryKey
 		Rev          uint64     `json:"rev"`
 		Gen          uint64     `json:"gen"`
 		LastNotified model.Time `json:"last_notified,omitzero"`
@@ -83,8 +59,8 @@ type (
 	}
 )
 
-func keyOf(k model.DeliveryKey) DeliveryKey {
-	return DeliveryKey{Receiver: k.Receiver, Integration: k.Integration, Group: k.Group}
+func keyOf(k model.DeliveryKey) apitypes.DeliveryKey {
+	return apitypes.DeliveryKey{Receiver: k.Receiver, Integration: k.Integration, Group: k.Group}
 }
 
 func (a *ledgerAPI) getDeliveries(c echo.Context) error {
@@ -97,11 +73,11 @@ func (a *ledgerAPI) getDeliveries(c echo.Context) error {
 		return err
 	}
 	out := struct {
-		Deliveries []Delivery `json:"deliveries"`
-	}{[]Delivery{}}
+		Deliveries []apitypes.Delivery `json:"deliveries"`
+	}{[]apitypes.Delivery{}}
 	names := nodeNames(a.status().Peers)
 	for _, d := range rows {
-		out.Deliveries = append(out.Deliveries, Delivery{
+		out.Deliveries = append(out.Deliveries, apitypes.Delivery{
 			Seq: d.Seq, ID: d.ID, DeliveryKey: keyOf(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
 			Reason: d.Reason.String(), Firing: d.Firing, Resolved: d.Resolved, Tries: d.Tries,
 			At: model.AtMillis(d.At), TookMillis: d.Took, Error: d.Error, Degraded: d.Degraded, Unmerged: d.Seq == 0,

@@ -13,6 +13,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -154,10 +155,7 @@ const maxAddress = 300
 
 // answerDid says what was done, and how the members are now.
 func (a *membersAPI) answerDid(c echo.Context, did string) error {
-	respond.JSON(c.Response(), http.StatusOK, struct {
-		Did   string       `json:"did"`
-		Peers []model.Peer `json:"peers"`
-	}{did, a.status().Peers})
+	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: did, Peers: a.status().Peers})
 	return nil
 }
 

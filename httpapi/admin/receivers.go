@@ -14,6 +14,7 @@ import (
 	"tocsin/dispatcher/heartbeat"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -36,19 +37,10 @@ type Receivers interface {
 	Try(context.Context, dispatcher.Trial) ([]dispatcher.Tried, error)
 }
 
-// Receiver is a receiver that routes lead to.
-type Receiver struct {
-	Name string `json:"name"`
-	// Integrations are its services, as deliveries name them; empty: no one is notified.
-	Integrations []string `json:"integrations"`
-	// Routes are the keys of the routes that lead there: the matchers on the way.
-	Routes []string `json:"routes"`
-}
-
 // ReceiversOf lists the receivers in the order in which routes name them, then those that only
 // tocsin.yml names.
-func ReceiversOf(running dispatcher.Running) []Receiver {
-	out := []Receiver{}
+func ReceiversOf(running dispatcher.Running) []apitypes.Receiver {
+	out := []apitypes.Receiver{}
 	if running.Routes == nil {
 		return out
 	}
@@ -58,13 +50,13 @@ func ReceiversOf(running dispatcher.Running) []Receiver {
 		if !known {
 			i = len(out)
 			at[r.Receiver] = i
-			out = append(out, Receiver{Name: r.Receiver, Integrations: append([]string{}, running.Integrations[r.Receiver]...)})
+			out = append(out, apitypes.Receiver{Name: r.Receiver, Integrations: append([]string{}, running.Integrations[r.Receiver]...)})
 		}
 		out[i].Routes = append(out[i].Routes, r.Key)
 	}
 	for _, name := range slices.Sorted(maps.Keys(running.Integrations)) {
 		if _, routed := at[name]; !routed {
-			out = append(out, Receiver{Name: name, Integrations: running.Integrations[name], Routes: []string{}})
+			out = append(out, apitypes.Receiver{Name: name, Integrations: running.Integrations[name], Routes: []string{}})
 		}
 	}
 	return out
@@ -72,34 +64,15 @@ func ReceiversOf(running dispatcher.Running) []Receiver {
 
 func (a *receiversAPI) getReceivers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
-		Receivers []Receiver `json:"receivers"`
+		Receivers []apitypes.Receiver `json:"receivers"`
 	}{ReceiversOf(a.receivers.Running())})
 	return nil
-}
-
-// ReceiverTest chooses which test message is sent.
-type ReceiverTest struct {
-	// Resolved sends the resolved notification of the test.
-	Resolved bool `json:"resolved,omitempty"`
-}
-
-// Tried is what a service answered to a test message.
-type Tried struct {
-	Integration string `json:"integration"`
-	OK          bool   `json:"ok"`
-	// Skipped: it wants no resolved notifications, so nothing was sent.
-	Skipped bool `json:"skipped,omitempty"`
-	// Status is that of HTTP, 0 for services that speak something else.
-	Status     int    `json:"status,omitempty"`
-	TookMillis int64  `json:"took_ms"`
-	Error      string `json:"error,omitempty"`
-	Warning    string `json:"warning,omitempty"`
 }
 
 // testReceiver needs an Operator, as silences do: a test notifies people and changes
 // nothing, and who is on call has to be able to make it at night.
 func (a *receiversAPI) testReceiver(c echo.Context) error {
-	var body ReceiverTest
+	var body apitypes.TestReceiverRequest
 	if c.Request().ContentLength != 0 {
 		if err := readBody(c, &body); err != nil {
 			return err
@@ -124,8 +97,8 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 		return err
 	}
 	out := struct {
-		Results []Tried `json:"results"`
-	}{[]Tried{}}
+		Results []apitypes.TestResult `json:"results"`
+	}{[]apitypes.TestResult{}}
 	for i := range tried {
 		out.Results = append(out.Results, triedOf(&tried[i]))
 	}
@@ -133,8 +106,8 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 	return nil
 }
 
-func triedOf(t *dispatcher.Tried) Tried {
-	out := Tried{
+func triedOf(t *dispatcher.Tried) apitypes.TestResult {
+	out := apitypes.TestResult{
 		Integration: t.Integration, OK: t.Err == nil, Skipped: t.Skipped, Status: t.Status,
 		TookMillis: t.Took.Milliseconds(), Warning: t.Warning,
 	}
@@ -151,11 +124,6 @@ type Heartbeats interface {
 	Beat(name, from string) error
 	// Forget stops watching the sources that have the labels, and has the audit say so.
 	Forget(ctx context.Context, name string, labels map[string]string) ([]model.Heartbeat, error)
-}
-
-// Forget chooses the sources of a heartbeat that are forgotten; without labels all of them.
-type Forget struct {
-	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // heartbeatsAPI serves the routes below /heartbeats.
@@ -184,7 +152,7 @@ func (h heartbeatsAPI) beat(c echo.Context) error {
 }
 
 func (h heartbeatsAPI) forget(c echo.Context) error {
-	var body Forget
+	var body apitypes.ForgetHeartbeatRequest
 	if err := readBody(c, &body); err != nil {
 		return err
 	}

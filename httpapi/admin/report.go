@@ -13,6 +13,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -72,68 +73,6 @@ type ReportSources struct {
 	Silences   iter.Seq[*model.Silence]
 }
 
-// Report is what happened from Since to Until.
-type Report struct {
-	Since model.Time `json:"since"`
-	Until model.Time `json:"until"`
-	// Firing and Resolved count the notifications that were sent, by what they said.
-	Firing   int `json:"firing"`
-	Resolved int `json:"resolved"`
-	// Groups counts the groups that somebody was notified of as firing. Noisiest are those
-	// with the most notifications.
-	Groups   int           `json:"groups"`
-	Noisiest []ReportGroup `json:"noisiest"`
-	// Failed are the integrations that did not take all notifications.
-	Failed []ReportFailure `json:"failed"`
-	// Silences are those that are active at Until, the next to expire first.
-	Silences     []ReportSilence `json:"silences"`
-	MoreSilences int             `json:"more_silences,omitempty"`
-	// Changes are what people did, newest first.
-	Changes     []ReportChange `json:"changes"`
-	MoreChanges bool           `json:"more_changes,omitempty"`
-	// Truncated: there were more notifications than are counted, and older ones are left out.
-	Truncated bool `json:"truncated,omitempty"`
-}
-
-// ReportGroup is a group with how often a receiver was notified that it fires.
-type ReportGroup struct {
-	Group    string `json:"group"`
-	Receiver string `json:"receiver"`
-	// Times counts a notification once, however many integrations the receiver has.
-	Times int        `json:"times"`
-	Last  model.Time `json:"last"`
-}
-
-// ReportFailure is an integration with notifications that did not get through at once.
-type ReportFailure struct {
-	Receiver    string     `json:"receiver"`
-	Integration string     `json:"integration"`
-	Times       int        `json:"times"`
-	Last        model.Time `json:"last"`
-	Error       string     `json:"error,omitempty"`
-	// Works: a later notification was taken.
-	Works bool `json:"works"`
-}
-
-// ReportSilence is an active silence.
-type ReportSilence struct {
-	ID        string     `json:"id"`
-	Matchers  string     `json:"matchers"`
-	CreatedBy string     `json:"created_by"`
-	Comment   string     `json:"comment"`
-	EndsAt    model.Time `json:"ends_at"`
-}
-
-// ReportChange is what somebody did.
-type ReportChange struct {
-	At      model.Time `json:"at"`
-	Who     string     `json:"who"`
-	Action  string     `json:"action"`
-	Target  string     `json:"target,omitempty"`
-	Outcome string     `json:"outcome"`
-	Detail  string     `json:"detail,omitempty"`
-}
-
 // The bounds of a report.
 const (
 	maxNoisiest       = 20
@@ -145,14 +84,14 @@ const (
 )
 
 // NewReport counts what happened between two times.
-func NewReport(from ReportSources, since, until time.Time) (Report, error) {
-	r := Report{Since: model.At(since), Until: model.At(until), Failed: []ReportFailure{}, Silences: []ReportSilence{}, Changes: []ReportChange{}}
-	n := reportCounter{from: model.MillisOf(since), to: model.MillisOf(until), groups: make(map[reportKey]*groupCount), failed: make(map[reportKey]*ReportFailure)}
+func NewReport(from ReportSources, since, until time.Time) (apitypes.Report, error) {
+	r := apitypes.Report{Since: model.At(since), Until: model.At(until), Failed: []apitypes.ReportFailure{}, Silences: []apitypes.ReportSilence{}, Changes: []apitypes.ReportChange{}}
+	n := reportCounter{from: model.MillisOf(since), to: model.MillisOf(until), groups: make(map[reportKey]*groupCount), failed: make(map[reportKey]*apitypes.ReportFailure)}
 	if err := n.read(from.Deliveries, &r); err != nil {
 		return r, fmt.Errorf("read the notification history: %w", err)
 	}
 	n.result(&r)
-	r.addSilences(from.Silences, n.to)
+	addReportSilences(&r, from.Silences, n.to)
 	if from.Audit == nil {
 		return r, nil
 	}
@@ -163,7 +102,7 @@ func NewReport(from ReportSources, since, until time.Time) (Report, error) {
 	r.MoreChanges = len(rows) > maxReportChanges
 	for i := range rows[:min(len(rows), maxReportChanges)] {
 		a := &rows[i]
-		r.Changes = append(r.Changes, ReportChange{At: model.AtMillis(a.Stamp), Who: a.Who.Name, Action: a.Action, Target: a.Target, Outcome: a.Outcome, Detail: a.Detail})
+		r.Changes = append(r.Changes, apitypes.ReportChange{At: model.AtMillis(a.Stamp), Who: a.Who.Name, Action: a.Action, Target: a.Target, Outcome: a.Outcome, Detail: a.Detail})
 	}
 	return r, nil
 }
@@ -181,13 +120,13 @@ type groupCount struct {
 type reportCounter struct {
 	from, to model.Millis
 	groups   map[reportKey]*groupCount
-	failed   map[reportKey]*ReportFailure
+	failed   map[reportKey]*apitypes.ReportFailure
 	// works are the integrations that took something later than what is read now.
 	works map[reportKey]bool
 }
 
 // read counts the rows of the history, from the newest to the first that is too old.
-func (n *reportCounter) read(deliveries func(model.HistoryQuery) ([]model.Delivery, error), r *Report) error {
+func (n *reportCounter) read(deliveries func(model.HistoryQuery) ([]model.Delivery, error), r *apitypes.Report) error {
 	n.works = make(map[reportKey]bool)
 	q := model.HistoryQuery{NoPings: true, Limit: pageRows}
 	for range maxReportRows / pageRows {
@@ -213,12 +152,12 @@ func (n *reportCounter) read(deliveries func(model.HistoryQuery) ([]model.Delive
 	return nil
 }
 
-func (n *reportCounter) count(d *model.Delivery, r *Report) {
+func (n *reportCounter) count(d *model.Delivery, r *apitypes.Report) {
 	to := reportKey{d.Key.Receiver, d.Key.Integration}
 	if d.Outcome != model.OutcomeSent {
 		f := n.failed[to]
 		if f == nil {
-			f = &ReportFailure{Receiver: to.receiver, Integration: to.of, Last: model.AtMillis(d.At), Error: d.Error, Works: n.works[to]}
+			f = &apitypes.ReportFailure{Receiver: to.receiver, Integration: to.of, Last: model.AtMillis(d.At), Error: d.Error, Works: n.works[to]}
 			n.failed[to] = f
 		}
 		f.Times++
@@ -241,30 +180,30 @@ func (n *reportCounter) count(d *model.Delivery, r *Report) {
 }
 
 // result lists what was counted, the most first.
-func (n *reportCounter) result(r *Report) {
-	groups := make([]ReportGroup, 0, len(n.groups))
+func (n *reportCounter) result(r *apitypes.Report) {
+	groups := make([]apitypes.ReportGroup, 0, len(n.groups))
 	for at, g := range n.groups {
-		groups = append(groups, ReportGroup{Group: at.of, Receiver: at.receiver, Times: slices.Max(slices.Collect(maps.Values(g.by))), Last: model.AtMillis(g.last)})
+		groups = append(groups, apitypes.ReportGroup{Group: at.of, Receiver: at.receiver, Times: slices.Max(slices.Collect(maps.Values(g.by))), Last: model.AtMillis(g.last)})
 	}
-	slices.SortFunc(groups, func(a, b ReportGroup) int {
+	slices.SortFunc(groups, func(a, b apitypes.ReportGroup) int {
 		return cmp.Or(cmp.Compare(b.Times, a.Times), b.Last.Compare(a.Last.Time), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Receiver, b.Receiver))
 	})
 	r.Groups, r.Noisiest = len(groups), groups[:min(len(groups), maxNoisiest)]
 	for _, f := range n.failed {
 		r.Failed = append(r.Failed, *f)
 	}
-	slices.SortFunc(r.Failed, func(a, b ReportFailure) int {
+	slices.SortFunc(r.Failed, func(a, b apitypes.ReportFailure) int {
 		return cmp.Or(cmp.Compare(b.Times, a.Times), cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
 	})
 }
 
-func (r *Report) addSilences(all iter.Seq[*model.Silence], now model.Millis) {
+func addReportSilences(r *apitypes.Report, all iter.Seq[*model.Silence], now model.Millis) {
 	for s := range all {
 		if s.State(now) == model.SilenceActive {
-			r.Silences = append(r.Silences, ReportSilence{ID: s.ID, Matchers: s.MatcherText(), CreatedBy: s.CreatedBy, Comment: s.Comment, EndsAt: model.AtMillis(s.EndsAt)})
+			r.Silences = append(r.Silences, apitypes.ReportSilence{ID: s.ID, Matchers: s.MatcherText(), CreatedBy: s.CreatedBy, Comment: s.Comment, EndsAt: model.AtMillis(s.EndsAt)})
 		}
 	}
-	slices.SortFunc(r.Silences, func(a, b ReportSilence) int {
+	slices.SortFunc(r.Silences, func(a, b apitypes.ReportSilence) int {
 		return cmp.Or(a.EndsAt.Compare(b.EndsAt.Time), cmp.Compare(a.ID, b.ID))
 	})
 	r.MoreSilences = max(0, len(r.Silences)-maxReportSilences)

@@ -44,7 +44,7 @@ func (f *fakeTrust) Admit(_ context.Context, _ model.Actor, address string) (str
 
 func (f *fakeTrust) Join(_ context.Context, r model.JoinRequest) (model.JoinResult, error) {
 	f.asked = append(f.asked, "join "+r.Address+" "+r.Token)
-	return model.JoinResult{Did: "joined", Import: &model.JoinImport{Refused: []model.RefusedImport{{Kind: "silence", Summary: "a"}}}}, f.err
+	return model.JoinResult{Message: "joined", Import: &model.JoinImport{Refused: []model.RefusedImport{{Kind: "silence", Summary: "a"}}}}, f.err
 }
 
 func (f *fakeTrust) Security(context.Context) model.Security {

@@ -6,12 +6,12 @@ import (
 
 	"github.com/prometheus/alertmanager/pkg/labels"
 
-	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
-func (f *fake) Ask(ms []*labels.Matcher) why.Answer {
-	return why.Answer{Now: model.At(now), Stories: []why.Explanation{{Story: why.Story{Receiver: ms[len(ms)-1].String()}}}}
+func (f *fake) Ask(ms []*labels.Matcher) timeline.Answer {
+	return timeline.Answer{Now: model.At(now), Stories: []timeline.Explanation{{Story: timeline.Story{Receiver: ms[len(ms)-1].String()}}}}
 }
 
 func TestWhy(t *testing.T) {

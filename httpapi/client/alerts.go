@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // Alert is an alert as a node shows it.
@@ -81,30 +81,30 @@ func (c *Client) Receivers(ctx context.Context) ([]Receiver, error) {
 }
 
 // ReceiverList lists the receivers that routes lead to, with their integrations.
-func (c *Client) ReceiverList(ctx context.Context) ([]admin.Receiver, error) {
+func (c *Client) ReceiverList(ctx context.Context) ([]apitypes.Receiver, error) {
 	var out struct {
-		Receivers []admin.Receiver `json:"receivers"`
+		Receivers []apitypes.Receiver `json:"receivers"`
 	}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "receivers"}}, &out)
 	return out.Receivers, err
 }
 
 // TestReceiver sends a test message, and returns what each service answered.
-func (c *Client) TestReceiver(ctx context.Context, name string, test admin.ReceiverTest) ([]admin.Tried, error) {
+func (c *Client) TestReceiver(ctx context.Context, name string, test apitypes.TestReceiverRequest) ([]apitypes.TestResult, error) {
 	var out struct {
-		Results []admin.Tried `json:"results"`
+		Results []apitypes.TestResult `json:"results"`
 	}
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "receivers", url.PathEscape(name), "test"}, body: test}, &out)
 	return out.Results, err
 }
 
 // Report counts what happened since a time.
-func (c *Client) Report(ctx context.Context, since, until time.Time) (admin.Report, error) {
+func (c *Client) Report(ctx context.Context, since, until time.Time) (apitypes.Report, error) {
 	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}}
 	if !until.IsZero() {
 		query.Set("until", until.UTC().Format(time.RFC3339))
 	}
-	var out admin.Report
+	var out apitypes.Report
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query}, &out)
 	return out, err
 }
@@ -135,8 +135,8 @@ func (c *Client) Groups(ctx context.Context, receiver string, filter []string) (
 }
 
 // Why explains why somebody was notified of the alerts that all of filter match, or why no one was.
-func (c *Client) Why(ctx context.Context, filter []string) (why.Answer, error) {
-	var out why.Answer
+func (c *Client) Why(ctx context.Context, filter []string) (timeline.Answer, error) {
+	var out timeline.Answer
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "why"}, query: url.Values{"filter": filter}}, &out)
 	return out, err
 }
@@ -149,7 +149,7 @@ type DeliveryQuery struct {
 }
 
 // Deliveries are rows of the delivery history, newest first.
-func (c *Client) Deliveries(ctx context.Context, q DeliveryQuery) ([]admin.Delivery, error) {
+func (c *Client) Deliveries(ctx context.Context, q DeliveryQuery) ([]apitypes.Delivery, error) {
 	query := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 	for name, value := range map[string]string{
 		"receiver": q.Receiver, "group": q.Group, "integration": q.Integration, "outcome": q.Outcome,
@@ -162,7 +162,7 @@ func (c *Client) Deliveries(ctx context.Context, q DeliveryQuery) ([]admin.Deliv
 		query.Set("before", strconv.FormatUint(q.Before, 10))
 	}
 	var out struct {
-		Deliveries []admin.Delivery `json:"deliveries"`
+		Deliveries []apitypes.Delivery `json:"deliveries"`
 	}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "deliveries"}, query: query}, &out)
 	return out.Deliveries, err
@@ -234,19 +234,19 @@ func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 }
 
 type acks struct {
-	Acks []admin.Ack `json:"acks"`
+	Acks []apitypes.Ack `json:"acks"`
 }
 
 // Acks lists who works on which alerts, the newest first.
-func (c *Client) Acks(ctx context.Context) ([]admin.Ack, error) {
+func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) {
 	var out acks
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}}, &out)
 	return out.Acks, err
 }
 
 // AddAck acknowledges alerts.
-func (c *Client) AddAck(ctx context.Context, n admin.NewAck) (admin.Ack, error) {
-	var out admin.Ack
+func (c *Client) AddAck(ctx context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
+	var out apitypes.Ack
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: n}, &out)
 	return out, err
 }
@@ -257,16 +257,16 @@ func (c *Client) EndAck(ctx context.Context, id string) error {
 }
 
 // Notes lists the newest notes, at most admin.MaxLimit.
-func (c *Client) Notes(ctx context.Context) ([]admin.Note, error) {
-	var out admin.Notes
-	query := url.Values{"limit": {strconv.Itoa(admin.MaxLimit)}}
+func (c *Client) Notes(ctx context.Context) ([]apitypes.Note, error) {
+	var out apitypes.NoteList
+	query := url.Values{"limit": {strconv.Itoa(apitypes.MaxLimit)}}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "notes"}, query: query}, &out)
 	return out.Notes, err
 }
 
 // AddNote writes a note.
-func (c *Client) AddNote(ctx context.Context, n admin.NewNote) (admin.Note, error) {
-	var out admin.Note
+func (c *Client) AddNote(ctx context.Context, n apitypes.CreateNoteRequest) (apitypes.Note, error) {
+	var out apitypes.Note
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: n}, &out)
 	return out, err
 }
@@ -289,7 +289,7 @@ func (c *Client) Beat(ctx context.Context, name string) error {
 }
 
 // ForgetHeartbeat forgets sources of a heartbeat, and returns them.
-func (c *Client) ForgetHeartbeat(ctx context.Context, name string, f admin.Forget) ([]model.Heartbeat, error) {
+func (c *Client) ForgetHeartbeat(ctx context.Context, name string, f apitypes.ForgetHeartbeatRequest) ([]model.Heartbeat, error) {
 	var out []model.Heartbeat
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name), "forget"}, body: f}, &out)
 	return out, err

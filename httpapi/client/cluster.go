@@ -11,25 +11,36 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/doctor"
 )
 
-// Did is what was done with a member, and how the nodes are now.
-type Did struct {
-	Did   string       `json:"did"`
-	Peers []model.Peer `json:"peers"`
+// RemovePeer removes the node with the given ID or name from the cluster. Unless force is set, it
+// fails if the remaining nodes would have no quorum.
+func (c *Client) RemovePeer(ctx context.Context, node string, force bool) (apitypes.ChangeResult, error) {
+	return c.changePeer(ctx, request{method: http.MethodDelete, path: raftPath("peers", url.PathEscape(node))}, force)
 }
 
-// ChangePeer changes a member, which is named by its ID or name.
-func (c *Client) ChangePeer(ctx context.Context, idOrName string, change admin.PeerChange) (out Did, err error) {
-	r := request{method: http.MethodPost, path: []string{rootAdmin, "raft", "peers", url.PathEscape(idOrName), change.Verb}}
-	switch change.Verb {
-	case "remove":
-		r.method, r.path = http.MethodDelete, r.path[:len(r.path)-1]
-	case "address":
-		r.method, r.body = http.MethodPut, map[string]string{"address": change.Address}
-	}
-	if change.Force {
+// PromotePeer makes the node with the given ID or name a voter as soon as it has caught up.
+func (c *Client) PromotePeer(ctx context.Context, node string) (apitypes.ChangeResult, error) {
+	return c.changePeer(ctx, request{method: http.MethodPost, path: raftPath("peers", url.PathEscape(node), "promote")}, false)
+}
+
+// DemotePeer makes the node with the given ID or name a non-voter. Unless force is set, it fails if
+// the remaining voters would have no quorum.
+func (c *Client) DemotePeer(ctx context.Context, node string, force bool) (apitypes.ChangeResult, error) {
+	return c.changePeer(ctx, request{method: http.MethodPost, path: raftPath("peers", url.PathEscape(node), "demote")}, force)
+}
+
+// SetPeerAddress sets the Raft address of the node with the given ID or name. Unless force is set,
+// it fails if the node advertises a different address.
+func (c *Client) SetPeerAddress(ctx context.Context, node, address string, force bool) (apitypes.ChangeResult, error) {
+	body := map[string]string{"address": address}
+	return c.changePeer(ctx, request{method: http.MethodPut, path: raftPath("peers", url.PathEscape(node), "address"), body: body}, force)
+}
+
+func (c *Client) changePeer(ctx context.Context, r request, force bool) (out apitypes.ChangeResult, err error) {
+	if force {
 		r.query = url.Values{"force": {"true"}}
 	}
 	err = c.do(ctx, r, &out)
@@ -37,14 +48,14 @@ func (c *Client) ChangePeer(ctx context.Context, idOrName string, change admin.P
 }
 
 // TransferLeadership makes another node lead; with an empty id Raft chooses.
-func (c *Client) TransferLeadership(ctx context.Context, id string) (out Did, err error) {
+func (c *Client) TransferLeadership(ctx context.Context, id string) (out apitypes.ChangeResult, err error) {
 	body := map[string]string{"id": id}
 	err = c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "transfer-leadership"}, body: body}, &out)
 	return out, err
 }
 
 // Leave takes the node that is asked out of its cluster, and stops it.
-func (c *Client) Leave(ctx context.Context, force bool) (out Did, err error) {
+func (c *Client) Leave(ctx context.Context, force bool) (out apitypes.ChangeResult, err error) {
 	r := request{method: http.MethodPost, path: []string{rootAdmin, "raft", "leave"}, one: true}
 	if force {
 		r.query = url.Values{"force": {"true"}}
@@ -88,7 +99,7 @@ func (c *Client) JoinTokens(ctx context.Context) (JoinTokens, error) {
 }
 
 // CreateJoinToken makes one.
-func (c *Client) CreateJoinToken(ctx context.Context, n admin.NewJoinToken) (model.JoinToken, error) {
+func (c *Client) CreateJoinToken(ctx context.Context, n apitypes.CreateJoinTokenRequest) (model.JoinToken, error) {
 	var out model.JoinToken
 	return out, c.do(ctx, request{method: http.MethodPost, path: raftPath("tokens"), body: n}, &out)
 }
@@ -111,10 +122,10 @@ func (c *Client) Require(ctx context.Context, what model.Requirement) (changed b
 // Admit lets one node join at an address, and says what it did.
 func (c *Client) Admit(ctx context.Context, address string) (did string, err error) {
 	var out struct {
-		Did string `json:"did"`
+		Message string `json:"message"`
 	}
 	err = c.do(ctx, request{method: http.MethodPost, path: raftPath("admit"), body: map[string]string{"address": address}}, &out)
-	return out.Did, err
+	return out.Message, err
 }
 
 // Join asks the node to join a cluster. Repeat the call while the result is pending.
@@ -153,14 +164,8 @@ func (c *Client) Peers(ctx context.Context) ([]model.Peer, error) {
 	return out.Peers, err
 }
 
-// NewPeer is a node that is to become a member.
-type NewPeer struct {
-	ID      model.NodeID `json:"id"`
-	Address string       `json:"address"`
-}
-
 // AddPeer makes a node a member.
-func (c *Client) AddPeer(ctx context.Context, p NewPeer) ([]model.Peer, error) {
+func (c *Client) AddPeer(ctx context.Context, p apitypes.AddPeerRequest) ([]model.Peer, error) {
 	var out peers
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "peers"}, body: p}, &out)
 	return out.Peers, err
@@ -226,19 +231,19 @@ func (c *Client) SetSchedule(ctx context.Context, s admin.Schedule) (out admin.S
 }
 
 type tokens struct {
-	Tokens []admin.Token `json:"tokens"`
+	Tokens []apitypes.Token `json:"tokens"`
 }
 
 // Tokens lists the API tokens.
-func (c *Client) Tokens(ctx context.Context) ([]admin.Token, error) {
+func (c *Client) Tokens(ctx context.Context) ([]apitypes.Token, error) {
 	var out tokens
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "tokens"}}, &out)
 	return out.Tokens, err
 }
 
 // CreateToken makes a token.
-func (c *Client) CreateToken(ctx context.Context, n admin.NewToken) (admin.Token, error) {
-	var out admin.Token
+func (c *Client) CreateToken(ctx context.Context, n apitypes.CreateTokenRequest) (apitypes.Token, error) {
+	var out apitypes.Token
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "tokens"}, body: n}, &out)
 	return out, err
 }
@@ -249,15 +254,15 @@ func (c *Client) RevokeToken(ctx context.Context, name string) error {
 }
 
 // Access asks what those without a token may do.
-func (c *Client) Access(ctx context.Context) (admin.Access, error) {
-	var out admin.Access
+func (c *Client) Access(ctx context.Context) (apitypes.AccessPolicy, error) {
+	var out apitypes.AccessPolicy
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "access"}}, &out)
 	return out, err
 }
 
 // SetAccess says what those without a token may do.
-func (c *Client) SetAccess(ctx context.Context, change admin.AccessChange) (admin.Access, error) {
-	var out admin.Access
+func (c *Client) SetAccess(ctx context.Context, change apitypes.SetAccessRequest) (apitypes.AccessPolicy, error) {
+	var out apitypes.AccessPolicy
 	err := c.do(ctx, request{method: http.MethodPut, path: []string{rootAdmin, "access"}, body: change}, &out)
 	return out, err
 }
@@ -271,7 +276,7 @@ type AuditQuery struct {
 }
 
 // Audit are rows of the audit, newest first.
-func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]admin.AuditRow, error) {
+func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]apitypes.AuditEntry, error) {
 	query := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 	for name, value := range map[string]string{"who": q.Who, "action": q.Action, "target": q.Target} {
 		if value != "" {
@@ -287,7 +292,7 @@ func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]admin.AuditRow, err
 		query.Set("before", strconv.FormatUint(q.Before, 10))
 	}
 	var out struct {
-		Audit []admin.AuditRow `json:"audit"`
+		Audit []apitypes.AuditEntry `json:"audit"`
 	}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "audit"}, query: query}, &out)
 	return out.Audit, err

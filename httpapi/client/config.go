@@ -8,24 +8,24 @@ import (
 	"strconv"
 	"strings"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // Config is a version of the configuration; 0 is the active one.
-func (c *Client) Config(ctx context.Context, rev uint64) (admin.ConfigVersion, error) {
+func (c *Client) Config(ctx context.Context, rev uint64) (apitypes.ConfigVersion, error) {
 	path := []string{rootAdmin, "config"}
 	if rev != 0 {
 		path = append(path, strconv.FormatUint(rev, 10))
 	}
-	var out admin.ConfigVersion
+	var out apitypes.ConfigVersion
 	err := c.do(ctx, request{method: http.MethodGet, path: path}, &out)
 	return out, err
 }
 
 // ConfigHistory are the newest versions, newest first.
-func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]admin.ConfigVersion, error) {
+func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.ConfigVersion, error) {
 	var out struct {
-		Versions []admin.ConfigVersion `json:"versions"`
+		Versions []apitypes.ConfigVersion `json:"versions"`
 	}
 	query := url.Values{"limit": {strconv.Itoa(limit)}}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "config", "history"}, query: query}, &out)
@@ -50,30 +50,30 @@ func (c *Client) Reload(ctx context.Context) error {
 }
 
 // ApplyConfig has the cluster run a configuration.
-func (c *Client) ApplyConfig(ctx context.Context, p admin.Proposal) (admin.ConfigVersion, error) {
-	var out admin.ConfigVersion
+func (c *Client) ApplyConfig(ctx context.Context, p apitypes.ConfigProposal) (apitypes.ConfigVersion, error) {
+	var out apitypes.ConfigVersion
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "config"}, body: p}, &out)
 	return out, err
 }
 
 // DiffConfig compares two versions; from 0 is the one before to, to 0 the
 // active one.
-func (c *Client) DiffConfig(ctx context.Context, from, to uint64) (admin.ConfigDiff, error) {
+func (c *Client) DiffConfig(ctx context.Context, from, to uint64) (apitypes.ConfigDiff, error) {
 	query := url.Values{}
 	for name, rev := range map[string]uint64{"from": from, "to": to} {
 		if rev != 0 {
 			query.Set(name, strconv.FormatUint(rev, 10))
 		}
 	}
-	var out admin.ConfigDiff
+	var out apitypes.ConfigDiff
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "config", "diff"}, query: query}, &out)
 	return out, err
 }
 
 // Routes is the routing tree of a version; 0 is the active one.
-func (c *Client) Routes(ctx context.Context, rev uint64) (admin.Route, error) {
+func (c *Client) Routes(ctx context.Context, rev uint64) (apitypes.Route, error) {
 	var out struct {
-		Route admin.Route `json:"route"`
+		Route apitypes.Route `json:"route"`
 	}
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "config", "routes"}, query: revQuery(rev)}, &out)
 	return out.Route, err
@@ -81,10 +81,10 @@ func (c *Client) Routes(ctx context.Context, rev uint64) (admin.Route, error) {
 
 // TestRoutes says where an alert with these labels, each name=value, goes by a
 // version; 0 is the active one.
-func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels []string) (admin.Taken, error) {
+func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels []string) (apitypes.RouteTestResult, error) {
 	query := revQuery(rev)
 	query["label"] = labels
-	var out admin.Taken
+	var out apitypes.RouteTestResult
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "config", "routes", "test"}, query: query}, &out)
 	return out, err
 }
@@ -98,8 +98,8 @@ func revQuery(rev uint64) url.Values {
 }
 
 // PlanConfig says what a proposal would change, and changes nothing.
-func (c *Client) PlanConfig(ctx context.Context, p admin.Proposal) (admin.ConfigPlan, error) {
-	var out admin.ConfigPlan
+func (c *Client) PlanConfig(ctx context.Context, p apitypes.ConfigProposal) (apitypes.ConfigPlan, error) {
+	var out apitypes.ConfigPlan
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "config", "plan"}, body: p}, &out)
 	return out, err
 }

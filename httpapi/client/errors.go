@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"strings"
 
-	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
 )
 
 // Error is a node's refusal.
@@ -23,7 +23,7 @@ type Error struct {
 	// Next is what to do about it; may be empty.
 	Next string
 	// Problems are what is wrong with a configuration.
-	Problems config.Problems
+	Problems model.ConfigProblems
 }
 
 // Error is the message and the next step, on one line.
@@ -99,7 +99,7 @@ func refusalText(body []byte) *Error {
 	}
 	var object struct {
 		Message, Error, Hint string
-		Problems             config.Problems
+		Problems             model.ConfigProblems
 	}
 	if json.Unmarshal(body, &object) == nil {
 		return &Error{Message: cmp.Or(object.Message, object.Error), Next: object.Hint, Problems: object.Problems}

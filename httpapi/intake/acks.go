@@ -15,6 +15,7 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -136,7 +137,7 @@ func (s *Notes) current() noteIndex {
 
 // Add writes one note at the groups that the stories are about. Errors: ErrNote, and those
 // of Writer.
-func (s *Notes) Add(ctx context.Context, by, text string, at ...*why.Story) (*model.Note, error) {
+func (s *Notes) Add(ctx context.Context, by, text string, at ...*timeline.Story) (*model.Note, error) {
 	by, text = strings.TrimSpace(by), strings.TrimSpace(text)
 	switch {
 	case len(at) == 0:

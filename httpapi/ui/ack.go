@@ -14,6 +14,7 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -141,7 +142,7 @@ func (p *Pages) doneAck(c echo.Context) *toast {
 		return &toast{"Nobody is on it now: it notifies again.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + why.Span(a.Until.Time().Sub(p.opts.Now())) + ".",
+			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(p.opts.Now())) + ".",
 			address("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:

@@ -12,7 +12,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 )
 
@@ -180,7 +180,7 @@ func nodeOf(peer *model.Peer) nodeRow {
 	}
 	n.Facts = append(n.Facts, [2]string{"Address", peer.Gossip}, [2]string{"Tocsin", peer.Version})
 	if peer.ClockSkew != nil && math.Abs(*peer.ClockSkew) > 1 {
-		n.Facts = append(n.Facts, [2]string{"Clock", "wrong by " + why.Span(time.Duration(*peer.ClockSkew*float64(time.Second)))})
+		n.Facts = append(n.Facts, [2]string{"Clock", "wrong by " + timeline.Span(time.Duration(*peer.ClockSkew*float64(time.Second)))})
 	}
 	return n
 }

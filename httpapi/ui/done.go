@@ -10,7 +10,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/silence"
-	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/intake"
@@ -28,10 +28,10 @@ func (p *Pages) done(c echo.Context) *toast {
 	if c.QueryParam("done") == "" || s == nil || !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	left := why.Span(s.EndsAt.Time().Sub(p.opts.Now()))
+	left := timeline.Span(s.EndsAt.Time().Sub(p.opts.Now()))
 	when := "for " + left
 	if start := s.StartsAt.Time(); start.After(p.opts.Now()) {
-		when = "in " + why.Span(start.Sub(p.opts.Now())) + ", for " + why.Span(s.EndsAt.Time().Sub(start))
+		when = "in " + timeline.Span(start.Sub(p.opts.Now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
 	}
 	undo := address("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {

@@ -12,6 +12,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 )
 
 // groupBody is what the template of one group shows.
@@ -24,7 +25,7 @@ type groupBody struct {
 	MoreAlerts  int
 	// Why is the title of the story.
 	Why   string
-	story why.Story
+	story timeline.Story
 	// May: the caller may write notes.
 	May bool
 	// Gone: nothing of the group fires any more. Then there is a story at most.
@@ -101,7 +102,7 @@ func (l *list) pastBody(id string) (groupBody, bool) {
 
 // storyLine is a step of a story, with a link to more.
 type storyLine struct {
-	why.Step
+	timeline.Step
 	Link, LinkText string
 }
 
@@ -112,7 +113,7 @@ func (b groupBody) Story() []storyLine {
 	for i, step := range s.Steps {
 		out[i].Step = step
 		switch {
-		case step.Kind == why.Routed:
+		case step.Kind == timeline.Routed:
 			out[i].Link, out[i].LinkText = address("routing", "labels", matchersOfLabels(s.Labels, " ")), "Show the route"
 		case step.Silence != "":
 			out[i].Link, out[i].LinkText = "silences", "Show the silences"
@@ -140,7 +141,7 @@ func (l *list) groupBodyOf(g *why.Group) groupBody {
 	out := l.page.opts.Dispatcher.Outlook(g.GroupView)
 	b.Notified = notifiedOf(b.Receiver, out)
 	for _, e := range l.page.opts.Dispatcher.Escalations(g.GroupView) {
-		when := ", after " + why.Span(e.Triggers[0].After) + " without an ack"
+		when := ", after " + timeline.Span(e.Triggers[0].After) + " without an ack"
 		if e.Triggers[0].Fallback {
 			when = ", if " + clip(e.Triggers[0].From) + " fails"
 		}

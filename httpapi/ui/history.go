@@ -19,6 +19,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // History returns notifications, newest first.
@@ -135,7 +136,7 @@ func parseDuration(text string) (time.Duration, error) {
 
 // reportBody is what happened on a shift.
 type reportBody struct {
-	admin.Report
+	apitypes.Report
 	// Hours is how long the shift was, Choices the others.
 	Hours   int
 	Choices []int

@@ -31,6 +31,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/intake"
@@ -139,7 +140,7 @@ func New(opts Options) (*Pages, error) {
 
 func (p *Pages) funcs() template.FuncMap {
 	return template.FuncMap{
-		"age": p.age, "clock": p.clock, "clip": clip, "count": count, "thousands": thousands, "span": why.Span, "marked": marked, "linked": linked,
+		"age": p.age, "clock": p.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "marked": marked, "linked": linked,
 	}
 }
 

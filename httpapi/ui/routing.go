@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 )
 
 // routingBody is what the template of the routes shows.
@@ -124,7 +125,7 @@ func (l *list) answerOf(r *route.Route, running *dispatcher.Running) routeAnswer
 func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Running, left *int) *routeNode {
 	*left--
 	n := &routeNode{Matchers: codeOf(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
-	n.Notes = append(n.Notes, "repeats every "+why.Span(r.RepeatInterval))
+	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "muted by "+clip(names))
 	}

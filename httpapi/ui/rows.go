@@ -11,6 +11,7 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 )
 
 // row is a group, or a fold of groups, as the list shows it.
@@ -26,7 +27,7 @@ type row struct {
 	Name  string
 	Chips []chip
 	Links []link
-	Who   why.Verdict
+	Who   timeline.Verdict
 	Since time.Time
 	// Again says how often it has fired, Notes counts its notes. Unsilenced is when its silence
 	// expired, if that was a short time ago.

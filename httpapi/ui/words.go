@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 )
 
 // Bounds of what others may make as long as they like, in bytes.
@@ -49,7 +49,7 @@ func readable(text string) string {
 
 // age is how long a moment is from now. The script keeps it up to date.
 func (p *Pages) age(t time.Time) template.HTML {
-	return timeTag("", t, why.Span(p.opts.Now().Sub(t)))
+	return timeTag("", t, timeline.Span(p.opts.Now().Sub(t)))
 }
 
 // clock is a moment as people say it: the script shows it in local time.

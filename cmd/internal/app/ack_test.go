@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // TestEveryNodeHonoursAnAck: what was acknowledged at one node no node repeats, with a quorum
@@ -35,7 +35,7 @@ func TestEveryNodeHonoursAnAck(t *testing.T) {
 		pages(1, "at first")
 		leader, others := l.leader()
 		w := others[0].do("POST", "/api/tocsin/v1/acks", `{"by":"ann","matchers":["alertname=Disk"]}`)
-		var a admin.Ack
+		var a apitypes.Ack
 		if err := json.Unmarshal(w.Body.Bytes(), &a); err != nil || a.Firing != 1 {
 			t.Fatalf("acknowledged: %d %s", w.Code, w.Body)
 		}

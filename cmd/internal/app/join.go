@@ -239,7 +239,7 @@ func (n *Node) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult,
 }
 
 func admitted(record datadir.Join) model.JoinResult {
-	return model.JoinResult{Pending: true, Did: "the cluster at " + record.Address + " has admitted this node, which is restarting to join it"}
+	return model.JoinResult{Pending: true, Message: "the cluster at " + record.Address + " has admitted this node, which is restarting to join it"}
 }
 
 // begin performs step 1.
@@ -288,7 +288,7 @@ func (j *joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 	}
 	if j.pending() {
 		waits := cmp.Or(j.n.cluster.Status().Node.Waiting, "the import of its data")
-		return model.JoinResult{Pending: true, Did: "this node is waiting for " + waits}, nil
+		return model.JoinResult{Pending: true, Message: "this node is waiting for " + waits}, nil
 	}
 	return j.outcome(ctx, fmt.Sprintf("this node is a member of cluster %s now", j.n.machine.View().Cluster()), r.ImportToken)
 }
@@ -297,7 +297,7 @@ func (j *joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 func (j *joiner) outcome(ctx context.Context, did, token string) (model.JoinResult, error) {
 	report := j.current().Import
 	if report == nil || report.Cluster != j.n.machine.View().Cluster() {
-		return model.JoinResult{Did: did}, nil
+		return model.JoinResult{Message: did}, nil
 	}
 	if token != "" && len(report.Refused) > 0 {
 		if err := j.importRefused(ctx, *report, token); err != nil {
@@ -307,7 +307,7 @@ func (j *joiner) outcome(ctx context.Context, did, token string) (model.JoinResu
 			did = "imported items that the cluster had refused before"
 		}
 	}
-	return model.JoinResult{Did: did, Import: j.current().Import}, nil
+	return model.JoinResult{Message: did, Import: j.current().Import}, nil
 }
 
 // joiningAPI implements admin.Joining.

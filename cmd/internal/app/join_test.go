@@ -79,7 +79,7 @@ func (l *lab) tryJoin(n *labNode, r model.JoinRequest) (result model.JoinResult,
 			l.reopen(n)
 		}
 	}
-	return result, "still pending: " + result.Did
+	return result, "still pending: " + result.Message
 }
 
 func (l *lab) mustJoin(n *labNode, r model.JoinRequest) model.JoinImport {
@@ -207,7 +207,7 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 					t.Errorf("node1 lacks the alerts of node3: %s", alerts)
 				}
 
-				if again, refusal := l.nodes[1].askToJoin(at("node1")); !strings.HasPrefix(again.Did, "nothing to do") || again.Import == nil {
+				if again, refusal := l.nodes[1].askToJoin(at("node1")); !strings.HasPrefix(again.Message, "nothing to do") || again.Import == nil {
 					t.Errorf("repeated join: %+v %s", again, refusal)
 				}
 
@@ -404,7 +404,7 @@ func TestStalledJoin(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		want := map[string]int{"Before": 1, "Muted": 0, "During": 1}
 		l.wantNotifications("while the join is stalled", want)
-		if result, refusal := n.askToJoin(at("node1")); !result.Pending || !strings.Contains(result.Did, "waiting for a leader") {
+		if result, refusal := n.askToJoin(at("node1")); !result.Pending || !strings.Contains(result.Message, "waiting for a leader") {
 			t.Errorf("stalled join: %+v %s", result, refusal)
 		}
 		if got := n.remote(http.MethodGet, "/api/v2/silences", "", ""); got != http.StatusForbidden {

@@ -13,7 +13,7 @@ import (
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 	"tocsin/fsm/wire"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // versions are the versions of the configuration for the API.
@@ -123,7 +123,7 @@ func (p *planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 		},
 		Acked: func(a *alert.Alert, at time.Time) bool { return !p.node.acks.Until(a, at).IsZero() },
 		Sent: func(receiver string) []model.Delivery {
-			rows, err := p.node.machine.History(model.HistoryQuery{Receiver: receiver, Outcome: model.OutcomeSent, Limit: admin.MaxLimit})
+			rows, err := p.node.machine.History(model.HistoryQuery{Receiver: receiver, Outcome: model.OutcomeSent, Limit: apitypes.MaxLimit})
 			if err != nil {
 				p.node.opts.Logger.Error("the history cannot be read: the plan says nothing of limits", "err", err)
 			}

@@ -8,8 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/httpapi/access"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 	"tocsin/httpapi/doctor"
 )
@@ -74,8 +73,8 @@ func newAccessSetCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func parseAccessChange(anonymous, loopback string) (admin.AccessChange, error) {
-	var c admin.AccessChange
+func parseAccessChange(anonymous, loopback string) (apitypes.SetAccessRequest, error) {
+	var c apitypes.SetAccessRequest
 	if anonymous != "" {
 		c.Anonymous = &anonymous
 	}
@@ -93,7 +92,7 @@ func parseAccessChange(anonymous, loopback string) (admin.AccessChange, error) {
 	return c, nil
 }
 
-func (con *console) printAccess(a admin.Access) error {
+func (con *console) printAccess(a apitypes.AccessPolicy) error {
 	if con.output == formatJSON {
 		return printJSON(con.stdout, a)
 	}
@@ -102,22 +101,22 @@ func (con *console) printAccess(a admin.Access) error {
 		fmt.Fprintln(con.stdout, "Loopback requests are anonymous. The admin socket (sudo tocsin ... on a node) has the admin role.")
 	}
 	con.printRejectedSenders(&a)
-	if a.Anonymous != access.Operator && a.Tokens == 0 {
+	if a.Anonymous != apitypes.RoleOperator && a.Tokens == 0 {
 		fmt.Fprintln(con.stdout, "No tokens exist, so remote clients are limited to this role. Create one with `tocsin token create`.")
 	}
 	return nil
 }
 
 // printDenied lists the anonymous requests that a newly set policy denies.
-func (con *console) printDenied(a *admin.Access) {
+func (con *console) printDenied(a *apitypes.AccessPolicy) {
 	var denied []string
 	if rejectsAnonymousAlerts(a) {
 		denied = append(denied, "posting alerts (any Prometheus that sends no token)")
 	}
-	if a.Anonymous == access.None || a.Anonymous == access.Ingest {
+	if a.Anonymous == apitypes.RoleNone || a.Anonymous == apitypes.RoleIngest {
 		denied = append(denied, "reading (also Prometheus scraping /metrics, amtool, Grafana, the web UI)")
 	}
-	if a.Anonymous != access.Operator {
+	if a.Anonymous != apitypes.RoleOperator {
 		denied = append(denied, "changing silences")
 		con.printf("Anonymous requests are now denied for: %s.\n", strings.Join(denied, "; "))
 	}
@@ -127,12 +126,12 @@ func (con *console) printDenied(a *admin.Access) {
 }
 
 // rejectsAnonymousAlerts reports whether a rejects alerts that are posted without a token.
-func rejectsAnonymousAlerts(a *admin.Access) bool {
-	return a.Anonymous == access.None || a.Anonymous == access.Viewer
+func rejectsAnonymousAlerts(a *apitypes.AccessPolicy) bool {
+	return a.Anonymous == apitypes.RoleNone || a.Anonymous == apitypes.RoleViewer
 }
 
 // printRejectedSenders lists the senders whose alerts are being rejected.
-func (con *console) printRejectedSenders(a *admin.Access) {
+func (con *console) printRejectedSenders(a *apitypes.AccessPolicy) {
 	var reasons []string
 	for _, p := range a.CutOff {
 		reasons = append(reasons, p.Reason)

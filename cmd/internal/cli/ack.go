@@ -10,12 +10,12 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
 func newAckCmd(s Streams) *cobra.Command {
-	var n admin.NewAck
+	var n apitypes.CreateAckRequest
 	var duration string
 	cmd, r := withRemoteFlags(&cobra.Command{
 		Use:   "ack MATCHER...",
@@ -53,7 +53,7 @@ func newAckCmd(s Streams) *cobra.Command {
 }
 
 // addAck acknowledges alerts and prints the ID.
-func (r *remote) addAck(ctx context.Context, c *client.Client, n admin.NewAck) error {
+func (r *remote) addAck(ctx context.Context, c *client.Client, n apitypes.CreateAckRequest) error {
 	a, err := c.AddAck(ctx, n)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func newAckListCmd(r *remote) *cobra.Command {
 }
 
 // formatAckedAlerts returns the labels of the first alert and the number of other alerts.
-func formatAckedAlerts(a *admin.Ack) string {
+func formatAckedAlerts(a *apitypes.Ack) string {
 	if len(a.Alerts) == 0 {
 		return "-"
 	}

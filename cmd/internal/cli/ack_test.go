@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 const anAck = `{"id":"5a1b2c3d4e","by":"ann","comment":"deleting old logs","at":"2026-11-20T08:00:00.000Z","until":"2026-11-20T10:00:00.000Z","firing":2,
@@ -23,7 +23,7 @@ func TestAck(t *testing.T) {
 	if got := n.run("ack", "DiskFull"); got.code != 0 {
 		t.Fatal(got)
 	}
-	var asked admin.NewAck
+	var asked apitypes.CreateAckRequest
 	if err := json.Unmarshal([]byte(n.asked[1].body), &asked); err != nil || asked.By != "ben" || asked.TTL != 8*3600 {
 		t.Errorf("defaults: %+v, %v", asked, err)
 	}

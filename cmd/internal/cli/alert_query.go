@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -97,7 +97,7 @@ type suppressors struct {
 }
 
 // ackAuthors returns the authors of acks by alert fingerprint.
-func ackAuthors(acks []admin.Ack) map[string][]string {
+func ackAuthors(acks []apitypes.Ack) map[string][]string {
 	out := make(map[string][]string)
 	for i := range acks {
 		for _, a := range acks[i].Alerts {

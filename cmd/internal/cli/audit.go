@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -57,7 +57,7 @@ func newAuditListCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (con *console) writeAuditRows(t *table, rows []admin.AuditRow) {
+func (con *console) writeAuditRows(t *table, rows []apitypes.AuditEntry) {
 	t.row("#", "TIME", "WHO", "FROM", "NODE", "ACTION", "TARGET", "OUTCOME", "DETAIL")
 	for i := range rows {
 		a := &rows[i]

@@ -65,7 +65,7 @@ func TestStatus(t *testing.T) {
 }
 
 func TestRaft(t *testing.T) {
-	all := answer{body: `{"did":"did it","peers":` + peersJSON + `}`}
+	all := answer{body: `{"message":"did it","peers":` + peersJSON + `}`}
 	n := newNode(t, map[string]answer{
 		"GET /api/tocsin/v1/raft/peers":                all,
 		"POST /api/tocsin/v1/raft/peers":               all,

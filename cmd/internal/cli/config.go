@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/config"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -58,19 +58,19 @@ func newConfigShowCmd(r *remote) *cobra.Command {
 
 // extensionFiles returns the files of v that Alertmanager does not read: tocsin.yml and the team
 // files.
-func extensionFiles(v *admin.ConfigVersion) []admin.Template {
-	var files []admin.Template
+func extensionFiles(v *apitypes.ConfigVersion) []apitypes.File {
+	var files []apitypes.File
 	if v.Tocsin != "" {
-		files = append(files, admin.Template{Name: config.ExtensionsFile, Text: v.Tocsin})
+		files = append(files, apitypes.File{Name: config.ExtensionsFile, Text: v.Tocsin})
 	}
 	for _, t := range v.Teams {
-		files = append(files, admin.Template{Name: config.TeamFile(filepath.Base(t.Name)), Text: t.Text})
+		files = append(files, apitypes.File{Name: config.TeamFile(filepath.Base(t.Name)), Text: t.Text})
 	}
 	return files
 }
 
 // warnIfFileDiffers warns if the configuration file on the responding node differs from v.
-func (con *console) warnIfFileDiffers(v *admin.ConfigVersion) {
+func (con *console) warnIfFileDiffers(v *apitypes.ConfigVersion) {
 	if f := v.DifferingFile; f != "" {
 		fmt.Fprintf(con.stderr, "Warning: %s on the responding node differs from this version.\n"+
 			"Hint: on that node, run `tocsin config plan %s` to see the difference, or `tocsin config apply %s` to apply it.\n", f, f, f)
@@ -109,7 +109,7 @@ func newConfigHistoryCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func writeVersionRows(t *table, versions []admin.ConfigVersion) {
+func writeVersionRows(t *table, versions []apitypes.ConfigVersion) {
 	t.row("REV", "ACTIVE", "HASH", "AT", "AUTHOR", "COMMENT")
 	for i := range versions {
 		v := &versions[i]

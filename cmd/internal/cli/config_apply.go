@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/config"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
 func newConfigApplyCmd(r *remote) *cobra.Command {
-	var p admin.Proposal
+	var p apitypes.ConfigProposal
 	cmd := &cobra.Command{
 		Use:   "apply [FILE [tocsin.yml]]",
 		Short: "Apply a configuration file and its templates to all nodes",
@@ -41,7 +41,7 @@ func newConfigApplyCmd(r *remote) *cobra.Command {
 }
 
 func newConfigRollbackCmd(r *remote) *cobra.Command {
-	var p admin.Proposal
+	var p apitypes.ConfigProposal
 	cmd := &cobra.Command{
 		Use:   "rollback REV",
 		Short: "Roll back to an older version",
@@ -66,7 +66,7 @@ func newConfigRollbackCmd(r *remote) *cobra.Command {
 }
 
 // addApplyFlags adds the flags shared by apply and rollback.
-func addApplyFlags(cmd *cobra.Command, p *admin.Proposal) {
+func addApplyFlags(cmd *cobra.Command, p *apitypes.ConfigProposal) {
 	fs := cmd.Flags()
 	fs.StringVarP(&p.Author, "author", "a", username(), "Author of the change.")
 	fs.StringVarP(&p.Comment, "message", "m", "", "Description of the change.")
@@ -89,7 +89,7 @@ const rollbackWarning = "The nodes' configuration files were not changed. Update
 	"Hint: `tocsin config diff` shows what changed."
 
 // applyConfig submits p and prints the resulting version.
-func (r *remote) applyConfig(cmd *cobra.Command, p admin.Proposal, paths sourcePaths) error {
+func (r *remote) applyConfig(cmd *cobra.Command, p apitypes.ConfigProposal, paths sourcePaths) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.con.startProgress("validating the configuration on all nodes")
 		v, err := c.ApplyConfig(ctx, p)
@@ -116,7 +116,7 @@ func (r *remote) applyConfig(cmd *cobra.Command, p admin.Proposal, paths sourceP
 type sourcePaths map[string]string
 
 // readProposal reads the files named by args into p. Exactly one of args and p.FromRev must be set.
-func readProposal(p *admin.Proposal, args []string) (sourcePaths, error) {
+func readProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, error) {
 	if (len(args) > 0) == (p.FromRev != 0) {
 		return nil, usageErrorf("specify either a configuration file or --from-rev")
 	}
@@ -140,7 +140,7 @@ func readProposal(p *admin.Proposal, args []string) (sourcePaths, error) {
 	return paths, readMainFile(p, paths)
 }
 
-func readTeamProposal(p *admin.Proposal, args []string) (sourcePaths, error) {
+func readTeamProposal(p *apitypes.ConfigProposal, args []string) (sourcePaths, error) {
 	if len(args) > 1 {
 		return nil, usageErrorf("--team takes one file")
 	}
@@ -164,7 +164,7 @@ func readExtensionsFile(file string) (string, bool) {
 
 // readMainFile reads the main file and its templates into p, and also the tocsin.yml next to it
 // unless p already has one.
-func readMainFile(p *admin.Proposal, paths sourcePaths) error {
+func readMainFile(p *apitypes.ConfigProposal, paths sourcePaths) error {
 	file := paths[config.MainFile]
 	v, err := config.Bundle(file)
 	if err != nil {
@@ -175,7 +175,7 @@ func readMainFile(p *admin.Proposal, paths sourcePaths) error {
 	}
 	p.YAML = string(v.YAML)
 	for _, t := range v.Templates {
-		p.Templates = append(p.Templates, admin.Template{Name: t.Name, Text: string(t.Text)})
+		p.Templates = append(p.Templates, apitypes.File{Name: t.Name, Text: string(t.Text)})
 		if !filepath.IsAbs(t.Name) {
 			paths[t.Name] = filepath.Join(filepath.Dir(file), filepath.FromSlash(t.Name))
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"tocsin/fsm/model"
 
-	"tocsin/dispatcher/config"
 	"tocsin/httpapi/client"
 )
 
@@ -36,14 +36,14 @@ func newConfigDiffCmd(r *remote) *cobra.Command {
 				if r.con.output == formatJSON {
 					return printJSON(r.con.stdout, d)
 				}
-				r.con.printDiff(&d.Diff)
+				r.con.printDiff(&d.ConfigDiff)
 				return nil
 			})
 		},
 	}
 }
 
-func (con *console) printDiff(d *config.Diff) {
+func (con *console) printDiff(d *model.ConfigDiff) {
 	con.printf("%s", d.Text)
 	if len(d.Secrets) > 0 {
 		con.printf("secrets that differ: %s\n", strings.Join(d.Secrets, ", "))

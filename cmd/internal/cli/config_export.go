@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/config"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -48,10 +48,10 @@ func newConfigExportCmd(r *remote) *cobra.Command {
 
 // exportConfig writes the files of v to dir and returns their paths. It fails rather than overwrite
 // a file.
-func exportConfig(v *admin.ConfigVersion, dir string) ([]string, error) {
-	files := append([]admin.Template{{Name: config.MainFile, Text: v.YAML}}, extensionFiles(v)...)
+func exportConfig(v *apitypes.ConfigVersion, dir string) ([]string, error) {
+	files := append([]apitypes.File{{Name: config.MainFile, Text: v.YAML}}, extensionFiles(v)...)
 	for _, t := range v.Templates {
-		files = append(files, admin.Template{Name: filepath.Base(t.Name), Text: t.Text})
+		files = append(files, apitypes.File{Name: filepath.Base(t.Name), Text: t.Text})
 	}
 	var written []string
 	for _, f := range files {

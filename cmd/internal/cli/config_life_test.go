@@ -153,7 +153,7 @@ const plannedJSON = `{"base_rev":3,"changes":true,"diff":"--- version 3/alertman
  "receivers":{"added":["pager"],"removed":["old"],"changed":["db"]},"alerts":12,
  "moves":[{"alerts":2,"example":{"team":"db","alertname":"Disk"},"from":[{"receiver":"all","group":"{}:{}"}],"to":[{"receiver":"db","group":"{}/{team=\"db\"}:{}","muted":"inhibition"},{"receiver":"all","group":"{}:{}"}]}],
  "notifications":[{"receiver":"db","integration":"webhook/0123456789","group":"g","reason":"first notification","firing":2,"example":{"alertname":"Disk"}}],
- "left_open":[{"receiver":"all","integration":"webhook/9876543210","group":"g","alerts":1,"example":{"alertname":"Disk"}}]}`
+ "missed_resolved":[{"receiver":"all","integration":"webhook/9876543210","group":"g","alerts":1,"example":{"alertname":"Disk"}}]}`
 
 // TestConfigPlan has the exit code say what a script wants to know.
 func TestConfigPlan(t *testing.T) {

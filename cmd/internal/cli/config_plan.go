@@ -12,15 +12,14 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/plan"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
 var errInvalidPlan = errors.New("this configuration cannot be applied")
 
 func newConfigPlanCmd(r *remote) *cobra.Command {
-	var p admin.Proposal
+	var p apitypes.ConfigProposal
 	cmd := &cobra.Command{
 		Use:   "plan [FILE [tocsin.yml]]",
 		Short: "Preview the effect of a configuration on firing alerts",
@@ -43,8 +42,8 @@ func newConfigPlanCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) planConfig(cmd *cobra.Command, p admin.Proposal, paths sourcePaths) error {
-	var result admin.ConfigPlan
+func (r *remote) planConfig(cmd *cobra.Command, p apitypes.ConfigProposal, paths sourcePaths) error {
+	var result apitypes.ConfigPlan
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.con.startProgress("validating the configuration on all nodes")
 		defer done()
@@ -68,7 +67,7 @@ func (r *remote) planConfig(cmd *cobra.Command, p admin.Proposal, paths sourcePa
 
 // reportPlanProblems prints the problems that would prevent applying a plan, and returns the error
 // that sets the exit code.
-func (con *console) reportPlanProblems(result *admin.ConfigPlan, paths sourcePaths) error {
+func (con *console) reportPlanProblems(result *apitypes.ConfigPlan, paths sourcePaths) error {
 	printProblems := func(problems config.Problems, node string) {
 		for _, p := range problems {
 			p.File = paths.path(p.File)
@@ -88,11 +87,11 @@ func (con *console) reportPlanProblems(result *admin.ConfigPlan, paths sourcePat
 	return nil
 }
 
-func (con *console) printPlan(p *admin.ConfigPlan) {
-	con.printDiff(&p.Diff)
+func (con *console) printPlan(p *apitypes.ConfigPlan) {
+	con.printDiff(&p.ConfigDiff)
 	if !p.Changes {
 		if !p.Silent && len(p.Problems) == 0 {
-			con.printf("nothing to change: version %d is identical\n", p.Base)
+			con.printf("nothing to change: version %d is identical\n", p.BaseRev)
 		}
 		return
 	}
@@ -114,12 +113,12 @@ func (con *console) printPlan(p *admin.ConfigPlan) {
 	for _, w := range p.Warnings {
 		con.printf("%s.\n", w)
 	}
-	if p.More {
+	if p.Truncated {
 		con.printf("(output truncated)\n")
 	}
 }
 
-func (con *console) printMoves(p *admin.ConfigPlan) {
+func (con *console) printMoves(p *apitypes.ConfigPlan) {
 	if len(p.Moves) == 0 {
 		con.printf("No change for the %s firing now.\n", pluralize(p.Alerts, "alert"))
 		return
@@ -131,7 +130,7 @@ func (con *console) printMoves(p *admin.ConfigPlan) {
 	}
 }
 
-func (con *console) printNotifications(p *admin.ConfigPlan) {
+func (con *console) printNotifications(p *apitypes.ConfigPlan) {
 	if len(p.Notifications)+len(p.Warnings) == 0 {
 		con.printf("No notification would be sent because of this change.\n")
 	} else if len(p.Notifications) > 0 {
@@ -145,16 +144,16 @@ func (con *console) printNotifications(p *admin.ConfigPlan) {
 		}
 		con.printf("  %s (%s): %s: %d firing such as %s\n", n.Receiver, n.Integration, n.Reason, n.Firing, formatLabelSet(n.Example))
 	}
-	if len(p.LeftOpen) > 0 {
-		con.printf("Receivers that would never get the resolved notification: %d\n", len(p.LeftOpen))
+	if len(p.MissedResolved) > 0 {
+		con.printf("Receivers that would never get the resolved notification: %d\n", len(p.MissedResolved))
 	}
-	for i := range p.LeftOpen {
-		o := &p.LeftOpen[i]
+	for i := range p.MissedResolved {
+		o := &p.MissedResolved[i]
 		con.printf("  %s (%s): %s such as %s\n", o.Receiver, o.Integration, pluralize(o.Alerts, "alert"), formatLabelSet(o.Example))
 	}
 }
 
-func formatPlaces(places []plan.Place) string {
+func formatPlaces(places []apitypes.Destination) string {
 	if len(places) == 0 {
 		return "nowhere"
 	}

@@ -13,6 +13,7 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/route"
 	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -78,7 +79,7 @@ func newConfigRoutesTestCmd(r *remote, source *routeSource) *cobra.Command {
 	return cmd
 }
 
-func (con *console) printMatchedRoutes(matched *admin.Taken, tree bool, source *routeSource) error {
+func (con *console) printMatchedRoutes(matched *apitypes.RouteTestResult, tree bool, source *routeSource) error {
 	if !tree {
 		return con.print(matched, func(t *table) { t.row(strings.Join(matched.Receivers, ",")) })
 	}
@@ -96,7 +97,7 @@ func (con *console) printMatchedRoutes(matched *admin.Taken, tree bool, source *
 }
 
 func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
-	var root admin.Route
+	var root apitypes.Route
 	if source.file != "" {
 		tree, err := loadRoutes(source.file)
 		if err != nil {
@@ -119,7 +120,7 @@ func (r *remote) showRoutes(cmd *cobra.Command, source *routeSource) error {
 
 // drawRoute prints route and its children. first prefixes the route's own line, and rest the lines
 // of its children.
-func drawRoute(w io.Writer, route *admin.Route, first, rest string) {
+func drawRoute(w io.Writer, route *apitypes.Route, first, rest string) {
 	name := "{" + strings.Join(route.Matchers, ",") + "}"
 	if name == "{}" {
 		name = "default-route"
@@ -138,15 +139,15 @@ func drawRoute(w io.Writer, route *admin.Route, first, rest string) {
 	}
 }
 
-func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []string) (admin.Taken, error) {
+func (r *remote) testRoutes(cmd *cobra.Command, source *routeSource, labels []string) (apitypes.RouteTestResult, error) {
 	if source.file != "" {
 		tree, err := loadRoutes(source.file)
 		if err != nil {
-			return admin.Taken{}, err
+			return apitypes.RouteTestResult{}, err
 		}
 		return matchRoutes(tree, labels), nil
 	}
-	var out admin.Taken
+	var out apitypes.RouteTestResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
 		out, err = c.TestRoutes(ctx, source.rev, labels)
 		return err
@@ -175,7 +176,7 @@ func loadRoutes(file string) (*route.Tree, error) {
 }
 
 // matchRoutes returns the routes of tree that match labels, given as name=value.
-func matchRoutes(tree *route.Tree, labels []string) admin.Taken {
+func matchRoutes(tree *route.Tree, labels []string) apitypes.RouteTestResult {
 	set := make(map[string]string)
 	for _, l := range labels {
 		if name, value, _ := strings.Cut(l, "="); value != "" {

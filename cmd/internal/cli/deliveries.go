@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/dispatcher/route"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -62,7 +62,7 @@ func newDeliveriesCmd(s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			rows = slices.DeleteFunc(rows, func(d admin.Delivery) bool { return d.At.Before(from) })
+			rows = slices.DeleteFunc(rows, func(d apitypes.Delivery) bool { return d.At.Before(from) })
 			if len(rows) == 0 && since == "" && len(ms) == 0 && filtersByReceiverOnly(q) {
 				if err := checkReceiverExists(ctx, c, q.Receiver); err != nil {
 					return err
@@ -102,7 +102,7 @@ func checkReceiverExists(ctx context.Context, c *client.Client, name string) err
 	return fmt.Errorf("receiver %q not found in the configuration or the history\nHint: the receivers are %s", name, strings.Join(names, ", "))
 }
 
-func (con *console) writeDeliveryRows(t *table, rows []admin.Delivery) {
+func (con *console) writeDeliveryRows(t *table, rows []apitypes.Delivery) {
 	t.row("#", "TIME", "OUTCOME", "RECEIVER", "INTEGRATION", "GROUP", "FIRING", "RESOLVED", "REASON", "NODE", "LATENCY", "NOTES")
 	for i := range rows {
 		d := &rows[i]
@@ -117,7 +117,7 @@ func (con *console) writeDeliveryRows(t *table, rows []admin.Delivery) {
 	}
 }
 
-func formatDeliveryNotes(d *admin.Delivery) string {
+func formatDeliveryNotes(d *apitypes.Delivery) string {
 	var notes []string
 	switch {
 	case d.Unmerged:
@@ -174,11 +174,11 @@ func groupID(receiver string, groupLabels map[string]string) string {
 }
 
 // fetch returns up to q.Limit deliveries that match both q and the filter.
-func (s *deliveryFilter) fetch(ctx context.Context, c *client.Client, q client.DeliveryQuery) ([]admin.Delivery, error) {
+func (s *deliveryFilter) fetch(ctx context.Context, c *client.Client, q client.DeliveryQuery) ([]apitypes.Delivery, error) {
 	if len(s.matchers) == 0 {
 		return c.Deliveries(ctx, q)
 	}
-	limit, out := q.Limit, []admin.Delivery{}
+	limit, out := q.Limit, []apitypes.Delivery{}
 	q.Limit = deliveryPageSize
 	for {
 		page, err := c.Deliveries(ctx, q)
@@ -202,7 +202,7 @@ func (s *deliveryFilter) fetch(ctx context.Context, c *client.Client, q client.D
 
 // matches reports whether d matches the filter. It records deliveries for which this cannot be
 // decided.
-func (s *deliveryFilter) matches(d *admin.Delivery) bool {
+func (s *deliveryFilter) matches(d *apitypes.Delivery) bool {
 	groupLabels := route.ParseKeyLabels(d.Group)
 	var missing []string
 	for _, m := range s.matchers {

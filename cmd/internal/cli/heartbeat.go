@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -78,7 +78,7 @@ func newHeartbeatForgetCmd(r *remote) *cobra.Command {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				forgotten, err := c.ForgetHeartbeat(ctx, args[0], admin.Forget{Labels: labels})
+				forgotten, err := c.ForgetHeartbeat(ctx, args[0], apitypes.ForgetHeartbeatRequest{Labels: labels})
 				if err != nil {
 					return err
 				}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -23,7 +24,9 @@ func newLeaveCmd(s Streams) *cobra.Command {
 	}, s)
 	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.Leave(ctx, *force) })
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
+			return c.Leave(ctx, *force)
+		})
 	}
 	return cmd
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -18,7 +18,7 @@ func newNoteCmd(s Streams) *cobra.Command {
 }
 
 func newNoteAddCmd(r *remote) *cobra.Command {
-	var n admin.NewNote
+	var n apitypes.CreateNoteRequest
 	cmd := &cobra.Command{
 		Use:   "add MATCHER...",
 		Short: "Add a note to an alert's group and print its ID",

@@ -70,14 +70,14 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 		select {
 		case <-time.After(joinPollInterval):
 		case <-ctx.Done():
-			return last, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", last.Did)
+			return last, fmt.Errorf("the join has not finished: %s\nHint: the node keeps trying; repeat this command to see the outcome", last.Message)
 		}
 		result, err := c.Join(ctx, request)
 		apiErr, responded := errors.AsType[*client.Error](err)
 		switch {
 		case err == nil:
 			if last = result; result.Import != nil {
-				last.Did = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
+				last.Message = fmt.Sprintf("this node is a member of cluster %s now", result.Import.Cluster)
 			}
 		case responded && (apiErr.Status == http.StatusUnauthorized || apiErr.Status == http.StatusForbidden):
 			return last, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
@@ -93,7 +93,7 @@ func (con *console) printJoin(result model.JoinResult) error {
 	if con.output == formatJSON {
 		return printJSON(con.stdout, result)
 	}
-	con.printf("%s\n", result.Did)
+	con.printf("%s\n", result.Message)
 	im := result.Import
 	if im == nil {
 		return nil
@@ -151,7 +151,7 @@ func newAdmitCmd(r *remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return r.con.print(map[string]string{"did": message}, func(t *table) { t.row(message) })
+				return r.con.print(map[string]string{"message": message}, func(t *table) { t.row(message) })
 			})
 		},
 	}

@@ -27,7 +27,7 @@ func TestRaftJoinAwaitsTheOutcome(t *testing.T) {
 		case 2:
 			panic(http.ErrAbortHandler) // the node restarts
 		case 3:
-			result = model.JoinResult{Did: "nothing to do", Import: &model.JoinImport{
+			result = model.JoinResult{Message: "nothing to do", Import: &model.JoinImport{
 				Cluster: "c1", Silences: 2, ConfigVersion: 7, ConfigChanged: true,
 				Refused: []model.RefusedImport{{Kind: "silence", ID: "s1", Reason: "denied"}},
 			}}

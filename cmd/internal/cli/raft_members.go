@@ -7,14 +7,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
 const nodeArg = "a node ID or name from list-peers"
 
 // changeMember runs a membership change and prints its result.
-func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (client.Did, error)) error {
+func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *client.Client) (apitypes.ChangeResult, error)) error {
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		done := r.con.startProgress("waiting for the cluster")
 		result, err := do(ctx, c)
@@ -22,7 +22,7 @@ func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *clie
 		if err != nil {
 			return err
 		}
-		r.con.printf("%s\n", result.Did)
+		r.con.printf("%s\n", result.Message)
 		if r.con.output == formatJSON {
 			return printJSON(r.con.stdout, result)
 		}
@@ -30,63 +30,72 @@ func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *clie
 	})
 }
 
-// withPeerChange makes c apply verb to the node named by its first argument. If force is not empty,
-// it adds a --force flag with that help text.
-func withPeerChange(r *remote, c *cobra.Command, verb, force string) *cobra.Command {
-	change := admin.PeerChange{Verb: verb}
-	if force != "" {
-		c.Flags().BoolVar(&change.Force, "force", false, force)
-	}
-	if c.Args == nil {
-		c.Args = argsBetween(1, 1, nodeArg)
-	}
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if verb == "address" {
-			change.Address = args[1]
-		}
-		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) {
-			return c.ChangePeer(ctx, args[0], change)
-		})
-	}
-	return c
-}
-
 func newRemovePeerCmd(r *remote) *cobra.Command {
-	return withPeerChange(r, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "remove-peer ID|NAME",
 		Short: "Remove a node from the cluster",
 		Long: "Remove a node from the cluster, whether or not it is running. The last voter cannot be\n" +
 			"removed. Removing a voter that the quorum depends on requires --force, and blocks\n" +
 			"writes until enough nodes are back.",
-	}, "remove", forceQuorumHelp)
+		Args: argsBetween(1, 1, nodeArg),
+	}
+	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
+			return c.RemovePeer(ctx, args[0], *force)
+		})
+	}
+	return cmd
 }
 
 func newPromoteCmd(r *remote) *cobra.Command {
-	return withPeerChange(r, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "promote ID|NAME",
 		Short: "Promote a node to voter",
 		Long: "Promote a node to voter as soon as it has caught up. New nodes are promoted\n" +
 			"automatically, so this is needed only after demote.",
-	}, "promote", "")
+		Args: argsBetween(1, 1, nodeArg),
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
+			return c.PromotePeer(ctx, args[0])
+		})
+	}
+	return cmd
 }
 
 func newDemoteCmd(r *remote) *cobra.Command {
-	return withPeerChange(r, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "demote ID|NAME",
 		Short: "Demote a node to non-voter",
 		Long:  "Demote a node to non-voter. It still replicates the log and sends notifications.",
-	}, "demote", forceQuorumHelp)
+		Args:  argsBetween(1, 1, nodeArg),
+	}
+	force := cmd.Flags().Bool("force", false, forceQuorumHelp)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
+			return c.DemotePeer(ctx, args[0], *force)
+		})
+	}
+	return cmd
 }
 
 func newSetAddressCmd(r *remote) *cobra.Command {
-	return withPeerChange(r, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "set-address ID|NAME ADDRESS",
 		Short: "Set a node's cluster address",
 		Long: "Set a node's cluster address (host:port). A running node advertises its own address\n" +
 			"(--raft.advertise-address), so this is needed only if the node is unreachable at the\n" +
 			"address that the cluster has on record.",
 		Args: argsBetween(2, 2, "a node ID or name, and host:port"),
-	}, "address", "Proceed even if the node advertises a different address.")
+	}
+	force := cmd.Flags().Bool("force", false, "Proceed even if the node advertises a different address.")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
+			return c.SetPeerAddress(ctx, args[0], args[1], *force)
+		})
+	}
+	return cmd
 }
 
 func newTransferLeadershipCmd(r *remote) *cobra.Command {
@@ -96,13 +105,15 @@ func newTransferLeadershipCmd(r *remote) *cobra.Command {
 		Args:  argsBetween(0, 1, "at most one node ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to := strings.Join(args, "")
-			return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (client.Did, error) { return c.TransferLeadership(ctx, to) })
+			return r.changeMember(cmd, func(ctx context.Context, c *client.Client) (apitypes.ChangeResult, error) {
+				return c.TransferLeadership(ctx, to)
+			})
 		},
 	}
 }
 
 func newAddPeerCmd(r *remote) *cobra.Command {
-	var p client.NewPeer
+	var p apitypes.AddPeerRequest
 	return &cobra.Command{
 		Use:   "add-peer ID ADDRESS",
 		Short: "Add a node by its ID and Raft address",

@@ -11,7 +11,7 @@ import (
 
 	"tocsin/cluster/pki"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -51,7 +51,7 @@ func newJoinTokenCreateCmd(r *remote) *cobra.Command {
 				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				t, err := c.CreateJoinToken(ctx, admin.NewJoinToken{TTL: int64(o.ttl.Seconds()), Uses: o.uses})
+				t, err := c.CreateJoinToken(ctx, apitypes.CreateJoinTokenRequest{TTL: int64(o.ttl.Seconds()), Uses: o.uses})
 				if err != nil {
 					return out.discard(err)
 				}

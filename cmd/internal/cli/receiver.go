@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -43,7 +43,7 @@ func newReceiverListCmd(r *remote) *cobra.Command {
 }
 
 func newReceiverTestCmd(r *remote) *cobra.Command {
-	var test admin.ReceiverTest
+	var test apitypes.TestReceiverRequest
 	cmd := &cobra.Command{
 		Use:   "test RECEIVER",
 		Short: "Send a test notification to a receiver",
@@ -78,7 +78,7 @@ func newReceiverTestCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func writeTestResultRows(t *table, results []admin.Tried) {
+func writeTestResultRows(t *table, results []apitypes.TestResult) {
 	t.row("INTEGRATION", "RESULT", "LATENCY", "RESPONSE")
 	for i := range results {
 		item := &results[i]
@@ -98,7 +98,7 @@ func writeTestResultRows(t *table, results []admin.Tried) {
 }
 
 // checkTestResults returns an error if the receiver has no integrations or any of them failed.
-func checkTestResults(receiver string, results []admin.Tried) error {
+func checkTestResults(receiver string, results []apitypes.TestResult) error {
 	failed := 0
 	for i := range results {
 		if !results[i].OK {

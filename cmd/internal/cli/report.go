@@ -12,7 +12,7 @@ import (
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -57,7 +57,7 @@ func newReportCmd(s Streams) *cobra.Command {
 const maxNoisyGroups = 5
 
 // formatReport renders r as Markdown.
-func formatReport(r *admin.Report) string {
+func formatReport(r *apitypes.Report) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("**On call, %s to %s UTC**\n", r.Since.UTC().Format("Jan 2 15:04"), r.Until.UTC().Format("Jan 2 15:04"))
@@ -69,23 +69,23 @@ func formatReport(r *admin.Report) string {
 	if r.Truncated {
 		line("The history was truncated, so the oldest notifications are not counted.")
 	}
-	writeSection(&b, "Noisiest", r.Noisiest[:min(len(r.Noisiest), maxNoisyGroups)], func(g admin.ReportGroup) string {
+	writeSection(&b, "Noisiest", r.Noisiest[:min(len(r.Noisiest), maxNoisyGroups)], func(g apitypes.ReportGroup) string {
 		return fmt.Sprintf("%s: %s to %s, last at %s", codeSpan(formatGroupKey(g.Group)), pluralize(g.Times, "time"), singleLine(g.Receiver), formatClock(g.Last))
 	})
-	writeSection(&b, "Failed notifications", r.Failed, func(f admin.ReportFailure) string {
+	writeSection(&b, "Failed notifications", r.Failed, func(f apitypes.ReportFailure) string {
 		state := "**still failing**"
 		if f.Works {
 			state = "works again"
 		}
 		return fmt.Sprintf("%s of %s: %s, last at %s, %s. %s", why.IntegrationName(f.Integration), singleLine(f.Receiver), pluralize(f.Times, "time"), formatClock(f.Last), state, singleLine(f.Error))
 	})
-	writeSection(&b, "Active silences", r.Silences, func(s admin.ReportSilence) string {
+	writeSection(&b, "Active silences", r.Silences, func(s apitypes.ReportSilence) string {
 		return fmt.Sprintf("%s until %s, by %s: %s", codeSpan(s.Matchers), s.EndsAt.UTC().Format("Jan 2 15:04"), singleLine(s.CreatedBy), singleLine(s.Comment))
 	})
 	if r.MoreSilences > 0 {
 		line("- and %d more", r.MoreSilences)
 	}
-	writeSection(&b, "Changes", r.Changes, func(c admin.ReportChange) string {
+	writeSection(&b, "Changes", r.Changes, func(c apitypes.ReportChange) string {
 		text := fmt.Sprintf("%s %s: %s", formatClock(c.At), singleLine(c.Who), c.Action)
 		if c.Outcome != "ok" {
 			text += " (" + c.Outcome + ")"

@@ -9,8 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
-	"tocsin/httpapi/access"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -69,7 +68,7 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 		return err
 	}
 	return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-		t, err := c.CreateToken(ctx, admin.NewToken{Name: f.name, Role: f.role, Team: f.team, TTL: int64(time.Duration(ttl).Seconds())})
+		t, err := c.CreateToken(ctx, apitypes.CreateTokenRequest{Name: f.name, Role: f.role, Team: f.team, TTL: int64(time.Duration(ttl).Seconds())})
 		if err != nil {
 			return out.discard(err)
 		}
@@ -83,20 +82,20 @@ func (r *remote) createToken(cmd *cobra.Command, f tokenFlags) error {
 // warnIfAnonymousCanWrite warns if a team could bypass its token's restrictions by sending no
 // token.
 func (r *remote) warnIfAnonymousCanWrite(ctx context.Context, c *client.Client) {
-	if a, err := c.Access(ctx); err == nil && a.Anonymous.Allows(access.Ingest) {
+	if a, err := c.Access(ctx); err == nil && !rejectsAnonymousAlerts(&a) {
 		fmt.Fprintf(r.con.stderr, "Warning: requests without a token have the role %s, for the alerts of all teams. `tocsin help access` shows how to restrict them.\n", a.Anonymous)
 	}
 }
 
 // formatRole returns the role of t, with its team if it has one.
-func formatRole(t admin.Token) string {
+func formatRole(t apitypes.Token) string {
 	if t.Team == "" {
-		return t.Role.String()
+		return t.Role
 	}
-	return t.Role.String() + " (team " + t.Team + ")"
+	return t.Role + " (team " + t.Team + ")"
 }
 
-func (con *console) printToken(t admin.Token, out *secretFile) error {
+func (con *console) printToken(t apitypes.Token, out *secretFile) error {
 	if out != nil {
 		if err := out.write(t.Secret); err != nil {
 			return fmt.Errorf("token %s was created but not saved: %w\nHint: revoke it with `tocsin token revoke %s`", t.Name, err, t.Name)
@@ -113,7 +112,7 @@ func (con *console) printToken(t admin.Token, out *secretFile) error {
 	return nil
 }
 
-func formatTokenExpiry(t admin.Token) string {
+func formatTokenExpiry(t apitypes.Token) string {
 	if t.Expires.IsZero() {
 		return "never expires"
 	}
@@ -137,7 +136,7 @@ func newTokenListCmd(r *remote) *cobra.Command {
 	}
 }
 
-func writeTokenRows(t *table, all []admin.Token) {
+func writeTokenRows(t *table, all []apitypes.Token) {
 	t.row("NAME", "ROLE", "CREATED", "BY", "EXPIRES", "ID")
 	for _, k := range all {
 		expires := "never"
@@ -188,7 +187,7 @@ func (r *remote) confirmRevoke(cmd *cobra.Command, name string) error {
 	ask := false
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) error {
 		all, err := c.Tokens(ctx)
-		if err != nil || !slices.ContainsFunc(all, func(t admin.Token) bool { return t.Name == name && t.Role == access.Ingest && !t.Expired }) {
+		if err != nil || !slices.ContainsFunc(all, func(t apitypes.Token) bool { return t.Name == name && t.Role == apitypes.RoleIngest && !t.Expired }) {
 			return err
 		}
 		a, err := c.Access(ctx)

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
-	"tocsin/dispatcher/why"
-	"tocsin/httpapi/admin"
+	"tocsin/dispatcher/why/timeline"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -57,9 +57,9 @@ const (
 type topClient interface {
 	Groups(ctx context.Context, receiver string, filter []string) ([]client.AlertGroup, error)
 	PutSilence(context.Context, client.Silence) (string, error)
-	Acks(context.Context) ([]admin.Ack, error)
-	AddAck(context.Context, admin.NewAck) (admin.Ack, error)
-	Why(ctx context.Context, filter []string) (why.Answer, error)
+	Acks(context.Context) ([]apitypes.Ack, error)
+	AddAck(context.Context, apitypes.CreateAckRequest) (apitypes.Ack, error)
+	Why(ctx context.Context, filter []string) (timeline.Answer, error)
 	Address() string
 }
 
@@ -78,7 +78,7 @@ type topModel struct {
 	// acked holds the authors of acknowledgements by alert fingerprint.
 	acked map[string][]string
 	// timeline, if not nil, is shown instead of the list.
-	timeline *timeline
+	timeline *timelineView
 	// prompt, if not nil, is the input line being edited.
 	prompt *prompt
 	// notice is the outcome of the last action.
@@ -97,7 +97,7 @@ func newTopModel(ctx context.Context, node topClient, r *remote) *topModel {
 type (
 	refreshedMsg struct {
 		groups []client.AlertGroup
-		acks   []admin.Ack
+		acks   []apitypes.Ack
 		err    error
 	}
 	refreshDueMsg struct{}
@@ -132,7 +132,7 @@ func (t *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case noticeMsg:
 		t.notice = msg.text
 	case timelineMsg:
-		t.notice, t.timeline = "", &timeline{lines: msg.lines}
+		t.notice, t.timeline = "", &timelineView{lines: msg.lines}
 	case tea.PasteMsg:
 		if t.prompt != nil {
 			t.appendInput(msg.Content)
@@ -282,7 +282,7 @@ func (t *topModel) selectedMatchers() []string {
 
 // acknowledge returns a command that acknowledges the selected group.
 func (t *topModel) acknowledge() tea.Cmd {
-	n := admin.NewAck{Matchers: t.selectedMatchers()}
+	n := apitypes.CreateAckRequest{Matchers: t.selectedMatchers()}
 	if n.Matchers == nil {
 		return nil
 	}

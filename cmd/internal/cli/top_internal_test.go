@@ -11,9 +11,9 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
 
-	"tocsin/dispatcher/why"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -22,21 +22,21 @@ type fakeTop struct {
 	groups []client.AlertGroup
 	err    error
 	put    client.Silence
-	acks   []admin.Ack
+	acks   []apitypes.Ack
 	asked  []string
 }
 
-func (f *fakeTop) Acks(context.Context) ([]admin.Ack, error) { return f.acks, f.err }
+func (f *fakeTop) Acks(context.Context) ([]apitypes.Ack, error) { return f.acks, f.err }
 
-func (f *fakeTop) AddAck(_ context.Context, n admin.NewAck) (admin.Ack, error) {
-	a := admin.Ack{By: "ann", Firing: 1, Until: model.At(topNow.Add(time.Hour)), Alerts: []admin.AckedAlert{{Fingerprint: "Slow"}}}
-	f.asked, f.acks = n.Matchers, []admin.Ack{a}
+func (f *fakeTop) AddAck(_ context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
+	a := apitypes.Ack{By: "ann", Firing: 1, Until: model.At(topNow.Add(time.Hour)), Alerts: []apitypes.AckedAlert{{Fingerprint: "Slow"}}}
+	f.asked, f.acks = n.Matchers, []apitypes.Ack{a}
 	return a, f.err
 }
 
-func (f *fakeTop) Why(_ context.Context, filter []string) (why.Answer, error) {
+func (f *fakeTop) Why(_ context.Context, filter []string) (timeline.Answer, error) {
 	f.asked = filter
-	return why.Answer{Nothing: []string{"one", "two", "three", "four", "five", "six", "seven", "eight"}}, f.err
+	return timeline.Answer{Nothing: []string{"one", "two", "three", "four", "five", "six", "seven", "eight"}}, f.err
 }
 
 func (f *fakeTop) Groups(context.Context, string, []string) ([]client.AlertGroup, error) {

@@ -7,8 +7,8 @@ import (
 	tea "charm.land/bubbletea/v2"
 )
 
-// timeline is the scrollable output of why.
-type timeline struct {
+// timelineView is the scrollable output of why.
+type timelineView struct {
 	lines  []string
 	offset int // index of the first visible line
 }

@@ -107,8 +107,8 @@ receivers: [{name: hook, webhook_configs: [{url: %s}]}]
 	node1.run("tocsin status", true)
 
 	var again struct {
-		Did    string
-		Import struct{ Silences int }
+		Message string
+		Import  struct{ Silences int }
 	}
 	if err := json.Unmarshal([]byte(node2.run("tocsin raft join node1 -o json", true, "nothing to do")), &again); err != nil || again.Import.Silences != 1 {
 		t.Errorf("repeated join: %+v, %v", again, err)

@@ -1,4 +1,4 @@
-package why
+package timeline
 
 import (
 	"cmp"
@@ -6,13 +6,10 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
-
-	"tocsin/dispatcher"
 )
 
 // width is that of a terminal.
@@ -58,11 +55,11 @@ func (s *Explanation) write(b *strings.Builder, now time.Time) {
 	wrap(b, "", s.Verdict.Text(now))
 	column := 0
 	for i := range s.Steps {
-		column = max(column, len(clock(s.Steps[i].At.Time, now)))
+		column = max(column, len(Clock(s.Steps[i].At.Time, now)))
 	}
 	for i := range s.Steps {
 		step := &s.Steps[i]
-		wrap(b, fmt.Sprintf("  %-*s  ", column, clock(step.At.Time, now)), step.Sentence(now))
+		wrap(b, fmt.Sprintf("  %-*s  ", column, Clock(step.At.Time, now)), step.Sentence(now))
 	}
 }
 
@@ -112,8 +109,8 @@ func in(d time.Duration) string {
 	return " in " + Span(d)
 }
 
-// clock is a time for people, in UTC: with its day if that is another.
-func clock(t, now time.Time) string {
+// Clock is a time for people, in UTC: with its day if that is another.
+func Clock(t, now time.Time) string {
 	if t, now = t.UTC(), now.UTC(); t.YearDay() == now.YearDay() && t.Year() == now.Year() {
 		return t.Format("15:04:05")
 	}
@@ -169,41 +166,4 @@ func wrap(b *strings.Builder, column, text string) {
 		line, empty = line+word, false
 	}
 	b.WriteString(line + "\n")
-}
-
-// services are the names of integrations that are not just their type with a capital.
-var services = map[string]string{ // only read
-	"pagerduty": "PagerDuty", "opsgenie": "OpsGenie", "victorops": "VictorOps", "sns": "SNS", "msteams": "Teams",
-	"msteamsv2": "Teams", "wechat": "WeChat", "rocketchat": "Rocket.Chat", "incidentio": "incident.io", "jira": "Jira",
-}
-
-// IntegrationName is the service of an identity such as "slack/4be1c2".
-func IntegrationName(identity string) string {
-	kind, _, _ := strings.Cut(identity, "/")
-	if name := services[kind]; name != "" || kind == "" {
-		return cmp.Or(name, "Integration")
-	}
-	return strings.ToUpper(kind[:1]) + kind[1:]
-}
-
-// IntegrationNames numbers those of the same service.
-func IntegrationNames(all []dispatcher.Outlook) []string {
-	ids := make([]string, len(all))
-	for i := range all {
-		ids[i] = all[i].Integration
-	}
-	return namesOf(ids)
-}
-
-func namesOf(identities []string) []string {
-	seen := make(map[string]int)
-	names := make([]string, len(identities))
-	for i, id := range identities {
-		name := IntegrationName(id)
-		if seen[name]++; seen[name] > 1 {
-			name += " " + strconv.Itoa(seen[name])
-		}
-		names[i] = name
-	}
-	return names
 }

@@ -1,0 +1,46 @@
+package why
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"tocsin/dispatcher"
+)
+
+// services are the names of integrations that are not just their type with a capital.
+var services = map[string]string{ // only read
+	"pagerduty": "PagerDuty", "opsgenie": "OpsGenie", "victorops": "VictorOps", "sns": "SNS", "msteams": "Teams",
+	"msteamsv2": "Teams", "wechat": "WeChat", "rocketchat": "Rocket.Chat", "incidentio": "incident.io", "jira": "Jira",
+}
+
+// IntegrationName is the service of an identity such as "slack/4be1c2".
+func IntegrationName(identity string) string {
+	kind, _, _ := strings.Cut(identity, "/")
+	if name := services[kind]; name != "" || kind == "" {
+		return cmp.Or(name, "Integration")
+	}
+	return strings.ToUpper(kind[:1]) + kind[1:]
+}
+
+// IntegrationNames numbers those of the same service.
+func IntegrationNames(all []dispatcher.Outlook) []string {
+	ids := make([]string, len(all))
+	for i := range all {
+		ids[i] = all[i].Integration
+	}
+	return namesOf(ids)
+}
+
+func namesOf(identities []string) []string {
+	seen := make(map[string]int)
+	names := make([]string, len(identities))
+	for i, id := range identities {
+		name := IntegrationName(id)
+		if seen[name]++; seen[name] > 1 {
+			name += " " + strconv.Itoa(seen[name])
+		}
+		names[i] = name
+	}
+	return names
+}

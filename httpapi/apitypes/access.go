@@ -1,0 +1,96 @@
+package apitypes
+
+import (
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Role names. See "tocsin help access" for the permissions of each role.
+const (
+	RoleNone     = "none"
+	RoleIngest   = "ingest"
+	RoleViewer   = "viewer"
+	RoleOperator = "operator"
+	RoleAdmin    = "admin"
+	RolePartner  = "partner"
+)
+
+// Token describes an API token.
+type Token struct {
+	Name      string     `json:"name"`
+	Role      string     `json:"role"`
+	Team      string     `json:"team,omitempty"`
+	ID        string     `json:"id"`
+	Created   model.Time `json:"created,omitzero"`
+	CreatedBy string     `json:"created_by,omitempty"`
+	// Expires is zero if the token never expires.
+	Expires model.Time `json:"expires,omitzero"`
+	Expired bool       `json:"expired,omitempty"`
+	// Secret is set only in the response that creates the token.
+	Secret string `json:"secret,omitempty"`
+}
+
+// CreateTokenRequest is the body of POST /tokens.
+type CreateTokenRequest struct {
+	Name string `json:"name"`
+	Role string `json:"role"`
+	// Team restricts the token to a team defined in tocsin.yml.
+	Team string `json:"team,omitempty"`
+	// TTL is the token's lifetime in seconds. With 0, the token never expires.
+	TTL int64 `json:"ttl_seconds,omitempty"`
+}
+
+// AccessPolicy is the response of GET and PUT /access.
+type AccessPolicy struct {
+	// Anonymous is the role of requests without a token.
+	Anonymous string `json:"anonymous"`
+	// Loopback is set if requests over loopback have the admin role.
+	Loopback bool `json:"loopback"`
+	// Tokens is the number of API tokens.
+	Tokens int `json:"tokens"`
+	// CutOff lists the senders that recently posted alerts to this node without a token, and
+	// that the policy now rejects.
+	CutOff []AlertSender `json:"cut_off,omitempty"`
+	// Refused lists the senders whose alerts this node recently rejected.
+	Refused []AlertSender `json:"posts_refused,omitempty"`
+}
+
+// AlertSender is an address that posted alerts to a node in the last five minutes.
+type AlertSender struct {
+	Address string `json:"address"`
+	// Posts is the number of requests.
+	Posts int `json:"posts"`
+	// Last is the time of the latest request.
+	Last time.Time `json:"last"`
+	// Reason is the metric label for why the latest request was rejected. It is empty if the
+	// request was accepted.
+	Reason string `json:"reason,omitempty"`
+	// Local is set if the requests came from the node's own machine.
+	Local bool `json:"local,omitempty"`
+}
+
+// SetAccessRequest is the body of PUT /access. A nil field leaves that setting unchanged.
+type SetAccessRequest struct {
+	Anonymous *string `json:"anonymous,omitempty"`
+	Loopback  *bool   `json:"loopback,omitempty"`
+}
+
+// AuditEntry is an entry of the audit log.
+type AuditEntry struct {
+	Seq uint64     `json:"seq"`
+	At  model.Time `json:"at,omitzero"`
+	// Who is the name of the actor.
+	Who string `json:"who"`
+	// From is the address that the request came from.
+	From     string `json:"from,omitempty"`
+	Node     string `json:"node,omitempty"`
+	NodeName string `json:"node_name,omitempty"`
+	// Action has the form noun.verb, such as silence.create.
+	Action  string `json:"action"`
+	Target  string `json:"target,omitempty"`
+	Outcome string `json:"outcome"`
+	Detail  string `json:"detail,omitempty"`
+	// Index is the Raft log index of the change.
+	Index uint64 `json:"index"`
+}

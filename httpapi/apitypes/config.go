@@ -1,0 +1,58 @@
+package apitypes
+
+import "tocsin/fsm/model"
+
+// ConfigVersion is a version of the configuration, with secrets masked. Listings omit the files.
+type ConfigVersion struct {
+	Rev     uint64     `json:"rev"`
+	Hash    string     `json:"hash"`
+	Active  bool       `json:"active"`
+	Author  string     `json:"author,omitempty"`
+	Comment string     `json:"comment,omitempty"`
+	At      model.Time `json:"at,omitzero"`
+	// Unchanged is set if a proposal equals the active version, so no version was created.
+	Unchanged bool `json:"unchanged,omitempty"`
+	// FileWarnings lists settings that are valid but cannot work. Only POST /config sets it.
+	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
+	// DifferingFile is the path of the responding node's configuration file if that differs from
+	// the active version. Only GET /config sets it.
+	DifferingFile string `json:"differing_file,omitempty"`
+	// YAML is the text of alertmanager.yml.
+	YAML      string `json:"yaml,omitempty"`
+	Templates []File `json:"templates,omitempty"`
+	// Tocsin is the text of tocsin.yml.
+	Tocsin string `json:"tocsin,omitempty"`
+	// Teams holds the team files. The name of each is the team's name.
+	Teams []File `json:"teams,omitempty"`
+}
+
+// File is a template or team file.
+type File struct {
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
+
+// ConfigDiff is the response of GET /config/diff. From and To are version numbers.
+type ConfigDiff struct {
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+	model.ConfigDiff
+}
+
+// ConfigProposal is the body of POST /config, /config/check and /config/plan. Omitted files keep
+// their current contents.
+type ConfigProposal struct {
+	// Team limits the change to that team's file, which is replaced with YAML or with its
+	// contents in FromRev. An empty YAML removes the file.
+	Team      string `json:"team,omitempty"`
+	YAML      string `json:"yaml,omitempty"`
+	Templates []File `json:"templates,omitempty"`
+	// Tocsin is the text of tocsin.yml. An empty string removes the file.
+	Tocsin  *string `json:"tocsin,omitempty"`
+	Author  string  `json:"author,omitempty"`
+	Comment string  `json:"comment,omitempty"`
+	// BaseRev, if not 0, is the version that must be active for the change to apply.
+	BaseRev uint64 `json:"base_rev,omitempty"`
+	// FromRev, if not 0, is an older version to apply instead of files.
+	FromRev uint64 `json:"from_rev,omitempty"`
+}

@@ -1,0 +1,33 @@
+package apitypes
+
+import "tocsin/fsm/model"
+
+// DeliveryKey identifies the notifications of one alert group to one integration of a receiver.
+type DeliveryKey struct {
+	Receiver    string `json:"receiver"`
+	Integration string `json:"integration"`
+	Group       string `json:"group"`
+}
+
+// Delivery is an entry of the delivery history: a notification or a failed attempt.
+type Delivery struct {
+	// Seq is the position in the history, or 0 if Unmerged is set.
+	Seq uint64 `json:"seq"`
+	ID  string `json:"id"`
+	DeliveryKey
+	Node     model.NodeID `json:"node"`
+	NodeName string       `json:"node_name,omitempty"`
+	// Outcome is "sent", "failed" or "expired".
+	Outcome    string     `json:"outcome"`
+	Reason     string     `json:"reason"`
+	Firing     uint32     `json:"firing"`
+	Resolved   uint32     `json:"resolved"`
+	Tries      uint32     `json:"tries"`
+	At         model.Time `json:"at"`
+	TookMillis int64      `json:"took_ms"`
+	Error      string     `json:"error,omitempty"`
+	// Degraded is set if the notification was sent without a quorum.
+	Degraded bool `json:"degraded,omitempty"`
+	// Unmerged is set if such a notification is not in the replicated history yet.
+	Unmerged bool `json:"unmerged,omitempty"`
+}

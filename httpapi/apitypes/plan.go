@@ -1,0 +1,76 @@
+package apitypes
+
+import "tocsin/fsm/model"
+
+// ConfigPlan is the response of POST /config/plan. It describes what applying a proposal would do.
+type ConfigPlan struct {
+	// BaseRev is the active version.
+	BaseRev uint64 `json:"base_rev"`
+	// Changes is set if the proposal differs from the active version in more than formatting.
+	Changes bool `json:"changes"`
+	model.ConfigDiff
+	// Problems lists validation errors. If there are any, the plan is not computed.
+	Problems model.ConfigProblems `json:"problems,omitempty"`
+	// Objections lists the voters that cannot load the proposal.
+	Objections []NodeProblems  `json:"objections,omitempty"`
+	Receivers  ReceiverChanges `json:"receivers"`
+	// Alerts is the number of firing alerts.
+	Alerts         int                   `json:"alerts"`
+	Moves          []RoutingChange       `json:"moves"`
+	Notifications  []PlannedNotification `json:"notifications"`
+	MissedResolved []MissedResolved      `json:"missed_resolved"`
+	// Warnings describes the effects on heartbeats, escalations and limits.
+	Warnings []string `json:"warnings,omitempty"`
+	// FileWarnings lists settings that are valid but cannot work.
+	FileWarnings model.ConfigProblems `json:"file_warnings,omitempty"`
+	// Truncated is set if a list was cut to MaxLimit entries.
+	Truncated bool `json:"more,omitempty"`
+}
+
+// NodeProblems explains why a node cannot load a configuration.
+type NodeProblems struct {
+	Node     string               `json:"node"`
+	Problems model.ConfigProblems `json:"problems"`
+}
+
+// ReceiverChanges lists the names of the receivers that a proposal affects.
+type ReceiverChanges struct {
+	Added   []string `json:"added,omitempty"`
+	Removed []string `json:"removed,omitempty"`
+	Changed []string `json:"changed,omitempty"`
+}
+
+// RoutingChange describes firing alerts that would move between the same destinations.
+type RoutingChange struct {
+	Alerts int `json:"alerts"`
+	// Example holds the labels of one of the alerts.
+	Example map[string]string `json:"example"`
+	From    []Destination     `json:"from"`
+	To      []Destination     `json:"to"`
+}
+
+// Destination is a receiver and group that an alert is routed to.
+type Destination struct {
+	Receiver string `json:"receiver"`
+	// Group is Alertmanager's group key.
+	Group string `json:"group"`
+	// Muted is "inhibition", "mute_time_interval" or "active_time_interval" if the configuration
+	// mutes the alert there, and empty otherwise.
+	Muted string `json:"muted,omitempty"`
+}
+
+// PlannedNotification is a notification that the change would trigger.
+type PlannedNotification struct {
+	DeliveryKey
+	Reason  string            `json:"reason"`
+	Firing  int               `json:"firing"`
+	Example map[string]string `json:"example"`
+}
+
+// MissedResolved is an integration that was notified of firing alerts and would never receive
+// their resolved notification.
+type MissedResolved struct {
+	DeliveryKey
+	Alerts  int               `json:"alerts"`
+	Example map[string]string `json:"example"`
+}

@@ -1,0 +1,26 @@
+package apitypes
+
+import "tocsin/fsm/model"
+
+// AddPeerRequest is the body of POST /raft/peers.
+type AddPeerRequest struct {
+	ID model.NodeID `json:"id"`
+	// Address is the node's Raft address, as host:port.
+	Address string `json:"address"`
+}
+
+// ChangeResult is the response to a membership change.
+type ChangeResult struct {
+	// Message describes the outcome in one sentence.
+	Message string `json:"message"`
+	// Peers lists the nodes after the change.
+	Peers []model.Peer `json:"peers"`
+}
+
+// CreateJoinTokenRequest is the body of POST /raft/tokens.
+type CreateJoinTokenRequest struct {
+	// TTL is the token's lifetime in seconds, from 1 to ten years.
+	TTL int64 `json:"ttl_seconds"`
+	// Uses is the number of nodes that may join with the token: at most 1000, or 0 for no limit.
+	Uses int `json:"uses"`
+}

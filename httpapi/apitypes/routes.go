@@ -1,0 +1,35 @@
+package apitypes
+
+// Route is a node of the routing tree.
+type Route struct {
+	ID             string   `json:"id"`
+	Receiver       string   `json:"receiver"`
+	Matchers       []string `json:"matchers,omitempty"`
+	Continue       bool     `json:"continue,omitempty"`
+	GroupBy        []string `json:"group_by,omitempty"`
+	GroupWait      string   `json:"group_wait"`
+	GroupInterval  string   `json:"group_interval"`
+	RepeatInterval string   `json:"repeat_interval"`
+	Routes         []Route  `json:"routes,omitempty"`
+}
+
+// RouteTestResult is the response of GET /config/routes/test. It shows where version Rev routes
+// a label set.
+type RouteTestResult struct {
+	Rev       uint64         `json:"rev"`
+	Receivers []string       `json:"receivers"`
+	Routes    []MatchedRoute `json:"routes"`
+}
+
+// MatchedRoute is a route that matches a label set.
+type MatchedRoute struct {
+	ID             string `json:"id"`
+	Receiver       string `json:"receiver"`
+	GroupKey       string `json:"group_key"`
+	GroupWait      string `json:"group_wait"`
+	RepeatInterval string `json:"repeat_interval"`
+	// MutedIn describes when time intervals mute the route.
+	MutedIn []string `json:"muted_in,omitempty"`
+	// Integrations lists the receiver's integrations. It is set only for the active version.
+	Integrations []string `json:"integrations,omitempty"`
+}
