@@ -3,14 +3,9 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"net/url"
-	"regexp"
-	"strings"
 
 	"github.com/labstack/echo/v4"
-	"github.com/labstack/echo/v4/middleware"
 
-	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
 	"tocsin/httpapi/intake"
@@ -34,12 +29,6 @@ type Server struct {
 	door          *intake.Door
 	pages         *ui.Pages
 	servers       serverSet
-}
-
-// errorHandler writes the error responses for all paths below a base path.
-type errorHandler struct {
-	below string
-	fault echo.HTTPErrorHandler
 }
 
 // New returns a Server and registers its metrics. It returns ErrOptions if opts is incomplete or
@@ -139,144 +128,5 @@ func (s *Server) routeOutsidePrefix() {
 	s.echo.GET("/", func(c echo.Context) error { return c.Redirect(http.StatusFound, s.prefix) })
 	s.echo.GET(s.prefix, func(c echo.Context) error {
 		return c.Redirect(http.StatusMovedPermanently, s.prefix+"/")
-	})
-}
-
-// handleError writes err in the format of the API that the request belongs to.
-func (s *Server) handleError(err error, c echo.Context) {
-	if c.Response().Committed {
-		return
-	}
-	path := trimRoutePrefix(s.prefix, c.Request().URL.Path)
-	for _, f := range s.errorHandlers {
-		if path == f.below || strings.HasPrefix(path, f.below+"/") {
-			f.fault(err, c)
-			return
-		}
-	}
-	if no, ok := model.AsError(err); ok && access.OffersSignIn(c) {
-		if err = s.pages.Refuse(c, no); err == nil {
-			return
-		}
-	}
-	if model.IsTemporary(err) {
-		if err = s.pages.Unavailable(c, err); err == nil {
-			return
-		}
-	}
-	writePlainError(err, c)
-}
-
-// corsMaxAge is how long browsers may cache a preflight response, in seconds.
-const corsMaxAge = 600
-
-// useOriginChecks installs the cross-origin rules. Pages whose origin matches Web.CORSOrigin may
-// call API v2; other cross-origin requests may not change anything. Clients other than browsers are
-// not affected.
-func (s *Server) useOriginChecks() error {
-	allowed, err := s.opts.Web.origin()
-	if err != nil {
-		return err
-	}
-	s.echo.Use(s.rejectCrossOrigin)
-	if allowed == nil {
-		return nil
-	}
-	s.echo.Use(middleware.CORSWithConfig(middleware.CORSConfig{
-		Skipper:         func(c echo.Context) bool { return !s.isAPIv2(c.Request()) },
-		AllowOriginFunc: func(origin string) (bool, error) { return allowed.MatchString(origin), nil },
-		AllowMethods:    []string{http.MethodGet, http.MethodPost, http.MethodDelete},
-		MaxAge:          corsMaxAge,
-	}))
-	return nil
-}
-
-func (s *Server) isAPIv2(r *http.Request) bool {
-	return strings.HasPrefix(trimRoutePrefix(s.prefix, r.URL.Path), "/api/v2/")
-}
-
-// rejectCrossOrigin protects against cross-site request forgery. API v2 needs no such check: it
-// accepts only JSON, which browsers do not send to another origin without a preflight.
-func (s *Server) rejectCrossOrigin(next echo.HandlerFunc) echo.HandlerFunc {
-	guard := http.NewCrossOriginProtection()
-	return func(c echo.Context) error {
-		if r := c.Request(); !s.isAPIv2(r) && guard.Check(r) != nil && !s.isOwnOriginBehindProxy(r) {
-			return &model.Error{
-				Kind: model.ErrPermissionDenied, Message: "cross-origin request denied",
-				Hint: "behind a reverse proxy, pass the Host header on, or set --web.external-url to the URL that browsers use",
-			}
-		}
-		return next(c)
-	}
-}
-
-// isOwnOriginBehindProxy reports whether a request comes from this node's web UI through a proxy
-// that rewrites Host. Over plain HTTP, browsers send no Sec-Fetch-Site, so the check relies on
-// Origin. Another site cannot forge X-Forwarded-Host, because that would need a preflight.
-func (s *Server) isOwnOriginBehindProxy(r *http.Request) bool {
-	origin, err := url.Parse(r.Header.Get("Origin"))
-	if err != nil || origin.Host == "" || r.Header.Get("Sec-Fetch-Site") != "" {
-		return false
-	}
-	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
-	external := s.opts.Web.ExternalURL
-	return strings.EqualFold(origin.Host, forwarded) ||
-		external != nil && origin.Scheme == external.Scheme && strings.EqualFold(origin.Host, strings.TrimSuffix(external.Host, ":80"))
-}
-
-// trimRoutePrefix returns path without prefix, or "" if path is not below prefix.
-func trimRoutePrefix(prefix, path string) string {
-	rest, ok := strings.CutPrefix(path, prefix)
-	if !ok || rest != "" && rest[0] != '/' {
-		return ""
-	}
-	return rest
-}
-
-// withPrefix returns a handler that adds prefix to the paths that lack it.
-func withPrefix(prefix string, h http.Handler) http.Handler {
-	if prefix == "" {
-		return h
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if trimRoutePrefix(prefix, r.URL.Path) == "" {
-			r = withPath(r, func(path string) string { return prefix + path })
-		}
-		h.ServeHTTP(w, r)
-	})
-}
-
-// withPath returns a shallow copy of r whose path is rewritten by change.
-func withPath(r *http.Request, change func(string) string) *http.Request {
-	other, u := *r, *r.URL
-	u.Path = change(u.Path)
-	if u.RawPath != "" {
-		u.RawPath = change(u.RawPath)
-	}
-	other.URL = &u
-	return &other
-}
-
-var repeatedSlashes = regexp.MustCompile("//+")
-
-// withCleanPath returns a handler that removes repeated and trailing slashes from the path. A
-// client whose base URL ends in a slash posts alerts to //api/v2/alerts, and not every client
-// follows the redirect that Alertmanager sends. Index pages keep their trailing slash, because
-// their links are relative to it.
-func withCleanPath(prefix string, h http.Handler) http.Handler {
-	tidy := func(path string) string {
-		path = repeatedSlashes.ReplaceAllString(path, "/")
-		switch short := strings.TrimSuffix(path, "/"); short {
-		case "", prefix, prefix + "/debug/pprof":
-			return path
-		default:
-			return short
-		}
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if path := r.URL.Path; strings.HasSuffix(path, "/") || strings.Contains(path, "//") {
-			r = withPath(r, tidy)
-		}
-		h.ServeHTTP(w, r)
 	})
 }

@@ -1,0 +1,86 @@
+package access
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"tocsin/fsm/model"
+)
+
+// Peer holds the credentials of a client of the admin socket.
+type Peer struct {
+	// UID is the user ID, or -1 if it is unknown.
+	UID int
+}
+
+type peerKey struct{}
+
+// WithPeer marks ctx as the context of a connection to the admin socket.
+func WithPeer(ctx context.Context, p Peer) context.Context {
+	return context.WithValue(ctx, peerKey{}, p)
+}
+
+// forwardingHeaders are the headers by which proxies mark a forwarded request.
+var forwardingHeaders = [...]string{
+	"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-Ip", "Via",
+}
+
+// identifyByAddress returns the caller of a request without credentials: an admin on the node's own
+// machine, and otherwise anonymous.
+func (g *Gate) identifyByAddress(r *http.Request, n *snapshot) caller {
+	if p, ok := r.Context().Value(peerKey{}).(Peer); ok {
+		name := "unix"
+		if p.UID >= 0 {
+			name += ":" + strconv.Itoa(p.UID)
+		}
+		return caller{actor: model.Actor{Name: name}, role: Admin}
+	}
+	if !n.policy.LoopbackOff && isLocal(r) {
+		return caller{actor: model.Actor{Name: Local}, role: Admin}
+	}
+	return caller{actor: model.Actor{Name: Anonymous, Address: remoteHost(r)}, role: n.policy.Anonymous, anonymous: true}
+}
+
+// isLocal reports whether a request comes from this machine. The connection must come from a
+// loopback address, and nothing may suggest a proxy or DNS rebinding:
+//
+//   - The request has no forwarding header.
+//   - It does not use HTTP/1.0. By default nginx proxies with HTTP/1.0, adds no header, and
+//     sets Host to the upstream address.
+//   - Host is a loopback name. After DNS rebinding it is the attacker's name, and behind a
+//     TCP proxy it is the machine's.
+func isLocal(r *http.Request) bool {
+	if !r.ProtoAtLeast(1, 1) {
+		return false
+	}
+	for _, h := range forwardingHeaders {
+		if r.Header.Get(h) != "" {
+			return false
+		}
+	}
+	ip := net.ParseIP(remoteHost(r))
+	return ip != nil && ip.IsLoopback() && isLoopback(r.Host)
+}
+
+func isLoopback(host string) bool {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	host = strings.Trim(host, "[]")
+	if ip := net.ParseIP(host); ip != nil {
+		return ip.IsLoopback()
+	}
+	return strings.EqualFold(host, "localhost")
+}
+
+// remoteHost returns the IP address of the client, or "" on the admin socket.
+func remoteHost(r *http.Request) string {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return ""
+	}
+	return host
+}

@@ -1,0 +1,81 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// teamRoutes lists the routes, beyond a viewer's, that a team's token may use if it has the
+// required role. Each of them keeps its changes within TeamOf. A new route is closed to teams until
+// it is listed here.
+var teamRoutes = []string{
+	"POST /api/v1/alerts", "POST /api/v2/alerts",
+	"POST /api/v2/silences", "DELETE /api/v2/silence/:silenceID",
+	"POST /silences", "POST /silence-expire", "POST /silence-extend", "POST /silence-renew", "POST /silence-skip",
+	"POST " + acksPath, "DELETE " + acksPath + "/:id", "GET /ack", "POST /ack", "POST /ack-end",
+	"POST " + notesPath, "DELETE " + notesPath + "/:id", "GET /note", "POST /note", "POST /note-remove",
+	"POST " + adminPath + "/receivers/:name/test", "POST /receiver-test",
+	"POST " + adminPath + "/config", "PUT " + adminPath + "/config", "POST " + adminPath + "/config/check", "POST " + adminPath + "/config/plan",
+	"GET " + adminPath + "/audit",
+}
+
+func isTeamRoute(method, path string) bool {
+	return slices.Contains(teamRoutes, method+" "+strings.TrimSuffix(path, "/"))
+}
+
+// resolveTeam replaces the name of the caller's team with its configuration. It returns an error if
+// the team does not exist, or if the route is closed to teams.
+func (g *Gate) resolveTeam(who *caller, need requirement) *model.Error {
+	if who.team == nil || need.role == None || need.role == Viewer {
+		return nil
+	}
+	t := g.teams()[who.team.Name]
+	switch {
+	case !need.openToTeams:
+		return TeamError(who.team, "this request affects the whole cluster")
+	case t == nil:
+		return TeamError(who.team, config.ExtensionsFile+" has no such team")
+	}
+	who.team = t
+	return nil
+}
+
+// TeamError returns the error for a request that reaches beyond the caller's team. detail completes
+// the message.
+func TeamError(t *config.Team, detail string) *model.Error {
+	return &model.Error{
+		Kind: model.ErrPermissionDenied, Cause: reason(reasonRole),
+		Message: fmt.Sprintf("this token is for the team %s, and %s", t.Name, detail), Hint: "see `tocsin help teams`",
+	}
+}
+
+type teamKey struct{}
+
+// TeamOf returns the team of the request's token, or nil. On routes that need only Viewer, only its
+// Name is set.
+func TeamOf(ctx context.Context) *config.Team {
+	t, _ := ctx.Value(teamKey{}).(*config.Team)
+	return t
+}
+
+// TeamName returns the name of the team of the request's token, or "".
+func TeamName(ctx context.Context) string {
+	if t := TeamOf(ctx); t != nil {
+		return t.Name
+	}
+	return ""
+}
+
+// CheckReceiverTest returns an error if the caller belongs to a team that does not own the
+// receiver.
+func CheckReceiverTest(ctx context.Context, receiver string) error {
+	if t := TeamOf(ctx); t != nil && !t.Owns(receiver) {
+		return TeamError(t, "the names of its receivers begin with "+t.Name+"/")
+	}
+	return nil
+}

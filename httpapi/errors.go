@@ -1,0 +1,88 @@
+package httpapi
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/respond"
+)
+
+// errorHandler writes the error responses for all paths below a base path.
+type errorHandler struct {
+	basePath string
+	handle   echo.HTTPErrorHandler
+}
+
+// handleError writes err in the format of the API that the request belongs to.
+func (s *Server) handleError(err error, c echo.Context) {
+	if c.Response().Committed {
+		return
+	}
+	path := trimRoutePrefix(s.prefix, c.Request().URL.Path)
+	for _, f := range s.errorHandlers {
+		if path == f.basePath || strings.HasPrefix(path, f.basePath+"/") {
+			f.handle(err, c)
+			return
+		}
+	}
+	if no, ok := model.AsError(err); ok && access.OffersSignIn(c) {
+		if err = s.pages.Refuse(c, no); err == nil {
+			return
+		}
+	}
+	if model.IsTemporary(err) {
+		if err = s.pages.Unavailable(c, err); err == nil {
+			return
+		}
+	}
+	writePlainError(err, c)
+}
+
+// writePlainError writes an error outside the APIs, with the texts of Alertmanager's router.
+func writePlainError(err error, c echo.Context) {
+	status := http.StatusInternalServerError
+	var he *echo.HTTPError
+	if errors.As(err, &he) {
+		status = he.Code
+	}
+	text := http.StatusText(status)
+	if e, ok := model.AsError(err); ok && access.IsDenied(e) {
+		status, text = respond.Status(e.Kind), respond.WithHint(e)
+	}
+	if status == http.StatusNotFound {
+		text = "404 page not found"
+	}
+	http.Error(c.Response(), text, status)
+}
+
+// recoverPanics responds with 500 if a handler panics, instead of dropping the connection. If the
+// response has already begun, it is aborted, so that the client does not take it for complete.
+func (s *Server) recoverPanics(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			v := recover()
+			if v == nil {
+				return
+			}
+			if v == http.ErrAbortHandler {
+				panic(v)
+			}
+			s.metrics.panics.Inc()
+			s.opts.Logger.LogAttrs(r.Context(), slog.LevelError, "Panic while serving request",
+				slog.String("method", r.Method), slog.String("path", r.URL.Path),
+				slog.Any("panic", v), slog.String("stack", string(debug.Stack())))
+			if out, ok := w.(*countingWriter); ok && out.written {
+				panic(http.ErrAbortHandler)
+			}
+			http.Error(w, "Internal error. See the node's log.", http.StatusInternalServerError)
+		}()
+		next.ServeHTTP(w, r)
+	})
+}

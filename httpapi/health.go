@@ -1,0 +1,73 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/labstack/echo/v4"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/respond"
+)
+
+// routeHealth adds the health, reload and metrics endpoints.
+func (s *Server) routeHealth(g *echo.Group) {
+	for path, h := range map[string]echo.HandlerFunc{
+		"/-/healthy": s.healthy, "/-/ready": s.ready, "/-/quorum": s.quorum,
+	} {
+		g.GET(path, h)
+		g.HEAD(path, h)
+	}
+	g.POST("/-/reload", s.reload)
+	if s.opts.Gatherer != nil {
+		g.GET("/metrics", echo.WrapHandler(promhttp.InstrumentMetricHandler(s.opts.Registerer,
+			promhttp.HandlerFor(s.opts.Gatherer, promhttp.HandlerOpts{}))))
+	}
+}
+
+// healthy reports that the process is serving. It ignores the cluster: a partitioned node is
+// healthy, because it still sends notifications.
+func (s *Server) healthy(c echo.Context) error { return writeText(c, http.StatusOK, "OK") }
+
+// ready reports whether the node can accept alerts.
+func (s *Server) ready(c echo.Context) error {
+	if err := s.opts.Ready(); err != nil {
+		return writeText(c, http.StatusServiceUnavailable, fmt.Sprintf("Not ready: %v.\n", err))
+	}
+	return writeText(c, http.StatusOK, "OK")
+}
+
+// quorum reports whether the cluster can accept writes through this node.
+func (s *Server) quorum(c echo.Context) error {
+	st := s.opts.Status().Cluster
+	leader := st.LeaderName()
+	if !st.Quorum.Held {
+		r := model.NoQuorum(leader)
+		respond.SetRetryAfter(c.Response(), r)
+		return writeText(c, http.StatusServiceUnavailable, r.Error()+"\n")
+	}
+	return writeText(c, http.StatusOK, fmt.Sprintf("OK: %s is the leader, %d of %d voters are reachable.\n",
+		leader, st.Quorum.Reachable, st.Quorum.Voters))
+}
+
+func (s *Server) reload(c echo.Context) error {
+	if err := s.opts.Reload(c.Request().Context()); err != nil {
+		status := http.StatusInternalServerError
+		// Alertmanager responds to every failed reload with 500. A conflict and a missing quorum
+		// get their own status, because the file is not at fault.
+		if e, ok := model.AsError(err); ok && (e.Temporary() || e.Kind == model.ErrConflict) {
+			status, err = respond.Status(e.Kind), e
+			respond.SetRetryAfter(c.Response(), e)
+		}
+		http.Error(c.Response(), fmt.Sprintf("failed to reload config: %s", err), status)
+	}
+	return nil
+}
+
+func writeText(c echo.Context, status int, s string) error {
+	if c.Request().Method == http.MethodHead {
+		return c.NoContent(status)
+	}
+	return c.String(status, s)
+}

@@ -1,0 +1,64 @@
+package httpapi
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+// trimRoutePrefix returns path without prefix, or "" if path is not below prefix.
+func trimRoutePrefix(prefix, path string) string {
+	rest, ok := strings.CutPrefix(path, prefix)
+	if !ok || rest != "" && rest[0] != '/' {
+		return ""
+	}
+	return rest
+}
+
+// withPrefix returns a handler that adds prefix to the paths that lack it.
+func withPrefix(prefix string, h http.Handler) http.Handler {
+	if prefix == "" {
+		return h
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if trimRoutePrefix(prefix, r.URL.Path) == "" {
+			r = withPath(r, func(path string) string { return prefix + path })
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// withPath returns a shallow copy of r whose path is rewritten by change.
+func withPath(r *http.Request, change func(string) string) *http.Request {
+	other, u := *r, *r.URL
+	u.Path = change(u.Path)
+	if u.RawPath != "" {
+		u.RawPath = change(u.RawPath)
+	}
+	other.URL = &u
+	return &other
+}
+
+var repeatedSlashes = regexp.MustCompile("//+")
+
+// withCleanPath returns a handler that removes repeated and trailing slashes from the path. A
+// client whose base URL ends in a slash posts alerts to //api/v2/alerts, and not every client
+// follows the redirect that Alertmanager sends. Index pages keep their trailing slash, because
+// their links are relative to it.
+func withCleanPath(prefix string, h http.Handler) http.Handler {
+	tidy := func(path string) string {
+		path = repeatedSlashes.ReplaceAllString(path, "/")
+		switch short := strings.TrimSuffix(path, "/"); short {
+		case "", prefix, prefix + "/debug/pprof":
+			return path
+		default:
+			return short
+		}
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if path := r.URL.Path; strings.HasSuffix(path, "/") || strings.Contains(path, "//") {
+			r = withPath(r, tidy)
+		}
+		h.ServeHTTP(w, r)
+	})
+}
