@@ -9,27 +9,28 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/enroll"
 	"tocsin/cluster/members"
 	"tocsin/fsm/model"
 )
 
 // having is a secure node whose file has these secrets; guarded, if there are any.
 func having(secrets ...string) option {
-	return proving(cluster.Proof{Secrets: secrets, Guarded: len(secrets) > 0})
+	return proving(enroll.Proof{Secrets: secrets, Guarded: len(secrets) > 0})
 }
 
-func proving(p cluster.Proof) option {
+func proving(p enroll.Proof) option {
 	return func(o *cluster.Options) {
 		o.Security.OverInjected = true
-		o.Security.Proofs = func() (active, file *cluster.Proof) { return nil, &p }
+		o.Security.Proofs = func() (active, file *enroll.Proof) { return nil, &p }
 	}
 }
 
 // guarded is a file that has something to steal and nothing that proves anything; passwords
 // is one with what somebody has chosen.
-var guarded = proving(cluster.Proof{Guarded: true})
+var guarded = proving(enroll.Proof{Guarded: true})
 
-func passwords(text string) option { return proving(cluster.Proof{Passwords: text, Guarded: true}) }
+func passwords(text string) option { return proving(enroll.Proof{Passwords: text, Guarded: true}) }
 
 // isOut checks that a node got nothing of a cluster: no certificate, no state, no vote.
 func (r *rig) isOut(n *node, members ...*node) {
@@ -55,7 +56,7 @@ const (
 	unsure = "is it of the right cluster?"
 )
 
-// TestWhoMayJoin: the rows of the table in cluster.Proof, at a cluster whose nodes name
+// TestWhoMayJoin: the rows of the table in enroll.Proof, at a cluster whose nodes name
 // each other. Who is refused reads why, and so do the members.
 func TestWhoMayJoin(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -20,7 +20,7 @@ type disk struct {
 	hangApply  chan struct{}
 }
 
-var _ cluster.DiskFaults = (*disk)(nil)
+var _ consensus.DiskFaults = (*disk)(nil)
 
 func (d *disk) BeforeWrite() error { return d.wait(&d.hang, &d.log) }
 

@@ -65,7 +65,7 @@ type Options struct {
 	// Alertmanager's defaults.
 	Gossip gossip.Timing
 	// Timing are Raft's and the claims' timings; zero fields take defaults.
-	Timing Timing
+	Timing consensus.Timing
 	// Retention is how long expired silences, idle ledger entries and the
 	// delivery history are kept. Default 120 h.
 	Retention time.Duration
@@ -96,8 +96,8 @@ type Options struct {
 
 	Security   Security
 	Transports Transports
-	Disk       DiskFaults // fails or delays Raft's writes; default none
-	LogLimit   int64      // for tests: the Raft log is cut above so many bytes
+	Disk       consensus.DiskFaults // fails or delays Raft's writes; default none
+	LogLimit   int64                // for tests: the Raft log is cut above so many bytes
 }
 
 // Transports replace the network, for tests. Nil fields mean the real one.
@@ -144,20 +144,10 @@ type Security struct {
 	// none otherwise. For tests.
 	OverInjected bool
 	// Proofs is enroll.Options.Proofs.
-	Proofs func() (active, file *Proof)
+	Proofs func() (active, file *enroll.Proof)
 }
 
 // wantsTLS reports whether there is to be TLS.
 func (o *Options) wantsTLS() bool {
 	return o.Transports.Stream == nil || o.Security.OverInjected
 }
-
-// The types of the parts that a Node's callers use.
-type (
-	// Timing bounds elections, claims and faults.
-	Timing = consensus.Timing
-	// DiskFaults is called before every write, for tests.
-	DiskFaults = consensus.DiskFaults
-	// Proof holds the secrets by which nodes prove that they have a configuration.
-	Proof = enroll.Proof
-)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"tocsin/fsm"
 	"tocsin/fsm/model"
 	"tocsin/store"
 	"tocsin/store/atomicfile"
@@ -87,66 +86,55 @@ func (j Join) Save(dir string) error {
 // ResumeJoin advances an admitted join to phase JoinImporting: it moves the files of the old
 // cluster aside and gives the node its new identity. It returns the join, which is the zero Join if
 // there never was one. Errors: store.ErrLocked, and those of LoadJoin and of the disk.
-func (f Folder) ResumeJoin() (Join, error) {
-	j, err := LoadJoin(f.Dir)
+func ResumeJoin(dir string) (Join, error) {
+	j, err := LoadJoin(dir)
 	if err == nil && j.Phase == JoinAdmitted {
-		if err = f.moveAside(j.KeptIn); err == nil {
+		if err = moveAside(dir, j.KeptIn); err == nil {
 			j.Phase = JoinMoved
-			err = j.Save(f.Dir)
+			err = j.Save(dir)
 		}
 	}
 	if err == nil && j.Phase == JoinMoved {
-		if err = f.installIdentity(j); err == nil {
+		if err = installIdentity(dir, j); err == nil {
 			j.Phase, j.Credentials = JoinImporting, nil
-			err = j.Save(f.Dir)
+			err = j.Save(dir)
 		}
 	}
 	return j, err
 }
 
 // moveAside moves the files that belong to a cluster into a subdirectory. The alerts stay.
-func (f Folder) moveAside(name string) error {
-	if f.has(StateFile) {
+func moveAside(dir, name string) error {
+	path := filepath.Join(dir, StateFile)
+	if _, err := os.Lstat(path); err == nil {
 		// Opening the state fails if another process still runs the node.
-		n, err := f.open(f.Dir)
+		state, err := store.OpenState(path, store.Options{})
 		if errors.Is(err, store.ErrLocked) {
 			return err
 		}
 		if err == nil {
-			if err := n.close(); err != nil {
+			if err := state.Close(); err != nil {
 				return err
 			}
 		}
 	}
-	kept := filepath.Join(f.Dir, name)
+	kept := filepath.Join(dir, name)
 	if err := os.MkdirAll(kept, 0o700); err != nil {
 		return err
 	}
 	for _, file := range []string{StateFile, LocalFile, Raft, CredentialsFile, IdentityFile} {
-		if err := os.Rename(filepath.Join(f.Dir, file), filepath.Join(kept, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Rename(filepath.Join(dir, file), filepath.Join(kept, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return errors.Join(atomicfile.SyncDir(kept), atomicfile.SyncDir(f.Dir))
+	return errors.Join(atomicfile.SyncDir(kept), atomicfile.SyncDir(dir))
 }
 
-func (f Folder) installIdentity(j Join) error {
+func installIdentity(dir string, j Join) error {
 	if j.Credentials != nil {
-		if err := atomicfile.Write(filepath.Join(f.Dir, CredentialsFile), j.Credentials); err != nil {
+		if err := atomicfile.Write(filepath.Join(dir, CredentialsFile), j.Credentials); err != nil {
 			return err
 		}
 	}
-	return Identity{ID: j.Node, Others: true}.Save(f.Dir)
-}
-
-// FinalState returns the state of a stopped node that was the only member of its cluster. It first
-// applies the whole log, because the state file lags behind it after a crash. Errors: those of
-// Inspect.
-func (f Folder) FinalState() (*fsm.View, error) {
-	n, _, raft, err := f.openAndInspect()
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", f.Dir, err)
-	}
-	_, err = n.raft.Replay(n.machine, raft, raft.Last)
-	return n.machine.View(), errors.Join(err, n.close())
+	return Identity{ID: j.Node, Others: true}.Save(dir)
 }

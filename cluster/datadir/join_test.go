@@ -41,7 +41,7 @@ func TestResumeJoinAfterCrash(t *testing.T) {
 		must(j.Save(dir))
 
 		for range 2 {
-			j, err := datadir.Folder{Dir: dir}.ResumeJoin()
+			j, err := datadir.ResumeJoin(dir)
 			must(err)
 			id, err := datadir.Load(dir)
 			must(err)

@@ -249,3 +249,20 @@ func (e identitySources) problem(id Identity) error {
 	}
 	return e.fault
 }
+
+// ErrNoNode means that a directory does not contain a node's data.
+var ErrNoNode = errors.New("the directory contains no node data")
+
+// ReadIdentity determines the identity of the stopped node in dir from the same sources as
+// Start.Identify, but writes nothing. It returns ErrNoNode if they do not identify a node.
+func ReadIdentity(dir string, raft consensus.Contents, m *fsm.Machine) (Identity, error) {
+	p, err := readIdentitySources(dir, raft)
+	if err != nil {
+		return Identity{}, err
+	}
+	id := p.identity(m)
+	if id.ID == "" {
+		return id, errors.Join(fmt.Errorf("%w that can be identified", ErrNoNode), p.problem(id))
+	}
+	return id, nil
+}

@@ -13,14 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The bounds of join tokens.
-const (
-	// MaxJoinTokens bounds those that a cluster keeps, expired ones included.
-	MaxJoinTokens = 256
-	// MaxJoinTTL and MaxJoinUses bound one.
-	MaxJoinTTL  = 10 * 365 * 24 * time.Hour
-	MaxJoinUses = 1000
-)
+// MaxJoinTokens limits the number of join tokens in a cluster, including expired ones.
+const MaxJoinTokens = 256
 
 var (
 	// ErrOwnCertificates says that the nodes have the operator's certificates,

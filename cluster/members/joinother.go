@@ -24,7 +24,7 @@ import (
 //  1. While it still runs its own cluster, it enrols in the other one and asks that leader whether
 //     it would add the node. A refusal changes nothing.
 //  2. It writes datadir.JoinFile, which commits it to the join.
-//  3. Its owner closes it, calls datadir.Folder.ResumeJoin, and opens it with Options.Join. From
+//  3. Its owner closes it, calls datadir.ResumeJoin, and opens it with Options.Join. From
 //     there on it joins like any new node.
 
 const (

@@ -56,7 +56,7 @@ type joiner struct {
 // resumeJoin performs step 2 if it is due, and loads the data that remains to be imported.
 func (n *Node) resumeJoin() error {
 	dir := n.opts.Settings.DataDir
-	record, err := recovered(n, filepath.Join(dir, datadir.JoinFile), datadir.Folder{Dir: dir, Now: n.opts.Now, Logger: n.opts.Logger}.ResumeJoin)
+	record, err := recovered(n, filepath.Join(dir, datadir.JoinFile), func() (datadir.Join, error) { return datadir.ResumeJoin(dir) })
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tocsin/cluster"
+	"tocsin/cluster/enroll"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -41,12 +41,12 @@ type proofs struct {
 // proofResult is the result of proofs.renew for version rev. It is immutable.
 type proofResult struct {
 	rev          uint64
-	active, file *cluster.Proof
+	active, file *enroll.Proof
 }
 
 // proven is what one configuration proves.
 type proven struct {
-	proof *cluster.Proof
+	proof *enroll.Proof
 	// sum identifies the texts that the proof was found in. problem is why it was not found the
 	// last time.
 	sum     [sha256.Size]byte
@@ -55,7 +55,7 @@ type proven struct {
 
 // both are the proofs for cluster.Security. There are none between the arrival of a version and
 // the next renew, because the version may have replaced the secrets.
-func (p *proofs) both() (active, file *cluster.Proof) {
+func (p *proofs) both() (active, file *enroll.Proof) {
 	r := p.last.Load()
 	if r == nil || r.rev != revOf(p.machine.View().Config()) {
 		return nil, nil
@@ -113,14 +113,14 @@ func (p *proofs) renew() {
 		r.active = r.file // the version's secrets cannot be read here
 	}
 	if v != nil && r.active != nil && !r.active.Guarded && p.stateHasSecrets(v.Rev) {
-		r.active = &cluster.Proof{Guarded: true}
+		r.active = &enroll.Proof{Guarded: true}
 	}
 	p.last.Store(r)
 }
 
 // newerFile returns the proof of this node's file without the withdrawn secrets. As for a reload,
 // the file counts only for what was written to it after the active version arrived.
-func (p *proofs) newerFile() *cluster.Proof {
+func (p *proofs) newerFile() *enroll.Proof {
 	if p.own.proof == nil {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (k *proven) secrets() []string {
 // opens what was closed.
 func (k *proven) renew(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
 	found, err := config.ProofOf(v, baseDir)
-	proof, old := cluster.Proof(found), k.proof
+	proof, old := enroll.Proof(found), k.proof
 	if err == nil {
 		k.problem = ""
 		if old != nil && k.sum == v.Sum() && len(proof.Secrets) < len(old.Secrets) {
@@ -187,6 +187,6 @@ func (k *proven) renew(v *model.ConfigVersion, baseDir string, log *slog.Logger)
 		log.Warn("not all secrets of the configuration can be read; other nodes are known by those that were read before", "err", err)
 	}
 	if old != nil && proof.Guarded && !old.Guarded {
-		k.proof = &cluster.Proof{Secrets: old.Secrets, Guarded: true}
+		k.proof = &enroll.Proof{Secrets: old.Secrets, Guarded: true}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/cluster"
+	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/config"
 )
@@ -219,7 +220,7 @@ type Replace struct {
 	Listeners []net.Listener
 	// Transports, Timing, LogLimit and Security are the cluster's.
 	Transports cluster.Transports
-	Timing     cluster.Timing
+	Timing     consensus.Timing
 	LogLimit   int64
 	Security   cluster.Security
 	// ReceiverDial opens all connections to receivers.

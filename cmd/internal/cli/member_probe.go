@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"tocsin/cluster/datadir"
+	"tocsin/cluster/recovery"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/client"
 )
@@ -23,7 +23,7 @@ const (
 // checkMembersStopped probes the other members of s and returns the names of those that do not
 // respond. It fails with hint if a member reports a quorum. Unless force is set, it also fails if
 // any member is running, because that member's changes could be lost.
-func (r *remote) checkMembersStopped(ctx context.Context, s *datadir.NodeState, force bool, hint string) (unreachable []string, err error) {
+func (r *remote) checkMembersStopped(ctx context.Context, s *recovery.NodeState, force bool, hint string) (unreachable []string, err error) {
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.ID == s.Node {
@@ -61,7 +61,7 @@ type memberProbe struct {
 }
 
 // probeMember reports whether m is running. It tries the member's API, then its cluster port.
-func probeMember(ctx context.Context, id model.ClusterID, m *datadir.Member) (a memberProbe, running bool) {
+func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (a memberProbe, running bool) {
 	a.name = cmp.Or(m.Name, string(m.ID))
 	if c, err := client.New(m.API, client.Options{}); m.API != "" && err == nil {
 		statusCtx, cancel := context.WithTimeout(ctx, probeStatusTimeout)

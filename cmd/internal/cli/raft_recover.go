@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/recovery"
 	"tocsin/fsm/model"
 	"tocsin/store"
 )
@@ -62,7 +63,7 @@ type recoverOptions struct {
 
 func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 	restrictUmask()
-	dir := datadir.Folder{Dir: o.dir, By: localActor()}
+	dir := recovery.Folder{Dir: o.dir, By: localActor()}
 	if o.rejoin {
 		return r.rejoin(dir, o)
 	}
@@ -108,7 +109,7 @@ func localActor() model.Actor {
 	return model.Actor{Name: "local"}
 }
 
-func (r *remote) rejoin(dir datadir.Folder, o *recoverOptions) error {
+func (r *remote) rejoin(dir recovery.Folder, o *recoverOptions) error {
 	s, err := dir.Inspect()
 	if err != nil && !errors.Is(err, datadir.ErrNoNode) {
 		return withDataDirHint(o.dir, err)
@@ -133,7 +134,7 @@ func (r *remote) rejoin(dir datadir.Folder, o *recoverOptions) error {
 	return r.con.printIfJSON(result)
 }
 
-func writeNodeStateRows(t *table, s *datadir.NodeState) {
+func writeNodeStateRows(t *table, s *recovery.NodeState) {
 	t.row("Cluster", string(s.Cluster))
 	t.row("Node", strings.TrimSpace(s.Name+" "+string(s.Node)))
 	t.row("Incarnation", s.Generation)
@@ -160,7 +161,7 @@ func writeNodeStateRows(t *table, s *datadir.NodeState) {
 
 // confirmClusterID requires the cluster's ID before a destructive action. It prompts if given is
 // empty.
-func (r *remote) confirmClusterID(s *datadir.NodeState, given, action string) error {
+func (r *remote) confirmClusterID(s *recovery.NodeState, given, action string) error {
 	if given == "" {
 		fmt.Fprintf(r.con.stderr, "This %s of cluster %s, index %d. Type the cluster's ID to continue: ", action, s.Cluster, s.LastIndex)
 		line, err := bufio.NewReader(r.con.stdin).ReadString('\n')

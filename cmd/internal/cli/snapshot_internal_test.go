@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tocsin/cluster/datadir"
+	"tocsin/cluster/recovery"
 	"tocsin/fsm/backup"
 )
 
@@ -26,8 +26,8 @@ func TestNextStepIsAlwaysTheSame(t *testing.T) {
 func TestBrokenOffIsNotDead(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	members := []datadir.Member{{ID: "n2", API: "127.0.0.1:1", Raft: "127.0.0.1:1"}}
-	if unreachable, err := (&remote{}).checkMembersStopped(ctx, &datadir.NodeState{Members: members}, false, ""); !errors.Is(err, context.Canceled) {
+	members := []recovery.Member{{ID: "n2", API: "127.0.0.1:1", Raft: "127.0.0.1:1"}}
+	if unreachable, err := (&remote{}).checkMembersStopped(ctx, &recovery.NodeState{Members: members}, false, ""); !errors.Is(err, context.Canceled) {
 		t.Errorf("silent are %v, %v", unreachable, err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tocsin/cluster/datadir"
+	"tocsin/cluster/recovery"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
@@ -189,7 +189,7 @@ func TestRecover(t *testing.T) {
 		t.Error(got)
 	}
 	_, err := backup.Read(bytes.NewReader(aBackup(t)), backup.Key{}, func(_ backup.Manifest, in io.Reader) error {
-		_, err := datadir.Folder{Dir: dir}.Found(in)
+		_, err := recovery.Folder{Dir: dir}.Found(in)
 		return err
 	})
 	if err != nil {

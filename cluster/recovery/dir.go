@@ -1,4 +1,4 @@
-package datadir
+package recovery
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
@@ -58,8 +59,6 @@ func idsOf(members []Member) []model.NodeID {
 var (
 	// ErrFolderUsed says that a folder belongs to a node already.
 	ErrFolderUsed = errors.New("the folder holds a node's data already")
-	// ErrNoNode says that a folder holds no data of a node.
-	ErrNoNode = errors.New("the folder holds no data of a node")
 )
 
 // Founded describes a cluster that was founded from a backup.
@@ -91,7 +90,7 @@ func (f Folder) found(state io.Reader) (out Founded, err error) {
 	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
 		return out, err
 	}
-	for _, name := range []string{IdentityFile, StateFile, LocalFile, Raft} {
+	for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.LocalFile, datadir.Raft} {
 		if _, err := os.Lstat(filepath.Join(f.Dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			return out, errors.Join(fmt.Errorf("%w: there is %s", ErrFolderUsed, name), err)
 		}
@@ -105,7 +104,7 @@ func (f Folder) found(state io.Reader) (out Founded, err error) {
 		return out, err
 	}
 	// The identity comes last: a folder without one belongs to no node.
-	for _, name := range []string{Raft, StateFile, IdentityFile} {
+	for _, name := range []string{datadir.Raft, datadir.StateFile, datadir.IdentityFile} {
 		if err := os.Rename(filepath.Join(work, name), filepath.Join(f.Dir, name)); err != nil {
 			return out, err
 		}
@@ -145,7 +144,7 @@ func (f Folder) foundIn(dir string, state io.Reader) (out Founded, err error) {
 			return Founded{}, err
 		}
 	}
-	n.identity = Identity{ID: NewNodeID(), Cluster: out.Cluster, Member: true}
+	n.identity = datadir.Identity{ID: datadir.NewNodeID(), Cluster: out.Cluster, Member: true}
 	out.Node = n.identity.ID
 	cmds, doubted := backup.ForNewCluster(v)
 	next := incarnation.Record{Node: out.Node, Backup: true}
@@ -166,7 +165,7 @@ func (f Folder) foundIn(dir string, state io.Reader) (out Founded, err error) {
 
 // stopped is a node that does not run, with its state open.
 type stopped struct {
-	identity Identity
+	identity datadir.Identity
 	machine  *fsm.Machine
 	raft     consensus.Files
 	close    func() error
@@ -178,7 +177,7 @@ func (f Folder) open(dir string) (*stopped, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	state, err := store.OpenState(filepath.Join(dir, StateFile), store.Options{Now: f.Now})
+	state, err := store.OpenState(filepath.Join(dir, datadir.StateFile), store.Options{Now: f.Now})
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +187,7 @@ func (f Folder) open(dir string) (*stopped, error) {
 	}
 	return &stopped{
 		machine: m,
-		raft:    consensus.FilesIn(filepath.Join(dir, Raft), log),
+		raft:    consensus.FilesIn(filepath.Join(dir, datadir.Raft), log),
 		close:   func() error { return errors.Join(m.Close(), state.Close()) },
 	}, nil
 }

@@ -1,15 +1,15 @@
-package datadir
+package recovery
 
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"tocsin/cluster/consensus"
+	"tocsin/cluster/datadir"
 	"tocsin/cluster/incarnation"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
@@ -60,34 +60,21 @@ func (f Folder) Inspect() (NodeState, error) {
 
 func (f Folder) openAndInspect() (n *stopped, s NodeState, raft consensus.Contents, err error) {
 	switch {
-	case !f.has(IdentityFile) && !f.has(Raft):
-		return nil, s, raft, fmt.Errorf("%w: there is no %s", ErrNoNode, IdentityFile)
-	case !f.has(StateFile):
-		return nil, s, raft, fmt.Errorf("%w: there is no %s", ErrNoNode, StateFile)
+	case !f.has(datadir.IdentityFile) && !f.has(datadir.Raft):
+		return nil, s, raft, fmt.Errorf("%w: there is no %s", datadir.ErrNoNode, datadir.IdentityFile)
+	case !f.has(datadir.StateFile):
+		return nil, s, raft, fmt.Errorf("%w: there is no %s", datadir.ErrNoNode, datadir.StateFile)
 	}
 	if n, err = f.open(f.Dir); err != nil {
 		return nil, s, raft, err
 	}
 	if raft, err = n.raft.Read(); err == nil {
-		n.identity, err = f.identify(raft, n.machine)
+		n.identity, err = datadir.ReadIdentity(f.Dir, raft, n.machine)
 	}
 	if err != nil {
 		return nil, s, raft, errors.Join(err, n.close())
 	}
 	return n, inspect(n, raft), raft, nil
-}
-
-// identify finds out which node it is, and writes nothing.
-func (f Folder) identify(raft consensus.Contents, m *fsm.Machine) (Identity, error) {
-	p, err := readIdentitySources(f.Dir, raft)
-	if err != nil {
-		return Identity{}, err
-	}
-	id := p.identity(m)
-	if id.ID == "" {
-		return id, errors.Join(fmt.Errorf("%w that can be identified", ErrNoNode), p.problem(id))
-	}
-	return id, nil
 }
 
 func inspect(n *stopped, raft consensus.Contents) NodeState {
@@ -163,9 +150,9 @@ func (f Folder) makeOnlyVoter() (out Result, err error) {
 		return out, nil
 	}
 	if s.Cluster == "" || s.LastIndex == 0 {
-		return out, fmt.Errorf("%w: this node was never a member of a cluster", ErrNoNode)
+		return out, fmt.Errorf("%w: this node was never a member of a cluster", datadir.ErrNoNode)
 	}
-	if out.Backup, err = f.keep(IdentityFile, StateFile, Raft); err != nil {
+	if out.Backup, err = f.keep(datadir.IdentityFile, datadir.StateFile, datadir.Raft); err != nil {
 		return out, err
 	}
 	if out.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
@@ -211,7 +198,7 @@ func (f Folder) Rejoin() (Result, error) {
 }
 
 func (f Folder) rejoin() (out Result, err error) {
-	if id, err := Load(f.Dir); err == nil && id.Replaces != "" && !f.has(StateFile) && !f.has(Raft) {
+	if id, err := datadir.Load(f.Dir); err == nil && id.Replaces != "" && !f.has(datadir.StateFile) && !f.has(datadir.Raft) {
 		out.NothingToDo, out.NewID = true, id.ID
 		return out, nil
 	}
@@ -224,15 +211,15 @@ func (f Folder) rejoin() (out Result, err error) {
 		return out, err
 	}
 	out.NodeState = s
-	if out.Backup, err = f.keep(IdentityFile, StateFile, Raft); err != nil {
+	if out.Backup, err = f.keep(datadir.IdentityFile, datadir.StateFile, datadir.Raft); err != nil {
 		return out, err
 	}
-	next := Identity{ID: NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, Others: true}
+	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, Others: true}
 	out.NewID = next.ID
 	if err := next.Save(f.Dir); err != nil {
 		return out, err
 	}
-	return out, errors.Join(os.RemoveAll(filepath.Join(f.Dir, Raft)), os.Remove(filepath.Join(f.Dir, StateFile)), atomicfile.SyncDir(f.Dir), f.chown())
+	return out, errors.Join(os.RemoveAll(filepath.Join(f.Dir, datadir.Raft)), os.Remove(filepath.Join(f.Dir, datadir.StateFile)), atomicfile.SyncDir(f.Dir), f.chown())
 }
 
 func (f Folder) has(name string) bool {
@@ -247,7 +234,7 @@ func (f Folder) keep(names ...string) (string, error) {
 		return "", err
 	}
 	for _, name := range names {
-		err := copyTree(filepath.Join(dir, name), filepath.Join(f.Dir, name))
+		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(f.Dir, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("keep %s: %w", name, err)
 		}
@@ -255,42 +242,14 @@ func (f Folder) keep(names ...string) (string, error) {
 	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(f.Dir))
 }
 
-// copyTree copies a file or a folder, synced.
-func copyTree(to, from string) error {
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(from, path)
-		if err != nil {
-			return err
-		}
-		switch dst := filepath.Join(to, rel); {
-		case d.IsDir():
-			return os.MkdirAll(dst, 0o700)
-		case d.Type().IsRegular():
-			return copyFile(dst, path)
-		default:
-			return nil
-		}
-	})
-}
-
-func copyFile(to, from string) error {
-	in, err := os.Open(from)
+// FinalState returns the state of a stopped node that was the only member of its cluster. It first
+// applies the whole log, because the state file lags behind it after a crash. Errors: those of
+// Inspect.
+func (f Folder) FinalState() (*fsm.View, error) {
+	n, _, raft, err := f.openAndInspect()
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("read %s: %w", f.Dir, err)
 	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Sync(), out.Close())
-}
-
-// Older reports whether the log of s ends before that of o.
-func (s NodeState) Older(o NodeState) bool {
-	return s.LastTerm < o.LastTerm || s.LastTerm == o.LastTerm && s.LastIndex < o.LastIndex
+	_, err = n.raft.Replay(n.machine, raft, raft.Last)
+	return n.machine.View(), errors.Join(err, n.close())
 }
