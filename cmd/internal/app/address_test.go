@@ -108,7 +108,7 @@ func TestValidate(t *testing.T) {
 		"defaults":      {func(*Settings) {}, nil},
 		"no clustering": {func(s *Settings) { s.Cluster = ClusterSettings{} }, nil},
 		"times": {
-			func(s *Settings) { s.Retention, s.Cluster.ProbeTimeout, s.Alerts.GCInterval = 0, -1, 0 },
+			func(s *Settings) { s.Retention, s.Cluster.Gossip.ProbeTimeout, s.Alerts.GCInterval = 0, -1, 0 },
 			[]string{"--data.retention", "--alerts.gc-interval", "--cluster.probe-timeout"},
 		},
 		"settle at once": {func(s *Settings) { s.Cluster.SettleTimeout = 0 }, nil},

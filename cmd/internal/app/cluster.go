@@ -12,7 +12,6 @@ import (
 
 	"tocsin/cluster"
 	"tocsin/cluster/datadir"
-	"tocsin/cluster/gossip"
 	"tocsin/store"
 )
 
@@ -66,30 +65,21 @@ func (n *Node) clusterOptions() cluster.Options {
 		RaftBind:        s.Raft.ListenAddress,
 		RaftAdvertise:   s.Raft.AdvertiseAddress,
 		APIAddress:      n.apiAddress(),
-		Gossip: gossip.Timing{
-			GossipInterval:      c.GossipInterval,
-			PushPullInterval:    c.PushPullInterval,
-			TCPTimeout:          c.TCPTimeout,
-			ProbeTimeout:        c.ProbeTimeout,
-			ProbeInterval:       c.ProbeInterval,
-			PeersResolveTimeout: c.ResolveTimeout,
-			ReconnectInterval:   c.ReconnectInterval,
-			ReconnectTimeout:    c.ReconnectTimeout,
-		},
-		Timing:     n.opts.Replace.Timing,
-		LogLimit:   n.opts.Replace.LogLimit,
-		Retention:  s.Retention,
-		Question:   ballots{n}.objectTo,
-		Examine:    examiner{n}.examineForOther,
-		Authorize:  n.authorizeWaiting(),
-		State:      n.state,
-		Machine:    n.machine,
-		Local:      n.local,
-		Logger:     n.opts.Logger,
-		Registerer: n.opts.Registerer,
-		Now:        n.opts.Now,
-		Elapsed:    n.opts.Elapsed,
-		Transports: n.opts.Replace.Transports,
+		Gossip:          c.Gossip,
+		Timing:          n.opts.Replace.Timing,
+		LogLimit:        n.opts.Replace.LogLimit,
+		Retention:       s.Retention,
+		Question:        ballots{n}.objectTo,
+		Examine:         examiner{n}.examineForOther,
+		Authorize:       n.authorizeWaiting(),
+		State:           n.state,
+		Machine:         n.machine,
+		Local:           n.local,
+		Logger:          n.opts.Logger,
+		Registerer:      n.opts.Registerer,
+		Now:             n.opts.Now,
+		Elapsed:         n.opts.Elapsed,
+		Transports:      n.opts.Replace.Transports,
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/gossip"
 	"tocsin/dispatcher/config"
 )
 
@@ -110,20 +111,11 @@ type ClusterSettings struct {
 	Peers            []string
 	// PeerTimeout is what a node without a quorum waits for each one before
 	// it in rank.
-	PeerTimeout      time.Duration
-	ResolveTimeout   time.Duration
-	GossipInterval   time.Duration
-	PushPullInterval time.Duration
-	TCPTimeout       time.Duration
-	ProbeTimeout     time.Duration
-	ProbeInterval    time.Duration
+	PeerTimeout time.Duration
+	Gossip      gossip.Timing
 	// SettleTimeout is not used: a node waits until it is a member.
 	SettleTimeout time.Duration
-	// ReconnectInterval is how often lost peers are tried again,
-	// ReconnectTimeout for how long.
-	ReconnectInterval time.Duration
-	ReconnectTimeout  time.Duration
-	Label             string
+	Label         string
 	// JoinTokenFile holds a join token; empty: none. TLSConfigFile names the
 	// operator's own certificates; empty: the cluster makes its own.
 	JoinTokenFile string
@@ -167,17 +159,19 @@ func DefaultSettings() Settings {
 			AdminSocket:     DefaultAdminSocket,
 		},
 		Cluster: ClusterSettings{
-			ListenAddress:     "0.0.0.0:" + usualPort,
-			PeerTimeout:       15 * time.Second,
-			ResolveTimeout:    15 * time.Second,
-			GossipInterval:    200 * time.Millisecond,
-			PushPullInterval:  time.Minute,
-			TCPTimeout:        10 * time.Second,
-			ProbeTimeout:      500 * time.Millisecond,
-			ProbeInterval:     time.Second,
-			SettleTimeout:     time.Minute,
-			ReconnectInterval: 10 * time.Second,
-			ReconnectTimeout:  6 * time.Hour,
+			ListenAddress: "0.0.0.0:" + usualPort,
+			PeerTimeout:   15 * time.Second,
+			Gossip: gossip.Timing{
+				PeersResolveTimeout: 15 * time.Second,
+				GossipInterval:      200 * time.Millisecond,
+				PushPullInterval:    time.Minute,
+				TCPTimeout:          10 * time.Second,
+				ProbeTimeout:        500 * time.Millisecond,
+				ProbeInterval:       time.Second,
+				ReconnectInterval:   10 * time.Second,
+				ReconnectTimeout:    6 * time.Hour,
+			},
+			SettleTimeout: time.Minute,
 		},
 	}
 }
