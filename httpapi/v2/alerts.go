@@ -15,11 +15,11 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// selection is what the parameters of a listing ask for.
+// listFilter holds the query parameters of a listing of alerts or groups.
 type selection struct {
 	filter    alert.Filter
 	receivers *receiverFilter
-	// Alerts in a state that is false are hidden.
+	// If one of these is false, alerts in that state are left out.
 	active, silenced, inhibited bool
 }
 
@@ -48,7 +48,7 @@ func (a *API) getAlerts(c echo.Context) error {
 	b.b = append(b.b, '[')
 	first := true
 	ctx, now := c.Request().Context(), a.opts.Now()
-	describe, justBefore := a.opts.Dispatcher.Describer(now), now.Add(-1) // at its very end an alert is shown
+	describe, justBefore := a.opts.Dispatcher.Describer(now), now.Add(-1) // an alert is still listed at the instant it ends
 	for r := range a.opts.Alerts.Candidates(s.filter) {
 		if ctx.Err() != nil {
 			break
@@ -74,10 +74,10 @@ func (a *API) getAlerts(c echo.Context) error {
 	return nil
 }
 
-// gone says in the log that a reader left before the end of an answer.
+// logDisconnect logs the error, if any, of writing to a client that has disconnected.
 func (a *API) gone(c echo.Context, err error) {
 	if err != nil {
-		a.opts.Logger.Debug("A reader left before the end of the answer", "path", c.Request().URL.Path, "err", err)
+		a.opts.Logger.Debug("Client disconnected during response", "path", c.Request().URL.Path, "err", err)
 	}
 }
 
@@ -94,14 +94,14 @@ func (a *API) postAlerts(c echo.Context) error {
 	if len(batch.Invalid) == 0 {
 		return c.NoContent(http.StatusOK)
 	}
-	// The response is Alertmanager's, but the valid alerts were taken.
+	// Respond with Alertmanager's error, although the valid alerts were accepted.
 	if schema, ok := errors.AsType[*alert.BodyError](batch.Err()); ok {
 		return &fault{Code: int(schema.Code), Message: intake.Complaint(&batch)}
 	}
 	return refusef(http.StatusBadRequest, "%s", intake.Complaint(&batch))
 }
 
-// bodyRefused says why a body of alerts was not taken at all.
+// alertsBodyError returns the response for a body from which no alert was accepted.
 func (a *API) bodyRefused(c echo.Context, err error) error {
 	if status, text, ok := respond.BodyError(err); ok {
 		return faultf(status, "%s", text)
@@ -110,8 +110,8 @@ func (a *API) bodyRefused(c echo.Context, err error) error {
 	if errors.As(err, &be) {
 		return &fault{Code: int(be.Code), Message: be.Error()}
 	}
-	// The sender broke off.
-	a.opts.Logger.Debug("A body did not arrive", "path", c.Request().URL.Path, "err", err)
+	// The client disconnected.
+	a.opts.Logger.Debug("Failed to read request body", "path", c.Request().URL.Path, "err", err)
 	return faultf(http.StatusBadRequest, "the request's body could not be read to its end")
 }
 
@@ -120,7 +120,7 @@ func (a *API) getGroups(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx := c.Request().Context() // once the reader has left, nothing passes
+	ctx := c.Request().Context() // once the client has disconnected, nothing matches
 	groups := a.opts.Dispatcher.Groups(dispatcher.GroupFilter{
 		Receiver: func(name string) bool { return ctx.Err() == nil && s.receivers.passes(name) },
 		Alert: func(al *alert.Alert, st dispatcher.AlertStatus) bool {
@@ -150,7 +150,7 @@ func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {
 	a.gone(c, b.finish())
 }
 
-// group appends one group, and reports whether it makes sense to go on.
+// appendGroup appends one group, and reports whether the client is still reading.
 func (b *buffer) group(g *dispatcher.GroupView) bool {
 	b.raw(`{"alerts":[`)
 	for i := range alert.Prefetched(g.Alerts, func(a dispatcher.GroupedAlert) *alert.Alert { return a.Alert }) {
@@ -188,7 +188,7 @@ func (a *API) getReceivers(c echo.Context) error {
 	return nil
 }
 
-// receiver is an intake.Receiver with its fields in the API's order.
+// receiver has the fields of a receiver in Alertmanager's order.
 type receiver struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	Name   string            `json:"name"`

@@ -1,26 +1,3 @@
-// Package v2 serves Alertmanager's API v2 so that its clients (Prometheus,
-// amtool, Grafana, Karma, generated ones) see no difference: the same paths,
-// parameters, status codes, texts and orders, and both of its shapes of errors:
-// an object of code and message where the request itself is wrong, a JSON
-// string where the handler says no.
-//
-// It owns the reading of parameters and bodies and the writing of answers. The
-// two lists that grow, of alerts and of groups, are written by hand into a
-// reused buffer and sent while they are made. It knows no Raft and no store:
-// what it reads and writes is behind the interfaces in api.go.
-//
-// Where it differs from Alertmanager 0.34, on purpose:
-//
-//   - A body of [null], and null among a silence's matchers, is answered with
-//     400 or 422; Alertmanager drops the connection.
-//   - A silence with several matcher sets is listed: "matchers" is its first
-//     set, and "matcherSets" has all of them. Alertmanager answers the whole
-//     listing with 500. POST /silences takes "matcherSets" too. A client that
-//     knows of "matchers" only and sends such a silence back keeps its sets.
-//   - Writes without a quorum are answered with 503, Retry-After and a sentence
-//     in a JSON string.
-//   - Bodies are bounded: 413.
-//   - Silences with equal times are listed by ID, so that lists do not flicker.
 package v2
 
 import (
@@ -46,7 +23,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Options are what an API is made of; all are needed.
+// Options configures an API. All fields are required.
 type Options struct {
 	Alerts     Alerts
 	Dispatcher Dispatcher
@@ -54,19 +31,19 @@ type Options struct {
 	Silencer   *intake.Silences
 	Intake     Intake
 	Status     func() model.Status
-	// Config is the active configuration; nil before the first.
+	// Config returns the active configuration, or nil if there is none yet.
 	Config func() *intake.Config
 	Logger *slog.Logger
 	Now    func() time.Time
 }
 
-// API is Alertmanager's API v2. It is safe for concurrent use.
+// API serves Alertmanager's API v2. It is safe for concurrent use.
 type API struct{ opts Options }
 
-// New makes an API.
+// New returns an API.
 func New(opts Options) *API { return &API{opts: opts} }
 
-// Register adds the API's routes to g, which is the group of its base path.
+// Register adds the routes to g, the group of the API's base path.
 func (a *API) Register(g *echo.Group) {
 	g.GET("/status", a.read(a.getStatus))
 	g.GET("/receivers", a.read(a.getReceivers))
@@ -79,7 +56,7 @@ func (a *API) Register(g *echo.Group) {
 	g.DELETE("/silence/:silenceID", a.read(a.deleteSilence))
 }
 
-// read is what every call meets first.
+// checkAccept wraps the handler of a request without a body.
 func (a *API) read(h echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		c.Response().Header().Set("Cache-Control", "no-store")
@@ -90,8 +67,8 @@ func (a *API) read(h echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// write is what a post of a silence meets first. As in Alertmanager, calls with a body
-// are answered in JSON whatever the client accepts.
+// checkContentType wraps the handler of a request with a body. As in Alertmanager, the response is
+// JSON regardless of the Accept header.
 func (a *API) write(h echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		c.Response().Header().Set("Cache-Control", "no-store")
@@ -102,7 +79,7 @@ func (a *API) write(h echo.HandlerFunc) echo.HandlerFunc {
 	}
 }
 
-// config is the active configuration, or an empty one before the first.
+// config returns the active configuration, or an empty one if there is none yet.
 func (a *API) config() *intake.Config {
 	if c := a.opts.Config(); c != nil {
 		return c
@@ -110,32 +87,32 @@ func (a *API) config() *intake.Config {
 	return &intake.Config{ResolveTimeout: intake.DefaultResolveTimeout}
 }
 
-// Alerts are the alerts in this node's memory. *alert.Store is one.
+// Alerts provides the alerts in this node's memory. *alert.Store implements it.
 type Alerts interface {
-	// Candidates goes through the alerts that may pass the filter, by fingerprint.
+	// Candidates yields the alerts that may match the filter, ordered by fingerprint.
 	Candidates(alert.Filter) iter.Seq[*alert.Record]
 }
 
-// Dispatcher knows where alerts stand. *dispatcher.Dispatcher is one.
+// Dispatcher provides the status and the groups of alerts. *dispatcher.Dispatcher implements it.
 type Dispatcher interface {
 	Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 }
 
-// Silences are the silences as this node's state has them.
+// Silences provides the silences in this node's state.
 type Silences interface {
 	Silence(id string) (*model.Silence, bool)
 	Silences() iter.Seq[*model.Silence]
 }
 
-// Intake takes posted alerts in. *intake.Door is one.
+// Ingester accepts posted alerts. *ingest.Ingester implements it.
 type Intake interface {
 	Take(r *http.Request, version string) (alert.Batch, error)
-	// Refused records a post that is refused before Take.
+	// RecordRejected records a request that was rejected before Ingest.
 	Refused(r *http.Request, err error)
 }
 
-// The answers of GET /status, with their fields in Alertmanager's order.
+// The response of GET /status, with its fields in Alertmanager's order.
 type (
 	nodeStatus struct {
 		Cluster     clusterStatus   `json:"cluster"`
@@ -194,21 +171,21 @@ func clusterStatusOf(st *model.Status) clusterStatus {
 	return out
 }
 
-// Codes of faults that are not HTTP statuses. They are answered with 422.
+// The validation codes of go-openapi, the framework of Alertmanager's API. They are sent with the
+// status 422.
 const (
 	codeFormat   = 601
 	codeRequired = 602
 	codeMinItems = 612
 )
 
-// fault is an error of the request itself, as the framework under
-// Alertmanager's API answers it: an object of code and message.
+// requestError reports a malformed request. As in go-openapi, it is sent as an object with a code
+// and a message.
 type fault struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
 }
 
-// Error is the message.
 func (f *fault) Error() string { return f.Message }
 
 func (f *fault) status() int {
@@ -222,21 +199,21 @@ func faultf(code int, format string, args ...any) *fault {
 	return &fault{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// refused is a handler's no: a JSON string.
+// handlerError reports a request that a handler rejected. As in Alertmanager, it is sent as a JSON
+// string.
 type refused struct {
 	status int
 	text   string
 }
 
-// Error is the text.
 func (r *refused) Error() string { return r.text }
 
 func refusef(status int, format string, args ...any) *refused {
 	return &refused{status: status, text: fmt.Sprintf(format, args...)}
 }
 
-// Fault answers an error that a handler returned or that routing met. It is the
-// API's part of echo's HTTPErrorHandler.
+// HandleError writes an error from a handler or from the router, in Alertmanager's format. It is an
+// echo.HTTPErrorHandler.
 func (a *API) Fault(err error, c echo.Context) {
 	w := c.Response()
 	w.Header().Set("Cache-Control", "no-store")
@@ -265,8 +242,8 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 	}
 	var he *echo.HTTPError
 	if !errors.As(err, &he) {
-		a.opts.Logger.Error("A request failed", "path", c.Request().URL.Path, "err", err)
-		return &fault{http.StatusInternalServerError, "internal error; it is in the log"}
+		a.opts.Logger.Error("Request failed", "path", c.Request().URL.Path, "err", err)
+		return &fault{http.StatusInternalServerError, "internal error; see the node's log"}
 	}
 	switch he.Code {
 	case http.StatusNotFound:
@@ -280,7 +257,7 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 	}
 }
 
-// ownPath is the request's path without the route prefix.
+// apiPath returns the request's path without the route prefix.
 func ownPath(c echo.Context) string {
 	path := c.Request().URL.Path
 	if i := strings.Index(path, "/api/v2"); i > 0 {
@@ -289,7 +266,7 @@ func ownPath(c echo.Context) string {
 	return path
 }
 
-// allowedMethods are the methods of the route, as Alertmanager writes them.
+// allowedMethods returns the methods of the route, formatted as in Alertmanager.
 func allowedMethods(c echo.Context) string {
 	header, _ := c.Get(echo.ContextKeyHeaderAllow).(string)
 	methods := strings.Split(header, ", ")
@@ -298,13 +275,13 @@ func allowedMethods(c echo.Context) string {
 	return strings.Join(methods, ",")
 }
 
-// encode is JSON without a newline and without escapes for HTML.
+// encode returns v as JSON, without a trailing newline and without HTML escapes.
 func encode(v any) ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
-		return nil, fmt.Errorf("encode an answer: %w", err)
+		return nil, fmt.Errorf("encode response: %w", err)
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'}), nil
 }

@@ -14,12 +14,12 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// buffer is JSON in the making. Text is appended to it and sent in pieces, so
-// that a listing of any length needs little memory and its first bytes leave
-// early. One piece is sent while the next is made: the socket takes a third of the time.
+// streamWriter writes a JSON response in chunks, so that a listing of any length needs little
+// memory and starts early. One chunk is sent while the next is encoded, because writing to the
+// socket takes a third of the time.
 type buffer struct {
 	b []byte
-	// sender sends piece, and owns the fields up to err meanwhile.
+	// While sender is sending chunk, it owns the fields from chunk to err.
 	sender sync.WaitGroup
 	piece  []byte
 	w      http.ResponseWriter
@@ -27,24 +27,22 @@ type buffer struct {
 	sent   bool
 	err    error
 
-	// urls are the first generator URLs of the answer with their JSON. All alerts of a rule have the same.
+	// urls caches the JSON of the first generator URLs. All alerts of a rule share one URL.
 	urls map[string][]byte
-	// days are dates that were formatted.
+	// days caches formatted dates.
 	days [64]struct {
 		midnight int64
 		text     []byte
 	}
 }
 
-// A piece is sent when it is longer than sendAt. The reader of a piece has
-// pieceTimeout to take it.
+// A chunk is sent once it has chunkSize bytes. The client has chunkTimeout to read it.
 const (
 	sendAt       = 256 << 10
 	pieceTimeout = time.Minute
-	// room is what a buffer has beyond sendAt, so that it seldom grows: one
-	// alert.
+	// chunkSlack is extra capacity for the last alert of a chunk, so that the buffer rarely grows.
 	room = 16 << 10
-	// maxKept is the size up to which a buffer is kept for reuse.
+	// maxPooledBytes is the largest buffer that is kept for reuse.
 	maxKept = 1 << 20
 )
 
@@ -52,15 +50,15 @@ var buffers = sync.Pool{New: func() any {
 	return &buffer{b: make([]byte, 0, sendAt+room), urls: make(map[string][]byte)}
 }}
 
-// newBuffer is an empty buffer that will answer w. The caller must defer release.
+// newStreamWriter returns an empty writer for w. The caller must defer release.
 func newBuffer(w http.ResponseWriter) *buffer {
 	b, _ := buffers.Get().(*buffer)
 	b.b, b.w, b.rc, b.sent, b.err = b.b[:0], w, http.NewResponseController(w), false, nil
 	return b
 }
 
-// spill sends what is there if it is enough for a piece. It reports whether it
-// makes sense to go on: the reader is still there.
+// flushIfFull sends the buffer if it holds a full chunk. It reports whether the client is still
+// reading.
 func (b *buffer) spill() bool {
 	if len(b.b) < sendAt {
 		return true
@@ -73,10 +71,9 @@ func (b *buffer) spill() bool {
 	return true
 }
 
-// send writes one piece. A status of 200 goes before the first.
+// send writes one chunk, preceded by the status 200 if it is the first.
 func (b *buffer) send(piece []byte) {
-	// Where the writer has no deadlines (behind a timeout of the whole
-	// request) that is as good.
+	// Behind http.TimeoutHandler the writer has no deadlines, and needs none.
 	_ = b.rc.SetWriteDeadline(time.Now().Add(pieceTimeout))
 	if !b.sent {
 		b.w.Header().Set("Content-Type", respond.ContentType)
@@ -86,7 +83,7 @@ func (b *buffer) send(piece []byte) {
 	_, b.err = b.w.Write(piece)
 }
 
-// finish ends the answer with a newline. The error is that of a reader who is gone.
+// finish sends the rest of the response and a newline. An error means that the client is gone.
 func (b *buffer) finish() error {
 	if b.sender.Wait(); b.err != nil {
 		return b.err
@@ -99,7 +96,8 @@ func (b *buffer) finish() error {
 	return b.err
 }
 
-// release gives the buffer back. Nothing is written after it, also if the handler panics.
+// release waits for the pending write and returns b to the pool, so that nothing is written after
+// the handler has returned or panicked.
 func (b *buffer) release() {
 	b.sender.Wait()
 	b.w, b.rc = nil, nil
@@ -111,7 +109,7 @@ func (b *buffer) release() {
 
 func (b *buffer) raw(s string) { b.b = append(b.b, s...) }
 
-// appendTexts appends the elements of an array of strings.
+// appendStrings appends ss as the elements of a JSON array.
 func appendTexts(dst []byte, ss []string) []byte {
 	for i, s := range ss {
 		if i > 0 {
@@ -139,7 +137,7 @@ func (b *buffer) appendTime(dst []byte, ns int64) []byte {
 		'0'+byte(s/10), '0'+byte(s%10), '.', '0'+byte(ms/100%10), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
 }
 
-// alert appends one alert in Alertmanager's order of fields.
+// appendAlert appends one alert, with its fields in Alertmanager's order.
 func (b *buffer) alert(a *dispatcher.GroupedAlert) {
 	var fingerprint [8]byte
 	binary.BigEndian.PutUint64(fingerprint[:], a.Fingerprint)

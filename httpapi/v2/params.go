@@ -17,9 +17,8 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// flag reads a query's boolean as Alertmanager's framework does: absent and
-// empty are true, which is every flag's default; of the rest some words are
-// true, and anything else is false.
+// boolParam parses a boolean query parameter as go-openapi does. A missing or empty value is true,
+// the default of every such parameter. Unknown words are false.
 func flag(q url.Values, name string) bool {
 	v := q[name]
 	if len(v) == 0 || v[len(v)-1] == "" {
@@ -33,7 +32,7 @@ func flag(q url.Values, name string) bool {
 	}
 }
 
-// matchersOf reads a parameter each of whose values is one matcher.
+// parseMatchers parses each value of a query parameter as one matcher.
 func matchersOf(q url.Values, name string) ([]*labels.Matcher, error) {
 	out := make([]*labels.Matcher, 0, len(q[name]))
 	var work match.Work
@@ -50,7 +49,7 @@ func matchersOf(q url.Values, name string) ([]*labels.Matcher, error) {
 	return out, nil
 }
 
-// filterOf reads the parameter filter of alerts and groups.
+// parseFilter parses the query parameter "filter" of alerts and groups.
 func filterOf(q url.Values) (alert.Filter, error) {
 	ms, err := matchersOf(q, "filter")
 	if err != nil {
@@ -59,9 +58,8 @@ func filterOf(q url.Values) (alert.Filter, error) {
 	return match.NewFilter(ms), nil
 }
 
-// receiverFilter is what the parameters receiver and receiver_matchers ask of
-// receivers. It is for one request, and remembers receivers that it was asked
-// about.
+// receiverFilter implements the query parameters "receiver" and "receiver_matchers". It caches its
+// results, and serves a single request.
 type receiverFilter struct {
 	name     *regexp.Regexp
 	matchers []*labels.Matcher
@@ -95,11 +93,9 @@ func receiverMatchersOf(q url.Values) ([]*labels.Matcher, error) {
 	return ms, nil
 }
 
-// all reports whether every receiver passes.
+// isEmpty reports whether every receiver matches.
 func (f *receiverFilter) all() bool { return f.name == nil && len(f.matchers) == 0 }
 
-// byName and byLabels look at the two parameters apart: an alert passes if one
-// of its receivers has the name and one, perhaps another, the labels.
 func (f *receiverFilter) byName(receiver string) bool {
 	return f.name == nil || f.name.MatchString(receiver)
 }
@@ -116,12 +112,13 @@ func (f *receiverFilter) byLabels(receiver string) bool {
 	return false
 }
 
-// any reports whether an alert with these receivers passes.
+// matchesAny reports whether an alert with these receivers matches. One receiver must match the
+// name, and one, possibly another, the labels.
 func (f *receiverFilter) any(receivers []string) bool {
 	return f.all() || slices.ContainsFunc(receivers, f.byName) && slices.ContainsFunc(receivers, f.byLabels)
 }
 
-// passes is both, for a group, which has one receiver.
+// matches reports whether a group's receiver matches both parameters.
 func (f *receiverFilter) passes(receiver string) bool {
 	if f.all() {
 		return true
@@ -134,8 +131,8 @@ func (f *receiverFilter) passes(receiver string) bool {
 	return ok
 }
 
-// jsonBody refuses a body that says it is something else than JSON. A request
-// without a body passes; what is missing is said later.
+// requireJSONBody returns an error if the request's Content-Type is not JSON. It accepts a request
+// without a body, which fails later with a better message.
 func jsonBody(r *http.Request) error {
 	if r.ContentLength == 0 && len(r.TransferEncoding) == 0 {
 		return nil
@@ -155,7 +152,7 @@ func jsonBody(r *http.Request) error {
 	return nil
 }
 
-// acceptable refuses a request that will not have JSON.
+// requireAcceptsJSON returns an error if the Accept header excludes JSON.
 func acceptable(r *http.Request) error {
 	specs := r.Header.Values("Accept")
 	if len(specs) == 0 {

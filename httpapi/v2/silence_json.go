@@ -16,8 +16,8 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// gettableSilence is a silence as it is answered, with its fields in
-// Alertmanager's order and MatcherSets, which is ours, at the end.
+// gettableSilence is a silence in a response. Its fields are in Alertmanager's order, followed by
+// Tocsin's MatcherSets.
 type gettableSilence struct {
 	ID          string            `json:"id"`
 	Status      silenceStatus     `json:"status"`
@@ -81,8 +81,7 @@ func dateTime(t model.Millis) strfmt.DateTime {
 	return strfmt.DateTime(time.UnixMilli(int64(t)).UTC())
 }
 
-// postableSilence is a silence as clients send it. Pointers tell what is
-// missing from what is empty.
+// postableSilence is a silence in a request. Pointers distinguish missing fields from empty ones.
 type postableSilence struct {
 	ID          string               `json:"id"`
 	Matchers    []*postableMatcher   `json:"matchers"`
@@ -101,11 +100,11 @@ type postableMatcher struct {
 	IsEqual *bool   `json:"isEqual"`
 }
 
-// maxSilenceBody bounds the body of a silence. The longest that make sense are
-// some kilobytes: an expression over many host names.
+// maxSilenceBytes limits the body of a silence. Real silences have at most a few kilobytes, for a
+// regular expression over many host names.
 const maxSilenceBody = 1 << 20
 
-// readSilence reads and checks a posted silence. Its errors are faults.
+// readSilence decodes and validates a posted silence. Its errors are of type *requestError.
 func readSilence(w http.ResponseWriter, r *http.Request) (*postableSilence, error) {
 	var s postableSilence
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSilenceBody)).Decode(&s)
@@ -121,8 +120,8 @@ func readSilence(w http.ResponseWriter, r *http.Request) (*postableSilence, erro
 	return &s, s.check()
 }
 
-// check finds what the framework under Alertmanager would find, and says the
-// first in the order of the fields' names.
+// validate returns the first error that go-openapi would report. It checks the fields in
+// alphabetical order.
 func (s *postableSilence) check() error {
 	switch {
 	case s.Comment == nil:
@@ -173,8 +172,8 @@ func checkMatchers(field string, set []*postableMatcher) error {
 
 func missing(field string) error { return faultf(codeRequired, "%s in body is required", field) }
 
-// silence is the checked body as a silence. An empty start is the epoch, as in
-// Alertmanager, which counts as not set: now.
+// silence converts the validated body. As in Alertmanager, an empty start time is the Unix epoch,
+// which means now.
 func (s *postableSilence) silence() model.Silence {
 	out := model.Silence{
 		ID:        s.ID,

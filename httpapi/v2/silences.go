@@ -60,8 +60,7 @@ func (a *API) getSilence(c echo.Context) error {
 
 func (a *API) nowMillis() model.Millis { return model.Millis(a.opts.Now().UnixMilli()) }
 
-// silenceID is the path's ID, of which only the form is checked: any that the
-// framework under Alertmanager takes for a UUID.
+// silenceID returns the ID in the path. Like go-openapi, it accepts every form of a UUID.
 func silenceID(c echo.Context) (string, error) {
 	id := c.Param("silenceID")
 	if _, err := uuid.Parse(id); err != nil {
@@ -70,8 +69,8 @@ func silenceID(c echo.Context) (string, error) {
 	return id, nil
 }
 
-// hasMatchers reports whether one of the silence's sets has all the wanted
-// matchers, letter for letter. They are not held against labels.
+// hasMatchers reports whether one of the silence's matcher sets contains all the wanted matchers.
+// It compares the matchers themselves, and does not evaluate them.
 func hasMatchers(s *model.Silence, wanted []*labels.Matcher) bool {
 	return slices.ContainsFunc(s.MatcherSets, func(set []model.Matcher) bool {
 		for _, w := range wanted {
@@ -85,8 +84,8 @@ func hasMatchers(s *model.Silence, wanted []*labels.Matcher) bool {
 	})
 }
 
-// sortSilences puts active ones first, the next to end in front; then pending
-// ones, the next to begin in front; then expired ones, the last to end in front.
+// sortSilences sorts active silences first, by earliest end; then pending ones, by earliest start;
+// then expired ones, by latest end.
 func sortSilences(list []*model.Silence, now model.Millis) {
 	place := map[model.SilenceState]int{model.SilenceActive: 0, model.SilencePending: 1, model.SilenceExpired: 2}
 	slices.SortFunc(list, func(x, y *model.Silence) int {
@@ -144,12 +143,12 @@ func (a *API) deleteSilence(c echo.Context) error {
 	}
 }
 
-// writeRefused turns the error of a write into an answer.
+// silenceError returns Alertmanager's response for an error from writing a silence.
 func (a *API) writeRefused(c echo.Context, err error) error {
 	e, _ := model.AsError(err)
 	switch {
 	case model.IsTemporary(err):
-		a.opts.Logger.Warn("A silence was not written", "from", c.RealIP(), "err", e, "cause", e.Cause)
+		a.opts.Logger.Warn("Failed to write silence", "from", c.RealIP(), "err", e, "cause", e.Cause)
 		return e
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return refusef(http.StatusNotFound, "%v", silence.ErrNotFound)
@@ -164,9 +163,9 @@ func (a *API) writeRefused(c echo.Context, err error) error {
 		return refusef(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, model.ErrConflict):
 		c.Response().Header().Set("Retry-After", "1")
-		return refusef(http.StatusServiceUnavailable, "the silence is being changed by others; try again")
+		return refusef(http.StatusServiceUnavailable, "the silence was changed concurrently; try again")
 	default:
-		a.opts.Logger.Error("A silence was not written", "from", c.RealIP(), "err", err)
-		return refusef(http.StatusInternalServerError, "the silence could not be written; the reason is in the log")
+		a.opts.Logger.Error("Failed to write silence", "from", c.RealIP(), "err", err)
+		return refusef(http.StatusInternalServerError, "failed to write the silence; see the node's log")
 	}
 }
