@@ -211,7 +211,7 @@ func (w *Web) origin() (*regexp.Regexp, error) {
 func (o *Options) v2(door *intake.Door) v2.Options {
 	return v2.Options{
 		Alerts: o.Alerts, Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.silencer(),
-		Intake: door, Status: o.Status, Config: o.Config,
+		Ingester: door, Status: o.Status, Config: o.Config,
 		Logger: o.Logger, Now: o.Now,
 	}
 }

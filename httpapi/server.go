@@ -117,7 +117,7 @@ func (s *Server) routeAPIs(root *echo.Group) error {
 	page.Register(root)
 	s.pages = page
 	s.errorHandlers = []errorHandler{
-		{"/api/v2", two.Fault}, {admin.Path, own.Fault},
+		{"/api/v2", two.HandleError}, {admin.Path, own.HandleError},
 	}
 	return nil
 }

@@ -35,9 +35,9 @@ func badRequest(text, hint string) error {
 	return &fault{http.StatusBadRequest, faultBody{Error: text, Hint: hint}}
 }
 
-// Fault answers an error that a handler returned or that routing met. It is the
+// HandleError answers an error that a handler returned or that routing met. It is the
 // API's part of echo's HTTPErrorHandler.
-func (a *API) Fault(err error, c echo.Context) {
+func (a *API) HandleError(err error, c echo.Context) {
 	c.Response().Header().Set("Cache-Control", "no-store")
 	f := a.faultOf(err, c)
 	respond.JSON(c.Response(), f.status, f.body)

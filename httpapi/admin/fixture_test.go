@@ -73,7 +73,7 @@ func newNode(t *testing.T) *node {
 	})
 	e := echo.New()
 	e.IPExtractor = echo.ExtractIPDirect()
-	e.HTTPErrorHandler = api.Fault
+	e.HTTPErrorHandler = api.HandleError
 	api.Register(e.Group(admin.Path))
 	n.handler = e
 	return n

@@ -42,7 +42,7 @@ type matcher struct {
 	Value   string `json:"value"`
 }
 
-func gettable(s *model.Silence, now model.Millis) gettableSilence {
+func newGettableSilence(s *model.Silence, now model.Millis) gettableSilence {
 	g := gettableSilence{
 		ID: s.ID, Status: silenceStatus{s.State(now).String()},
 		UpdatedAt: dateTime(s.UpdatedAt), StartsAt: dateTime(s.StartsAt), EndsAt: dateTime(s.EndsAt),
@@ -102,75 +102,77 @@ type postableMatcher struct {
 
 // maxSilenceBytes limits the body of a silence. Real silences have at most a few kilobytes, for a
 // regular expression over many host names.
-const maxSilenceBody = 1 << 20
+const maxSilenceBytes = 1 << 20
 
 // readSilence decodes and validates a posted silence. Its errors are of type *requestError.
 func readSilence(w http.ResponseWriter, r *http.Request) (*postableSilence, error) {
 	var s postableSilence
-	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSilenceBody)).Decode(&s)
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSilenceBytes)).Decode(&s)
 	if errors.Is(err, io.EOF) {
-		return nil, faultf(codeRequired, "silence in body is required")
+		return nil, requestErrorf(codeRequired, "silence in body is required")
 	}
 	if status, text, ok := respond.BodyError(err); ok {
-		return nil, faultf(status, "%s", text)
+		return nil, requestErrorf(status, "%s", text)
 	}
 	if err != nil {
-		return nil, faultf(http.StatusBadRequest, `parsing silence body from "" failed, because %v`, err)
+		return nil, requestErrorf(http.StatusBadRequest, `parsing silence body from "" failed, because %v`, err)
 	}
-	return &s, s.check()
+	return &s, s.validate()
 }
 
 // validate returns the first error that go-openapi would report. It checks the fields in
 // alphabetical order.
-func (s *postableSilence) check() error {
+func (s *postableSilence) validate() error {
 	switch {
 	case s.Comment == nil:
-		return missing("comment")
+		return missingFieldError("comment")
 	case s.CreatedBy == nil:
-		return missing("createdBy")
+		return missingFieldError("createdBy")
 	case s.EndsAt == nil:
-		return missing("endsAt")
+		return missingFieldError("endsAt")
 	}
 	if s.MatcherSets == nil {
-		if err := checkMatchers("matchers", s.Matchers); err != nil {
+		if err := validateMatchers("matchers", s.Matchers); err != nil {
 			return err
 		}
 	}
 	for i, set := range s.MatcherSets {
-		if err := checkMatchers(fmt.Sprintf("matcherSets.%d", i), set); err != nil {
+		if err := validateMatchers(fmt.Sprintf("matcherSets.%d", i), set); err != nil {
 			return err
 		}
 	}
 	if s.StartsAt == nil {
-		return missing("startsAt")
+		return missingFieldError("startsAt")
 	}
 	return nil
 }
 
-func checkMatchers(field string, set []*postableMatcher) error {
+func validateMatchers(field string, set []*postableMatcher) error {
 	if set == nil {
-		return missing(field)
+		return missingFieldError(field)
 	}
 	if len(set) == 0 {
-		return faultf(codeMinItems, "%s in body should have at least 1 items", field)
+		return requestErrorf(codeMinItems, "%s in body should have at least 1 items", field)
 	}
 	for i, m := range set {
 		at := fmt.Sprintf("%s.%d", field, i)
 		switch {
 		case m == nil:
-			return missing(at)
+			return missingFieldError(at)
 		case m.IsRegex == nil:
-			return missing(at + ".isRegex")
+			return missingFieldError(at + ".isRegex")
 		case m.Name == nil:
-			return missing(at + ".name")
+			return missingFieldError(at + ".name")
 		case m.Value == nil:
-			return missing(at + ".value")
+			return missingFieldError(at + ".value")
 		}
 	}
 	return nil
 }
 
-func missing(field string) error { return faultf(codeRequired, "%s in body is required", field) }
+func missingFieldError(field string) error {
+	return requestErrorf(codeRequired, "%s in body is required", field)
+}
 
 // silence converts the validated body. As in Alertmanager, an empty start time is the Unix epoch,
 // which means now.

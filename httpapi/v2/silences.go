@@ -20,14 +20,14 @@ import (
 
 func (a *API) getSilences(c echo.Context) error {
 	q := c.QueryParams()
-	wanted, err := matchersOf(q, "filter")
+	wanted, err := parseMatchers(q, "filter")
 	if err != nil {
-		return refusef(http.StatusBadRequest, "%v", err)
+		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	}
 	show := map[model.SilenceState]bool{
-		model.SilenceActive:  flag(q, "active"),
-		model.SilencePending: flag(q, "pending"),
-		model.SilenceExpired: flag(q, "expired"),
+		model.SilenceActive:  boolParam(q, "active"),
+		model.SilencePending: boolParam(q, "pending"),
+		model.SilenceExpired: boolParam(q, "expired"),
 	}
 	now := a.nowMillis()
 	var list []*model.Silence
@@ -39,7 +39,7 @@ func (a *API) getSilences(c echo.Context) error {
 	sortSilences(list, now)
 	out := make([]gettableSilence, len(list))
 	for i, s := range list {
-		out[i] = gettable(s, now)
+		out[i] = newGettableSilence(s, now)
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
@@ -54,7 +54,7 @@ func (a *API) getSilence(c echo.Context) error {
 	if !ok {
 		return c.NoContent(http.StatusNotFound)
 	}
-	respond.JSON(c.Response(), http.StatusOK, gettable(s, a.nowMillis()))
+	respond.JSON(c.Response(), http.StatusOK, newGettableSilence(s, a.nowMillis()))
 	return nil
 }
 
@@ -64,7 +64,7 @@ func (a *API) nowMillis() model.Millis { return model.Millis(a.opts.Now().UnixMi
 func silenceID(c echo.Context) (string, error) {
 	id := c.Param("silenceID")
 	if _, err := uuid.Parse(id); err != nil {
-		return "", faultf(codeFormat, "silenceID in path must be of type uuid: %q", id)
+		return "", requestErrorf(codeFormat, "silenceID in path must be of type uuid: %q", id)
 	}
 	return id, nil
 }
@@ -87,10 +87,10 @@ func hasMatchers(s *model.Silence, wanted []*labels.Matcher) bool {
 // sortSilences sorts active silences first, by earliest end; then pending ones, by earliest start;
 // then expired ones, by latest end.
 func sortSilences(list []*model.Silence, now model.Millis) {
-	place := map[model.SilenceState]int{model.SilenceActive: 0, model.SilencePending: 1, model.SilenceExpired: 2}
+	rank := map[model.SilenceState]int{model.SilenceActive: 0, model.SilencePending: 1, model.SilenceExpired: 2}
 	slices.SortFunc(list, func(x, y *model.Silence) int {
 		state := x.State(now)
-		if c := cmp.Compare(place[state], place[y.State(now)]); c != 0 {
+		if c := cmp.Compare(rank[state], rank[y.State(now)]); c != 0 {
 			return c
 		}
 		var c int
@@ -113,11 +113,11 @@ func (a *API) postSilence(c echo.Context) error {
 	}
 	want := body.silence()
 	if err := silence.ValidateTimes(&want, a.opts.Now()); err != nil {
-		return refusef(http.StatusBadRequest, "%v", err)
+		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	}
 	id, err := a.opts.Silencer.Put(c.Request().Context(), want, body.MatcherSets == nil)
 	if err != nil {
-		return a.writeRefused(c, err)
+		return a.silenceError(c, err)
 	}
 	respond.JSON(c.Response(), http.StatusOK, silenceCreated{id})
 	return nil
@@ -139,33 +139,33 @@ func (a *API) deleteSilence(c echo.Context) error {
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return c.NoContent(http.StatusNotFound)
 	default:
-		return a.writeRefused(c, err)
+		return a.silenceError(c, err)
 	}
 }
 
 // silenceError returns Alertmanager's response for an error from writing a silence.
-func (a *API) writeRefused(c echo.Context, err error) error {
+func (a *API) silenceError(c echo.Context, err error) error {
 	e, _ := model.AsError(err)
 	switch {
 	case model.IsTemporary(err):
 		a.opts.Logger.Warn("Failed to write silence", "from", c.RealIP(), "err", e, "cause", e.Cause)
 		return e
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
-		return refusef(http.StatusNotFound, "%v", silence.ErrNotFound)
+		return handlerErrorf(http.StatusNotFound, "%v", silence.ErrNotFound)
 	case access.IsDenied(err):
 		return err
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
-		return refusef(http.StatusBadRequest, "%v", err)
+		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, model.ErrLimit) && errors.As(err, &e):
 		// The message is Alertmanager's, so leave out any text that was wrapped around it.
-		return refusef(http.StatusBadRequest, "%v", e)
+		return handlerErrorf(http.StatusBadRequest, "%v", e)
 	case errors.Is(err, model.ErrLimit), errors.Is(err, model.ErrInvalid):
-		return refusef(http.StatusBadRequest, "%v", err)
+		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, model.ErrConflict):
 		c.Response().Header().Set("Retry-After", "1")
-		return refusef(http.StatusServiceUnavailable, "the silence was changed concurrently; try again")
+		return handlerErrorf(http.StatusServiceUnavailable, "the silence was changed concurrently; try again")
 	default:
 		a.opts.Logger.Error("Failed to write silence", "from", c.RealIP(), "err", err)
-		return refusef(http.StatusInternalServerError, "failed to write the silence; see the node's log")
+		return handlerErrorf(http.StatusInternalServerError, "failed to write the silence; see the node's log")
 	}
 }

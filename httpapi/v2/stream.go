@@ -17,11 +17,11 @@ import (
 // streamWriter writes a JSON response in chunks, so that a listing of any length needs little
 // memory and starts early. One chunk is sent while the next is encoded, because writing to the
 // socket takes a third of the time.
-type buffer struct {
+type streamWriter struct {
 	b []byte
 	// While sender is sending chunk, it owns the fields from chunk to err.
 	sender sync.WaitGroup
-	piece  []byte
+	chunk  []byte
 	w      http.ResponseWriter
 	rc     *http.ResponseController
 	sent   bool
@@ -38,53 +38,53 @@ type buffer struct {
 
 // A chunk is sent once it has chunkSize bytes. The client has chunkTimeout to read it.
 const (
-	sendAt       = 256 << 10
-	pieceTimeout = time.Minute
+	chunkSize    = 256 << 10
+	chunkTimeout = time.Minute
 	// chunkSlack is extra capacity for the last alert of a chunk, so that the buffer rarely grows.
-	room = 16 << 10
+	chunkSlack = 16 << 10
 	// maxPooledBytes is the largest buffer that is kept for reuse.
-	maxKept = 1 << 20
+	maxPooledBytes = 1 << 20
 )
 
-var buffers = sync.Pool{New: func() any {
-	return &buffer{b: make([]byte, 0, sendAt+room), urls: make(map[string][]byte)}
+var streamWriters = sync.Pool{New: func() any {
+	return &streamWriter{b: make([]byte, 0, chunkSize+chunkSlack), urls: make(map[string][]byte)}
 }}
 
 // newStreamWriter returns an empty writer for w. The caller must defer release.
-func newBuffer(w http.ResponseWriter) *buffer {
-	b, _ := buffers.Get().(*buffer)
+func newStreamWriter(w http.ResponseWriter) *streamWriter {
+	b, _ := streamWriters.Get().(*streamWriter)
 	b.b, b.w, b.rc, b.sent, b.err = b.b[:0], w, http.NewResponseController(w), false, nil
 	return b
 }
 
 // flushIfFull sends the buffer if it holds a full chunk. It reports whether the client is still
 // reading.
-func (b *buffer) spill() bool {
-	if len(b.b) < sendAt {
+func (b *streamWriter) flushIfFull() bool {
+	if len(b.b) < chunkSize {
 		return true
 	}
 	if b.sender.Wait(); b.err != nil {
 		return false
 	}
-	b.piece, b.b = b.b, slices.Grow(b.piece[:0], sendAt+room)
-	b.sender.Go(func() { b.send(b.piece) })
+	b.chunk, b.b = b.b, slices.Grow(b.chunk[:0], chunkSize+chunkSlack)
+	b.sender.Go(func() { b.send(b.chunk) })
 	return true
 }
 
 // send writes one chunk, preceded by the status 200 if it is the first.
-func (b *buffer) send(piece []byte) {
+func (b *streamWriter) send(chunk []byte) {
 	// Behind http.TimeoutHandler the writer has no deadlines, and needs none.
-	_ = b.rc.SetWriteDeadline(time.Now().Add(pieceTimeout))
+	_ = b.rc.SetWriteDeadline(time.Now().Add(chunkTimeout))
 	if !b.sent {
 		b.w.Header().Set("Content-Type", respond.ContentType)
 		b.w.WriteHeader(http.StatusOK)
 		b.sent = true
 	}
-	_, b.err = b.w.Write(piece)
+	_, b.err = b.w.Write(chunk)
 }
 
 // finish sends the rest of the response and a newline. An error means that the client is gone.
-func (b *buffer) finish() error {
+func (b *streamWriter) finish() error {
 	if b.sender.Wait(); b.err != nil {
 		return b.err
 	}
@@ -98,19 +98,19 @@ func (b *buffer) finish() error {
 
 // release waits for the pending write and returns b to the pool, so that nothing is written after
 // the handler has returned or panicked.
-func (b *buffer) release() {
+func (b *streamWriter) release() {
 	b.sender.Wait()
 	b.w, b.rc = nil, nil
 	clear(b.urls)
-	if max(cap(b.b), cap(b.piece)) <= maxKept {
-		buffers.Put(b)
+	if max(cap(b.b), cap(b.chunk)) <= maxPooledBytes {
+		streamWriters.Put(b)
 	}
 }
 
-func (b *buffer) raw(s string) { b.b = append(b.b, s...) }
+func (b *streamWriter) appendRaw(s string) { b.b = append(b.b, s...) }
 
 // appendStrings appends ss as the elements of a JSON array.
-func appendTexts(dst []byte, ss []string) []byte {
+func appendStrings(dst []byte, ss []string) []byte {
 	for i, s := range ss {
 		if i > 0 {
 			dst = append(dst, ',')
@@ -122,7 +122,7 @@ func appendTexts(dst []byte, ss []string) []byte {
 
 // appendTime appends a time in nanoseconds since the Unix epoch as a JSON string,
 // in UTC with milliseconds; 0 is the zero time.
-func (b *buffer) appendTime(dst []byte, ns int64) []byte {
+func (b *streamWriter) appendTime(dst []byte, ns int64) []byte {
 	if ns <= 0 {
 		return alert.Time(ns).AppendFormat(dst, `"2006-01-02T15:04:05.000Z"`)
 	}
@@ -138,7 +138,7 @@ func (b *buffer) appendTime(dst []byte, ns int64) []byte {
 }
 
 // appendAlert appends one alert, with its fields in Alertmanager's order.
-func (b *buffer) alert(a *dispatcher.GroupedAlert) {
+func (b *streamWriter) appendAlert(a *dispatcher.GroupedAlert) {
 	var fingerprint [8]byte
 	binary.BigEndian.PutUint64(fingerprint[:], a.Fingerprint)
 	dst := a.Annotations.AppendJSON(append(b.b, `{"annotations":`...))
@@ -152,9 +152,9 @@ func (b *buffer) alert(a *dispatcher.GroupedAlert) {
 		dst = appendReceiver(dst, r)
 	}
 	dst = b.appendTime(append(dst, `],"startsAt":`...), a.StartsAt)
-	dst = appendTexts(append(dst, `,"status":{"inhibitedBy":[`...), a.Status.InhibitedBy)
-	dst = appendTexts(append(dst, `],"mutedBy":[`...), a.Status.MutedBy)
-	dst = appendTexts(append(dst, `],"silencedBy":[`...), a.Status.SilencedBy)
+	dst = appendStrings(append(dst, `,"status":{"inhibitedBy":[`...), a.Status.InhibitedBy)
+	dst = appendStrings(append(dst, `],"mutedBy":[`...), a.Status.MutedBy)
+	dst = appendStrings(append(dst, `],"silencedBy":[`...), a.Status.SilencedBy)
 	dst = append(append(dst, `],"state":"`...), a.Status.State...)
 	dst = b.appendTime(append(dst, `"},"updatedAt":`...), a.UpdatedAt)
 	if a.GeneratorURL != "" {
@@ -163,7 +163,7 @@ func (b *buffer) alert(a *dispatcher.GroupedAlert) {
 	b.b = append(a.Labels.AppendJSON(append(dst, `,"labels":`...)), '}')
 }
 
-func (b *buffer) appendURL(dst []byte, url string) []byte {
+func (b *streamWriter) appendURL(dst []byte, url string) []byte {
 	const maxURLs, maxBytes = 256, 4 << 10
 	if json, ok := b.urls[url]; ok {
 		return append(dst, json...)

@@ -72,13 +72,13 @@ func newNode(tb testing.TB) *node {
 		Decoder: alert.NewDecoder(alert.DecoderOptions{Stored: n.store}), Dispatcher: n.disp, Config: cfg, Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	api := v2.New(v2.Options{
-		Alerts: n.store, Dispatcher: n.disp, Silences: n.silences, Intake: door,
+		Alerts: n.store, Dispatcher: n.disp, Silences: n.silences, Ingester: door,
 		Status: func() model.Status { return n.status }, Config: cfg,
 		Silencer: &intake.Silences{CatchUp: func(context.Context) error { return nil }, Known: n.silences, Writer: n.silences, MaxBytes: 4000, Now: clock},
 		Logger:   slog.New(slog.DiscardHandler), Now: clock,
 	})
 	e := echo.New()
-	e.HTTPErrorHandler = api.Fault
+	e.HTTPErrorHandler = api.HandleError
 	api.Register(e.Group("/api/v2"))
 	n.handler = e
 	return n

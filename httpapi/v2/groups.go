@@ -1,0 +1,67 @@
+package v2
+
+import (
+	"slices"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+)
+
+func (a *API) getGroups(c echo.Context) error {
+	s, err := a.parseListFilter(c.QueryParams())
+	if err != nil {
+		return err
+	}
+	ctx := c.Request().Context() // once the client has disconnected, nothing matches
+	groups := a.opts.Dispatcher.Groups(dispatcher.GroupFilter{
+		Receiver: func(name string) bool { return ctx.Err() == nil && s.receivers.matches(name) },
+		Alert: func(al *alert.Alert, st dispatcher.AlertStatus) bool {
+			return ctx.Err() == nil && s.filter.Match(al.Labels) && s.matchesState(&st)
+		},
+	})
+	if !boolParam(c.QueryParams(), "muted") {
+		groups = slices.DeleteFunc(groups, func(g dispatcher.GroupView) bool { return len(g.MutedBy) > 0 })
+	}
+	a.writeGroups(c, groups)
+	return nil
+}
+
+func (a *API) writeGroups(c echo.Context, groups []dispatcher.GroupView) {
+	b := newStreamWriter(c.Response())
+	defer b.release()
+	b.b = append(b.b, '[')
+	for i := range groups {
+		if i > 0 {
+			b.b = append(b.b, ',')
+		}
+		if !b.appendGroup(&groups[i]) {
+			break
+		}
+	}
+	b.b = append(b.b, ']')
+	a.logDisconnect(c, b.finish())
+}
+
+// appendGroup appends one group, and reports whether the client is still reading.
+func (b *streamWriter) appendGroup(g *dispatcher.GroupView) bool {
+	b.appendRaw(`{"alerts":[`)
+	for i := range alert.Prefetched(g.Alerts, func(a dispatcher.GroupedAlert) *alert.Alert { return a.Alert }) {
+		if i > 0 {
+			b.b = append(b.b, ',')
+		}
+		b.appendAlert(&g.Alerts[i])
+		if !b.flushIfFull() {
+			return false
+		}
+	}
+	b.appendRaw(`],"labels":`)
+	b.b = g.Labels.AppendJSON(b.b)
+	b.appendRaw(`,"receiver":`)
+	b.b = appendReceiver(b.b, g.Receiver)
+	b.appendRaw(`,"routeLabels":`)
+	b.b = alert.NewLabels(g.RouteLabels).AppendJSON(b.b)
+	b.b = append(b.b, '}')
+	return b.flushIfFull()
+}
