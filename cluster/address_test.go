@@ -21,7 +21,7 @@ import (
 // until the cluster has its new address.
 func (r *rig) moves(nodes []*node, more ...option) {
 	r.Helper()
-	moved := others(nodes, leaderOf(nodes...))[0]
+	moved := raftPeers(nodes, leaderOf(nodes...))[0]
 	id := moved.ID()
 	moved.stop()
 	if err := os.Rename(r.dir(moved.i), r.dir(7)); err != nil {
@@ -32,7 +32,7 @@ func (r *rig) moves(nodes []*node, more ...option) {
 	if again.ID() != id {
 		r.Fatalf("the node that moved is %s, want %s", again.ID(), id)
 	}
-	watcher := others(nodes, moved)[0]
+	watcher := raftPeers(nodes, moved)[0]
 	r.until(5*time.Second, "the new address in the configuration", func() bool {
 		for _, p := range watcher.Peers.ListPeers() {
 			if p.ID == id {
@@ -42,7 +42,7 @@ func (r *rig) moves(nodes []*node, more ...option) {
 		return false
 	})
 	again.put("x")
-	stopAll(append(others(nodes, moved), again)...)
+	stopAll(append(raftPeers(nodes, moved), again)...)
 }
 
 func TestAddressChangeIsAMembershipUpdate(t *testing.T) {

@@ -284,7 +284,7 @@ func TestAFounderDiesWithItsList(t *testing.T) {
 					return founder != nil
 				})
 				founder.kill()
-				rest := others(all, founder)
+				rest := raftPeers(all, founder)
 				r.until(time.Minute, "the others found without it", func() bool { return rest[0].isReady() && rest[1].isReady() })
 				r.net.Heal()
 				back := r.start(founder.i, how, peers(1, 2, 3))
@@ -311,7 +311,7 @@ func TestAFounderDiesWithItsVotes(t *testing.T) {
 		var founder *node
 		r.until(10*time.Second, "one leads", func() bool { founder = leaderOf(all...); return founder != nil })
 		founder.kill()
-		rest := others(all, founder)
+		rest := raftPeers(all, founder)
 		for _, n := range rest {
 			if s := n.Status(); s.Node.Term < 2 || s.Node.LastIndex > 0 {
 				r.Fatalf("node %d is in term %d with %d entries, want its vote only", n.i, s.Node.Term, s.Node.LastIndex)

@@ -21,8 +21,8 @@ func TestNodeThatIsBehindTakesNoTurns(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		lost := others(nodes, leader)[0]
-		rest := others(nodes, lost)
+		lost := raftPeers(nodes, leader)[0]
+		rest := raftPeers(nodes, lost)
 		lost.stop()
 		leader.put("meanwhile")
 		var quick atomic.Bool

@@ -56,7 +56,7 @@ func TestOneNodeGetsTheClaim(t *testing.T) {
 func TestClaimLifeCycle(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		n := others(nodes, leaderOf(nodes...))[0]
+		n := raftPeers(nodes, leaderOf(nodes...))[0]
 		k, ctx := key("x"), context.Background()
 		changed := make(chan struct{})
 		signal := sync.OnceFunc(func() { close(changed) })
@@ -95,13 +95,13 @@ func TestClaimLifeCycle(t *testing.T) {
 func TestAbandonedClaimExpiresAfterTwoTTLs(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		holder := others(nodes, leaderOf(nodes...))[0]
+		holder := raftPeers(nodes, leaderOf(nodes...))[0]
 		k := key("x")
 		begin := time.Now()
 		if _, err := holder.claim(k, token(1)); err != nil {
 			r.Fatal(err)
 		}
-		rest := others(nodes, holder)
+		rest := raftPeers(nodes, holder)
 		holder.kill()
 		r.until(15*time.Second, "the claim ends", func() bool { return rest[0].holder(k).IsZero() })
 		if took := time.Since(begin); took < 10*time.Second || took > 11*time.Second {
@@ -119,7 +119,7 @@ func TestRenewedClaimLives(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		k := key("x")
-		holder := others(nodes, leaderOf(nodes...))[0]
+		holder := raftPeers(nodes, leaderOf(nodes...))[0]
 		if _, err := holder.claim(k, token(1)); err != nil {
 			r.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestNewLeaderGivesLiveClaimsTime(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := others(nodes, leader)
+		rest := raftPeers(nodes, leader)
 		for i := range 20 {
 			if _, err := rest[0].claim(key(fmt.Sprint(i)), token(byte(i+1))); err != nil {
 				r.Fatal(err)

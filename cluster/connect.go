@@ -19,15 +19,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// dialTime is the timeout for opening a connection. It is short because TCP backs off: a new attempt
+// dialTimeout is the timeout for opening a connection. It is short because TCP backs off: a new attempt
 // finds a restored link sooner.
-const dialTime = 2 * time.Second
+const dialTimeout = 2 * time.Second
 
-// connect creates the parts of the node and wires them. Some depend on each other; they call each
+// wire creates the parts of the node and wires them. Some depend on each other; they call each
 // other only from Run on.
-func (n *Node) connect(listeners []net.Listener) error {
+func (n *Node) wire(listeners []net.Listener) error {
 	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
-	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTime}
+	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
 	options := transport.MuxOptions{Listeners: listeners, Known: known, Logger: n.log}
 	if n.trust != nil {
 		dialer.TLS, options.TLS = n.trust.Client, n.trust.Server
@@ -48,25 +48,25 @@ func (n *Node) connect(listeners []net.Listener) error {
 	n.Raft = consensus.New(consensus.Options{
 		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
 		Disk: n.opts.Disk, LogLimit: n.opts.LogLimit,
-		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Others: others{n},
+		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Others: raftPeers{n},
 		Found: func(t *consensus.Term) error { return n.Members.InitCluster(t) },
 		Duties: []func(*consensus.Term){
-			func(t *consensus.Term) { n.Members.Lead(t) },
-			func(t *consensus.Term) { n.CA.ReplaceKeys(t) },
+			func(t *consensus.Term) { n.Members.RunAutopilot(t) },
+			func(t *consensus.Term) { n.CA.RunRotation(t) },
 		},
-		Changed: func() { n.Peers.Update(); n.Peers.Announce() },
+		Changed: func() { n.Peers.Refresh(); n.Peers.PublishMeta() },
 	})
 	n.Peers = peers.New(peers.Options{
-		Self: n.facts(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.identity, Machine: n.opts.Machine,
+		Self: n.staticMeta(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.identity, Machine: n.opts.Machine,
 		Clock: n.clock, Client: n.client, Raft: n.Raft, Logger: n.log,
 		HasNoCertificate: func() bool { return n.CA.HasNoCertificate() },
 		WasRemoved:       func() bool { return n.Members.WasRemoved() },
 		Changed:          func() { n.Offline.QuorumChanged() },
 	})
-	n.CA = enroll.New(enroll.Options{
+	n.CA = enroll.NewCA(enroll.Options{
 		Self: n.self, DataDir: n.opts.DataDir, Identity: n.identity, Machine: n.opts.Machine, HasPeers: len(n.opts.Peers) > 0,
 		JoinToken: n.opts.Security.JoinToken, Proofs: n.opts.Security.Proofs, Trust: n.trust, Refusals: refusals,
-		Port: n.port, Client: n.client, Raft: n.Raft, Others: n.Peers, Now: n.Now, Logger: n.log,
+		Port: n.port, Client: n.client, Raft: n.Raft, Peers: n.Peers, Now: n.Now, Logger: n.log,
 	})
 	n.Ledger = n.Raft.Ledger()
 	n.enrollClient = enroll.NewClient(n.CA, n.opts.Name, dialer)
@@ -85,22 +85,22 @@ func (n *Node) connect(listeners []net.Listener) error {
 	return n.openOffline()
 }
 
-// facts returns the part of this node's gossip metadata that never changes.
-func (n *Node) facts() gossip.Meta {
+// staticMeta returns the part of this node's gossip metadata that never changes.
+func (n *Node) staticMeta() gossip.Meta {
 	return gossip.Meta{
 		ID: n.self, Name: n.opts.Name, Version: n.opts.Version, API: n.opts.APIAddress, Commands: n.opts.Machine.Knows(),
 		Flags: gossip.FlagVoter,
 	}
 }
 
-// others lets Raft ask Peers, which is made after it.
-type others struct{ n *Node }
+// raftPeers lets Raft ask Peers, which is made after it.
+type raftPeers struct{ n *Node }
 
 // Address implements consensus.Others.
-func (o others) Address(id model.NodeID) string { return o.n.Peers.Address(id) }
+func (o raftPeers) Address(id model.NodeID) string { return o.n.Peers.Address(id) }
 
 // CanLead implements consensus.Others.
-func (o others) CanLead(id model.NodeID) bool {
+func (o raftPeers) CanLead(id model.NodeID) bool {
 	return o.n.Peers.CanLead(id) && !o.n.isOutvoted(id)
 }
 
@@ -156,11 +156,11 @@ func (p offlinePeers) Swap(ctx context.Context, address string, all []byte) ([]b
 	return p.client.Call(ctx, address, transport.KindOverlays, all)
 }
 
-// listen starts gossip, unless packets is nil, and determines the advertised address. listeners is the
+// startGossip starts gossip, unless packets is nil, and determines the advertised address. listeners is the
 // number of open TCP ports.
-func (n *Node) listen(packets net.PacketConn, listeners int) error {
+func (n *Node) startGossip(packets net.PacketConn, listeners int) error {
 	if packets == nil {
-		n.Peers.Listen(nil, n.mux.Addr().String())
+		n.Peers.Start(nil, n.mux.Addr().String())
 		return nil
 	}
 	g, err := gossip.Open(n.gossipOptions(gossip.Sockets{
@@ -173,11 +173,11 @@ func (n *Node) listen(packets net.PacketConn, listeners int) error {
 	if listeners > 1 {
 		address = n.mux.Addr().String()
 	}
-	address, err = n.advertised(address, g.Address())
+	address, err = n.advertisedAddress(address, g.Address())
 	if err != nil {
 		return errors.Join(err, g.Close())
 	}
-	n.Peers.Listen(g, address)
+	n.Peers.Start(g, address)
 	if len(n.opts.Join.Gossip) > 0 {
 		g.Meet(n.opts.Join.Gossip)
 	}
@@ -190,7 +190,7 @@ func (n *Node) bind() (listeners []net.Listener, packets net.PacketConn, err err
 	if t := n.opts.Transports; t.Stream != nil {
 		return []net.Listener{t.Stream}, t.Packets, nil
 	}
-	if other := n.otherRaftBind(); other != "" {
+	if other := n.extraListenAddress(); other != "" {
 		l, err := net.Listen("tcp", other)
 		if err != nil {
 			return nil, nil, fmt.Errorf("listen for other nodes: %w", err)
@@ -210,8 +210,8 @@ func (n *Node) bind() (listeners []net.Listener, packets net.PacketConn, err err
 	return append(listeners, l), packets, nil
 }
 
-// otherRaftBind is what to listen on beside GossipBind; "" for nothing.
-func (n *Node) otherRaftBind() string {
+// extraListenAddress is what to listen on beside GossipBind; "" for nothing.
+func (n *Node) extraListenAddress() string {
 	if n.opts.GossipBind == "" {
 		return cmp.Or(n.opts.RaftBind, "127.0.0.1:0")
 	}
@@ -223,9 +223,9 @@ func (n *Node) otherRaftBind() string {
 	return n.opts.RaftBind
 }
 
-// advertised returns the Raft address for other nodes: the configured one, else the listener's. A
+// advertisedAddress returns the Raft address for other nodes: the configured one, else the listener's. A
 // wildcard host is replaced by gossip's.
-func (n *Node) advertised(address, gossip string) (string, error) {
+func (n *Node) advertisedAddress(address, gossip string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", fmt.Errorf("address of the listener: %w", err)
@@ -263,7 +263,7 @@ func (n *Node) gossipOptions(s gossip.Sockets) gossip.Options {
 		keys, shared = n.CA.GossipKeys()
 	}
 	return gossip.Options{
-		Meta:       n.Peers.Facts(),
+		Meta:       n.Peers.Meta(),
 		Label:      n.opts.ClusterLabel,
 		Sockets:    s,
 		Advertise:  n.opts.GossipAdvertise,

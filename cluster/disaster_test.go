@@ -23,7 +23,7 @@ func TestJoiningAfterADisaster(t *testing.T) {
 			backup := nodes[0].snapshot()
 			stopAll(nodes...)
 			time.Sleep(2 * time.Hour)
-			if _, err := r.folder(4).Found(bytes.NewReader(backup)); err != nil {
+			if _, err := r.folder(4).Bootstrap(bytes.NewReader(backup)); err != nil {
 				r.Fatal(err)
 			}
 			a := r.start(4, secure)

@@ -67,7 +67,7 @@ func TestHangingLogOfTheLeaderCostsItItsPlace(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
 		leader := leaderOf(nodes...)
-		rest := others(nodes, leader)
+		rest := raftPeers(nodes, leader)
 		hang := make(chan struct{})
 		disks[leader].set(func() { disks[leader].hang = hang })
 		begin := time.Now()
@@ -121,7 +121,7 @@ func TestHangingStateFileOfTheLeaderCostsItItsPlace(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
 		leader := leaderOf(nodes...)
-		rest := others(nodes, leader)
+		rest := raftPeers(nodes, leader)
 		hang := make(chan struct{})
 		d := disks[leader]
 		d.set(func() { d.hangApply = hang })
@@ -154,9 +154,9 @@ func fullDisk(t *testing.T, fill func(*disk, error)) {
 	bubble(t, func(r *rig) {
 		nodes, disks := r.disked()
 		first := leaderOf(nodes...)
-		for i, n := range append([]*node{first}, others(nodes, first)...) {
+		for i, n := range append([]*node{first}, raftPeers(nodes, first)...) {
 			d := disks[n]
-			rest := others(nodes, n)
+			rest := raftPeers(nodes, n)
 			d.set(func() { fill(d, errFull) })
 			rest[0].put("during" + string(rune('a'+i)))
 			r.until(10*time.Second, "the node leaves Raft (I15)", func() bool { return n.Status().Node.Storage != "" })

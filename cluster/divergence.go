@@ -117,8 +117,8 @@ func (n *Node) fetchChecksum(ctx context.Context, id model.NodeID, index uint64)
 	return c, nil
 }
 
-// answerChecksum handles a checksumRequest. It waits until this node has applied the index.
-func (n *Node) answerChecksum(ctx context.Context, body []byte) ([]byte, error) {
+// handleChecksum handles a checksumRequest. It waits until this node has applied the index.
+func (n *Node) handleChecksum(ctx context.Context, body []byte) ([]byte, error) {
 	var req checksumRequest
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, transport.Refuse("malformed checksum request: %v", err)

@@ -36,7 +36,7 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 		wg  sync.WaitGroup
 	)
 	for _, p := range n.Peers.ListPeers() {
-		if p.Self || !p.Member() && !p.Alive || n.Peers.IsOtherGeneration(p.ID) {
+		if p.Self || !p.Member() && !p.Alive || n.Peers.IsOtherIncarnation(p.ID) {
 			continue // a node of another generation would refuse; Status reports it
 		}
 		wg.Go(func() {
@@ -54,53 +54,53 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	return out
 }
 
-// answerExamine answers another node's Examine.
-func (n *Node) answerExamine(ctx context.Context, body []byte) ([]byte, error) {
+// handleExamine answers another node's Examine.
+func (n *Node) handleExamine(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Examine == nil {
 		return nil, transport.Refuse("this node does not tell how it is")
 	}
 	return n.opts.Examine(ctx, body)
 }
 
-// Reach holds the results of probing another node; nil means reachable. GossipTCP is probed only if it
+// ProbeResult holds the results of probing another node; nil means reachable. GossipTCP is probed only if it
 // differs from Raft's address.
-type Reach struct {
+type ProbeResult struct {
 	Peer                          model.Peer
 	RaftTCP, GossipTCP, GossipUDP error
 }
 
-// probeTime is the timeout of the probes. One of probePings pings must be answered.
+// probeTimeout is the timeout of the probes. One of probePings pings must be answered.
 const (
-	probeTime  = 3 * time.Second
-	probePings = 3
+	probeTimeout = 3 * time.Second
+	probePings   = 3
 )
 
-// ErrNoPong says that no ping over udp was answered.
-var ErrNoPong = errors.New("no answer to a ping")
+// errNoPong says that no ping over udp was answered.
+var errNoPong = errors.New("no answer to a ping")
 
-// ReachPeers probes all other members, with a TCP connection and with gossip's pings.
-func (n *Node) ReachPeers(ctx context.Context) []Reach {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+// ProbePeers probes all other members, with a TCP connection and with gossip's pings.
+func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var out []Reach
+	var out []ProbeResult
 	for _, p := range n.Peers.ListPeers() {
-		if !p.Self && (p.Member() || p.Alive) && !n.Peers.IsOtherGeneration(p.ID) {
-			out = append(out, Reach{Peer: p})
+		if !p.Self && (p.Member() || p.Alive) && !n.Peers.IsOtherIncarnation(p.ID) {
+			out = append(out, ProbeResult{Peer: p})
 		}
 	}
 	var wg sync.WaitGroup
 	for i := range out {
 		r := &out[i]
-		wg.Go(func() { r.RaftTCP = knock(ctx, r.Peer.Raft) })
+		wg.Go(func() { r.RaftTCP = probeTCP(ctx, r.Peer.Raft) })
 		if n.Peers.Gossip() == nil {
 			continue
 		}
 		if r.Peer.Gossip != r.Peer.Raft {
-			wg.Go(func() { r.GossipTCP = knock(ctx, r.Peer.Gossip) })
+			wg.Go(func() { r.GossipTCP = probeTCP(ctx, r.Peer.Gossip) })
 		}
 		wg.Go(func() {
 			if !n.Peers.Gossip().Pings(r.Peer.ID, probePings) {
-				r.GossipUDP = ErrNoPong
+				r.GossipUDP = errNoPong
 			}
 		})
 	}
@@ -108,8 +108,8 @@ func (n *Node) ReachPeers(ctx context.Context) []Reach {
 	return out
 }
 
-// knock connects and hangs up.
-func knock(ctx context.Context, address string) error {
+// probeTCP connects and hangs up.
+func probeTCP(ctx context.Context, address string) error {
 	if address == "" {
 		return errNoAddress
 	}
@@ -127,13 +127,13 @@ type Objection struct {
 	Text string
 }
 
-// askTime is the timeout of AskVoters.
-const askTime = 5 * time.Second
+// askTimeout is the timeout of AskVoters.
+const askTimeout = 5 * time.Second
 
 // AskVoters passes body to Options.Question of every other live voter, and returns the objections,
 // ordered by name. A voter that does not answer has none, because a dead node must not block a change.
 func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	voters := n.Raft.Voters()
 	var (
@@ -163,8 +163,8 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 	return out
 }
 
-// answerQuestion answers another node's AskVoters.
-func (n *Node) answerQuestion(ctx context.Context, body []byte) error {
+// handleQuestion answers another node's AskVoters.
+func (n *Node) handleQuestion(ctx context.Context, body []byte) error {
 	if n.opts.Question == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ func TestLeaderDiesAndAnotherLeadsWithinThreeSeconds(t *testing.T) {
 			leader := leaderOf(nodes...)
 			leader.put("s" + time.Now().String())
 			r.sameState(nodes...)
-			rest := others(nodes, leader)
+			rest := raftPeers(nodes, leader)
 			leader.kill()
 			took := r.until(3*time.Second, "another leader (I12)", func() bool { return leaderOf(rest...) != nil })
 			worst = max(worst, took)
@@ -46,7 +46,7 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		old := leaderOf(nodes...)
-		rest := others(nodes, old)
+		rest := raftPeers(nodes, old)
 		r.net.Split([]string{ip(old.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		begin := time.Now()
 		r.until(2*time.Second, "the old leader sees that it is cut off", func() bool { return !old.Peers.Quorum().Held })
@@ -79,8 +79,8 @@ func TestReturningNodeDoesNotDisturbTheLeader(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		cut := others(nodes, leader)[0]
-		other := others(others(nodes, leader), cut)[0]
+		cut := raftPeers(nodes, leader)[0]
+		other := raftPeers(raftPeers(nodes, leader), cut)[0]
 		term := leader.Status().Node.Term
 		r.net.Split([]string{ip(cut.i)}, []string{ip(leader.i), ip(other.i)})
 		time.Sleep(time.Minute)
@@ -98,7 +98,7 @@ func TestStopHandsLeadershipOver(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := others(nodes, leader)
+		rest := raftPeers(nodes, leader)
 		begin := time.Now()
 		leader.stop()
 		took := time.Since(begin)
@@ -118,11 +118,11 @@ func TestAsymmetricCutOfTheLeaderHeals(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		for _, n := range others(nodes, leader) {
+		for _, n := range raftPeers(nodes, leader) {
 			r.net.Cut(ip(n.i), ip(leader.i)) // it speaks but does not hear
 		}
-		r.until(20*time.Second, "another leader", func() bool { return leaderOf(others(nodes, leader)...) != nil })
-		others(nodes, leader)[0].put("x")
+		r.until(20*time.Second, "another leader", func() bool { return leaderOf(raftPeers(nodes, leader)...) != nil })
+		raftPeers(nodes, leader)[0].put("x")
 		r.net.Heal()
 		r.until(30*time.Second, "it catches up", func() bool { return leader.has("x") })
 		r.sameState(nodes...)
@@ -176,7 +176,7 @@ func TestForwardedWritesSurviveElections(t *testing.T) {
 		for range 4 {
 			time.Sleep(4 * time.Second)
 			if leader := leaderOf(nodes...); leader != nil {
-				rest := others(nodes, leader)
+				rest := raftPeers(nodes, leader)
 				r.net.Split([]string{ip(leader.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 			}
 			time.Sleep(9 * time.Second)
@@ -207,7 +207,7 @@ func TestUnknownOutcomeIsProposedAgainWithoutASecondEffect(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		asker := others(nodes, leader)[0]
+		asker := raftPeers(nodes, leader)[0]
 		asker.put("warm") // the connection stands
 		r.net.Cut(ip(leader.i), ip(asker.i))
 		done := make(chan error, 1)

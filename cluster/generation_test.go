@@ -79,11 +79,11 @@ func TestGossipSendsNobodyBack(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		stop := r.gossips(gossip.Meta{
-			ID: "stranger", Cluster: nodes[0].Status().Cluster.ID, Flags: gossip.FlagQuorum, Generation: incarnation.Generation{}.Next(time.Now()).Encode(),
+			ID: "stranger", Cluster: nodes[0].Status().Cluster.ID, Flags: gossip.FlagQuorum, Incarnation: incarnation.Incarnation{}.Next(time.Now()).Encode(),
 		})
 		time.Sleep(30 * time.Second)
 		for _, n := range nodes {
-			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.sees()["stranger"] != model.GenerationNewer {
+			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.sees()["stranger"] != model.IncarnationNewer {
 				r.Errorf("node %d is %s and sees %v", n.i, n.Status().Node.State, n.sees())
 			}
 			if got := strings.Count(r.log(n.i), "gossip shows a node of a newer generation"); got != 1 {
@@ -107,7 +107,7 @@ func TestTheRecoveredGenerationGoes(t *testing.T) {
 		b.kill()
 		a.stop()
 		a = r.start(1, peers(2, 3))
-		r.until(10*time.Second, "it hears of the dead one", func() bool { return a.sees()[b.ID()] == model.GenerationNewer })
+		r.until(10*time.Second, "it hears of the dead one", func() bool { return a.sees()[b.ID()] == model.IncarnationNewer })
 		time.Sleep(30 * time.Second)
 		c.stop()
 		c = r.start(3, peers(1, 2))
@@ -152,13 +152,13 @@ func TestNewerGenerationAmongMany(t *testing.T) {
 		<-n.Ready()
 		of := n.Status().Cluster.ID
 		for i := range 100 {
-			r.sayHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), of, incarnation.Generation{}.NextUnrelated(time.Now()))
+			r.sayHello(1, "tocsin-rpc/1", model.NodeID(fmt.Sprint("other", i)), of, incarnation.Incarnation{}.NextUnrelated(time.Now()))
 			synctest.Wait() // only so many may be at the door
 		}
 		if got := len(n.Status().Cluster.SplitClusterNodes); got != 64 || n.Status().Node.State != model.StateLeader {
 			r.Errorf("it is %s and sees %d", n.Status().Node.State, got)
 		}
-		r.sayHello(1, "tocsin-rpc/1", "newer", of, incarnation.Generation{}.Next(time.Now()))
+		r.sayHello(1, "tocsin-rpc/1", "newer", of, incarnation.Incarnation{}.Next(time.Now()))
 		r.leftBehind(n)
 		n.stop()
 	})

@@ -157,7 +157,7 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 			"another cluster's":   {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
 			"at itself":           {lost, lost.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
 			"at nobody":           {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
-			"a member of another": {other, a.RaftAddress(), token.Text(), members.ErrIsMemberOf, "empty data folder"},
+			"a member of another": {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data folder"},
 		} {
 			if did, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
 				r.Errorf("%s: %q, %v", name, did, err)

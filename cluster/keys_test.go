@@ -80,7 +80,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 				r.Fatalf("rotate %s: %v", kind, err)
 			}
 			if kind != model.KeyCertificates {
-				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enroll.ErrKeysChanging) {
+				if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); !errors.Is(err, enroll.ErrRotationInProgress) {
 					r.Errorf("rotate %s again at once: %v", kind, err)
 				}
 			}
@@ -94,7 +94,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 			}
 		}
 		// New connections, too, go by the new ones; and so does a restart.
-		back := others(nodes, leaderOf(nodes...))[0]
+		back := raftPeers(nodes, leaderOf(nodes...))[0]
 		cancel()
 		wg.Wait()
 		back.stop()
@@ -154,8 +154,8 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(withToken(offlineToken()))
-		away := others(nodes, leaderOf(nodes...))[0]
-		rest := others(nodes, away)
+		away := raftPeers(nodes, leaderOf(nodes...))[0]
+		rest := raftPeers(nodes, away)
 		away.stop()
 		for _, kind := range []model.KeyKind{model.KeyAuthority, model.KeyGossip} {
 			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
@@ -204,7 +204,7 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		r.sameState(nodes...)
-		hurt := others(nodes, leaderOf(nodes...))[0]
+		hurt := raftPeers(nodes, leaderOf(nodes...))[0]
 		i := hurt.i
 		hurt.stop()
 		file := filepath.Join(r.dir(i), "credentials.json")
@@ -214,7 +214,7 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		back, err := r.open(i, secure, peers(1, 2, 3))
 		if err != nil {
 			r.Errorf("it does not start: %v", err)
-			stopAll(others(nodes, hurt)...)
+			stopAll(raftPeers(nodes, hurt)...)
 			return
 		}
 		back.run()
@@ -223,7 +223,7 @@ func TestNodeWithoutAReadableCertificateStarts(t *testing.T) {
 		if len(linesOf(r.log(i), "certificate", "cannot be")) == 0 {
 			r.Errorf("it does not say what is wrong:\n%s", r.log(i))
 		}
-		stopAll(append(others(nodes, hurt), back)...)
+		stopAll(append(raftPeers(nodes, hurt), back)...)
 	})
 }
 

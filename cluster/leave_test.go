@@ -30,7 +30,7 @@ func TestLeave(t *testing.T) {
 			if err != nil || !strings.Contains(did, "removed") {
 				r.Fatalf("with %d others: %q, %v", left, did, err)
 			}
-			nodes = others(nodes, leader)
+			nodes = raftPeers(nodes, leader)
 			nodes[0].put("with " + string(leader.ID()) + " gone")
 			if q := nodes[0].Peers.Quorum(); q.Voters != left || !q.Held {
 				r.Errorf("quorum %+v, want %d voters", q, left)
@@ -52,7 +52,7 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		leader := leaderOf(nodes...)
-		dead, n := others(nodes, leader)[0], others(nodes, leader)[1]
+		dead, n := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
 		dead.kill()
 		r.until(30*time.Second, "it is missed", func() bool { return n.Peers.Quorum().Reachable == 2 && leader.Peers.Quorum().Reachable == 2 })
 		for _, n := range []*node{leader, n} {
@@ -76,7 +76,7 @@ func TestLeaveThatWouldCostTheQuorum(t *testing.T) {
 func TestLeaveFinishesWhatItSends(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
-		n := others(nodes, leaderOf(nodes...))[0]
+		n := raftPeers(nodes, leaderOf(nodes...))[0]
 		if g, err := n.claim(key("a"), token(1)); err != nil || g.Denied != model.Granted {
 			r.Fatal(g, err)
 		}
@@ -91,7 +91,7 @@ func TestLeaveFinishesWhatItSends(t *testing.T) {
 		if _, err := n.leave(false); err != nil {
 			r.Error(err)
 		}
-		if e, ok := others(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
+		if e, ok := raftPeers(nodes, n)[0].Ledger.Entry(key("a")); !ok || e.Claim != nil || len(e.Must) != 2 {
 			r.Errorf("the entry is %+v", e)
 		}
 		stopAll(nodes...)

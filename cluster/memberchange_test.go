@@ -13,7 +13,7 @@ import (
 )
 
 // wantChange asks n to change a member, and checks the answer or the refusal.
-func (n *node) wantChange(t members.MemberChange, did, refused string) {
+func (n *node) wantChange(t members.Change, did, refused string) {
 	n.rig.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
@@ -32,33 +32,33 @@ func TestMembersAreChangedByHand(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		a, b := others(nodes, leader)[0], others(nodes, leader)[1]
-		a.wantChange(members.MemberChange{Op: members.OpDemote, Node: b.ID()}, "has no vote from now on", "")
-		a.wantChange(members.MemberChange{Op: members.OpDemote, Node: b.ID()}, "nothing to do", "")
+		a, b := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
+		a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "has no vote from now on", "")
+		a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "nothing to do", "")
 		time.Sleep(5 * time.Second)
 		if votes(leader, b.ID()) {
 			r.Error("it got its vote back by itself")
 		}
-		a.wantChange(members.MemberChange{Op: members.OpDemote, Node: leader.ID()}, "", "have another node lead first")
-		b.wantChange(members.MemberChange{Op: members.OpPromote, Node: b.ID()}, "votes from now on", "")
-		b.wantChange(members.MemberChange{Op: members.OpPromote, Node: b.ID()}, "votes already: nothing to do", "")
-		a.wantChange(members.MemberChange{Op: members.OpPromote, Node: "nobody"}, "", "no member of the cluster")
-		a.wantChange(members.MemberChange{Op: members.OpRemove, Node: "nobody"}, "nothing to do", "")
-		a.wantChange(members.MemberChange{Op: "polish", Node: b.ID()}, "", "unknown change")
+		a.wantChange(members.Change{Op: members.OpDemote, Node: leader.ID()}, "", "have another node lead first")
+		b.wantChange(members.Change{Op: members.OpPromote, Node: b.ID()}, "votes from now on", "")
+		b.wantChange(members.Change{Op: members.OpPromote, Node: b.ID()}, "votes already: nothing to do", "")
+		a.wantChange(members.Change{Op: members.OpPromote, Node: "nobody"}, "", "no member of the cluster")
+		a.wantChange(members.Change{Op: members.OpRemove, Node: "nobody"}, "nothing to do", "")
+		a.wantChange(members.Change{Op: "polish", Node: b.ID()}, "", "unknown change")
 
-		a.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "", "start it with --raft.advertise-address")
-		a.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: leader.RaftAddress()}, "", "change that one first")
-		a.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
+		a.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "", "start it with --raft.advertise-address")
+		a.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: leader.RaftAddress()}, "", "change that one first")
+		a.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: b.RaftAddress()}, "nothing to do", "")
 
 		b.stop()
 		r.until(20*time.Second, "it is missed", func() bool { return leader.Peers.Quorum().Reachable == 2 })
-		leader.wantChange(members.MemberChange{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "is looked for at "+ip(9), "")
-		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: a.ID()}, "", "which is no quorum: bring back or remove node am")
-		leader.wantChange(members.MemberChange{Op: members.OpDemote, Node: a.ID()}, "", "which is no quorum")
-		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: b.ID()}, "removed node am", "")
-		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: b.ID()}, "nothing to do", "")
-		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: a.ID()}, "removed", "")
-		leader.wantChange(members.MemberChange{Op: members.OpRemove, Node: leader.ID()}, "", "has the only vote")
+		leader.wantChange(members.Change{Op: members.OpAddress, Node: b.ID(), Address: ip(9) + ":9094"}, "is looked for at "+ip(9), "")
+		leader.wantChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "", "which is no quorum: bring back or remove node am")
+		leader.wantChange(members.Change{Op: members.OpDemote, Node: a.ID()}, "", "which is no quorum")
+		leader.wantChange(members.Change{Op: members.OpRemove, Node: b.ID()}, "removed node am", "")
+		leader.wantChange(members.Change{Op: members.OpRemove, Node: b.ID()}, "nothing to do", "")
+		leader.wantChange(members.Change{Op: members.OpRemove, Node: a.ID()}, "removed", "")
+		leader.wantChange(members.Change{Op: members.OpRemove, Node: leader.ID()}, "", "has the only vote")
 		leader.put("alone")
 		stopAll(a, leader)
 	})
@@ -99,8 +99,8 @@ func TestAutopilotRemovesTheDeadOnlyIfTold(t *testing.T) {
 				r.Errorf("%+v: %v", bad, err)
 			}
 		}
-		dead := others(nodes, leaderOf(nodes...))
-		rest := others(nodes, dead[0])
+		dead := raftPeers(nodes, leaderOf(nodes...))
+		rest := raftPeers(nodes, dead[0])
 		dead[0].stop()
 		time.Sleep(time.Minute)
 		if leaderOf(rest...).Peers.Quorum().Voters != 4 {
@@ -133,7 +133,7 @@ func TestDemotionOvertakesPromotion(t *testing.T) {
 			defer stopAll(b, a)
 			r.until(20*time.Second, "it joins", b.Raft.IsMember)
 			time.Sleep(after)
-			a.wantChange(members.MemberChange{Op: members.OpDemote, Node: b.ID()}, "has no vote from now on", "")
+			a.wantChange(members.Change{Op: members.OpDemote, Node: b.ID()}, "has no vote from now on", "")
 			time.Sleep(2 * time.Second)
 			if votes(a, b.ID()) {
 				r.Errorf("demoted %v after it joined, it votes", after)
@@ -148,7 +148,7 @@ func TestLostJoinIsRepeated(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := others(nodes, leader)
+		rest := raftPeers(nodes, leader)
 		r.net.Split([]string{ip(leader.i), ip(4)}, []string{ip(rest[0].i), ip(rest[1].i)})
 		d := r.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)

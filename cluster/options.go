@@ -114,7 +114,7 @@ type Transports struct {
 // ErrBadOptions says that options contradict each other or are incomplete.
 var ErrBadOptions = errors.New("bad cluster options")
 
-func (o *Options) fill() error {
+func (o *Options) setDefaults() error {
 	switch {
 	case o.DataDir == "":
 		return fmt.Errorf("%w: no data folder", ErrBadOptions)

@@ -68,8 +68,8 @@ func TestKilledNodeIsMissedAtOnce(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		time.Sleep(5 * time.Second)
-		dead := others(nodes, leaderOf(nodes...))[0]
-		rest := others(nodes, dead)
+		dead := raftPeers(nodes, leaderOf(nodes...))[0]
+		rest := raftPeers(nodes, dead)
 		dead.crash()
 		r.until(1500*time.Millisecond, "the others miss it", func() bool {
 			for _, n := range rest {
@@ -216,8 +216,8 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 			o.Registerer, regs[o.Name] = reg, reg
 		})
 		time.Sleep(5 * time.Second)
-		lost := others(nodes, leaderOf(nodes...))[0]
-		rest := others(nodes, lost)
+		lost := raftPeers(nodes, leaderOf(nodes...))[0]
+		rest := raftPeers(nodes, lost)
 		r.block(clustertest.TCP, lost, rest[0])
 		r.block(clustertest.TCP, lost, rest[1])
 		r.until(5*time.Second, "it knows", func() bool { return !lost.Peers.Quorum().Held })
@@ -266,8 +266,8 @@ func TestFlappingNodeElectsNobody(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
 		term := leader.Status().Node.Term
-		flaps := others(nodes, leader)[0]
-		rest := others(nodes, flaps)
+		flaps := raftPeers(nodes, leader)[0]
+		rest := raftPeers(nodes, flaps)
 		for i := range 40 {
 			r.net.Split([]string{ip(flaps.i)}, []string{ip(rest[0].i), ip(rest[1].i)})
 			time.Sleep(time.Duration(1+i%14) * time.Second)
@@ -290,8 +290,8 @@ func TestLeaderThatDoesNotReachAVoterGivesWay(t *testing.T) {
 		nodes := r.trio()
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
-		far := others(nodes, leader)[0]
-		middle := others(nodes, leader)[1]
+		far := raftPeers(nodes, leader)[0]
+		middle := raftPeers(nodes, leader)[1]
 		term := leader.Status().Node.Term
 		r.net.Cut(ip(leader.i), ip(far.i))
 		r.until(14*time.Second, "the node that reaches both leads", func() bool {
@@ -325,7 +325,7 @@ func TestSilentNodeIsNoneThatCanBeLost(t *testing.T) {
 		defer stopAll(nodes...)
 		time.Sleep(20 * time.Second)
 		looker := leaderOf(nodes...)
-		rest := others(nodes, looker)
+		rest := raftPeers(nodes, looker)
 		silent := rest[0]
 		if q := looker.Status().Cluster.Quorum; q.Reachable != 3 {
 			t.Fatalf("%+v", q)

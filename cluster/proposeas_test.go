@@ -13,7 +13,7 @@ import (
 func TestProposeAs(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		n := others(nodes, leaderOf(nodes...))[0]
+		n := raftPeers(nodes, leaderOf(nodes...))[0]
 		ctx := context.Background()
 		put := func(name string) command.Command {
 			return command.PutRecord{Record: model.RecordPolicy, Name: name}

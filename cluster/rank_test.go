@@ -45,8 +45,8 @@ func TestRanksAgreeAndSpread(t *testing.T) {
 				r.Errorf("node %d is first for %d of 300 keys", n.i, times)
 			}
 		}
-		dead := others(nodes, leaderOf(nodes...))[0]
-		rest := others(nodes, dead)
+		dead := raftPeers(nodes, leaderOf(nodes...))[0]
+		rest := raftPeers(nodes, dead)
 		dead.kill()
 		r.until(30*time.Second, "gossip notices", func() bool { return rest[0].Peers.Quorum().Reachable == 2 && rest[1].Peers.Quorum().Reachable == 2 })
 		time.Sleep(time.Second)
@@ -91,7 +91,7 @@ func TestRemoveAndAddPeer(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		gone, stays := others(nodes, leader)[0], others(nodes, leader)[1]
+		gone, stays := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
 		ctx := context.Background()
 		if err := stays.remove(gone.ID()); err != nil {
 			r.Fatal(err)
@@ -134,8 +134,8 @@ func TestTransferLeadership(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		old := leaderOf(nodes...)
-		next := others(nodes, old)[0]
-		if err := others(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
+		next := raftPeers(nodes, old)[0]
+		if err := raftPeers(nodes, old)[1].Members.TransferLeadership(context.Background(), next.ID()); err != nil {
 			r.Fatal(err)
 		}
 		r.until(2*time.Second, "the chosen node leads", func() bool { return leaderOf(nodes...) == next })
@@ -153,7 +153,7 @@ func TestNonVoterFollowsAndWrites(t *testing.T) {
 		<-a.Ready()
 		b := r.start(2, peers(1))
 		<-b.Ready()
-		if _, err := a.Members.ChangeMember(r.Context(), members.MemberChange{Op: members.OpDemote, Node: b.ID()}); err != nil {
+		if _, err := a.Members.ChangeMember(r.Context(), members.Change{Op: members.OpDemote, Node: b.ID()}); err != nil {
 			r.Fatal(err)
 		}
 		b.put("x")

@@ -23,7 +23,7 @@ func TestCatchUpWithADeposedLeader(t *testing.T) {
 		learner := r.start(4, peers(1, 2, 3))
 		defer stopAll(old, rest[0], rest[1], learner)
 		r.until(time.Minute, "the fourth node joins", learner.isReady)
-		if _, err := old.Members.ChangeMember(r.Context(), members.MemberChange{Op: members.OpDemote, Node: learner.ID()}); err != nil {
+		if _, err := old.Members.ChangeMember(r.Context(), members.Change{Op: members.OpDemote, Node: learner.ID()}); err != nil {
 			r.Fatal(err)
 		}
 		if err := old.Members.TransferLeadership(r.Context(), old.ID()); err != nil {
@@ -59,7 +59,7 @@ func TestStuckTransferDoesNotBlockWrites(t *testing.T) {
 		defer stopAll(nodes...)
 		time.Sleep(5 * time.Second)
 		leader := leaderOf(nodes...)
-		to, other := others(nodes, leader)[0], others(nodes, leader)[1]
+		to, other := raftPeers(nodes, leader)[0], raftPeers(nodes, leader)[1]
 		const delay = 50 * time.Millisecond
 		r.net.Delay(ip(leader.i), ip(to.i), delay)
 		time.Sleep(5 * time.Second)

@@ -202,8 +202,8 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		leader := leaderOf(nodes...)
-		gone := others(nodes, leader)[0]
-		rest := others(nodes, gone)
+		gone := raftPeers(nodes, leader)[0]
+		rest := raftPeers(nodes, gone)
 		if err := leader.remove(gone.ID()); err != nil {
 			r.Fatal(err)
 		}
@@ -243,12 +243,12 @@ func TestRemovedNodesAreNotForgotten(t *testing.T) {
 		var ids []model.NodeID
 		remove := func(of []*node) []*node {
 			leader := leaderOf(of...)
-			gone := others(of, leader)[0]
+			gone := raftPeers(of, leader)[0]
 			if err := leader.remove(gone.ID()); err != nil {
 				r.Fatal(err)
 			}
 			ids = append(ids, gone.ID())
-			return others(of, gone)
+			return raftPeers(of, gone)
 		}
 		rest := remove(nodes)
 		time.Sleep(5 * time.Second)
@@ -275,7 +275,7 @@ func TestRemovedLeaderIsRefused(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio(secure)
 		gone := leaderOf(nodes...)
-		rest := others(nodes, gone)
+		rest := raftPeers(nodes, gone)
 		shown := []tls.Certificate{certificateOf(t, authorityOf(t, gone), gone.ID(), time.Now())}
 		if err := rest[0].remove(gone.ID()); err != nil {
 			r.Fatal(err)

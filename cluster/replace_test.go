@@ -50,7 +50,7 @@ func TestLivingNodesKeepTheirVote(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		rest := others(nodes, leader)
+		rest := raftPeers(nodes, leader)
 		r.cutOff(rest[0], nodes)
 		fourth := r.start(4, peers(1, 2, 3), named(rest[1].Name()))
 		r.until(20*time.Second, "it votes", func() bool { return votes(leader, fourth.ID()) })

@@ -224,7 +224,7 @@ func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Durat
 
 // remove takes a node out of the cluster, also if the others would have no quorum then.
 func (n *node) remove(id model.NodeID) error {
-	_, err := n.Members.ChangeMember(n.rig.Context(), members.MemberChange{Op: members.OpRemove, Node: id, Force: true})
+	_, err := n.Members.ChangeMember(n.rig.Context(), members.Change{Op: members.OpRemove, Node: id, Force: true})
 	return err
 }
 
@@ -264,7 +264,7 @@ func leaderOf(nodes ...*node) *node {
 	return nil
 }
 
-func others(all []*node, not *node) []*node {
+func raftPeers(all []*node, not *node) []*node {
 	var out []*node
 	for _, n := range all {
 		if n != not {

@@ -96,7 +96,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			r.Errorf("a node with a wrong token waits for %q", s.Node.Waiting)
 		}
 		// Who removes a node is told that it has the keys all the same.
-		nodes[0].wantChange(members.MemberChange{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
+		nodes[0].wantChange(members.Change{Op: members.OpRemove, Node: d.ID()}, "`tocsin raft keys rotate ca` and `tocsin raft keys rotate gossip`", "")
 		stopAll(append(nodes, d, none, other)...)
 	})
 }

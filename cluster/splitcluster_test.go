@@ -67,7 +67,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		for _, n := range []*node{a, c} {
 			q := n.Peers.Quorum()
-			if q.Held || !q.Elsewhere || q.Voters != 3 || n.sees()[b.ID()] != model.GenerationNewer {
+			if q.Held || !q.Elsewhere || q.Voters != 3 || n.sees()[b.ID()] != model.IncarnationNewer {
 				r.Errorf("node %d: %+v, %v; want no quorum but one elsewhere, of a newer generation", n.i, q, n.sees())
 			}
 			if got := strings.Count(r.log(n.i), "takes no part in its cluster any more"); got != 1 {
@@ -78,14 +78,14 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 				r.Errorf("node %d answers a write with: %v", n.i, err)
 			}
 			cancel()
-			if got := b.sees()[n.ID()]; got != model.GenerationOlder {
+			if got := b.sees()[n.ID()]; got != model.IncarnationOlder {
 				r.Errorf("the recovered node sees node %d as %q", n.i, got)
 			}
 		}
 		s := b.Status()
-		began := s.Cluster.Generation
-		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(did.Generation, "2 (") {
-			r.Errorf("the recovered node is %s in term %d (it was %d), in generation %+v; the recovery said %s", s.Node.State, s.Node.Term, term, began, did.Generation)
+		began := s.Cluster.Incarnation
+		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(did.Incarnation, "2 (") {
+			r.Errorf("the recovered node is %s in term %d (it was %d), in generation %+v; the recovery said %s", s.Node.State, s.Node.Term, term, began, did.Incarnation)
 		}
 		if !strings.Contains(r.log(2), "still in an older generation") || b.has("x") {
 			r.Error("the recovered node does not name the older ones, or has what they were told")
@@ -98,10 +98,10 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		<-a.Ready()
 		a.put("again")
 		r.until(time.Minute, "it is one of the recovered cluster", func() bool {
-			g := a.Status().Cluster.Generation
+			g := a.Status().Cluster.Incarnation
 			return votes(b, a.ID()) && g != nil && *g == *began
 		})
-		r.until(5*time.Second, "the one that is still left behind sees it as newer", func() bool { return c.sees()[a.ID()] == model.GenerationNewer })
+		r.until(5*time.Second, "the one that is still left behind sees it as newer", func() bool { return c.sees()[a.ID()] == model.IncarnationNewer })
 		// Only when it hears none of the newer generation is there nobody else to tell.
 		a.kill()
 		b.kill()
@@ -146,7 +146,7 @@ func TestTwoSurvivorsThatLead(t *testing.T) {
 			if got := strings.Count(r.log(i+1), "there are two clusters"); got != 1 {
 				r.Errorf("node %d says %d times in the first minute that there are two clusters, want once", i+1, got)
 			}
-			if n.Status().Node.State != model.StateLeader || n.sees()[other.ID()] != model.GenerationUnrelated {
+			if n.Status().Node.State != model.StateLeader || n.sees()[other.ID()] != model.IncarnationUnrelated {
 				r.Errorf("node %d is %s and sees %v", i+1, n.Status().Node.State, n.sees())
 			}
 			for _, p := range n.Status().Peers {
@@ -184,8 +184,8 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 			}
 		}
 		for _, n := range []*node{c, nodes[1], nodes[0]} {
-			if s := n.Status(); s.Cluster.Generation != nil || len(s.Cluster.SplitClusterNodes) > 0 {
-				r.Errorf("node %d is on %v and sees %v", n.i, s.Cluster.Generation, s.Cluster.SplitClusterNodes)
+			if s := n.Status(); s.Cluster.Incarnation != nil || len(s.Cluster.SplitClusterNodes) > 0 {
+				r.Errorf("node %d is on %v and sees %v", n.i, s.Cluster.Incarnation, s.Cluster.SplitClusterNodes)
 			}
 		}
 		stopAll(c, nodes[1], nodes[0])
@@ -194,7 +194,7 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 
 // sayHello opens a connection as a node of a generation would, of the first one without on,
 // and returns the answer.
-func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Generation) (answer struct {
+func (r *rig) sayHello(to int, protocol string, id model.NodeID, of model.ClusterID, on ...incarnation.Incarnation) (answer struct {
 	Refused    bool
 	Why        string
 	Generation string `json:"line"`
@@ -283,7 +283,7 @@ func TestNodesWithoutGenerations(t *testing.T) {
 				r.Errorf("%s, of a newcomer: %+v", protocol, got)
 			}
 		}
-		if got := a.Status().Cluster.SplitClusterNodes; len(got) != 1 || got[0].ID != old || got[0].Relation != model.GenerationOlder {
+		if got := a.Status().Cluster.SplitClusterNodes; len(got) != 1 || got[0].ID != old || got[0].Relation != model.IncarnationOlder {
 			r.Errorf("it sees %+v", got)
 		}
 		stop()
@@ -306,7 +306,7 @@ func TestFoundedBesideTheLivingCluster(t *testing.T) {
 			_, err := held.WriteTo(out)
 			_ = out.CloseWithError(err)
 		}()
-		if _, err := r.folder(4).Found(in); err != nil {
+		if _, err := r.folder(4).Bootstrap(in); err != nil {
 			r.Fatal(err)
 		}
 		held.Release()

@@ -14,7 +14,7 @@ func TestReplicationResumesAtOnce(t *testing.T) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
 		for _, away := range []time.Duration{5 * time.Second, 34 * time.Second, 3 * time.Minute} {
-			dead := others(nodes, leader)[0]
+			dead := raftPeers(nodes, leader)[0]
 			dead.crash()
 			time.Sleep(away)
 			leader.put("meanwhile" + away.String())
@@ -41,7 +41,7 @@ func TestFollowersLearnOfACommitAtOnce(t *testing.T) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
 		const delay = time.Millisecond
-		r.net.Delay(ip(leader.i), ip(others(nodes, leader)[0].i), delay)
+		r.net.Delay(ip(leader.i), ip(raftPeers(nodes, leader)[0].i), delay)
 		for i := range 30 {
 			time.Sleep(70 * time.Millisecond)
 			n, began := nodes[i%3], time.Now()
@@ -61,8 +61,8 @@ func TestReplicationToARemovedNodeEnds(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		leader := leaderOf(nodes...)
-		dead := others(nodes, leader)[0]
-		rest := others(nodes, dead)
+		dead := raftPeers(nodes, leader)[0]
+		rest := raftPeers(nodes, dead)
 		dead.crash()
 		time.Sleep(5 * time.Second)
 		for range 4 {

@@ -24,8 +24,8 @@ func TestOverlayOfASendUnderWayStaysAtHome(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
 		defer stopAll(nodes...)
-		lost := others(nodes, leaderOf(nodes...))[0]
-		rest := others(nodes, lost)
+		lost := raftPeers(nodes, leaderOf(nodes...))[0]
+		rest := raftPeers(nodes, lost)
 		k := key("x")
 		r.cutOff(lost, rest)
 		doubt := lost.doubted(k, 1, 7)
@@ -87,8 +87,8 @@ func TestFailedSendIsMergedInDoubt(t *testing.T) {
 func TestSendUnderWayWhenTheProcessDied(t *testing.T) {
 	bubble(t, func(r *rig) {
 		nodes := r.trio()
-		lost := others(nodes, leaderOf(nodes...))[0]
-		rest := others(nodes, lost)
+		lost := raftPeers(nodes, leaderOf(nodes...))[0]
+		rest := raftPeers(nodes, lost)
 		doubt := lost.doubted(key("x"), 1, 7)
 		if err := lost.Offline.Keep(doubt); err != nil {
 			t.Fatal(err)

@@ -34,8 +34,8 @@ import (
 type Step struct {
 	// Join are members of a cluster to join at.
 	Join []Peer
-	// Found are the voters of a new cluster, this node first: it is to found it.
-	Found []Peer
+	// Bootstrap are the voters of a new cluster, this node first: it is to found it.
+	Bootstrap []Peer
 	// Wait is what the node waits for, in words; "" if it has something to do. Advice is
 	// what a person can do about it, "" if there is no more to say than that the peers
 	// have to be there.
@@ -50,38 +50,38 @@ func (v View) Next() Step {
 		return Step{Join: members}
 	}
 	if !v.Self.Empty {
-		return Step{Wait: "a peer that has a cluster; this node may not found one" + v.missing()}
+		return Step{Wait: "a peer that has a cluster; this node may not found one" + v.describeMissing()}
 	}
-	if p, ok := v.oneSided(); ok {
-		return Step{Wait: p.At + ", which finds this node behind none of its own peers", Advice: v.name(p.At)}
+	if p, ok := v.findOneSidedPeer(); ok {
+		return Step{Wait: p.Address + ", which finds this node behind none of its own peers", Advice: v.adviseAddPeer(p.Address)}
 	}
-	partners, founders, all := v.Partners(), v.Founders(), v.Count()
-	step := Step{Enough: founders != nil}
+	candidates, initial, all := v.Candidates(), v.InitialMembers(), v.ExpectedSize()
+	step := Step{Enough: initial != nil}
 	switch {
-	case !step.Enough && v.enough(len(partners)):
-		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are there%s", len(partners), all, v.missing())
+	case !step.Enough && v.isEnough(len(candidates)):
+		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are there%s", len(candidates), all, v.describeMissing())
 		step.Advice = "name all nodes with --cluster.peer on each of them, and open that port between them"
 	case !step.Enough:
-		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are there%s", len(partners), all, v.missing()), v.advice()
-	case all == 1 && v.Expect == 0 && v.Ready < AlonePatience:
+		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are there%s", len(candidates), all, v.describeMissing()), v.adviseOnUntrusted()
+	case all == 1 && v.Expect == 0 && v.EnoughFor < AloneDelay:
 		step.Wait = "other nodes: its peers lead to this node only"
-	case len(founders) < all && v.Ready < Patience:
-		step.Wait = fmt.Sprintf("the missing nodes, for %v at most before the cluster is founded without them: %d of %d nodes are there%s", Patience, len(founders), all, v.missing())
-	case founders[0].Node.ID != v.Self.ID:
-		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to found the cluster", founders[0].At)
+	case len(initial) < all && v.EnoughFor < GraceDelay:
+		step.Wait = fmt.Sprintf("the missing nodes, for %v at most before the cluster is founded without them: %d of %d nodes are there%s", GraceDelay, len(initial), all, v.describeMissing())
+	case initial[0].Node.ID != v.Self.ID:
+		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to found the cluster", initial[0].Address)
 	default:
-		step.Found = founders[:min(len(founders), all)]
+		step.Bootstrap = initial[:min(len(initial), all)]
 	}
 	return step
 }
 
-// oneSided is a trusted peer that could found a cluster, but does not know this node
+// findOneSidedPeer is a trusted peer that could found a cluster, but does not know this node
 // although it knows its own peers.
-func (v View) oneSided() (Peer, bool) {
+func (v View) findOneSidedPeer() (Peer, bool) {
 	if v.Expect > 0 {
 		return Peer{}, false
 	}
-	for _, p := range v.byID() {
+	for _, p := range v.respondersByID() {
 		if p.Trusted && p.Node.Empty && p.Node.Peers != nil && !slices.Contains(p.Node.Peers, v.Self.ID) {
 			return p, true
 		}
@@ -89,8 +89,8 @@ func (v View) oneSided() (Peer, bool) {
 	return Peer{}, false
 }
 
-// because is the last reason that an error names.
-func because(err error) string {
+// rootCause is the last reason that an error names.
+func rootCause(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -100,61 +100,61 @@ func because(err error) string {
 	return " (" + err.Error() + ")"
 }
 
-// strangers are the peers that have shown nothing. apart are those of them that find this node
+// untrustedPeers are the peers that have shown nothing. apart are those of them that find this node
 // behind none of their own peers: they may have the same to show, and do not show it to a node
 // that they were not given.
-func (v View) strangers() (strange, apart []string) {
+func (v View) untrustedPeers() (unproven, unaware []string) {
 	for _, p := range v.Peers {
 		switch {
 		case p.Node.ID == "" || p.Trusted:
 		case p.Node.Peers != nil && !slices.Contains(p.Node.Peers, v.Self.ID):
-			apart = append(apart, p.At)
+			unaware = append(unaware, p.Address)
 		default:
-			strange = append(strange, p.At)
+			unproven = append(unproven, p.Address)
 		}
 	}
-	return strange, apart
+	return unproven, unaware
 }
 
-// missing names the peers that keep this node waiting, and why.
-func (v View) missing() string {
-	var silent []string
+// describeMissing names the peers that keep this node waiting, and why.
+func (v View) describeMissing() string {
+	var unreachable []string
 	for _, p := range v.Peers {
 		if p.Node.ID == "" {
-			silent = append(silent, p.At+because(p.Err))
+			unreachable = append(unreachable, p.Address+rootCause(p.Err))
 		}
 	}
-	strange, apart := v.strangers()
+	unproven, unaware := v.untrustedPeers()
 	var out string
-	for _, one := range []struct {
+	for _, group := range []struct {
 		what string
 		who  []string
 	}{
-		{"no answer from ", silent},
-		{"not given this node's address: ", apart},
-		{"not shown to have " + v.Proof + ": ", strange},
+		{"no answer from ", unreachable},
+		{"not given this node's address: ", unaware},
+		{"not shown to have " + v.RequiredProof + ": ", unproven},
 	} {
-		if len(one.who) > 0 {
-			out += "; " + one.what + strings.Join(one.who, ", ")
+		if len(group.who) > 0 {
+			out += "; " + group.what + strings.Join(group.who, ", ")
 		}
 	}
 	return out
 }
 
-// advice is what to do about strangers.
-func (v View) advice() string {
-	switch strange, apart := v.strangers(); {
-	case len(apart) > 0:
-		return v.name(strings.Join(apart, " and "))
-	case len(strange) > 0:
-		return v.Prove
+// adviseOnUntrusted is what to do about strangers.
+func (v View) adviseOnUntrusted() string {
+	switch unproven, unaware := v.untrustedPeers(); {
+	case len(unaware) > 0:
+		return v.adviseAddPeer(strings.Join(unaware, " and "))
+	case len(unproven) > 0:
+		return v.ProofAdvice
 	default:
 		return ""
 	}
 }
 
-// name is how others get to know this node.
-func (v View) name(others string) string {
+// adviseAddPeer is how others get to know this node.
+func (v View) adviseAddPeer(others string) string {
 	return fmt.Sprintf("start %s with --cluster.peer=%s, too, or open that port to it", others, v.Self.Address)
 }
 
@@ -175,8 +175,8 @@ type Node struct {
 
 // Peer is one of the addresses that a node was given as its peers.
 type Peer struct {
-	// At is the address, or the name where it has none.
-	At string
+	// Address is the address, or the name where it has none.
+	Address string
 	// Node is what was answered there; its ID is "" where nothing was, and Err says why.
 	Node Node
 	Err  error
@@ -190,43 +190,43 @@ type View struct {
 	Self Node
 	// Peers has no address that leads to this node itself.
 	Peers []Peer
-	// Proof is what peers have to show, in words, and Prove what to do where they have not.
-	Proof, Prove string
+	// RequiredProof is what peers have to show, in words, and Prove what to do where they have not.
+	RequiredProof, ProofAdvice string
 	// Expect is how many nodes are to found the cluster, if somebody said so; 0: all
 	// peers and this node.
 	Expect int
-	// Ready is for how long there have been enough to found (see Step.Enough).
-	Ready time.Duration
+	// EnoughFor is for how long there have been enough to found (see Step.Enough).
+	EnoughFor time.Duration
 }
 
 const (
-	// Patience is how long enough founders wait for the rest.
-	Patience = 10 * time.Second
-	// AlonePatience is how long a node whose peers are only itself waits for the
+	// GraceDelay is how long enough founders wait for the rest.
+	GraceDelay = 10 * time.Second
+	// AloneDelay is how long a node whose peers are only itself waits for the
 	// name to lead to others as well.
-	AlonePatience = time.Minute
+	AloneDelay = time.Minute
 )
 
-// Enough reports whether some of all nodes may found a cluster without the rest: if the
+// IsEnough reports whether some of all nodes may found a cluster without the rest: if the
 // rest is fewer than a quorum of such a cluster.
-func Enough(some, all int) bool { return all-some < some/2+1 }
+func IsEnough(some, all int) bool { return all-some < some/2+1 }
 
-// Count is how many nodes there are to be.
-func (v View) Count() int {
+// ExpectedSize is how many nodes there are to be.
+func (v View) ExpectedSize() int {
 	if v.Expect > 0 {
 		return v.Expect
 	}
-	return len(v.byID()) + v.silent() + 1
+	return len(v.respondersByID()) + v.countUnreachable() + 1
 }
 
-// byID has the answers, each node once: two addresses may lead to the same.
-func (v View) byID() []Peer {
+// respondersByID has the answers, each node once: two addresses may lead to the same.
+func (v View) respondersByID() []Peer {
 	out := slices.DeleteFunc(slices.Clone(v.Peers), func(p Peer) bool { return p.Node.ID == "" })
 	slices.SortStableFunc(out, func(a, b Peer) int { return cmp.Compare(a.Node.ID, b.Node.ID) })
 	return slices.CompactFunc(out, func(a, b Peer) bool { return a.Node.ID == b.Node.ID })
 }
 
-func (v View) silent() (n int) {
+func (v View) countUnreachable() (n int) {
 	for _, p := range v.Peers {
 		if p.Node.ID == "" {
 			n++
@@ -237,28 +237,28 @@ func (v View) silent() (n int) {
 
 // members are the peers that have a cluster.
 func (v View) members() []Peer {
-	return slices.DeleteFunc(v.byID(), func(p Peer) bool { return p.Node.Cluster == "" })
+	return slices.DeleteFunc(v.respondersByID(), func(p Peer) bool { return p.Node.Cluster == "" })
 }
 
-// Partners are the nodes that this one can found a cluster with, itself included,
+// Candidates are the nodes that this one can found a cluster with, itself included,
 // ascending by ID.
-func (v View) Partners() []Peer {
-	out := slices.DeleteFunc(v.byID(), func(p Peer) bool {
+func (v View) Candidates() []Peer {
+	out := slices.DeleteFunc(v.respondersByID(), func(p Peer) bool {
 		return !p.Trusted || !p.Node.Empty || !slices.Contains(p.Node.Peers, v.Self.ID)
 	})
-	out = append(out, Peer{At: v.Self.Address, Node: v.Self, Trusted: true})
+	out = append(out, Peer{Address: v.Self.Address, Node: v.Self, Trusted: true})
 	slices.SortFunc(out, func(a, b Peer) int { return cmp.Compare(a.Node.ID, b.Node.ID) })
 	return out
 }
 
-// Founders returns enough partners that all reach each other, ascending by ID; nil if there are
+// InitialMembers returns enough partners that all reach each other, ascending by ID; nil if there are
 // too few. Of several such sets it picks the one with the lowest IDs. So all nodes of the lowest
 // set agree on who founds, whichever other links are cut.
-func (v View) Founders() []Peer { return v.extend(nil, v.Partners()) }
+func (v View) InitialMembers() []Peer { return v.extend(nil, v.Candidates()) }
 
 // extend completes a set of founders from candidates, each of which reaches all that are chosen.
 func (v View) extend(chosen, candidates []Peer) []Peer {
-	if !v.enough(len(chosen) + len(candidates)) {
+	if !v.isEnough(len(chosen) + len(candidates)) {
 		return nil
 	}
 	if len(candidates) == 0 {
@@ -274,22 +274,22 @@ func (v View) extend(chosen, candidates []Peer) []Peer {
 	return v.extend(chosen, rest)
 }
 
-// enough reports whether so many nodes may found the cluster.
-func (v View) enough(some int) bool {
-	return some >= v.Count() || v.Expect == 0 && Enough(some, v.Count())
+// isEnough reports whether so many nodes may found the cluster.
+func (v View) isEnough(some int) bool {
+	return some >= v.ExpectedSize() || v.Expect == 0 && IsEnough(some, v.ExpectedSize())
 }
 
-// ErrNotYet says that a founder has not heard of the others so far. The next try will do.
-var ErrNotYet = errors.New("this node does not see all of the founders yet")
+// ErrNotReady says that a founder has not heard of the others so far. The next try will do.
+var ErrNotReady = errors.New("this node does not see all of the founders yet")
 
-// Founders is the list of nodes that found a cluster.
-type Founders struct {
+// Proposal is the list of nodes that found a cluster.
+type Proposal struct {
 	Cluster model.ClusterID `json:"cluster"`
-	Voters  []Founder       `json:"voters"` // ascending by ID; the first asks the others
+	Voters  []Voter         `json:"voters"` // ascending by ID; the first asks the others
 }
 
-// Founder is one of them, with the address of its port between nodes.
-type Founder struct {
+// Voter is one of them, with the address of its port between nodes.
+type Voter struct {
 	ID      model.NodeID `json:"id"`
 	Address string       `json:"address"`
 }

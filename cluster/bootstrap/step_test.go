@@ -22,15 +22,15 @@ func empty(id string, names ...string) bootstrap.Node {
 }
 
 func trusted(n bootstrap.Node) bootstrap.Peer {
-	return bootstrap.Peer{At: n.Address, Node: n, Trusted: true}
+	return bootstrap.Peer{Address: n.Address, Node: n, Trusted: true}
 }
 
-func down(at string) bootstrap.Peer { return bootstrap.Peer{At: at} }
+func down(at string) bootstrap.Peer { return bootstrap.Peer{Address: at} }
 
 func TestNext(t *testing.T) {
 	a, b, c := empty("a", "a", "b", "c"), empty("b", "a", "b", "c"), empty("c", "a", "b", "c")
 	member := bootstrap.Node{ID: "b", Address: "b:9094", Cluster: "x"}
-	stranger := bootstrap.Peer{At: "b:9094", Node: b}
+	stranger := bootstrap.Peer{Address: "b:9094", Node: b}
 	for name, test := range map[string]struct {
 		view bootstrap.View
 		want string // "join b", "found a,b", or a part of what it waits for
@@ -38,20 +38,20 @@ func TestNext(t *testing.T) {
 		"all are there":                           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c)}}, "found a,b,c"},
 		"another has the lowest ID":               {bootstrap.View{Self: b, Peers: []bootstrap.Peer{trusted(a), trusted(c)}}, "a:9094, which has the lowest ID"},
 		"one is down, first":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for 10s at most before the cluster is founded without them: 2 of 3 nodes are there; no answer from c:9094"},
-		"one is down, after 10 s":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, Ready: bootstrap.Patience}, "found a,b"},
-		"two are down":                            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, Ready: time.Hour}, "1 of 3 nodes are there; no answer from b:9094, c:9094"},
-		"one of two is down":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Ready: time.Hour}, "1 of 2 nodes"},
-		"two of five are down":                    {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, Ready: time.Hour}, "3 of 5 nodes"},
+		"one is down, after 10 s":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, EnoughFor: bootstrap.GraceDelay}, "found a,b"},
+		"two are down":                            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are there; no answer from b:9094, c:9094"},
+		"one of two is down":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, EnoughFor: time.Hour}, "1 of 2 nodes"},
+		"two of five are down":                    {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
 		"somebody has a cluster":                  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
-		"a stranger is no partner":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, Ready: time.Hour, Proof: "the same file"}, "1 of 3 nodes are there; no answer from c; not shown to have the same file: b:9094"},
-		"nor is one that was not given this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{At: "b:9094", Node: empty("b", "b")}}, Proof: "the same file"}, "1 of 2 nodes are there; not given this node's address: b:9094"},
-		"a peer does not name this node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, Ready: time.Hour}, "b:9094, which finds this node behind none"},
-		"two addresses of one node":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, Ready: time.Hour}, "found a,b"},
+		"a stranger is no partner":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are there; no answer from c; not shown to have the same file: b:9094"},
+		"nor is one that was not given this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are there; not given this node's address: b:9094"},
+		"a peer does not name this node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which finds this node behind none"},
+		"two addresses of one node":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "found a,b"},
 		"only itself, at first":                   {bootstrap.View{Self: a}, "its peers lead to this node only"},
-		"only itself, after a minute":             {bootstrap.View{Self: a, Ready: bootstrap.AlonePatience}, "found a"},
+		"only itself, after a minute":             {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "found a"},
 		"one is to be enough":                     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Expect: 1}, "found a"},
-		"a count that was said":                   {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, Ready: time.Hour}, "2 of 3 nodes"},
-		"it has a log":                            {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, Ready: time.Hour}, "may not found one"},
+		"a count that was said":                   {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
+		"it has a log":                            {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not found one"},
 	} {
 		if got := said(test.view.Next()); !strings.Contains(got, test.want) {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
@@ -70,8 +70,8 @@ func said(s bootstrap.Step) string {
 	switch {
 	case s.Join != nil:
 		return "join " + names(s.Join)
-	case s.Found != nil:
-		return "found " + names(s.Found)
+	case s.Bootstrap != nil:
+		return "found " + names(s.Bootstrap)
 	default:
 		return s.Wait
 	}
@@ -83,12 +83,12 @@ func TestTheLeftOutAreNoQuorum(t *testing.T) {
 	for all := 1; all <= 9; all++ {
 		for first := 1; first <= all; first++ {
 			for second := 1; second <= all; second++ {
-				if bootstrap.Enough(first, all) && bootstrap.Enough(second, all) && all-second >= first/2+1 {
+				if bootstrap.IsEnough(first, all) && bootstrap.IsEnough(second, all) && all-second >= first/2+1 {
 					t.Errorf("of %d nodes %d found, then %d: the first have a quorum without the second", all, first, second)
 				}
 			}
 		}
-		if !bootstrap.Enough(all, all) {
+		if !bootstrap.IsEnough(all, all) {
 			t.Errorf("all %d are not enough", all)
 		}
 	}
@@ -96,7 +96,7 @@ func TestTheLeftOutAreNoQuorum(t *testing.T) {
 		some, all int
 		want      bool
 	}{{1, 2, false}, {2, 3, true}, {3, 4, true}, {3, 5, false}, {4, 5, true}} {
-		if bootstrap.Enough(c.some, c.all) != c.want {
+		if bootstrap.IsEnough(c.some, c.all) != c.want {
 			t.Errorf("%d of %d are enough: want %v", c.some, c.all, c.want)
 		}
 	}
@@ -114,7 +114,7 @@ func TestOneOfThemFounds(t *testing.T) {
 		up := max(all-r.IntN(3), 1)
 		founders, lists := 0, map[string]bool{}
 		for _, self := range ids[:up] {
-			v := bootstrap.View{Self: empty(self, ids[:up]...), Ready: time.Hour}
+			v := bootstrap.View{Self: empty(self, ids[:up]...), EnoughFor: time.Hour}
 			for i, other := range ids {
 				switch {
 				case other == self:
@@ -124,16 +124,16 @@ func TestOneOfThemFounds(t *testing.T) {
 					v.Peers = append(v.Peers, down(other))
 				}
 			}
-			if s := v.Next(); s.Found != nil {
+			if s := v.Next(); s.Bootstrap != nil {
 				founders++
 				lists[said(s)] = true
-				if s.Found[0].Node.ID != v.Self.ID {
+				if s.Bootstrap[0].Node.ID != v.Self.ID {
 					t.Fatalf("%s is to found, and is not the first of %s", self, said(s))
 				}
 			}
 		}
 		want := 0
-		if bootstrap.Enough(up, all) {
+		if bootstrap.IsEnough(up, all) {
 			want = 1
 		}
 		if founders != want || len(lists) != want {

@@ -53,8 +53,8 @@ type Join struct {
 	Import *model.JoinImport `json:"import,omitempty"`
 }
 
-// Pending reports whether the join has begun and is not done.
-func (j Join) Pending() bool { return j.Phase != "" && j.Phase != JoinDone }
+// IsPending reports whether the join has begun and is not done.
+func (j Join) IsPending() bool { return j.Phase != "" && j.Phase != JoinDone }
 
 // LoadJoin reads JoinFile in dir. It returns the zero Join if there is none. Errors:
 // store.ErrDamaged, and those of the disk.
@@ -122,7 +122,7 @@ func moveAside(dir, name string) error {
 	if err := os.MkdirAll(kept, 0o700); err != nil {
 		return err
 	}
-	for _, file := range []string{StateFile, LocalFile, Raft, CredentialsFile, IdentityFile} {
+	for _, file := range []string{StateFile, LocalFile, RaftDir, CredentialsFile, IdentityFile} {
 		if err := os.Rename(filepath.Join(dir, file), filepath.Join(kept, file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -136,5 +136,5 @@ func installIdentity(dir string, j Join) error {
 			return err
 		}
 	}
-	return Identity{ID: j.Node, Others: true}.Save(dir)
+	return Identity{ID: j.Node, HasOthers: true}.Save(dir)
 }

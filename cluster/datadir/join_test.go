@@ -10,7 +10,7 @@ import (
 
 // TestResumeJoinAfterCrash starts from the files that a crash leaves after each step (I25).
 func TestResumeJoinAfterCrash(t *testing.T) {
-	old := []string{datadir.StateFile, datadir.LocalFile, datadir.Raft, datadir.CredentialsFile, datadir.IdentityFile}
+	old := []string{datadir.StateFile, datadir.LocalFile, datadir.RaftDir, datadir.CredentialsFile, datadir.IdentityFile}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -43,7 +43,7 @@ func TestResumeJoinAfterCrash(t *testing.T) {
 		for range 2 {
 			j, err := datadir.ResumeJoin(dir)
 			must(err)
-			id, err := datadir.Load(dir)
+			id, err := datadir.LoadIdentity(dir)
 			must(err)
 			credentials, err := os.ReadFile(filepath.Join(dir, datadir.CredentialsFile))
 			must(err)

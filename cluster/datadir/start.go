@@ -24,62 +24,62 @@ import (
 // alone has nobody to contradict: it goes on from its state, or from its newest
 // snapshot.
 
-// Start is a node that is about to start. Identify comes first, then Repair.
-type Start struct {
+// Startup is a node that is about to start. Identify comes first, then Repair.
+type Startup struct {
 	Dir     string // its data folder
 	Raft    consensus.Files
 	Machine *fsm.Machine
-	// Others: it was told to look for other nodes.
-	Others bool
-	Now    func() time.Time
-	Logger *slog.Logger
+	// HasPeers: it was told to look for other nodes.
+	HasPeers bool
+	Now      func() time.Time
+	Logger   *slog.Logger
 
 	identity Identity
-	fresh    bool // it has just been given its ID
+	isNewID  bool // it has just been given its ID
 	raft     consensus.Contents
 	damage   error // of the raft folder
 }
 
 // Identify says who the node is, and writes that down where the file does not say it.
 // Nobody but this node may use the folder.
-func (s *Start) Identify() (Identity, error) {
+func (s *Startup) Identify() (Identity, error) {
 	if err := s.Raft.Make(); err != nil {
 		return Identity{}, err
 	}
 	if s.raft, s.damage = s.Raft.Read(); s.damage != nil && !errors.Is(s.damage, store.ErrDamaged) {
 		return Identity{}, s.damage
 	}
-	p, err := readIdentitySources(s.Dir, s.raft)
+	src, err := readIdentitySources(s.Dir, s.raft)
 	if err != nil {
 		return Identity{}, err
 	}
-	s.identity = p.identity(s.Machine)
-	flaw := p.problem(s.identity)
-	if flaw == nil {
+	s.identity = src.resolve(s.Machine)
+	problem := src.checkFile(s.identity)
+	if problem == nil {
 		return s.identity, nil
 	}
 	if s.identity.ID == "" {
-		s.fresh, s.identity.ID = true, NewNodeID()
+		s.isNewID, s.identity.ID = true, NewNodeID()
 	}
-	if errors.Is(flaw, fs.ErrNotExist) && !s.raft.HasLog {
+	if errors.Is(problem, fs.ErrNotExist) && !s.raft.HasLog {
 		return s.identity, s.identity.Save(s.Dir) // a new node
 	}
 	aside, err := store.SetAside(filepath.Join(s.Dir, IdentityFile), s.Now())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s.identity, err
 	}
-	s.Logger.Error("the file of this node's identity is missing or damaged, and is written again", "cause", flaw, "set_aside", aside, "id", s.identity.ID)
+	s.Logger.Error("the file of this node's identity is missing or damaged, and is written again", "cause", problem, "set_aside", aside, "id", s.identity.ID)
 	return s.identity, s.identity.Save(s.Dir)
 }
 
 // Repair makes sure that Raft can start on its folder; it would panic on a damaged one. id
 // is what Identify has said. It returns who the node is from now on; fresh: nothing of its
 // state is left, and it has to found its cluster again, alone.
-func (s *Start) Repair(id Identity) (_ Identity, fresh bool, err error) {
+func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	s.identity = id
 	lost := s.damage
 	if lost == nil {
-		lost = s.missing(s.raft)
+		lost = s.checkComplete(s.raft)
 	}
 	if lost == nil {
 		lost = s.replay()
@@ -96,15 +96,15 @@ func (s *Start) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	}
 	s.Logger.Error("the raft log of this node is lost and was set aside", "cause", lost, "set_aside", aside)
 	if s.wasAlone(s.raft) {
-		return s.goOnAlone(s.raft, aside)
+		return s.rebuildAlone(s.raft, aside)
 	}
-	id, err = s.startOver()
+	id, err = s.assignNewID()
 	return id, false, err
 }
 
 // replay brings the state file up to the log; Raft would do that only when it has a leader. It
 // returns an error if the state needs a snapshot that is damaged: then Raft can never start.
-func (s *Start) replay() error {
+func (s *Startup) replay() error {
 	_, err := s.Raft.Replay(s.Machine, s.raft, s.raft.Committed)
 	if err == nil || errors.Is(err, store.ErrDamaged) {
 		return err
@@ -113,8 +113,8 @@ func (s *Start) replay() error {
 	return nil
 }
 
-// missing says what the folder lacks, nil if it is complete.
-func (s *Start) missing(raft consensus.Contents) error {
+// checkComplete says what the folder lacks, nil if it is complete.
+func (s *Startup) checkComplete(raft consensus.Contents) error {
 	applied := s.Machine.View().Index()
 	snapshot := raft.Snapshot.Index
 	switch {
@@ -134,8 +134,8 @@ func (s *Start) missing(raft consensus.Contents) error {
 }
 
 // wasAlone reports whether nobody else can have been a member.
-func (s *Start) wasAlone(raft consensus.Contents) bool {
-	if s.identity.Others {
+func (s *Startup) wasAlone(raft consensus.Contents) bool {
+	if s.identity.HasOthers {
 		return false
 	}
 	known := false
@@ -151,16 +151,16 @@ func (s *Start) wasAlone(raft consensus.Contents) bool {
 	if raft.Snapshot.ID != "" {
 		return len(raft.Snapshot.Servers) == 1
 	}
-	return !s.fresh && !s.Others
+	return !s.isNewID && !s.HasPeers
 }
 
-// startOver gives the node a new ID, under which it joins its cluster again.
-func (s *Start) startOver() (Identity, error) {
+// assignNewID gives the node a new ID, under which it joins its cluster again.
+func (s *Startup) assignNewID() (Identity, error) {
 	old := s.identity
-	if s.fresh {
+	if s.isNewID {
 		return old, nil
 	}
-	id := Identity{ID: NewNodeID(), Cluster: old.Cluster, Replaces: old.ID, Others: old.Others}
+	id := Identity{ID: NewNodeID(), Cluster: old.Cluster, Replaces: old.ID, HasOthers: old.HasOthers}
 	if err := id.Save(s.Dir); err != nil {
 		return old, err
 	}
@@ -169,9 +169,9 @@ func (s *Start) startOver() (Identity, error) {
 	return id, nil
 }
 
-// goOnAlone rebuilds the log of a cluster of one from the state, or from the
+// rebuildAlone rebuilds the log of a cluster of one from the state, or from the
 // newest snapshot in aside if the state is lost too.
-func (s *Start) goOnAlone(raft consensus.Contents, aside string) (id Identity, fresh bool, err error) {
+func (s *Startup) rebuildAlone(raft consensus.Contents, aside string) (id Identity, fresh bool, err error) {
 	if s.Machine.View().Index() == 0 && raft.Snapshot.ID != "" {
 		if err := (consensus.Files{Dir: aside, Logger: s.Raft.Logger}).Restore(s.Machine, raft.Snapshot.ID); err != nil {
 			s.Logger.Error("the newest snapshot cannot be restored", "err", err)
@@ -196,7 +196,7 @@ func (s *Start) goOnAlone(raft consensus.Contents, aside string) (id Identity, f
 // identitySources has the places that name the node in its data folder. Empty fields name none.
 type identitySources struct {
 	file        Identity
-	fault       error // of the file
+	fileErr     error // of the file
 	log         consensus.Contents
 	certificate pki.Name
 }
@@ -204,50 +204,50 @@ type identitySources struct {
 // readIdentitySources reads them. It returns errors of the disk and of permissions; a damaged
 // file is no error.
 func readIdentitySources(dir string, log consensus.Contents) (identitySources, error) {
-	e := identitySources{log: log}
-	e.file, e.fault = Load(dir)
-	if e.fault != nil && !errors.Is(e.fault, ErrDamaged) && !errors.Is(e.fault, fs.ErrNotExist) {
-		return e, e.fault
+	src := identitySources{log: log}
+	src.file, src.fileErr = LoadIdentity(dir)
+	if src.fileErr != nil && !errors.Is(src.fileErr, ErrDamaged) && !errors.Is(src.fileErr, fs.ErrNotExist) {
+		return src, src.fileErr
 	}
 	b, err := os.ReadFile(filepath.Join(dir, CredentialsFile))
 	if err == nil {
-		e.certificate, _ = pki.NameIn(b) // what is no certificate names nobody
+		src.certificate, _ = pki.NameIn(b) // what is no certificate names nobody
 	}
-	return e, nil
+	return src, nil
 }
 
-// identity decides which node it is. The ID is empty if the sources name none or contradict
+// resolve decides which node it is. The ID is empty if the sources name none or contradict
 // each other.
-func (e identitySources) identity(m *fsm.Machine) Identity {
+func (src identitySources) resolve(m *fsm.Machine) Identity {
 	v := m.View()
-	file, log, shown := e.file.ID, e.log.Node, e.certificate.Node
+	file, log, certified := src.file.ID, src.log.Node, src.certificate.Node
 	switch {
 	case file != "" && (log == file || log == ""):
-		return e.file
-	case log != "" && e.log.Last == 0 && e.log.Snapshot.Index == 0:
+		return src.file
+	case log != "" && src.log.Last == 0 && src.log.Snapshot.Index == 0:
 		// It may have promised to found a cluster with others, and not know it any more.
 		return Identity{Cluster: v.Cluster()}
-	case log != "" && (shown == log || shown == "" && file == ""):
+	case log != "" && (certified == log || certified == "" && file == ""):
 		return Identity{
 			ID: log, Cluster: v.Cluster(),
-			Member: slices.ContainsFunc(e.log.Servers, func(s consensus.Server) bool { return s.ID == log }),
-			Others: slices.ContainsFunc(e.log.Servers, func(s consensus.Server) bool { return s.ID != log }),
+			Member:    slices.ContainsFunc(src.log.Servers, func(s consensus.Server) bool { return s.ID == log }),
+			HasOthers: slices.ContainsFunc(src.log.Servers, func(s consensus.Server) bool { return s.ID != log }),
 		}
-	case file != "" && shown == file:
-		return e.file // the raft folder was copied from another node
+	case file != "" && certified == file:
+		return src.file // the raft folder was copied from another node
 	}
-	if _, known := v.Node(shown); log == "" && known {
-		return Identity{ID: shown, Cluster: v.Cluster(), Member: true}
+	if _, known := v.Node(certified); log == "" && known {
+		return Identity{ID: certified, Cluster: v.Cluster(), Member: true}
 	}
 	return Identity{Cluster: v.Cluster()}
 }
 
-// problem is why node.json cannot be used, nil if it can.
-func (e identitySources) problem(id Identity) error {
-	if e.fault == nil && e.file != id {
-		return fmt.Errorf("%s names node %s, and the raft log node %s", IdentityFile, e.file.ID, e.log.Node)
+// checkFile is why node.json cannot be used, nil if it can.
+func (src identitySources) checkFile(id Identity) error {
+	if src.fileErr == nil && src.file != id {
+		return fmt.Errorf("%s names node %s, and the raft log node %s", IdentityFile, src.file.ID, src.log.Node)
 	}
-	return e.fault
+	return src.fileErr
 }
 
 // ErrNoNode means that a directory does not contain a node's data.
@@ -256,13 +256,13 @@ var ErrNoNode = errors.New("the directory contains no node data")
 // ReadIdentity determines the identity of the stopped node in dir from the same sources as
 // Start.Identify, but writes nothing. It returns ErrNoNode if they do not identify a node.
 func ReadIdentity(dir string, raft consensus.Contents, m *fsm.Machine) (Identity, error) {
-	p, err := readIdentitySources(dir, raft)
+	src, err := readIdentitySources(dir, raft)
 	if err != nil {
 		return Identity{}, err
 	}
-	id := p.identity(m)
+	id := src.resolve(m)
 	if id.ID == "" {
-		return id, errors.Join(fmt.Errorf("%w that can be identified", ErrNoNode), p.problem(id))
+		return id, errors.Join(fmt.Errorf("%w that can be identified", ErrNoNode), src.checkFile(id))
 	}
 	return id, nil
 }

@@ -105,7 +105,7 @@ func (c *TempCopy) copyDir(dir string) error {
 		case info.Mode().IsRegular():
 			c.copied[name] = info
 			err = copyFile(filepath.Join(c.Dir, name), filepath.Join(c.Original, name))
-		case info.IsDir() && (name == Raft || dir != "."):
+		case info.IsDir() && (name == RaftDir || dir != "."):
 			err = c.copyDir(name)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

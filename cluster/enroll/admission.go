@@ -22,95 +22,95 @@ import (
 // secrets for that, the address counts: this node connects back to the newcomer, at an address that
 // an operator or the configuration has named.
 
-// newcomer is a node that asks to join.
-type newcomer struct {
-	conn     *enrolConn
-	question enrolQuestion
-	sealed   sealed
+// applicant is a node that asks to join.
+type applicant struct {
+	conn     *conn
+	request  request
+	envelope envelope
 }
 
 // admitWithoutToken decides whether a node with neither token nor certificate may join. how is the
 // reason; by is what this node proves in return. Errors: *notKnownError, pki.ErrTokenNeeded.
-func (srv *Server) admitWithoutToken(ctx context.Context, c newcomer) (by proving, how string, err error) {
+func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	switch srv.ca.JoinPolicy().Require {
 	case model.RequireNothing:
-		by, _, _ = srv.compare(c)
-		return by, "the cluster is open", nil
+		cred, _, _ = srv.countSecrets(c)
+		return cred, "the cluster is open", nil
 	case model.RequireConfiguration:
-		return srv.recognise(ctx, c)
+		return srv.authenticate(ctx, c)
 	default:
-		return proving{}, "", pki.ErrTokenNeeded
+		return credential{}, "", pki.ErrTokenNeeded
 	}
 }
 
-// recognise reports how a node has shown that it belongs to the cluster. The table is in the
+// authenticate reports how a node has shown that it belongs to the cluster. The table is in the
 // documentation of Proof.
-func (srv *Server) recognise(ctx context.Context, c newcomer) (by proving, how string, err error) {
+func (srv *Server) authenticate(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	active, _ := srv.ca.proofs.get()
 	if active == nil {
-		return by, "", errNoConfiguration
+		return cred, "", errNoConfiguration
 	}
-	by, count, of := srv.compare(c)
-	known := 2*count > of
+	cred, count, total := srv.countSecrets(c)
+	known := 2*count > total
 	switch {
-	case known && of > 1:
-		return by, "it has the configuration", nil
-	case srv.isAdmitted(c.question) && srv.answersAt(ctx, c):
-		return by, "its address was admitted", srv.noteAdmitted(ctx, c.question)
-	case of > 0 && !known:
-		return by, "", fmt.Errorf("%w (it knows %d of %d)", srv.lacking(ctx, c, known, of), count, of)
-	case of == 0 && active.Guarded:
-		return by, "", srv.lacking(ctx, c, known, of)
+	case known && total > 1:
+		return cred, "it has the configuration", nil
+	case srv.isAdmitted(c.request) && srv.verifyAddress(ctx, c):
+		return cred, "its address was admitted", srv.bindAdmittedAddress(ctx, c.request)
+	case total > 0 && !known:
+		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, c, known, total), count, total)
+	case total == 0 && active.Guarded:
+		return cred, "", srv.explainRefusal(ctx, c, known, total)
 	case srv.isExpected(ctx, c):
-		return by, "it is at a known address", nil
+		return cred, "it is at a known address", nil
 	case !srv.ca.JoinPolicy().OpenUntil.IsZero():
-		return by, "the cluster is new, and was founded by a node without peers", srv.noteUnproven(ctx, c, known)
+		return cred, "the cluster is new, and was founded by a node without peers", srv.recordUnproven(ctx, c, known)
 	}
-	return by, "", srv.lacking(ctx, c, known, of)
+	return cred, "", srv.explainRefusal(ctx, c, known, total)
 }
 
-// lacking is the reason for refusing a newcomer that recognise did not recognise.
-func (srv *Server) lacking(ctx context.Context, c newcomer, known bool, of int) error {
-	e := &notKnownError{lack: lackSecrets, address: c.question.Address}
+// explainRefusal is the reason for refusing a newcomer that recognise did not recognise.
+func (srv *Server) explainRefusal(ctx context.Context, c applicant, known bool, total int) error {
+	e := &unprovenError{reason: reasonSecrets, address: c.request.Address}
 	active, _ := srv.ca.proofs.get()
 	switch {
-	case srv.isAdmitted(c.question):
-		e.lack = lackAnswer
-	case of > 0 && !known:
+	case srv.isAdmitted(c.request):
+		e.reason = reasonUnreachable
+	case total > 0 && !known:
 	case !srv.isKnownAddress(ctx, e.address):
-		e.lack = lackAdmission
-	case !srv.answersAt(ctx, c):
-		e.lack = lackAnswer
+		e.reason = reasonNotAdmitted
+	case !srv.verifyAddress(ctx, c):
+		e.reason = reasonUnreachable
 	case active.Passwords == "":
-		e.lack = lackAdmission
+		e.reason = reasonNotAdmitted
 	}
 	return e
 }
 
-// compare counts the secrets that a newcomer knows: of the active configuration, or of this node's own
+// countSecrets counts the secrets that a newcomer knows: of the active configuration, or of this node's own
 // file, which may be about to replace it. by proves the same secrets.
-func (srv *Server) compare(c newcomer) (by proving, known, of int) {
+func (srv *Server) countSecrets(c applicant) (cred credential, known, total int) {
 	switch {
 	case c.conn.agreed != nil:
-		return proving{key: c.conn.agreed, passwords: true}, 1, 1
+		return credential{key: c.conn.agreed, passwords: true}, 1, 1
 	case c.conn.wrongPasswords:
-		return proving{passwords: true}, 0, 1
+		return credential{passwords: true}, 0, 1
 	}
 	active, file := srv.ca.proofs.get()
 	for _, p := range []*Proof{active, file} {
-		if p == nil || by.shared != nil && len(p.Secrets) < of {
+		if p == nil || cred.shared != nil && len(p.Secrets) < total {
 			continue
 		}
 		keys := pki.NewSharedKeys(p.Secrets)
-		count := keys.Proven(c.sealed.Shared, c.conn.other, c.conn.binding, c.sealed.Body)
-		if by.shared == nil || 2*count > len(keys) {
-			by, known, of = proving{shared: keys}, count, len(keys)
+		count := keys.Proven(c.envelope.Shared, c.conn.other, c.conn.binding, c.envelope.Body)
+		if cred.shared == nil || 2*count > len(keys) {
+			cred, known, total = credential{shared: keys}, count, len(keys)
 		}
-		if 2*known > of {
+		if 2*known > total {
 			break
 		}
 	}
-	return by, known, of
+	return cred, known, total
 }
 
 // isKnownAddress reports whether an address is that of a peer that this node was given, or of a
@@ -134,30 +134,30 @@ func (srv *Server) isPeerAddress(ctx context.Context, address string) bool {
 	return slices.Contains(named, address)
 }
 
-func (srv *Server) isAdmitted(q enrolQuestion) bool {
+func (srv *Server) isAdmitted(req request) bool {
 	return slices.ContainsFunc(srv.ca.JoinPolicy().Admitted, func(a model.Admitted) bool {
-		return a.Address == q.Address && srv.ca.opts.Now().Before(a.Until) && (a.Node == "" || a.Node == q.Node)
+		return a.Address == req.Address && srv.ca.opts.Now().Before(a.Until) && (a.Node == "" || a.Node == req.Node)
 	})
 }
 
 // isExpected reports whether a newcomer is at a known or admitted address, and answers there.
-func (srv *Server) isExpected(ctx context.Context, c newcomer) bool {
-	return (srv.isKnownAddress(ctx, c.question.Address) || srv.isAdmitted(c.question)) && srv.answersAt(ctx, c)
+func (srv *Server) isExpected(ctx context.Context, c applicant) bool {
+	return (srv.isKnownAddress(ctx, c.request.Address) || srv.isAdmitted(c.request)) && srv.verifyAddress(ctx, c)
 }
 
-// answersAt connects back to the address that a newcomer has given, once a connection. The source
+// verifyAddress connects back to the address that a newcomer has given, once a connection. The source
 // address of the newcomer's own connection proves nothing: it may be forwarded.
-func (srv *Server) answersAt(ctx context.Context, c newcomer) bool {
-	if c.conn.calledBack == nil {
-		key, err := srv.keyAt(ctx, c.question.Address)
+func (srv *Server) verifyAddress(ctx context.Context, c applicant) bool {
+	if c.conn.addressVerified == nil {
+		key, err := srv.keyAt(ctx, c.request.Address)
 		if err != nil {
 			srv.log.Info("a node that wants to join does not answer at its address",
-				"node", shorten(string(c.question.Node)), "address", c.question.Address, "err", err)
+				"node", truncate(string(c.request.Node)), "address", c.request.Address, "err", err)
 		}
 		is := err == nil && len(c.conn.tls.PeerCertificates) > 0 && key.Equal(c.conn.tls.PeerCertificates[0].PublicKey)
-		c.conn.calledBack = &is
+		c.conn.addressVerified = &is
 	}
-	return *c.conn.calledBack
+	return *c.conn.addressVerified
 }
 
 // keyAt is the key of the node that listens at an address.
@@ -176,48 +176,48 @@ func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey,
 // Members and newcomers show the same text for a refusal, in their logs and their status. Only its
 // kind is sent.
 
-// lack is the kind of a refusal. It never includes a count: an attacker must not learn that some
+// refusalReason is the kind of a refusal. It never includes a count: an attacker must not learn that some
 // guesses were right. That all were right is no secret, because members then prove theirs.
-type lack string
+type refusalReason string
 
 const (
-	lackSecrets   lack = "secrets"
-	lackAdmission lack = "admission"
-	lackAnswer    lack = "answer"
+	reasonSecrets     refusalReason = "secrets"
+	reasonNotAdmitted refusalReason = "admission"
+	reasonUnreachable refusalReason = "answer"
 )
 
-// notKnownError says that a newcomer has not shown that it belongs to the cluster.
-type notKnownError struct {
-	lack lack
+// unprovenError says that a newcomer has not shown that it belongs to the cluster.
+type unprovenError struct {
+	reason refusalReason
 	// address is where the newcomer says that it is.
 	address string
 }
 
-func (e *notKnownError) Error() string {
-	switch e.lack {
-	case lackAdmission:
-		return fmt.Sprintf("the cluster's configuration has too few secrets to know a node by them alone, and nobody has admitted its address %s", plainAddress(e.address))
-	case lackAnswer:
-		return fmt.Sprintf("it does not answer at its address %s", plainAddress(e.address))
+func (e *unprovenError) Error() string {
+	switch e.reason {
+	case reasonNotAdmitted:
+		return fmt.Sprintf("the cluster's configuration has too few secrets to know a node by them alone, and nobody has admitted its address %s", sanitizeAddress(e.address))
+	case reasonUnreachable:
+		return fmt.Sprintf("it does not answer at its address %s", sanitizeAddress(e.address))
 	default:
 		return "its --config.file has not enough of the secrets that the cluster's configuration has"
 	}
 }
 
 // Next is for pki.Next.
-func (e *notKnownError) Next() string {
-	switch e.lack {
-	case lackAdmission:
-		return fmt.Sprintf("run `tocsin raft admit %s` on a member", plainAddress(e.address))
-	case lackAnswer:
+func (e *unprovenError) Next() string {
+	switch e.reason {
+	case reasonNotAdmitted:
+		return fmt.Sprintf("run `tocsin raft admit %s` on a member", sanitizeAddress(e.address))
+	case reasonUnreachable:
 		return "let members reach it there, or start it with --cluster.advertise-address=IP:PORT"
 	default:
 		return "copy the file from a member; or run `tocsin raft token create` on a member, and `tocsin raft join ADDRESS --token-file FILE` on the node"
 	}
 }
 
-// plainAddress sanitises an untrusted address, because operators copy it into a command.
-func plainAddress(s string) string {
+// sanitizeAddress sanitises an untrusted address, because operators copy it into a command.
+func sanitizeAddress(s string) string {
 	if a, err := netip.ParseAddrPort(s); err == nil && a.Addr().Zone() == "" {
 		return a.String()
 	}
@@ -232,43 +232,43 @@ type refusedNode struct {
 }
 
 const (
-	// refusedFor is how long the status lists a refused node. Such a node retries within seconds.
-	refusedFor = 30 * time.Second
+	// refusedTTL is how long the status lists a refused node. Such a node retries within seconds.
+	refusedTTL = 30 * time.Second
 	// maxRefused bounds that list.
 	maxRefused = 8
 )
 
 // refusedNodes are those that were refused lately. The zero value is ready.
 type refusedNodes struct {
-	mu sync.Mutex // guards at
-	at map[string]refusedNode
+	mu        sync.Mutex // guards at
+	byAddress map[string]refusedNode
 }
 
 // add records that a newcomer was refused.
-func (r *refusedNodes) add(c newcomer, err error) {
-	one := refusedNode{id: c.question.Node, at: time.Now()}
-	one.Address = plainAddress(c.question.Address)
-	if _, bad := netip.ParseAddrPort(one.Address); bad != nil {
-		one.Address, _, _ = net.SplitHostPort(c.conn.RemoteAddr().String())
+func (r *refusedNodes) add(c applicant, err error) {
+	node := refusedNode{id: c.request.Node, at: time.Now()}
+	node.Address = sanitizeAddress(c.request.Address)
+	if _, bad := netip.ParseAddrPort(node.Address); bad != nil {
+		node.Address, _, _ = net.SplitHostPort(c.conn.RemoteAddr().String())
 	}
-	one.Reason, one.Next = pki.Explain(err)
-	one.Reason = cmp.Or(one.Reason, "see the log of the node that refuses it")
+	node.Reason, node.Next = pki.Explain(err)
+	node.Reason = cmp.Or(node.Reason, "see the log of the node that refuses it")
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forget()
-	if r.at == nil {
-		r.at = make(map[string]refusedNode)
+	r.prune()
+	if r.byAddress == nil {
+		r.byAddress = make(map[string]refusedNode)
 	}
-	if _, known := r.at[one.Address]; known || len(r.at) < maxRefused {
-		r.at[one.Address] = one
+	if _, known := r.byAddress[node.Address]; known || len(r.byAddress) < maxRefused {
+		r.byAddress[node.Address] = node
 	}
 }
 
-// forget drops expired entries. r.mu is held.
-func (r *refusedNodes) forget() {
-	for address, one := range r.at {
-		if time.Since(one.at) > refusedFor {
-			delete(r.at, address)
+// prune drops expired entries. r.mu is held.
+func (r *refusedNodes) prune() {
+	for address, node := range r.byAddress {
+		if time.Since(node.at) > refusedTTL {
+			delete(r.byAddress, address)
 		}
 	}
 }
@@ -277,10 +277,10 @@ func (r *refusedNodes) forget() {
 func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.RefusedNode) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forget()
-	for _, one := range r.at {
-		if !isMember(one.id) {
-			all = append(all, one.RefusedNode)
+	r.prune()
+	for _, node := range r.byAddress {
+		if !isMember(node.id) {
+			all = append(all, node.RefusedNode)
 		}
 	}
 	slices.SortFunc(all, func(a, b model.RefusedNode) int { return cmp.Compare(a.Address, b.Address) })

@@ -14,7 +14,7 @@ func TestAStrangersAddressIsNoCommand(t *testing.T) {
 		"[fe80::1%`curl evil`]:9094": "admit IP:PORT`",
 		"":                           "admit IP:PORT`",
 	} {
-		e := &notKnownError{lackAdmission, given}
+		e := &unprovenError{reasonNotAdmitted, given}
 		if next := e.Next(); !strings.Contains(next, want) {
 			t.Errorf("%q: %s", given, next)
 		}
@@ -22,7 +22,7 @@ func TestAStrangersAddressIsNoCommand(t *testing.T) {
 }
 
 func TestANewcomersNameHasNoControlCharacters(t *testing.T) {
-	err := (&Server{}).answerNewcomer(t.Context(), newcomer{question: enrolQuestion{Name: "n4\nNode is well"}})
+	err := (&Server{}).handleRequest(t.Context(), applicant{request: request{Name: "n4\nNode is well"}})
 	if err == nil || !strings.Contains(err.Error(), "control character") {
 		t.Error(err)
 	}

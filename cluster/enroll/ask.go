@@ -18,12 +18,12 @@ import (
 // secrets of the configuration. That keeps a node out of the wrong cluster. With neither, the node
 // trusts its configured peers.
 
-// enrolTime bounds enrolling at one member.
-const enrolTime = 5 * time.Second
+// enrollTimeout bounds enrolling at one member.
+const enrollTimeout = 5 * time.Second
 
-// errEnrolRefused says that a member did not enrol this node. Its text is the
+// errRefused says that a member did not enrol this node. Its text is the
 // member's.
-var errEnrolRefused = errors.New("it refuses this node")
+var errRefused = errors.New("it refuses this node")
 
 // Client requests certificates from other nodes, and asks them to identify themselves. It is safe for
 // concurrent use.
@@ -43,8 +43,8 @@ func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
 
 // NeedsCertificate reports whether this node has to enrol before it can join
 // the cluster that it sees, "" if that is not known.
-func (cl *Client) NeedsCertificate(sees model.ClusterID) bool {
-	if cl.ca.IsOff() {
+func (cl *Client) NeedsCertificate(seen model.ClusterID) bool {
+	if cl.ca.IsDisabled() {
 		return false
 	}
 	has := cl.trust.Cluster()
@@ -56,18 +56,18 @@ func (cl *Client) NeedsCertificate(sees model.ClusterID) bool {
 		return has != own
 	default:
 		// Its certificate may be of a cluster that it never joined.
-		return sees != "" && has != sees && !cl.ca.opts.Identity.Get().Member
+		return seen != "" && has != seen && !cl.ca.opts.Identity.Get().Member
 	}
 }
 
-// EnrolAt tries the given members one after the other, and returns the one that enrolled this node.
-func (cl *Client) EnrolAt(ctx context.Context, members []string) (at string, err error) {
+// EnrollAtAny tries the given members one after the other, and returns the one that enrolled this node.
+func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (at string, err error) {
 	err = errors.New("no member is known")
 	for _, address := range members {
 		if address == cl.ca.address() {
 			continue
 		}
-		if err = cl.Enrol(ctx, address, cl.token); err == nil {
+		if err = cl.Enroll(ctx, address, cl.token); err == nil {
 			return address, nil
 		}
 		err = fmt.Errorf("a certificate from %s: %w", address, err)
@@ -78,11 +78,11 @@ func (cl *Client) EnrolAt(ctx context.Context, members []string) (at string, err
 	return "", err
 }
 
-// Enrol gets this node its certificate from the member at address.
-func (cl *Client) Enrol(ctx context.Context, address string, token *pki.Token) error {
-	ctx, cancel := context.WithTimeout(ctx, enrolTime)
+// Enroll gets this node its certificate from the member at address.
+func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) error {
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
-	e, closeConn, err := cl.dialEnrol(ctx, address)
+	e, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -91,50 +91,50 @@ func (cl *Client) Enrol(ctx context.Context, address string, token *pki.Token) e
 	if err != nil {
 		return err
 	}
-	return cl.ca.adopt(g, members, token, address)
+	return cl.ca.installGrant(g, members, token, address)
 }
 
 // requestGrant asks for a certificate with the given name, whose cluster is empty if any will do. It
 // returns the verified grant and the members' gossip addresses.
-func (cl *Client) requestGrant(e *enrolConn, token *pki.Token, as pki.Name) (g pki.Grant, members []string, err error) {
+func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.Grant, members []string, err error) {
 	key, err := pki.NewKey()
 	if err != nil {
 		return g, nil, err
 	}
-	request, err := pki.NewRequest(as.Node, key)
+	csr, err := pki.NewRequest(want.Node, key)
 	if err != nil {
 		return g, nil, err
 	}
-	by, err := cl.prove(e, token)
+	cred, err := cl.prove(e, token)
 	if err != nil {
 		return g, nil, err
 	}
-	q := enrolQuestion{Kind: enrolJoin, Node: as.Node, Name: cl.name, Address: cl.ca.address(), Cluster: as.Cluster, Request: request}
-	a, known, err := e.ask(q, by)
+	req := request{Kind: kindJoin, Node: want.Node, Name: cl.name, Address: cl.ca.address(), Cluster: want.Cluster, CSR: csr}
+	a, known, err := e.roundTrip(req, cred)
 	if err == nil {
-		err = by.demand(known)
+		err = cred.require(known)
 	}
 	if err != nil {
 		return g, nil, err
 	}
 	if a.Grant == nil {
-		return g, nil, fmt.Errorf("%w: the answer has no certificate", errEnrolRefused)
+		return g, nil, fmt.Errorf("%w: the answer has no certificate", errRefused)
 	}
-	g, err = cl.checkGrant(e, a.Grant, key, token, as)
+	g, err = cl.checkGrant(e, a.Grant, key, token, want)
 	return g, a.Grant.Members, err
 }
 
-// dialEnrol opens an enrolment connection, and returns the function that closes it.
-func (cl *Client) dialEnrol(ctx context.Context, address string) (*enrolConn, func(), error) {
+// dial opens an enrolment connection, and returns the function that closes it.
+func (cl *Client) dial(ctx context.Context, address string) (*conn, func(), error) {
 	c, err := cl.dialer.Connect(ctx, address, transport.ProtocolEnrol)
 	if err != nil {
 		return nil, nil, err
 	}
 	deadline, _ := ctx.Deadline()
 	err = c.SetDeadline(deadline)
-	var e *enrolConn
+	var e *conn
 	if err == nil {
-		e, err = openEnrol(c, true)
+		e, err = newConn(c, true)
 	}
 	if err != nil {
 		_ = c.Close()
@@ -144,34 +144,34 @@ func (cl *Client) dialEnrol(ctx context.Context, address string) (*enrolConn, fu
 	return e, func() { stop(); _ = c.Close() }, nil
 }
 
-// ask sends q and reads the answer. known reports whether the other side has proven the same as this
+// roundTrip sends q and reads the answer. known reports whether the other side has proven the same as this
 // one. Errors: errEnrolRefused, which may wrap a *notKnownError, and transport.ErrOtherCluster.
-func (e *enrolConn) ask(q enrolQuestion, by proving) (a enrolAnswer, known bool, err error) {
-	if by.token != nil {
-		q.Token = by.token.ID.String()
+func (e *conn) roundTrip(req request, cred credential) (a response, known bool, err error) {
+	if cred.token != nil {
+		req.Token = cred.token.ID.String()
 	}
-	if err := e.say(q, by); err != nil {
+	if err := e.send(req, cred); err != nil {
 		return a, false, fmt.Errorf("ask for a certificate: %w", err)
 	}
-	s, err := e.hear(&a)
-	if known = err == nil && e.knows(s, by); known && by.matched != nil {
-		by.matched()
+	s, err := e.receive(&a)
+	if known = err == nil && e.provesCredential(s, cred); known && cred.onMatch != nil {
+		cred.onMatch()
 	}
 	switch {
 	case err != nil:
 		return a, false, fmt.Errorf("hear the answer: %w", err)
-	case a.Other:
-		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, a.Refused), a.Next)
-	case a.Lacks != "":
-		return a, false, fmt.Errorf("%w: %w", errEnrolRefused, &notKnownError{a.Lacks, q.Address})
+	case a.OtherCluster:
+		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, a.Refused), a.Advice)
+	case a.Reason != "":
+		return a, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{a.Reason, req.Address})
 	case a.Refused != "":
-		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", errEnrolRefused, a.Refused), a.Next)
+		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", errRefused, a.Refused), a.Advice)
 	}
 	return a, known, nil
 }
 
 // checkGrant verifies a grant before this node uses any of it.
-func (cl *Client) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey, token *pki.Token, as pki.Name) (pki.Grant, error) {
+func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, token *pki.Token, want pki.Name) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
 		return pki.Grant{}, err
@@ -183,14 +183,14 @@ func (cl *Client) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey,
 		return pki.Grant{}, fmt.Errorf("%w: its authority is not the one there; the token is of another cluster, or the authority was replaced since",
 			pki.ErrWrongToken)
 	}
-	if own := as.Cluster; own != "" && own != cluster {
+	if own := want.Cluster; own != "" && own != cluster {
 		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, that is cluster %s", transport.ErrOtherCluster, own, cluster)
 	}
 	if _, err := bundle.Vet(e.tls.PeerCertificates, vetting); err != nil {
 		return pki.Grant{}, err
 	}
 	// A node that knows its cluster accepts another authority only with a token.
-	if token == nil && as.Cluster != "" && pinned.Cluster() == cluster {
+	if token == nil && want.Cluster != "" && pinned.Cluster() == cluster {
 		if _, err := pinned.Vet(e.tls.PeerCertificates, vetting); err != nil {
 			return pki.Grant{}, err
 		}
@@ -203,30 +203,30 @@ func (cl *Client) checkGrant(e *enrolConn, g *enrolGrant, key *ecdsa.PrivateKey,
 	if err != nil {
 		return pki.Grant{}, fmt.Errorf("the certificate that was given: %w", err)
 	}
-	if name.Node != as.Node || !key.PublicKey.Equal(c.PublicKey) {
-		return pki.Grant{}, fmt.Errorf("%w: the certificate that was given is for somebody else", errEnrolRefused)
+	if name.Node != want.Node || !key.PublicKey.Equal(c.PublicKey) {
+		return pki.Grant{}, fmt.Errorf("%w: the certificate that was given is for somebody else", errRefused)
 	}
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil
 }
 
-// adopt saves a verified grant and starts to use it.
-func (ca *CA) adopt(g pki.Grant, members []string, token *pki.Token, from string) error {
+// installGrant saves a verified grant and starts to use it.
+func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from string) error {
 	if err := ca.opts.Trust.Adopt(g); err != nil {
 		return fmt.Errorf("keep the certificate: %w", err)
 	}
-	how := "it has this node's configuration"
+	reason := "it has this node's configuration"
 	switch {
 	case token != nil:
-		how = token.String()
-	case ca.proofs.areNone():
-		how = "it is at the address of a peer, and the configuration has no secret to know it by"
+		reason = token.String()
+	case ca.proofs.isEmpty():
+		reason = "it is at the address of a peer, and the configuration has no secret to know it by"
 	}
 	authority := g.Bundle.Signer(g.Certificate)
 	ca.opts.Logger.Info("this node has its certificate", "cluster", g.Bundle.Cluster(), "from", from,
-		"authority", pki.FingerprintOf(authority), "how", how, "ends", g.Certificate.NotAfter)
-	ca.UseGossipKeys()
-	if ca.opts.Others.Gossip() != nil {
-		ca.opts.Others.Gossip().Meet(members)
+		"authority", pki.FingerprintOf(authority), "how", reason, "ends", g.Certificate.NotAfter)
+	ca.applyGossipKeys()
+	if ca.opts.Peers.Gossip() != nil {
+		ca.opts.Peers.Gossip().Meet(members)
 	}
 	return nil
 }
@@ -260,21 +260,21 @@ func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	return keys, true
 }
 
-// UseGossipKeys passes the current keys to gossip.
-func (ca *CA) UseGossipKeys() {
+// applyGossipKeys passes the current keys to gossip.
+func (ca *CA) applyGossipKeys() {
 	if ca.opts.Trust == nil {
 		return
 	}
 	ring, _ := ca.gossipRing()
-	if ca.opts.Others.Gossip() != nil {
+	if ca.opts.Peers.Gossip() != nil {
 		keys, shared := ca.GossipKeys()
-		if err := ca.opts.Others.Gossip().SetKeys(keys, shared); err != nil {
+		if err := ca.opts.Peers.Gossip().SetKeys(keys, shared); err != nil {
 			ca.opts.Logger.Error("gossip cannot use its keys", "err", err)
 			return
 		}
 	}
 	ca.mu.Lock()
-	ca.speaks = pki.Report{Accepts: ring.IDs(), Uses: ring.Using}
+	ca.gossipReport = pki.Report{Accepts: ring.IDs(), Uses: ring.Using}
 	ca.mu.Unlock()
 }
 
@@ -294,7 +294,7 @@ func certificateAt(ctx context.Context, dialer transport.Dialer, address, protoc
 // Identify reads the node and cluster ID from the certificate at an address. A node of another cluster
 // logs this as a refused connection.
 func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, model.ClusterID) {
-	ctx, cancel := context.WithTimeout(ctx, enrolTime)
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
 	c, err := certificateAt(ctx, cl.dialer, address, transport.ProtocolRPC)
 	if err != nil {
@@ -307,21 +307,21 @@ func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, m
 	return name.Node, name.Cluster
 }
 
-// AskWho asks who the node at an address is. trusted reports whether it has proven the same token or
+// Describe asks who the node at an address is. trusted reports whether it has proven the same token or
 // configuration, or there is nothing to prove.
-func (cl *Client) AskWho(ctx context.Context, address string) (who bootstrap.Node, trusted bool, err error) {
-	e, closeConn, err := cl.dialEnrol(ctx, address)
+func (cl *Client) Describe(ctx context.Context, address string) (actor bootstrap.Node, trusted bool, err error) {
+	e, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
-		return who, false, err
+		return actor, false, err
 	}
 	defer closeConn()
-	by, err := cl.prove(e, cl.token)
+	cred, err := cl.prove(e, cl.token)
 	if err != nil {
-		return who, false, err
+		return actor, false, err
 	}
-	a, known, err := e.ask(enrolQuestion{Kind: enrolWho, Node: cl.self, Address: cl.ca.address()}, by)
-	if err != nil || a.Who == nil {
-		return who, false, err
+	a, known, err := e.roundTrip(request{Kind: kindDescribe, Node: cl.self, Address: cl.ca.address()}, cred)
+	if err != nil || a.Description == nil {
+		return actor, false, err
 	}
-	return *a.Who, by.demand(known) == nil && (known || cl.ca.proofs.areNone()), nil
+	return *a.Description, cred.require(known) == nil && (known || cl.ca.proofs.isEmpty()), nil
 }

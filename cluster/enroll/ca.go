@@ -37,7 +37,7 @@ import (
 type Options struct {
 	Self     model.NodeID
 	DataDir  string
-	Identity *datadir.Keeper
+	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
 	// HasPeers: this node was given peers, so it does not found a cluster that is open at first.
 	HasPeers bool
@@ -54,15 +54,15 @@ type Options struct {
 	Port     *transport.Port
 	Client   *transport.Client
 	Raft     *consensus.Raft
-	Others   Others
+	Peers    Peers
 
 	// Now is the corrected wall clock.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// Others is what a CA needs to know of the other nodes.
-type Others interface {
+// Peers is what a CA needs to know of the other nodes.
+type Peers interface {
 	// Gossip is nil when clustering is off.
 	Gossip() *gossip.Gossip
 	// Members are the nodes that were heard of, dead ones included.
@@ -75,12 +75,12 @@ type Others interface {
 	IsKnownHost(host string) bool
 }
 
-// Founding is what a CA needs to know of the cluster that this node may found.
-type Founding interface {
-	// Who is what this node answers a peer that has no cluster.
-	Who() bootstrap.Node
-	// PromiseTo promises to take part in a new cluster, or says why not.
-	PromiseTo(bootstrap.Founders) error
+// Bootstrapper is what a CA needs to know of the cluster that this node may found.
+type Bootstrapper interface {
+	// Describe is what this node answers a peer that has no cluster.
+	Describe() bootstrap.Node
+	// Promise promises to take part in a new cluster, or says why not.
+	Promise(bootstrap.Proposal) error
 	// IsPromised reports whether this node is still free to take part in it.
 	IsPromised(model.ClusterID) bool
 }
@@ -89,20 +89,20 @@ type Founding interface {
 // several goroutines.
 type CA struct {
 	opts   Options
-	proofs proofs
+	proofs proofSource
 	// gossipKey is the key of this node's gossip while it has no cluster, and of the cluster that
 	// it may found.
 	gossipKey pki.Item
 	guesses   guessLimit    // shared by Client and Server
 	changed   chan struct{} // the state's records have changed
 
-	mu      sync.Mutex     // guards the rest
-	founder *pki.Authority // of the cluster that is being founded
-	speaks  pki.Report     // the gossip keys that this node uses
+	mu           sync.Mutex     // guards the rest
+	bootstrapCA  *pki.Authority // of the cluster that is being founded
+	gossipReport pki.Report     // the gossip keys that this node uses
 }
 
-// New makes a CA. Nothing runs before Run.
-func New(opts Options) *CA {
+// NewCA makes a CA. Nothing runs before Run.
+func NewCA(opts Options) *CA {
 	return &CA{
 		opts: opts, proofs: opts.Proofs, gossipKey: pki.NewGossipKey(opts.Now()),
 		changed: make(chan struct{}, 1),
@@ -110,7 +110,7 @@ func New(opts Options) *CA {
 }
 
 // address is where others reach this node.
-func (ca *CA) address() string { return ca.opts.Others.Address(ca.opts.Self) }
+func (ca *CA) address() string { return ca.opts.Peers.Address(ca.opts.Self) }
 
 // cluster is the one that this node belongs to, "" if it is not known.
 func (ca *CA) cluster() model.ClusterID { return ca.opts.Identity.Get().Cluster }
@@ -123,9 +123,9 @@ func (ca *CA) Cluster() model.ClusterID {
 	return ca.cluster()
 }
 
-// IsOff reports whether the cluster has no authority of its own: there is no TLS, or the
+// IsDisabled reports whether the cluster has no authority of its own: there is no TLS, or the
 // certificates are the operator's.
-func (ca *CA) IsOff() bool { return ca.opts.Trust == nil || ca.opts.Trust.External() }
+func (ca *CA) IsDisabled() bool { return ca.opts.Trust == nil || ca.opts.Trust.External() }
 
 // Run follows the state and enrols other nodes until ctx ends.
 func (ca *CA) Run(ctx context.Context) {
@@ -133,11 +133,11 @@ func (ca *CA) Run(ctx context.Context) {
 		return
 	}
 	defer ca.opts.Machine.Observe(ca.observe)()
-	ca.runFollow(ctx)
+	ca.runSync(ctx)
 }
 
-// AnswerKeys is this node's answer to transport.KindKeys.
-func (ca *CA) AnswerKeys() ([]byte, error) { return json.Marshal(ca.ownKeys()) }
+// HandleKeys is this node's answer to transport.KindKeys.
+func (ca *CA) HandleKeys() ([]byte, error) { return json.Marshal(ca.ownKeys()) }
 
 // trustMetrics report when certificates expire, and how many connections were refused.
 type trustMetrics struct {

@@ -16,32 +16,32 @@ import (
 func TestImpostorIsNotBelieved(t *testing.T) {
 	token := pki.NewToken(pki.Fingerprint{}, time.Time{})
 	key, other := token.Key(), pki.NewToken(pki.Fingerprint{}, time.Time{}).Key()
-	knows := func(k pki.TokenKey) proving { return proving{key: &k} }
+	knows := func(k pki.TokenKey) credential { return credential{key: &k} }
 	for name, c := range map[string]struct {
-		answer func(e *enrolConn) error
+		answer func(e *conn) error
 		want   error
 	}{
-		"who knows it":      {func(e *enrolConn) error { return e.say(enrolAnswer{Node: "x"}, knows(key)) }, nil},
-		"no proof":          {func(e *enrolConn) error { return e.say(enrolAnswer{Node: "x"}, proving{}) }, pki.ErrWrongToken},
-		"another token":     {func(e *enrolConn) error { return e.say(enrolAnswer{Node: "x"}, knows(other)) }, pki.ErrWrongToken},
-		"the other side's":  {func(e *enrolConn) error { e.own = e.other; return e.say(enrolAnswer{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
-		"other connection":  {func(e *enrolConn) error { e.binding = []byte("x"); return e.say(enrolAnswer{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
-		"it refuses itself": {func(e *enrolConn) error { return e.say(enrolAnswer{Refused: "no"}, proving{}) }, errEnrolRefused},
+		"who knows it":      {func(e *conn) error { return e.send(response{Node: "x"}, knows(key)) }, nil},
+		"no proof":          {func(e *conn) error { return e.send(response{Node: "x"}, credential{}) }, pki.ErrWrongToken},
+		"another token":     {func(e *conn) error { return e.send(response{Node: "x"}, knows(other)) }, pki.ErrWrongToken},
+		"the other side's":  {func(e *conn) error { e.own = e.other; return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
+		"other connection":  {func(e *conn) error { e.binding = []byte("x"); return e.send(response{Node: "x"}, knows(key)) }, pki.ErrWrongToken},
+		"it refuses itself": {func(e *conn) error { return e.send(response{Refused: "no"}, credential{}) }, errRefused},
 	} {
-		asks, answers := enrolPair(t)
+		isClient, server := connPair(t)
 		done := make(chan error, 1)
 		go func() {
-			var q enrolQuestion
-			if _, err := answers.hear(&q); err != nil {
+			var req request
+			if _, err := server.receive(&req); err != nil {
 				done <- err
 				return
 			}
-			done <- c.answer(answers)
+			done <- c.answer(server)
 		}()
-		by := proving{token: &token, key: &key}
-		_, known, err := asks.ask(enrolQuestion{Kind: enrolJoin}, by)
+		cred := credential{token: &token, key: &key}
+		_, known, err := isClient.roundTrip(request{Kind: kindJoin}, cred)
 		if err == nil {
-			err = by.demand(known)
+			err = cred.require(known)
 		}
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -52,8 +52,8 @@ func TestImpostorIsNotBelieved(t *testing.T) {
 	}
 }
 
-// enrolPair are both ends of a connection.
-func enrolPair(t *testing.T) (asks, answers *enrolConn) {
+// connPair are both ends of a connection.
+func connPair(t *testing.T) (isClient, answers *conn) {
 	t.Helper()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -72,11 +72,11 @@ func enrolPair(t *testing.T) (asks, answers *enrolConn) {
 	if err := errors.Join(client.HandshakeContext(t.Context()), <-done); err != nil {
 		t.Fatal(err)
 	}
-	if asks, err = openEnrol(client, true); err != nil {
+	if isClient, err = newConn(client, true); err != nil {
 		t.Fatal(err)
 	}
-	if answers, err = openEnrol(server, false); err != nil {
+	if answers, err = newConn(server, false); err != nil {
 		t.Fatal(err)
 	}
-	return asks, answers
+	return isClient, answers
 }

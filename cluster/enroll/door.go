@@ -24,13 +24,13 @@ import (
 // The server side of enrolment. Every member can sign certificates, because its state has the
 // authority's key. Only the use of a token needs a quorum.
 
-// maxEnrolling bounds the nodes that enrol here at a time; see transport.ConnLimit.
-const maxEnrolling = 64
+// maxConcurrentEnrollments bounds the nodes that enrol here at a time; see transport.ConnLimit.
+const maxConcurrentEnrollments = 64
 
 var (
-	errNoAuthority = errors.New("this node does not hold the cluster's authority yet")
-	errBehind      = errors.New("this node has no quorum, or is behind the cluster")
-	errIsMember    = errors.New("a member has that ID already")
+	errNoCA     = errors.New("this node does not hold the cluster's authority yet")
+	errBehind   = errors.New("this node has no quorum, or is behind the cluster")
+	errIsMember = errors.New("a member has that ID already")
 	// errNoConfiguration says that this node cannot check a newcomer's proofs yet.
 	errNoConfiguration = errors.New("this node has loaded no configuration yet")
 )
@@ -41,10 +41,10 @@ type Server struct {
 	ca           *CA
 	self         model.NodeID
 	raft         *consensus.Raft
-	peers        Others
+	peers        Peers
 	mux          *transport.Mux
 	dialer       transport.Dialer
-	bootstrapper Founding
+	bootstrapper Bootstrapper
 	log          *slog.Logger
 
 	lookups *rate.Limiter // limits the DNS lookups that nodes at unknown addresses cause
@@ -53,177 +53,177 @@ type Server struct {
 
 // NewServer returns a Server that accepts connections from mux and signs certificates with ca. It uses
 // dialer to connect back to applicants. Nothing runs before Run.
-func NewServer(ca *CA, mux *transport.Mux, dialer transport.Dialer, b Founding) *Server {
+func NewServer(ca *CA, mux *transport.Mux, dialer transport.Dialer, b Bootstrapper) *Server {
 	return &Server{
-		ca: ca, self: ca.opts.Self, raft: ca.opts.Raft, peers: ca.opts.Others, log: ca.opts.Logger,
+		ca: ca, self: ca.opts.Self, raft: ca.opts.Raft, peers: ca.opts.Peers, log: ca.opts.Logger,
 		mux: mux, dialer: dialer, bootstrapper: b, lookups: rate.NewLimiter(rate.Every(time.Second), 1),
 	}
 }
 
 // Run serves enrollment requests until ctx ends. It returns at once if the CA is disabled.
 func (srv *Server) Run(ctx context.Context) {
-	if srv.ca.IsOff() {
+	if srv.ca.IsDisabled() {
 		return
 	}
 	l := srv.mux.Protocol(transport.ProtocolEnrol)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	strangers := transport.NewConnLimit(maxEnrolling, srv.peers.IsKnownHost)
+	limit := transport.NewConnLimit(maxConcurrentEnrollments, srv.peers.IsKnownHost)
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
-		if !strangers.Add(c) {
+		if !limit.Add(c) {
 			_ = c.Close()
 			continue
 		}
 		wg.Go(func() {
-			defer strangers.Remove(c)
-			srv.answerEnrol(ctx, c, strangers)
+			defer limit.Remove(c)
+			srv.serveConn(ctx, c, limit)
 		})
 	}
 }
 
-func (srv *Server) answerEnrol(ctx context.Context, c net.Conn, strangers *transport.ConnLimit) {
-	ctx, cancel := context.WithTimeout(ctx, enrolTime)
+func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.ConnLimit) {
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(enrolTime)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(enrollTimeout)); err != nil {
 		return
 	}
-	e, err := openEnrol(c, false)
+	e, err := newConn(c, false)
 	if err != nil {
 		return
 	}
-	from, err := srv.hearNewcomer(ctx, e)
+	from, err := srv.readRequest(ctx, e)
 	if err != nil {
 		return // it is gone
 	}
-	strangers.Pin(c, true)
-	err = srv.answerNewcomer(ctx, from)
-	strangers.Pin(c, false)
+	limit.Pin(c, true)
+	err = srv.handleRequest(ctx, from)
+	limit.Pin(c, false)
 	if err == nil {
 		return
 	}
-	busy := errors.Is(err, errNoAuthority) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotYet)
+	busy := errors.Is(err, errNoCA) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotReady)
 	if !busy {
-		srv.ca.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", shorten(string(from.question.Node)), "name", shorten(from.question.Name))
-		if from.question.Kind == enrolJoin {
+		srv.ca.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", truncate(string(from.request.Node)), "name", truncate(from.request.Name))
+		if from.request.Kind == kindJoin {
 			srv.refused.add(from, err)
 		}
 	}
 	// A newcomer with the right passwords gets the proof, so that a refusal does not cost it a guess.
-	if e.say(refusalOf(err, busy), proving{key: e.agreed}) == nil {
+	if e.send(refusalResponse(err, busy), credential{key: e.agreed}) == nil {
 		transport.Linger(c)
 	}
 }
 
-// hearNewcomer reads a node's request. If the nodes have only passwords to prove, they agree on a key
+// readRequest reads a node's request. If the nodes have only passwords to prove, they agree on a key
 // first.
-func (srv *Server) hearNewcomer(ctx context.Context, e *enrolConn) (from newcomer, err error) {
+func (srv *Server) readRequest(ctx context.Context, e *conn) (from applicant, err error) {
 	from.conn = e
-	if from.sealed, err = e.hear(&from.question); err != nil || from.question.Kind != enrolAgree {
+	if from.envelope, err = e.receive(&from.request); err != nil || from.request.Kind != kindAgree {
 		return from, err
 	}
-	if err := srv.agree(ctx, from); err != nil {
+	if err := srv.handleKeyAgreement(ctx, from); err != nil {
 		return from, err
 	}
-	from.question = enrolQuestion{}
-	if from.sealed, err = e.hear(&from.question); err == nil {
+	from.request = request{}
+	if from.envelope, err = e.receive(&from.request); err == nil {
 		srv.checkPasswords(from)
 	}
 	return from, err
 }
 
-func (srv *Server) answerNewcomer(ctx context.Context, from newcomer) error {
-	if strings.ContainsFunc(from.question.Name, unicode.IsControl) {
+func (srv *Server) handleRequest(ctx context.Context, from applicant) error {
+	if strings.ContainsFunc(from.request.Name, unicode.IsControl) {
 		return errors.New("its name has a control character: give it another with --cluster.peer-name")
 	}
-	switch from.question.Kind {
-	case enrolWho:
-		return srv.tellWho(from)
-	case enrolJoin:
-		return srv.takeNewcomer(ctx, from)
-	case enrolForm:
-		return srv.takeFounder(ctx, from)
+	switch from.request.Kind {
+	case kindDescribe:
+		return srv.handleDescribe(from)
+	case kindJoin:
+		return srv.handleJoin(ctx, from)
+	case kindInvite:
+		return srv.handleInvite(ctx, from)
 	default:
-		return fmt.Errorf("unknown question %q; is this node older than the one that asks?", from.question.Kind)
+		return fmt.Errorf("unknown question %q; is this node older than the one that asks?", from.request.Kind)
 	}
 }
 
-// refusalOf returns the answer to a refused node.
-func refusalOf(err error, busy bool) enrolAnswer {
-	if e, ok := errors.AsType[*notKnownError](err); ok {
-		return enrolAnswer{Lacks: e.lack}
+// refusalResponse returns the answer to a refused node.
+func refusalResponse(err error, busy bool) response {
+	if e, ok := errors.AsType[*unprovenError](err); ok {
+		return response{Reason: e.reason}
 	}
-	return enrolAnswer{Refused: err.Error(), Next: pki.Next(err), Busy: busy, Other: errors.Is(err, pki.ErrOtherCluster)}
+	return response{Refused: err.Error(), Advice: pki.Next(err), Busy: busy, OtherCluster: errors.Is(err, pki.ErrOtherCluster)}
 }
 
-// maxSaid bounds untrusted text in the log, in bytes.
-const maxSaid = 64
+// maxLoggedBytes bounds untrusted text in the log, in bytes.
+const maxLoggedBytes = 64
 
-func shorten(s string) string {
-	if len(s) <= maxSaid {
+func truncate(s string) string {
+	if len(s) <= maxLoggedBytes {
 		return s
 	}
-	return s[:maxSaid] + "…"
+	return s[:maxLoggedBytes] + "…"
 }
 
-// tellWho answers enrolWho. The certificate shows who this node is anyway; proofs go only to a node
+// handleDescribe answers enrolWho. The certificate shows who this node is anyway; proofs go only to a node
 // that has sent valid ones.
-func (srv *Server) tellWho(from newcomer) error {
-	by, _, _ := srv.compare(from)
-	if from.question.Token != "" {
-		by = srv.proofOfToken(from.question.Token)
+func (srv *Server) handleDescribe(from applicant) error {
+	cred, _, _ := srv.countSecrets(from)
+	if from.request.Token != "" {
+		cred = srv.proofOfToken(from.request.Token)
 	}
-	if !from.conn.knows(from.sealed, by) {
-		by = proving{}
+	if !from.conn.provesCredential(from.envelope, cred) {
+		cred = credential{}
 	}
-	who := srv.bootstrapper.Who()
-	return from.conn.say(enrolAnswer{Node: string(srv.self), Who: &who}, by)
+	actor := srv.bootstrapper.Describe()
+	return from.conn.send(response{Node: string(srv.self), Description: &actor}, cred)
 }
 
 // proofOfToken proves a token that somebody names, if this node knows it.
-func (srv *Server) proofOfToken(id string) proving {
+func (srv *Server) proofOfToken(id string) credential {
 	if t := srv.ca.opts.JoinToken; t != nil && t.ID.String() == id {
 		key := t.Key()
-		return proving{key: &key}
+		return credential{key: &key}
 	}
-	if r, ok := srv.admission(id); ok {
+	if r, ok := srv.tokenRecord(id); ok {
 		if a, err := pki.ParseAdmission(r.Body); err == nil {
 			if key, err := a.TokenKey(); err == nil {
-				return proving{key: &key}
+				return credential{key: &key}
 			}
 		}
 	}
-	return proving{}
+	return credential{}
 }
 
-// takeNewcomer gives a node its certificate, if it may have one.
-func (srv *Server) takeNewcomer(ctx context.Context, from newcomer) error {
-	q := from.question
-	r, err := pki.ParseRequest(q.Request)
+// handleJoin gives a node its certificate, if it may have one.
+func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
+	req := from.request
+	r, err := pki.ParseRequest(req.CSR)
 	if err != nil {
 		return err
 	}
 	a, rev, ok := srv.ca.authorities()
 	if !ok || !srv.raft.IsMember() {
-		return errNoAuthority
+		return errNoCA
 	}
-	if own := srv.ca.cluster(); q.Cluster != "" && q.Cluster != own {
-		return fmt.Errorf("%w: node %s belongs to cluster %s, this is cluster %s", pki.ErrOtherCluster, r.Node, q.Cluster, own)
+	if own := srv.ca.cluster(); req.Cluster != "" && req.Cluster != own {
+		return fmt.Errorf("%w: node %s belongs to cluster %s, this is cluster %s", pki.ErrOtherCluster, r.Node, req.Cluster, own)
 	}
 	bundle, signer, err := a.Open()
 	if err != nil {
 		return err
 	}
 	if signer == nil {
-		return errNoAuthority
+		return errNoCA
 	}
-	by, how, err := srv.mayJoin(ctx, from, r.Node)
+	cred, reason, err := srv.authorize(ctx, from, r.Node)
 	if err != nil {
 		return err
 	}
@@ -231,14 +231,14 @@ func (srv *Server) takeNewcomer(ctx context.Context, from newcomer) error {
 	if err != nil {
 		return err
 	}
-	grant := srv.grant(c, bundle, rev)
-	srv.log.Info("gave a node its certificate", "node", r.Node, "name", shorten(q.Name), "address", from.conn.RemoteAddr(), "how", how)
-	return from.conn.say(enrolAnswer{Node: string(srv.self), Grant: grant}, by)
+	grant := srv.newGrant(c, bundle, rev)
+	srv.log.Info("gave a node its certificate", "node", r.Node, "name", truncate(req.Name), "address", from.conn.RemoteAddr(), "how", reason)
+	return from.conn.send(response{Node: string(srv.self), Grant: grant}, cred)
 }
 
-// grant adds the authorities, gossip keys and member addresses to a certificate.
-func (srv *Server) grant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *enrolGrant {
-	g := &enrolGrant{Certificate: c.Raw, Bundle: bundle.Raw(), Rev: rev}
+// newGrant adds the authorities, gossip keys and member addresses to a certificate.
+func (srv *Server) newGrant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *grantMessage {
+	g := &grantMessage{Certificate: c.Raw, Bundle: bundle.Raw(), Rev: rev}
 	g.Gossip, _ = srv.ca.gossipRing()
 	for _, m := range srv.peers.Members() {
 		if m.Alive && m.Address != "" && len(g.Members) < maxGrantMembers {
@@ -250,40 +250,40 @@ func (srv *Server) grant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *en
 
 const maxGrantMembers = 16
 
-// mayJoin decides whether a node gets a certificate. It returns what this node proves in return, and
+// authorize decides whether a node gets a certificate. It returns what this node proves in return, and
 // the reason.
-func (srv *Server) mayJoin(ctx context.Context, from newcomer, node model.NodeID) (proving, string, error) {
+func (srv *Server) authorize(ctx context.Context, from applicant, node model.NodeID) (credential, string, error) {
 	if srv.ca.IsRemoved(node) {
-		return proving{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
+		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
 	}
-	if token := from.question.Token; token != "" {
+	if token := from.request.Token; token != "" {
 		key, err := srv.useToken(ctx, from, node)
-		return proving{key: key}, "join token " + token, err
+		return credential{key: key}, "join token " + token, err
 	}
 	if shown := from.conn.tls; len(shown.PeerCertificates) > 0 {
 		if name, err := srv.ca.opts.Trust.Vet(shown); err == nil {
 			if name.Node != node && srv.hasMember(node) {
-				return proving{}, "", errIsMember
+				return credential{}, "", errIsMember
 			}
-			by, _, _ := srv.compare(from)
-			return by, "certificate of node " + string(name.Node), nil
+			cred, _, _ := srv.countSecrets(from)
+			return cred, "certificate of node " + string(name.Node), nil
 		}
 	}
 	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
 	// member that has lost its certificate cannot wait, because the quorum may depend on it.
 	if !srv.raft.InStep(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
-		return proving{}, "", errBehind
+		return credential{}, "", errBehind
 	}
-	by, how, err := srv.admitWithoutToken(ctx, from)
+	cred, reason, err := srv.admitWithoutToken(ctx, from)
 	if err == nil {
-		err = srv.mayTakeID(ctx, from, node)
+		err = srv.checkID(ctx, from, node)
 	}
-	return by, how, err
+	return cred, reason, err
 }
 
-// mayTakeID refuses a member's ID to a newcomer, unless it is that member and has lost its
+// checkID refuses a member's ID to a newcomer, unless it is that member and has lost its
 // certificate, or that member is unreachable.
-func (srv *Server) mayTakeID(ctx context.Context, from newcomer, node model.NodeID) error {
+func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeID) error {
 	if !srv.hasMember(node) {
 		return nil
 	}
@@ -301,15 +301,15 @@ func (srv *Server) hasMember(id model.NodeID) bool {
 
 // useToken checks a join token and records its use. For an unknown token it catches up first, because
 // another node may just have created it.
-func (srv *Server) useToken(ctx context.Context, from newcomer, node model.NodeID) (*pki.TokenKey, error) {
-	q := from.question
-	if _, ok := srv.admission(q.Token); !ok {
+func (srv *Server) useToken(ctx context.Context, from applicant, node model.NodeID) (*pki.TokenKey, error) {
+	req := from.request
+	if _, ok := srv.tokenRecord(req.Token); !ok {
 		srv.raft.InStep(ctx)
 	}
 	for {
-		r, ok := srv.admission(q.Token)
+		r, ok := srv.tokenRecord(req.Token)
 		if !ok {
-			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked, or is of another cluster", pki.ErrWrongToken, q.Token)
+			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked, or is of another cluster", pki.ErrWrongToken, req.Token)
 		}
 		a, err := pki.ParseAdmission(r.Body)
 		if err != nil {
@@ -319,7 +319,7 @@ func (srv *Server) useToken(ctx context.Context, from newcomer, node model.NodeI
 		if err != nil {
 			return nil, err
 		}
-		next, err := a.Admit(node, from.conn.proves(from.sealed, key), srv.ca.opts.Now())
+		next, err := a.Admit(node, from.conn.provesKey(from.envelope, key), srv.ca.opts.Now())
 		if err != nil {
 			return nil, err
 		}
@@ -329,7 +329,7 @@ func (srv *Server) useToken(ctx context.Context, from newcomer, node model.NodeI
 		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
 			return &key, nil // a retry of the same node
 		}
-		done, err := srv.ca.putRecordOf(ctx, model.RecordJoinToken, q.Token, r.Rev, next.Encode())
+		done, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
 		if err != nil || done {
 			return &key, err
 		}
@@ -337,7 +337,7 @@ func (srv *Server) useToken(ctx context.Context, from newcomer, node model.NodeI
 	}
 }
 
-func (srv *Server) admission(token string) (model.Record, bool) {
+func (srv *Server) tokenRecord(token string) (model.Record, bool) {
 	if _, err := pki.ParseTokenID(token); err != nil {
 		return model.Record{}, false
 	}

@@ -18,17 +18,17 @@ var (
 	ErrOwnCluster = errors.New("the node there belongs to this node's cluster")
 )
 
-// EnrolElsewhere obtains a certificate for the ID node from a member of another cluster, under the
+// EnrollElsewhere obtains a certificate for the ID node from a member of another cluster, under the
 // same admission rules as Enrol. This node's own certificate stays in use. It returns the new
 // trust and the content of its credentials file. If the CA is off, the trust is this node's own
 // and the content is nil. A nil token means Options.JoinToken.
-func (cl *Client) EnrolElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
-	if cl.ca.IsOff() {
+func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
+	if cl.ca.IsDisabled() {
 		return cl.trust, nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, enrolTime)
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
-	e, closeConn, err := cl.dialEnrol(ctx, address)
+	e, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -40,7 +40,7 @@ func (cl *Client) EnrolElsewhere(ctx context.Context, address string, token *pki
 		return nil, nil, ErrOwnCluster
 	}
 	grant, _, err := cl.requestGrant(e, cmp.Or(token, cl.token), pki.Name{Node: node})
-	if errors.Is(err, errNotKnownHere) {
+	if errors.Is(err, errUnprovenPeer) {
 		err = pki.WithAdvice(err, "if it is, run `tocsin raft token create` on a member and pass the token with --token-file")
 	}
 	if err != nil {
@@ -55,10 +55,10 @@ func (cl *Client) EnrolElsewhere(ctx context.Context, address string, token *pki
 	return trust, credentials, err
 }
 
-// Reach reports an error if no node accepts connections at address. The node need not be a member.
-func (cl *Client) Reach(ctx context.Context, address string) error {
+// CheckReachable reports an error if no node accepts connections at address. The node need not be a member.
+func (cl *Client) CheckReachable(ctx context.Context, address string) error {
 	protocol := transport.ProtocolEnrol
-	if cl.ca.IsOff() {
+	if cl.ca.IsDisabled() {
 		protocol = transport.ProtocolRPC
 	}
 	c, err := cl.dialer.Connect(ctx, address, protocol)

@@ -24,37 +24,37 @@ import (
 // every other founder its certificate when that has promised to take part, and
 // puts it into the state as soon as there is one.
 
-// errTokenOfOther says that a join token cannot found a cluster.
-var errTokenOfOther = errors.New("the join token is of a cluster that is there; name one of its nodes with --cluster.peer, " +
+// errTokenOfExistingCluster says that a join token cannot found a cluster.
+var errTokenOfExistingCluster = errors.New("the join token is of a cluster that is there; name one of its nodes with --cluster.peer, " +
 	"or found a new cluster with a token of `tocsin raft token create --offline`")
 
-// foundingAuthority is the authority of the cluster that this node founds.
-func (ca *CA) foundingAuthority(cluster model.ClusterID) (*pki.Authority, error) {
+// bootstrapAuthority is the authority of the cluster that this node founds.
+func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.Authority, error) {
 	if t := ca.opts.JoinToken; t != nil && !t.Authority.IsZero() {
-		return nil, errTokenOfOther
+		return nil, errTokenOfExistingCluster
 	}
 	ca.mu.Lock()
 	defer ca.mu.Unlock()
-	if ca.founder != nil && ca.founder.Cluster() == cluster {
-		return ca.founder, nil
+	if ca.bootstrapCA != nil && ca.bootstrapCA.Cluster() == cluster {
+		return ca.bootstrapCA, nil
 	}
 	a, err := pki.NewAuthority(cluster, ca.opts.Now())
 	if err != nil {
 		return nil, err
 	}
-	ca.founder = a
+	ca.bootstrapCA = a
 	return a, nil
 }
 
-// CertifySelf gives the founder its own certificate.
-func (ca *CA) CertifySelf(cluster model.ClusterID) error {
-	if ca.IsOff() {
+// IssueOwnCertificate gives the founder its own certificate.
+func (ca *CA) IssueOwnCertificate(cluster model.ClusterID) error {
+	if ca.IsDisabled() {
 		return nil
 	}
 	if ca.opts.Trust.Cluster() == cluster {
 		return nil
 	}
-	a, err := ca.foundingAuthority(cluster)
+	a, err := ca.bootstrapAuthority(cluster)
 	if err != nil {
 		return err
 	}
@@ -67,40 +67,40 @@ func (ca *CA) CertifySelf(cluster model.ClusterID) error {
 		return err
 	}
 	return ca.opts.Trust.Adopt(pki.Grant{
-		Certificate: c, Key: key, Bundle: pki.Bundle{a.Certificate}, Gossip: ca.foundingGossip(),
+		Certificate: c, Key: key, Bundle: pki.Bundle{a.Certificate}, Gossip: ca.initialGossipRing(),
 	})
 }
 
-// foundingGossip returns the new cluster's first ring, with this node's own gossip key.
-func (ca *CA) foundingGossip() pki.Ring {
+// initialGossipRing returns the new cluster's first ring, with this node's own gossip key.
+func (ca *CA) initialGossipRing() pki.Ring {
 	ring, _ := pki.Ring{}.Add(ca.gossipKey)
 	return ring
 }
 
-// Enlist gets another founder's promise and gives it its certificate. at is the address where it
+// Invite gets another founder's promise and gives it its certificate. at is the address where it
 // answered.
-func (cl *Client) Enlist(ctx context.Context, at string, v bootstrap.Founder, f bootstrap.Founders) error {
-	a, err := cl.ca.foundingAuthority(f.Cluster)
+func (cl *Client) Invite(ctx context.Context, at string, v bootstrap.Voter, f bootstrap.Proposal) error {
+	a, err := cl.ca.bootstrapAuthority(f.Cluster)
 	if err != nil {
 		return err
 	}
-	e, closeConn, err := cl.dialEnrol(ctx, at)
+	e, closeConn, err := cl.dial(ctx, at)
 	if err != nil {
 		return err
 	}
 	defer closeConn()
-	by, err := cl.prove(e, cl.token)
+	cred, err := cl.prove(e, cl.token)
 	if err != nil {
 		return err
 	}
-	promised, known, err := e.ask(enrolQuestion{Kind: enrolForm, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Founders: &f}, by)
+	promised, known, err := e.roundTrip(request{Kind: kindInvite, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Proposal: &f}, cred)
 	if err == nil {
-		err = by.demand(known)
+		err = cred.require(known)
 	}
 	if err != nil {
 		return err
 	}
-	r, err := pki.ParseRequest(promised.Request)
+	r, err := pki.ParseRequest(promised.CSR)
 	if err != nil {
 		return err
 	}
@@ -111,15 +111,15 @@ func (cl *Client) Enlist(ctx context.Context, at string, v bootstrap.Founder, f 
 	if err != nil {
 		return err
 	}
-	_, _, err = e.ask(enrolQuestion{Kind: enrolTake, Node: cl.self, Grant: &enrolGrant{
-		Certificate: c.Raw, Bundle: pki.Bundle{a.Certificate}.Raw(), Gossip: cl.ca.foundingGossip(),
-	}}, by)
+	_, _, err = e.roundTrip(request{Kind: kindGrant, Node: cl.self, Grant: &grantMessage{
+		Certificate: c.Raw, Bundle: pki.Bundle{a.Certificate}.Raw(), Gossip: cl.ca.initialGossipRing(),
+	}}, cred)
 	return err
 }
 
-// checkFounding verifies a founder's grant. The authority is trusted because of the token or, without
+// checkBootstrapGrant verifies a founder's grant. The authority is trusted because of the token or, without
 // one, because of this node's promise.
-func (ca *CA) checkFounding(g *enrolGrant, key *ecdsa.PrivateKey, cluster model.ClusterID) (pki.Grant, error) {
+func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluster model.ClusterID) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
 		return pki.Grant{}, err
@@ -138,28 +138,28 @@ func (ca *CA) checkFounding(g *enrolGrant, key *ecdsa.PrivateKey, cluster model.
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip}, nil
 }
 
-// Found writes a new cluster's authority, gossip keys, join policy and founders' token to the state.
+// InitState writes a new cluster's authority, gossip keys, join policy and founders' token to the state.
 // If the proposer is gone, the leader lacks its authority's key: it creates a second authority and
 // trusts both.
-func (ca *CA) Found(t *consensus.Term) error {
+func (ca *CA) InitState(t *consensus.Term) error {
 	switch {
 	case ca.opts.Trust == nil:
 		return nil
 	case ca.opts.Trust.External():
-		return ca.foundGossip(t)
+		return ca.initGossipKey(t)
 	}
 	if _, _, ok := ca.authorities(); ok {
 		return nil
 	}
-	a, err := ca.firstAuthorities()
+	a, err := ca.initialAuthorities()
 	if err != nil {
 		return err
 	}
 	gossip := ca.opts.Trust.GossipKeys()
 	if len(gossip.Items) == 0 {
-		gossip = ca.foundingGossip()
+		gossip = ca.initialGossipRing()
 	}
-	token, policy := ca.opts.JoinToken, ca.firstPolicy()
+	token, policy := ca.opts.JoinToken, ca.initialPolicy()
 	cmds := []command.Command{
 		command.PutRecord{Record: model.RecordPKI, Name: recordAuthorities, Body: a.Encode()},
 		command.PutRecord{Record: model.RecordPKI, Name: recordGossip, Body: gossip.Encode()},
@@ -174,25 +174,25 @@ func (ca *CA) Found(t *consensus.Term) error {
 		return fmt.Errorf("put the cluster's authority into the state: %w", err)
 	}
 	ca.opts.Logger.Info("the cluster has its authority", "authority", a.Using, "to_join", policy.Require)
-	ca.Follow()
+	ca.Sync()
 	return nil
 }
 
-// foundGossip puts the first key of the gossip into the state, where the certificates are the
+// initGossipKey puts the first key of the gossip into the state, where the certificates are the
 // operator's.
-func (ca *CA) foundGossip(t *consensus.Term) error {
+func (ca *CA) initGossipKey(t *consensus.Term) error {
 	if ring, _ := ca.gossipRing(); len(ring.Items) > 0 {
 		return nil
 	}
-	ring := ca.foundingGossip()
+	ring := ca.initialGossipRing()
 	if _, err := t.Propose(t.Context(), command.PutRecord{Record: model.RecordPKI, Name: recordGossip, Body: ring.Encode()}); err != nil {
 		return fmt.Errorf("put the key of the gossip into the state: %w", err)
 	}
-	ca.Follow()
+	ca.Sync()
 	return nil
 }
 
-func (ca *CA) firstAuthorities() (pki.Authorities, error) {
+func (ca *CA) initialAuthorities() (pki.Authorities, error) {
 	cluster := ca.opts.Machine.View().Cluster()
 	var a pki.Authorities
 	for _, c := range ca.opts.Trust.Bundle() {
@@ -201,7 +201,7 @@ func (ca *CA) firstAuthorities() (pki.Authorities, error) {
 			a.Items = append(a.Items, pki.Item{ID: id, Public: c.Raw})
 		}
 	}
-	signer, err := ca.foundingAuthority(cluster)
+	signer, err := ca.bootstrapAuthority(cluster)
 	if err != nil {
 		return a, err
 	}
@@ -214,13 +214,13 @@ func (ca *CA) firstAuthorities() (pki.Authorities, error) {
 	return a, nil
 }
 
-// Forget deletes the certificate of an aborted cluster. Errors are those of the disk.
-func (ca *CA) Forget() error {
+// DeleteCertificate deletes the certificate of an aborted cluster. Errors are those of the disk.
+func (ca *CA) DeleteCertificate() error {
 	if ca.opts.Trust == nil {
 		return nil
 	}
 	ca.opts.Trust.Forget()
-	ca.UseGossipKeys()
+	ca.applyGossipKeys()
 	if err := os.Remove(filepath.Join(ca.opts.DataDir, datadir.CredentialsFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -229,77 +229,77 @@ func (ca *CA) Forget() error {
 
 // The side of the other founders.
 
-// takeFounder gives the proposer this node's promise, and accepts a certificate from it.
-func (srv *Server) takeFounder(ctx context.Context, from newcomer) error {
-	e, q := from.conn, from.question
-	by, err := srv.knowsFounder(ctx, from)
+// handleInvite gives the proposer this node's promise, and accepts a certificate from it.
+func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
+	e, req := from.conn, from.request
+	cred, err := srv.authenticateProposer(ctx, from)
 	if err != nil {
 		return err
 	}
-	if q.Founders == nil || len(q.Founders.Voters) == 0 || q.Founders.Voters[0].ID != q.Node {
+	if req.Proposal == nil || len(req.Proposal.Voters) == 0 || req.Proposal.Voters[0].ID != req.Node {
 		return fmt.Errorf("%w: it names no founders", pki.ErrBadRequest)
 	}
-	if err := srv.bootstrapper.PromiseTo(*q.Founders); err != nil {
+	if err := srv.bootstrapper.Promise(*req.Proposal); err != nil {
 		return err
 	}
 	own, err := pki.NewKey()
 	if err != nil {
 		return err
 	}
-	request, err := pki.NewRequest(srv.self, own)
+	csr, err := pki.NewRequest(srv.self, own)
 	if err != nil {
 		return err
 	}
-	if err := e.say(enrolAnswer{Node: string(srv.self), Request: request}, by); err != nil {
+	if err := e.send(response{Node: string(srv.self), CSR: csr}, cred); err != nil {
 		return nil // it is gone
 	}
-	var take enrolQuestion
-	s, err := e.hear(&take)
+	var take request
+	s, err := e.receive(&take)
 	if err != nil {
 		return nil
 	}
-	if err := by.demand(e.knows(s, by)); err != nil {
+	if err := cred.require(e.provesCredential(s, cred)); err != nil {
 		return err
 	}
-	if take.Kind != enrolTake || take.Grant == nil {
+	if take.Kind != kindGrant || take.Grant == nil {
 		return fmt.Errorf("%w: it gives no certificate", pki.ErrBadRequest)
 	}
-	g, err := srv.ca.checkFounding(take.Grant, own, q.Founders.Cluster)
+	g, err := srv.ca.checkBootstrapGrant(take.Grant, own, req.Proposal.Cluster)
 	if err != nil {
 		return err
 	}
-	if err := srv.adoptFounded(g, q.Founders.Cluster, e.RemoteAddr().String()); err != nil {
+	if err := srv.installBootstrapGrant(g, req.Proposal.Cluster, e.RemoteAddr().String()); err != nil {
 		return err
 	}
-	return e.say(enrolAnswer{Node: string(srv.self)}, by)
+	return e.send(response{Node: string(srv.self)}, cred)
 }
 
-// adoptFounded takes the certificate of a new cluster, unless this node has a Raft log by
+// installBootstrapGrant takes the certificate of a new cluster, unless this node has a Raft log by
 // now: another founder may have been faster.
-func (srv *Server) adoptFounded(g pki.Grant, cluster model.ClusterID, from string) error {
+func (srv *Server) installBootstrapGrant(g pki.Grant, cluster model.ClusterID, from string) error {
 	if !srv.bootstrapper.IsPromised(cluster) {
 		return transport.Refuse("this node is part of another cluster now")
 	}
-	return srv.ca.adopt(g, nil, srv.ca.opts.JoinToken, from)
+	return srv.ca.installGrant(g, nil, srv.ca.opts.JoinToken, from)
 }
 
-// knowsFounder makes sure that two founders have the same token or, without one, the same
+// authenticateProposer makes sure that two founders have the same token or, without one, the same
 // configuration.
-func (srv *Server) knowsFounder(ctx context.Context, from newcomer) (proving, error) {
-	t, shown := srv.ca.opts.JoinToken, from.question.Token
+func (srv *Server) authenticateProposer(ctx context.Context, from applicant) (credential, error) {
+	t, shown := srv.ca.opts.JoinToken, from.request.Token
 	switch {
 	case t == nil && shown == "":
-		by, _, err := srv.recognise(ctx, from)
-		return by, err
+		cred, _, err := srv.authenticate(ctx, from)
+		return cred, err
 	case t == nil:
-		return proving{}, fmt.Errorf("%w: node %s has join token %.12s, and this one none; give all founders the same --cluster.join-token-file",
-			pki.ErrTokenNeeded, from.question.Node, shown)
+		return credential{}, fmt.Errorf("%w: node %s has join token %.12s, and this one none; give all founders the same --cluster.join-token-file",
+			pki.ErrTokenNeeded, from.request.Node, shown)
 	case shown == "":
-		return proving{}, pki.ErrTokenNeeded
+		return credential{}, pki.ErrTokenNeeded
 	}
-	by := srv.ca.proofs.show(t)
-	if shown != t.ID.String() || !from.conn.knows(from.sealed, by) {
-		return proving{}, fmt.Errorf("%w: the founders have different ones", pki.ErrWrongToken)
+	cred := srv.ca.proofs.credential(t)
+	if shown != t.ID.String() || !from.conn.provesCredential(from.envelope, cred) {
+		return credential{}, fmt.Errorf("%w: the founders have different ones", pki.ErrWrongToken)
 	}
-	return by, nil
+	return cred, nil
 }

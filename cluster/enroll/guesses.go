@@ -16,34 +16,36 @@ const (
 // is ready, and safe for concurrent use.
 type guessLimit struct {
 	mu sync.Mutex
-	// full is when all guesses are available again.
-	full time.Time
+	// fullAt is when all guesses are available again.
+	fullAt time.Time
 }
 
 // take uses up a guess, and reports whether there was one.
 func (g *guessLimit) take() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.hasOne() {
+	if !g.isAvailableLocked() {
 		return false
 	}
-	g.full = time.Now().Add(max(0, time.Until(g.full)) + guessInterval)
+	g.fullAt = time.Now().Add(max(0, time.Until(g.fullAt)) + guessInterval)
 	return true
 }
 
-// giveBack undoes one take.
-func (g *guessLimit) giveBack() {
+// refund undoes one take.
+func (g *guessLimit) refund() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.full = g.full.Add(-guessInterval)
+	g.fullAt = g.fullAt.Add(-guessInterval)
 }
 
-// available reports whether take would succeed now.
-func (g *guessLimit) available() bool {
+// isAvailable reports whether take would succeed now.
+func (g *guessLimit) isAvailable() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.hasOne()
+	return g.isAvailableLocked()
 }
 
-// hasOne is available for a caller that holds g.mu.
-func (g *guessLimit) hasOne() bool { return time.Until(g.full) <= (maxGuesses-1)*guessInterval }
+// isAvailableLocked is available for a caller that holds g.mu.
+func (g *guessLimit) isAvailableLocked() bool {
+	return time.Until(g.fullAt) <= (maxGuesses-1)*guessInterval
+}

@@ -17,15 +17,15 @@ import (
 func TestParallelGuessesShareTheLimit(t *testing.T) {
 	var log bytes.Buffer
 	d := &Server{ca: &CA{}, log: slog.New(slog.NewTextHandler(&log, nil))}
-	asks, answers := enrolPair(t)
+	isClient, server := connPair(t)
 	right := pki.TokenKey{1}
 	guess := func(key pki.TokenKey) bool {
-		conn := *answers
+		conn := *server
 		conn.agreed = &right
-		from := newcomer{conn: &conn, sealed: sealed{Proof: key.Proof(asks.own, asks.binding, nil)}}
+		from := applicant{conn: &conn, envelope: envelope{Proof: key.Proof(isClient.own, isClient.binding, nil)}}
 		d.checkPasswords(from)
-		by, known, _ := d.compare(from)
-		if known == 0 && by.key != nil {
+		cred, known, _ := d.countSecrets(from)
+		if known == 0 && cred.key != nil {
 			t.Error("the response would let a wrong guess be tested")
 		}
 		return known == 1
@@ -46,31 +46,31 @@ func TestParallelGuessesShareTheLimit(t *testing.T) {
 	}
 }
 
-type noAddresses struct{ Others }
+type noAddresses struct{ Peers }
 
 func (noAddresses) Address(model.NodeID) string { return "" }
 
 // A peer can test a guess against each proof that it gets, without ever responding to it.
 func TestProofsOfPasswordsAreLimited(t *testing.T) {
 	ca := &CA{
-		opts:   Options{Others: noAddresses{}},
+		opts:   Options{Peers: noAddresses{}},
 		proofs: func() (active, file *Proof) { return &Proof{Passwords: "summer"}, nil },
 	}
 	proved := 0
 	for range 2 * maxGuesses {
-		asks, answers := enrolPair(t)
+		isClient, server := connPair(t)
 		var peer sync.WaitGroup
 		peer.Go(func() {
-			if _, err := answers.hear(new(enrolQuestion)); err == nil {
-				_ = answers.say(enrolAnswer{Share: pki.NewPace("winter", answers.binding).Share()}, proving{})
+			if _, err := server.receive(new(request)); err == nil {
+				_ = server.send(response{Share: pki.NewPace("winter", server.binding).Share()}, credential{})
 			}
 		})
-		by, err := NewClient(ca, "", transport.Dialer{}).prove(asks, nil)
-		_ = answers.SetDeadline(time.Unix(1, 0)) // beyond the limit, the peer is not asked
+		cred, err := NewClient(ca, "", transport.Dialer{}).prove(isClient, nil)
+		_ = server.SetDeadline(time.Unix(1, 0)) // beyond the limit, the peer is not asked
 		if peer.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		if by.key != nil {
+		if cred.key != nil {
 			proved++
 		}
 	}

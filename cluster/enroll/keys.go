@@ -23,18 +23,18 @@ import (
 // ErrKeyKind says that there is no such kind of keys.
 var ErrKeyKind = model.Errorf(model.ErrInvalid, "there is no such kind of keys")
 
-// keysInterval is how often the leader tries to advance a rotation. After errors it backs off up to
+// rotationInterval is how often the leader tries to advance a rotation. After errors it backs off up to
 // keysPause.
 const (
-	keysInterval = 300 * time.Millisecond
-	keysPause    = 30 * time.Second
-	keysTime     = time.Second // for the members' answers
+	rotationInterval    = 300 * time.Millisecond
+	maxRotationInterval = 30 * time.Second
+	keyReportTimeout    = time.Second // for the members' answers
 )
 
 // RotateKeys begins to replace keys of a kind. Errors: ErrKeyKind,
 // ErrOwnCertificates, ErrKeysChanging, and those of Propose.
-func (ca *CA) RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKind) error {
-	a, err := ca.ownAuthorities()
+func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyKind) error {
+	a, err := ca.requireAuthorities()
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (ca *CA) RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKin
 		ring, rev := ca.gossipRing()
 		next, ok := ring.Add(pki.NewGossipKey(ca.opts.Now()))
 		if !ok {
-			return ErrKeysChanging
+			return ErrRotationInProgress
 		}
 		cmd = command.PutRecord{Record: model.RecordPKI, Name: recordGossip, BaseRev: rev, Body: next.Encode()}
 	case model.KeyAuthority:
@@ -60,7 +60,7 @@ func (ca *CA) RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKin
 	default:
 		return fmt.Errorf("%w: %q", ErrKeyKind, kind)
 	}
-	return ca.changeRecord(ctx, who, command.As(cmd, "keys.rotate", string(kind), ""))
+	return ca.changeRecord(ctx, actor, command.As(cmd, "keys.rotate", string(kind), ""))
 }
 
 // withNewAuthority adds a new authority to a, to replace the one in use.
@@ -75,7 +75,7 @@ func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time)
 	}
 	ring, ok := a.Add(it)
 	if !ok {
-		return a, ErrKeysChanging
+		return a, ErrRotationInProgress
 	}
 	return pki.Authorities{Ring: ring, Fresh: a.Fresh}, nil
 }
@@ -105,24 +105,24 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 	gossip, _ := ca.gossipRing()
 	var all []memberKeys
 	if a.Changing() || gossip.Changing() {
-		all = ca.memberKeys(ctx)
+		all = ca.fetchMemberKeys(ctx)
 	}
 	s.Keys = append(s.Keys,
-		standing(model.KeyAuthority, a.Ring, all, func(m memberKeys) pki.Report { return m.keys.Authorities }),
-		standing(model.KeyGossip, gossip, all, func(m memberKeys) pki.Report { return m.keys.Gossip }))
+		ringStatus(model.KeyAuthority, a.Ring, all, func(m memberKeys) pki.Report { return m.keys.Authorities }),
+		ringStatus(model.KeyGossip, gossip, all, func(m memberKeys) pki.Report { return m.keys.Gossip }))
 	return s
 }
 
-// standing returns the status of one ring.
-func standing(kind model.KeyKind, r pki.Ring, all []memberKeys, of func(memberKeys) pki.Report) model.KeyStatus {
+// ringStatus returns the status of one ring.
+func ringStatus(kind model.KeyKind, r pki.Ring, all []memberKeys, report func(memberKeys) pki.Report) model.KeyStatus {
 	s := model.KeyStatus{Kind: kind, Using: r.Using, Changing: r.Changing()}
 	if !s.Changing {
 		return s
 	}
-	_, _, step := r.Advance(reportsOf(all, of))
+	_, _, step := r.Advance(reportsOf(all, report))
 	s.Step = step.String()
 	for _, m := range all {
-		if _, changed, _ := r.Advance([]pki.Report{of(m)}); !changed {
+		if _, changed, _ := r.Advance([]pki.Report{report(m)}); !changed {
 			s.Waits = append(s.Waits, m.name)
 		}
 	}
@@ -138,11 +138,11 @@ type nodeKeys struct {
 
 // ownKeys returns this node's report.
 func (ca *CA) ownKeys() nodeKeys {
-	if ca.IsOff() {
+	if ca.IsDisabled() {
 		return nodeKeys{Node: ca.opts.Self}
 	}
 	ca.mu.Lock()
-	gossip := ca.speaks
+	gossip := ca.gossipReport
 	ca.mu.Unlock()
 	return nodeKeys{Node: ca.opts.Self, Authorities: ca.opts.Trust.Report(), Gossip: gossip}
 }
@@ -153,25 +153,25 @@ type memberKeys struct {
 	keys nodeKeys
 }
 
-// memberKeys asks all members in parallel, for keysTime at most.
-func (ca *CA) memberKeys(ctx context.Context) []memberKeys {
+// fetchMemberKeys asks all members in parallel, for keysTime at most.
+func (ca *CA) fetchMemberKeys(ctx context.Context) []memberKeys {
 	cfg, up := ca.opts.Raft.Configuration()
 	if !up {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, keysTime)
+	ctx, cancel := context.WithTimeout(ctx, keyReportTimeout)
 	defer cancel()
 	out := make([]memberKeys, len(cfg.Servers))
 	var wg sync.WaitGroup
 	for i, s := range cfg.Servers {
-		wg.Go(func() { out[i] = ca.askKeys(ctx, s.ID) })
+		wg.Go(func() { out[i] = ca.fetchKeys(ctx, s.ID) })
 	}
 	wg.Wait()
 	slices.SortFunc(out, func(a, b memberKeys) int { return cmp.Compare(a.name, b.name) })
 	return out
 }
 
-func (ca *CA) askKeys(ctx context.Context, id model.NodeID) memberKeys {
+func (ca *CA) fetchKeys(ctx context.Context, id model.NodeID) memberKeys {
 	m := memberKeys{name: string(id)}
 	if r, ok := ca.opts.Machine.View().Node(id); ok && r.Name != "" {
 		m.name = r.Name
@@ -188,37 +188,37 @@ func (ca *CA) askKeys(ctx context.Context, id model.NodeID) memberKeys {
 	return m
 }
 
-func reportsOf(all []memberKeys, of func(memberKeys) pki.Report) []pki.Report {
+func reportsOf(all []memberKeys, report func(memberKeys) pki.Report) []pki.Report {
 	out := make([]pki.Report, len(all))
 	for i, m := range all {
-		out[i] = of(m)
+		out[i] = report(m)
 	}
 	return out
 }
 
-// ReplaceKeys is a duty of the leader: it advances rotations, and rotates the authority before it
+// RunRotation is a duty of the leader: it advances rotations, and rotates the authority before it
 // expires.
-func (ca *CA) ReplaceKeys(t *consensus.Term) {
-	if ca.IsOff() {
+func (ca *CA) RunRotation(t *consensus.Term) {
+	if ca.IsDisabled() {
 		return
 	}
-	wait, said := keysInterval, ""
+	wait, lastErr := rotationInterval, ""
 	for clock.Sleep(t.Context(), wait) {
 		err := ca.advanceKeys(t)
 		switch {
 		case t.Context().Err() != nil:
 			return
 		case err == nil:
-			if said != "" {
+			if lastErr != "" {
 				ca.opts.Logger.Info("the replacement of keys goes on")
 			}
-			wait, said = keysInterval, ""
+			wait, lastErr = rotationInterval, ""
 		default:
-			if err.Error() != said {
-				said = err.Error()
+			if err.Error() != lastErr {
+				lastErr = err.Error()
 				ca.opts.Logger.Warn("the replacement of keys does not go on; it is tried again, ever less often, and said again when the reason is another", "err", err)
 			}
-			wait = min(2*wait, keysPause)
+			wait = min(2*wait, maxRotationInterval)
 		}
 	}
 }
@@ -226,13 +226,13 @@ func (ca *CA) ReplaceKeys(t *consensus.Term) {
 func (ca *CA) advanceKeys(t *consensus.Term) error {
 	a, rev, ok := ca.authorities()
 	if !ok {
-		return ca.Found(t)
+		return ca.InitState(t)
 	}
 	gossip, gossipRev := ca.gossipRing()
 	if !a.Changing() && !gossip.Changing() {
 		return ca.renewAuthority(t, a, rev)
 	}
-	all := ca.memberKeys(t.Context())
+	all := ca.fetchMemberKeys(t.Context())
 	if next, changed, _ := gossip.Advance(reportsOf(all, func(m memberKeys) pki.Report { return m.keys.Gossip })); changed {
 		if err := ca.putKeys(t, model.KeyGossip, recordGossip, gossipRev, next, next.Encode()); err != nil {
 			return err

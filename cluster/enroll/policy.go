@@ -17,10 +17,10 @@ import (
 // The cluster's policy on who may join.
 
 const (
-	openTime    = time.Hour
-	openMembers = 3
-	admitTime   = time.Hour
-	maxAdmitted = 64
+	openTTL      = time.Hour
+	openMembers  = 3
+	admissionTTL = time.Hour
+	maxAdmitted  = 64
 )
 
 var (
@@ -56,9 +56,9 @@ func (ca *CA) JoinPolicy() model.JoinPolicy {
 
 // openUntil returns the end of a new cluster's open hour; zero if that is over.
 func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
-	if r, ok := incarnation.Of(state); ok && r.Backup && r.Generation.Number() != p.ClosedIn {
+	if r, ok := incarnation.FromState(state); ok && r.Backup && r.Incarnation.Number() != p.ClosedIn {
 		// It was founded again from a backup, also by a node without peers.
-		p.OpenUntil = r.Generation.Begun().Add(openTime).UTC()
+		p.OpenUntil = r.Incarnation.StartedAt().Add(openTTL).UTC()
 	}
 	if p.Require != model.RequireConfiguration || !now.Before(p.OpenUntil) {
 		return time.Time{}
@@ -69,17 +69,17 @@ func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 // CloseIfComplete ends the open hour for good if that many members complete the cluster, so that it
 // stays closed when one leaves. Errors: those of Propose.
 func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
-	if p, _ := ca.joinPolicy(); ca.IsOff() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
+	if p, _ := ca.joinPolicy(); ca.IsDisabled() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
 	}
-	r, _ := incarnation.Of(ca.opts.Machine.View())
-	return ca.notePolicy(ctx, func(p *model.JoinPolicy) { p.OpenUntil, p.ClosedIn = time.Time{}, r.Generation.Number() })
+	r, _ := incarnation.FromState(ca.opts.Machine.View())
+	return ca.updatePolicy(ctx, func(p *model.JoinPolicy) { p.OpenUntil, p.ClosedIn = time.Time{}, r.Incarnation.Number() })
 }
 
 func (ca *CA) joinPolicy() (p model.JoinPolicy, rev uint64) {
 	r, ok := ca.opts.Machine.View().Record(model.RecordPolicy, recordJoin)
 	if !ok {
-		return ca.firstPolicy(), 0
+		return ca.initialPolicy(), 0
 	}
 	if err := json.Unmarshal(r.Body, &p); err != nil {
 		return model.JoinPolicy{Require: model.RequireToken}, r.Rev
@@ -87,39 +87,39 @@ func (ca *CA) joinPolicy() (p model.JoinPolicy, rev uint64) {
 	return p, r.Rev
 }
 
-// firstPolicy returns the policy of a cluster that this node founds.
-func (ca *CA) firstPolicy() model.JoinPolicy {
+// initialPolicy returns the policy of a cluster that this node founds.
+func (ca *CA) initialPolicy() model.JoinPolicy {
 	if ca.opts.JoinToken != nil {
 		return model.JoinPolicy{Require: model.RequireToken}
 	}
 	p := model.JoinPolicy{Require: model.RequireConfiguration}
 	if !ca.opts.HasPeers {
-		p.OpenUntil = ca.opts.Now().Add(openTime).UTC().Truncate(time.Second)
+		p.OpenUntil = ca.opts.Now().Add(openTTL).UTC().Truncate(time.Second)
 	}
 	return p
 }
 
 // Require sets what nodes need to join, and reports whether that is a change. Errors: ErrRequirement,
 // ErrOwnCertificates, ErrKeysChanging, and those of Propose.
-func (ca *CA) Require(ctx context.Context, who model.Actor, what model.Requirement) (changed bool, err error) {
-	if !slices.Contains([]model.Requirement{model.RequireToken, model.RequireConfiguration, model.RequireNothing}, what) {
+func (ca *CA) Require(ctx context.Context, actor model.Actor, requirement model.Requirement) (changed bool, err error) {
+	if !slices.Contains([]model.Requirement{model.RequireToken, model.RequireConfiguration, model.RequireNothing}, requirement) {
 		return false, ErrRequirement
 	}
-	if _, err := ca.ownAuthorities(); err != nil {
+	if _, err := ca.requireAuthorities(); err != nil {
 		return false, err
 	}
 	p, rev := ca.joinPolicy()
-	if p.Require == what {
+	if p.Require == requirement {
 		return false, nil
 	}
-	p.Require, p.OpenUntil, p.Admitted = what, time.Time{}, nil
-	return true, ca.changeRecord(ctx, who, command.As(policyCommand(p, rev), "cluster.require", string(what), ""))
+	p.Require, p.OpenUntil, p.Admitted = requirement, time.Time{}, nil
+	return true, ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.require", string(requirement), ""))
 }
 
 // AdmitAddress lets the node at an address join within the next hour, and returns what it did. Errors:
 // ErrAdmitPolicy, ErrTooManyAdmitted, ErrOwnCertificates, ErrKeysChanging, and those of Propose.
-func (ca *CA) AdmitAddress(ctx context.Context, who model.Actor, address string) (did string, err error) {
-	if _, err := ca.ownAuthorities(); err != nil {
+func (ca *CA) AdmitAddress(ctx context.Context, actor model.Actor, address string) (message string, err error) {
+	if _, err := ca.requireAuthorities(); err != nil {
 		return "", err
 	}
 	p, rev := ca.joinPolicy()
@@ -131,33 +131,33 @@ func (ca *CA) AdmitAddress(ctx context.Context, who model.Actor, address string)
 	if len(p.Admitted) >= maxAdmitted {
 		return "", ErrTooManyAdmitted
 	}
-	p.Admitted = append(p.Admitted, model.Admitted{Address: address, Until: now.Add(admitTime), By: who.Name})
-	return fmt.Sprintf("the node at %s may join until %s", address, now.Add(admitTime).Format("15:04 MST")),
-		ca.changeRecord(ctx, who, command.As(policyCommand(p, rev), "cluster.admit", address, ""))
+	p.Admitted = append(p.Admitted, model.Admitted{Address: address, Until: now.Add(admissionTTL), By: actor.Name})
+	return fmt.Sprintf("the node at %s may join until %s", address, now.Add(admissionTTL).Format("15:04 MST")),
+		ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.admit", address, ""))
 }
 
 func policyCommand(p model.JoinPolicy, rev uint64) command.PutRecord {
 	return command.PutRecord{Record: model.RecordPolicy, Name: recordJoin, BaseRev: rev, Body: encodePolicy(p)}
 }
 
-// notePolicy changes the policy in the state, and retries on conflicts.
-func (ca *CA) notePolicy(ctx context.Context, change func(*model.JoinPolicy)) error {
+// updatePolicy changes the policy in the state, and retries on conflicts.
+func (ca *CA) updatePolicy(ctx context.Context, change func(*model.JoinPolicy)) error {
 	for {
 		p, rev := ca.joinPolicy()
 		change(&p)
-		done, err := ca.putRecordOf(ctx, model.RecordPolicy, recordJoin, rev, encodePolicy(p))
+		done, err := ca.putRecord(ctx, model.RecordPolicy, recordJoin, rev, encodePolicy(p))
 		if err != nil || done {
 			return err
 		}
 	}
 }
 
-// noteAdmitted binds an admitted address to the node that joins there.
-func (srv *Server) noteAdmitted(ctx context.Context, q enrolQuestion) error {
-	return srv.ca.notePolicy(ctx, func(p *model.JoinPolicy) {
+// bindAdmittedAddress binds an admitted address to the node that joins there.
+func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
+	return srv.ca.updatePolicy(ctx, func(p *model.JoinPolicy) {
 		for i := range p.Admitted {
-			if p.Admitted[i].Address == q.Address {
-				p.Admitted[i].Node = q.Node
+			if p.Admitted[i].Address == req.Address {
+				p.Admitted[i].Node = req.Node
 			}
 		}
 	})
@@ -166,16 +166,16 @@ func (srv *Server) noteAdmitted(ctx context.Context, q enrolQuestion) error {
 // A node is unproven if it joined a new, open cluster without any proof. The status lists it until an
 // operator confirms it.
 
-// noteUnproven records an unproven node, unless it listens on this machine's loopback: a local user
+// recordUnproven records an unproven node, unless it listens on this machine's loopback: a local user
 // has full access anyway.
-func (srv *Server) noteUnproven(ctx context.Context, c newcomer, known bool) error {
-	at, err := netip.ParseAddrPort(c.question.Address)
-	if known || err == nil && at.Addr().IsLoopback() && srv.answersAt(ctx, c) {
+func (srv *Server) recordUnproven(ctx context.Context, c applicant, known bool) error {
+	at, err := netip.ParseAddrPort(c.request.Address)
+	if known || err == nil && at.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
 		return nil
 	}
-	return srv.ca.notePolicy(ctx, func(p *model.JoinPolicy) {
+	return srv.ca.updatePolicy(ctx, func(p *model.JoinPolicy) {
 		p.Unproven = append(p.Unproven, model.Unproven{
-			Node: c.question.Node, Name: shorten(c.question.Name), Address: c.conn.RemoteAddr().String(), At: srv.ca.opts.Now().UTC().Truncate(time.Second),
+			Node: c.request.Node, Name: truncate(c.request.Name), Address: c.conn.RemoteAddr().String(), At: srv.ca.opts.Now().UTC().Truncate(time.Second),
 		})
 	})
 }
@@ -187,25 +187,25 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 		return nil
 	}
 	var given []string
-	if g := ca.opts.Others.Gossip(); g != nil {
+	if g := ca.opts.Peers.Gossip(); g != nil {
 		given, _, _ = g.Named()
 	}
 	cfg, _ := ca.opts.Raft.Configuration()
-	current, _ := incarnation.Of(ca.opts.Machine.View())
+	current, _ := incarnation.FromState(ca.opts.Machine.View())
 	return slices.DeleteFunc(slices.Clone(all), func(u model.Unproven) bool {
 		s, member := cfg.Find(u.Node)
-		gone := ca.IsRemoved(u.Node) || !member && slices.Contains(current.Left, u.Node)
+		gone := ca.IsRemoved(u.Node) || !member && slices.Contains(current.LeftBehind, u.Node)
 		return u.Node == ca.opts.Self || gone || member && slices.Contains(given, s.Address)
 	})
 }
 
-// Recognise confirms an unproven member, and returns what it did. name is for messages.
-func (ca *CA) Recognise(ctx context.Context, who model.Actor, id model.NodeID, name string) (did string, err error) {
+// Confirm confirms an unproven member, and returns what it did. name is for messages.
+func (ca *CA) Confirm(ctx context.Context, actor model.Actor, id model.NodeID, name string) (message string, err error) {
 	p, rev := ca.joinPolicy()
 	left := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })
 	if len(left) == len(p.Unproven) {
 		return "nothing to do: node " + name + " is a member, and nothing is in doubt", nil
 	}
 	p.Unproven = left
-	return "node " + name + " is taken for yours", ca.changeRecord(ctx, who, command.As(policyCommand(p, rev), "cluster.admit", name, ""))
+	return "node " + name + " is taken for yours", ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.admit", name, ""))
 }

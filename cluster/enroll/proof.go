@@ -9,9 +9,9 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// errNotKnownHere says that a peer has not proven this node's configuration, so this node does not
+// errUnprovenPeer says that a peer has not proven this node's configuration, so this node does not
 // join it.
-var errNotKnownHere = errors.New("the node there has not shown that it has this node's configuration; is it of the right cluster?")
+var errUnprovenPeer = errors.New("the node there has not shown that it has this node's configuration; is it of the right cluster?")
 
 // Proof holds the secrets by which nodes prove a configuration. Shared and immutable. It
 // decides which nodes may join without a token:
@@ -33,12 +33,12 @@ type Proof struct {
 	Guarded bool
 }
 
-// proofs are Options.Proofs.
-type proofs func() (active, file *Proof)
+// proofSource are Options.Proofs.
+type proofSource func() (active, file *Proof)
 
 // get returns the proofs of the active configuration and of this node's own file. Until the cluster
 // has a version, the file is the active one. Both are nil before anything is loaded.
-func (p proofs) get() (active, file *Proof) {
+func (p proofSource) get() (active, file *Proof) {
 	if p == nil {
 		return &Proof{}, nil
 	}
@@ -49,56 +49,56 @@ func (p proofs) get() (active, file *Proof) {
 	return active, file
 }
 
-// areNone reports whether there is nothing to prove, so that peers are trusted by their address.
-func (p proofs) areNone() bool {
+// isEmpty reports whether there is nothing to prove, so that peers are trusted by their address.
+func (p proofSource) isEmpty() bool {
 	active, _ := p.get()
 	return active != nil && len(active.Secrets) == 0 && !active.Guarded
 }
 
-// proving is what a node shows on a connection: that it knows a join token or, without
+// credential is what a node shows on a connection: that it knows a join token or, without
 // one, the secrets of its configuration.
-type proving struct {
+type credential struct {
 	token  *pki.Token
 	key    *pki.TokenKey
 	shared pki.SharedKeys
 	// passwords: both sides must prove the same passwords; key is nil if the exchange did not happen.
 	passwords bool
-	// matched, if set, is called when the other side proves key. It gives the guess back.
-	matched func()
+	// onMatch, if set, is called when the other side proves key. It gives the guess back.
+	onMatch func()
 }
 
-// show returns what this node proves: the token, else its secrets. Passwords need their own exchange:
+// credential returns what this node proves: the token, else its secrets. Passwords need their own exchange:
 // see CA.prove.
-func (p proofs) show(token *pki.Token) proving {
+func (p proofSource) credential(token *pki.Token) credential {
 	if token != nil {
 		key := token.Key()
-		return proving{token: token, key: &key}
+		return credential{token: token, key: &key}
 	}
 	if active, _ := p.get(); active != nil {
-		return proving{shared: pki.NewSharedKeys(active.Secrets)}
+		return credential{shared: pki.NewSharedKeys(active.Secrets)}
 	}
-	return proving{}
+	return credential{}
 }
 
-// demand returns an error if the other side owes a proof and has not given it. Errors:
+// require returns an error if the other side owes a proof and has not given it. Errors:
 // pki.ErrWrongToken, errNotKnownHere.
-func (p proving) demand(known bool) error {
+func (p credential) require(known bool) error {
 	switch {
 	case known:
 		return nil
 	case p.passwords:
-		return errNotKnownHere
+		return errUnprovenPeer
 	case p.key != nil:
 		return fmt.Errorf("%w: the node there does not know its secret; is it of the right cluster?", pki.ErrWrongToken)
 	case len(p.shared) > 0:
-		return errNotKnownHere
+		return errUnprovenPeer
 	default:
 		return nil // the address is the only proof
 	}
 }
 
-// ProofWanted describes what other founders must prove, and what to do if they do not.
-func (cl *Client) ProofWanted() (what, next string) {
+// RequiredProof describes what other founders must prove, and what to do if they do not.
+func (cl *Client) RequiredProof() (what, next string) {
 	const copyFile = "give all nodes the same --config.file"
 	active, _ := cl.ca.proofs.get()
 	switch {
@@ -123,57 +123,57 @@ func (cl *Client) ProofWanted() (what, next string) {
 // prove returns what this node proves on a connection that it has opened. With only passwords, that is
 // a key which both sides derive from them. There is no key if the other side declines, or after too
 // many failed attempts.
-func (cl *Client) prove(e *enrolConn, token *pki.Token) (proving, error) {
-	by := cl.ca.proofs.show(token)
+func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
+	cred := cl.ca.proofs.credential(token)
 	active, _ := cl.ca.proofs.get()
-	if by.key != nil || len(by.shared) > 0 || active == nil || active.Passwords == "" {
-		return by, nil
+	if cred.key != nil || len(cred.shared) > 0 || active == nil || active.Passwords == "" {
+		return cred, nil
 	}
-	by.passwords = true
-	if !cl.ca.guesses.available() {
-		return by, nil
+	cred.passwords = true
+	if !cl.ca.guesses.isAvailable() {
+		return cred, nil
 	}
 	pace := pki.NewPace(active.Passwords, e.binding)
-	q := enrolQuestion{Kind: enrolAgree, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Share: pace.Share()}
-	a, _, err := e.ask(q, proving{})
+	req := request{Kind: kindAgree, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Share: pace.Share()}
+	a, _, err := e.roundTrip(req, credential{})
 	if err != nil || len(a.Share) == 0 {
-		return by, err
+		return cred, err
 	}
 	key, err := pace.Agree(pki.SideAsking, a.Share)
 	// The next message lets the other side test its guess, even if it never responds.
 	if err == nil && cl.ca.guesses.take() {
-		by.key, by.matched = &key, sync.OnceFunc(cl.ca.guesses.giveBack)
+		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
 	}
-	return by, err
+	return cred, err
 }
 
-// agree answers prove. It declines if this node has better proofs than passwords, or if the newcomer
+// handleKeyAgreement answers prove. It declines if this node has better proofs than passwords, or if the newcomer
 // is not at an expected address.
-func (srv *Server) agree(ctx context.Context, from newcomer) error {
-	a := enrolAnswer{Node: string(srv.self)}
+func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error {
+	a := response{Node: string(srv.self)}
 	active, _ := srv.ca.proofs.get()
-	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.available() &&
+	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable() &&
 		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, from)) {
 		pace := pki.NewPace(active.Passwords, from.conn.binding)
-		key, err := pace.Agree(pki.SideAnswering, from.question.Share)
+		key, err := pace.Agree(pki.SideAnswering, from.request.Share)
 		if err != nil {
 			return err
 		}
 		from.conn.agreed, a.Share = &key, pace.Share()
 	}
-	return from.conn.say(a, proving{})
+	return from.conn.send(a, credential{})
 }
 
 // checkPasswords verifies the proof that follows agree. Unless the proof is right, it forgets the
 // key, so that no response tells the newcomer anything about its guess.
-func (srv *Server) checkPasswords(from newcomer) {
+func (srv *Server) checkPasswords(from applicant) {
 	c := from.conn
 	if c.agreed == nil {
 		return
 	}
 	if srv.ca.guesses.take() {
-		if c.proves(from.sealed, *c.agreed) {
-			srv.ca.guesses.giveBack()
+		if c.provesKey(from.envelope, *c.agreed) {
+			srv.ca.guesses.refund()
 			return
 		}
 		srv.log.Info("the passwords do not match those of a node that wants to join", "address", c.RemoteAddr())

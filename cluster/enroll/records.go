@@ -38,8 +38,8 @@ func (ca *CA) authorities() (pki.Authorities, uint64, bool) {
 	return a, rec.Rev, true
 }
 
-// IsFounded reports whether the state has an authority, so that others can join.
-func (ca *CA) IsFounded() bool { _, _, ok := ca.authorities(); return ok }
+// IsInitialized reports whether the state has an authority, so that others can join.
+func (ca *CA) IsInitialized() bool { _, _, ok := ca.authorities(); return ok }
 
 // gossipRing returns the state's gossip keys, which may be none, and their revision.
 func (ca *CA) gossipRing() (pki.Ring, uint64) {
@@ -71,9 +71,9 @@ func (ca *CA) IsRemoved(id model.NodeID) bool {
 	return ok
 }
 
-// putRecordOf writes a record if its revision is base (0 for a new one). It reports false on a
+// putRecord writes a record if its revision is base (0 for a new one). It reports false on a
 // conflict.
-func (ca *CA) putRecordOf(ctx context.Context, kind model.RecordKind, name string, base uint64, body []byte) (done bool, err error) {
+func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string, base uint64, body []byte) (done bool, err error) {
 	results, err := ca.opts.Raft.Propose(ctx, command.PutRecord{Record: kind, Name: name, BaseRev: base, Body: body})
 	if err != nil {
 		return false, err
@@ -90,11 +90,11 @@ func (ca *CA) putRecordOf(ctx context.Context, kind model.RecordKind, name strin
 
 // A member follows the authorities, the gossip keys and the removed nodes in the replicated state.
 
-// followAlways is how often a node checks whether its certificate is due for renewal.
-const followAlways = time.Minute
+// renewalCheckInterval is how often a node checks whether its certificate is due for renewal.
+const renewalCheckInterval = time.Minute
 
-// Follow updates this node's certificate, gossip keys and list of removed nodes from its state.
-func (ca *CA) Follow() {
+// Sync updates this node's certificate, gossip keys and list of removed nodes from its state.
+func (ca *CA) Sync() {
 	if ca.opts.Trust == nil {
 		return
 	}
@@ -111,7 +111,7 @@ func (ca *CA) Follow() {
 			}
 		}
 	}
-	ca.UseGossipKeys()
+	ca.applyGossipKeys()
 }
 
 // observe wakes runFollow when records change.
@@ -125,9 +125,9 @@ func (ca *CA) observe(c fsm.Change) {
 	}
 }
 
-// runFollow follows the state until ctx ends.
-func (ca *CA) runFollow(ctx context.Context) {
-	wait := followAlways
+// runSync follows the state until ctx ends.
+func (ca *CA) runSync(ctx context.Context) {
+	wait := renewalCheckInterval
 	for {
 		t := time.NewTimer(wait)
 		select {
@@ -138,8 +138,8 @@ func (ca *CA) runFollow(ctx context.Context) {
 		case <-t.C:
 		}
 		t.Stop()
-		ca.Follow()
-		wait = followAlways
+		ca.Sync()
+		wait = renewalCheckInterval
 		if again := ca.opts.Port.CloseRefused(); again > 0 {
 			wait = again
 		}
@@ -163,7 +163,7 @@ func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID
 	}
 	delete(next, id)
 	if removed {
-		forgetRemovals(next, maxRemovals-1)
+		trimRemovals(next, maxRemovals-1)
 		next[id] = ca.opts.Now().UTC().Truncate(time.Second)
 	}
 	body, err := json.Marshal(next)
@@ -175,8 +175,8 @@ func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID
 	return err
 }
 
-// forgetRemovals leaves at most keep nodes in a list: those removed last.
-func forgetRemovals(list map[model.NodeID]time.Time, keep int) {
+// trimRemovals leaves at most keep nodes in a list: those removed last.
+func trimRemovals(list map[model.NodeID]time.Time, keep int) {
 	if len(list) <= keep {
 		return
 	}

@@ -15,7 +15,7 @@ func TestRemovedNodesAreBounded(t *testing.T) {
 	now := time.Now().UTC().Truncate(time.Second)
 	for i := range 2000 {
 		id := model.NodeID(fmt.Sprintf("%0128d", i))
-		forgetRemovals(list, maxRemovals-1)
+		trimRemovals(list, maxRemovals-1)
 		list[id] = now.Add(time.Duration(i) * time.Second)
 		if _, ok := list[model.NodeID(fmt.Sprintf("%0128d", max(0, i-200)))]; !ok {
 			t.Fatalf("after %d removals the one 200 before is forgotten", i)

@@ -17,19 +17,19 @@ import (
 const MaxJoinTokens = 256
 
 var (
-	// ErrOwnCertificates says that the nodes have the operator's certificates,
+	// ErrExternalCertificates says that the nodes have the operator's certificates,
 	// so that the cluster has neither tokens nor keys of its own.
-	ErrOwnCertificates = model.Errorf(model.ErrInvalid, "the nodes have certificates of your own (--cluster.tls-config), so the cluster has no authority and no join tokens")
-	// ErrKeysChanging says that a rotation is in progress.
-	ErrKeysChanging = model.Errorf(model.ErrConflict, "a replacement is under way; `tocsin raft keys show` says what it waits for")
+	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "the nodes have certificates of your own (--cluster.tls-config), so the cluster has no authority and no join tokens")
+	// ErrRotationInProgress says that a rotation is in progress.
+	ErrRotationInProgress = model.Errorf(model.ErrConflict, "a replacement is under way; `tocsin raft keys show` says what it waits for")
 	// ErrTooManyTokens says that the cluster has MaxJoinTokens tokens already.
 	ErrTooManyTokens = model.Errorf(model.ErrLimit, "there are too many join tokens; revoke some")
 )
 
 // CreateJoinToken makes a token for a number of nodes, 0 for any, that expires
 // after ttl. Errors: ErrOwnCertificates, ErrTooManyTokens, and those of Propose.
-func (ca *CA) CreateJoinToken(ctx context.Context, who model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
-	a, err := ca.ownAuthorities()
+func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
+	a, err := ca.requireAuthorities()
 	if err != nil {
 		return model.JoinToken{}, err
 	}
@@ -41,20 +41,20 @@ func (ca *CA) CreateJoinToken(ctx context.Context, who model.Actor, ttl time.Dur
 		return model.JoinToken{}, err
 	}
 	if signer == nil {
-		return model.JoinToken{}, errNoAuthority
+		return model.JoinToken{}, errNoCA
 	}
 	now := ca.opts.Now()
 	t := pki.NewToken(signer.Fingerprint(), now.Add(ttl))
-	kept := pki.AdmissionOf(t, uses, who.Name, now)
-	out := shownToken(t.ID.String(), kept)
+	kept := pki.AdmissionOf(t, uses, actor.Name, now)
+	out := describeToken(t.ID.String(), kept)
 	out.Text = t.Text()
 	cmd := command.PutRecord{Record: model.RecordJoinToken, Name: out.ID, Body: kept.Encode()}
 	detail := fmt.Sprintf("for %d nodes, until %s", uses, t.Expires.UTC().Format(time.RFC3339))
-	return out, ca.changeRecord(ctx, who, command.As(cmd, "join_token.create", out.ID, detail))
+	return out, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.create", out.ID, detail))
 }
 
-// shownToken returns a token without its secret.
-func shownToken(id string, a pki.Admission) model.JoinToken {
+// describeToken returns a token without its secret.
+func describeToken(id string, a pki.Admission) model.JoinToken {
 	out := model.JoinToken{ID: id, Created: model.At(a.Created), CreatedBy: a.By, Expires: model.At(a.Expires), Uses: a.Uses, Used: []model.JoinUse{}}
 	for _, u := range a.Used {
 		out.Used = append(out.Used, model.JoinUse{Node: u.Node, At: model.At(u.At)})
@@ -72,7 +72,7 @@ func (ca *CA) JoinTokens() []model.JoinToken {
 			ca.opts.Logger.Error("a join token cannot be read", "token", r.Name, "err", err)
 			continue
 		}
-		t := shownToken(r.Name, a)
+		t := describeToken(r.Name, a)
 		t.Expired, t.Void = a.Expired(ca.opts.Now()), a.Void(own)
 		out = append(out, t)
 	}
@@ -83,33 +83,35 @@ func (ca *CA) JoinTokens() []model.JoinToken {
 }
 
 // RevokeJoinToken drops a token and reports whether there was one.
-func (ca *CA) RevokeJoinToken(ctx context.Context, who model.Actor, id string) (found bool, err error) {
+func (ca *CA) RevokeJoinToken(ctx context.Context, actor model.Actor, id string) (found bool, err error) {
 	if _, ok := ca.opts.Machine.View().Record(model.RecordJoinToken, id); !ok {
 		return false, nil
 	}
 	cmd := command.DropRecord{Record: model.RecordJoinToken, Name: id, BaseRev: model.AnyRev}
-	return true, ca.changeRecord(ctx, who, command.As(cmd, "join_token.revoke", id, ""))
+	return true, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.revoke", id, ""))
 }
 
-// OwnCertificates reports whether the nodes have the operator's certificates, so that tokens
+// UsesExternalCertificates reports whether the nodes have the operator's certificates, so that tokens
 // and the configuration let nobody in.
-func (ca *CA) OwnCertificates() bool { return ca.opts.Trust != nil && ca.opts.Trust.External() }
+func (ca *CA) UsesExternalCertificates() bool {
+	return ca.opts.Trust != nil && ca.opts.Trust.External()
+}
 
-// ownAuthorities returns the cluster's authorities, or why it has none.
-func (ca *CA) ownAuthorities() (pki.Authorities, error) {
-	if ca.IsOff() {
-		return pki.Authorities{}, ErrOwnCertificates
+// requireAuthorities returns the cluster's authorities, or why it has none.
+func (ca *CA) requireAuthorities() (pki.Authorities, error) {
+	if ca.IsDisabled() {
+		return pki.Authorities{}, ErrExternalCertificates
 	}
 	a, _, ok := ca.authorities()
 	if !ok {
-		return a, ca.opts.Raft.NoQuorum(errNoAuthority)
+		return a, ca.opts.Raft.NoQuorum(errNoCA)
 	}
 	return a, nil
 }
 
 // changeRecord proposes cmds in the name of who. On a conflict it returns ErrKeysChanging.
-func (ca *CA) changeRecord(ctx context.Context, who model.Actor, cmds ...command.Command) error {
-	results, err := ca.opts.Raft.ProposeAs(ctx, who, cmds...)
+func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...command.Command) error {
+	results, err := ca.opts.Raft.ProposeAs(ctx, actor, cmds...)
 	if err != nil {
 		return err
 	}
@@ -117,7 +119,7 @@ func (ca *CA) changeRecord(ctx context.Context, who model.Actor, cmds ...command
 		switch {
 		case r.Done():
 		case r.Code == command.CodeConflict:
-			return ErrKeysChanging
+			return ErrRotationInProgress
 		default:
 			return fmt.Errorf("%w: %s", consensus.ErrRejected, r.Detail)
 		}

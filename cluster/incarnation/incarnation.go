@@ -30,9 +30,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxKept is how many IDs a generation has: its own and those of the generations before it. It
+// MaxHistory is how many IDs a generation has: its own and those of the generations before it. It
 // keeps the wire form below 64 bytes, because gossip has 512 for all.
-const MaxKept = 6
+const MaxHistory = 6
 
 // idBytes is the length of an ID: four bytes of Unix seconds, four at random.
 const idBytes = 8
@@ -41,8 +41,8 @@ const idBytes = 8
 // no cluster was ever recovered.
 type id [idBytes]byte
 
-// Generation is one generation of a cluster. The zero value is the first.
-type Generation struct {
+// Incarnation is one generation of a cluster. The zero value is the first.
+type Incarnation struct {
 	number uint64 // minus 1
 	ids    []id   // its own and those before it, newest first; nil: the first
 }
@@ -51,29 +51,29 @@ type Generation struct {
 var ErrMalformed = errors.New("malformed generation of a cluster")
 
 // IsFirst reports whether it is the generation that the cluster began with.
-func (l Generation) IsFirst() bool { return len(l.ids) == 0 }
+func (inc Incarnation) IsFirst() bool { return len(inc.ids) == 0 }
 
 // Number counts from 1, for people: two generations may have the same number.
-func (l Generation) Number() uint64 { return l.number + 1 }
+func (inc Incarnation) Number() uint64 { return inc.number + 1 }
 
-// Begun is when it began, to the second, by the clock of the node that began it; zero for the
+// StartedAt is when it began, to the second, by the clock of the node that began it; zero for the
 // first generation.
-func (l Generation) Begun() time.Time {
-	if l.IsFirst() {
+func (inc Incarnation) StartedAt() time.Time {
+	if inc.IsFirst() {
 		return time.Time{}
 	}
-	return time.Unix(int64(binary.BigEndian.Uint32(l.ids[0][:4])), 0)
+	return time.Unix(int64(binary.BigEndian.Uint32(inc.ids[0][:4])), 0)
 }
 
 // Next returns a new generation that follows l.
-func (l Generation) Next(now time.Time) Generation {
-	ids := append([]id{newID(now)}, l.history()...)
-	return Generation{number: l.number + 1, ids: ids[:min(len(ids), MaxKept)]}
+func (inc Incarnation) Next(now time.Time) Incarnation {
+	ids := append([]id{newID(now)}, inc.history()...)
+	return Incarnation{number: inc.number + 1, ids: ids[:min(len(ids), MaxHistory)]}
 }
 
 // NextUnrelated returns a new generation that follows none: it did not begin at the end of l.
-func (l Generation) NextUnrelated(now time.Time) Generation {
-	return Generation{number: l.number + 1, ids: []id{newID(now)}}
+func (inc Incarnation) NextUnrelated(now time.Time) Incarnation {
+	return Incarnation{number: inc.number + 1, ids: []id{newID(now)}}
 }
 
 func newID(now time.Time) id {
@@ -84,73 +84,73 @@ func newID(now time.Time) id {
 }
 
 // history is ids, with the ID of the first generation added.
-func (l Generation) history() []id {
-	if l.IsFirst() {
+func (inc Incarnation) history() []id {
+	if inc.IsFirst() {
 		return []id{{}}
 	}
-	return l.ids
+	return inc.ids
 }
 
 // RelationOf returns how o relates to l.
-func (l Generation) RelationOf(o Generation) model.Relation {
-	ours, theirs := l.history(), o.history()
+func (inc Incarnation) RelationOf(other Incarnation) model.Relation {
+	ours, theirs := inc.history(), other.history()
 	switch {
 	case ours[0] == theirs[0]:
-		return model.GenerationSame
+		return model.IncarnationSame
 	case slices.Contains(theirs, ours[0]):
-		return model.GenerationNewer
+		return model.IncarnationNewer
 	case slices.Contains(ours, theirs[0]):
-		return model.GenerationOlder
+		return model.IncarnationOlder
 	default:
-		return model.GenerationUnrelated
+		return model.IncarnationUnrelated
 	}
 }
 
 // Encode returns the wire form: the number minus 1 as a varint, then the IDs. It is empty for
 // the first generation, and for a node that is no member.
-func (l Generation) Encode() string {
-	if l.IsFirst() {
+func (inc Incarnation) Encode() string {
+	if inc.IsFirst() {
 		return ""
 	}
-	b := binary.AppendUvarint(nil, l.number)
-	for _, i := range l.ids {
+	b := binary.AppendUvarint(nil, inc.number)
+	for _, i := range inc.ids {
 		b = append(b, i[:]...)
 	}
 	return string(b)
 }
 
 // Decode reads what Encode wrote. Error: ErrMalformed.
-func Decode(s string) (Generation, error) {
+func Decode(s string) (Incarnation, error) {
 	if s == "" {
-		return Generation{}, nil
+		return Incarnation{}, nil
 	}
 	number, n := binary.Uvarint([]byte(s))
-	if n <= 0 || number == 0 || len(s) == n || (len(s)-n)%idBytes != 0 || (len(s)-n)/idBytes > MaxKept {
-		return Generation{}, ErrMalformed
+	if n <= 0 || number == 0 || len(s) == n || (len(s)-n)%idBytes != 0 || (len(s)-n)/idBytes > MaxHistory {
+		return Incarnation{}, ErrMalformed
 	}
-	l := Generation{number: number}
+	inc := Incarnation{number: number}
 	for rest := s[n:]; rest != ""; rest = rest[idBytes:] {
-		l.ids = append(l.ids, id([]byte(rest[:idBytes])))
+		inc.ids = append(inc.ids, id([]byte(rest[:idBytes])))
 	}
-	if l.ids[0] == (id{}) {
-		return Generation{}, ErrMalformed
+	if inc.ids[0] == (id{}) {
+		return Incarnation{}, ErrMalformed
 	}
-	return l, nil
+	return inc, nil
 }
 
 // String is for logs and people.
-func (l Generation) String() string {
-	if l.IsFirst() {
+func (inc Incarnation) String() string {
+	if inc.IsFirst() {
 		return "1 (the first)"
 	}
-	return fmt.Sprintf("%d (%x, begun %s)", l.Number(), l.ids[0], l.Begun().UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%d (%x, begun %s)", inc.Number(), inc.ids[0], inc.StartedAt().UTC().Format(time.RFC3339))
 }
 
 // recordName is the record of model.RecordPolicy that has the generation. The first one has none.
 const recordName = "line"
 
-// maxLeft bounds how many nodes that were left behind are remembered.
-const maxLeft = 256
+// maxLeftBehind bounds how many nodes that were left behind are remembered.
+const maxLeftBehind = 256
 
 // Record is how the current generation began, as the replicated state has it.
 type Record struct {
@@ -160,24 +160,24 @@ type Record struct {
 	Node   model.NodeID `json:"node"`
 	Name   string       `json:"name,omitempty"`
 	Backup bool         `json:"backup,omitempty"`
-	// Left are the members of the generation before. They may come back only under new IDs. They
+	// LeftBehind are the members of the generation before. They may come back only under new IDs. They
 	// are listed because a node of the first generation does not send its generation.
-	Left []model.NodeID `json:"left,omitempty"`
+	LeftBehind []model.NodeID `json:"left,omitempty"`
 
-	Generation Generation `json:"-"`
+	Incarnation Incarnation `json:"-"`
 }
 
-// Of returns the generation of a state; ok is false if its record cannot be read.
-func Of(v *fsm.View) (r Record, ok bool) {
-	have, there := v.Record(model.RecordPolicy, recordName)
-	if !there {
+// FromState returns the generation of a state; ok is false if its record cannot be read.
+func FromState(v *fsm.View) (r Record, ok bool) {
+	record, found := v.Record(model.RecordPolicy, recordName)
+	if !found {
 		return r, true
 	}
-	if json.Unmarshal(have.Body, &r) != nil {
+	if json.Unmarshal(record.Body, &r) != nil {
 		return r, false
 	}
 	var err error
-	r.Generation, err = DecodeHex(r.Text)
+	r.Incarnation, err = DecodeHex(r.Text)
 	return r, err == nil
 }
 
@@ -192,28 +192,28 @@ func WasRecovered(v *fsm.View) bool {
 // later entries of its generation, so a cluster from a backup follows none; nor does one whose
 // record cannot be read.
 func (r *Record) BeginNext(v *fsm.View, members []model.NodeID, now time.Time) (command.Command, error) {
-	before, ok := Of(v)
+	before, ok := FromState(v)
 	if ok && !r.Backup {
-		r.Generation = before.Generation.Next(now)
+		r.Incarnation = before.Incarnation.Next(now)
 	} else {
-		r.Generation = before.Generation.NextUnrelated(now)
+		r.Incarnation = before.Incarnation.NextUnrelated(now)
 	}
-	r.Text = r.Generation.Hex()
-	r.Left = slices.Concat(members, before.Left)
-	r.Left = slices.DeleteFunc(r.Left, func(id model.NodeID) bool { return id == r.Node })
-	r.Left = r.Left[:min(len(r.Left), maxLeft)]
+	r.Text = r.Incarnation.encodeHex()
+	r.LeftBehind = slices.Concat(members, before.LeftBehind)
+	r.LeftBehind = slices.DeleteFunc(r.LeftBehind, func(id model.NodeID) bool { return id == r.Node })
+	r.LeftBehind = r.LeftBehind[:min(len(r.LeftBehind), maxLeftBehind)]
 	body, err := json.Marshal(r)
 	return command.PutRecord{Record: model.RecordPolicy, Name: recordName, BaseRev: model.AnyRev, Body: body}, err
 }
 
-// Hex is the wire form in hexadecimal digits, for what is JSON.
-func (l Generation) Hex() string { return hex.EncodeToString([]byte(l.Encode())) }
+// encodeHex is the wire form in hexadecimal digits, for what is JSON.
+func (inc Incarnation) encodeHex() string { return hex.EncodeToString([]byte(inc.Encode())) }
 
 // DecodeHex reads what Hex wrote. Error: ErrMalformed.
-func DecodeHex(text string) (Generation, error) {
+func DecodeHex(text string) (Incarnation, error) {
 	b, err := hex.DecodeString(text)
 	if err != nil {
-		return Generation{}, ErrMalformed
+		return Incarnation{}, ErrMalformed
 	}
 	return Decode(string(b))
 }

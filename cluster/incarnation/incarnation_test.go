@@ -13,39 +13,39 @@ var now = time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC)
 
 // opposite is how the same two generations look from the other side.
 var opposite = map[model.Relation]model.Relation{
-	model.GenerationSame: model.GenerationSame, model.GenerationNewer: model.GenerationOlder, model.GenerationOlder: model.GenerationNewer, model.GenerationUnrelated: model.GenerationUnrelated,
+	model.IncarnationSame: model.IncarnationSame, model.IncarnationNewer: model.IncarnationOlder, model.IncarnationOlder: model.IncarnationNewer, model.IncarnationUnrelated: model.IncarnationUnrelated,
 }
 
 // TestWhichLineIsNewer: a generation that follows another is newer, however late; no other
 // is, whatever its number and time; and the two sides never both take theirs for
 // the newer one.
 func TestWhichLineIsNewer(t *testing.T) {
-	var first incarnation.Generation
+	var first incarnation.Incarnation
 	second := first.Next(now)
 	third := second.Next(now.Add(time.Hour))
 	rival := first.Next(now) // the same number in the same second
 	later := rival.Next(now.Add(2 * time.Hour)).Next(now.Add(3 * time.Hour))
 	founded := first.NextUnrelated(now.Add(4 * time.Hour))
 	far := second
-	for range incarnation.MaxKept - 1 {
+	for range incarnation.MaxHistory - 1 {
 		far = far.Next(now)
 	}
 	for name, c := range map[string]struct {
-		of, o incarnation.Generation
+		of, o incarnation.Incarnation
 		want  model.Relation
 	}{
-		"a generation and itself":                           {second, second, model.GenerationSame},
-		"two clusters that were never recovered":            {first, incarnation.Generation{}, model.GenerationSame},
-		"recovered once":                                    {first, second, model.GenerationNewer},
-		"recovered twice":                                   {first, third, model.GenerationNewer},
-		"recovered again":                                   {second, third, model.GenerationNewer},
-		"two survivors that were both made to lead":         {second, rival, model.GenerationUnrelated},
-		"and one of them twice more":                        {third, later, model.GenerationUnrelated},
-		"founded from a backup of it":                       {first, founded, model.GenerationUnrelated},
-		"founded from a backup, beside a recovered":         {second, founded, model.GenerationUnrelated},
-		"recovered after it was founded":                    {founded, founded.Next(now), model.GenerationNewer},
-		"recovered more often than a generation remembers":  {first, far, model.GenerationUnrelated},
-		"recovered as often as a generation just remembers": {second, far, model.GenerationNewer},
+		"a generation and itself":                           {second, second, model.IncarnationSame},
+		"two clusters that were never recovered":            {first, incarnation.Incarnation{}, model.IncarnationSame},
+		"recovered once":                                    {first, second, model.IncarnationNewer},
+		"recovered twice":                                   {first, third, model.IncarnationNewer},
+		"recovered again":                                   {second, third, model.IncarnationNewer},
+		"two survivors that were both made to lead":         {second, rival, model.IncarnationUnrelated},
+		"and one of them twice more":                        {third, later, model.IncarnationUnrelated},
+		"founded from a backup of it":                       {first, founded, model.IncarnationUnrelated},
+		"founded from a backup, beside a recovered":         {second, founded, model.IncarnationUnrelated},
+		"recovered after it was founded":                    {founded, founded.Next(now), model.IncarnationNewer},
+		"recovered more often than a generation remembers":  {first, far, model.IncarnationUnrelated},
+		"recovered as often as a generation just remembers": {second, far, model.IncarnationNewer},
 	} {
 		if got := c.of.RelationOf(c.o); got != c.want {
 			t.Errorf("%s: %v sees %v as %s, want %s", name, c.of, c.o, got, c.want)
@@ -54,7 +54,7 @@ func TestWhichLineIsNewer(t *testing.T) {
 			t.Errorf("%s, from the other side: %v sees %v as %s, want %s", name, c.o, c.of, got, opposite[c.want])
 		}
 	}
-	if second.Number() != 2 || third.Number() != 3 || founded.Number() != 2 || !second.Begun().Equal(now) || !first.Begun().IsZero() {
+	if second.Number() != 2 || third.Number() != 3 || founded.Number() != 2 || !second.StartedAt().Equal(now) || !first.StartedAt().IsZero() {
 		t.Errorf("numbers and times: %v, %v, %v, %v", first, second, third, founded)
 	}
 }
@@ -62,11 +62,11 @@ func TestWhichLineIsNewer(t *testing.T) {
 // TestWire: what is encoded comes back, the first generation is not told, and bytes from
 // elsewhere do no harm.
 func TestWire(t *testing.T) {
-	l := incarnation.Generation{}
-	for i := range 2 * incarnation.MaxKept {
+	l := incarnation.Incarnation{}
+	for i := range 2 * incarnation.MaxHistory {
 		s := l.Encode()
 		got, err := incarnation.Decode(s)
-		if err != nil || got.RelationOf(l) != model.GenerationSame || got.Number() != l.Number() || got.Encode() != s || len(s) > 64 || (s == "") != (i == 0) {
+		if err != nil || got.RelationOf(l) != model.IncarnationSame || got.Number() != l.Number() || got.Encode() != s || len(s) > 64 || (s == "") != (i == 0) {
 			t.Errorf("%v comes back from %d bytes as %v, %v", l, len(s), got, err)
 		}
 		l = l.Next(now)

@@ -20,7 +20,7 @@ import (
 const (
 	autopilotRecord  = "settings"
 	defaultDeadAfter = 24 * time.Hour
-	shortestDead     = 10 * time.Minute
+	minDeadAfter     = 10 * time.Minute
 	defaultMinQuorum = 3
 	cleanupInterval  = 5 * time.Second
 )
@@ -28,33 +28,33 @@ const (
 // ErrAutopilot says that the autopilot's settings are out of range.
 var ErrAutopilot = model.Errorf(model.ErrInvalid, "bad autopilot settings")
 
-// AutopilotOf returns the autopilot's settings in a state.
-func AutopilotOf(v *fsm.View) model.Autopilot {
-	a := model.Autopilot{DeadAfterSeconds: int64(defaultDeadAfter / time.Second), MinQuorum: defaultMinQuorum}
+// autopilotSettings returns the autopilot's settings in a state.
+func autopilotSettings(v *fsm.View) model.Autopilot {
+	settings := model.Autopilot{DeadAfterSeconds: int64(defaultDeadAfter / time.Second), MinQuorum: defaultMinQuorum}
 	if r, ok := v.Record(model.RecordAutopilot, autopilotRecord); ok {
-		_ = json.Unmarshal(r.Body, &a) // the defaults stay where it cannot be read
+		_ = json.Unmarshal(r.Body, &settings) // the defaults stay where it cannot be read
 	}
-	return a
+	return settings
 }
 
 // Autopilot returns the settings in this node's state.
-func (m *Manager) Autopilot() model.Autopilot { return AutopilotOf(m.opts.Machine.View()) }
+func (m *Manager) Autopilot() model.Autopilot { return autopilotSettings(m.opts.Machine.View()) }
 
 // SetAutopilot changes the settings, in the name of who. Errors: ErrAutopilot,
 // those of Propose.
-func (m *Manager) SetAutopilot(ctx context.Context, who model.Actor, a model.Autopilot) error {
+func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings model.Autopilot) error {
 	switch {
-	case a.DeadAfterSeconds < int64(shortestDead/time.Second) || a.DeadAfterSeconds > 366*24*3600:
+	case settings.DeadAfterSeconds < int64(minDeadAfter/time.Second) || settings.DeadAfterSeconds > 366*24*3600:
 		return fmt.Errorf("%w: a member must be gone for 10 minutes at least, and a year at most, before it is removed", ErrAutopilot)
-	case a.MinQuorum < 1 || a.MinQuorum > 99:
+	case settings.MinQuorum < 1 || settings.MinQuorum > 99:
 		return fmt.Errorf("%w: the least number of voters must be from 1 to 99", ErrAutopilot)
 	}
-	body, err := json.Marshal(a)
+	body, err := json.Marshal(settings)
 	if err != nil {
 		return err
 	}
 	put := command.PutRecord{Record: model.RecordAutopilot, Name: autopilotRecord, BaseRev: model.AnyRev, Body: body}
-	rs, err := m.raft.ProposeAs(ctx, who, command.As(put, "autopilot.set", autopilotRecord, string(body)))
+	rs, err := m.raft.ProposeAs(ctx, actor, command.As(put, "autopilot.set", autopilotRecord, string(body)))
 	if err == nil && !rs[0].Done() {
 		err = consensus.Rejection(rs[0])
 	}
@@ -63,46 +63,46 @@ func (m *Manager) SetAutopilot(ctx context.Context, who model.Actor, a model.Aut
 
 // cleanUp removes one member that has been dead for long, if the settings allow it. Each new leader
 // counts that time from zero.
-func (l *duties) cleanUp(ctx context.Context) {
-	a, cfg := l.m.Autopilot(), l.term.Configuration()
-	alive := l.noteGone(cfg)
-	if !a.Cleanup {
+func (a *autopilot) cleanUp(ctx context.Context) {
+	settings, cfg := a.m.Autopilot(), a.term.Configuration()
+	alive := a.trackDead(cfg)
+	if !settings.Cleanup {
 		return
 	}
 	for _, s := range cfg.Servers {
-		since, dead := l.gone[s.ID]
-		if !dead || time.Since(since) < time.Duration(a.DeadAfterSeconds)*time.Second {
+		since, dead := a.deadSince[s.ID]
+		if !dead || time.Since(since) < time.Duration(settings.DeadAfterSeconds)*time.Second {
 			continue
 		}
-		if why := l.mayCleanUp(ctx, cfg, s, a, alive); why != "" {
-			l.m.log.Debug("a dead member stays", "node", s.ID, "why", why)
+		if reason := a.reasonToKeep(ctx, cfg, s, settings, alive); reason != "" {
+			a.m.log.Debug("a dead member stays", "node", s.ID, "why", reason)
 			continue
 		}
-		if l.removeDead(ctx, cfg, s) {
-			l.m.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
+		if a.removeDead(ctx, cfg, s) {
+			a.m.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
 				"node", s.ID, "address", s.Address, "gone_for", time.Since(since).Round(time.Second))
 		}
 		return // one at a time: cfg is out of date
 	}
 }
 
-// noteGone records since when members are dead, and returns the live ones.
-func (l *duties) noteGone(cfg consensus.Configuration) (alive []consensus.Server) {
+// trackDead records since when members are dead, and returns the live ones.
+func (a *autopilot) trackDead(cfg consensus.Configuration) (alive []consensus.Server) {
 	for _, s := range cfg.Servers {
-		if l.m.peers.IsAlive(s.ID) {
-			delete(l.gone, s.ID)
+		if a.m.peers.IsAlive(s.ID) {
+			delete(a.deadSince, s.ID)
 			alive = append(alive, s)
-		} else if _, known := l.gone[s.ID]; !known {
-			l.gone[s.ID] = time.Now()
+		} else if _, known := a.deadSince[s.ID]; !known {
+			a.deadSince[s.ID] = time.Now()
 		}
 	}
 	return alive
 }
 
-// mayCleanUp returns why a dead member must stay, or "": too few voters would be left, the live ones
+// reasonToKeep returns why a dead member must stay, or "": too few voters would be left, the live ones
 // would have no quorum, or a node is still catching up.
-func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s consensus.Server, a model.Autopilot, alive []consensus.Server) string {
-	voters, there := 0, 0
+func (a *autopilot) reasonToKeep(ctx context.Context, cfg consensus.Configuration, s consensus.Server, settings model.Autopilot, alive []consensus.Server) string {
+	voters, reachable := 0, 0
 	for _, o := range cfg.Servers {
 		if o.Voter && o.ID != s.ID {
 			voters++
@@ -110,16 +110,16 @@ func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s 
 	}
 	for _, o := range alive {
 		if o.Voter {
-			there++
+			reachable++
 		}
-		if o.ID != l.m.self && !l.term.Follows(ctx, o) {
+		if o.ID != a.m.self && !a.term.Follows(ctx, o) {
 			return fmt.Sprintf("node %s is catching up", o.ID)
 		}
 	}
 	switch {
-	case s.Voter && voters < a.MinQuorum:
-		return fmt.Sprintf("%d voters would be left, and %d are wanted", voters, a.MinQuorum)
-	case there <= voters/2:
+	case s.Voter && voters < settings.MinQuorum:
+		return fmt.Sprintf("%d voters would be left, and %d are wanted", voters, settings.MinQuorum)
+	case reachable <= voters/2:
 		return "those that are there would be no quorum"
 	}
 	return ""
@@ -127,20 +127,20 @@ func (l *duties) mayCleanUp(ctx context.Context, cfg consensus.Configuration, s 
 
 // removeDead removes a dead member unless cfg is out of date, and reports whether it did. The caller
 // retries.
-func (l *duties) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
-	l.m.turn.Lock()
-	defer l.m.turn.Unlock()
-	if l.changedSince(cfg) {
+func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
+	a.m.changeMu.Lock()
+	defer a.m.changeMu.Unlock()
+	if a.hasChanged(cfg) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	err := l.m.remove(ctx, l.term, s.ID)
+	err := a.m.remove(ctx, a.term, s.ID)
 	var refusal *transport.Refusal
-	if errors.As(err, &refusal) && l.term.Context().Err() == nil {
-		l.m.log.Warn("removing a dead member failed; it will be tried again", "node", s.ID, "err", err)
+	if errors.As(err, &refusal) && a.term.Context().Err() == nil {
+		a.m.log.Warn("removing a dead member failed; it will be tried again", "node", s.ID, "err", err)
 	}
-	return err == nil && l.term.Context().Err() == nil
+	return err == nil && a.term.Context().Err() == nil
 }
 
 // A new member gets its vote when it has reported twice in a row that it has caught up. The leader
@@ -152,97 +152,97 @@ const (
 )
 
 // promoteNext gives a vote to the first node that has caught up.
-func (l *duties) promoteNext(ctx context.Context) {
-	cfg := l.term.Configuration()
+func (a *autopilot) promoteNext(ctx context.Context) {
+	cfg := a.term.Configuration()
 	for _, s := range cfg.Servers {
-		if s.Voter || !l.m.wantsVote(s.ID) {
-			delete(l.checks, s.ID)
+		if s.Voter || !a.m.isPromotable(s.ID) {
+			delete(a.caughtUpCount, s.ID)
 			continue
 		}
-		if !l.term.Follows(ctx, s) {
-			l.checks[s.ID] = 0
+		if !a.term.Follows(ctx, s) {
+			a.caughtUpCount[s.ID] = 0
 			continue
 		}
-		if l.checks[s.ID]++; l.checks[s.ID] < promoteChecks {
+		if a.caughtUpCount[s.ID]++; a.caughtUpCount[s.ID] < promoteChecks {
 			continue
 		}
-		old, wait := replaced(l.namesakes(ctx, cfg, s))
+		old, wait := chooseReplaced(a.sameNameMembers(ctx, cfg, s))
 		if wait {
 			continue
 		}
 		if old != nil {
-			l.replace(ctx, cfg, *old, s)
+			a.replace(ctx, cfg, *old, s)
 		} else {
-			l.promote(ctx, cfg, s)
+			a.promote(ctx, cfg, s)
 		}
 		return // cfg is out of date
 	}
 }
 
-// wantsVote reports whether a node is there, and was neither demoted nor started without a vote.
-func (m *Manager) wantsVote(id model.NodeID) bool {
+// isPromotable reports whether a node is there, and was neither demoted nor started without a vote.
+func (m *Manager) isPromotable(id model.NodeID) bool {
 	peer, ok := m.peers.Member(id)
 	return ok && peer.Alive && !m.IsDemoted(id) && peer.Is(gossip.FlagVoter) && !peer.Is(gossip.FlagStorageFailed) && !peer.Is(gossip.FlagDraining)
 }
 
-// changedSince reports whether the members differ from cfg. The duties probe nodes without holding
+// hasChanged reports whether the members differ from cfg. The duties probe nodes without holding
 // m.turn, so they check this once they hold it.
-func (l *duties) changedSince(cfg consensus.Configuration) bool {
-	return !slices.Equal(cfg.Servers, l.term.Configuration().Servers)
+func (a *autopilot) hasChanged(cfg consensus.Configuration) bool {
+	return !slices.Equal(cfg.Servers, a.term.Configuration().Servers)
 }
 
 // promote gives s its vote, unless it was demoted meanwhile or cfg is out of date.
-func (l *duties) promote(ctx context.Context, cfg consensus.Configuration, s consensus.Server) {
-	l.m.turn.Lock()
-	defer l.m.turn.Unlock()
-	if l.changedSince(cfg) || !l.m.wantsVote(s.ID) {
+func (a *autopilot) promote(ctx context.Context, cfg consensus.Configuration, s consensus.Server) {
+	a.m.changeMu.Lock()
+	defer a.m.changeMu.Unlock()
+	if a.hasChanged(cfg) || !a.m.isPromotable(s.ID) {
 		return
 	}
 	s.Voter = true
-	if err := l.term.Add(ctx, s); err != nil {
+	if err := a.term.Add(ctx, s); err != nil {
 		if ctx.Err() == nil {
-			l.m.log.Warn("giving a node its vote failed", "node", s.ID, "err", err)
+			a.m.log.Warn("giving a node its vote failed", "node", s.ID, "err", err)
 		}
 		return
 	}
-	l.m.log.Info("node has caught up and votes from now on", "node", s.ID, "address", s.Address)
+	a.m.log.Info("node has caught up and votes from now on", "node", s.ID, "address", s.Address)
 }
 
 // A node that comes back with an empty data folder has a new ID, so it is a new member. It replaces the
 // member of the same name, if that one is unreachable. Only then does it get its vote; otherwise each such
 // restart would add a voter that never comes back.
 
-// restartTime is how long a member must be out of reach before a new one replaces it. A
+// replaceDelay is how long a member must be out of reach before a new one replaces it. A
 // machine that only restarts keeps its place.
-const restartTime = time.Minute
+const replaceDelay = time.Minute
 
 // presence is whether a member is alive.
 type presence int
 
 const (
-	gone   presence = iota
-	silent          // it does not answer the leader, and may come back
-	here
+	presenceDead        presence = iota
+	presenceUnreachable          // it does not answer the leader, and may come back
+	presenceAlive
 )
 
-// namesake is a member with the name of a new one.
-type namesake struct {
+// sameNameMember is a member with the name of a new one.
+type sameNameMember struct {
 	consensus.Server
 	presence
 }
 
-// replaced returns the member that a new one replaces next, of all that have its name; nil if there is none.
+// chooseReplaced returns the member that a new one replaces next, of all that have its name; nil if there is none.
 // wait: one of them may be alive.
 //
 // If another living node has the name, or if two voters had it, the name proves nothing, and nobody is
 // removed.
-func replaced(same []namesake) (next *consensus.Server, wait bool) {
+func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
 	voters := 0
 	for i := range same {
 		switch s := &same[i]; {
-		case s.presence == here:
+		case s.presence == presenceAlive:
 			return nil, false
-		case s.presence == silent:
+		case s.presence == presenceUnreachable:
 			wait = true
 		case s.Voter:
 			voters++
@@ -256,41 +256,41 @@ func replaced(same []namesake) (next *consensus.Server, wait bool) {
 	return nil, wait
 }
 
-// namesakes returns the other members with the name of s.
-func (l *duties) namesakes(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (same []namesake) {
-	name := l.m.peers.NameOf(s.ID)
+// sameNameMembers returns the other members with the name of s.
+func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (same []sameNameMember) {
+	name := a.m.peers.NameOf(s.ID)
 	for _, o := range cfg.Servers {
-		if o.ID != s.ID && name != "" && l.m.peers.NameOf(o.ID) == name {
-			same = append(same, namesake{o, l.presenceOf(ctx, o)})
+		if o.ID != s.ID && name != "" && a.m.peers.NameOf(o.ID) == name {
+			same = append(same, sameNameMember{o, a.presenceOf(ctx, o)})
 		}
 	}
 	return same
 }
 
 // presenceOf probes a member: gossip takes seconds to notice a dead one.
-func (l *duties) presenceOf(ctx context.Context, s consensus.Server) presence {
-	if s.ID == l.m.self || l.m.peers.Answers(ctx, s.ID, l.m.raft.Address(s.ID)) {
-		delete(l.absent, s.ID)
-		return here
+func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence {
+	if s.ID == a.m.self || a.m.peers.IsReachable(ctx, s.ID, a.m.raft.Address(s.ID)) {
+		delete(a.unreachableSince, s.ID)
+		return presenceAlive
 	}
-	since, known := l.absent[s.ID]
+	since, known := a.unreachableSince[s.ID]
 	if !known {
 		since = time.Now()
-		l.absent[s.ID] = since
+		a.unreachableSince[s.ID] = since
 	}
-	if peer, ok := l.m.peers.Member(s.ID); ok && peer.Alive || time.Since(since) < restartTime {
-		return silent
+	if peer, ok := a.m.peers.Member(s.ID); ok && peer.Alive || time.Since(since) < replaceDelay {
+		return presenceUnreachable
 	}
-	return gone
+	return presenceDead
 }
 
 // replace removes a dead member for a new one of its name.
-func (l *duties) replace(ctx context.Context, cfg consensus.Configuration, old, by consensus.Server) {
-	if err := l.m.checkQuorumWithout(cfg, old, false, "replacing"); err != nil {
-		l.m.log.Debug("a dead member is not replaced yet", "node", old.ID, "new_node", by.ID, "err", err)
+func (a *autopilot) replace(ctx context.Context, cfg consensus.Configuration, old, replacement consensus.Server) {
+	if err := a.m.checkQuorumWithout(cfg, old, false, "replacing"); err != nil {
+		a.m.log.Debug("a dead member is not replaced yet", "node", old.ID, "new_node", replacement.ID, "err", err)
 		return
 	}
-	if l.removeDead(ctx, cfg, old) {
-		l.m.log.Warn("removed a member that is gone: a new node of its name replaces it", "node", old.ID, "address", old.Address, "new_node", by.ID)
+	if a.removeDead(ctx, cfg, old) {
+		a.m.log.Warn("removed a member that is gone: a new node of its name replaces it", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
 	}
 }

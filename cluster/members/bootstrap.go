@@ -25,9 +25,9 @@ import (
 // list, and has taken its certificate. So two nodes that see different others cannot begin
 // two clusters.
 
-// promiseTime is how long a promise binds: longer than a proposer needs from the
+// promiseTTL is how long a promise binds: longer than a proposer needs from the
 // first promise to the first log entry that reaches the others.
-const promiseTime = 20 * time.Second
+const promiseTTL = 20 * time.Second
 
 // promise names the new cluster that this node has promised to join, and when that expires.
 type promise struct {
@@ -35,41 +35,41 @@ type promise struct {
 	until   time.Time
 }
 
-// found bootstraps a cluster of the given nodes, this one first, and returns what it waits for.
-func (m *Manager) found(ctx context.Context, with []bootstrap.Peer) wait {
-	f := bootstrap.Founders{Cluster: m.ownCluster()}
-	for _, p := range with {
-		f.Voters = append(f.Voters, bootstrap.Founder{ID: p.Node.ID, Address: p.Node.Address})
+// bootstrapWith bootstraps a cluster of the given nodes, this one first, and returns what it waits for.
+func (m *Manager) bootstrapWith(ctx context.Context, initial []bootstrap.Peer) waitReason {
+	proposal := bootstrap.Proposal{Cluster: m.proposedClusterID()}
+	for _, p := range initial {
+		proposal.Voters = append(proposal.Voters, bootstrap.Voter{ID: p.Node.ID, Address: p.Node.Address})
 	}
-	if err := m.gatherPromises(ctx, f, with); err != nil {
+	if err := m.gatherPromises(ctx, proposal, initial); err != nil {
 		return waitFor(fmt.Errorf("the promise of all founders: %w", err))
 	}
 	var voters []consensus.Server
-	for _, v := range f.Voters {
+	for _, v := range proposal.Voters {
 		voters = append(voters, consensus.Server{ID: v.ID, Address: v.Address, Voter: true})
 	}
-	err := m.form(ctx, voters)
+	err := m.bootstrapRaft(ctx, voters)
 	if err == nil {
-		m.census.noteEnough(false) // firstElectionTime counts from here
+		m.discovery.setEnough(false) // firstElectionTime counts from here
 	}
 	return waitFor(err)
 }
 
-func (m *Manager) gatherPromises(ctx context.Context, f bootstrap.Founders, with []bootstrap.Peer) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
+func (m *Manager) gatherPromises(ctx context.Context, proposal bootstrap.Proposal, initial []bootstrap.Peer) error {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	body, err := json.Marshal(f)
+	body, err := json.Marshal(proposal)
 	if err != nil {
 		return err
 	}
-	if err := m.PromiseTo(f); err != nil {
+	if err := m.Promise(proposal); err != nil {
 		return err
 	}
-	for i, v := range f.Voters[1:] {
-		if !m.ca.IsOff() {
-			err = m.enroller.Enlist(ctx, with[i+1].At, v, f)
+	for i, v := range proposal.Voters[1:] {
+		if !m.ca.IsDisabled() {
+			err = m.enroller.Invite(ctx, initial[i+1].Address, v, proposal)
 		} else {
-			_, err = m.client.Call(ctx, with[i+1].At, transport.KindForm, body)
+			_, err = m.client.Call(ctx, initial[i+1].Address, transport.KindForm, body)
 		}
 		if err != nil {
 			return fmt.Errorf("node %s: %w", v.ID, err)
@@ -78,12 +78,12 @@ func (m *Manager) gatherPromises(ctx context.Context, f bootstrap.Founders, with
 	return nil
 }
 
-// PromiseTo promises to be part of a new cluster, or says why not.
-func (m *Manager) PromiseTo(f bootstrap.Founders) error {
-	if f.Cluster == "" || len(f.Voters) == 0 {
+// Promise promises to be part of a new cluster, or says why not.
+func (m *Manager) Promise(proposal bootstrap.Proposal) error {
+	if proposal.Cluster == "" || len(proposal.Voters) == 0 {
 		return transport.Refuse("malformed list of founders")
 	}
-	if err := m.promiseIn(f, m.foundingView()); err != nil {
+	if err := m.recordPromise(proposal, m.bootstrapView()); err != nil {
 		return err
 	}
 	// The promise must survive a restart: it keeps the node from voting in another founding
@@ -94,26 +94,26 @@ func (m *Manager) PromiseTo(f bootstrap.Founders) error {
 	return nil
 }
 
-func (m *Manager) promiseIn(f bootstrap.Founders, v bootstrap.View) error {
-	partners, founders := v.Partners(), v.Founders()
+func (m *Manager) recordPromise(proposal bootstrap.Proposal, v bootstrap.View) error {
+	candidates, initial := v.Candidates(), v.InitialMembers()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case !m.isEmpty():
 		return transport.Refuse("this node has a cluster or a Raft log already")
-	case !slices.ContainsFunc(f.Voters, func(v bootstrap.Founder) bool { return v.ID == m.self }):
+	case !slices.ContainsFunc(proposal.Voters, func(v bootstrap.Voter) bool { return v.ID == m.self }):
 		return transport.Refuse("this node is not on the list of founders")
-	case v.Expect == 0 && !bootstrap.Enough(len(f.Voters), v.Count()), v.Expect > 0 && len(f.Voters) != v.Expect:
-		return transport.Refuse("%d founders are not enough for this node, which counts %d nodes", len(f.Voters), v.Count())
-	case slices.ContainsFunc(f.Voters, func(v bootstrap.Founder) bool { return !isAmong(partners, v.ID) }):
-		return bootstrap.ErrNotYet
-	case founders != nil && founders[0].Node.ID < f.Voters[0].ID:
-		return transport.Refuse("node %s has a lower ID and is to found the cluster", founders[0].Node.ID)
-	case m.promise.cluster != "" && m.promise.cluster != f.Cluster && time.Now().Before(m.promise.until):
+	case v.Expect == 0 && !bootstrap.IsEnough(len(proposal.Voters), v.ExpectedSize()), v.Expect > 0 && len(proposal.Voters) != v.Expect:
+		return transport.Refuse("%d founders are not enough for this node, which counts %d nodes", len(proposal.Voters), v.ExpectedSize())
+	case slices.ContainsFunc(proposal.Voters, func(v bootstrap.Voter) bool { return !isAmong(candidates, v.ID) }):
+		return bootstrap.ErrNotReady
+	case initial != nil && initial[0].Node.ID < proposal.Voters[0].ID:
+		return transport.Refuse("node %s has a lower ID and is to found the cluster", initial[0].Node.ID)
+	case m.promise.cluster != "" && m.promise.cluster != proposal.Cluster && time.Now().Before(m.promise.until):
 		return transport.Refuse("this node has promised to be part of another new cluster")
 	}
-	m.promise = promise{f.Cluster, time.Now().Add(promiseTime)}
-	m.identity.Change(func(to *datadir.Identity) { to.Founding = f.Cluster })
+	m.promise = promise{proposal.Cluster, time.Now().Add(promiseTTL)}
+	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = proposal.Cluster })
 	return nil
 }
 
@@ -121,10 +121,10 @@ func isAmong(peers []bootstrap.Peer, id model.NodeID) bool {
 	return slices.ContainsFunc(peers, func(p bootstrap.Peer) bool { return p.Node.ID == id })
 }
 
-// FoundingID returns the cluster ID that the founders agreed on, or this node's own if it founds
+// bootstrapID returns the cluster ID that the founders agreed on, or this node's own if it founds
 // alone.
-func (m *Manager) FoundingID() model.ClusterID {
-	return cmp.Or(m.identity.Get().Founding, m.ownCluster())
+func (m *Manager) bootstrapID() model.ClusterID {
+	return cmp.Or(m.identity.Get().Bootstrapping, m.proposedClusterID())
 }
 
 // IsPromised reports whether this node may still take part in a new cluster: it has promised to,
@@ -145,41 +145,41 @@ func (m *Manager) isEmpty() bool {
 // earlier leader has.
 func (m *Manager) InitCluster(t *consensus.Term) error {
 	if m.opts.Machine.View().Cluster() == "" {
-		found := []command.Command{command.FoundCluster{ID: m.FoundingID()}}
+		cmds := []command.Command{command.FoundCluster{ID: m.bootstrapID()}}
 		if common := m.commonVersion(); common > 0 {
-			found = append(found, command.SetMinVersion{Version: common})
+			cmds = append(cmds, command.SetMinVersion{Version: common})
 		}
-		if _, err := t.Propose(t.Context(), found...); err != nil {
+		if _, err := t.Propose(t.Context(), cmds...); err != nil {
 			return fmt.Errorf("found the cluster: %w", err)
 		}
 		m.log.Info("a new cluster is founded", "cluster", m.opts.Machine.View().Cluster())
 	}
-	return m.ca.Found(t)
+	return m.ca.InitState(t)
 }
 
-// Who returns this node's answer to a peer without a cluster.
-func (m *Manager) Who() bootstrap.Node {
+// Describe returns this node's answer to a peer without a cluster.
+func (m *Manager) Describe() bootstrap.Node {
 	w := bootstrap.Node{ID: m.self, Address: m.address(), Commands: m.opts.Machine.Knows(), Empty: m.isEmpty()}
 	if m.raft.IsMember() {
 		w.Cluster = m.identity.Get().Cluster
 	}
-	if ids := m.census.ids(); ids != nil {
+	if ids := m.discovery.ids(); ids != nil {
 		w.Peers = append([]model.NodeID{m.self}, ids...)
 	}
 	return w
 }
 
-// foundingView is what this node sees of its peers.
-func (m *Manager) foundingView() bootstrap.View {
-	return m.census.view(m.Who(), m.opts.BootstrapExpect)
+// bootstrapView is what this node sees of its peers.
+func (m *Manager) bootstrapView() bootstrap.View {
+	return m.discovery.view(m.Describe(), m.opts.BootstrapExpect)
 }
 
 // A founder may die, or lose its disk, before the first log entry is committed. The others then
 // found a cluster without it. What the aborted attempt left in a Raft log must not keep a node out.
 
 var (
-	// errFoundingAborted: this node has the list of voters of the aborted cluster in its log.
-	errFoundingAborted = errors.New("the cluster that this node was to found never came to be, and its peers have another")
+	// errBootstrapAborted: this node has the list of voters of the aborted cluster in its log.
+	errBootstrapAborted = errors.New("the cluster that this node was to found never came to be, and its peers have another")
 	// errNoFirstLeader: the log has nothing but that list, and its voters elect nobody.
 	errNoFirstLeader = errors.New("the cluster that this node was to found has elected no leader, and its peers can found another")
 	// errVotedInAborted: this node has voted in the aborted cluster, or was killed when it began to
@@ -187,33 +187,33 @@ var (
 	errVotedInAborted = errors.New("the raft log is of a cluster that never came to be, and this node is to found another")
 )
 
-// firstElectionTime is how long a founder waits for the first leader while it could found another
+// firstElectionTimeout is how long a founder waits for the first leader while it could found another
 // cluster.
-const firstElectionTime = 5 * time.Second
+const firstElectionTimeout = 5 * time.Second
 
-// abortFounding gives up the cluster that this node promised to found, and reports whether it did.
+// abortBootstrap gives up the cluster that this node promised to found, and reports whether it did.
 // It does so if a peer is in another cluster, or if there never was a leader and enough peers are
 // still empty.
-func (m *Manager) abortFounding(ctx context.Context) bool {
-	promised := m.identity.Get().Founding // "" once the node joins a cluster, or its own is founded
+func (m *Manager) abortBootstrap(ctx context.Context) bool {
+	promised := m.identity.Get().Bootstrapping // "" once the node joins a cluster, or its own is founded
 	if promised == "" || m.raft.HasQuorum() {
 		return false
 	}
-	m.census.take(ctx)
-	v := m.foundingView()
+	m.discovery.poll(ctx)
+	v := m.bootstrapView()
 	if slices.ContainsFunc(v.Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" && p.Node.Cluster != promised }) {
-		m.reset(errFoundingAborted)
+		m.resetRaft(errBootstrapAborted)
 		return true
 	}
 	v.Self.Empty = m.identity.Get().Cluster == "" && len(m.raft.Voters()) > 1 // as it would be without its log
 	enough := v.Next().Enough
-	m.census.noteEnough(enough)
-	return enough && v.Ready >= firstElectionTime &&
+	m.discovery.setEnough(enough)
+	return enough && v.EnoughFor >= firstElectionTimeout &&
 		m.raft.ResetIfNeverLed(errNoFirstLeader, func() { m.setLogAside(errNoFirstLeader) })
 }
 
-// reset restarts Raft with an empty log, because its log is of an aborted cluster.
-func (m *Manager) reset(cause error) {
+// resetRaft restarts Raft with an empty log, because its log is of an aborted cluster.
+func (m *Manager) resetRaft(cause error) {
 	m.raft.Reset(cause, func() { m.setLogAside(cause) })
 }
 
@@ -227,10 +227,10 @@ func (m *Manager) setLogAside(cause error) {
 		return
 	}
 	if err = m.opts.Files.Make(); leave {
-		err = errors.Join(err, m.ca.Forget())
+		err = errors.Join(err, m.ca.DeleteCertificate())
 		// The node has forgotten its votes. With a new ID it gives no more to the aborted cluster.
-		next := m.newOwnCluster()
-		m.identity.Change(func(to *datadir.Identity) { to.Member, to.Others, to.Founding = false, false, next })
+		next := m.renewProposedClusterID()
+		m.identity.Update(func(to *datadir.Identity) { to.Member, to.HasOthers, to.Bootstrapping = false, false, next })
 	}
 	if err != nil {
 		m.log.Error("the data folder could not be prepared for another cluster; repair the disk, and start this node with an empty folder", "err", err)
@@ -238,17 +238,17 @@ func (m *Manager) setLogAside(cause error) {
 	m.log.Warn("this node begins with an empty raft log", "cause", cause, "set_aside", aside)
 }
 
-// ownCluster returns the ID of the cluster that this node may propose.
-func (m *Manager) ownCluster() model.ClusterID {
+// proposedClusterID returns the ID of the cluster that this node may propose.
+func (m *Manager) proposedClusterID() model.ClusterID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.own
+	return m.proposedID
 }
 
-// newOwnCluster replaces that ID, so that no ID gets two lists of voters. It also ends the promise.
-func (m *Manager) newOwnCluster() model.ClusterID {
+// renewProposedClusterID replaces that ID, so that no ID gets two lists of voters. It also ends the promise.
+func (m *Manager) renewProposedClusterID() model.ClusterID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.own, m.promise = model.ClusterID(uuid.NewString()), promise{}
-	return m.own
+	m.proposedID, m.promise = model.ClusterID(uuid.NewString()), promise{}
+	return m.proposedID
 }

@@ -16,20 +16,20 @@ import (
 // Changes of members that people ask for. The leader makes them, and answers what it did, also
 // when there was nothing to do.
 
-// MemberOp is the kind of a MemberChange.
-type MemberOp string
+// Op is the kind of a MemberChange.
+type Op string
 
 // The operations.
 const (
-	OpRemove  MemberOp = "remove"  // take it out of the cluster
-	OpPromote MemberOp = "promote" // give it a vote
-	OpDemote  MemberOp = "demote"  // take its vote until it is promoted
-	OpAddress MemberOp = "address" // change the address of its port between nodes
+	OpRemove  Op = "remove"  // take it out of the cluster
+	OpPromote Op = "promote" // give it a vote
+	OpDemote  Op = "demote"  // take its vote until it is promoted
+	OpAddress Op = "address" // change the address of its port between nodes
 )
 
-// MemberChange is one change of one member.
-type MemberChange struct {
-	Op   MemberOp     `json:"verb"`
+// Change is one change of one member.
+type Change struct {
+	Op   Op           `json:"verb"`
 	Node model.NodeID `json:"node"`
 	// Address is the new address, for OpAddress.
 	Address string `json:"address,omitempty"`
@@ -40,12 +40,12 @@ type MemberChange struct {
 
 // ChangeMember has the leader change a member, and returns what was done. Errors:
 // *consensus.NoQuorumError, consensus.ErrRefused with the reason and what to do.
-func (m *Manager) ChangeMember(ctx context.Context, c MemberChange) (did string, err error) {
+func (m *Manager) ChangeMember(ctx context.Context, c Change) (message string, err error) {
 	body, err := json.Marshal(c)
 	if err != nil {
 		return "", err
 	}
-	b, err := m.raft.AskLeader(ctx, transport.KindChangeMember, body, m.takeChange)
+	b, err := m.raft.AskLeader(ctx, transport.KindChangeMember, body, m.handleChange)
 	if err != nil && c.Op == OpRemove && c.Node == m.self && m.WasRemoved() {
 		// The others close the connections of a removed node, perhaps before the response has arrived.
 		return "removed " + m.nameAndID(m.self), nil
@@ -53,14 +53,14 @@ func (m *Manager) ChangeMember(ctx context.Context, c MemberChange) (did string,
 	return string(b), err
 }
 
-// takeChange changes a member while this node leads.
-func (m *Manager) takeChange(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
-	var c MemberChange
+// handleChange changes a member while this node leads.
+func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+	var c Change
 	if err := json.Unmarshal(body, &c); err != nil || c.Node == "" {
 		return nil, transport.Refuse("malformed request to change a member")
 	}
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	cfg := t.Configuration()
 	s, ok := cfg.Find(c.Node)
 	if !ok {
@@ -69,28 +69,28 @@ func (m *Manager) takeChange(ctx context.Context, t *consensus.Term, body []byte
 		}
 		return nil, transport.Refuse("node %s is no member of the cluster; `tocsin raft list-peers` shows who is", c.Node)
 	}
-	var did string
+	var message string
 	var err error
 	switch c.Op {
 	case OpRemove:
-		did, err = m.removeMember(ctx, t, cfg, s, c)
+		message, err = m.removeMember(ctx, t, cfg, s, c)
 	case OpPromote:
-		did, err = m.promoteMember(ctx, t, s)
+		message, err = m.promoteMember(ctx, t, s)
 	case OpDemote:
-		did, err = m.demoteMember(ctx, t, cfg, s, c)
+		message, err = m.demoteMember(ctx, t, cfg, s, c)
 	case OpAddress:
-		did, err = m.changeMemberAddress(ctx, t, cfg, s, c)
+		message, err = m.changeMemberAddress(ctx, t, cfg, s, c)
 	default:
 		return nil, transport.Refuse("unknown change %q of a member; is the leader older than the node that asks?", c.Op)
 	}
 	if err != nil {
 		return nil, err
 	}
-	m.log.Warn("a member was changed by hand", "verb", string(c.Op), "node", c.Node, "did", did)
-	return []byte(did), nil
+	m.log.Warn("a member was changed by hand", "verb", string(c.Op), "node", c.Node, "did", message)
+	return []byte(message), nil
 }
 
-func (m *Manager) removeMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c MemberChange) (string, error) {
+func (m *Manager) removeMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name := m.nameAndID(s.ID)
 	if cfg.IsLastVoter(s.ID) {
 		return "", transport.Refuse("%s has the only vote: without it there would be no cluster left. To end the cluster, stop the node; to move it, let another node join first", name)
@@ -101,17 +101,17 @@ func (m *Manager) removeMember(ctx context.Context, t *consensus.Term, cfg conse
 	if err := m.remove(ctx, t, s.ID); err != nil {
 		return "", err
 	}
-	if err := m.setVoteless(ctx, t, s.ID, false); err != nil {
+	if err := m.setDemoted(ctx, t, s.ID, false); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("removed %s. If it still runs, stop it; until then it sends notifications only while it hears of no node with a quorum. "+
-		"To let it come back, start it with an empty data folder%s", name, m.keepsKeys()), nil
+		"To let it come back, start it with an empty data folder%s", name, m.keyRotationAdvice()), nil
 }
 
-// keepsKeys is the warning that a removed node still has the cluster's keys. It is empty
+// keyRotationAdvice is the warning that a removed node still has the cluster's keys. It is empty
 // where nodes join without a token, or with the operator's certificates.
-func (m *Manager) keepsKeys() string {
-	if m.ca.IsOff() || m.ca.JoinPolicy().Require == model.RequireNothing {
+func (m *Manager) keyRotationAdvice() string {
+	if m.ca.IsDisabled() || m.ca.JoinPolicy().Require == model.RequireNothing {
 		return ""
 	}
 	return ". It keeps the cluster's authority and gossip key until they are replaced: if it may be in wrong hands, " +
@@ -121,7 +121,7 @@ func (m *Manager) keepsKeys() string {
 
 func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consensus.Server) (string, error) {
 	name := m.nameAndID(s.ID)
-	if err := m.setVoteless(ctx, t, s.ID, false); err != nil {
+	if err := m.setDemoted(ctx, t, s.ID, false); err != nil {
 		return "", err
 	}
 	if s.Voter {
@@ -131,7 +131,7 @@ func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consen
 	switch {
 	case !ok || !peer.Alive:
 		return name + " is not there now; it gets its vote when it is back and has caught up", nil
-	case !m.wantsVote(s.ID):
+	case !m.isPromotable(s.ID):
 		return "", transport.Refuse("%s does not want a vote now: it is stopping, its disk has failed, or it was started without one", name)
 	case !t.Follows(ctx, s):
 		return name + " gets its vote as soon as it has caught up", nil
@@ -143,7 +143,7 @@ func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consen
 	return name + " votes from now on", nil
 }
 
-func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c MemberChange) (string, error) {
+func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name := m.nameAndID(s.ID)
 	switch {
 	case !s.Voter && m.IsDemoted(s.ID):
@@ -159,7 +159,7 @@ func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg conse
 		}
 	}
 	// Update the list first: otherwise the node would get its vote back at once.
-	if err := m.setVoteless(ctx, t, s.ID, true); err != nil {
+	if err := m.setDemoted(ctx, t, s.ID, true); err != nil {
 		return "", err
 	}
 	if s.Voter {
@@ -170,7 +170,7 @@ func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg conse
 	return name + " has no vote from now on, and gets none before it is promoted", nil
 }
 
-func (m *Manager) changeMemberAddress(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c MemberChange) (string, error) {
+func (m *Manager) changeMemberAddress(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name, to := m.nameAndID(s.ID), c.Address
 	if to == "" {
 		return "", transport.Refuse("no address is given")
@@ -187,7 +187,7 @@ func (m *Manager) changeMemberAddress(ctx context.Context, t *consensus.Term, cf
 		return "", transport.Refuse("%s is there and says that its address is %s: start it with --raft.advertise-address=%s, and the cluster follows by itself", name, peer.Raft, to)
 	}
 	was := s.Address
-	if err := m.readdress(ctx, t, s, to); err != nil {
+	if err := m.setAddress(ctx, t, s, to); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s is looked for at %s from now on, not at %s", name, to, was), nil
@@ -198,18 +198,18 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 	if !s.Voter || force {
 		return nil
 	}
-	voters, missing := m.voters(cfg, s.ID)
-	if there := voters - len(missing); there <= voters/2 {
+	voters, missing := m.countOtherVoters(cfg, s.ID)
+	if reachable := voters - len(missing); reachable <= voters/2 {
 		return transport.Refuse("%s %s would leave %d of %d voters reachable, which is no quorum: bring back or remove %s first, or give --force",
-			verb, m.nameAndID(s.ID), there, voters, strings.Join(missing, " and "))
+			verb, m.nameAndID(s.ID), reachable, voters, strings.Join(missing, " and "))
 	}
 	return nil
 }
 
-// voters counts the voters except one, and names the dead ones.
-func (m *Manager) voters(cfg consensus.Configuration, but model.NodeID) (voters int, missing []string) {
+// countOtherVoters counts the voters except one, and names the dead ones.
+func (m *Manager) countOtherVoters(cfg consensus.Configuration, except model.NodeID) (voters int, missing []string) {
 	for _, s := range cfg.Servers {
-		if !s.Voter || s.ID == but {
+		if !s.Voter || s.ID == except {
 			continue
 		}
 		voters++
@@ -228,13 +228,13 @@ func (m *Manager) nameAndID(id model.NodeID) string {
 	return fmt.Sprintf("node %s", id)
 }
 
-// votelessRecord is the record that lists the demoted nodes.
-const votelessRecord = "voteless"
+// demotedRecord is the record that lists the demoted nodes.
+const demotedRecord = "voteless"
 
-// voteless are the nodes that were demoted and not promoted since.
-func (m *Manager) voteless() map[model.NodeID]bool {
+// demotedNodes are the nodes that were demoted and not promoted since.
+func (m *Manager) demotedNodes() map[model.NodeID]bool {
 	out := make(map[model.NodeID]bool)
-	r, ok := m.opts.Machine.View().Record(model.RecordAutopilot, votelessRecord)
+	r, ok := m.opts.Machine.View().Record(model.RecordAutopilot, demotedRecord)
 	if !ok {
 		return out
 	}
@@ -249,11 +249,11 @@ func (m *Manager) voteless() map[model.NodeID]bool {
 }
 
 // IsDemoted reports whether a node was demoted and has not been promoted since.
-func (m *Manager) IsDemoted(id model.NodeID) bool { return m.voteless()[id] }
+func (m *Manager) IsDemoted(id model.NodeID) bool { return m.demotedNodes()[id] }
 
-// setVoteless adds a node to that list, or removes it.
-func (m *Manager) setVoteless(ctx context.Context, t *consensus.Term, id model.NodeID, on bool) error {
-	listed := m.voteless()
+// setDemoted adds a node to that list, or removes it.
+func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.NodeID, on bool) error {
+	listed := m.demotedNodes()
 	if listed[id] == on {
 		return nil
 	}
@@ -269,7 +269,7 @@ func (m *Manager) setVoteless(ctx context.Context, t *consensus.Term, id model.N
 	if err != nil {
 		return err
 	}
-	rs, err := t.Propose(ctx, command.PutRecord{Record: model.RecordAutopilot, Name: votelessRecord, BaseRev: model.AnyRev, Body: body})
+	rs, err := t.Propose(ctx, command.PutRecord{Record: model.RecordAutopilot, Name: demotedRecord, BaseRev: model.AnyRev, Body: body})
 	if err == nil && !rs[0].Done() {
 		err = consensus.Rejection(rs[0])
 	}

@@ -18,99 +18,99 @@ import (
 // gossip, which is not authenticated yet and whose UDP port may be closed.
 
 const (
-	// censusInterval is the time between two rounds of requests; after censusOften it grows to
+	// discoveryInterval is the time between two rounds of requests; after censusOften it grows to
 	// censusRarely. censusTime is the timeout of a round.
-	censusInterval = 500 * time.Millisecond
-	censusRarely   = 3 * time.Second
-	censusOften    = time.Minute
-	censusTime     = 2 * time.Second
+	discoveryInterval     = 500 * time.Millisecond
+	slowDiscoveryInterval = 3 * time.Second
+	slowDiscoveryDelay    = time.Minute
+	discoveryTimeout      = 2 * time.Second
 )
 
-// census holds the peers' latest answers.
-type census struct {
+// discovery holds the peers' latest answers.
+type discovery struct {
 	peers    *peers.Peers
 	ca       *enroll.CA
 	enroller *enroll.Client
 	client   *transport.Client
 
-	mu    sync.Mutex // guards the rest
-	begun time.Time  // when the peers were asked first
-	asked time.Time
-	found []bootstrap.Peer
-	// enough is since when there are enough peers to found a cluster; zero: there are
+	mu        sync.Mutex // guards the rest
+	startedAt time.Time  // when the peers were asked first
+	polledAt  time.Time
+	results   []bootstrap.Peer
+	// enoughSince is since when there are enough peers to found a cluster; zero: there are
 	// not.
-	enough time.Time
+	enoughSince time.Time
 }
 
-// take asks all peers, if it is time to.
-func (c *census) take(ctx context.Context) {
-	if c.peers.Gossip() == nil {
+// poll asks all peers, if it is time to.
+func (d *discovery) poll(ctx context.Context) {
+	if d.peers.Gossip() == nil {
 		return
 	}
-	c.mu.Lock()
-	due := c.isDue()
-	c.mu.Unlock()
-	addresses, unresolved, ok := c.peers.Gossip().Named()
+	d.mu.Lock()
+	due := d.isDue()
+	d.mu.Unlock()
+	addresses, unresolved, ok := d.peers.Gossip().Named()
 	if !due || !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, censusTime)
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	found := make([]bootstrap.Peer, 0, len(addresses)+len(unresolved))
-	for _, a := range addresses {
-		if !c.peers.IsOwnAddress(a) {
-			found = append(found, bootstrap.Peer{At: a})
+	results := make([]bootstrap.Peer, 0, len(addresses)+len(unresolved))
+	for _, settings := range addresses {
+		if !d.peers.IsOwnAddress(settings) {
+			results = append(results, bootstrap.Peer{Address: settings})
 		}
 	}
 	var wg sync.WaitGroup
-	for i := range found {
-		wg.Go(func() { c.askWho(ctx, &found[i]) })
+	for i := range results {
+		wg.Go(func() { d.describePeer(ctx, &results[i]) })
 	}
 	wg.Wait()
-	for i := range found {
-		if c.peers.IsSelf(found[i].Node.ID) {
+	for i := range results {
+		if d.peers.IsSelf(results[i].Node.ID) {
 			// This address is forwarded back to this node. Count it as a peer that is down, so that
 			// the majority does not shrink.
-			found[i].Node = bootstrap.Node{}
+			results[i].Node = bootstrap.Node{}
 		}
 	}
 	for _, name := range unresolved {
-		found = append(found, bootstrap.Peer{At: name})
+		results = append(results, bootstrap.Peer{Address: name})
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.asked, c.found = time.Now(), found
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.polledAt, d.results = time.Now(), results
 }
 
 // isDue reports whether it is time to ask the peers. c.mu is held.
-func (c *census) isDue() bool {
-	if c.begun.IsZero() {
-		c.begun = time.Now()
+func (d *discovery) isDue() bool {
+	if d.startedAt.IsZero() {
+		d.startedAt = time.Now()
 	}
-	if time.Since(c.begun) > censusOften {
-		return time.Since(c.asked) >= censusRarely
+	if time.Since(d.startedAt) > slowDiscoveryDelay {
+		return time.Since(d.polledAt) >= slowDiscoveryInterval
 	}
-	return time.Since(c.asked) >= censusInterval
+	return time.Since(d.polledAt) >= discoveryInterval
 }
 
-// askWho asks who a peer is, and notes whether that may be trusted.
-func (c *census) askWho(ctx context.Context, p *bootstrap.Peer) {
-	if !c.ca.IsOff() {
-		p.Node, p.Trusted, p.Err = c.enroller.AskWho(ctx, p.At)
+// describePeer asks who a peer is, and notes whether that may be trusted.
+func (d *discovery) describePeer(ctx context.Context, p *bootstrap.Peer) {
+	if !d.ca.IsDisabled() {
+		p.Node, p.Trusted, p.Err = d.enroller.Describe(ctx, p.Address)
 		return
 	}
 	// The handshake has verified the operator's certificate, so the answer is trusted.
 	var b []byte
-	if b, p.Err = c.client.Call(ctx, p.At, transport.KindWho, nil); p.Err == nil {
+	if b, p.Err = d.client.Call(ctx, p.Address, transport.KindWho, nil); p.Err == nil {
 		p.Trusted, p.Err = true, json.Unmarshal(b, &p.Node)
 	}
 }
 
-// answerOf is what a peer answered last, while this node had no cluster.
-func (c *census) answerOf(id model.NodeID) bootstrap.Node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, p := range c.found {
+// lastResponse is what a peer answered last, while this node had no cluster.
+func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range d.results {
 		if p.Node.ID == id {
 			return p.Node
 		}
@@ -119,14 +119,14 @@ func (c *census) answerOf(id model.NodeID) bootstrap.Node {
 }
 
 // ids are the peers that have answered, nil if none was asked yet.
-func (c *census) ids() (out []model.NodeID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.asked.IsZero() {
+func (d *discovery) ids() (out []model.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.polledAt.IsZero() {
 		return nil
 	}
 	out = []model.NodeID{}
-	for _, p := range c.found {
+	for _, p := range d.results {
 		if p.Node.ID != "" {
 			out = append(out, p.Node.ID)
 		}
@@ -135,26 +135,26 @@ func (c *census) ids() (out []model.NodeID) {
 }
 
 // view combines the peers' answers with this node's own.
-func (c *census) view(self bootstrap.Node, expect int) bootstrap.View {
+func (d *discovery) view(self bootstrap.Node, expect int) bootstrap.View {
 	v := bootstrap.View{Self: self, Expect: expect}
-	v.Proof, v.Prove = c.enroller.ProofWanted()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	v.Peers = slices.Clone(c.found)
-	if !c.enough.IsZero() {
-		v.Ready = time.Since(c.enough)
+	v.RequiredProof, v.ProofAdvice = d.enroller.RequiredProof()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	v.Peers = slices.Clone(d.results)
+	if !d.enoughSince.IsZero() {
+		v.EnoughFor = time.Since(d.enoughSince)
 	}
 	return v
 }
 
-// noteEnough records since when there are enough peers to found a cluster.
-func (c *census) noteEnough(is bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// setEnough records since when there are enough peers to found a cluster.
+func (d *discovery) setEnough(enough bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	switch {
-	case !is:
-		c.enough = time.Time{}
-	case c.enough.IsZero():
-		c.enough = time.Now()
+	case !enough:
+		d.enoughSince = time.Time{}
+	case d.enoughSince.IsZero():
+		d.enoughSince = time.Now()
 	}
 }

@@ -24,22 +24,22 @@ import (
 // what package bootstrap decides.
 
 const (
-	seekInterval = 200 * time.Millisecond
-	joinTime     = 3 * time.Second
-	// maxEnrolPause bounds the backoff of a node that gets no certificate. Each attempt costs
+	reconcileInterval = 200 * time.Millisecond
+	joinTimeout       = 3 * time.Second
+	// maxEnrollDelay bounds the backoff of a node that gets no certificate. Each attempt costs
 	// every member a TLS handshake.
-	maxEnrolPause = time.Second
+	maxEnrollDelay = time.Second
 )
 
-// wait is what a node without a cluster waits for (on), and what an operator can do about it (next,
+// waitReason is what a node without a cluster waits for (on), and what an operator can do about it (next,
 // may be empty). The zero value means that the node does not wait.
-type wait struct{ on, next string }
+type waitReason struct{ event, advice string }
 
-func waitFor(err error) wait {
+func waitFor(err error) waitReason {
 	if err == nil {
-		return wait{}
+		return waitReason{}
 	}
-	return wait{err.Error(), pki.Next(err)}
+	return waitReason{err.Error(), pki.Next(err)}
 }
 
 // Run makes this node a member, then keeps its address in the Raft configuration right, until ctx
@@ -48,31 +48,31 @@ func (m *Manager) Run(ctx context.Context) {
 	for {
 		m.SaveClusterID()
 		if cfg, up := m.raft.Configuration(); up {
-			m.look(ctx, cfg)
+			m.reconcile(ctx, cfg)
 		}
-		if !clock.Sleep(ctx, max(seekInterval, m.enrolPause)) {
+		if !clock.Sleep(ctx, max(reconcileInterval, m.enrollDelay)) {
 			return
 		}
 	}
 }
 
-func (m *Manager) look(ctx context.Context, cfg consensus.Configuration) {
+func (m *Manager) reconcile(ctx context.Context, cfg consensus.Configuration) {
 	switch member := cfg.Has(m.self); {
 	case m.opts.Port.IsReportedRemoved() && !m.raft.HasQuorum(), m.identity.Get().Member && !member:
-		m.waiting.set(wait{
+		m.waiting.set(waitReason{
 			"this node was removed from the cluster; it sends notifications only while it hears of no node with a quorum",
 			"stop this node; to let it join again, start it with an empty data folder and --cluster.peer",
 		}, true)
 	case !member:
-		m.waiting.set(m.seekOnce(ctx), false)
+		m.waiting.set(m.joinOrBootstrap(ctx), false)
 	default:
-		m.waiting.set(wait{}, false)
-		if m.abortFounding(ctx) {
+		m.waiting.set(waitReason{}, false)
+		if m.abortBootstrap(ctx) {
 			return
 		}
 		m.MarkMember()
 		if len(cfg.Servers) > 1 {
-			m.identity.Change(func(to *datadir.Identity) { to.Others = true })
+			m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
 		}
 		if cfg.IsLastVoter(m.self) {
 			m.raft.StandForElection()
@@ -85,38 +85,38 @@ func (m *Manager) look(ctx context.Context, cfg consensus.Configuration) {
 // SaveClusterID saves the cluster's ID in the identity as soon as the state has it.
 func (m *Manager) SaveClusterID() {
 	if id := m.opts.Machine.View().Cluster(); id != "" {
-		m.identity.Change(func(to *datadir.Identity) { to.Cluster, to.Founding = id, "" })
+		m.identity.Update(func(to *datadir.Identity) { to.Cluster, to.Bootstrapping = id, "" })
 	}
 }
 
 // MarkMember records that this node is a member, so that it can detect its removal later.
 func (m *Manager) MarkMember() {
-	m.identity.Change(func(to *datadir.Identity) { to.Member, to.Replaces = true, "" })
+	m.identity.Update(func(to *datadir.Identity) { to.Member, to.Replaces = true, "" })
 }
 
-// seekOnce makes one attempt to join or found a cluster, and returns what the node waits for.
-func (m *Manager) seekOnce(ctx context.Context) wait {
+// joinOrBootstrap makes one attempt to join or found a cluster, and returns what the node waits for.
+func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	m.mu.Lock()
 	via := m.via
 	m.mu.Unlock()
 	own := m.identity.Get().Cluster
-	if m.bootstrapsAlone() {
-		return waitFor(m.form(ctx, []consensus.Server{{ID: m.self, Address: m.address(), Voter: true}}))
+	if m.shouldBootstrapAlone() {
+		return waitFor(m.bootstrapRaft(ctx, []consensus.Server{{ID: m.self, Address: m.address(), Voter: true}}))
 	}
 	if via != "" {
-		members := []bootstrap.Peer{{At: via}}
+		members := []bootstrap.Peer{{Address: via}}
 		if via == m.opts.Join.Address { // that member may have failed since it admitted this node
 			for _, address := range m.opts.Join.Gossip {
-				members = append(members, bootstrap.Peer{At: address})
+				members = append(members, bootstrap.Peer{Address: address})
 			}
 			// An unreachable member can use up the time of the whole attempt.
 			rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		}
 		return m.joinMembers(ctx, members)
 	}
-	m.census.take(ctx)
-	step := m.foundingView().Next()
-	m.census.noteEnough(step.Enough)
+	m.discovery.poll(ctx)
+	step := m.bootstrapView().Next()
+	m.discovery.setEnough(step.Enough)
 	if own != "" {
 		step.Join = membersOf(own, m.peers.Members(), step.Join)
 	}
@@ -124,22 +124,22 @@ func (m *Manager) seekOnce(ctx context.Context) wait {
 	case len(step.Join) > 0:
 		return m.joinMembers(ctx, step.Join)
 	case own != "":
-		return wait{
+		return waitReason{
 			fmt.Sprintf("a member of cluster %s, whose Raft log this node has lost", own),
 			"name its nodes with --cluster.peer; if there are none, stop this node and run `tocsin raft recover`",
 		}
-	case step.Found != nil:
-		return m.found(ctx, step.Found)
+	case step.Bootstrap != nil:
+		return m.bootstrapWith(ctx, step.Bootstrap)
 	default:
-		return wait{step.Wait, step.Advice}
+		return waitReason{step.Wait, step.Advice}
 	}
 }
 
-// bootstrapsAlone reports whether this node, while it is no member, bootstraps a cluster of its own.
-func (m *Manager) bootstrapsAlone() bool {
+// shouldBootstrapAlone reports whether this node, while it is no member, bootstraps a cluster of its own.
+func (m *Manager) shouldBootstrapAlone() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.lone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
+	return m.alone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
 }
 
 // membersOf returns the members of this node's cluster, from its peers and from gossip. Gossip is
@@ -148,21 +148,21 @@ func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer
 	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != own })
 	for _, peer := range seen {
 		if peer.Alive && !peer.Self && peer.Cluster == own && peer.Raft != "" {
-			out = append(out, bootstrap.Peer{At: peer.Raft, Node: bootstrap.Node{ID: peer.ID, Cluster: own}})
+			out = append(out, bootstrap.Peer{Address: peer.Raft, Node: bootstrap.Node{ID: peer.ID, Cluster: own}})
 		}
 	}
 	return out
 }
 
-// form bootstraps Raft with the given voters.
-func (m *Manager) form(ctx context.Context, voters []consensus.Server) error {
-	if err := m.ca.CertifySelf(m.FoundingID()); err != nil {
+// bootstrapRaft bootstraps Raft with the given voters.
+func (m *Manager) bootstrapRaft(ctx context.Context, voters []consensus.Server) error {
+	if err := m.ca.IssueOwnCertificate(m.bootstrapID()); err != nil {
 		return fmt.Errorf("form a cluster: %w", err)
 	}
 	err := m.raft.Found(ctx, voters)
 	if errors.Is(err, consensus.ErrLogInUse) {
 		if cfg, _ := m.raft.Configuration(); len(cfg.Servers) == 0 {
-			m.reset(errVotedInAborted)
+			m.resetRaft(errVotedInAborted)
 			return errVotedInAborted
 		}
 	} else if err != nil {
@@ -175,22 +175,22 @@ func (m *Manager) form(ctx context.Context, voters []consensus.Server) error {
 
 // joinMembers gets a certificate if needed, asks the given members to add this node, and returns what
 // it waits for.
-func (m *Manager) joinMembers(ctx context.Context, members []bootstrap.Peer) wait {
+func (m *Manager) joinMembers(ctx context.Context, members []bootstrap.Peer) waitReason {
 	via := make([]string, len(members))
 	for i, peer := range members {
-		via[i] = peer.At
+		via[i] = peer.Address
 	}
-	m.identity.Change(func(to *datadir.Identity) { to.Founding = "" })
+	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = "" })
 	if m.enroller.NeedsCertificate(members[0].Node.Cluster) {
-		at, err := m.enroller.EnrolAt(ctx, via)
+		at, err := m.enroller.EnrollAtAny(ctx, via)
 		if err != nil {
-			m.enrolPause = min(m.enrolPause+seekInterval/2, maxEnrolPause)
+			m.enrollDelay = min(m.enrollDelay+reconcileInterval/2, maxEnrollDelay)
 			return waitFor(err)
 		}
-		m.joinVia(at)
+		m.setJoinAddress(at)
 	}
-	m.enrolPause = 0
-	return waitFor(m.join(ctx, via))
+	m.enrollDelay = 0
+	return waitFor(m.requestJoin(ctx, via))
 }
 
 // joinRequest is the body of transport.KindJoin.
@@ -206,7 +206,7 @@ type joinRequest struct {
 	Commands uint32 `json:"commands"`
 }
 
-func (m *Manager) joinRequest() ([]byte, error) {
+func (m *Manager) encodeJoinRequest() ([]byte, error) {
 	own := m.identity.Get()
 	return json.Marshal(joinRequest{
 		ID: m.self, Name: m.opts.Name, Address: m.address(),
@@ -214,12 +214,12 @@ func (m *Manager) joinRequest() ([]byte, error) {
 	})
 }
 
-// join asks each member to add this node, and follows redirects to the leader. It always returns what
+// requestJoin asks each member to add this node, and follows redirects to the leader. It always returns what
 // the node waits for next.
-func (m *Manager) join(ctx context.Context, via []string) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
+func (m *Manager) requestJoin(ctx context.Context, via []string) error {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	body, err := m.joinRequest()
+	body, err := m.encodeJoinRequest()
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (m *Manager) join(ctx context.Context, via []string) error {
 		var refusal *transport.Refusal
 		final := errors.As(callErr, &refusal) && refusal.Verdict == transport.VerdictRefused
 		if !refused || final { // a refusal explains more than a network error
-			err, refused = notAdded(via[i], callErr), final
+			err, refused = explainJoinError(via[i], callErr), final
 		}
 		if refusal != nil && refusal.Verdict == transport.VerdictNotLeader && refusal.Text != "" {
 			via = append(via, refusal.Text)
@@ -245,8 +245,8 @@ func (m *Manager) join(ctx context.Context, via []string) error {
 	return err
 }
 
-// notAdded explains why a member did not add this node.
-func notAdded(at string, err error) error {
+// explainJoinError explains why a member did not add this node.
+func explainJoinError(at string, err error) error {
 	var r *transport.Refusal
 	if errors.As(err, &r) && r.Verdict == transport.VerdictNotLeader && r.Text == "" {
 		return pki.WithAdvice(
@@ -268,7 +268,7 @@ func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
 	}
 	// A voter that is out of reach uses up the time of the whole attempt.
 	rand.Shuffle(len(via), func(i, j int) { via[i], via[j] = via[j], via[i] })
-	waits := m.join(ctx, via)
+	waits := m.requestJoin(ctx, via)
 	m.log.Debug("this node has asked again to be added", "waits_for", waits)
 }
 
@@ -278,37 +278,37 @@ func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuratio
 	if s.Address == m.address() {
 		return
 	}
-	body, err := m.joinRequest()
+	body, err := m.encodeJoinRequest()
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	if _, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.takeJoin); err != nil {
+	if _, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.handleJoin); err != nil {
 		m.log.Debug("the cluster does not know this node's new address yet", "err", err)
 		return
 	}
 	m.log.Info("the cluster knows this node's new address", "old", s.Address, "new", m.address())
 }
 
-// joinVia sets the member to join at. Gossip need not see it.
-func (m *Manager) joinVia(address string) {
+// setJoinAddress sets the member to join at. Gossip need not see it.
+func (m *Manager) setJoinAddress(address string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.via = address
 }
 
-// waiting holds the reason why a node has no cluster.
-type waiting struct {
+// waitState holds the reason why a node has no cluster.
+type waitState struct {
 	mu      sync.Mutex // guards the rest
-	wait    wait
+	reason  waitReason
 	removed bool // it was a member
 }
 
-func (w *waiting) set(what wait, removed bool) {
+func (w *waitState) set(reason waitReason, removed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.wait, w.removed = what, removed
+	w.reason, w.removed = reason, removed
 }
 
 // WasRemoved reports whether this node has found out that it was removed from its cluster.
@@ -323,12 +323,12 @@ func (m *Manager) WasRemoved() bool {
 func (m *Manager) WaitingFor() (event, advice string) {
 	m.waiting.mu.Lock()
 	defer m.waiting.mu.Unlock()
-	return m.waiting.wait.on, m.waiting.wait.next
+	return m.waiting.reason.event, m.waiting.reason.advice
 }
 
 // SeesCluster reports whether a peer has a cluster, or a node of this node's former cluster is alive.
 func (m *Manager) SeesCluster() bool {
 	own := m.identity.Get().Cluster
-	return slices.ContainsFunc(m.foundingView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
+	return slices.ContainsFunc(m.bootstrapView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
 		own != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Cluster == own })
 }

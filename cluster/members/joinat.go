@@ -21,8 +21,8 @@ import (
 var (
 	// ErrJoinSelf says that a node was asked to join its own address.
 	ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; name another node's port between nodes")
-	// ErrIsMemberOf says that a node shares its cluster with other nodes.
-	ErrIsMemberOf = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data folder")
+	// ErrAlreadyMember says that a node shares its cluster with other nodes.
+	ErrAlreadyMember = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data folder")
 	// ErrWasRemoved says that the node was removed from its cluster.
 	ErrWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data folder")
 )
@@ -32,8 +32,8 @@ var (
 // A member whose certificate is no longer trusted gets a new one. The call may be repeated. text is a
 // join token, or empty if none is needed. Errors: ErrJoinSelf, ErrIsMemberOf, ErrWasRemoved,
 // consensus.ErrRefused with the other node's reason, and those of package pki.
-func (m *Manager) JoinAt(ctx context.Context, address, text string) (string, error) {
-	token, err := parseJoinToken(text)
+func (m *Manager) JoinAt(ctx context.Context, address, tokenText string) (string, error) {
+	token, err := parseJoinToken(tokenText)
 	if err != nil {
 		return "", err
 	}
@@ -43,12 +43,12 @@ func (m *Manager) JoinAt(ctx context.Context, address, text string) (string, err
 	if m.identity.Get().Member {
 		return m.renewAt(ctx, address, token)
 	}
-	if !m.ca.IsOff() {
-		if err := m.enroller.Enrol(ctx, address, token); err != nil {
-			return "", explainEnrol(address, err)
+	if !m.ca.IsDisabled() {
+		if err := m.enroller.Enroll(ctx, address, token); err != nil {
+			return "", explainEnrollError(address, err)
 		}
 	}
-	m.joinVia(address)
+	m.setJoinAddress(address)
 	for !m.raft.IsMember() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
 			event, _ := m.WaitingFor()
@@ -59,11 +59,11 @@ func (m *Manager) JoinAt(ctx context.Context, address, text string) (string, err
 }
 
 // parseJoinToken returns nil for an empty text.
-func parseJoinToken(text string) (*pki.Token, error) {
-	if text == "" {
+func parseJoinToken(tokenText string) (*pki.Token, error) {
+	if tokenText == "" {
 		return nil, nil
 	}
-	t, err := pki.ParseToken(text)
+	t, err := pki.ParseToken(tokenText)
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, pki.Next(err))
 	}
@@ -77,8 +77,8 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 		known = known || p.Raft == address
 	}
 	if !known { // the address may be a host name; only nodes of this cluster answer
-		asking, cancel := context.WithTimeout(ctx, joinTime)
-		who, err := askWho(asking, m.client, address)
+		callCtx, cancel := context.WithTimeout(ctx, joinTimeout)
+		who, err := describeNode(callCtx, m.client, address)
 		cancel()
 		if who.ID == m.self {
 			return "", ErrJoinSelf
@@ -91,28 +91,28 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 		return "", ErrWasRemoved
 	case known && m.raft.HasQuorum():
 		return fmt.Sprintf("nothing to do: this node is a member of cluster %s already", m.identity.Get().Cluster), nil
-	case m.ca.IsOff() || token == nil:
-		return "", fmt.Errorf("%w (%s)", ErrIsMemberOf, m.identity.Get().Cluster)
+	case m.ca.IsDisabled() || token == nil:
+		return "", fmt.Errorf("%w (%s)", ErrAlreadyMember, m.identity.Get().Cluster)
 	}
-	err := m.enroller.Enrol(ctx, address, token)
+	err := m.enroller.Enroll(ctx, address, token)
 	if errors.Is(err, transport.ErrOtherCluster) {
-		return "", fmt.Errorf("%w: %w", ErrIsMemberOf, err)
+		return "", fmt.Errorf("%w: %w", ErrAlreadyMember, err)
 	}
 	if err != nil {
-		return "", explainEnrol(address, err)
+		return "", explainEnrollError(address, err)
 	}
 	return fmt.Sprintf("this node is a member of cluster %s already, and has a new certificate now", m.identity.Get().Cluster), nil
 }
 
-func explainEnrol(address string, err error) error {
+func explainEnrollError(address string, err error) error {
 	return fmt.Errorf("%w at %s: %s", consensus.ErrRefused, address, transport.WithNext(err))
 }
 
 var (
 	// ErrAdmitAddress says that an address cannot be admitted.
 	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "name a member, or the address of a new node as IP:port, as it tells it to others (--cluster.advertise-address)")
-	// ErrClusterInSight says that there is a cluster already.
-	ErrClusterInSight = model.Errorf(model.ErrInvalid, "this node has no cluster, and one of its peers has")
+	// ErrPeerHasCluster says that there is a cluster already.
+	ErrPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, and one of its peers has")
 )
 
 // Admit lets the node at an address join within the next hour, and returns what it did. A node without
@@ -133,30 +133,30 @@ func (m *Manager) Admit(ctx context.Context, who model.Actor, address string) (s
 		if err != nil {
 			return "", err
 		}
-		return m.ca.Recognise(ctx, who, id, address)
+		return m.ca.Confirm(ctx, who, id, address)
 	}
-	founded, err := m.foundAlone(ctx)
+	prefix, err := m.bootstrapAlone(ctx)
 	if err != nil {
 		return "", err
 	}
-	did, err := m.ca.AdmitAddress(ctx, who, address)
-	return founded + did, err
+	message, err := m.ca.AdmitAddress(ctx, who, address)
+	return prefix + message, err
 }
 
-// foundAlone founds a cluster of one, unless this node or a peer has a cluster.
-func (m *Manager) foundAlone(ctx context.Context) (did string, err error) {
+// bootstrapAlone founds a cluster of one, unless this node or a peer has a cluster.
+func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error) {
 	if !m.isEmpty() {
 		return "", nil
 	}
-	if step := m.foundingView().Next(); len(step.Join) > 0 {
-		return "", fmt.Errorf("%w: %s has one; admit this node there", ErrClusterInSight, step.Join[0].At)
+	if step := m.bootstrapView().Next(); len(step.Join) > 0 {
+		return "", fmt.Errorf("%w: %s has one; admit this node there", ErrPeerHasCluster, step.Join[0].Address)
 	}
 	m.mu.Lock()
-	m.lone = true
+	m.alone = true
 	m.mu.Unlock()
-	own := m.ownCluster()
-	m.identity.Change(func(to *datadir.Identity) { to.Founding = own })
-	for !m.ca.IsFounded() {
+	own := m.proposedClusterID()
+	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = own })
+	for !m.ca.IsInitialized() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval) {
 			return "", m.raft.NoQuorum(ctx.Err())
 		}
@@ -164,12 +164,12 @@ func (m *Manager) foundAlone(ctx context.Context) (did string, err error) {
 	return "this node has founded a cluster; ", nil
 }
 
-// finishTime is how long a leaving node may take to finish its notifications: the lifetime of a claim.
-const finishTime = 10 * time.Second
+// drainTimeout is how long a leaving node may take to finish its notifications: the lifetime of a claim.
+const drainTimeout = 10 * time.Second
 
-// MayLeave returns an error if this node cannot leave its cluster now. force allows it even if the
+// CheckLeave returns an error if this node cannot leave its cluster now. force allows it even if the
 // others lose their quorum. Errors: ErrNotMember, consensus.ErrRefused with the reason and what to do.
-func (m *Manager) MayLeave(force bool) error {
+func (m *Manager) CheckLeave(force bool) error {
 	cfg, _ := m.raft.Configuration()
 	self, _ := cfg.Find(m.self)
 	switch {
@@ -179,7 +179,7 @@ func (m *Manager) MayLeave(force bool) error {
 		return fmt.Errorf("%w: this node has the only vote: without it there would be no cluster left. "+
 			"To end the cluster, stop the node; to move it, let another node join first", consensus.ErrRefused)
 	case !m.raft.HasQuorum():
-		_, missing := m.voters(cfg, m.self)
+		_, missing := m.countOtherVoters(cfg, m.self)
 		return fmt.Errorf("%w: without a quorum no node can leave. Bring back %s first; "+
 			"if they are gone for good, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
 	}
@@ -193,8 +193,8 @@ func (m *Manager) MayLeave(force bool) error {
 // Leave removes this node from its cluster and returns what it did. It first finishes its
 // notifications and hands over leadership, so that no receiver is notified twice. On an error the node
 // stays a member. Errors: those of MayLeave, *consensus.NoQuorumError.
-func (m *Manager) Leave(ctx context.Context, force bool) (did string, err error) {
-	if err := m.MayLeave(force); err != nil {
+func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
+	if err := m.CheckLeave(force); err != nil {
 		return "", err
 	}
 	m.peers.SetDraining(true)
@@ -203,25 +203,25 @@ func (m *Manager) Leave(ctx context.Context, force bool) (did string, err error)
 			m.peers.SetDraining(false)
 		}
 	}()
-	m.finish(ctx)
+	m.awaitDrained(ctx)
 	if m.raft.Leads() {
 		if err := m.TransferLeadership(ctx, ""); err != nil {
 			return "", fmt.Errorf("have another node lead: %w", err)
 		}
 	}
-	return m.ChangeMember(ctx, MemberChange{Op: OpRemove, Node: m.self, Force: force})
+	return m.ChangeMember(ctx, Change{Op: OpRemove, Node: m.self, Force: force})
 }
 
-// finish waits until this node has no claim any more, and nothing to merge.
-func (m *Manager) finish(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, finishTime)
+// awaitDrained waits until this node has no claim any more, and nothing to merge.
+func (m *Manager) awaitDrained(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	for (isSending(m.opts.Machine.View(), m.self) || m.opts.PendingOverlays() > 0) && clock.Sleep(ctx, consensus.QuorumInterval) {
+	for (hasClaim(m.opts.Machine.View(), m.self) || m.opts.PendingOverlays() > 0) && clock.Sleep(ctx, consensus.QuorumInterval) {
 	}
 }
 
-// isSending reports whether a node has a claim.
-func isSending(v *fsm.View, id model.NodeID) bool {
+// hasClaim reports whether a node has a claim.
+func hasClaim(v *fsm.View, id model.NodeID) bool {
 	for e := range v.Claims() {
 		if e.Claim != nil && e.Claim.Node == id {
 			return true

@@ -28,18 +28,18 @@ import (
 //     there on it joins like any new node.
 
 const (
-	// prepareTime is the timeout of step 1.
-	prepareTime = 15 * time.Second
-	// expectTime is how long a leader waits for a node that passed step 1. Meanwhile the leader does
+	// prepareTimeout is the timeout of step 1.
+	prepareTimeout = 15 * time.Second
+	// expectedTTL is how long a leader waits for a node that passed step 1. Meanwhile the leader does
 	// not join another cluster itself.
-	expectTime = time.Minute
+	expectedTTL = time.Minute
 	// maxExpected bounds the nodes that a leader waits for.
 	maxExpected = 64
 )
 
 var (
-	// ErrClusteringOff reports that a node has no cluster port.
-	ErrClusteringOff = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
+	// ErrClusteringDisabled reports that a node has no cluster port.
+	ErrClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
 
 	errJoiningOther = transport.Refuse("that node is joining another cluster itself; join a member of that cluster instead")
 )
@@ -65,7 +65,7 @@ type expectedNode struct {
 func (m *Manager) IsAlone() bool {
 	cfg, _ := m.raft.Configuration()
 	if len(cfg.Servers) == 0 {
-		return !m.identity.Get().Member && m.bootstrapsAlone()
+		return !m.identity.Get().Member && m.shouldBootstrapAlone()
 	}
 	return len(cfg.Servers) == 1 && cfg.Has(m.self)
 }
@@ -82,13 +82,13 @@ func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir
 	case err != nil:
 		return datadir.Join{}, err
 	case m.peers.Gossip() == nil:
-		return datadir.Join{}, ErrClusteringOff
+		return datadir.Join{}, ErrClusteringDisabled
 	case m.peers.IsOwnAddress(r.Address):
 		return datadir.Join{}, ErrJoinSelf
 	case !m.IsAlone():
-		return datadir.Join{}, ErrIsMemberOf
+		return datadir.Join{}, ErrAlreadyMember
 	}
-	ctx, cancel := context.WithTimeout(ctx, prepareTime)
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	select {
 	case <-m.opts.Ready:
@@ -102,14 +102,14 @@ func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir
 	if j.Node, err = m.nextID(); err != nil {
 		return datadir.Join{}, err
 	}
-	target, err := m.applyTo(ctx, &j, token)
+	target, err := m.requestAdmission(ctx, &j, token)
 	switch {
 	case errors.Is(err, enroll.ErrSelf):
 		return datadir.Join{}, fmt.Errorf("%w (if that is another machine, its data directory is a copy of this node's: empty one of the two)", ErrJoinSelf)
 	case errors.Is(err, enroll.ErrOwnCluster):
 		return datadir.Join{}, fmt.Errorf("%w at %s: %w, but is not a member; see `tocsin help recover`", consensus.ErrRefused, r.Address, err)
 	case err != nil:
-		return datadir.Join{}, fmt.Errorf("%w; this node is unchanged", explainEnrol(r.Address, err))
+		return datadir.Join{}, fmt.Errorf("%w; this node is unchanged", explainEnrollError(r.Address, err))
 	}
 	return j, m.commitJoin(j, target)
 }
@@ -117,34 +117,34 @@ func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir
 // nextID returns the ID under which this node joins another cluster. Retries use the same ID,
 // because a single-use join token and an admitted address are bound to the first ID that uses them.
 func (m *Manager) nextID() (model.NodeID, error) {
-	m.identity.Change(func(to *datadir.Identity) {
-		if to.Next == "" {
-			to.Next = datadir.NewNodeID()
+	m.identity.Update(func(to *datadir.Identity) {
+		if to.NextID == "" {
+			to.NextID = datadir.NewNodeID()
 		}
 	})
-	return m.identity.Get().Next, m.identity.Save()
+	return m.identity.Get().NextID, m.identity.Save()
 }
 
-// applyTo enrols in the cluster at j.Address and asks its leader whether it would add this node. It
+// requestAdmission enrols in the cluster at j.Address and asks its leader whether it would add this node. It
 // completes j and returns the cluster's ID.
-func (m *Manager) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token) (model.ClusterID, error) {
-	trust, credentials, err := m.enroller.EnrolElsewhere(ctx, j.Address, token, j.Node)
+func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *pki.Token) (model.ClusterID, error) {
+	trust, credentials, err := m.enroller.EnrollElsewhere(ctx, j.Address, token, j.Node)
 	if err != nil {
 		return "", err
 	}
 	j.Credentials = credentials
 	client := m.guestClient(j.Node, trust)
 	defer client.Close()
-	who, err := askWho(ctx, client, j.Address)
+	node, err := describeNode(ctx, client, j.Address)
 	own := m.identity.Get().Cluster
 	switch {
 	case err != nil:
 		return "", err
-	case who.ID == m.self:
+	case node.ID == m.self:
 		return "", enroll.ErrSelf
-	case who.Cluster == own:
+	case node.Cluster == own:
 		return "", enroll.ErrOwnCluster
-	case who.Cluster == "":
+	case node.Cluster == "":
 		return "", errors.New("the node there is not a member of a cluster")
 	}
 	body, err := json.Marshal(joinCheck{
@@ -154,15 +154,15 @@ func (m *Manager) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token
 	if err != nil {
 		return "", err
 	}
-	if who.Address == m.address() {
-		return "", pki.WithAdvice(fmt.Errorf("both nodes advertise the address %s", who.Address), adviseAddress)
+	if node.Address == m.address() {
+		return "", pki.WithAdvice(fmt.Errorf("both nodes advertise the address %s", node.Address), adviseAddress)
 	}
 	// Use the advertised address, as this node will once it is a member.
-	response, err := client.Call(ctx, who.Address, transport.KindCheckJoin, body)
+	response, err := client.Call(ctx, node.Address, transport.KindCheckJoin, body)
 	refusal, refused := errors.AsType[*transport.Refusal](err)
 	switch {
 	case err != nil && !refused:
-		return "", pki.WithAdvice(fmt.Errorf("the node there advertises %s: %w", who.Address, err), adviseAddress)
+		return "", pki.WithAdvice(fmt.Errorf("the node there advertises %s: %w", node.Address, err), adviseAddress)
 	case refused && refusal.Verdict == transport.VerdictNotLeader && refusal.Text == "":
 		return "", errors.New("the cluster has no leader; start its missing members")
 	case refused && refusal.Verdict == transport.VerdictNotLeader:
@@ -171,7 +171,7 @@ func (m *Manager) applyTo(ctx context.Context, j *datadir.Join, token *pki.Token
 	if err != nil {
 		return "", err
 	}
-	return who.Cluster, json.Unmarshal(response, &j.Gossip)
+	return node.Cluster, json.Unmarshal(response, &j.Gossip)
 }
 
 const adviseAddress = "open the cluster port in the firewall, or restart the node with --cluster.advertise-address=IP:PORT"
@@ -190,22 +190,22 @@ func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Clie
 	return &transport.Client{Dial: port.DialRPC}
 }
 
-func askWho(ctx context.Context, client *transport.Client, address string) (who bootstrap.Node, err error) {
+func describeNode(ctx context.Context, client *transport.Client, address string) (node bootstrap.Node, err error) {
 	b, err := client.Call(ctx, address, transport.KindWho, nil)
 	if err != nil {
-		return who, err
+		return node, err
 	}
-	return who, json.Unmarshal(b, &who)
+	return node, json.Unmarshal(b, &node)
 }
 
 // commitJoin writes j, unless another node has joined this one meanwhile or is about to.
 func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	if !m.IsAlone() {
-		return ErrIsMemberOf
+		return ErrAlreadyMember
 	}
-	m.forgetExpected()
+	m.pruneExpected()
 	for _, e := range m.expected {
 		// If two nodes join each other, each expects the other. The greater cluster ID moves.
 		if e.from != target || m.identity.Get().Cluster < target {
@@ -218,12 +218,12 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	}
 	m.departing = true
 	// If the old data directory is ever restored, it must not join under the same ID again.
-	m.identity.Change(func(to *datadir.Identity) { to.Next = "" })
+	m.identity.Update(func(to *datadir.Identity) { to.NextID = "" })
 	return nil
 }
 
-// forgetExpected drops the nodes that did not join in time. The caller must hold m.turn.
-func (m *Manager) forgetExpected() {
+// pruneExpected drops the nodes that did not join in time. The caller must hold m.turn.
+func (m *Manager) pruneExpected() {
 	for id, e := range m.expected {
 		if time.Now().After(e.until) {
 			delete(m.expected, id)
@@ -231,8 +231,8 @@ func (m *Manager) forgetExpected() {
 	}
 }
 
-// takeJoinCheck reports whether takeJoin would add a node, without adding it.
-func (m *Manager) takeJoinCheck(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+// handleJoinCheck reports whether takeJoin would add a node, without adding it.
+func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var c joinCheck
 	if err := json.Unmarshal(body, &c); err != nil || c.ID == "" || c.Address == "" {
 		return nil, transport.Refuse("malformed request to join")
@@ -240,21 +240,21 @@ func (m *Manager) takeJoinCheck(ctx context.Context, t *consensus.Term, body []b
 	if c.Label != m.opts.ClusterLabel {
 		return nil, transport.Refuse("the cluster has --cluster.label=%q, and the joining node has %q", m.opts.ClusterLabel, c.Label)
 	}
-	if err := m.checkCommands(c.joinRequest); err != nil {
+	if err := m.checkCommandVersion(c.joinRequest); err != nil {
 		return nil, err
 	}
-	if err := m.enroller.Reach(ctx, c.Address); err != nil {
+	if err := m.enroller.CheckReachable(ctx, c.Address); err != nil {
 		return nil, transport.Refuse("the leader cannot reach the joining node at %s: %v; %s", c.Address, err, adviseAddress)
 	}
 	for _, s := range t.Configuration().Servers {
 		switch {
 		case s.ID == c.ID:
 			return nil, transport.Refuse("node %s is a member already; remove it with `tocsin raft remove-peer`", c.ID)
-		case s.Address == c.Address && (s.ID == m.self || m.peers.Answers(ctx, s.ID, s.Address)):
+		case s.Address == c.Address && (s.ID == m.self || m.peers.IsReachable(ctx, s.ID, s.Address)):
 			return nil, transport.Refuse("member %s is alive at the joining node's address %s", s.ID, s.Address)
 		}
 	}
-	if err := m.expect(c); err != nil {
+	if err := m.addExpected(c); err != nil {
 		return nil, err
 	}
 	var gossip []string
@@ -266,17 +266,17 @@ func (m *Manager) takeJoinCheck(ctx context.Context, t *consensus.Term, body []b
 	return json.Marshal(gossip)
 }
 
-// expect keeps this node in its cluster until the node of c has joined.
-func (m *Manager) expect(c joinCheck) error {
-	m.turn.Lock()
-	defer m.turn.Unlock()
-	m.forgetExpected()
+// addExpected keeps this node in its cluster until the node of c has joined.
+func (m *Manager) addExpected(c joinCheck) error {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	m.pruneExpected()
 	switch {
 	case m.departing:
 		return errJoiningOther
 	case len(m.expected) >= maxExpected:
 		return transport.Refuse("too many nodes are joining; retry in a minute")
 	}
-	m.expected[c.ID] = expectedNode{name: c.Name, from: c.From, until: time.Now().Add(expectTime)}
+	m.expected[c.ID] = expectedNode{name: c.Name, from: c.From, until: time.Now().Add(expectedTTL)}
 	return nil
 }

@@ -13,40 +13,40 @@ import (
 	"tocsin/fsm/model"
 )
 
-// duties are the changes that the leader makes by itself. One goroutine runs them in turn, each with a
+// autopilot are the changes that the leader makes by itself. One goroutine runs them in turn, each with a
 // timeout. Requests of operators and new nodes run in between: see membership.turn.
-type duties struct {
+type autopilot struct {
 	m    *Manager
 	term *consensus.Term
 
-	// checks counts how often a node without a vote has shown in a row that it has caught up.
-	checks map[model.NodeID]int
-	// absent is since when members with the name of a new one do not answer.
-	absent map[model.NodeID]time.Time
-	// gone is since when each dead member has been dead.
-	gone map[model.NodeID]time.Time
-	// better is since when another voter reaches more of the others than this node.
-	better time.Time
+	// caughtUpCount counts how often a node without a vote has shown in a row that it has caught up.
+	caughtUpCount map[model.NodeID]int
+	// unreachableSince is since when members with the name of a new one do not answer.
+	unreachableSince map[model.NodeID]time.Time
+	// deadSince is since when each dead member has been dead.
+	deadSince map[model.NodeID]time.Time
+	// betterLeaderSince is since when another voter reaches more of the others than this node.
+	betterLeaderSince time.Time
 }
 
-// Lead runs the duties until the term ends.
-func (m *Manager) Lead(t *consensus.Term) {
-	l := duties{
+// RunAutopilot runs the duties until the term ends.
+func (m *Manager) RunAutopilot(t *consensus.Term) {
+	a := autopilot{
 		m: m, term: t,
-		checks: make(map[model.NodeID]int), absent: make(map[model.NodeID]time.Time), gone: make(map[model.NodeID]time.Time),
+		caughtUpCount: make(map[model.NodeID]int), unreachableSince: make(map[model.NodeID]time.Time), deadSince: make(map[model.NodeID]time.Time),
 	}
-	m.settleRemovals(t.Context(), t)
+	m.recordPendingRemovals(t.Context(), t)
 	began := time.Now()
 	due := []struct {
 		after, every time.Duration
 		do           func(ctx context.Context)
 		next         time.Time
 	}{
-		{every: promoteInterval, do: l.promoteNext},
-		{every: versionsInterval, do: l.raiseVersion},
-		{every: balanceInterval, do: l.balance, after: balanceDelay},
-		{every: balanceInterval, do: l.resignIfOutvoted},
-		{every: cleanupInterval, do: l.cleanUp, after: cleanupInterval},
+		{every: promoteInterval, do: a.promoteNext},
+		{every: versionsInterval, do: a.raiseVersion},
+		{every: rebalanceInterval, do: a.rebalance, after: firstRebalanceDelay},
+		{every: rebalanceInterval, do: a.resignIfOutvoted},
+		{every: cleanupInterval, do: a.cleanUp, after: cleanupInterval},
 	}
 	for clock.Sleep(t.Context(), promoteInterval) {
 		for i := range due {
@@ -79,20 +79,20 @@ func (m *Manager) memberVersions() []memberVersion {
 	view := m.opts.Machine.View()
 	var out []memberVersion
 	for _, s := range cfg.Servers {
-		k := memberVersion{id: s.ID}
-		if r, ok := view.Node(k.id); ok {
-			k.name, k.version, k.commands = r.Name, r.Version, r.Commands
+		v := memberVersion{id: s.ID}
+		if r, ok := view.Node(v.id); ok {
+			v.name, v.version, v.commands = r.Name, r.Version, r.Commands
 		}
-		if peer, ok := m.peers.Member(k.id); ok && peer.Alive && peer.Commands > 0 {
-			k.name, k.version, k.commands = peer.Name, peer.Version, peer.Commands
+		if peer, ok := m.peers.Member(v.id); ok && peer.Alive && peer.Commands > 0 {
+			v.name, v.version, v.commands = peer.Name, peer.Version, peer.Commands
 		}
-		if k.commands == 0 { // gossip has not met it yet, or takes it for dead
-			k.commands = m.census.answerOf(k.id).Commands
+		if v.commands == 0 { // gossip has not met it yet, or takes it for dead
+			v.commands = m.discovery.lastResponse(v.id).Commands
 		}
-		if k.id == m.self {
-			k.name, k.version, k.commands = m.opts.Name, m.opts.Version, m.opts.Machine.Knows()
+		if v.id == m.self {
+			v.name, v.version, v.commands = m.opts.Name, m.opts.Version, m.opts.Machine.Knows()
 		}
-		out = append(out, k)
+		out = append(out, v)
 	}
 	return out
 }
@@ -101,31 +101,31 @@ func (m *Manager) memberVersions() []memberVersion {
 // one is not known.
 func (m *Manager) commonVersion() uint32 {
 	common := m.opts.Machine.Knows()
-	for _, k := range m.memberVersions() {
-		common = min(common, k.commands)
+	for _, v := range m.memberVersions() {
+		common = min(common, v.commands)
 	}
 	return common
 }
 
 // raiseVersion raises the cluster's command version when all members know a newer one.
-func (l *duties) raiseVersion(ctx context.Context) {
+func (a *autopilot) raiseVersion(ctx context.Context) {
 	// No member may join between the check and the proposal.
-	l.m.turn.Lock()
-	defer l.m.turn.Unlock()
-	have, common := l.m.opts.Machine.View().MinVersion(), l.m.commonVersion()
+	a.m.changeMu.Lock()
+	defer a.m.changeMu.Unlock()
+	have, common := a.m.opts.Machine.View().MinVersion(), a.m.commonVersion()
 	if common <= have {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	if _, err := l.term.Propose(ctx, command.SetMinVersion{Version: common}); err != nil {
-		if l.term.Context().Err() == nil {
-			l.m.log.Warn("raising the cluster's command version failed; it will be tried again", "err", err)
+	if _, err := a.term.Propose(ctx, command.SetMinVersion{Version: common}); err != nil {
+		if a.term.Context().Err() == nil {
+			a.m.log.Warn("raising the cluster's command version failed; it will be tried again", "err", err)
 		}
 		return
 	}
 	if have > 0 {
-		l.m.log.Info("every node of the cluster knows the newer commands: they are used from now on", "from", have, "to", common)
+		a.m.log.Info("every node of the cluster knows the newer commands: they are used from now on", "from", have, "to", common)
 	}
 }
 
@@ -133,24 +133,24 @@ func (l *duties) raiseVersion(ctx context.Context) {
 
 // HandOver has another node lead before this one stops.
 func (m *Manager) HandOver(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	m.awaitNextVoters(ctx)
 	m.raft.HandOver(ctx)
 }
 
-// handOverTime is the timeout of handOver.
-const handOverTime = 4 * time.Second
+// handOverTimeout is the timeout of handOver.
+const handOverTimeout = 4 * time.Second
 
 // awaitNextVoters waits until recently added nodes have their votes, if the remaining voters would have
 // no quorum otherwise.
 func (m *Manager) awaitNextVoters(ctx context.Context) {
 	for m.raft.Leads() {
 		cfg, _ := m.raft.Configuration()
-		if voters, stay := m.votersLeft(); stay > voters/2 {
+		if voters, remaining := m.countRemainingVoters(); remaining > voters/2 {
 			return
 		}
-		if !slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return !s.Voter && m.wantsVote(s.ID) }) {
+		if !slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return !s.Voter && m.isPromotable(s.ID) }) {
 			return
 		}
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
@@ -159,23 +159,23 @@ func (m *Manager) awaitNextVoters(ctx context.Context) {
 	}
 }
 
-// votersLeft is how many voters there are, and how many are alive when this node has stopped.
-func (m *Manager) votersLeft() (voters, stay int) {
+// countRemainingVoters is how many voters there are, and how many are alive when this node has stopped.
+func (m *Manager) countRemainingVoters() (voters, remaining int) {
 	for _, id := range m.raft.Voters() {
 		voters++
 		if peer, ok := m.peers.Member(id); id != m.self && ok && peer.Alive && !peer.Is(gossip.FlagDraining) {
-			stay++
+			remaining++
 		}
 	}
-	return voters, stay
+	return voters, remaining
 }
 
 // WarnQuorumLost logs that the remaining nodes have no quorum. If all stop at the same time, as on one
 // machine, it logs nothing.
 func (m *Manager) WarnQuorumLost() {
-	if voters, stay := m.votersLeft(); stay > 0 && stay <= voters/2 {
+	if voters, remaining := m.countRemainingVoters(); remaining > 0 && remaining <= voters/2 {
 		m.log.Warn("the nodes that stay behind have no quorum until this one or another is back: they page, but silences last an hour at most, and the configuration cannot be changed",
-			"voters", voters, "staying", stay)
+			"voters", voters, "staying", remaining)
 	}
 }
 
@@ -183,61 +183,61 @@ func (m *Manager) WarnQuorumLost() {
 // cannot reach a follower, that follower has no quorum although it reaches all other nodes.
 // So a leader hands over to a voter that reaches more voters than it does.
 const (
-	balanceInterval = time.Second
-	// balanceAfter is how long another voter must have reached more: longer than a restart of
+	rebalanceInterval = time.Second
+	// rebalanceDelay is how long another voter must have reached more: longer than a restart of
 	// the unreachable node takes, shorter than --cluster.peer-timeout.
-	balanceAfter = 3 * time.Second
-	// balancePause is the least time between two handovers for this reason.
-	balancePause = 30 * time.Second
-	// balanceDelay is for how long a new leader does not know yet which nodes it reaches: as long as a
+	rebalanceDelay = 3 * time.Second
+	// minTransferInterval is the least time between two handovers for this reason.
+	minTransferInterval = 30 * time.Second
+	// firstRebalanceDelay is for how long a new leader does not know yet which nodes it reaches: as long as a
 	// probe is valid, because a node that does not answer may not have been probed yet.
-	balanceDelay = peers.ProbeValidFor
-	// balanceTime bounds one handover.
-	balanceTime = 4 * time.Second
+	firstRebalanceDelay = peers.ProbeTTL
+	// rebalanceTimeout bounds one handover.
+	rebalanceTimeout = 4 * time.Second
 )
 
-// balance transfers leadership to a voter that reaches more voters than this node, if there is one.
-func (l *duties) balance(ctx context.Context) {
-	better := l.m.peers.BetterPlaced()
-	if better == "" || l.m.opts.IsOutvoted(better) {
-		l.better = time.Time{}
+// rebalance transfers leadership to a voter that reaches more voters than this node, if there is one.
+func (a *autopilot) rebalance(ctx context.Context) {
+	better := a.m.peers.BetterLeader()
+	if better == "" || a.m.opts.IsOutvoted(better) {
+		a.betterLeaderSince = time.Time{}
 		return
 	}
-	if l.better.IsZero() {
-		l.better = time.Now()
+	if a.betterLeaderSince.IsZero() {
+		a.betterLeaderSince = time.Now()
 	}
-	if time.Since(l.better) < balanceAfter || !l.mayBalance() {
+	if time.Since(a.betterLeaderSince) < rebalanceDelay || !a.allowTransfer() {
 		return
 	}
-	l.m.log.Warn("this node does not reach all voters; one that reaches more is to lead", "node", better)
-	ctx, cancel := context.WithTimeout(ctx, balanceTime)
+	a.m.log.Warn("this node does not reach all voters; one that reaches more is to lead", "node", better)
+	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 	defer cancel()
-	if err := l.term.Transfer(ctx, better); err != nil && l.term.Context().Err() == nil {
-		l.m.log.Warn("another node could not be made leader", "node", better, "err", err)
+	if err := a.term.Transfer(ctx, better); err != nil && a.term.Context().Err() == nil {
+		a.m.log.Warn("another node could not be made leader", "node", better, "err", err)
 	}
 }
 
-// mayBalance reports whether the last such handover is long enough ago, and records a new one.
-func (l *duties) mayBalance() bool {
-	l.m.mu.Lock()
-	defer l.m.mu.Unlock()
-	if !l.m.balanced.IsZero() && time.Since(l.m.balanced) < balancePause {
+// allowTransfer reports whether the last such handover is long enough ago, and records a new one.
+func (a *autopilot) allowTransfer() bool {
+	a.m.mu.Lock()
+	defer a.m.mu.Unlock()
+	if !a.m.lastRebalance.IsZero() && time.Since(a.m.lastRebalance) < minTransferInterval {
 		return false
 	}
-	l.m.balanced = time.Now()
+	a.m.lastRebalance = time.Now()
 	return true
 }
 
 // resignIfOutvoted transfers leadership if this node's state differs from the majority's. A leader's
 // state decides the results of writes, and reaches other nodes in snapshots.
-func (l *duties) resignIfOutvoted(ctx context.Context) {
-	if !l.m.opts.IsOutvoted(l.m.self) || !l.mayBalance() {
+func (a *autopilot) resignIfOutvoted(ctx context.Context) {
+	if !a.m.opts.IsOutvoted(a.m.self) || !a.allowTransfer() {
 		return
 	}
-	l.m.log.Warn("Transferring leadership because this node's state differs from the majority's")
-	ctx, cancel := context.WithTimeout(ctx, balanceTime)
+	a.m.log.Warn("Transferring leadership because this node's state differs from the majority's")
+	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 	defer cancel()
-	if err := l.term.Transfer(ctx, ""); err != nil && l.term.Context().Err() == nil {
-		l.m.log.Warn("Failed to transfer leadership", "err", err)
+	if err := a.term.Transfer(ctx, ""); err != nil && a.term.Context().Err() == nil {
+		a.m.log.Warn("Failed to transfer leadership", "err", err)
 	}
 }

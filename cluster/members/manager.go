@@ -40,7 +40,7 @@ type Options struct {
 	ElectionTimeout time.Duration
 
 	Machine  *fsm.Machine
-	Identity *datadir.Keeper
+	Identity *datadir.IdentityStore
 	Files    consensus.Files
 	Dialer   transport.Dialer
 	Port     *transport.Port
@@ -68,30 +68,30 @@ type Manager struct {
 	opts     Options
 	self     model.NodeID
 	log      *slog.Logger
-	identity *datadir.Keeper
+	identity *datadir.IdentityStore
 	client   *transport.Client
 	raft     *consensus.Raft
 	peers    *peers.Peers
 	ca       *enroll.CA
 	enroller *enroll.Client
 
-	waiting waiting
-	census  census
-	// enrolPause grows with each failed attempt to get a certificate. Only seek uses it.
-	enrolPause time.Duration
-	// turn is held while members are changed: one change at a time.
-	turn consensus.ChanMutex
+	waiting   waitState
+	discovery discovery
+	// enrollDelay grows with each failed attempt to get a certificate. Only seek uses it.
+	enrollDelay time.Duration
+	// changeMu is held while members are changed: one change at a time.
+	changeMu consensus.ChanMutex
 	// expected holds the nodes that are about to join this cluster. departing is set once this node
 	// is committed to joining another. Both are guarded by turn.
 	expected  map[model.NodeID]expectedNode
 	departing bool
 
-	mu       sync.Mutex      // guards the rest
-	own      model.ClusterID // see ownCluster; new at each start
-	promise  promise
-	via      string    // a member to join at, seen by gossip or not
-	lone     bool      // may form a cluster alone
-	balanced time.Time // when it last transferred leadership to a node that is better suited
+	mu            sync.Mutex      // guards the rest
+	proposedID    model.ClusterID // see ownCluster; new at each start
+	promise       promise
+	via           string    // a member to join at, seen by gossip or not
+	alone         bool      // may form a cluster alone
+	lastRebalance time.Time // when it last transferred leadership to a node that is better suited
 }
 
 // New returns a Manager. Nothing runs before Run.
@@ -99,14 +99,14 @@ func New(opts Options) *Manager {
 	return &Manager{
 		opts: opts, self: opts.Self, log: opts.Logger, identity: opts.Identity, client: opts.Client,
 		raft: opts.Raft, peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller,
-		census: census{peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller, client: opts.Client},
-		turn:   consensus.NewChanMutex(), expected: make(map[model.NodeID]expectedNode),
-		own: model.ClusterID(uuid.NewString()), via: opts.Join.Address, lone: opts.BootstrapAlone,
+		discovery: discovery{peers: opts.Peers, ca: opts.CA, enroller: opts.Enroller, client: opts.Client},
+		changeMu:  consensus.NewChanMutex(), expected: make(map[model.NodeID]expectedNode),
+		proposedID: model.ClusterID(uuid.NewString()), via: opts.Join.Address, alone: opts.BootstrapAlone,
 	}
 }
 
-// changeTime bounds a change that the leader makes by itself.
-const changeTime = 5 * time.Second
+// changeTimeout bounds a change that the leader makes by itself.
+const changeTimeout = 5 * time.Second
 
 // address is where others reach this node.
 func (m *Manager) address() string { return m.peers.Address(m.self) }
@@ -137,17 +137,17 @@ func (m *Manager) FindPeer(idOrName string) (model.NodeID, error) {
 // AddPeer adds a member at a Raft address, or changes a member's address. A new member has no vote
 // until it has caught up. Errors: *consensus.NoQuorumError, consensus.ErrRefused.
 func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress string) error {
-	body, err := json.Marshal(joinRequest{ID: id, Address: raftAddress, Cluster: m.identity.Get().Cluster, Commands: m.commandsOf(id)})
+	body, err := json.Marshal(joinRequest{ID: id, Address: raftAddress, Cluster: m.identity.Get().Cluster, Commands: m.commandVersionOf(id)})
 	if err != nil {
 		return err
 	}
-	_, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.takeJoin)
+	_, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.handleJoin)
 	return err
 }
 
-// commandsOf returns the command version of a node that is added by hand. The node cannot be asked
+// commandVersionOf returns the command version of a node that is added by hand. The node cannot be asked
 // before it is a member, so the version comes from gossip, or is assumed to be the cluster's.
-func (m *Manager) commandsOf(id model.NodeID) uint32 {
+func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
 	if peer, ok := m.peers.Member(id); ok && peer.Commands > 0 {
 		return peer.Commands
 	}
@@ -159,14 +159,14 @@ func (m *Manager) commandsOf(id model.NodeID) uint32 {
 // the old one is elected once more. Errors: *consensus.NoQuorumError, consensus.ErrUnknownPeer,
 // consensus.ErrRefused.
 func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, transferTime)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	old, _ := m.raft.Leader()
 	for {
 		if cfg, up := m.raft.Configuration(); up && to != "" && !cfg.IsVoter(to) {
 			return fmt.Errorf("transfer leadership to %s: %w", to, consensus.ErrUnknownPeer)
 		}
-		if _, err := m.raft.AskLeader(ctx, transport.KindTransfer, []byte(to), m.takeTransfer); err != nil {
+		if _, err := m.raft.AskLeader(ctx, transport.KindTransfer, []byte(to), m.handleTransfer); err != nil {
 			return err
 		}
 		for end := time.Now().Add(2 * m.opts.ElectionTimeout); time.Now().Before(end); {
@@ -174,55 +174,55 @@ func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error
 			if now != "" && (to == "" && now != old || now == to) && m.peers.Quorum().Held {
 				return nil
 			}
-			if !clock.Sleep(ctx, transferLook) {
+			if !clock.Sleep(ctx, transferPollInterval) {
 				return m.raft.NoQuorum(errors.New("leadership was handed over, but the new leader was not heard of yet"))
 			}
 		}
 	}
 }
 
-// transferTime is the timeout of a leadership transfer; transferLook is how often its result is
+// transferTimeout is the timeout of a leadership transfer; transferLook is how often its result is
 // polled.
 const (
-	transferTime = 5 * time.Second
-	transferLook = 20 * time.Millisecond
+	transferTimeout      = 5 * time.Second
+	transferPollInterval = 20 * time.Millisecond
 )
 
 // Handle handles another node's requests about members. ok is false for all other requests.
-func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (answer []byte, ok bool, err error) {
-	take := map[uint8]func(context.Context, *consensus.Term, []byte) ([]byte, error){
-		transport.KindJoin: m.takeJoin, transport.KindTransfer: m.takeTransfer, transport.KindChangeMember: m.takeChange,
-		transport.KindCheckJoin: m.takeJoinCheck,
+func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
+	handler := map[uint8]func(context.Context, *consensus.Term, []byte) ([]byte, error){
+		transport.KindJoin: m.handleJoin, transport.KindTransfer: m.handleTransfer, transport.KindChangeMember: m.handleChange,
+		transport.KindCheckJoin: m.handleJoinCheck,
 	}[kind]
 	switch t := m.raft.Term(); {
 	case kind == transport.KindForm: // of a node that has the operator's certificate
-		var f bootstrap.Founders
+		var f bootstrap.Proposal
 		if json.Unmarshal(body, &f) != nil {
 			return nil, true, transport.Refuse("malformed list of founders")
 		}
-		return nil, true, m.PromiseTo(f)
+		return nil, true, m.Promise(f)
 	case kind == transport.KindWho:
-		answer, err = json.Marshal(m.Who())
-		return answer, true, err
-	case take == nil:
+		response, err = json.Marshal(m.Describe())
+		return response, true, err
+	case handler == nil:
 		return nil, false, nil
 	case t == nil:
 		return nil, true, m.raft.NotLeader()
 	default:
-		answer, err = take(ctx, t, body)
-		return answer, true, err
+		response, err = handler(ctx, t, body)
+		return response, true, err
 	}
 }
 
-func (m *Manager) takeTransfer(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+func (m *Manager) handleTransfer(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	if to := model.NodeID(body); to != m.self {
 		return nil, t.Transfer(ctx, to)
 	}
 	return nil, nil // it leads already
 }
 
-// takeJoin adds a node, or changes its address. It is idempotent.
-func (m *Manager) takeJoin(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+// handleJoin adds a node, or changes its address. It is idempotent.
+func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var j joinRequest
 	if err := json.Unmarshal(body, &j); err != nil || j.ID == "" || j.Address == "" {
 		return nil, transport.Refuse("malformed request to join")
@@ -230,11 +230,11 @@ func (m *Manager) takeJoin(ctx context.Context, t *consensus.Term, body []byte) 
 	if own := m.identity.Get().Cluster; j.Cluster != "" && j.Cluster != own {
 		return nil, transport.Refuse("this is cluster %s, not %s", own, j.Cluster)
 	}
-	m.turn.Lock()
-	defer m.turn.Unlock()
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	cfg := t.Configuration()
 	if s, ok := cfg.Find(j.ID); ok {
-		return nil, m.readdress(ctx, t, s, j.Address)
+		return nil, m.setAddress(ctx, t, s, j.Address)
 	}
 	if m.departing {
 		return nil, errJoiningOther
@@ -242,16 +242,16 @@ func (m *Manager) takeJoin(ctx context.Context, t *consensus.Term, body []byte) 
 	if j.Member && m.ca.IsRemoved(j.ID) { // without TLS the port lets it in
 		return nil, transport.Refuse("%v", ErrWasRemoved)
 	}
-	if err := m.checkCommands(j); err != nil {
+	if err := m.checkCommandVersion(j); err != nil {
 		return nil, err
 	}
-	if err := m.makeRoom(ctx, t, cfg, j); err != nil {
+	if err := m.removeReplaced(ctx, t, cfg, j); err != nil {
 		return nil, err
 	}
 	if err := m.ca.SetRemoved(ctx, t, j.ID, false); err != nil {
 		return nil, err
 	}
-	m.identity.Change(func(to *datadir.Identity) { to.Others = true })
+	m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
 	if err := m.identity.Save(); err != nil {
 		return nil, &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
 	}
@@ -266,16 +266,16 @@ func (m *Manager) takeJoin(ctx context.Context, t *consensus.Term, body []byte) 
 	return nil, err
 }
 
-// checkCommands refuses a node that is too old to apply the cluster's log.
-func (m *Manager) checkCommands(j joinRequest) error {
+// checkCommandVersion refuses a node that is too old to apply the cluster's log.
+func (m *Manager) checkCommandVersion(j joinRequest) error {
 	if have := m.raft.CommandVersion(); j.Commands < have {
 		return transport.Refuse("node %s knows commands up to version %d, and this cluster uses version %d: upgrade it first", j.ID, j.Commands, have)
 	}
 	return nil
 }
 
-// readdress changes a member's address and leaves its vote alone.
-func (m *Manager) readdress(ctx context.Context, t *consensus.Term, s consensus.Server, to string) error {
+// setAddress changes a member's address and leaves its vote alone.
+func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus.Server, to string) error {
 	if s.Address == to {
 		return nil
 	}
@@ -283,19 +283,19 @@ func (m *Manager) readdress(ctx context.Context, t *consensus.Term, s consensus.
 	return t.Add(ctx, s)
 }
 
-// makeRoom removes the members that j replaces: its own former ID, if it lost its log, and a dead
+// removeReplaced removes the members that j replaces: its own former ID, if it lost its log, and a dead
 // member at its address. It never removes a live member. j must answer at the address, so that a false
 // claim cannot remove a member that only restarts.
-func (m *Manager) makeRoom(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, j joinRequest) error {
+func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, j joinRequest) error {
 	for _, s := range cfg.Servers {
 		if s.ID != j.Replaces && s.Address != j.Address {
 			continue
 		}
 		peer, ok := m.peers.Member(s.ID)
-		if s.ID == m.self || ok && peer.Alive && peer.Raft == s.Address && !m.peers.TookAddress(ctx, j.ID, s.ID, s.Address) {
+		if s.ID == m.self || ok && peer.Alive && peer.Raft == s.Address && !m.peers.HasTakenAddress(ctx, j.ID, s.ID, s.Address) {
 			return transport.Refuse("node %s is alive at %s", s.ID, s.Address)
 		}
-		if !m.peers.Answers(ctx, j.ID, j.Address) {
+		if !m.peers.IsReachable(ctx, j.ID, j.Address) {
 			return transport.Refuse("node %s is a member with this address, and the new one does not answer there", s.ID)
 		}
 		if t.Configuration().IsLastVoter(s.ID) {
@@ -317,13 +317,13 @@ func (m *Manager) remove(ctx context.Context, t *consensus.Term, id model.NodeID
 		return nil // not the leader any more; the next one notes it, see settleRemovals
 	}
 	if len(t.Configuration().Servers) == 1 {
-		m.identity.Change(func(to *datadir.Identity) { to.Others = false })
+		m.identity.Update(func(to *datadir.Identity) { to.HasOthers = false })
 	}
-	return m.noteRemoved(ctx, t, id)
+	return m.recordRemoval(ctx, t, id)
 }
 
-// noteRemoved records a node's removal in the state.
-func (m *Manager) noteRemoved(ctx context.Context, t *consensus.Term, id model.NodeID) error {
+// recordRemoval records a node's removal in the state.
+func (m *Manager) recordRemoval(ctx context.Context, t *consensus.Term, id model.NodeID) error {
 	if err := m.ca.SetRemoved(ctx, t, id, true); err != nil {
 		return err
 	}
@@ -331,17 +331,17 @@ func (m *Manager) noteRemoved(ctx context.Context, t *consensus.Term, id model.N
 	return err
 }
 
-// settleRemovals records the removals that the previous leader could not, because it removed itself or
+// recordPendingRemovals records the removals that the previous leader could not, because it removed itself or
 // failed midway. Otherwise those nodes would still be trusted.
-func (m *Manager) settleRemovals(ctx context.Context, t *consensus.Term) {
-	m.turn.Lock()
-	defer m.turn.Unlock()
+func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) {
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
 	cfg := t.Configuration()
 	for node := range m.opts.Machine.View().Nodes() {
 		if cfg.Has(node.ID) {
 			continue
 		}
-		if err := m.noteRemoved(ctx, t, node.ID); err != nil {
+		if err := m.recordRemoval(ctx, t, node.ID); err != nil {
 			if ctx.Err() == nil {
 				m.log.Warn("that a node was removed cannot be noted; the next leader tries again", "node", node.ID, "err", err)
 			}

@@ -8,28 +8,28 @@ import (
 )
 
 func TestReplaced(t *testing.T) {
-	voter := func(id model.NodeID, is presence) namesake {
-		return namesake{consensus.Server{ID: id, Voter: true}, is}
+	voter := func(id model.NodeID, is presence) sameNameMember {
+		return sameNameMember{consensus.Server{ID: id, Voter: true}, is}
 	}
-	other := func(id model.NodeID, is presence) namesake {
-		return namesake{consensus.Server{ID: id}, is}
+	other := func(id model.NodeID, is presence) sameNameMember {
+		return sameNameMember{consensus.Server{ID: id}, is}
 	}
 	for name, test := range map[string]struct {
-		same []namesake
+		same []sameNameMember
 		want model.NodeID
 		wait bool
 	}{
 		"nobody has its name":               {nil, "", false},
-		"it was there before":               {[]namesake{voter("a", gone)}, "a", false},
-		"it may still be there":             {[]namesake{voter("a", silent)}, "", true},
-		"two machines have one name":        {[]namesake{voter("a", here)}, "", false},
-		"three have, and one is down":       {[]namesake{voter("a", gone), voter("b", here)}, "", false},
-		"three have, and one may be down":   {[]namesake{voter("a", silent), voter("b", here)}, "", false},
-		"one is down, another may be":       {[]namesake{voter("a", gone), voter("b", silent)}, "", true},
-		"it was, and came back in vain":     {[]namesake{other("b", gone), voter("a", gone)}, "b", false},
-		"which of two it was, nobody knows": {[]namesake{voter("a", gone), voter("b", gone)}, "", false},
+		"it was there before":               {[]sameNameMember{voter("a", presenceDead)}, "a", false},
+		"it may still be there":             {[]sameNameMember{voter("a", presenceUnreachable)}, "", true},
+		"two machines have one name":        {[]sameNameMember{voter("a", presenceAlive)}, "", false},
+		"three have, and one is down":       {[]sameNameMember{voter("a", presenceDead), voter("b", presenceAlive)}, "", false},
+		"three have, and one may be down":   {[]sameNameMember{voter("a", presenceUnreachable), voter("b", presenceAlive)}, "", false},
+		"one is down, another may be":       {[]sameNameMember{voter("a", presenceDead), voter("b", presenceUnreachable)}, "", true},
+		"it was, and came back in vain":     {[]sameNameMember{other("b", presenceDead), voter("a", presenceDead)}, "b", false},
+		"which of two it was, nobody knows": {[]sameNameMember{voter("a", presenceDead), voter("b", presenceDead)}, "", false},
 	} {
-		next, wait := replaced(test.same)
+		next, wait := chooseReplaced(test.same)
 		var got model.NodeID
 		if next != nil {
 			got = next.ID

@@ -110,8 +110,8 @@ func has(v *fsm.View, kind model.RecordKind, name string) bool {
 // again, so it begins a new epoch.
 func selfOf(v *fsm.View) model.OverlayMark {
 	self := model.OverlayMark{Origin: model.PartnerOrigin(v.Cluster())}
-	if r, ok := incarnation.Of(v); ok && !r.Generation.IsFirst() {
-		self.Epoch = uint64(r.Generation.Begun().Unix())
+	if r, ok := incarnation.FromState(v); ok && !r.Incarnation.IsFirst() {
+		self.Epoch = uint64(r.Incarnation.StartedAt().Unix())
 	}
 	return self
 }

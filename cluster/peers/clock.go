@@ -9,11 +9,11 @@ import (
 
 // The times of the clocks.
 const (
-	// settleTime bounds how long a starting node waits for the others' clocks.
-	settleTime = 2 * time.Second
-	// skewLogged is the smallest skew that is logged, skewLoggedEvery how often while it lasts.
-	skewLogged      = time.Second
-	skewLoggedEvery = 10 * time.Minute
+	// clockSettleTimeout bounds how long a starting node waits for the others' clocks.
+	clockSettleTimeout = 2 * time.Second
+	// minLoggedSkew is the smallest skew that is logged, skewLoggedEvery how often while it lasts.
+	minLoggedSkew   = time.Second
+	skewLogInterval = 10 * time.Minute
 )
 
 // ClockSettled is closed when the other nodes' clocks have been asked once, as
@@ -21,25 +21,25 @@ const (
 // machine's clock may be wrong without this node's knowing it.
 func (ps *Peers) ClockSettled() <-chan struct{} { return ps.clockSettled }
 
-// judgeClocks compares the voters' clocks; a node that is in no cluster yet
+// compareClocks compares the voters' clocks; a node that is in no cluster yet
 // compares those of all that it sees.
-func (ps *Peers) judgeClocks() clock.Verdict {
+func (ps *Peers) compareClocks() clock.Verdict {
 	voters := ps.opts.Raft.Voters()
-	is := make(map[model.NodeID]bool, len(voters))
+	isVoter := make(map[model.NodeID]bool, len(voters))
 	for _, id := range voters {
-		is[id] = true
+		isVoter[id] = true
 	}
-	return ps.opts.Clock.Judge(len(voters), func(id model.NodeID) bool { return len(voters) == 0 || is[id] })
+	return ps.opts.Clock.Judge(len(voters), func(id model.NodeID) bool { return len(voters) == 0 || isVoter[id] })
 }
 
 // skewLog says when this machine's clock is off, and when it is not any more.
 type skewLog struct {
-	said      bool
+	warned    bool
 	corrected bool
 	at        time.Time
 }
 
-func (l *skewLog) see(ps *Peers, v clock.Verdict) {
+func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
 	s := ps.opts.Clock.Standing()
 	if v.Corrected != l.corrected {
 		l.corrected, l.at = v.Corrected, time.Time{}
@@ -47,23 +47,23 @@ func (l *skewLog) see(ps *Peers, v clock.Verdict) {
 			ps.log.Info("this machine's clock agrees with the other nodes' again and counts from now on")
 		}
 	}
-	off, clocks := s.Skew.Abs() > skewLogged, s.Clocks
+	off, clocks := s.Skew.Abs() > minLoggedSkew, s.Clocks
 	if clocks == 2 && !v.Corrected {
 		for _, p := range s.Peers {
-			off = off || p.Offset.Abs() > skewLogged
+			off = off || p.Offset.Abs() > minLoggedSkew
 		}
 	}
 	if !off {
-		if l.said {
+		if l.warned {
 			ps.log.Info("this machine's clock is right again")
 		}
-		l.said, l.at = false, time.Time{}
+		l.warned, l.at = false, time.Time{}
 		return
 	}
-	if !l.at.IsZero() && time.Since(l.at) < skewLoggedEvery {
+	if !l.at.IsZero() && time.Since(l.at) < skewLogInterval {
 		return
 	}
-	l.said, l.at = true, time.Now()
+	l.warned, l.at = true, time.Now()
 	l.warn(ps, v, s)
 }
 

@@ -13,21 +13,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Show adds to a status what this node knows of the others. It needs no leader.
-func (ps *Peers) Show(s *model.Status) {
+// FillStatus adds to a status what this node knows of the others. It needs no leader.
+func (ps *Peers) FillStatus(s *model.Status) {
 	s.Peers = ps.ListPeers()
 	s.Cluster.Enabled, s.Cluster.Quorum = ps.gossip != nil, ps.Quorum()
-	s.Cluster.Quorum.Reachable = ps.CountFollowers(s.Cluster.Quorum.Reachable, s.Peers)
-	s.Cluster.Generation, s.Cluster.SplitClusterNodes = ps.shownGeneration(), ps.SplitClusterNodes()
+	s.Cluster.Quorum.Reachable = ps.countFollowers(s.Cluster.Quorum.Reachable, s.Peers)
+	s.Cluster.Incarnation, s.Cluster.SplitClusterNodes = ps.incarnationStatus(), ps.splitClusterNodes()
 	if ps.gossip != nil {
 		s.OtherClusterNodes, s.DuplicateNodes = ps.gossip.OtherClusterNodes(), ps.gossip.Duplicates()
 	}
-	showPeers(s)
+	finishPeerList(s)
 }
 
-// Absent are those of the given peers that no node was found at. Members that are down are
+// AbsentPeers are those of the given peers that no node was found at. Members that are down are
 // left out: they are shown by name.
-func (ps *Peers) Absent(given []string, members []model.Peer) (out []string) {
+func (ps *Peers) AbsentPeers(given []string, members []model.Peer) (out []string) {
 	if ps.gossip == nil {
 		return nil
 	}
@@ -40,16 +40,16 @@ func (ps *Peers) Absent(given []string, members []model.Peer) (out []string) {
 	return out
 }
 
-// showPeers puts the peers in the order for people, names the leader, and adds what takes a
+// finishPeerList puts the peers in the order for people, names the leader, and adds what takes a
 // look at all of them. LastSeen is only for those that are not there now.
-func showPeers(s *model.Status) {
+func finishPeerList(s *model.Status) {
 	slices.SortFunc(s.Peers, func(a, b model.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if p.Role == model.RoleLeader {
 			s.Cluster.Leader = p
 		}
-		if p.Alive && !isSilenced(p, len(s.Peers)) {
+		if p.Alive && !isUnresponsive(p, len(s.Peers)) {
 			p.LastSeen = model.Time{}
 		}
 	}
@@ -73,23 +73,23 @@ func fillLags(peers []model.Peer) {
 	}
 }
 
-// heardVoters counts the voters that have shown lately that they are there. Gossip
+// countResponsiveVoters counts the voters that have shown lately that they are there. Gossip
 // takes up to ten seconds to miss one that does not, such as a process that stands
 // still.
-func heardVoters(peers []model.Peer) int {
-	heard := 0
+func countResponsiveVoters(peers []model.Peer) int {
+	contact := 0
 	for i := range peers {
-		if p := &peers[i]; p.Voter && (p.Self || p.Alive && !isSilenced(p, len(peers))) {
-			heard++
+		if p := &peers[i]; p.Voter && (p.Self || p.Alive && !isUnresponsive(p, len(peers))) {
+			contact++
 		}
 	}
-	return heard
+	return contact
 }
 
-// isSilenced reports whether a node that counts as alive has not been heard for
+// isUnresponsive reports whether a node that counts as alive has not been heard for
 // longer than it should take, in a cluster of size nodes, of which gossip asks one
 // a second.
-func isSilenced(p *model.Peer, size int) bool {
+func isUnresponsive(p *model.Peer, size int) bool {
 	return !p.Self && time.Since(p.LastSeen.Time) > max(5*time.Second, 2*time.Duration(size)*time.Second)
 }
 
@@ -122,18 +122,18 @@ func (ps *Peers) ListPeers() []model.Peer {
 		p.Raft, p.Voter = s.Address, s.Voter
 		p.Role = roleOf(p, leader)
 	}
-	fillKnown(ps.opts.Machine.View(), peers)
+	fillFromState(ps.opts.Machine.View(), peers)
 	for _, m := range ps.Members() {
 		p := at(m.ID)
-		p.Gossip, p.Alive, p.LastSeen = m.Address, m.Alive, model.At(ps.lastHeard(m))
-		fillFacts(p, m.Meta)
+		p.Gossip, p.Alive, p.LastSeen = m.Address, m.Alive, model.At(ps.lastContact(m))
+		fillFromMeta(p, m.Meta)
 	}
 	fillClocks(ps.opts.Clock.Standing(), ps.self, peers)
 	ps.probes.fillContacts(peers)
 	self := at(ps.self)
 	self.Applied, self.Contact = ps.opts.Machine.View().Index(), model.At(time.Now())
 	self.Alive, self.Gossip = true, ps.GossipAddress()
-	fillFacts(self, ps.Facts())
+	fillFromMeta(self, ps.Meta())
 	out := make([]model.Peer, 0, len(peers))
 	for _, p := range peers {
 		out = append(out, *p)
@@ -142,9 +142,9 @@ func (ps *Peers) ListPeers() []model.Peer {
 	return out
 }
 
-// fillKnown adds what the replicated state knows of members that gossip may not
+// fillFromState adds what the replicated state knows of members that gossip may not
 // see.
-func fillKnown(view *fsm.View, peers map[model.NodeID]*model.Peer) {
+func fillFromState(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 	for id, p := range peers {
 		r, ok := view.Node(id)
 		if !ok {
@@ -158,8 +158,8 @@ func fillKnown(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 // fillContacts adds what the nodes said when they last answered.
 func (s *probes) fillContacts(peers map[model.NodeID]*model.Peer) {
 	for id, p := range peers {
-		if one, ok := s.get(id); ok {
-			p.Applied, p.Contact = one.applied, model.At(one.answeredAt)
+		if last, ok := s.get(id); ok {
+			p.Applied, p.Contact = last.applied, model.At(last.respondedAt)
 		}
 	}
 }
@@ -180,8 +180,8 @@ func fillClocks(s clock.Standing, self model.NodeID, peers map[model.NodeID]*mod
 	}
 }
 
-// fillFacts adds what the node says of itself.
-func fillFacts(p *model.Peer, m gossip.Meta) {
+// fillFromMeta adds what the node says of itself.
+func fillFromMeta(p *model.Peer, m gossip.Meta) {
 	p.Name, p.API, p.Version = cmp.Or(m.Name, p.Name), cmp.Or(m.API, p.API), cmp.Or(m.Version, p.Version)
 	p.Raft = cmp.Or(m.Raft, p.Raft)
 	p.ConfigRev, p.Commands = m.ConfigRev, m.Commands
@@ -190,52 +190,52 @@ func fillFacts(p *model.Peer, m gossip.Meta) {
 	p.Waiting = m.Cluster == ""
 }
 
-// Named is a logger that says the name of a node beside its ID, wherever an
+// WithNodeNames is a logger that says the name of a node beside its ID, wherever an
 // attribute is one. nameOf gives "" for a node without a name.
-func Named(to *slog.Logger, nameOf func(model.NodeID) string) *slog.Logger {
-	return slog.New(&naming{to.Handler(), nameOf})
+func WithNodeNames(to *slog.Logger, nameOf func(model.NodeID) string) *slog.Logger {
+	return slog.New(&namingHandler{to.Handler(), nameOf})
 }
 
-// naming is a slog.Handler that names nodes.
-type naming struct {
+// namingHandler is a slog.Handler that names nodes.
+type namingHandler struct {
 	slog.Handler
 	nameOf func(model.NodeID) string
 }
 
 // Handle implements slog.Handler.
-func (h *naming) Handle(ctx context.Context, r slog.Record) error {
+func (h *namingHandler) Handle(ctx context.Context, r slog.Record) error {
 	out := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	r.Attrs(func(a slog.Attr) bool {
-		out.AddAttrs(h.named(a))
+		out.AddAttrs(h.annotate(a))
 		return true
 	})
 	return h.Handler.Handle(ctx, out)
 }
 
 // WithAttrs implements slog.Handler.
-func (h *naming) WithAttrs(attrs []slog.Attr) slog.Handler {
+func (h *namingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	out := make([]slog.Attr, len(attrs))
 	for i, a := range attrs {
-		out[i] = h.named(a)
+		out[i] = h.annotate(a)
 	}
-	return &naming{h.Handler.WithAttrs(out), h.nameOf}
+	return &namingHandler{h.Handler.WithAttrs(out), h.nameOf}
 }
 
 // WithGroup implements slog.Handler.
-func (h *naming) WithGroup(name string) slog.Handler {
-	return &naming{h.Handler.WithGroup(name), h.nameOf}
+func (h *namingHandler) WithGroup(name string) slog.Handler {
+	return &namingHandler{h.Handler.WithGroup(name), h.nameOf}
 }
 
-// named is a with the name of the node that it is about, if it is about one.
-func (h *naming) named(a slog.Attr) slog.Attr {
+// annotate is a with the name of the node that it is about, if it is about one.
+func (h *namingHandler) annotate(a slog.Attr) slog.Attr {
 	if id, ok := a.Value.Any().(model.NodeID); ok {
-		return slog.String(a.Key, h.called(id))
+		return slog.String(a.Key, h.describe(id))
 	}
 	return a
 }
 
-// called is "name (ID)", or the ID alone.
-func (h *naming) called(id model.NodeID) string {
+// describe is "name (ID)", or the ID alone.
+func (h *namingHandler) describe(id model.NodeID) string {
 	if name := h.nameOf(id); name != "" && name != string(id) {
 		return name + " (" + string(id) + ")"
 	}

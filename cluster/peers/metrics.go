@@ -17,10 +17,10 @@ func (ps *Peers) Metrics() []prometheus.Collector {
 		gauge("tocsin_raft_voters", "Voters of the cluster.", func() int { return len(ps.opts.Raft.Voters()) }),
 		gauge("tocsin_raft_voters_reachable", "Voters that answer the leader; while there is none, those that are seen.", func() int {
 			alive, _ := ps.countVoters()
-			return ps.CountFollowers(alive, ps.ListPeers())
+			return ps.countFollowers(alive, ps.ListPeers())
 		}),
 		gauge("tocsin_cluster_rivals", "Reachable nodes that have this cluster's ID but belong to a second cluster.", func() int {
-			return len(ps.SplitClusterNodes())
+			return len(ps.splitClusterNodes())
 		}),
 		gauge("tocsin_cluster_left_behind", "1 if the cluster was recovered without this node, which takes no part in it any more.", func() int {
 			if ps.IsLeftBehind() {

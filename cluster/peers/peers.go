@@ -42,7 +42,7 @@ type Options struct {
 	Bind string
 	// TLS: nodes speak only with those that have a certificate.
 	TLS      bool
-	Identity *datadir.Keeper
+	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
 	Clock    *clock.Clock
 	Client   *transport.Client
@@ -60,7 +60,7 @@ type Options struct {
 // Peers is what this node knows of the others, and what it publishes. All methods may be called
 // from several goroutines.
 type Peers struct {
-	own     ownFacts
+	local   localState
 	opts    Options
 	self    model.NodeID
 	log     *slog.Logger
@@ -69,12 +69,12 @@ type Peers struct {
 
 	probes       *probes
 	hosts        knownHosts
-	split        splitCluster
-	newer        atomic.Pointer[splitClusterNode] // the node that this one was left behind by
+	split        splitDetector
+	supersededBy atomic.Pointer[sighting] // the node that this one was left behind by
 	ranks        atomic.Pointer[candidates]
 	clockSettled chan struct{}
 	behind       atomic.Bool   // has a quorum again and is not in step yet
-	back         chan struct{} // it has a quorum again
+	regained     chan struct{} // it has a quorum again
 	loss         lossLog
 	lastHeld     atomic.Pointer[heldQuorum]
 }
@@ -83,17 +83,17 @@ type Peers struct {
 func New(opts Options) *Peers {
 	ps := &Peers{
 		opts: opts, self: opts.Self.ID, log: opts.Logger,
-		probes: newProbes(), clockSettled: make(chan struct{}), back: make(chan struct{}, 1),
+		probes: newProbes(), clockSettled: make(chan struct{}), regained: make(chan struct{}, 1),
 	}
 	ps.split.ps = ps
 	return ps
 }
 
-// Listen begins to gossip, unless g is nil, and advertises this node's address.
+// Start begins to gossip, unless g is nil, and advertises this node's address.
 // It comes before Run and all other methods.
-func (ps *Peers) Listen(g *gossip.Gossip, address string) {
+func (ps *Peers) Start(g *gossip.Gossip, address string) {
 	ps.gossip, ps.address = g, address
-	ps.Announce()
+	ps.PublishMeta()
 	ps.refreshRanks()
 }
 
@@ -102,33 +102,33 @@ func (ps *Peers) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	if ps.gossip != nil {
 		wg.Go(func() { ps.gossip.Run(ctx) })
-		wg.Go(func() { ps.runEvents(ctx) })
+		wg.Go(func() { ps.watchGossip(ctx) })
 	}
-	wg.Go(func() { ps.runQuorum(ctx) })
+	wg.Go(func() { ps.pollQuorum(ctx) })
 	wg.Go(func() { ps.runProbes(ctx) })
-	wg.Go(func() { ps.runBehind(ctx) })
+	wg.Go(func() { ps.runCatchUp(ctx) })
 	wg.Go(func() { ps.split.run(ctx) })
 	wg.Wait()
 }
 
-// runEvents follows gossip.
-func (ps *Peers) runEvents(ctx context.Context) {
+// watchGossip follows gossip.
+func (ps *Peers) watchGossip(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ps.gossip.Events():
-			ps.Update()
+			ps.Refresh()
 		}
 	}
 }
 
-// runQuorum looks at the quorum at short intervals.
-func (ps *Peers) runQuorum(ctx context.Context) {
+// pollQuorum looks at the quorum at short intervals.
+func (ps *Peers) pollQuorum(ctx context.Context) {
 	last := ""
 	for clock.Sleep(ctx, consensus.QuorumInterval) {
-		ps.Update()
-		ps.Announce()
+		ps.Refresh()
+		ps.PublishMeta()
 		_, at := ps.opts.Raft.Leader()
 		if last != "" && at != last {
 			// What waits for the old leader's answer may never get it; the new one can be asked now.
@@ -212,27 +212,27 @@ func (ps *Peers) NameOf(id model.NodeID) string {
 
 // knownHosts are the addresses of those machines, without ports.
 type knownHosts struct {
-	mu sync.Mutex // guards the rest
-	at time.Time
-	is map[string]bool
+	mu        sync.Mutex // guards the rest
+	updatedAt time.Time
+	set       map[string]bool
 }
 
-// knownHostsFor is how long they are cached: during a flood of connections they are needed
+// knownHostsTTL is how long they are cached: during a flood of connections they are needed
 // all the time.
-const knownHostsFor = time.Second
+const knownHostsTTL = time.Second
 
 // IsKnownHost reports whether a member, or a peer that this node was given, is at an address.
 // Gossip does not count: strangers may take part in it.
 func (ps *Peers) IsKnownHost(host string) bool {
 	ps.hosts.mu.Lock()
 	defer ps.hosts.mu.Unlock()
-	if time.Since(ps.hosts.at) >= knownHostsFor {
-		ps.hosts.at, ps.hosts.is = time.Now(), ps.findHosts()
+	if time.Since(ps.hosts.updatedAt) >= knownHostsTTL {
+		ps.hosts.updatedAt, ps.hosts.set = time.Now(), ps.collectKnownHosts()
 	}
-	return ps.hosts.is[host]
+	return ps.hosts.set[host]
 }
 
-func (ps *Peers) findHosts() map[string]bool {
+func (ps *Peers) collectKnownHosts() map[string]bool {
 	var addresses []string
 	if ps.gossip != nil {
 		addresses, _, _ = ps.gossip.Named()

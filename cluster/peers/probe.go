@@ -23,17 +23,17 @@ import (
 // A probe that times out proves nothing: then gossip decides.
 const (
 	probeInterval = 2 * time.Second
-	// minProbePause is the least pause between two rounds of probes.
-	minProbePause = 100 * time.Millisecond
+	// minProbeInterval is the least pause between two rounds of probes.
+	minProbeInterval = 100 * time.Millisecond
 	// probeTimeout bounds one probe. The clock accepts no slower answer either.
-	probeTimeout = time.Second
-	probeTries   = 3
-	// ProbeValidFor is how long after its last answer a node counts as alive.
-	ProbeValidFor = 6 * time.Second
-	// reportReachableFor is how long after its last answer this node reports another one as
+	probeTimeout  = time.Second
+	probeAttempts = 3
+	// ProbeTTL is how long after its last answer a node counts as alive.
+	ProbeTTL = 6 * time.Second
+	// reachableReportTTL is how long after its last answer this node reports another one as
 	// reachable. It is shorter than ProbeValidFor because the report arrives late.
-	reportReachableFor = 3 * time.Second
-	forgetProbesAfter  = 10 * time.Minute
+	reachableReportTTL = 3 * time.Second
+	probeRecordTTL     = 10 * time.Minute
 	// lostPingsBeforeGone is how many of gossip's pings must get lost before a node is gone.
 	lostPingsBeforeGone = 3
 )
@@ -48,9 +48,9 @@ type probes struct {
 
 // probe is what the probes of one node have shown.
 type probe struct {
-	facts      gossip.Meta
-	reaches    []model.NodeID // the nodes that answer its probes
-	answeredAt time.Time      // zero if it never did
+	meta        gossip.Meta
+	reaches     []model.NodeID // the nodes that answer its probes
+	respondedAt time.Time      // zero if it never did
 	// applied is the applied index that it reported, 0 if it reported none.
 	applied uint64
 	// followers are the voters that follow it, if it leads.
@@ -70,13 +70,13 @@ func (ps *Peers) ConnectionLost() {
 	}
 }
 
-// recordAnswer stores an answer and reports whether the node's facts or its liveness changed.
-func (p *probes) recordAnswer(id model.NodeID, a probeAnswer) (news bool) {
+// recordResponse stores an answer and reports whether the node's facts or its liveness changed.
+func (p *probes) recordResponse(id model.NodeID, a probeResponse) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old, now := p.byID[id], time.Now()
-	p.byID[id] = probe{facts: a.facts, reaches: a.Reaches, answeredAt: now, applied: a.Applied, followers: a.Followers}
-	return old.facts != a.facts || !old.goneSince.IsZero() || now.Sub(old.answeredAt) > ProbeValidFor
+	p.byID[id] = probe{meta: a.meta, reaches: a.Reaches, respondedAt: now, applied: a.Applied, followers: a.Followers}
+	return old.meta != a.meta || !old.goneSince.IsZero() || now.Sub(old.respondedAt) > ProbeTTL
 }
 
 // recordGone stores that a node is gone.
@@ -88,25 +88,25 @@ func (p *probes) recordGone(id model.NodeID) {
 	p.byID[id] = v
 }
 
-// recentlyAnswered lists the nodes that this one reports as reachable.
-func (p *probes) recentlyAnswered() []model.NodeID {
+// recentResponders lists the nodes that this one reports as reachable.
+func (p *probes) recentResponders() []model.NodeID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []model.NodeID
 	for id, v := range p.byID {
-		if v.alive() && time.Since(v.answeredAt) < reportReachableFor {
+		if v.isAlive() && time.Since(v.respondedAt) < reachableReportTTL {
 			out = append(out, id)
 		}
 	}
 	return out
 }
 
-// forget deletes the probes of nodes that have been gone for long.
-func (p *probes) forget() {
+// prune deletes the probes of nodes that have been gone for long.
+func (p *probes) prune() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, v := range p.byID {
-		if time.Since(v.answeredAt) > forgetProbesAfter && time.Since(v.goneSince) > forgetProbesAfter {
+		if time.Since(v.respondedAt) > probeRecordTTL && time.Since(v.goneSince) > probeRecordTTL {
 			delete(p.byID, id)
 		}
 	}
@@ -119,17 +119,17 @@ func (p *probes) get(id model.NodeID) (probe, bool) {
 	return v, ok
 }
 
-// alive reports whether the node answered recently and has not gone since.
-func (p probe) alive() bool { return p.goneSince.IsZero() && time.Since(p.answeredAt) < ProbeValidFor }
+// isAlive reports whether the node answered recently and has not gone since.
+func (p probe) isAlive() bool { return p.goneSince.IsZero() && time.Since(p.respondedAt) < ProbeTTL }
 
 // apply corrects what gossip says about a member by what the probe has shown.
 func (p probe) apply(m gossip.Member) gossip.Member {
-	if p.answeredAt.After(m.Updated) {
-		m.Meta = p.facts
+	if p.respondedAt.After(m.Updated) {
+		m.Meta = p.meta
 	}
 	switch {
-	case p.alive() && !m.Alive:
-		m.Alive, m.Since = true, p.answeredAt
+	case p.isAlive() && !m.Alive:
+		m.Alive, m.Since = true, p.respondedAt
 	case !p.goneSince.IsZero() && m.Alive && m.Acked.Before(p.goneSince):
 		m.Alive, m.Since = false, p.goneSince
 	}
@@ -153,8 +153,8 @@ func (ps *Peers) Members() []gossip.Member {
 	ps.probes.mu.Lock()
 	defer ps.probes.mu.Unlock()
 	for id, s := range ps.probes.byID {
-		if !known[id] && s.alive() {
-			out = append(out, gossip.Member{Meta: s.facts, Alive: true, Since: s.answeredAt})
+		if !known[id] && s.isAlive() {
+			out = append(out, gossip.Member{Meta: s.meta, Alive: true, Since: s.respondedAt})
 		}
 	}
 	return out
@@ -170,8 +170,8 @@ func (ps *Peers) Member(id model.NodeID) (gossip.Member, bool) {
 	switch {
 	case ok && seen && !m.Self:
 		return s.apply(m), true
-	case !ok && seen && s.alive():
-		return gossip.Member{Meta: s.facts, Alive: true, Since: s.answeredAt}, true
+	case !ok && seen && s.isAlive():
+		return gossip.Member{Meta: s.meta, Alive: true, Since: s.respondedAt}, true
 	}
 	return m, ok
 }
@@ -180,22 +180,22 @@ func (ps *Peers) Member(id model.NodeID) (gossip.Member, bool) {
 func (ps *Peers) runProbes(ctx context.Context) {
 	var settle sync.Once
 	settled := func() { settle.Do(func() { close(ps.clockSettled) }) }
-	late := time.AfterFunc(settleTime, settled)
+	late := time.AfterFunc(clockSettleTimeout, settled)
 	defer late.Stop()
 	defer settled()
-	var said skewLog
+	var skew skewLog
 	for {
 		known := (ps.gossip == nil || ps.gossip.Settled()) && !ps.opts.HasNoCertificate()
 		overdue := ps.ProbeAll(ctx)
-		said.see(ps, ps.judgeClocks())
+		skew.observe(ps, ps.compareClocks())
 		if known {
 			settled()
 		}
 		wait := probeInterval
 		if !known || overdue {
-			wait = minProbePause
+			wait = minProbeInterval
 		}
-		if !clock.Sleep(ctx, minProbePause) {
+		if !clock.Sleep(ctx, minProbeInterval) {
 			return
 		}
 		select {
@@ -203,7 +203,7 @@ func (ps *Peers) runProbes(ctx context.Context) {
 			return
 		case <-ps.opts.Clock.Steps():
 		case <-ps.probes.connectionBroke:
-		case <-time.After(wait - minProbePause):
+		case <-time.After(wait - minProbeInterval):
 		}
 	}
 }
@@ -212,7 +212,7 @@ func (ps *Peers) runProbes(ctx context.Context) {
 // still counts as alive did not answer in time. The next round then starts early, so that two
 // lost packets in a row on a lossy network do not make the node count as dead.
 func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
-	ps.probes.forget()
+	ps.probes.prune()
 	if ps.opts.HasNoCertificate() {
 		return false // nobody would answer
 	}
@@ -224,11 +224,11 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 		}
 		wg.Go(func() {
 			reacted := ps.probeNode(ctx, p.ID, p.Raft)
-			ps.judgeClocks() // now, because other nodes may take longer
+			ps.compareClocks() // now, because other nodes may take longer
 			if reacted {
 				return
 			}
-			if s, _ := ps.probes.get(p.ID); s.alive() {
+			if s, _ := ps.probes.get(p.ID); s.isAlive() {
 				late.Store(true)
 			}
 		})
@@ -242,24 +242,24 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 // Two refused connections mean that the node may be gone. It returns false after a timeout.
 func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string) (reacted bool) {
 	refusals := 0
-	for range probeTries {
+	for range probeAttempts {
 		sent := ps.opts.Clock.Elapsed()
-		answer, err := ps.askProbe(ctx, address)
+		resp, err := ps.sendProbe(ctx, address)
 		took := ps.opts.Clock.Elapsed() - sent
-		var answered *transport.Refusal
+		var refusal *transport.Refusal
 		switch {
 		case err == nil:
-			ps.opts.Clock.Observe(id, answer.Clock, sent, sent+took)
-			if answer.facts.ID == id && ps.probes.recordAnswer(id, answer) {
-				ps.Update()
+			ps.opts.Clock.Observe(id, resp.Clock, sent, sent+took)
+			if resp.meta.ID == id && ps.probes.recordResponse(id, resp) {
+				ps.Refresh()
 			}
-			if took < minProbePause {
+			if took < minProbeInterval {
 				return true
 			}
 			continue
 		case took >= probeTimeout:
 			return false
-		case errors.As(err, &answered) || errors.Is(err, ErrOtherGeneration):
+		case errors.As(err, &refusal) || errors.Is(err, ErrOtherIncarnation):
 			return true
 		case errors.Is(err, syscall.ECONNREFUSED):
 			refusals++
@@ -268,7 +268,7 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 			ps.checkGone(ctx, id)
 			return true
 		}
-		if !clock.Sleep(ctx, minProbePause) {
+		if !clock.Sleep(ctx, minProbeInterval) {
 			return true
 		}
 	}
@@ -286,14 +286,14 @@ func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 	}
 	ps.probes.recordGone(id)
 	ps.log.Info("a node is gone: nobody listens on its port, and gossip gets no answer", "node", id)
-	ps.Update()
+	ps.Refresh()
 }
 
-// probeAnswer is the answer to a probe (transport.KindState).
-type probeAnswer struct {
+// probeResponse is the answer to a probe (transport.KindState).
+type probeResponse struct {
 	Clock clock.Report `json:"clock"`
-	// Facts are gossip.Meta, encoded.
-	Facts []byte `json:"facts"`
+	// Meta are gossip.Meta, encoded.
+	Meta []byte `json:"facts"`
 	// Reaches are the nodes that answer its own probes.
 	Reaches []model.NodeID `json:"sees,omitempty"`
 	// Applied is the index of the newest log entry that has changed its state.
@@ -301,32 +301,32 @@ type probeAnswer struct {
 	// Followers are the voters that follow it, if it leads.
 	Followers []model.NodeID `json:"follow,omitempty"`
 
-	facts gossip.Meta
+	meta gossip.Meta
 }
 
-func (ps *Peers) askProbe(ctx context.Context, address string) (probeAnswer, error) {
+func (ps *Peers) sendProbe(ctx context.Context, address string) (probeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	b, err := ps.opts.Client.Call(ctx, address, transport.KindState, nil)
 	if err != nil {
-		return probeAnswer{}, err
+		return probeResponse{}, err
 	}
-	var s probeAnswer
+	var s probeResponse
 	if err := json.Unmarshal(b, &s); err != nil {
-		return probeAnswer{}, err
+		return probeResponse{}, err
 	}
-	s.facts, err = gossip.DecodeMeta(s.Facts)
+	s.meta, err = gossip.DecodeMeta(s.Meta)
 	return s, err
 }
 
-// AnswerProbe is this node's answer to a probe.
-func (ps *Peers) AnswerProbe() ([]byte, error) {
-	facts, err := ps.Facts().Encode()
+// HandleProbe is this node's answer to a probe.
+func (ps *Peers) HandleProbe() ([]byte, error) {
+	meta, err := ps.Meta().Encode()
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(probeAnswer{
-		Clock: ps.opts.Clock.Report(), Facts: facts, Reaches: ps.probes.recentlyAnswered(),
-		Applied: ps.opts.Machine.View().Index(), Followers: ps.answering(),
+	return json.Marshal(probeResponse{
+		Clock: ps.opts.Clock.Report(), Meta: meta, Reaches: ps.probes.recentResponders(),
+		Applied: ps.opts.Machine.View().Index(), Followers: ps.localFollowers(),
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 // Quorum is how the node sees its cluster now. A loss may show a millisecond late.
 func (ps *Peers) Quorum() model.Quorum {
-	if last := ps.lastHeld.Load(); last != nil && time.Since(last.at) < heldValid && ps.opts.Raft.HasQuorum() {
+	if last := ps.lastHeld.Load(); last != nil && time.Since(last.at) < heldQuorumTTL && ps.opts.Raft.HasQuorum() {
 		return last.quorum
 	}
 	ps.refreshQuorum()
@@ -28,8 +28,8 @@ func (ps *Peers) Quorum() model.Quorum {
 		ps.lastHeld.Store(&heldQuorum{q, time.Now()})
 		return q
 	}
-	if heard, ok := ps.quorumElsewhere(); ok {
-		q.Elsewhere, q.ElsewhereAt = true, ps.opts.Clock.Now().Add(-time.Since(heard))
+	if contact, ok := ps.quorumElsewhere(); ok {
+		q.Elsewhere, q.ElsewhereAt = true, ps.opts.Clock.Now().Add(-time.Since(contact))
 	}
 	return q
 }
@@ -38,9 +38,9 @@ func (ps *Peers) Quorum() model.Quorum {
 // is cut off from Raft, but not, or not yet noticeably, from gossip, which needs five to ten seconds
 // to miss a node. heard is when that majority last showed that it is alive. A node of another
 // generation that has a quorum counts as well, because it sends notifications.
-func (ps *Peers) quorumElsewhere() (heard time.Time, ok bool) {
-	if heard, ok := ps.split.quorumInOtherGeneration(); ok {
-		return heard, true
+func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
+	if contact, ok := ps.split.quorumInOtherIncarnation(); ok {
+		return contact, true
 	}
 	voters := ps.opts.Raft.Voters()
 	if len(voters) == 0 || ps.opts.WasRemoved() {
@@ -49,7 +49,7 @@ func (ps *Peers) quorumElsewhere() (heard time.Time, ok bool) {
 	var with []time.Time
 	for _, id := range voters {
 		if m, ok := ps.Member(id); ok && id != ps.self && m.Alive && m.Flags&(gossip.FlagDegraded|gossip.FlagStorageFailed) == 0 {
-			with = append(with, ps.lastHeard(m))
+			with = append(with, ps.lastContact(m))
 		}
 	}
 	if len(with) <= len(voters)/2 {
@@ -59,30 +59,30 @@ func (ps *Peers) quorumElsewhere() (heard time.Time, ok bool) {
 	return with[len(voters)/2], true
 }
 
-// wordGood is how long a member's last report is valid for a node that has not joined. Such a node has
+// quorumReportTTL is how long a member's last report is valid for a node that has not joined. Such a node has
 // only gossip, which alone takes half a minute to miss a member.
-const wordGood = 10 * time.Second
+const quorumReportTTL = 10 * time.Second
 
 // quorumOfMembers is quorumElsewhere for a node that is not a member, and so does not know the voters:
 // one member that reports a quorum is enough.
-func (ps *Peers) quorumOfMembers() (heard time.Time, ok bool) {
+func (ps *Peers) quorumOfMembers() (contact time.Time, ok bool) {
 	for _, m := range ps.Members() {
-		if at := ps.lastHeard(m); m.Alive && !m.Self && m.Is(gossip.FlagQuorum) && at.After(heard) {
-			heard = at
+		if at := ps.lastContact(m); m.Alive && !m.Self && m.Is(gossip.FlagQuorum) && at.After(contact) {
+			contact = at
 		}
 	}
-	return heard, time.Since(heard) < wordGood
+	return contact, time.Since(contact) < quorumReportTTL
 }
 
-// lastHeard is when a member last showed that it is alive: by answering a probe or a ping, or by new
+// lastContact is when a member last showed that it is alive: by answering a probe or a ping, or by new
 // facts.
-func (ps *Peers) lastHeard(m gossip.Member) time.Time {
+func (ps *Peers) lastContact(m gossip.Member) time.Time {
 	at := m.Updated
 	if m.Acked.After(at) {
 		at = m.Acked
 	}
-	if s, ok := ps.probes.get(m.ID); ok && s.answeredAt.After(at) {
-		at = s.answeredAt
+	if s, ok := ps.probes.get(m.ID); ok && s.respondedAt.After(at) {
+		at = s.respondedAt
 	}
 	return at
 }
@@ -93,8 +93,8 @@ type heldQuorum struct {
 	at     time.Time
 }
 
-// heldValid is how long that answer is used again. Each notification asks several times.
-const heldValid = time.Millisecond
+// heldQuorumTTL is how long that answer is used again. Each notification asks several times.
+const heldQuorumTTL = time.Millisecond
 
 // countVoters is how many voters are alive, and how many there are.
 func (ps *Peers) countVoters() (alive, voters int) {
@@ -107,9 +107,9 @@ func (ps *Peers) countVoters() (alive, voters int) {
 	return alive, len(all)
 }
 
-// Update checks whether there is a quorum now, informs the other nodes when that has changed, and
+// Refresh checks whether there is a quorum now, informs the other nodes when that has changed, and
 // computes the ranks again.
-func (ps *Peers) Update() {
+func (ps *Peers) Refresh() {
 	ps.logQuorum(ps.refreshQuorum())
 	ps.refreshRanks()
 }
@@ -125,19 +125,19 @@ func (ps *Peers) refreshQuorum() (held bool) {
 		ps.behind.Store(false) // of what, is not known now
 	}
 	ps.opts.Changed()
-	ps.Announce()
+	ps.PublishMeta()
 	ps.refreshRanks()
 	return held
 }
 
-// logLossAfter is how long a loss must last before it is logged: longer than an election.
-const logLossAfter = 5 * time.Second
+// lossLogDelay is how long a loss must last before it is logged: longer than an election.
+const lossLogDelay = 5 * time.Second
 
 // lossLog has whether a loss of the quorum was logged, and when this node was last no member.
 type lossLog struct {
-	mu      sync.Mutex // guards the rest
-	logged  bool
-	outside time.Time
+	mu            sync.Mutex // guards the rest
+	logged        bool
+	lastNonMember time.Time
 }
 
 // set stores whether a loss was logged, and returns the value before.
@@ -153,9 +153,9 @@ func (l *lossLog) memberFor(isMember bool) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !isMember {
-		l.outside = time.Now()
+		l.lastNonMember = time.Now()
 	}
-	return time.Since(l.outside)
+	return time.Since(l.lastNonMember)
 }
 
 // logQuorum logs a loss that lasts longer than an election, and its end.
@@ -164,7 +164,7 @@ func (ps *Peers) logQuorum(held bool) {
 	switch {
 	case held && ps.loss.set(false):
 		ps.log.Info("there is a quorum again")
-	case !held && min(ps.opts.Raft.WithoutQuorumFor(), member) > logLossAfter && !ps.isDraining() && !ps.loss.set(true):
+	case !held && min(ps.opts.Raft.WithoutQuorumFor(), member) > lossLogDelay && !ps.isDraining() && !ps.loss.set(true):
 		alive, voters := ps.countVoters()
 		// That notifications are sent without one the dispatcher says, when it
 		// comes to that.
@@ -181,7 +181,7 @@ func (ps *Peers) logQuorum(held bool) {
 func (ps *Peers) quorumRegained() {
 	ps.behind.Store(true)
 	select {
-	case ps.back <- struct{}{}:
+	case ps.regained <- struct{}{}:
 	default:
 	}
 }
@@ -189,15 +189,15 @@ func (ps *Peers) quorumRegained() {
 // IsBehind reports whether this node has a quorum again, and is not in step yet.
 func (ps *Peers) IsBehind() bool { return ps.behind.Load() }
 
-// runBehind waits, each time that the quorum is regained, until this node is up to date again.
-func (ps *Peers) runBehind(ctx context.Context) {
+// runCatchUp waits, each time that the quorum is regained, until this node is up to date again.
+func (ps *Peers) runCatchUp(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ps.back:
+		case <-ps.regained:
 		}
-		if majorityAgreed := ps.judgeClocks().Sure; !majorityAgreed {
+		if majorityAgreed := ps.compareClocks().Sure; !majorityAgreed {
 			ps.ProbeAll(ctx)
 		}
 		for ps.behind.Load() && !ps.opts.Raft.InStep(ctx) {
@@ -207,7 +207,7 @@ func (ps *Peers) runBehind(ctx context.Context) {
 		}
 		ps.behind.Store(false)
 		ps.opts.Changed()
-		ps.Announce()
+		ps.PublishMeta()
 		ps.refreshRanks()
 	}
 }
@@ -216,17 +216,17 @@ func (ps *Peers) runBehind(ctx context.Context) {
 // answers no heartbeat. The leader sends the list in its answers to probes, so a follower has
 // it two seconds late.
 
-// answering are the voters that answer this node as their leader, itself included; none
+// localFollowers are the voters that answer this node as their leader, itself included; none
 // while it does not lead.
-func (ps *Peers) answering() []model.NodeID {
-	return slices.DeleteFunc(ps.opts.Raft.Answering(), func(id model.NodeID) bool { return id != ps.self && !ps.answersPort(id) })
+func (ps *Peers) localFollowers() []model.NodeID {
+	return slices.DeleteFunc(ps.opts.Raft.Answering(), func(id model.NodeID) bool { return id != ps.self && !ps.respondsToProbes(id) })
 }
 
-// answersPort reports whether a node answers probes. A heartbeat whose packets are dropped
+// respondsToProbes reports whether a node answers probes. A heartbeat whose packets are dropped
 // fails late, so heartbeats alone do not show it. A node that was not probed yet counts.
-func (ps *Peers) answersPort(id model.NodeID) bool {
+func (ps *Peers) respondsToProbes(id model.NodeID) bool {
 	s, ok := ps.probes.get(id)
-	return !ok || s.answeredAt.IsZero() && s.goneSince.IsZero() || s.alive()
+	return !ok || s.respondedAt.IsZero() && s.goneSince.IsZero() || s.isAlive()
 }
 
 // followers are the voters that answer the leader. ok is false where this node does not know.
@@ -236,10 +236,10 @@ func (ps *Peers) followers() (of []model.NodeID, ok bool) {
 	case leader == "" || !ps.opts.Raft.HasQuorum():
 		return nil, false
 	case leader == ps.self:
-		of = ps.answering()
+		of = ps.localFollowers()
 	default:
 		s, known := ps.probes.get(leader)
-		if !known || time.Since(s.answeredAt) > ProbeValidFor || len(s.followers) == 0 {
+		if !known || time.Since(s.respondedAt) > ProbeTTL || len(s.followers) == 0 {
 			return nil, false // no answer yet, or an older release
 		}
 		of = slices.Clone(s.followers)
@@ -250,48 +250,48 @@ func (ps *Peers) followers() (of []model.NodeID, ok bool) {
 	return of, len(of) > 0
 }
 
-// CountFollowers counts the voters that answer the leader, and marks the others as
+// countFollowers counts the voters that answer the leader, and marks the others as
 // Unanswering. Without a leader, or without its list, it counts the voters that answered
 // recently, but no more than seen.
-func (ps *Peers) CountFollowers(seen int, peers []model.Peer) int {
+func (ps *Peers) countFollowers(seen int, peers []model.Peer) int {
 	of, ok := ps.followers()
 	if !ok {
-		return min(seen, heardVoters(peers))
+		return min(seen, countResponsiveVoters(peers))
 	}
-	answer := 0
+	resp := 0
 	for i := range peers {
 		p := &peers[i]
 		switch {
 		case !p.Voter:
 		case slices.Contains(of, p.ID):
-			answer++
+			resp++
 		default:
 			p.Unanswering = true
 		}
 	}
-	return answer
+	return resp
 }
 
-// Answers reports whether a node answers a probe or, if its port is blocked, a ping.
-func (ps *Peers) Answers(ctx context.Context, id model.NodeID, address string) bool {
-	a, err := ps.askProbe(ctx, address)
-	return err == nil && a.facts.ID == id || ps.gossip != nil && ps.gossip.Pings(id, lostPingsBeforeGone)
+// IsReachable reports whether a node answers a probe or, if its port is blocked, a ping.
+func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address string) bool {
+	a, err := ps.sendProbe(ctx, address)
+	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Pings(id, lostPingsBeforeGone)
 }
 
-// TookAddress reports whether a node answers at the address of an old one, which does not answer
+// HasTakenAddress reports whether a node answers at the address of an old one, which does not answer
 // any more. That shows at once that the old one is gone. After a cut gossip may need 20 seconds.
-func (ps *Peers) TookAddress(ctx context.Context, id, old model.NodeID, address string) bool {
-	a, err := ps.askProbe(ctx, address)
-	return err == nil && a.facts.ID == id && !ps.Answers(ctx, old, address)
+func (ps *Peers) HasTakenAddress(ctx context.Context, id, old model.NodeID, address string) bool {
+	a, err := ps.sendProbe(ctx, address)
+	return err == nil && a.meta.ID == id && !ps.IsReachable(ctx, old, address)
 }
 
-// BetterPlaced is a voter that reaches all voters that this node reaches and
+// BetterLeader is a voter that reaches all voters that this node reaches and
 // more; "" if there is none.
-func (ps *Peers) BetterPlaced() model.NodeID {
+func (ps *Peers) BetterLeader() model.NodeID {
 	reached := map[model.NodeID]bool{ps.self: true}
 	voters := ps.opts.Raft.Voters()
 	for _, id := range voters {
-		if s, ok := ps.probes.get(id); ok && s.alive() {
+		if s, ok := ps.probes.get(id); ok && s.isAlive() {
 			reached[id] = true
 		}
 	}
@@ -303,7 +303,7 @@ func (ps *Peers) BetterPlaced() model.NodeID {
 			continue
 		}
 		s, _ := ps.probes.get(id)
-		if s.facts.Flags&(gossip.FlagDraining|gossip.FlagStorageFailed|gossip.FlagDegraded) == 0 && s.reachesMore(id, reached, voters) {
+		if s.meta.Flags&(gossip.FlagDraining|gossip.FlagStorageFailed|gossip.FlagDegraded) == 0 && s.reachesMore(id, reached, voters) {
 			return id
 		}
 	}

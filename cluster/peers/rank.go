@@ -58,7 +58,7 @@ func weight(id model.NodeID, key model.DeliveryKey) uint64 {
 
 func (ps *Peers) refreshRanks() {
 	next := &candidates{voters: ps.opts.Raft.Voters()}
-	alive := ps.aliveFacts()
+	alive := ps.aliveSenders()
 	if ps.opts.Raft.HasQuorum() {
 		voters := slices.DeleteFunc(slices.Clone(alive), func(m gossip.Meta) bool {
 			return !slices.Contains(next.voters, m.ID)
@@ -85,10 +85,10 @@ func (ps *Peers) refreshRanks() {
 	ps.ranks.Store(next)
 }
 
-// aliveFacts are the facts of the nodes that are alive and may send, without those that are stopping,
+// aliveSenders are the facts of the nodes that are alive and may send, without those that are stopping,
 // starting, or not members yet.
-func (ps *Peers) aliveFacts() []gossip.Meta {
-	own := ps.Facts()
+func (ps *Peers) aliveSenders() []gossip.Meta {
+	own := ps.Meta()
 	var out []gossip.Meta
 	if maySend(own) {
 		out = append(out, own)
@@ -111,38 +111,38 @@ func ids(of []gossip.Meta) []model.NodeID {
 	return out
 }
 
-// ownFacts are what this node says of itself to the others.
-type ownFacts struct {
-	mu       sync.Mutex // guards the rest
-	loaded   *uint64    // config version; nil until ConfigLoaded
-	draining bool
-	sending  bool // takes turns
+// localState are what this node says of itself to the others.
+type localState struct {
+	mu        sync.Mutex // guards the rest
+	configRev *uint64    // config version; nil until ConfigLoaded
+	draining  bool
+	sending   bool // takes turns
 }
 
 // ConfigLoaded announces which version of the configuration this node runs. Until it is called, that is
 // the version in the state machine. A node that does not run the cluster's version ranks last.
-func (ps *Peers) ConfigLoaded(rev uint64) { ps.change(func() { ps.own.loaded = &rev }) }
+func (ps *Peers) ConfigLoaded(rev uint64) { ps.updateLocal(func() { ps.local.configRev = &rev }) }
 
 // EnableSending lets this node send from now on. Until it is called the node ranks last everywhere: it
 // may not have all alerts yet.
-func (ps *Peers) EnableSending() { ps.change(func() { ps.own.sending = true }) }
+func (ps *Peers) EnableSending() { ps.updateLocal(func() { ps.local.sending = true }) }
 
 // SetDraining has the others send in place of this node from now on, or not any more; it goes on
 // serving.
-func (ps *Peers) SetDraining(is bool) { ps.change(func() { ps.own.draining = is }) }
+func (ps *Peers) SetDraining(draining bool) { ps.updateLocal(func() { ps.local.draining = draining }) }
 
-func (ps *Peers) change(change func()) {
-	ps.own.mu.Lock()
+func (ps *Peers) updateLocal(change func()) {
+	ps.local.mu.Lock()
 	change()
-	ps.own.mu.Unlock()
-	ps.Announce()
+	ps.local.mu.Unlock()
+	ps.PublishMeta()
 	ps.refreshRanks()
 }
 
 func (ps *Peers) isDraining() bool {
-	ps.own.mu.Lock()
-	defer ps.own.mu.Unlock()
-	return ps.own.draining
+	ps.local.mu.Lock()
+	defer ps.local.mu.Unlock()
+	return ps.local.draining
 }
 
 // currentRev is the cluster's version of the configuration.
@@ -153,25 +153,25 @@ func currentRev(m *fsm.Machine) uint64 {
 	return 0
 }
 
-// Facts are what this node publishes about itself now.
-func (ps *Peers) Facts() gossip.Meta {
+// Meta are what this node publishes about itself now.
+func (ps *Peers) Meta() gossip.Meta {
 	m, id, held := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
 	m.Raft, m.Cluster, m.ConfigRev = ps.address, id.Cluster, currentRev(ps.opts.Machine)
-	if r, ok := ps.Generation(); ok {
-		m.Generation = r.Generation.Encode()
+	if r, ok := ps.currentIncarnation(); ok {
+		m.Incarnation = r.Incarnation.Encode()
 	}
 	_, storageErr := ps.opts.Raft.Disk()
-	ps.own.mu.Lock()
-	defer ps.own.mu.Unlock()
-	if ps.own.loaded != nil {
-		m.ConfigRev = *ps.own.loaded
+	ps.local.mu.Lock()
+	defer ps.local.mu.Unlock()
+	if ps.local.configRev != nil {
+		m.ConfigRev = *ps.local.configRev
 	}
 	for flag, set := range map[gossip.Flags]bool{
 		gossip.FlagDegraded:      !held && id.Member,
 		gossip.FlagQuorum:        held && id.Member,
-		gossip.FlagDraining:      ps.own.draining,
+		gossip.FlagDraining:      ps.local.draining,
 		gossip.FlagStorageFailed: storageErr != nil,
-		gossip.FlagSilent:        !ps.own.sending || ps.behind.Load(),
+		gossip.FlagSilent:        !ps.local.sending || ps.behind.Load(),
 	} {
 		if set {
 			m.Flags |= flag
@@ -180,13 +180,13 @@ func (ps *Peers) Facts() gossip.Meta {
 	return m
 }
 
-// Announce publishes this node's changed facts by gossip.
-func (ps *Peers) Announce() {
+// PublishMeta publishes this node's changed facts by gossip.
+func (ps *Peers) PublishMeta() {
 	if ps.gossip == nil {
 		return
 	}
-	facts := ps.Facts()
-	if err := ps.gossip.UpdateMeta(func(m *gossip.Meta) { *m = facts }); err != nil {
+	meta := ps.Meta()
+	if err := ps.gossip.UpdateMeta(func(m *gossip.Meta) { *m = meta }); err != nil {
 		ps.log.Error("cannot publish this node's state", "err", err)
 	}
 }

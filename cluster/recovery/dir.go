@@ -24,15 +24,15 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// Folder is the data folder of a node that does not run. Its methods are for one
+// DataDir is the data folder of a node that does not run. Its methods are for one
 // goroutine, and refuse a folder that is in use.
-type Folder struct {
-	Dir    string
+type DataDir struct {
+	Path   string
 	Now    func() time.Time // nil: time.Now
 	Logger *slog.Logger     // nil: nothing is logged
-	// By is who does it, for the audit entry that MakeOnlyVoter and Found write into the state.
+	// Actor is who does it, for the audit entry that MakeOnlyVoter and Found write into the state.
 	// Without a name there is none.
-	By model.Actor
+	Actor model.Actor
 	// Permit is called by Found with the backup's cluster and nodes, before any file is kept. An
 	// error aborts. Nil permits everything.
 	Permit func(model.ClusterID, []Member) error
@@ -57,12 +57,12 @@ func idsOf(members []Member) []model.NodeID {
 
 // Errors of folders.
 var (
-	// ErrFolderUsed says that a folder belongs to a node already.
-	ErrFolderUsed = errors.New("the folder holds a node's data already")
+	// ErrDirInUse says that a folder belongs to a node already.
+	ErrDirInUse = errors.New("the folder holds a node's data already")
 )
 
-// Founded describes a cluster that was founded from a backup.
-type Founded struct {
+// BootstrapResult describes a cluster that was founded from a backup.
+type BootstrapResult struct {
 	Cluster model.ClusterID
 	// Node is the ID of its first node.
 	Node model.NodeID
@@ -73,51 +73,51 @@ type Founded struct {
 	Doubted, Nodes int
 }
 
-// Found makes an empty folder that of the first node of a cluster. The cluster continues from a
+// Bootstrap makes an empty folder that of the first node of a cluster. The cluster continues from a
 // backup, under the same cluster ID. The node is new and the only one; the others join with
 // empty folders. On an error the folder is as before.
 //
 // Errors: ErrFolderUsed, those of store.State.Restore and of the disk.
-func (f Folder) Found(state io.Reader) (Founded, error) {
-	out, err := f.found(state)
+func (d DataDir) Bootstrap(state io.Reader) (BootstrapResult, error) {
+	out, err := d.bootstrap(state)
 	if err != nil {
-		return Founded{}, fmt.Errorf("found a cluster in %s: %w", f.Dir, err)
+		return BootstrapResult{}, fmt.Errorf("found a cluster in %s: %w", d.Path, err)
 	}
 	return out, nil
 }
 
-func (f Folder) found(state io.Reader) (out Founded, err error) {
-	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
+func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
+	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return out, err
 	}
-	for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.LocalFile, datadir.Raft} {
-		if _, err := os.Lstat(filepath.Join(f.Dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			return out, errors.Join(fmt.Errorf("%w: there is %s", ErrFolderUsed, name), err)
+	for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.LocalFile, datadir.RaftDir} {
+		if _, err := os.Lstat(filepath.Join(d.Path, name)); !errors.Is(err, fs.ErrNotExist) {
+			return out, errors.Join(fmt.Errorf("%w: there is %s", ErrDirInUse, name), err)
 		}
 	}
-	work := filepath.Join(f.Dir, ".founding")
+	work := filepath.Join(d.Path, ".founding")
 	if err := os.RemoveAll(work); err != nil {
 		return out, err
 	}
 	defer os.RemoveAll(work)
-	if out, err = f.foundIn(work, state); err != nil {
+	if out, err = d.bootstrapIn(work, state); err != nil {
 		return out, err
 	}
 	// The identity comes last: a folder without one belongs to no node.
-	for _, name := range []string{datadir.Raft, datadir.StateFile, datadir.IdentityFile} {
-		if err := os.Rename(filepath.Join(work, name), filepath.Join(f.Dir, name)); err != nil {
+	for _, name := range []string{datadir.RaftDir, datadir.StateFile, datadir.IdentityFile} {
+		if err := os.Rename(filepath.Join(work, name), filepath.Join(d.Path, name)); err != nil {
 			return out, err
 		}
 	}
-	return out, errors.Join(f.chown(), atomicfile.SyncDir(f.Dir))
+	return out, errors.Join(d.chown(), atomicfile.SyncDir(d.Path))
 }
 
-// foundIn makes the files of the first node in a folder of their own.
-func (f Folder) foundIn(dir string, state io.Reader) (out Founded, err error) {
+// bootstrapIn makes the files of the first node in a folder of their own.
+func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return out, err
 	}
-	n, err := f.open(dir)
+	n, err := d.open(dir)
 	if err != nil {
 		return out, err
 	}
@@ -133,27 +133,27 @@ func (f Folder) foundIn(dir string, state io.Reader) (out Founded, err error) {
 	if v.Cluster() == "" {
 		return out, errors.New("the backup is of no cluster: it was made before there was one")
 	}
-	out = Founded{Cluster: v.Cluster(), Index: v.Index(), StateHash: v.StateHash()}
+	out = BootstrapResult{Cluster: v.Cluster(), Index: v.Index(), StateHash: v.StateHash()}
 	var members []Member
 	for old := range v.Nodes() {
 		members = append(members, Member{ID: old.ID, Name: old.Name, Raft: old.Raft, API: old.API})
 	}
 	out.Nodes = len(members)
-	if f.Permit != nil {
-		if err := f.Permit(out.Cluster, members); err != nil {
-			return Founded{}, err
+	if d.Permit != nil {
+		if err := d.Permit(out.Cluster, members); err != nil {
+			return BootstrapResult{}, err
 		}
 	}
 	n.identity = datadir.Identity{ID: datadir.NewNodeID(), Cluster: out.Cluster, Member: true}
 	out.Node = n.identity.ID
 	cmds, doubted := backup.ForNewCluster(v)
 	next := incarnation.Record{Node: out.Node, Backup: true}
-	begin, err := next.BeginNext(v, idsOf(members), f.now())
+	begin, err := next.BeginNext(v, idsOf(members), d.now())
 	if err != nil {
 		return out, err
 	}
-	note := auditedCommand{command: begin, action: "cluster.found", node: out.Node, detail: "from a backup; forgotten: " + namesOf(members, out.Node)}
-	if err := f.apply(m, append(cmds, f.withAudit(note))); err != nil {
+	note := auditedCommand{command: begin, action: "cluster.found", node: out.Node, detail: "from a backup; forgotten: " + formatMembers(members, out.Node)}
+	if err := d.apply(m, append(cmds, d.withAudit(note))); err != nil {
 		return out, err
 	}
 	out.Doubted = doubted
@@ -163,8 +163,8 @@ func (f Folder) foundIn(dir string, state io.Reader) (out Founded, err error) {
 	return out, n.identity.Save(dir)
 }
 
-// stopped is a node that does not run, with its state open.
-type stopped struct {
+// stoppedNode is a node that does not run, with its state open.
+type stoppedNode struct {
 	identity datadir.Identity
 	machine  *fsm.Machine
 	raft     consensus.Files
@@ -172,37 +172,37 @@ type stopped struct {
 }
 
 // open opens the state in a folder.
-func (f Folder) open(dir string) (*stopped, error) {
-	log := f.Logger
+func (d DataDir) open(dir string) (*stoppedNode, error) {
+	log := d.Logger
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	state, err := store.OpenState(filepath.Join(dir, datadir.StateFile), store.Options{Now: f.Now})
+	state, err := store.OpenState(filepath.Join(dir, datadir.StateFile), store.Options{Now: d.Now})
 	if err != nil {
 		return nil, err
 	}
-	m, err := fsm.Open(fsm.Options{State: state, Logger: f.Logger})
+	m, err := fsm.Open(fsm.Options{State: state, Logger: d.Logger})
 	if err != nil {
 		return nil, errors.Join(err, state.Close())
 	}
-	return &stopped{
+	return &stoppedNode{
 		machine: m,
-		raft:    consensus.FilesIn(filepath.Join(dir, datadir.Raft), log),
+		raft:    consensus.FilesIn(filepath.Join(dir, datadir.RaftDir), log),
 		close:   func() error { return errors.Join(m.Close(), state.Close()) },
 	}, nil
 }
 
-func (f Folder) now() time.Time {
-	if f.Now == nil {
+func (d DataDir) now() time.Time {
+	if d.Now == nil {
 		return time.Now()
 	}
-	return f.Now()
+	return d.Now()
 }
 
 // apply applies commands as log entries that follow the state.
-func (f Folder) apply(m *fsm.Machine, cmds []command.Command) error {
+func (d DataDir) apply(m *fsm.Machine, cmds []command.Command) error {
 	for _, batch := range backup.Batches(cmds) {
-		b, err := command.Encode(command.Envelope{Stamp: model.Millis(f.now().UnixMilli()), Commands: batch})
+		b, err := command.Encode(command.Envelope{Stamp: model.Millis(d.now().UnixMilli()), Commands: batch})
 		if err != nil {
 			return err
 		}
@@ -224,20 +224,20 @@ type auditedCommand struct {
 
 // withAudit returns the command with its audit entry, in the name of f.By. No node runs, so the
 // state is the only place to record it.
-func (f Folder) withAudit(c auditedCommand) command.Command {
-	if f.By.Name == "" {
+func (d DataDir) withAudit(c auditedCommand) command.Command {
+	if d.Actor.Name == "" {
 		return c.command
 	}
 	var token model.Token
 	_, _ = rand.Read(token[:]) // never fails
-	return command.SignedBy(f.By, c.node, token, command.As(c.command, c.action, string(c.node), c.detail))
+	return command.SignedBy(d.Actor, c.node, token, command.As(c.command, c.action, string(c.node), c.detail))
 }
 
-// namesOf names the members except one, for people.
-func namesOf(members []Member, but model.NodeID) string {
+// formatMembers names the members except one, for people.
+func formatMembers(members []Member, except model.NodeID) string {
 	var names []string
 	for _, m := range members {
-		if m.ID != but {
+		if m.ID != except {
 			names = append(names, strings.TrimSpace(m.Name+" "+string(m.ID)))
 		}
 	}
@@ -246,8 +246,8 @@ func namesOf(members []Member, but model.NodeID) string {
 
 // chown gives the files to the owner of the folder. Root may have created them for the
 // service's user.
-func (f Folder) chown() error {
-	info, err := os.Stat(f.Dir)
+func (d DataDir) chown() error {
+	info, err := os.Stat(d.Path)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (f Folder) chown() error {
 	if !ok || os.Geteuid() != 0 || uid == 0 {
 		return nil
 	}
-	return filepath.WalkDir(f.Dir, func(path string, _ fs.DirEntry, err error) error {
+	return filepath.WalkDir(d.Path, func(path string, _ fs.DirEntry, err error) error {
 		return errors.Join(err, os.Lchown(path, uid, gid))
 	})
 }

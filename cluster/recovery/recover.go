@@ -39,8 +39,8 @@ type NodeState struct {
 	Entries   int    `json:"entries"`
 	// Members are the nodes of the Raft configuration that its log ends with.
 	Members []Member `json:"members"`
-	// Generation is the cluster generation that the node is on, for people.
-	Generation string `json:"line"`
+	// Incarnation is the cluster generation that the node is on, for people.
+	Incarnation string `json:"line"`
 	// Alone: it is the only voter, so it has a quorum by itself.
 	Alone bool `json:"alone"`
 	// LogMissing: there is no Raft log beside the state.
@@ -50,26 +50,26 @@ type NodeState struct {
 // Inspect reads the state of a stopped node and changes nothing.
 //
 // Errors: ErrNoNode, store.ErrLocked (it runs), and those of the files.
-func (f Folder) Inspect() (NodeState, error) {
+func (f DataDir) Inspect() (NodeState, error) {
 	n, s, _, err := f.openAndInspect()
 	if err != nil {
-		return NodeState{}, fmt.Errorf("look at %s: %w", f.Dir, err)
+		return NodeState{}, fmt.Errorf("look at %s: %w", f.Path, err)
 	}
 	return s, n.close()
 }
 
-func (f Folder) openAndInspect() (n *stopped, s NodeState, raft consensus.Contents, err error) {
+func (f DataDir) openAndInspect() (n *stoppedNode, s NodeState, raft consensus.Contents, err error) {
 	switch {
-	case !f.has(datadir.IdentityFile) && !f.has(datadir.Raft):
+	case !f.exists(datadir.IdentityFile) && !f.exists(datadir.RaftDir):
 		return nil, s, raft, fmt.Errorf("%w: there is no %s", datadir.ErrNoNode, datadir.IdentityFile)
-	case !f.has(datadir.StateFile):
+	case !f.exists(datadir.StateFile):
 		return nil, s, raft, fmt.Errorf("%w: there is no %s", datadir.ErrNoNode, datadir.StateFile)
 	}
-	if n, err = f.open(f.Dir); err != nil {
+	if n, err = f.open(f.Path); err != nil {
 		return nil, s, raft, err
 	}
 	if raft, err = n.raft.Read(); err == nil {
-		n.identity, err = datadir.ReadIdentity(f.Dir, raft, n.machine)
+		n.identity, err = datadir.ReadIdentity(f.Path, raft, n.machine)
 	}
 	if err != nil {
 		return nil, s, raft, errors.Join(err, n.close())
@@ -77,7 +77,7 @@ func (f Folder) openAndInspect() (n *stopped, s NodeState, raft consensus.Conten
 	return n, inspect(n, raft), raft, nil
 }
 
-func inspect(n *stopped, raft consensus.Contents) NodeState {
+func inspect(n *stoppedNode, raft consensus.Contents) NodeState {
 	v := n.machine.View()
 	s := NodeState{
 		Cluster: n.identity.Cluster, Node: n.identity.ID,
@@ -93,8 +93,8 @@ func inspect(n *stopped, raft consensus.Contents) NodeState {
 	if raft.Last > 0 && raft.Last >= s.LastIndex {
 		s.LastTerm, s.LastIndex = raft.LastTerm, raft.Last
 	}
-	if r, ok := incarnation.Of(v); ok {
-		s.Generation = r.Generation.String()
+	if r, ok := incarnation.FromState(v); ok {
+		s.Incarnation = r.Incarnation.String()
 	}
 	voters := 0
 	for _, m := range raft.Servers {
@@ -130,15 +130,15 @@ type Result struct {
 
 // MakeOnlyVoter makes the node the only voter of its cluster, with everything in its log. It
 // may be repeated after an interruption, and does nothing if the node is the only voter.
-func (f Folder) MakeOnlyVoter() (Result, error) {
+func (f DataDir) MakeOnlyVoter() (Result, error) {
 	out, err := f.makeOnlyVoter()
 	if err != nil {
-		return out, fmt.Errorf("recover %s: %w", f.Dir, err)
+		return out, fmt.Errorf("recover %s: %w", f.Path, err)
 	}
 	return out, nil
 }
 
-func (f Folder) makeOnlyVoter() (out Result, err error) {
+func (f DataDir) makeOnlyVoter() (out Result, err error) {
 	n, s, raft, err := f.openAndInspect()
 	if err != nil {
 		return out, err
@@ -152,7 +152,7 @@ func (f Folder) makeOnlyVoter() (out Result, err error) {
 	if s.Cluster == "" || s.LastIndex == 0 {
 		return out, fmt.Errorf("%w: this node was never a member of a cluster", datadir.ErrNoNode)
 	}
-	if out.Backup, err = f.keep(datadir.IdentityFile, datadir.StateFile, datadir.Raft); err != nil {
+	if out.Backup, err = f.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
 		return out, err
 	}
 	if out.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
@@ -164,10 +164,10 @@ func (f Folder) makeOnlyVoter() (out Result, err error) {
 	if err != nil {
 		return out, err
 	}
-	out.Generation = next.Generation.String()
+	out.Incarnation = next.Incarnation.String()
 	cmds = append(cmds, f.withAudit(auditedCommand{
 		command: begin, action: "cluster.recover", node: s.Node,
-		detail: "the only voter, in generation " + out.Generation + "; left behind: " + namesOf(s.Members, s.Node),
+		detail: "the only voter, in generation " + out.Incarnation + "; left behind: " + formatMembers(s.Members, s.Node),
 	}))
 	if err := f.apply(n.machine, cmds); err != nil {
 		return out, err
@@ -182,23 +182,23 @@ func (f Folder) makeOnlyVoter() (out Result, err error) {
 	if err := n.raft.Rebuild(n.machine, s.Node, max(n.machine.View().Term(), raft.Term)+1); err != nil {
 		return out, err
 	}
-	n.identity.Member, n.identity.Others, n.identity.Replaces = true, false, ""
-	return out, errors.Join(n.identity.Save(f.Dir), f.chown())
+	n.identity.Member, n.identity.HasOthers, n.identity.Replaces = true, false, ""
+	return out, errors.Join(n.identity.Save(f.Path), f.chown())
 }
 
 // Rejoin makes the node leave its old cluster, so that it joins the recovered one as a new
 // node. It keeps a copy of the old files, and the notifications sent without a quorum, which
 // are merged later.
-func (f Folder) Rejoin() (Result, error) {
+func (f DataDir) Rejoin() (Result, error) {
 	out, err := f.rejoin()
 	if err != nil {
-		return out, fmt.Errorf("recover %s: %w", f.Dir, err)
+		return out, fmt.Errorf("recover %s: %w", f.Path, err)
 	}
 	return out, nil
 }
 
-func (f Folder) rejoin() (out Result, err error) {
-	if id, err := datadir.Load(f.Dir); err == nil && id.Replaces != "" && !f.has(datadir.StateFile) && !f.has(datadir.Raft) {
+func (f DataDir) rejoin() (out Result, err error) {
+	if id, err := datadir.LoadIdentity(f.Path); err == nil && id.Replaces != "" && !f.exists(datadir.StateFile) && !f.exists(datadir.RaftDir) {
 		out.NothingToDo, out.NewID = true, id.ID
 		return out, nil
 	}
@@ -211,44 +211,44 @@ func (f Folder) rejoin() (out Result, err error) {
 		return out, err
 	}
 	out.NodeState = s
-	if out.Backup, err = f.keep(datadir.IdentityFile, datadir.StateFile, datadir.Raft); err != nil {
+	if out.Backup, err = f.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
 		return out, err
 	}
-	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, Others: true}
+	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, HasOthers: true}
 	out.NewID = next.ID
-	if err := next.Save(f.Dir); err != nil {
+	if err := next.Save(f.Path); err != nil {
 		return out, err
 	}
-	return out, errors.Join(os.RemoveAll(filepath.Join(f.Dir, datadir.Raft)), os.Remove(filepath.Join(f.Dir, datadir.StateFile)), atomicfile.SyncDir(f.Dir), f.chown())
+	return out, errors.Join(os.RemoveAll(filepath.Join(f.Path, datadir.RaftDir)), os.Remove(filepath.Join(f.Path, datadir.StateFile)), atomicfile.SyncDir(f.Path), f.chown())
 }
 
-func (f Folder) has(name string) bool {
-	_, err := os.Lstat(filepath.Join(f.Dir, name))
+func (f DataDir) exists(name string) bool {
+	_, err := os.Lstat(filepath.Join(f.Path, name))
 	return err == nil
 }
 
-// keep copies files into a new folder beside them, and returns its path.
-func (f Folder) keep(names ...string) (string, error) {
-	dir := filepath.Join(f.Dir, "before-recovery-"+f.now().UTC().Format("20060102T150405.000Z"))
+// backUp copies files into a new folder beside them, and returns its path.
+func (f DataDir) backUp(names ...string) (string, error) {
+	dir := filepath.Join(f.Path, "before-recovery-"+f.now().UTC().Format("20060102T150405.000Z"))
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
 	for _, name := range names {
-		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(f.Dir, name))
+		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(f.Path, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("keep %s: %w", name, err)
 		}
 	}
-	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(f.Dir))
+	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(f.Path))
 }
 
 // FinalState returns the state of a stopped node that was the only member of its cluster. It first
 // applies the whole log, because the state file lags behind it after a crash. Errors: those of
 // Inspect.
-func (f Folder) FinalState() (*fsm.View, error) {
+func (f DataDir) FinalState() (*fsm.View, error) {
 	n, _, raft, err := f.openAndInspect()
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", f.Dir, err)
+		return nil, fmt.Errorf("read %s: %w", f.Path, err)
 	}
 	_, err = n.raft.Replay(n.machine, raft, raft.Last)
 	return n.machine.View(), errors.Join(err, n.close())

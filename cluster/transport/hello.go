@@ -36,11 +36,11 @@ type Hello struct {
 	Removed bool `json:"removed,omitempty"`
 	// Why is the reason of a refusal, for people.
 	Why string `json:"why,omitempty"`
-	// Generation is the generation that a member is on, in its wire form, in hexadecimal
+	// Incarnation is the generation that a member is on, in its wire form, in hexadecimal
 	// digits; "" on the first, and from whoever is on none.
-	Generation string `json:"line,omitempty"`
-	// OtherGeneration: it is refused because of its generation.
-	OtherGeneration bool `json:"other_generation,omitempty"`
+	Incarnation string `json:"line,omitempty"`
+	// OtherIncarnation: it is refused because of its generation.
+	OtherIncarnation bool `json:"other_generation,omitempty"`
 }
 
 // isOtherCluster reports whether both nodes know their cluster and it is not the same.
@@ -161,7 +161,7 @@ func (p *Port) answer(c net.Conn, protocol string) (net.Conn, error) {
 	}
 	own := p.opts.Self()
 	if why, err := p.opts.Check(asked, c.RemoteAddr().String(), alertsOnly); err != nil {
-		own.Refused, own.OtherGeneration, own.Why = true, true, why
+		own.Refused, own.OtherIncarnation, own.Why = true, true, why
 		p.sayLast(c, own)
 		return nil, err
 	}

@@ -97,8 +97,8 @@ type ClusterStatus struct {
 	// Leader is nil if none is known.
 	Leader *Peer  `json:"leader"`
 	Quorum Quorum `json:"quorum"`
-	// Generation is nil for the first.
-	Generation *Generation `json:"line,omitempty"`
+	// Incarnation is nil for the first.
+	Incarnation *Incarnation `json:"line,omitempty"`
 	// SplitClusterNodes have this cluster's ID, and belong to a second cluster.
 	SplitClusterNodes []SplitClusterNode `json:"split_cluster_nodes,omitempty"`
 	// Divergence is nil unless this node has found members with different states.
@@ -172,8 +172,8 @@ const (
 	RoleOutside Role = "outside" // gossip sees it, and it is no member
 )
 
-// Generation is how a generation of a cluster began.
-type Generation struct {
+// Incarnation is how a generation of a cluster began.
+type Incarnation struct {
 	Number uint64 `json:"number"` // from 1, which began with the cluster
 	Begun  Time   `json:"begun,omitzero"`
 	// By is the node that was made the only voter, or that a cluster was founded on from a
@@ -187,8 +187,8 @@ type SplitClusterNode struct {
 	ID   NodeID `json:"id"`
 	Name string `json:"name,omitempty"`
 	// Address is that of its port between nodes, as far as it is known.
-	Address    string     `json:"address,omitempty"`
-	Generation Generation `json:"line"`
+	Address     string      `json:"address,omitempty"`
+	Incarnation Incarnation `json:"line"`
 	// Relation is what its generation is to this node's; GenerationSame where it has a
 	// quorum of its own.
 	Relation Relation `json:"relation"`
@@ -200,10 +200,10 @@ type Relation string
 
 // The relations.
 const (
-	GenerationSame      Relation = "same"
-	GenerationNewer     Relation = "newer" // it follows the one
-	GenerationOlder     Relation = "older" // the one follows it
-	GenerationUnrelated Relation = "apart" // neither follows the other
+	IncarnationSame      Relation = "same"
+	IncarnationNewer     Relation = "newer" // it follows the one
+	IncarnationOlder     Relation = "older" // the one follows it
+	IncarnationUnrelated Relation = "apart" // neither follows the other
 )
 
 // OtherClusterNode is a node of another cluster.

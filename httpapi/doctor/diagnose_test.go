@@ -156,20 +156,20 @@ func TestEachProblemIsReportedOnce(t *testing.T) {
 		"no spare":         {func(a, _, _ *doctor.Facts) { a.Cluster.Quorum.Reachable = 2 }, doctor.CheckQuorum, "a", doctor.Warn, "one more failure", "start the nodes"},
 		"left behind": {func(a, _, _ *doctor.Facts) {
 			a.Node.State, a.Cluster.Quorum.Held = "left-behind", false
-			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
+			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Incarnation: model.Incarnation{Number: 2, Begun: model.At(now)}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckMember, "a", doctor.Fail, "recovered without this node: n2 at 10.0.0.9:9094 is in a newer incarnation (incarnation 2, started 2026-11-21 08:00:00 UTC)", "tocsin raft recover --rejoin"},
 		"left behind, alone": {func(a, _, _ *doctor.Facts) { a.Node.State, a.Cluster.Quorum.Held = "left-behind", false }, doctor.CheckMember, "a", doctor.Fail, "no other node is reachable", "restart this node"},
 		"newer generation, by gossip only": {func(a, _, _ *doctor.Facts) {
-			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Generation: model.Generation{Number: 2}, Relation: "newer", Quorum: true}}
+			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Address: "10.0.0.9:9094", Incarnation: model.Incarnation{Number: 2}, Relation: "newer", Quorum: true}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "unreachable over TCP", "TCP 9094"},
 		"older generation": {func(a, _, _ *doctor.Facts) {
-			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "older"}}
+			a.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 1}, Relation: "older"}}
 		}, doctor.CheckSplitCluster, "a", doctor.Fail, "n2 is still in an older incarnation of this cluster (incarnation 1)", "stop n2, run `tocsin raft recover --rejoin`"},
 		"two generations": {func(_, b, _ *doctor.Facts) {
-			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
+			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 2, Begun: model.At(now)}, Relation: "apart", Quorum: true}}
 		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "stop all nodes of the cluster that you discard"},
 		"outside leader": {func(_, b, _ *doctor.Facts) {
-			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Generation: model.Generation{Number: 1}, Relation: "same", Quorum: true}}
+			b.Cluster.SplitClusterNodes = []model.SplitClusterNode{{ID: "n2", Name: "n2", Incarnation: model.Incarnation{Number: 1}, Relation: "same", Quorum: true}}
 		}, doctor.CheckSplitCluster, "b", doctor.Fail, "two clusters have this ID: n2", "--rejoin"},
 		"two leaders":         {func(a, _, c *doctor.Facts) { a.Node.State, c.Node.State = "leader", "leader" }, doctor.CheckSplitCluster, "", doctor.Fail, "a and c all claim to be the leader", "tocsin help recover"},
 		"storage":             {func(a, _, _ *doctor.Facts) { a.Node.Storage = "input/output error" }, doctor.CheckStorage, "a", doctor.Fail, "input/output", "/var/lib/tocsin"},

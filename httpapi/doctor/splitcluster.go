@@ -16,18 +16,18 @@ func DescribeSplitCluster(r *model.SplitClusterNode, state model.NodeState) (fin
 	if r.Address != "" {
 		where += " at " + r.Address
 	}
-	incarnation := fmt.Sprintf("incarnation %d", r.Generation.Number)
-	if !r.Generation.Begun.IsZero() {
-		incarnation += ", started " + r.Generation.Begun.UTC().Format("2006-01-02 15:04:05 MST")
+	incarnation := fmt.Sprintf("incarnation %d", r.Incarnation.Number)
+	if !r.Incarnation.Begun.IsZero() {
+		incarnation += ", started " + r.Incarnation.Begun.UTC().Format("2006-01-02 15:04:05 MST")
 	}
 	switch {
-	case r.Relation == model.GenerationNewer && state != model.StateLeftBehind:
+	case r.Relation == model.IncarnationNewer && state != model.StateLeftBehind:
 		return fmt.Sprintf("%s is in a newer incarnation of this cluster (%s), but is unreachable over TCP, so this node keeps running: notifications may be duplicated", where, incarnation),
 			fmt.Sprintf("open the port between nodes (TCP 9094 by default) between this node and %s", who)
-	case r.Relation == model.GenerationNewer:
+	case r.Relation == model.IncarnationNewer:
 		return fmt.Sprintf("the cluster was recovered without this node: %s is in a newer incarnation (%s). This node is no longer a member, and notifies only while it reaches no other node", where, incarnation),
 			fmt.Sprintf("stop it, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming %s", who)
-	case r.Relation == model.GenerationOlder:
+	case r.Relation == model.IncarnationOlder:
 		return fmt.Sprintf("%s is still in an older incarnation of this cluster (%s), which was recovered without it; its connections are refused", where, incarnation),
 			fmt.Sprintf("stop %s, run `tocsin raft recover --rejoin` on its data directory, and start it with --cluster.peer naming this node", who)
 	default:
@@ -41,7 +41,7 @@ func checkSplitCluster(f *report, nodes []*Facts) {
 	var leaders []string
 	for _, n := range nodes {
 		for i := range n.Cluster.SplitClusterNodes {
-			if r := &n.Cluster.SplitClusterNodes[i]; r.Relation != model.GenerationNewer || n.Node.State != model.StateLeftBehind { // checkMembership reports the excluded case.
+			if r := &n.Cluster.SplitClusterNodes[i]; r.Relation != model.IncarnationNewer || n.Node.State != model.StateLeftBehind { // checkMembership reports the excluded case.
 				finding, fix := DescribeSplitCluster(r, n.Node.State)
 				f.fail(CheckSplitCluster, n.name(), finding, fix)
 			}
@@ -61,9 +61,9 @@ func checkSplitCluster(f *report, nodes []*Facts) {
 
 // reportLeftBehind reports a node whose cluster was recovered without it.
 func reportLeftBehind(f *report, n *Facts) {
-	r := &model.SplitClusterNode{Relation: model.GenerationNewer}
+	r := &model.SplitClusterNode{Relation: model.IncarnationNewer}
 	for i := range n.Cluster.SplitClusterNodes {
-		if n.Cluster.SplitClusterNodes[i].Relation == model.GenerationNewer {
+		if n.Cluster.SplitClusterNodes[i].Relation == model.IncarnationNewer {
 			finding, fix := DescribeSplitCluster(&n.Cluster.SplitClusterNodes[i], n.Node.State)
 			f.fail(CheckMember, n.name(), finding, fix)
 			return

@@ -132,7 +132,7 @@ func (n *Node) openExchange() {
 		Dial:       n.join.alerts.dial(n.cluster.DialExchange),
 		Listener:   n.join.alerts.listen(n.cluster.ExchangeListener()),
 		Now:        n.cluster.Now,
-		Logger:     n.cluster.Named(n.opts.Logger),
+		Logger:     n.cluster.WithNodeNames(n.opts.Logger),
 		Registerer: n.opts.Registerer,
 	})
 	cancel := port.Subscribe(n.exchange)

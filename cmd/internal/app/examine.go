@@ -156,7 +156,7 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, e.opts.storagePath()) })
 	wg.Go(func() {
-		for _, r := range e.cluster.ReachPeers(ctx) {
+		for _, r := range e.cluster.ProbePeers(ctx) {
 			f.Peers = append(f.Peers, reachOf(&r))
 		}
 	})
@@ -211,7 +211,7 @@ func (e examiner) standing() *doctor.Facts {
 	}
 	f.Node.Started = model.At(e.opts.Started)
 	f.Node.Paused, f.Node.PausedUntil = reporter(e).paused(), model.At(reporter(e).pausedUntil())
-	if !e.cluster.CA.OwnCertificates() {
+	if !e.cluster.CA.UsesExternalCertificates() {
 		policy := e.cluster.CA.JoinPolicy()
 		f.JoinWarnings = joinWarnings(policy, e.cluster.Now())
 		if policy.Require == model.RequireConfiguration && s.Cluster.Enabled && e.proofs.unprovable() {
@@ -235,7 +235,7 @@ func (e examiner) standing() *doctor.Facts {
 	return f
 }
 
-func reachOf(r *cluster.Reach) doctor.PeerProbe {
+func reachOf(r *cluster.ProbeResult) doctor.PeerProbe {
 	return doctor.PeerProbe{
 		ID: string(r.Peer.ID), Name: r.Peer.Name, Alive: r.Peer.Alive, Raft: r.Peer.Raft, Gossip: r.Peer.Gossip,
 		RaftTCP: doctor.DescribeNetError(r.RaftTCP), GossipTCP: doctor.DescribeNetError(r.GossipTCP), GossipUDP: doctor.DescribeNetError(r.GossipUDP),

@@ -62,7 +62,7 @@ func (n *Node) resumeJoin() error {
 	}
 	j := &joiner{n: n, done: make(chan struct{}), busy: make(chan struct{}, 1), record: record}
 	n.join = j
-	if !record.Pending() {
+	if !record.IsPending() {
 		close(j.done)
 		return nil
 	}
@@ -270,7 +270,7 @@ func (j *joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 	}
 	if r.Address != record.Address || r.ImportToken != "" && r.ImportToken != record.ImportToken {
 		err := j.update(func(to *datadir.Join) {
-			if to.Pending() {
+			if to.IsPending() {
 				to.Address, to.ImportToken = r.Address, cmp.Or(r.ImportToken, to.ImportToken)
 			}
 		})

@@ -43,7 +43,7 @@ func (j *joiner) readPrevious() *previousCluster {
 
 // read loads the replicated state, and adds the writes and notifications that only the local file has.
 func (p *previousCluster) read(o *Options) (err error) {
-	if p.state, err = (recovery.Folder{Dir: p.dir, Now: o.Now, Logger: o.Logger}).FinalState(); err != nil {
+	if p.state, err = (recovery.DataDir{Path: p.dir, Now: o.Now, Logger: o.Logger}).FinalState(); err != nil {
 		return err
 	}
 	local, err := store.OpenLocal(filepath.Join(p.dir, localFile), store.Options{Now: o.Now, Logger: o.Logger})

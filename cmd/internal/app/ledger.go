@@ -84,7 +84,7 @@ func (m members) ChangePeer(ctx context.Context, idOrName string, change admin.P
 	}
 	note := command.Note("node."+change.Verb, string(id), strings.TrimSpace(change.Address+" "+byForce(change.Force)))
 	err = m.noted(ctx, note, changeTime, func(ctx context.Context) (err error) {
-		did, err = m.node.Members.ChangeMember(ctx, clustermembers.MemberChange{Op: clustermembers.MemberOp(change.Verb), Node: id, Address: change.Address, Force: change.Force})
+		did, err = m.node.Members.ChangeMember(ctx, clustermembers.Change{Op: clustermembers.Op(change.Verb), Node: id, Address: change.Address, Force: change.Force})
 		return err
 	})
 	return did, err
@@ -116,7 +116,7 @@ func (m members) leader() model.NodeID {
 
 // Leave takes this node out of the cluster, and then stops it.
 func (m members) Leave(ctx context.Context, force bool) (did string, err error) {
-	if err := m.node.Members.MayLeave(force); err != nil {
+	if err := m.node.Members.CheckLeave(force); err != nil {
 		return "", err
 	}
 	note := command.Note("node.leave", string(m.node.ID()), byForce(force))

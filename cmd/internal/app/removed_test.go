@@ -14,7 +14,7 @@ import (
 // remove takes a node out of the cluster.
 func (l *lab) remove(by, gone *labNode) {
 	l.t.Helper()
-	if _, err := by.Cluster().Members.ChangeMember(l.t.Context(), clustermembers.MemberChange{Op: clustermembers.OpRemove, Node: gone.Cluster().ID()}); err != nil {
+	if _, err := by.Cluster().Members.ChangeMember(l.t.Context(), clustermembers.Change{Op: clustermembers.OpRemove, Node: gone.Cluster().ID()}); err != nil {
 		l.t.Fatal(err)
 	}
 }

@@ -40,7 +40,7 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	for _, r := range s.RefusedNodes {
 		all = append(all, fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", r.Address, withNext(r.Reason, doctor.RefusedNodeFix(r.Next))))
 	}
-	if !r.cluster.CA.OwnCertificates() {
+	if !r.cluster.CA.UsesExternalCertificates() {
 		all = append(all, joinWarnings(r.cluster.CA.JoinPolicy(), r.cluster.Now())...)
 	}
 	if p := s.Partner; p != nil && p.TakenOver {

@@ -63,7 +63,7 @@ type recoverOptions struct {
 
 func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 	restrictUmask()
-	dir := recovery.Folder{Dir: o.dir, By: localActor()}
+	dir := recovery.DataDir{Path: o.dir, Actor: localActor()}
 	if o.rejoin {
 		return r.rejoin(dir, o)
 	}
@@ -94,7 +94,7 @@ func (r *remote) recoverNode(ctx context.Context, o *recoverOptions) error {
 		return withDataDirHint(o.dir, err)
 	}
 	r.con.printf("node %s is the only voter of cluster %s now\n", cmp.Or(s.Name, string(s.Node)), s.Cluster)
-	r.con.printf("its incarnation is %s; former members are rejected until they rejoin\n", result.Generation)
+	r.con.printf("its incarnation is %s; former members are rejected until they rejoin\n", result.Incarnation)
 	r.con.printf("log entries replayed: %d; groups in doubt, which are notified again if firing: %d\n", result.Replayed, result.Doubted)
 	r.con.printf("the previous data is kept in %s\n"+
 		"next: start this node; then run `tocsin raft recover --rejoin` on the other survivors, and start them with --cluster.peer naming this one\n", result.Backup)
@@ -109,7 +109,7 @@ func localActor() model.Actor {
 	return model.Actor{Name: "local"}
 }
 
-func (r *remote) rejoin(dir recovery.Folder, o *recoverOptions) error {
+func (r *remote) rejoin(dir recovery.DataDir, o *recoverOptions) error {
 	s, err := dir.Inspect()
 	if err != nil && !errors.Is(err, datadir.ErrNoNode) {
 		return withDataDirHint(o.dir, err)
@@ -137,7 +137,7 @@ func (r *remote) rejoin(dir recovery.Folder, o *recoverOptions) error {
 func writeNodeStateRows(t *table, s *recovery.NodeState) {
 	t.row("Cluster", string(s.Cluster))
 	t.row("Node", strings.TrimSpace(s.Name+" "+string(s.Node)))
-	t.row("Incarnation", s.Generation)
+	t.row("Incarnation", s.Incarnation)
 	t.row("Log ends", fmt.Sprintf("at term %d, index %d", s.LastTerm, s.LastIndex))
 	if s.LogMissing {
 		t.row("Log", "MISSING: only the state is left")

@@ -168,18 +168,18 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k 
 	defer f.Close()
 	restrictUmask()
 	done := r.con.startProgress("bootstrapping the cluster")
-	var got recovery.Founded
+	var got recovery.BootstrapResult
 	var unreachable []string
 	_, err = backup.Read(f, k, func(_ backup.Manifest, state io.Reader) (err error) {
-		got, err = recovery.Folder{Dir: dir, By: localActor(), Permit: func(id model.ClusterID, old []recovery.Member) (err error) {
+		got, err = recovery.DataDir{Path: dir, Actor: localActor(), Permit: func(id model.ClusterID, old []recovery.Member) (err error) {
 			unreachable, err = r.checkMembersStopped(ctx, &recovery.NodeState{Cluster: id, Members: old}, o.force, "to add this machine, start it with an empty data directory and --cluster.peer; to restore the backup to that cluster, omit --storage.path")
 			return err
-		}}.Found(state)
+		}}.Bootstrap(state)
 		return err
 	})
 	done()
 	switch {
-	case errors.Is(err, recovery.ErrFolderUsed):
+	case errors.Is(err, recovery.ErrDirInUse):
 		return fmt.Errorf("%w\nHint: use an empty directory, or omit --storage.path to restore to a running cluster", err)
 	case err != nil:
 		return withBackupHint(path, err)
@@ -195,7 +195,7 @@ func (r *remote) bootstrapFromBackup(ctx context.Context, o bootstrapOptions, k 
 }
 
 // printBootstrapped prints the result of bootstrapFromBackup and the next steps.
-func (r *remote) printBootstrapped(dir string, got *recovery.Founded) error {
+func (r *remote) printBootstrapped(dir string, got *recovery.BootstrapResult) error {
 	hash := fmt.Sprintf("%016x", got.StateHash)
 	r.con.printf("bootstrapped in %s: the first node of cluster %s, at the backup's index %d and hash %s\n"+
 		"old members removed: %d; groups in doubt, which are notified again if firing: %d\n"+

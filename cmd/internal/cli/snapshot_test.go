@@ -189,7 +189,7 @@ func TestRecover(t *testing.T) {
 		t.Error(got)
 	}
 	_, err := backup.Read(bytes.NewReader(aBackup(t)), backup.Key{}, func(_ backup.Manifest, in io.Reader) error {
-		_, err := recovery.Folder{Dir: dir}.Found(in)
+		_, err := recovery.DataDir{Path: dir}.Bootstrap(in)
 		return err
 	})
 	if err != nil {

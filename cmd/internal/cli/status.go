@@ -57,7 +57,7 @@ func formatStatus(st *model.Status, verbose bool) string {
 		line("Warning", "%s", w)
 	}
 	line("Quorum", "%s", formatQuorum(st))
-	if l := st.Cluster.Generation; l != nil {
+	if l := st.Cluster.Incarnation; l != nil {
 		line("Recovered", "%s", formatIncarnation(l))
 	}
 	for i := range st.Cluster.SplitClusterNodes {
@@ -107,7 +107,7 @@ func formatPending(n *model.NodeStatus) string {
 }
 
 // formatIncarnation describes the recovery that started the cluster's current incarnation.
-func formatIncarnation(l *model.Generation) string {
+func formatIncarnation(l *model.Incarnation) string {
 	how := "when %s was made the only voter"
 	if l.FromBackup {
 		how = "when the cluster was bootstrapped from a backup on %s"

@@ -287,7 +287,7 @@ func (w *world) checkI19Majority() {
 		apart := func(m *member) bool {
 			return slices.ContainsFunc(group, func(o *member) bool { return w.togetherLocked(m, o) <= foundTime })
 		}
-		if bootstrap.Enough(len(group), len(w.members)) && !slices.ContainsFunc(group, apart) &&
+		if bootstrap.IsEnough(len(group), len(w.members)) && !slices.ContainsFunc(group, apart) &&
 			!slices.ContainsFunc(group, func(m *member) bool { return m.lacksMajority(group) }) {
 			w.violateOnce("I19", "%d nodes reach each other for %v and have no cluster", len(group), foundTime)
 			return
