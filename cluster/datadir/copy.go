@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"tocsin/store/atomicfile"
 )
 
 // CopyTree copies a file or a folder, synced.
@@ -41,4 +43,14 @@ func copyFile(to, from string) error {
 	}
 	_, err = io.Copy(out, in)
 	return errors.Join(err, out.Sync(), out.Close())
+}
+
+// replaceWithCopy replaces the file at to atomically with a copy of from, with mode 0600.
+func replaceWithCopy(to, from string) error {
+	src, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	return atomicfile.Copy(to, src)
 }

@@ -11,7 +11,6 @@ import (
 	"syscall"
 
 	"tocsin/store"
-	"tocsin/store/atomicfile"
 )
 
 // IsUnwritable reports whether err says that a file could not be written because its file system is
@@ -113,16 +112,6 @@ func (c *TempCopy) copyDir(dir string) error {
 		}
 	}
 	return nil
-}
-
-// replaceWithCopy replaces the file at to atomically with a copy of from, with mode 0600.
-func replaceWithCopy(to, from string) error {
-	src, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	return atomicfile.Copy(to, src)
 }
 
 // BeforeWrite returns the error that made the copy necessary.

@@ -1,15 +1,10 @@
 package enroll
 
 import (
-	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
-	"sync"
-	"time"
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/pki"
@@ -173,122 +168,96 @@ func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey,
 	return key, nil
 }
 
-// Members and newcomers show the same text for a refusal, in their logs and their status. Only its
-// kind is sent.
-
-// refusalReason is the kind of a refusal. It never includes a count: an attacker must not learn that some
-// guesses were right. That all were right is no secret, because members then prove theirs.
-type refusalReason string
-
-const (
-	reasonSecrets     refusalReason = "secrets"
-	reasonNotAdmitted refusalReason = "admission"
-	reasonUnreachable refusalReason = "answer"
-)
-
-// unprovenError says that a newcomer has not shown that it belongs to the cluster.
-type unprovenError struct {
-	reason refusalReason
-	// address is where the newcomer says that it is.
-	address string
-}
-
-func (e *unprovenError) Error() string {
-	switch e.reason {
-	case reasonNotAdmitted:
-		return fmt.Sprintf("the cluster's configuration has too few secrets to know a node by them alone, and nobody has admitted its address %s", sanitizeAddress(e.address))
-	case reasonUnreachable:
-		return fmt.Sprintf("it does not answer at its address %s", sanitizeAddress(e.address))
-	default:
-		return "its --config.file has not enough of the secrets that the cluster's configuration has"
+// authorize decides whether a node gets a certificate. It returns what this node proves in return, and
+// the reason.
+func (srv *Server) authorize(ctx context.Context, from applicant, node model.NodeID) (credential, string, error) {
+	if srv.ca.IsRemoved(node) {
+		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
 	}
-}
-
-// Next is for pki.Next.
-func (e *unprovenError) Next() string {
-	switch e.reason {
-	case reasonNotAdmitted:
-		return fmt.Sprintf("run `tocsin raft admit %s` on a member", sanitizeAddress(e.address))
-	case reasonUnreachable:
-		return "let members reach it there, or start it with --cluster.advertise-address=IP:PORT"
-	default:
-		return "copy the file from a member; or run `tocsin raft token create` on a member, and `tocsin raft join ADDRESS --token-file FILE` on the node"
+	if token := from.request.Token; token != "" {
+		key, err := srv.useToken(ctx, from, node)
+		return credential{key: key}, "join token " + token, err
 	}
-}
-
-// sanitizeAddress sanitises an untrusted address, because operators copy it into a command.
-func sanitizeAddress(s string) string {
-	if a, err := netip.ParseAddrPort(s); err == nil && a.Addr().Zone() == "" {
-		return a.String()
-	}
-	return "IP:PORT"
-}
-
-// refusedNode is a node that this one has refused, and when it asked last.
-type refusedNode struct {
-	model.RefusedNode
-	id model.NodeID
-	at time.Time
-}
-
-const (
-	// refusedTTL is how long the status lists a refused node. Such a node retries within seconds.
-	refusedTTL = 30 * time.Second
-	// maxRefused bounds that list.
-	maxRefused = 8
-)
-
-// refusedNodes are those that were refused lately. The zero value is ready.
-type refusedNodes struct {
-	mu        sync.Mutex // guards at
-	byAddress map[string]refusedNode
-}
-
-// add records that a newcomer was refused.
-func (r *refusedNodes) add(c applicant, err error) {
-	node := refusedNode{id: c.request.Node, at: time.Now()}
-	node.Address = sanitizeAddress(c.request.Address)
-	if _, bad := netip.ParseAddrPort(node.Address); bad != nil {
-		node.Address, _, _ = net.SplitHostPort(c.conn.RemoteAddr().String())
-	}
-	node.Reason, node.Next = pki.Explain(err)
-	node.Reason = cmp.Or(node.Reason, "see the log of the node that refuses it")
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.prune()
-	if r.byAddress == nil {
-		r.byAddress = make(map[string]refusedNode)
-	}
-	if _, known := r.byAddress[node.Address]; known || len(r.byAddress) < maxRefused {
-		r.byAddress[node.Address] = node
-	}
-}
-
-// prune drops expired entries. r.mu is held.
-func (r *refusedNodes) prune() {
-	for address, node := range r.byAddress {
-		if time.Since(node.at) > refusedTTL {
-			delete(r.byAddress, address)
+	if shown := from.conn.tls; len(shown.PeerCertificates) > 0 {
+		if name, err := srv.ca.opts.Trust.Vet(shown); err == nil {
+			if name.Node != node && srv.hasMember(node) {
+				return credential{}, "", errIsMember
+			}
+			cred, _, _ := srv.countSecrets(from)
+			return cred, "certificate of node " + string(name.Node), nil
 		}
 	}
-}
-
-// list returns the refused nodes ordered by address, except those that have joined since.
-func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.RefusedNode) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.prune()
-	for _, node := range r.byAddress {
-		if !isMember(node.id) {
-			all = append(all, node.RefusedNode)
-		}
+	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
+	// member that has lost its certificate cannot wait, because the quorum may depend on it.
+	if !srv.raft.InStep(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
+		return credential{}, "", errBehind
 	}
-	slices.SortFunc(all, func(a, b model.RefusedNode) int { return cmp.Compare(a.Address, b.Address) })
-	return all
+	cred, reason, err := srv.admitWithoutToken(ctx, from)
+	if err == nil {
+		err = srv.checkID(ctx, from, node)
+	}
+	return cred, reason, err
 }
 
-// Refused returns the nodes that were refused recently.
-func (srv *Server) Refused() []model.RefusedNode {
-	cfg, _ := srv.raft.Configuration()
-	return srv.refused.list(cfg.Has)
+// checkID refuses a member's ID to a newcomer, unless it is that member and has lost its
+// certificate, or that member is unreachable.
+func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeID) error {
+	if !srv.hasMember(node) {
+		return nil
+	}
+	key, err := srv.keyAt(ctx, srv.raft.Address(node))
+	if err != nil || len(from.conn.tls.PeerCertificates) > 0 && key.Equal(from.conn.tls.PeerCertificates[0].PublicKey) {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", errIsMember, node)
+}
+
+func (srv *Server) hasMember(id model.NodeID) bool {
+	cfg, up := srv.raft.Configuration()
+	return !up || cfg.Has(id) // while Raft is down here, that is not known
+}
+
+// useToken checks a join token and records its use. For an unknown token it catches up first, because
+// another node may just have created it.
+func (srv *Server) useToken(ctx context.Context, from applicant, node model.NodeID) (*pki.TokenKey, error) {
+	req := from.request
+	if _, ok := srv.tokenRecord(req.Token); !ok {
+		srv.raft.InStep(ctx)
+	}
+	for {
+		r, ok := srv.tokenRecord(req.Token)
+		if !ok {
+			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked, or is of another cluster", pki.ErrWrongToken, req.Token)
+		}
+		a, err := pki.ParseAdmission(r.Body)
+		if err != nil {
+			return nil, err
+		}
+		key, err := a.TokenKey()
+		if err != nil {
+			return nil, err
+		}
+		next, err := a.Admit(node, from.conn.provesKey(from.envelope, key), srv.ca.opts.Now())
+		if err != nil {
+			return nil, err
+		}
+		if own, _, _ := srv.ca.authorities(); a.Void(own) {
+			return nil, pki.ErrTokenVoid // the node would not trust this authority
+		}
+		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
+			return &key, nil // a retry of the same node
+		}
+		done, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
+		if err != nil || done {
+			return &key, err
+		}
+		// Another node has used the token meanwhile: retry.
+	}
+}
+
+func (srv *Server) tokenRecord(token string) (model.Record, bool) {
+	if _, err := pki.ParseTokenID(token); err != nil {
+		return model.Record{}, false
+	}
+	return srv.ca.opts.Machine.View().Record(model.RecordJoinToken, token)
 }

@@ -16,14 +16,10 @@ package enroll
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"tocsin/cluster/bootstrap"
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/gossip"
@@ -73,16 +69,6 @@ type Peers interface {
 	IsOwnAddress(address string) bool
 	// IsKnownHost is for transport.ConnLimit.
 	IsKnownHost(host string) bool
-}
-
-// Bootstrapper is what a CA needs to know of the cluster that this node may found.
-type Bootstrapper interface {
-	// Describe is what this node answers a peer that has no cluster.
-	Describe() bootstrap.Node
-	// Promise promises to take part in a new cluster, or says why not.
-	Promise(bootstrap.Proposal) error
-	// IsPromised reports whether this node is still free to take part in it.
-	IsPromised(model.ClusterID) bool
 }
 
 // CA is this node's part in the cluster's certificate authority. All methods may be called from
@@ -136,45 +122,14 @@ func (ca *CA) Run(ctx context.Context) {
 	ca.runSync(ctx)
 }
 
-// HandleKeys is this node's answer to transport.KindKeys.
-func (ca *CA) HandleKeys() ([]byte, error) { return json.Marshal(ca.ownKeys()) }
-
-// trustMetrics report when certificates expire, and how many connections were refused.
-type trustMetrics struct {
-	ca      *CA
-	expiry  *prometheus.Desc
-	refused *prometheus.Desc
+// HasNoCertificate reports whether this node has no certificate yet, so that members refuse its
+// connections.
+func (ca *CA) HasNoCertificate() bool {
+	return ca.opts.Trust != nil && !ca.opts.Trust.External() && ca.opts.Trust.Cluster() == ""
 }
 
-// Metrics returns the collector of the certificate metrics.
-func (ca *CA) Metrics() prometheus.Collector {
-	return &trustMetrics{
-		ca: ca,
-		expiry: prometheus.NewDesc("tocsin_certificate_expiry_timestamp_seconds",
-			"When a certificate between nodes ends, in seconds since 1970: this node's own, and that of the authority in use.", []string{"kind"}, nil),
-		refused: prometheus.NewDesc("tocsin_node_connections_refused_total",
-			"Times that this node refused another one, or something else, on the port between nodes, or was refused.", nil, nil),
-	}
-}
-
-// Describe sends the metrics' descriptions.
-func (m *trustMetrics) Describe(ch chan<- *prometheus.Desc) {
-	ch <- m.expiry
-	ch <- m.refused
-}
-
-// Collect sends the metrics. What is not known is left out.
-func (m *trustMetrics) Collect(ch chan<- prometheus.Metric) {
-	if m.ca.opts.Trust == nil {
-		return
-	}
-	if c := m.ca.opts.Trust.Certificate(); c != nil {
-		ch <- prometheus.MustNewConstMetric(m.expiry, prometheus.GaugeValue, float64(c.NotAfter.Unix()), "node")
-	}
-	if a, _, ok := m.ca.authorities(); ok {
-		if _, signer, err := a.Open(); err == nil && signer != nil {
-			ch <- prometheus.MustNewConstMetric(m.expiry, prometheus.GaugeValue, float64(signer.Certificate.NotAfter.Unix()), "ca")
-		}
-	}
-	ch <- prometheus.MustNewConstMetric(m.refused, prometheus.CounterValue, float64(m.ca.opts.Refusals.Count()))
+// UsesExternalCertificates reports whether the nodes have the operator's certificates, so that tokens
+// and the configuration let nobody in.
+func (ca *CA) UsesExternalCertificates() bool {
+	return ca.opts.Trust != nil && ca.opts.Trust.External()
 }

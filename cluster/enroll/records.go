@@ -1,17 +1,11 @@
 package enroll
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
-	"time"
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/pki"
-	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
@@ -54,23 +48,6 @@ func (ca *CA) gossipRing() (pki.Ring, uint64) {
 	return ring, rec.Rev
 }
 
-// Removed returns the removed nodes, with the time of each removal.
-func (ca *CA) Removed() map[model.NodeID]time.Time {
-	var out map[model.NodeID]time.Time
-	if rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordRemoved); ok {
-		if err := json.Unmarshal(rec.Body, &out); err != nil {
-			ca.opts.Logger.Error("the list of removed nodes cannot be read", "err", err)
-		}
-	}
-	return out
-}
-
-// IsRemoved reports whether a node was removed from the cluster.
-func (ca *CA) IsRemoved(id model.NodeID) bool {
-	_, ok := ca.Removed()[id]
-	return ok
-}
-
 // putRecord writes a record if its revision is base (0 for a new one). It reports false on a
 // conflict.
 func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string, base uint64, body []byte) (done bool, err error) {
@@ -88,102 +65,32 @@ func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string,
 	}
 }
 
-// A member follows the authorities, the gossip keys and the removed nodes in the replicated state.
-
-// renewalCheckInterval is how often a node checks whether its certificate is due for renewal.
-const renewalCheckInterval = time.Minute
-
-// Sync updates this node's certificate, gossip keys and list of removed nodes from its state.
-func (ca *CA) Sync() {
-	if ca.opts.Trust == nil {
-		return
+// requireAuthorities returns the cluster's authorities, or why it has none.
+func (ca *CA) requireAuthorities() (pki.Authorities, error) {
+	if ca.IsDisabled() {
+		return pki.Authorities{}, ErrExternalCertificates
 	}
-	removed := make(map[model.NodeID]bool)
-	for id := range ca.Removed() {
-		removed[id] = true
+	a, _, ok := ca.authorities()
+	if !ok {
+		return a, ca.opts.Raft.NoQuorum(errNoCA)
 	}
-	ca.opts.Trust.SetRemoved(removed)
-	if !ca.opts.Trust.External() {
-		if a, rev, ok := ca.authorities(); ok {
-			ring, _ := ca.gossipRing()
-			if _, err := ca.opts.Trust.Follow(a, rev, ring); err != nil {
-				ca.opts.Logger.Error("this node's certificate cannot be kept up; it will be tried again", "err", err)
-			}
-		}
-	}
-	ca.applyGossipKeys()
+	return a, nil
 }
 
-// observe wakes runFollow when records change.
-func (ca *CA) observe(c fsm.Change) {
-	if !c.Records {
-		return
-	}
-	select {
-	case ca.changed <- struct{}{}:
-	default:
-	}
-}
-
-// runSync follows the state until ctx ends.
-func (ca *CA) runSync(ctx context.Context) {
-	wait := renewalCheckInterval
-	for {
-		t := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-			t.Stop()
-			return
-		case <-ca.changed:
-		case <-t.C:
-		}
-		t.Stop()
-		ca.Sync()
-		wait = renewalCheckInterval
-		if again := ca.opts.Port.CloseRefused(); again > 0 {
-			wait = again
-		}
-	}
-}
-
-// maxRemovals bounds the list of removed nodes, so that its record fits model.MaxRecordBytes; the
-// oldest are dropped. Entries never expire: a removed node that still runs has the authority's key,
-// and can renew its own certificate.
-const maxRemovals = 256
-
-// SetRemoved adds a node to the list of removed nodes, or takes it off.
-func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID, removed bool) error {
-	list := ca.Removed()
-	if _, is := list[id]; is == removed {
-		return nil
-	}
-	next := maps.Clone(list)
-	if next == nil {
-		next = make(map[model.NodeID]time.Time)
-	}
-	delete(next, id)
-	if removed {
-		trimRemovals(next, maxRemovals-1)
-		next[id] = ca.opts.Now().UTC().Truncate(time.Second)
-	}
-	body, err := json.Marshal(next)
+// changeRecord proposes cmds in the name of who. On a conflict it returns ErrKeysChanging.
+func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...command.Command) error {
+	results, err := ca.opts.Raft.ProposeAs(ctx, actor, cmds...)
 	if err != nil {
 		return err
 	}
-	// The leader alone changes it, one change at a time.
-	_, err = t.Propose(ctx, command.PutRecord{Record: model.RecordPKI, Name: recordRemoved, BaseRev: model.AnyRev, Body: body})
-	return err
-}
-
-// trimRemovals leaves at most keep nodes in a list: those removed last.
-func trimRemovals(list map[model.NodeID]time.Time, keep int) {
-	if len(list) <= keep {
-		return
+	for _, r := range results {
+		switch {
+		case r.Done():
+		case r.Code == command.CodeConflict:
+			return ErrRotationInProgress
+		default:
+			return fmt.Errorf("%w: %s", consensus.ErrRejected, r.Detail)
+		}
 	}
-	oldest := slices.SortedFunc(maps.Keys(list), func(a, b model.NodeID) int {
-		return cmp.Or(list[a].Compare(list[b]), cmp.Compare(a, b))
-	})
-	for _, id := range oldest[:len(list)-keep] {
-		delete(list, id)
-	}
+	return nil
 }

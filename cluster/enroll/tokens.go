@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"tocsin/cluster/consensus"
 	"tocsin/cluster/pki"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
@@ -89,40 +88,4 @@ func (ca *CA) RevokeJoinToken(ctx context.Context, actor model.Actor, id string)
 	}
 	cmd := command.DropRecord{Record: model.RecordJoinToken, Name: id, BaseRev: model.AnyRev}
 	return true, ca.changeRecord(ctx, actor, command.As(cmd, "join_token.revoke", id, ""))
-}
-
-// UsesExternalCertificates reports whether the nodes have the operator's certificates, so that tokens
-// and the configuration let nobody in.
-func (ca *CA) UsesExternalCertificates() bool {
-	return ca.opts.Trust != nil && ca.opts.Trust.External()
-}
-
-// requireAuthorities returns the cluster's authorities, or why it has none.
-func (ca *CA) requireAuthorities() (pki.Authorities, error) {
-	if ca.IsDisabled() {
-		return pki.Authorities{}, ErrExternalCertificates
-	}
-	a, _, ok := ca.authorities()
-	if !ok {
-		return a, ca.opts.Raft.NoQuorum(errNoCA)
-	}
-	return a, nil
-}
-
-// changeRecord proposes cmds in the name of who. On a conflict it returns ErrKeysChanging.
-func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...command.Command) error {
-	results, err := ca.opts.Raft.ProposeAs(ctx, actor, cmds...)
-	if err != nil {
-		return err
-	}
-	for _, r := range results {
-		switch {
-		case r.Done():
-		case r.Code == command.CodeConflict:
-			return ErrRotationInProgress
-		default:
-			return fmt.Errorf("%w: %s", consensus.ErrRejected, r.Detail)
-		}
-	}
-	return nil
 }

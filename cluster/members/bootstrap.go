@@ -252,3 +252,29 @@ func (m *Manager) renewProposedClusterID() model.ClusterID {
 	m.proposedID, m.promise = model.ClusterID(uuid.NewString()), promise{}
 	return m.proposedID
 }
+
+// shouldBootstrapAlone reports whether this node, while it is no member, bootstraps a cluster of its own.
+func (m *Manager) shouldBootstrapAlone() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.alone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
+}
+
+// bootstrapRaft bootstraps Raft with the given voters.
+func (m *Manager) bootstrapRaft(ctx context.Context, voters []consensus.Server) error {
+	if err := m.ca.IssueOwnCertificate(m.bootstrapID()); err != nil {
+		return fmt.Errorf("form a cluster: %w", err)
+	}
+	err := m.raft.Found(ctx, voters)
+	if errors.Is(err, consensus.ErrLogInUse) {
+		if cfg, _ := m.raft.Configuration(); len(cfg.Servers) == 0 {
+			m.resetRaft(errVotedInAborted)
+			return errVotedInAborted
+		}
+	} else if err != nil {
+		return fmt.Errorf("form a cluster: %w", err)
+	}
+	m.log.Info("founding a new cluster", "voters", len(voters))
+	m.raft.StandForElection()
+	return nil
+}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"tocsin/cluster/bootstrap"
@@ -30,17 +29,6 @@ const (
 	// every member a TLS handshake.
 	maxEnrollDelay = time.Second
 )
-
-// waitReason is what a node without a cluster waits for (on), and what an operator can do about it (next,
-// may be empty). The zero value means that the node does not wait.
-type waitReason struct{ event, advice string }
-
-func waitFor(err error) waitReason {
-	if err == nil {
-		return waitReason{}
-	}
-	return waitReason{err.Error(), pki.Next(err)}
-}
 
 // Run makes this node a member, then keeps its address in the Raft configuration right, until ctx
 // ends.
@@ -135,13 +123,6 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	}
 }
 
-// shouldBootstrapAlone reports whether this node, while it is no member, bootstraps a cluster of its own.
-func (m *Manager) shouldBootstrapAlone() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.alone || m.identity.Get().Cluster == "" && !m.opts.HasPeers && m.opts.BootstrapExpect < 2 && m.opts.Join.Address == ""
-}
-
 // membersOf returns the members of this node's cluster, from its peers and from gossip. Gossip is
 // needed because the first node of a cluster may have no peers.
 func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
@@ -152,25 +133,6 @@ func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer
 		}
 	}
 	return out
-}
-
-// bootstrapRaft bootstraps Raft with the given voters.
-func (m *Manager) bootstrapRaft(ctx context.Context, voters []consensus.Server) error {
-	if err := m.ca.IssueOwnCertificate(m.bootstrapID()); err != nil {
-		return fmt.Errorf("form a cluster: %w", err)
-	}
-	err := m.raft.Found(ctx, voters)
-	if errors.Is(err, consensus.ErrLogInUse) {
-		if cfg, _ := m.raft.Configuration(); len(cfg.Servers) == 0 {
-			m.resetRaft(errVotedInAborted)
-			return errVotedInAborted
-		}
-	} else if err != nil {
-		return fmt.Errorf("form a cluster: %w", err)
-	}
-	m.log.Info("founding a new cluster", "voters", len(voters))
-	m.raft.StandForElection()
-	return nil
 }
 
 // joinMembers gets a certificate if needed, asks the given members to add this node, and returns what
@@ -296,39 +258,4 @@ func (m *Manager) setJoinAddress(address string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.via = address
-}
-
-// waitState holds the reason why a node has no cluster.
-type waitState struct {
-	mu      sync.Mutex // guards the rest
-	reason  waitReason
-	removed bool // it was a member
-}
-
-func (w *waitState) set(reason waitReason, removed bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.reason, w.removed = reason, removed
-}
-
-// WasRemoved reports whether this node has found out that it was removed from its cluster.
-func (m *Manager) WasRemoved() bool {
-	m.waiting.mu.Lock()
-	defer m.waiting.mu.Unlock()
-	return m.waiting.removed
-}
-
-// WaitingFor returns the event that a node without a cluster waits for, and advice for the operator.
-// Both are empty if the node is not waiting.
-func (m *Manager) WaitingFor() (event, advice string) {
-	m.waiting.mu.Lock()
-	defer m.waiting.mu.Unlock()
-	return m.waiting.reason.event, m.waiting.reason.advice
-}
-
-// SeesCluster reports whether a peer has a cluster, or a node of this node's former cluster is alive.
-func (m *Manager) SeesCluster() bool {
-	own := m.identity.Get().Cluster
-	return slices.ContainsFunc(m.bootstrapView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
-		own != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Cluster == own })
 }

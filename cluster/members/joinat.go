@@ -4,16 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"strings"
-	"time"
 
 	"tocsin/cluster/clock"
 	"tocsin/cluster/consensus"
-	"tocsin/cluster/datadir"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
-	"tocsin/fsm"
 	"tocsin/fsm/model"
 )
 
@@ -106,126 +101,4 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 
 func explainEnrollError(address string, err error) error {
 	return fmt.Errorf("%w at %s: %s", consensus.ErrRefused, address, transport.WithNext(err))
-}
-
-var (
-	// ErrAdmitAddress says that an address cannot be admitted.
-	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "name a member, or the address of a new node as IP:port, as it tells it to others (--cluster.advertise-address)")
-	// ErrPeerHasCluster says that there is a cluster already.
-	ErrPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, and one of its peers has")
-)
-
-// Admit lets the node at an address join within the next hour, and returns what it did. A node without
-// a cluster founds one first, because nodes that share no secret cannot found one together. Given a
-// member's ID or name, Admit confirms that member instead. Errors: ErrAdmitAddress, ErrClusterInSight,
-// ErrAmbiguous, *consensus.NoQuorumError, and those of enroll.CA.AdmitAddress.
-func (m *Manager) Admit(ctx context.Context, who model.Actor, address string) (string, error) {
-	if !m.isEmpty() {
-		if err := m.raft.CatchUp(ctx); err != nil {
-			return "", err
-		}
-	}
-	if _, err := netip.ParseAddrPort(address); err != nil {
-		id, err := m.FindPeer(address)
-		if errors.Is(err, consensus.ErrUnknownPeer) {
-			return "", fmt.Errorf("%w, not %.64q", ErrAdmitAddress, address)
-		}
-		if err != nil {
-			return "", err
-		}
-		return m.ca.Confirm(ctx, who, id, address)
-	}
-	prefix, err := m.bootstrapAlone(ctx)
-	if err != nil {
-		return "", err
-	}
-	message, err := m.ca.AdmitAddress(ctx, who, address)
-	return prefix + message, err
-}
-
-// bootstrapAlone founds a cluster of one, unless this node or a peer has a cluster.
-func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error) {
-	if !m.isEmpty() {
-		return "", nil
-	}
-	if step := m.bootstrapView().Next(); len(step.Join) > 0 {
-		return "", fmt.Errorf("%w: %s has one; admit this node there", ErrPeerHasCluster, step.Join[0].Address)
-	}
-	m.mu.Lock()
-	m.alone = true
-	m.mu.Unlock()
-	own := m.proposedClusterID()
-	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = own })
-	for !m.ca.IsInitialized() {
-		if !clock.Sleep(ctx, consensus.QuorumInterval) {
-			return "", m.raft.NoQuorum(ctx.Err())
-		}
-	}
-	return "this node has founded a cluster; ", nil
-}
-
-// drainTimeout is how long a leaving node may take to finish its notifications: the lifetime of a claim.
-const drainTimeout = 10 * time.Second
-
-// CheckLeave returns an error if this node cannot leave its cluster now. force allows it even if the
-// others lose their quorum. Errors: ErrNotMember, consensus.ErrRefused with the reason and what to do.
-func (m *Manager) CheckLeave(force bool) error {
-	cfg, _ := m.raft.Configuration()
-	self, _ := cfg.Find(m.self)
-	switch {
-	case !m.raft.IsMember() || m.WasRemoved():
-		return ErrNotMember
-	case cfg.IsLastVoter(m.self):
-		return fmt.Errorf("%w: this node has the only vote: without it there would be no cluster left. "+
-			"To end the cluster, stop the node; to move it, let another node join first", consensus.ErrRefused)
-	case !m.raft.HasQuorum():
-		_, missing := m.countOtherVoters(cfg, m.self)
-		return fmt.Errorf("%w: without a quorum no node can leave. Bring back %s first; "+
-			"if they are gone for good, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
-	}
-	var refusal *transport.Refusal
-	if errors.As(m.checkQuorumWithout(cfg, self, force, "removing"), &refusal) {
-		return fmt.Errorf("%w: %s", consensus.ErrRefused, refusal.Text)
-	}
-	return nil
-}
-
-// Leave removes this node from its cluster and returns what it did. It first finishes its
-// notifications and hands over leadership, so that no receiver is notified twice. On an error the node
-// stays a member. Errors: those of MayLeave, *consensus.NoQuorumError.
-func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
-	if err := m.CheckLeave(force); err != nil {
-		return "", err
-	}
-	m.peers.SetDraining(true)
-	defer func() {
-		if err != nil {
-			m.peers.SetDraining(false)
-		}
-	}()
-	m.awaitDrained(ctx)
-	if m.raft.Leads() {
-		if err := m.TransferLeadership(ctx, ""); err != nil {
-			return "", fmt.Errorf("have another node lead: %w", err)
-		}
-	}
-	return m.ChangeMember(ctx, Change{Op: OpRemove, Node: m.self, Force: force})
-}
-
-// awaitDrained waits until this node has no claim any more, and nothing to merge.
-func (m *Manager) awaitDrained(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
-	defer cancel()
-	for (hasClaim(m.opts.Machine.View(), m.self) || m.opts.PendingOverlays() > 0) && clock.Sleep(ctx, consensus.QuorumInterval) {
-	}
-}
-
-// hasClaim reports whether a node has a claim.
-func hasClaim(v *fsm.View, id model.NodeID) bool {
-	for e := range v.Claims() {
-		if e.Claim != nil && e.Claim.Node == id {
-			return true
-		}
-	}
-	return false
 }

@@ -2,6 +2,8 @@ package members
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,125 +11,9 @@ import (
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/peers"
-	"tocsin/fsm/command"
+	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
-
-// autopilot are the changes that the leader makes by itself. One goroutine runs them in turn, each with a
-// timeout. Requests of operators and new nodes run in between: see membership.turn.
-type autopilot struct {
-	m    *Manager
-	term *consensus.Term
-
-	// caughtUpCount counts how often a node without a vote has shown in a row that it has caught up.
-	caughtUpCount map[model.NodeID]int
-	// unreachableSince is since when members with the name of a new one do not answer.
-	unreachableSince map[model.NodeID]time.Time
-	// deadSince is since when each dead member has been dead.
-	deadSince map[model.NodeID]time.Time
-	// betterLeaderSince is since when another voter reaches more of the others than this node.
-	betterLeaderSince time.Time
-}
-
-// RunAutopilot runs the duties until the term ends.
-func (m *Manager) RunAutopilot(t *consensus.Term) {
-	a := autopilot{
-		m: m, term: t,
-		caughtUpCount: make(map[model.NodeID]int), unreachableSince: make(map[model.NodeID]time.Time), deadSince: make(map[model.NodeID]time.Time),
-	}
-	m.recordPendingRemovals(t.Context(), t)
-	began := time.Now()
-	due := []struct {
-		after, every time.Duration
-		do           func(ctx context.Context)
-		next         time.Time
-	}{
-		{every: promoteInterval, do: a.promoteNext},
-		{every: versionsInterval, do: a.raiseVersion},
-		{every: rebalanceInterval, do: a.rebalance, after: firstRebalanceDelay},
-		{every: rebalanceInterval, do: a.resignIfOutvoted},
-		{every: cleanupInterval, do: a.cleanUp, after: cleanupInterval},
-	}
-	for clock.Sleep(t.Context(), promoteInterval) {
-		for i := range due {
-			d := &due[i]
-			if now := time.Now(); now.Sub(began) >= d.after && !now.Before(d.next) {
-				d.next = now.Add(d.every)
-				d.do(t.Context())
-			}
-		}
-	}
-}
-
-// The state holds the command version that all members know. Nothing newer is proposed, because a
-// member must stop at an unknown command. The leader raises the version when the last member is
-// upgraded.
-
-// versionsInterval is how often the leader looks at what the members know.
-const versionsInterval = 500 * time.Millisecond
-
-// memberVersion is what a member can apply, as far as is known.
-type memberVersion struct {
-	id            model.NodeID
-	name, version string
-	commands      uint32 // 0 = not known
-}
-
-// memberVersions returns the version that each member reported last.
-func (m *Manager) memberVersions() []memberVersion {
-	cfg, _ := m.raft.Configuration()
-	view := m.opts.Machine.View()
-	var out []memberVersion
-	for _, s := range cfg.Servers {
-		v := memberVersion{id: s.ID}
-		if r, ok := view.Node(v.id); ok {
-			v.name, v.version, v.commands = r.Name, r.Version, r.Commands
-		}
-		if peer, ok := m.peers.Member(v.id); ok && peer.Alive && peer.Commands > 0 {
-			v.name, v.version, v.commands = peer.Name, peer.Version, peer.Commands
-		}
-		if v.commands == 0 { // gossip has not met it yet, or takes it for dead
-			v.commands = m.discovery.lastResponse(v.id).Commands
-		}
-		if v.id == m.self {
-			v.name, v.version, v.commands = m.opts.Name, m.opts.Version, m.opts.Machine.Knows()
-		}
-		out = append(out, v)
-	}
-	return out
-}
-
-// commonVersion is the newest command version that all members know, 0 if that of
-// one is not known.
-func (m *Manager) commonVersion() uint32 {
-	common := m.opts.Machine.Knows()
-	for _, v := range m.memberVersions() {
-		common = min(common, v.commands)
-	}
-	return common
-}
-
-// raiseVersion raises the cluster's command version when all members know a newer one.
-func (a *autopilot) raiseVersion(ctx context.Context) {
-	// No member may join between the check and the proposal.
-	a.m.changeMu.Lock()
-	defer a.m.changeMu.Unlock()
-	have, common := a.m.opts.Machine.View().MinVersion(), a.m.commonVersion()
-	if common <= have {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	if _, err := a.term.Propose(ctx, command.SetMinVersion{Version: common}); err != nil {
-		if a.term.Context().Err() == nil {
-			a.m.log.Warn("raising the cluster's command version failed; it will be tried again", "err", err)
-		}
-		return
-	}
-	if have > 0 {
-		a.m.log.Info("every node of the cluster knows the newer commands: they are used from now on", "from", have, "to", common)
-	}
-}
 
 // A leader hands over before it stops, so that the other nodes need no election timeout.
 
@@ -240,4 +126,45 @@ func (a *autopilot) resignIfOutvoted(ctx context.Context) {
 	if err := a.term.Transfer(ctx, ""); err != nil && a.term.Context().Err() == nil {
 		a.m.log.Warn("Failed to transfer leadership", "err", err)
 	}
+}
+
+// TransferLeadership makes another voter lead; to = "" leaves the choice to the
+// leader. It returns when this node knows the new leader, and tries again where
+// the old one is elected once more. Errors: *consensus.NoQuorumError, consensus.ErrUnknownPeer,
+// consensus.ErrRefused.
+func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	old, _ := m.raft.Leader()
+	for {
+		if cfg, up := m.raft.Configuration(); up && to != "" && !cfg.IsVoter(to) {
+			return fmt.Errorf("transfer leadership to %s: %w", to, consensus.ErrUnknownPeer)
+		}
+		if _, err := m.raft.AskLeader(ctx, transport.KindTransfer, []byte(to), m.handleTransfer); err != nil {
+			return err
+		}
+		for end := time.Now().Add(2 * m.opts.ElectionTimeout); time.Now().Before(end); {
+			now, _ := m.raft.Leader()
+			if now != "" && (to == "" && now != old || now == to) && m.peers.Quorum().Held {
+				return nil
+			}
+			if !clock.Sleep(ctx, transferPollInterval) {
+				return m.raft.NoQuorum(errors.New("leadership was handed over, but the new leader was not heard of yet"))
+			}
+		}
+	}
+}
+
+// transferTimeout is the timeout of a leadership transfer; transferLook is how often its result is
+// polled.
+const (
+	transferTimeout      = 5 * time.Second
+	transferPollInterval = 20 * time.Millisecond
+)
+
+func (m *Manager) handleTransfer(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+	if to := model.NodeID(body); to != m.self {
+		return nil, t.Transfer(ctx, to)
+	}
+	return nil, nil // it leads already
 }

@@ -2,8 +2,6 @@ package peers
 
 import (
 	"cmp"
-	"context"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -188,56 +186,4 @@ func fillFromMeta(p *model.Peer, m gossip.Meta) {
 	p.Degraded, p.Draining = m.Is(gossip.FlagDegraded), m.Is(gossip.FlagDraining)
 	p.StorageFailed, p.Silent = m.Is(gossip.FlagStorageFailed), m.Is(gossip.FlagSilent)
 	p.Waiting = m.Cluster == ""
-}
-
-// WithNodeNames is a logger that says the name of a node beside its ID, wherever an
-// attribute is one. nameOf gives "" for a node without a name.
-func WithNodeNames(to *slog.Logger, nameOf func(model.NodeID) string) *slog.Logger {
-	return slog.New(&namingHandler{to.Handler(), nameOf})
-}
-
-// namingHandler is a slog.Handler that names nodes.
-type namingHandler struct {
-	slog.Handler
-	nameOf func(model.NodeID) string
-}
-
-// Handle implements slog.Handler.
-func (h *namingHandler) Handle(ctx context.Context, r slog.Record) error {
-	out := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
-	r.Attrs(func(a slog.Attr) bool {
-		out.AddAttrs(h.annotate(a))
-		return true
-	})
-	return h.Handler.Handle(ctx, out)
-}
-
-// WithAttrs implements slog.Handler.
-func (h *namingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	out := make([]slog.Attr, len(attrs))
-	for i, a := range attrs {
-		out[i] = h.annotate(a)
-	}
-	return &namingHandler{h.Handler.WithAttrs(out), h.nameOf}
-}
-
-// WithGroup implements slog.Handler.
-func (h *namingHandler) WithGroup(name string) slog.Handler {
-	return &namingHandler{h.Handler.WithGroup(name), h.nameOf}
-}
-
-// annotate is a with the name of the node that it is about, if it is about one.
-func (h *namingHandler) annotate(a slog.Attr) slog.Attr {
-	if id, ok := a.Value.Any().(model.NodeID); ok {
-		return slog.String(a.Key, h.describe(id))
-	}
-	return a
-}
-
-// describe is "name (ID)", or the ID alone.
-func (h *namingHandler) describe(id model.NodeID) string {
-	if name := h.nameOf(id); name != "" && name != string(id) {
-		return name + " (" + string(id) + ")"
-	}
-	return string(id)
 }

@@ -330,3 +330,16 @@ func (ps *Peers) HandleProbe() ([]byte, error) {
 		Applied: ps.opts.Machine.View().Index(), Followers: ps.localFollowers(),
 	})
 }
+
+// IsReachable reports whether a node answers a probe or, if its port is blocked, a ping.
+func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address string) bool {
+	a, err := ps.sendProbe(ctx, address)
+	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Pings(id, lostPingsBeforeGone)
+}
+
+// HasTakenAddress reports whether a node answers at the address of an old one, which does not answer
+// any more. That shows at once that the old one is gone. After a cut gossip may need 20 seconds.
+func (ps *Peers) HasTakenAddress(ctx context.Context, id, old model.NodeID, address string) bool {
+	a, err := ps.sendProbe(ctx, address)
+	return err == nil && a.meta.ID == id && !ps.IsReachable(ctx, old, address)
+}

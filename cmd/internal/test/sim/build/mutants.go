@@ -93,7 +93,7 @@ var mutants = []mutant{
 		{"cluster/consensus/log.go", "store.OpenRaftDB(f.Log(), store.Options{})", "store.OpenRaftDB(f.Log(), store.Options{NoSync: true})"},
 	}},
 	{"old-votes-stay", "found", 3, []change{
-		{"cluster/members/join.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
+		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
 	}},
 }
 

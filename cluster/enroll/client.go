@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/x509"
@@ -144,32 +145,6 @@ func (cl *Client) dial(ctx context.Context, address string) (*conn, func(), erro
 	return e, func() { stop(); _ = c.Close() }, nil
 }
 
-// roundTrip sends q and reads the answer. known reports whether the other side has proven the same as this
-// one. Errors: errEnrolRefused, which may wrap a *notKnownError, and transport.ErrOtherCluster.
-func (e *conn) roundTrip(req request, cred credential) (a response, known bool, err error) {
-	if cred.token != nil {
-		req.Token = cred.token.ID.String()
-	}
-	if err := e.send(req, cred); err != nil {
-		return a, false, fmt.Errorf("ask for a certificate: %w", err)
-	}
-	s, err := e.receive(&a)
-	if known = err == nil && e.provesCredential(s, cred); known && cred.onMatch != nil {
-		cred.onMatch()
-	}
-	switch {
-	case err != nil:
-		return a, false, fmt.Errorf("hear the answer: %w", err)
-	case a.OtherCluster:
-		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, a.Refused), a.Advice)
-	case a.Reason != "":
-		return a, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{a.Reason, req.Address})
-	case a.Refused != "":
-		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", errRefused, a.Refused), a.Advice)
-	}
-	return a, known, nil
-}
-
 // checkGrant verifies a grant before this node uses any of it.
 func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, token *pki.Token, want pki.Name) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
@@ -207,75 +182,6 @@ func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, to
 		return pki.Grant{}, fmt.Errorf("%w: the certificate that was given is for somebody else", errRefused)
 	}
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil
-}
-
-// installGrant saves a verified grant and starts to use it.
-func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from string) error {
-	if err := ca.opts.Trust.Adopt(g); err != nil {
-		return fmt.Errorf("keep the certificate: %w", err)
-	}
-	reason := "it has this node's configuration"
-	switch {
-	case token != nil:
-		reason = token.String()
-	case ca.proofs.isEmpty():
-		reason = "it is at the address of a peer, and the configuration has no secret to know it by"
-	}
-	authority := g.Bundle.Signer(g.Certificate)
-	ca.opts.Logger.Info("this node has its certificate", "cluster", g.Bundle.Cluster(), "from", from,
-		"authority", pki.FingerprintOf(authority), "how", reason, "ends", g.Certificate.NotAfter)
-	ca.applyGossipKeys()
-	if ca.opts.Peers.Gossip() != nil {
-		ca.opts.Peers.Gossip().Meet(members)
-	}
-	return nil
-}
-
-// HasNoCertificate reports whether this node has no certificate yet, so that members refuse its
-// connections.
-func (ca *CA) HasNoCertificate() bool {
-	return ca.opts.Trust != nil && !ca.opts.Trust.External() && ca.opts.Trust.Cluster() == ""
-}
-
-// GossipKeys returns the gossip keys, the primary one first: from the state, else from the grant. A
-// node with neither uses a key of its own (shared is false), which becomes the key of a cluster that it
-// founds.
-func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
-	ring, _ := ca.gossipRing()
-	if len(ring.Items) == 0 {
-		ring = ca.opts.Trust.GossipKeys()
-	}
-	for _, it := range ring.Items {
-		switch {
-		case len(it.Secret) == 0:
-		case it.ID == ring.Using:
-			keys = append([][]byte{it.Secret}, keys...)
-		default:
-			keys = append(keys, it.Secret)
-		}
-	}
-	if len(keys) == 0 {
-		return [][]byte{ca.gossipKey.Secret}, false
-	}
-	return keys, true
-}
-
-// applyGossipKeys passes the current keys to gossip.
-func (ca *CA) applyGossipKeys() {
-	if ca.opts.Trust == nil {
-		return
-	}
-	ring, _ := ca.gossipRing()
-	if ca.opts.Peers.Gossip() != nil {
-		keys, shared := ca.GossipKeys()
-		if err := ca.opts.Peers.Gossip().SetKeys(keys, shared); err != nil {
-			ca.opts.Logger.Error("gossip cannot use its keys", "err", err)
-			return
-		}
-	}
-	ca.mu.Lock()
-	ca.gossipReport = pki.Report{Accepts: ring.IDs(), Uses: ring.Using}
-	ca.mu.Unlock()
 }
 
 func certificateAt(ctx context.Context, dialer transport.Dialer, address, protocol string) (*x509.Certificate, error) {
@@ -324,4 +230,62 @@ func (cl *Client) Describe(ctx context.Context, address string) (actor bootstrap
 		return actor, false, err
 	}
 	return *a.Description, cred.require(known) == nil && (known || cl.ca.proofs.isEmpty()), nil
+}
+
+// Errors of EnrolElsewhere.
+var (
+	// ErrSelf reports that the node at the address has this node's ID.
+	ErrSelf = errors.New("the node there has this node's ID")
+	// ErrOwnCluster reports that the node at the address belongs to this node's cluster.
+	ErrOwnCluster = errors.New("the node there belongs to this node's cluster")
+)
+
+// EnrollElsewhere obtains a certificate for the ID node from a member of another cluster, under the
+// same admission rules as Enrol. This node's own certificate stays in use. It returns the new
+// trust and the content of its credentials file. If the CA is off, the trust is this node's own
+// and the content is nil. A nil token means Options.JoinToken.
+func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
+	if cl.ca.IsDisabled() {
+		return cl.trust, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
+	defer cancel()
+	e, closeConn, err := cl.dial(ctx, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer closeConn()
+	switch name, err := cl.trust.Vet(e.tls); {
+	case err == nil && name.Node == cl.self:
+		return nil, nil, ErrSelf
+	case err == nil:
+		return nil, nil, ErrOwnCluster
+	}
+	grant, _, err := cl.requestGrant(e, cmp.Or(token, cl.token), pki.Name{Node: node})
+	if errors.Is(err, errUnprovenPeer) {
+		err = pki.WithAdvice(err, "if it is, run `tocsin raft token create` on a member and pass the token with --token-file")
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	trust, err = pki.Open(pki.Options{
+		Node: node, Keep: func(b []byte) error { credentials = b; return nil }, Now: cl.ca.opts.Now, Logger: cl.ca.opts.Logger,
+	})
+	if err == nil {
+		err = trust.Adopt(grant)
+	}
+	return trust, credentials, err
+}
+
+// CheckReachable reports an error if no node accepts connections at address. The node need not be a member.
+func (cl *Client) CheckReachable(ctx context.Context, address string) error {
+	protocol := transport.ProtocolEnrol
+	if cl.ca.IsDisabled() {
+		protocol = transport.ProtocolRPC
+	}
+	c, err := cl.dialer.Connect(ctx, address, protocol)
+	if err == nil {
+		_ = c.Close()
+	}
+	return err
 }

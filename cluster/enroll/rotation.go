@@ -273,3 +273,6 @@ func (ca *CA) renewAuthority(t *consensus.Term, a pki.Authorities, rev uint64) e
 	_, err = t.Propose(t.Context(), command.PutRecord{Record: model.RecordPKI, Name: recordAuthorities, BaseRev: rev, Body: next.Encode()})
 	return err
 }
+
+// HandleKeys is this node's answer to transport.KindKeys.
+func (ca *CA) HandleKeys() ([]byte, error) { return json.Marshal(ca.ownKeys()) }

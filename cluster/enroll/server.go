@@ -250,96 +250,12 @@ func (srv *Server) newGrant(c *x509.Certificate, bundle pki.Bundle, rev uint64) 
 
 const maxGrantMembers = 16
 
-// authorize decides whether a node gets a certificate. It returns what this node proves in return, and
-// the reason.
-func (srv *Server) authorize(ctx context.Context, from applicant, node model.NodeID) (credential, string, error) {
-	if srv.ca.IsRemoved(node) {
-		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
-	}
-	if token := from.request.Token; token != "" {
-		key, err := srv.useToken(ctx, from, node)
-		return credential{key: key}, "join token " + token, err
-	}
-	if shown := from.conn.tls; len(shown.PeerCertificates) > 0 {
-		if name, err := srv.ca.opts.Trust.Vet(shown); err == nil {
-			if name.Node != node && srv.hasMember(node) {
-				return credential{}, "", errIsMember
-			}
-			cred, _, _ := srv.countSecrets(from)
-			return cred, "certificate of node " + string(name.Node), nil
-		}
-	}
-	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
-	// member that has lost its certificate cannot wait, because the quorum may depend on it.
-	if !srv.raft.InStep(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
-		return credential{}, "", errBehind
-	}
-	cred, reason, err := srv.admitWithoutToken(ctx, from)
-	if err == nil {
-		err = srv.checkID(ctx, from, node)
-	}
-	return cred, reason, err
-}
-
-// checkID refuses a member's ID to a newcomer, unless it is that member and has lost its
-// certificate, or that member is unreachable.
-func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeID) error {
-	if !srv.hasMember(node) {
-		return nil
-	}
-	key, err := srv.keyAt(ctx, srv.raft.Address(node))
-	if err != nil || len(from.conn.tls.PeerCertificates) > 0 && key.Equal(from.conn.tls.PeerCertificates[0].PublicKey) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s", errIsMember, node)
-}
-
-func (srv *Server) hasMember(id model.NodeID) bool {
-	cfg, up := srv.raft.Configuration()
-	return !up || cfg.Has(id) // while Raft is down here, that is not known
-}
-
-// useToken checks a join token and records its use. For an unknown token it catches up first, because
-// another node may just have created it.
-func (srv *Server) useToken(ctx context.Context, from applicant, node model.NodeID) (*pki.TokenKey, error) {
-	req := from.request
-	if _, ok := srv.tokenRecord(req.Token); !ok {
-		srv.raft.InStep(ctx)
-	}
-	for {
-		r, ok := srv.tokenRecord(req.Token)
-		if !ok {
-			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked, or is of another cluster", pki.ErrWrongToken, req.Token)
-		}
-		a, err := pki.ParseAdmission(r.Body)
-		if err != nil {
-			return nil, err
-		}
-		key, err := a.TokenKey()
-		if err != nil {
-			return nil, err
-		}
-		next, err := a.Admit(node, from.conn.provesKey(from.envelope, key), srv.ca.opts.Now())
-		if err != nil {
-			return nil, err
-		}
-		if own, _, _ := srv.ca.authorities(); a.Void(own) {
-			return nil, pki.ErrTokenVoid // the node would not trust this authority
-		}
-		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
-			return &key, nil // a retry of the same node
-		}
-		done, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
-		if err != nil || done {
-			return &key, err
-		}
-		// Another node has used the token meanwhile: retry.
-	}
-}
-
-func (srv *Server) tokenRecord(token string) (model.Record, bool) {
-	if _, err := pki.ParseTokenID(token); err != nil {
-		return model.Record{}, false
-	}
-	return srv.ca.opts.Machine.View().Record(model.RecordJoinToken, token)
+// Bootstrapper is what a CA needs to know of the cluster that this node may found.
+type Bootstrapper interface {
+	// Describe is what this node answers a peer that has no cluster.
+	Describe() bootstrap.Node
+	// Promise promises to take part in a new cluster, or says why not.
+	Promise(bootstrap.Proposal) error
+	// IsPromised reports whether this node is still free to take part in it.
+	IsPromised(model.ClusterID) bool
 }

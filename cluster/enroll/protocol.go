@@ -175,3 +175,29 @@ func (e *conn) provesCredential(s envelope, cred credential) bool {
 	}
 	return 2*cred.shared.Proven(s.Shared, e.other, e.binding, s.Body) > len(cred.shared)
 }
+
+// roundTrip sends q and reads the answer. known reports whether the other side has proven the same as this
+// one. Errors: errEnrolRefused, which may wrap a *notKnownError, and transport.ErrOtherCluster.
+func (e *conn) roundTrip(req request, cred credential) (a response, known bool, err error) {
+	if cred.token != nil {
+		req.Token = cred.token.ID.String()
+	}
+	if err := e.send(req, cred); err != nil {
+		return a, false, fmt.Errorf("ask for a certificate: %w", err)
+	}
+	s, err := e.receive(&a)
+	if known = err == nil && e.provesCredential(s, cred); known && cred.onMatch != nil {
+		cred.onMatch()
+	}
+	switch {
+	case err != nil:
+		return a, false, fmt.Errorf("hear the answer: %w", err)
+	case a.OtherCluster:
+		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, a.Refused), a.Advice)
+	case a.Reason != "":
+		return a, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{a.Reason, req.Address})
+	case a.Refused != "":
+		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", errRefused, a.Refused), a.Advice)
+	}
+	return a, known, nil
+}

@@ -1,0 +1,119 @@
+package enroll
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tocsin/cluster/pki"
+)
+
+// One password comparison per guessInterval may fail, with a burst of maxGuesses.
+const (
+	guessInterval = time.Minute
+	maxGuesses    = 10
+)
+
+// guessLimit limits password comparisons. A guess is taken before the other side can learn anything,
+// and given back if it was right, so parallel or abandoned connections gain nothing. The zero value
+// is ready, and safe for concurrent use.
+type guessLimit struct {
+	mu sync.Mutex
+	// fullAt is when all guesses are available again.
+	fullAt time.Time
+}
+
+// take uses up a guess, and reports whether there was one.
+func (g *guessLimit) take() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.isAvailableLocked() {
+		return false
+	}
+	g.fullAt = time.Now().Add(max(0, time.Until(g.fullAt)) + guessInterval)
+	return true
+}
+
+// refund undoes one take.
+func (g *guessLimit) refund() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.fullAt = g.fullAt.Add(-guessInterval)
+}
+
+// isAvailable reports whether take would succeed now.
+func (g *guessLimit) isAvailable() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.isAvailableLocked()
+}
+
+// isAvailableLocked is available for a caller that holds g.mu.
+func (g *guessLimit) isAvailableLocked() bool {
+	return time.Until(g.fullAt) <= (maxGuesses-1)*guessInterval
+}
+
+// If a configuration has only passwords, two nodes compare them with pki.Pace, which allows no offline
+// guessing. A participant gets one guess per connection, so attempts are rate-limited and allowed only
+// from known addresses.
+
+// prove returns what this node proves on a connection that it has opened. With only passwords, that is
+// a key which both sides derive from them. There is no key if the other side declines, or after too
+// many failed attempts.
+func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
+	cred := cl.ca.proofs.credential(token)
+	active, _ := cl.ca.proofs.get()
+	if cred.key != nil || len(cred.shared) > 0 || active == nil || active.Passwords == "" {
+		return cred, nil
+	}
+	cred.passwords = true
+	if !cl.ca.guesses.isAvailable() {
+		return cred, nil
+	}
+	pace := pki.NewPace(active.Passwords, e.binding)
+	req := request{Kind: kindAgree, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Share: pace.Share()}
+	a, _, err := e.roundTrip(req, credential{})
+	if err != nil || len(a.Share) == 0 {
+		return cred, err
+	}
+	key, err := pace.Agree(pki.SideAsking, a.Share)
+	// The next message lets the other side test its guess, even if it never responds.
+	if err == nil && cl.ca.guesses.take() {
+		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
+	}
+	return cred, err
+}
+
+// handleKeyAgreement answers prove. It declines if this node has better proofs than passwords, or if the newcomer
+// is not at an expected address.
+func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error {
+	a := response{Node: string(srv.self)}
+	active, _ := srv.ca.proofs.get()
+	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable() &&
+		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, from)) {
+		pace := pki.NewPace(active.Passwords, from.conn.binding)
+		key, err := pace.Agree(pki.SideAnswering, from.request.Share)
+		if err != nil {
+			return err
+		}
+		from.conn.agreed, a.Share = &key, pace.Share()
+	}
+	return from.conn.send(a, credential{})
+}
+
+// checkPasswords verifies the proof that follows agree. Unless the proof is right, it forgets the
+// key, so that no response tells the newcomer anything about its guess.
+func (srv *Server) checkPasswords(from applicant) {
+	c := from.conn
+	if c.agreed == nil {
+		return
+	}
+	if srv.ca.guesses.take() {
+		if c.provesKey(from.envelope, *c.agreed) {
+			srv.ca.guesses.refund()
+			return
+		}
+		srv.log.Info("the passwords do not match those of a node that wants to join", "address", c.RemoteAddr())
+	}
+	c.agreed, c.wrongPasswords = nil, true
+}

@@ -1,0 +1,73 @@
+package enroll
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"tocsin/cluster/consensus"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// Removed returns the removed nodes, with the time of each removal.
+func (ca *CA) Removed() map[model.NodeID]time.Time {
+	var out map[model.NodeID]time.Time
+	if rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordRemoved); ok {
+		if err := json.Unmarshal(rec.Body, &out); err != nil {
+			ca.opts.Logger.Error("the list of removed nodes cannot be read", "err", err)
+		}
+	}
+	return out
+}
+
+// IsRemoved reports whether a node was removed from the cluster.
+func (ca *CA) IsRemoved(id model.NodeID) bool {
+	_, ok := ca.Removed()[id]
+	return ok
+}
+
+// maxRemovals bounds the list of removed nodes, so that its record fits model.MaxRecordBytes; the
+// oldest are dropped. Entries never expire: a removed node that still runs has the authority's key,
+// and can renew its own certificate.
+const maxRemovals = 256
+
+// SetRemoved adds a node to the list of removed nodes, or takes it off.
+func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID, removed bool) error {
+	list := ca.Removed()
+	if _, is := list[id]; is == removed {
+		return nil
+	}
+	next := maps.Clone(list)
+	if next == nil {
+		next = make(map[model.NodeID]time.Time)
+	}
+	delete(next, id)
+	if removed {
+		trimRemovals(next, maxRemovals-1)
+		next[id] = ca.opts.Now().UTC().Truncate(time.Second)
+	}
+	body, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	// The leader alone changes it, one change at a time.
+	_, err = t.Propose(ctx, command.PutRecord{Record: model.RecordPKI, Name: recordRemoved, BaseRev: model.AnyRev, Body: body})
+	return err
+}
+
+// trimRemovals leaves at most keep nodes in a list: those removed last.
+func trimRemovals(list map[model.NodeID]time.Time, keep int) {
+	if len(list) <= keep {
+		return
+	}
+	oldest := slices.SortedFunc(maps.Keys(list), func(a, b model.NodeID) int {
+		return cmp.Or(list[a].Compare(list[b]), cmp.Compare(a, b))
+	})
+	for _, id := range oldest[:len(list)-keep] {
+		delete(list, id)
+	}
+}

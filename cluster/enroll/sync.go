@@ -1,0 +1,132 @@
+package enroll
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"tocsin/cluster/pki"
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// A member follows the authorities, the gossip keys and the removed nodes in the replicated state.
+
+// renewalCheckInterval is how often a node checks whether its certificate is due for renewal.
+const renewalCheckInterval = time.Minute
+
+// Sync updates this node's certificate, gossip keys and list of removed nodes from its state.
+func (ca *CA) Sync() {
+	if ca.opts.Trust == nil {
+		return
+	}
+	removed := make(map[model.NodeID]bool)
+	for id := range ca.Removed() {
+		removed[id] = true
+	}
+	ca.opts.Trust.SetRemoved(removed)
+	if !ca.opts.Trust.External() {
+		if a, rev, ok := ca.authorities(); ok {
+			ring, _ := ca.gossipRing()
+			if _, err := ca.opts.Trust.Follow(a, rev, ring); err != nil {
+				ca.opts.Logger.Error("this node's certificate cannot be kept up; it will be tried again", "err", err)
+			}
+		}
+	}
+	ca.applyGossipKeys()
+}
+
+// observe wakes runFollow when records change.
+func (ca *CA) observe(c fsm.Change) {
+	if !c.Records {
+		return
+	}
+	select {
+	case ca.changed <- struct{}{}:
+	default:
+	}
+}
+
+// runSync follows the state until ctx ends.
+func (ca *CA) runSync(ctx context.Context) {
+	wait := renewalCheckInterval
+	for {
+		t := time.NewTimer(wait)
+		select {
+		case <-ctx.Done():
+			t.Stop()
+			return
+		case <-ca.changed:
+		case <-t.C:
+		}
+		t.Stop()
+		ca.Sync()
+		wait = renewalCheckInterval
+		if again := ca.opts.Port.CloseRefused(); again > 0 {
+			wait = again
+		}
+	}
+}
+
+// installGrant saves a verified grant and starts to use it.
+func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from string) error {
+	if err := ca.opts.Trust.Adopt(g); err != nil {
+		return fmt.Errorf("keep the certificate: %w", err)
+	}
+	reason := "it has this node's configuration"
+	switch {
+	case token != nil:
+		reason = token.String()
+	case ca.proofs.isEmpty():
+		reason = "it is at the address of a peer, and the configuration has no secret to know it by"
+	}
+	authority := g.Bundle.Signer(g.Certificate)
+	ca.opts.Logger.Info("this node has its certificate", "cluster", g.Bundle.Cluster(), "from", from,
+		"authority", pki.FingerprintOf(authority), "how", reason, "ends", g.Certificate.NotAfter)
+	ca.applyGossipKeys()
+	if ca.opts.Peers.Gossip() != nil {
+		ca.opts.Peers.Gossip().Meet(members)
+	}
+	return nil
+}
+
+// GossipKeys returns the gossip keys, the primary one first: from the state, else from the grant. A
+// node with neither uses a key of its own (shared is false), which becomes the key of a cluster that it
+// founds.
+func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
+	ring, _ := ca.gossipRing()
+	if len(ring.Items) == 0 {
+		ring = ca.opts.Trust.GossipKeys()
+	}
+	for _, it := range ring.Items {
+		switch {
+		case len(it.Secret) == 0:
+		case it.ID == ring.Using:
+			keys = append([][]byte{it.Secret}, keys...)
+		default:
+			keys = append(keys, it.Secret)
+		}
+	}
+	if len(keys) == 0 {
+		return [][]byte{ca.gossipKey.Secret}, false
+	}
+	return keys, true
+}
+
+// applyGossipKeys passes the current keys to gossip.
+func (ca *CA) applyGossipKeys() {
+	if ca.opts.Trust == nil {
+		return
+	}
+	ring, _ := ca.gossipRing()
+	if ca.opts.Peers.Gossip() != nil {
+		keys, shared := ca.GossipKeys()
+		if err := ca.opts.Peers.Gossip().SetKeys(keys, shared); err != nil {
+			ca.opts.Logger.Error("gossip cannot use its keys", "err", err)
+			return
+		}
+	}
+	ca.mu.Lock()
+	ca.gossipReport = pki.Report{Accepts: ring.IDs(), Uses: ring.Using}
+	ca.mu.Unlock()
+}

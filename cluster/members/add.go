@@ -1,0 +1,119 @@
+package members
+
+import (
+	"context"
+	"encoding/json"
+
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/datadir"
+	"tocsin/cluster/transport"
+	"tocsin/fsm/model"
+)
+
+// AddPeer adds a member at a Raft address, or changes a member's address. A new member has no vote
+// until it has caught up. Errors: *consensus.NoQuorumError, consensus.ErrRefused.
+func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress string) error {
+	body, err := json.Marshal(joinRequest{ID: id, Address: raftAddress, Cluster: m.identity.Get().Cluster, Commands: m.commandVersionOf(id)})
+	if err != nil {
+		return err
+	}
+	_, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.handleJoin)
+	return err
+}
+
+// commandVersionOf returns the command version of a node that is added by hand. The node cannot be asked
+// before it is a member, so the version comes from gossip, or is assumed to be the cluster's.
+func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
+	if peer, ok := m.peers.Member(id); ok && peer.Commands > 0 {
+		return peer.Commands
+	}
+	return m.raft.CommandVersion()
+}
+
+// handleJoin adds a node, or changes its address. It is idempotent.
+func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
+	var j joinRequest
+	if err := json.Unmarshal(body, &j); err != nil || j.ID == "" || j.Address == "" {
+		return nil, transport.Refuse("malformed request to join")
+	}
+	if own := m.identity.Get().Cluster; j.Cluster != "" && j.Cluster != own {
+		return nil, transport.Refuse("this is cluster %s, not %s", own, j.Cluster)
+	}
+	m.changeMu.Lock()
+	defer m.changeMu.Unlock()
+	cfg := t.Configuration()
+	if s, ok := cfg.Find(j.ID); ok {
+		return nil, m.setAddress(ctx, t, s, j.Address)
+	}
+	if m.departing {
+		return nil, errJoiningOther
+	}
+	if j.Member && m.ca.IsRemoved(j.ID) { // without TLS the port lets it in
+		return nil, transport.Refuse("%v", ErrWasRemoved)
+	}
+	if err := m.checkCommandVersion(j); err != nil {
+		return nil, err
+	}
+	if err := m.removeReplaced(ctx, t, cfg, j); err != nil {
+		return nil, err
+	}
+	if err := m.ca.SetRemoved(ctx, t, j.ID, false); err != nil {
+		return nil, err
+	}
+	m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
+	if err := m.identity.Save(); err != nil {
+		return nil, &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
+	}
+	if err := m.ca.CloseIfComplete(ctx, len(t.Configuration().Servers)+1); err != nil {
+		return nil, &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
+	}
+	err := t.Add(ctx, consensus.Server{ID: j.ID, Address: j.Address})
+	if err == nil {
+		delete(m.expected, j.ID)
+		m.log.Info("node joins the cluster", "node", j.ID, "name", j.Name, "address", j.Address, "replaces", j.Replaces)
+	}
+	return nil, err
+}
+
+// checkCommandVersion refuses a node that is too old to apply the cluster's log.
+func (m *Manager) checkCommandVersion(j joinRequest) error {
+	if have := m.raft.CommandVersion(); j.Commands < have {
+		return transport.Refuse("node %s knows commands up to version %d, and this cluster uses version %d: upgrade it first", j.ID, j.Commands, have)
+	}
+	return nil
+}
+
+// setAddress changes a member's address and leaves its vote alone.
+func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus.Server, to string) error {
+	if s.Address == to {
+		return nil
+	}
+	s.Address = to
+	return t.Add(ctx, s)
+}
+
+// removeReplaced removes the members that j replaces: its own former ID, if it lost its log, and a dead
+// member at its address. It never removes a live member. j must answer at the address, so that a false
+// claim cannot remove a member that only restarts.
+func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, j joinRequest) error {
+	for _, s := range cfg.Servers {
+		if s.ID != j.Replaces && s.Address != j.Address {
+			continue
+		}
+		peer, ok := m.peers.Member(s.ID)
+		if s.ID == m.self || ok && peer.Alive && peer.Raft == s.Address && !m.peers.HasTakenAddress(ctx, j.ID, s.ID, s.Address) {
+			return transport.Refuse("node %s is alive at %s", s.ID, s.Address)
+		}
+		if !m.peers.IsReachable(ctx, j.ID, j.Address) {
+			return transport.Refuse("node %s is a member with this address, and the new one does not answer there", s.ID)
+		}
+		if t.Configuration().IsLastVoter(s.ID) {
+			return transport.Refuse("node %s has the only vote", s.ID)
+		}
+		if err := m.remove(ctx, t, s.ID); err != nil {
+			return err
+		}
+		m.log.Warn("removed a member whose place a new node takes", "node", s.ID, "address", s.Address, "new_node", j.ID)
+	}
+	return nil
+}
