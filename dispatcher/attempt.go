@@ -11,24 +11,24 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// supervisor calls Integration.Send on other goroutines, so that an attempt ends with its context
-// whatever the notifier does. It abandons a call that does not return, and limits how many
-// abandoned calls may still be running.
+// supervisor calls Integration.Send on separate goroutines, so that an attempt ends with its
+// context even if the notifier hangs. It abandons a call that does not return, and limits the
+// number of abandoned calls.
 type supervisor struct {
 	workers *senders
 
 	mu sync.Mutex
-	// abandoned counts the abandoned calls that are still running, and total is their sum. A
-	// reload makes new integrations, which start at zero.
+	// abandoned counts the abandoned calls that are still running, and total is their sum. A reload
+	// creates new integrations, which start at zero.
 	abandoned map[Integration]int
 	total     int
 }
 
 const (
-	// abandonAfter is how long a call may take to return after its context has ended.
+	// abandonTimeout is how long a call may take to return after its context is canceled.
 	abandonAfter = time.Second
-	// An integration gets no new attempt while maxAbandonedEach of its calls are still running.
-	// Once maxAbandoned are running in all, a single one is enough.
+	// An integration gets no new attempt while maxAbandonedEach of its abandoned calls are running.
+	// Once maxAbandoned are running in total, a single one blocks it.
 	maxAbandonedEach = 32
 	maxAbandoned     = 1024
 )
@@ -50,7 +50,7 @@ type attempt struct {
 	cancel context.CancelCauseFunc
 	// done receives the result.
 	done chan notify.Result
-	// ended is set by the return of the call or by its abandonment, whichever is first.
+	// ended is set when the call returns or is abandoned, whichever comes first.
 	ended atomic.Bool
 }
 
@@ -73,7 +73,7 @@ func (s *supervisor) start(ctx context.Context, to Integration, m *notify.Messag
 	return a
 }
 
-// stop cancels an attempt and returns its result, after abandonAfter at the latest.
+// stop cancels an attempt and returns its result. It waits for at most abandonTimeout.
 func (s *supervisor) stop(a *attempt, cause error) notify.Result {
 	a.cancel(cause)
 	timer := time.NewTimer(abandonAfter)
@@ -105,36 +105,36 @@ func (s *supervisor) stuck(to Integration) bool {
 	return s.total > 0 && (s.abandoned[to] >= maxAbandonedEach || s.abandoned[to] > 0 && s.total >= maxAbandoned)
 }
 
-// running returns how many abandoned calls have not returned.
+// numAbandoned returns the number of abandoned calls that are still running.
 func (s *supervisor) running() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.total
 }
 
-// secondAttempt says when a second attempt starts beside one that has no result yet. Nobody
-// can tell a slow receiver from a lost request, so the first attempt keeps running.
+// hedgePolicy describes when a second attempt starts in parallel with one that has no result yet. A
+// slow receiver looks the same as a lost request, so the first attempt keeps running.
 type secondAttempt struct {
-	// after is zero if there is no second attempt.
+	// delay is the time until the second attempt, or zero for none.
 	after time.Duration
-	// every is how long a second attempt runs before a new one replaces it.
+	// interval is how long a second attempt runs before a new one replaces it.
 	every time.Duration
 	// exclusive lets only one attempt deliver, for receivers that would show a duplicate.
 	exclusive bool
 }
 
-// raced is the outcome of supervisor.send.
+// hedgeResult is the outcome of supervisor.send.
 type raced struct {
 	notify.Result
-	// attempts counts those that were started.
+	// attempts counts the attempts that were started.
 	attempts int
-	// twice is set if the message arrived, and another attempt may have delivered it too.
+	// duplicate is set if the message was delivered, and another attempt may have delivered it too.
 	twice bool
 }
 
 // send delivers m with at most two concurrent attempts. The first success wins, and the other
-// attempt has ended or been abandoned when send returns. If all fail, the result is that of
-// the first attempt. send returns at most twice abandonAfter after ctx ends.
+// attempt has ended or been abandoned when send returns. If all attempts fail, it returns the
+// result of the first. It returns at most twice abandonTimeout after ctx is canceled.
 func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message, plan secondAttempt) raced {
 	var writer atomic.Pointer[notify.Message]
 	start := func(fresh bool) *attempt {
@@ -201,7 +201,7 @@ func (a *attempt) result() <-chan notify.Result {
 	return a.done
 }
 
-// ended records the result of r.first or r.second.
+// finish records the result of r.first or r.second.
 func (r *race) ended(a **attempt, res notify.Result) {
 	if *a = nil; res.Err == nil || !res.Unsent {
 		r.written++

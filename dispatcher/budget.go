@@ -18,43 +18,44 @@ import (
 	"tocsin/fsm/model"
 )
 
-// budget keeps one integration within the limit of its receiver.
+// rateLimiter keeps one integration within the message limit of its receiver.
 //
-// Every node runs every delivery, so it sees each message in the ledger, whichever node sent
-// it, and counts for the whole cluster. All nodes order the waiting deliveries in the same way,
-// so they admit the same ones.
+// Every node runs every delivery, so it sees each message in the ledger, whichever node sent it,
+// and counts for the whole cluster. All nodes sort the waiting deliveries in the same way, so they
+// admit the same ones.
 type budget struct {
 	epoch *epoch
 	key   model.DeliveryKey // without a group
 	limit *config.Limit
-	// slot is the next call of admit; it is scheduled while deliveries wait.
+	// slot triggers the next call of admit. It is scheduled while deliveries wait.
 	slot slot
 
-	mu sync.Mutex // guards what follows
-	// sent are the times of the messages within limit.Per, by group and by the wall clock.
+	mu sync.Mutex // guards the fields below
+	// sent holds the wall-clock times of the messages within limit.Per, by group.
 	sent map[string][]time.Time
-	// queue has a ticket for each delivery with a message that the limit applies to. It is
-	// bounded by the number of groups.
+	// queue has a ticket for each delivery with a message that is subject to the limit, so at most
+	// one per group.
 	queue map[*delivery]*ticket
-	// announced is when this node last raised the storm alert.
+	// stormRaised is when this node last raised the storm alert.
 	announced time.Time
 }
 
 // ticket is the place of a delivery in the queue.
 type ticket struct {
-	// since orders the queue: when the message became due, in nanoseconds since the Unix epoch.
+	// dueSince is when the message became due, in Unix nanoseconds. It orders the queue.
 	since int64
-	// last is the stamp of the message before it, alerts the size of this one.
+	// last is the stamp of the previous message. alerts is the number of firing alerts in this one.
 	last   model.Millis
 	alerts int
-	// It may be admitted from notBefore on, and was at admitted.
+	// notBefore is the earliest time of admission. admitted is the actual time, or zero.
 	notBefore, admitted time.Time
 }
 
-// gatherTime is how long a message waits for older ones of the same burst.
+// gatherDelay is how long a message waits for older messages of the same burst to queue.
 const gatherTime = 100 * time.Millisecond
 
-// newBudgets makes the budgets of an epoch. They go on with the counts of those before.
+// newRateLimiters returns the rate limiters of a run. They inherit the message counts of the
+// previous run's.
 func newBudgets(e *epoch, before map[model.DeliveryKey]*budget) map[model.DeliveryKey]*budget {
 	all := make(map[model.DeliveryKey]*budget)
 	for receiver, policy := range e.setup.Extensions.Receivers {
@@ -98,8 +99,9 @@ func (d *delivery) overLimit(v *view, s *step) bool {
 	return !b.ask(d, ticket{since: dueSince(v, s), last: s.last, alerts: len(s.firing)})
 }
 
-// applies reports whether the limit applies to a message about the firing alerts, to a
-// receiver that knows some of them: none of the new ones, or in a repeat none at all, is exempt.
+// applies reports whether the limit applies to a message about the firing alerts, if the receiver
+// already has those in known. It applies unless a new alert is exempt or, in a repeat, any alert
+// is.
 func (b *budget) applies(v *view, firing, known model.AlertSet) bool {
 	if news := firing.Minus(known); len(news) > 0 {
 		firing = news
@@ -110,8 +112,8 @@ func (b *budget) applies(v *view, firing, known model.AlertSet) bool {
 	})
 }
 
-// repeatsExempt reports whether the repeat of an exempt alert is due. It must not wait because
-// other alerts have joined its group.
+// isExemptRepeatDue reports whether the repeat of an exempt alert is due. It must not wait just
+// because other alerts have joined its group.
 func (b *budget) repeatsExempt(v *view, s *step) bool {
 	known, now := s.firing.Intersect(s.base.Must), millis(v.now)
 	return !b.applies(v, known, nil) && NeedsUpdate(&s.base, Situation{
@@ -119,8 +121,8 @@ func (b *budget) repeatsExempt(v *view, s *step) bool {
 	}) == model.ReasonRepeat
 }
 
-// dueSince returns a time for the order of the queue that is the same on all nodes: the start
-// of the oldest new alert, or when the repeat was due.
+// dueSince returns the position of a message in the queue, which is the same on all nodes: the
+// start of the oldest new alert, or the time at which the repeat became due.
 func dueSince(v *view, s *step) int64 {
 	last := model.AtMillis(s.base.Stamp).Time
 	news := s.firing.Minus(s.base.Must)
@@ -134,8 +136,8 @@ func dueSince(v *view, s *step) int64 {
 	return max(since, int64(s.base.Stamp)*int64(time.Millisecond))
 }
 
-// count records a message that arrived. The sender's time of it and the ledger's differ a
-// little, so a time that is close to the last one is that of the same message.
+// countMessage records a delivered message. The sender's and the ledger's timestamps differ
+// slightly, so a stamp close to the previous one belongs to the same message.
 func (b *budget) count(d *delivery, stamp model.Millis) {
 	at := earlier(model.AtMillis(stamp).Time, b.epoch.core.opts.Now())
 	b.mu.Lock()
@@ -144,7 +146,7 @@ func (b *budget) count(d *delivery, stamp model.Millis) {
 	if n := len(times); n == 0 || at.Sub(times[n-1]) > min(d.group.route.GroupInterval/2, leaseTerm) {
 		b.sent[d.key.Group] = append(times, at)
 	}
-	b.epoch.core.schedule.pushEarlier(&b.slot, time.Now().Add(b.limit.Per)) // to forget it again
+	b.epoch.core.schedule.pushEarlier(&b.slot, time.Now().Add(b.limit.Per)) // to expire the record
 }
 
 // ask queues a delivery, and reports whether it is admitted. During a burst the queues of the
@@ -177,7 +179,7 @@ func (d *delivery) setLimited(limited bool) {
 	d.limited.Store(limited)
 }
 
-// admit lets the oldest deliveries send, as many as there is room for.
+// admit wakes the oldest waiting deliveries, as many as the limit allows.
 func (b *budget) admit() {
 	if b.epoch.ctx.Err() != nil {
 		return
@@ -187,7 +189,7 @@ func (b *budget) admit() {
 	defer b.mu.Unlock()
 	waiting := b.waiting(now)
 	room := b.limit.Messages - b.recent() - (len(b.queue) - len(waiting))
-	// A pass reads the ledger for each ticket, so a long queue has fewer passes.
+	// Each pass reads the ledger for every ticket, so a long queue gets fewer passes.
 	next := now.Add(max(checkInterval, time.Duration(len(b.queue))*200*time.Microsecond))
 	var held []*delivery
 	for i, d := range waiting {
@@ -208,8 +210,8 @@ func (b *budget) admit() {
 	}
 }
 
-// waiting returns the deliveries that wait, oldest first, and wakes the others: these are
-// admitted, or another node sends or has sent their message. The caller holds the lock.
+// waiting returns the deliveries that still wait, oldest first. It wakes the rest, which are
+// admitted or whose message another node is sending or has sent. The caller must hold l.mu.
 func (b *budget) waiting(now time.Time) []*delivery {
 	var all []*delivery
 	for d, t := range b.queue {
@@ -222,7 +224,7 @@ func (b *budget) waiting(now time.Time) []*delivery {
 			all = append(all, d)
 			continue
 		case now.Sub(t.admitted) >= b.limit.Per:
-			// A message that fails again and again must not keep the others out for ever.
+			// A message that keeps failing must not block the queue forever.
 			t.admitted, t.since = time.Time{}, b.epoch.core.opts.Now().UnixNano()
 			all = append(all, d)
 			continue
@@ -236,8 +238,8 @@ func (b *budget) waiting(now time.Time) []*delivery {
 	return all
 }
 
-// recent counts the messages within limit.Per, and forgets the others. The caller holds the
-// lock.
+// countRecent returns the number of messages within limit.Per, and drops older records. The caller
+// must hold l.mu.
 func (b *budget) recent() (count int) {
 	now := b.epoch.core.opts.Now()
 	for group, times := range b.sent {
@@ -248,18 +250,18 @@ func (b *budget) recent() (count int) {
 	return count
 }
 
-// The storm alert times out when no node has raised it for this long, or for the limit's Per
-// within these bounds. No node resolves it: one that has just started has an empty queue.
+// The storm alert times out if no node raises it for limit.Per, clamped to this range. No node
+// resolves it explicitly, because a node that has just started has an empty queue.
 const (
 	minStormTimeout = 6 * time.Second
 	maxStormTimeout = time.Minute
 )
 
-// stormExamples is how many groups the storm alert names.
+// stormExamples is the number of groups that the storm alert names.
 const stormExamples = 3
 
-// announce raises the alert which tells the receiver that groups are held back. The caller
-// holds the lock.
+// raiseStormAlert raises the alert that informs the receiver of the held groups. The caller must
+// hold l.mu.
 func (b *budget) announce(held []*delivery, now time.Time) {
 	timeout := min(max(b.limit.Per, minStormTimeout), maxStormTimeout)
 	if len(held) == 0 || now.Sub(b.announced) < timeout/6 {

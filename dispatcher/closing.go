@@ -16,16 +16,17 @@ import (
 )
 
 // Some receivers keep an incident open until they get a resolved notification. They get one when
-// nothing that they know of in a group fires any more, even if the alerts are muted by then, or
-// a route edit has moved them away.
+// none of the alerts that they know in a group fires any longer, even if the alerts are muted by
+// then, or a route edit has moved them elsewhere.
 
-// resolvesMuted reports whether the destination is such a receiver.
+// resolvesMuted reports whether the receiver keeps incidents open, and so gets resolved
+// notifications for muted alerts.
 func (d *destination) resolvesMuted() bool {
 	return d.to.SendResolved() && d.group.epoch.setup.Extensions.ResolvesMuted(d.key)
 }
 
-// mutedEnds returns the alerts that resolved while muted and are notified anyway: those that
-// the receiver knows of, once it knows of none that fires.
+// mutedEnds returns the alerts that resolved while muted but are notified anyway. These are the
+// alerts that the receiver knows, once none of them fires.
 func (d *destination) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
 	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.Behind || !d.resolvesMuted() {
 		return nil
@@ -39,12 +40,12 @@ func (d *destination) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
 // closerName marks the route of a closer.
 //
 // A closer is a hidden group with one delivery, for a ledger entry whose alerts have left its
-// group. It holds these alerts, never notifies them as firing, and settles the entry when all
-// have resolved. Nothing mutes it.
+// group. It pins these alerts, never notifies them as firing, and settles the entry when all of
+// them have resolved. It cannot be muted.
 const closerName = "closer"
 
-// keepClosers makes sure that there is a closer with these records for each key, and no other.
-// The caller must hold Dispatcher.applying.
+// syncClosers creates or updates a closer for each key in wanted, and retires all other closers.
+// The caller must hold Dispatcher.applyMu.
 func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
 	for key, g := range e.closers {
 		if wanted[key] == nil {
@@ -56,7 +57,8 @@ func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
 		e.closersByGroupKey.Store(nil)
 		return
 	}
-	// The former route's interval is unknown, and a resolved notification wakes nobody.
+	// The former route's interval is unknown. A short one is harmless, because resolved
+	// notifications wake no one.
 	interval := scanEvery
 	for rt := range e.setup.Routes.All() {
 		interval = min(interval, rt.GroupInterval)
@@ -81,7 +83,8 @@ func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
 	}
 }
 
-// newCloser returns nil if the entry needs a resolved notification that cannot be sent.
+// newCloser returns a closer for key, or nil if the entry needs a resolved notification that no
+// integration can send.
 func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group {
 	var to Integration = unnotified(key.Integration)
 	if e.setup.Extensions.ResolvesMuted(key) {
@@ -108,7 +111,7 @@ func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group 
 	return g
 }
 
-// hold adds records to a closer.
+// addMembers adds records to a closer.
 func (g *group) hold(records []*alert.Record) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -119,11 +122,12 @@ func (g *group) hold(records []*alert.Record) {
 	}
 }
 
-// closing is the gate of a closer. It lets only the end of all known alerts through.
+// gateCloser is the filter of a closer. It lets resolved alerts through only once all alerts that
+// the receiver knows have resolved.
 func (d *destination) closing(v *view, s Situation, base *model.Entry) Situation {
 	e, known := d.group.epoch, base.Must.Union(base.Maybe)
 	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
-	// A node that is out of sync with the others may lack an alert that still fires (I17).
+	// A node that is out of sync with its peers may lack an alert that still fires (I17).
 	unsure := !base.Must.SubsetOf(s.Resolved) && e.core.sources.ignoreTimeouts(e.core.mode(), time.Now())
 	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(e.core.stored(known), func(r *alert.Record) bool { return d.inUse(v, r) }) {
 		s.Resolved = nil
@@ -131,8 +135,9 @@ func (d *destination) closing(v *view, s Situation, base *model.Entry) Situation
 	return s
 }
 
-// inUse reports whether a closer must wait for an alert: the view lacks it, or a group that may
-// continue the key or inherit from it has not finished with it for this integration.
+// alertInUse reports whether a closer must wait for an alert. That is the case if the view lacks
+// the alert, or if a group that may continue or inherit from the key has not finished with it for
+// this integration.
 func (d *destination) inUse(v *view, r *alert.Record) bool {
 	g, a := d.group, r.Load()
 	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.epoch.setup.Routes, a), func(rt *route.Route) bool {
@@ -141,7 +146,7 @@ func (d *destination) inUse(v *view, r *alert.Record) bool {
 	})
 }
 
-// unnotified stands for an integration that keeps no incident open. Its closer sends nothing,
+// noopIntegration replaces an integration that keeps no incidents open. Its closer sends nothing,
 // but the ledger must forget the alerts, or they would count as notified if they came back.
 type unnotified string
 
@@ -154,15 +159,16 @@ func (unnotified) Send(context.Context, *notify.Message) notify.Result {
 	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
 }
 
-// twins stands for an identity that is no longer configured, while other integrations of the
-// receiver have its destination. Any of them may be the one that opened the incident, so all
-// get the resolved notification. A service ignores it if it has no such incident.
+// twins replaces an identity that is no longer configured, if other integrations of the receiver
+// have the same destination. Any of them may have opened the incident, so all get the resolved
+// notification. A service ignores it if it has no such incident.
 type twins struct {
 	identity string
 	all      []Integration
 }
 
-// twinsOf returns nil if no integration with that destination wants resolved notifications.
+// findTwins returns the twins of identity, or nil if no integration with the same destination wants
+// resolved notifications.
 func twinsOf(identity string, configured []Integration) *twins {
 	t := &twins{identity: identity}
 	for _, i := range configured {
@@ -181,8 +187,8 @@ func (t *twins) SendResolved() bool   { return true }
 func (t *twins) Begun()               { t.all[0].Begun() }
 func (t *twins) Failed(reason string) { t.all[0].Failed(reason) }
 
-// Send returns the first failure, after it has tried all twins. It tries them concurrently, so
-// that a twin that hangs does not use up the time of the others.
+// Send sends to all twins and returns the first failure. It sends concurrently, so that a hung twin
+// does not use up the deadline of the rest.
 func (t *twins) Send(ctx context.Context, m *notify.Message) notify.Result {
 	results := make([]notify.Result, len(t.all))
 	var wg sync.WaitGroup

@@ -14,15 +14,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// sendTimes are the time limits of a send to one kind of integration.
+// sendTimeouts holds the timeouts for one kind of integration.
 type sendTimes struct {
-	// usual is the deadline, unless the group interval is shorter or the last send timed out.
-	// longest is the deadline after repeated timeouts.
+	// initial applies unless the group interval is shorter or the last send timed out. longest
+	// applies after repeated timeouts.
 	usual, longest time.Duration
 	second         secondAttempt
 }
 
-// timesOf returns the limits for the integration with this identity.
+// timeoutsFor returns the timeouts for the integration with this identity.
 func timesOf(identity string) sendTimes {
 	switch {
 	case notify.Deduplicates(identity):
@@ -35,8 +35,8 @@ func timesOf(identity string) sendTimes {
 	}
 }
 
-// deadlineGrowth multiplies the deadline after a timeout, so that a receiver that is always
-// slow gets its notification in the end.
+// timeoutGrowth multiplies the timeout after it was reached, so that a receiver that is always slow
+// eventually gets its notification.
 const deadlineGrowth = 3
 
 var (
@@ -44,7 +44,7 @@ var (
 	errRemoved  = errors.New("the receiver was removed from the configuration")
 )
 
-// timeLimit returns how long the next send may take, and when it makes a second attempt.
+// sendTimeout returns how long the next send may take, and when it starts a second attempt.
 func (d *delivery) timeLimit() (time.Duration, secondAttempt) {
 	t := timesOf(d.key.Integration)
 	usual := min(t.usual, max(d.group.route.GroupInterval, maxSendTime))
@@ -56,8 +56,9 @@ func (d *delivery) timeLimit() (time.Duration, secondAttempt) {
 	return limit, t.second
 }
 
-// learn sets the deadline of later sends from a send that had limit. A timeout extends it only
-// for this notification. A slow success also extends it for the integration's other groups.
+// adjustTimeout sets the timeout of later sends, after a send that was allowed to take limit. A
+// timeout extends it only for this notification. A slow success also extends it for the
+// integration's other groups.
 func (d *delivery) learn(limit, took time.Duration, res notify.Result) {
 	limiter := d.group.epoch.core.limiter
 	d.retry.deadline = 0
@@ -75,13 +76,13 @@ func (d *delivery) learn(limit, took time.Duration, res notify.Result) {
 	}
 }
 
-// removed reports whether a reload has removed the delivery's integration.
+// isRemoved reports whether a reload has removed the delivery's integration.
 func (d *delivery) removed() bool {
 	e := d.group.epoch.core.current.Load()
 	return e != d.group.epoch && !e.setup.has(d.key.Receiver, d.key.Integration)
 }
 
-// has reports whether the receiver has an integration with this identity.
+// hasIntegration reports whether the receiver has an integration with this identity.
 func (s *Setup) has(receiver, identity string) bool {
 	return slices.ContainsFunc(s.Receivers[receiver], func(i Integration) bool { return i.Identity() == identity })
 }
@@ -89,13 +90,13 @@ func (s *Setup) has(receiver, identity string) bool {
 // SlowSend describes the sends to one integration that have been waiting for a long time.
 type SlowSend struct {
 	Receiver, Integration string
-	// Sends is their number, and Waiting is the age of the oldest.
+	// Sends is the number of such sends, and Waiting is the age of the oldest.
 	Sends   int
 	Waiting time.Duration
 }
 
-// SlowSends returns the integrations for which this node has a send in flight that began at
-// least ten seconds ago, ordered by name.
+// SlowSends returns the integrations for which this node has had a send in flight for at least ten
+// seconds, sorted by name.
 func (d *Dispatcher) SlowSends() []SlowSend {
 	byName := make(map[model.DeliveryKey]SlowSend)
 	for of, began := range d.lasting.all() {
@@ -109,13 +110,13 @@ func (d *Dispatcher) SlowSends() []SlowSend {
 	})
 }
 
-// lastingSends has the start of each send that has lasted long enough to renew its lease.
+// longSends records the start of each send that has lasted long enough to renew its lease.
 type lastingSends struct {
 	mu    sync.Mutex
 	began map[*delivery]time.Time
 }
 
-// add registers a send until the caller calls remove.
+// add registers a send until remove is called.
 func (l *lastingSends) add(d *delivery, began time.Time) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +131,7 @@ func (l *lastingSends) add(d *delivery, began time.Time) (remove func()) {
 	}
 }
 
-// of returns when the send of d began, if it is registered.
+// startOf returns the start of d's send, if it is registered.
 func (l *lastingSends) of(d *delivery) (began time.Time, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -134,7 +134,7 @@ func TestUnsentTriesAreNoCause(t *testing.T) {
 			r.fire("a")
 			r.until(5 * time.Minute)
 			got := r.tellings()
-			if len(got) != 1 || log.lines("notification failed") == 0 || log.lines("perhaps for the second time", "an earlier try failed") != c.second {
+			if len(got) != 1 || log.lines("Notification failed") == 0 || log.lines("perhaps for the second time", "an earlier try failed") != c.second {
 				t.Errorf("%s: told %v, the log is\n%s", c.name, got, log.buf.String())
 			}
 			if rows := r.ledger.tally().history; !c.lose && (len(rows) < 2 || rows[len(rows)-1].Reason != model.ReasonFirst) {
@@ -252,7 +252,7 @@ func TestDegradedMessageSaysSo(t *testing.T) {
 		}
 		n.find()
 		r.until(60 * sec)
-		if !n.DegradedSince().IsZero() || log.lines("quorum is back") != 1 {
+		if !n.DegradedSince().IsZero() || log.lines("Quorum restored") != 1 {
 			t.Errorf("still degraded; the log is\n%s", log.buf.String())
 		}
 	}, log.keep)

@@ -13,22 +13,24 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Stage is a further receiver of a group. It is notified while one of its triggers holds.
+// Stage is an additional receiver of a group, reached by escalation or as a fallback. It is
+// notified while one of its triggers holds.
 type Stage struct {
 	Receiver string
 	Triggers []Trigger
 }
 
-// Trigger is a reason to notify a further receiver.
+// Trigger is a condition for notifying a stage.
 type Trigger struct {
-	// Fallback: nothing has got through to From for After. Otherwise nobody has acknowledged
-	// an alert for After, counted from the notification of From.
+	// If Fallback is set, the trigger holds when no message has reached the receiver From for the
+	// duration After. Otherwise it holds when an alert is still unacknowledged that long after From
+	// was notified.
 	Fallback bool
 	From     string
 	After    time.Duration
 }
 
-// String is the sentence that the further receiver reads.
+// String returns the explanation that the stage's receiver gets.
 func (t Trigger) String() string {
 	if t.Fallback {
 		return fmt.Sprintf("Nothing got through to %s for %s.", t.From, prommodel.Duration(t.After))
@@ -36,9 +38,9 @@ func (t Trigger) String() string {
 	return fmt.Sprintf("Nobody at %s acknowledged this within %s.", t.From, prommodel.Duration(t.After))
 }
 
-// Stages returns the further receivers of the groups of a receiver: those that it escalates
-// to, those that these escalate to, and the fallbacks of them all. A receiver that is reached
-// in several ways is one stage, so it is notified once.
+// Stages returns the stages for groups with the receiver first: the receivers that it escalates to,
+// directly or indirectly, and the fallbacks of all these. A receiver that is reached in several
+// ways is one stage, so it is notified once.
 func Stages(policies map[string]config.Policy, first string) []Stage {
 	all := []Stage{{Receiver: first, Triggers: []Trigger{{}}}}
 	stageOf := func(receiver string) *Stage {
@@ -65,11 +67,12 @@ func Stages(policies map[string]config.Policy, first string) []Stage {
 	return all[1:]
 }
 
-// unacked says since when each alert of a group has waited for an acknowledgement, by the
-// monotonic clock; zero while its first message waits for a limit. It is immutable.
+// unacked holds the escalation timers of a group: the monotonic time since which each alert has
+// waited for an acknowledgment. The time is zero while the alert's first message waits for a rate
+// limit. The map is immutable.
 type unacked map[model.AlertHash]time.Time
 
-// counting reports whether an alert counts towards an escalation.
+// anyRunning reports whether the timer of any alert is running.
 func (u unacked) counting() bool {
 	for _, since := range u {
 		if !since.IsZero() {
@@ -79,10 +82,9 @@ func (u unacked) counting() bool {
 	return false
 }
 
-// unackedAt returns the counts as of the tick of v. An alert counts from the first tick at
-// which it is neither muted nor acknowledged nor held by a limit, so its count begins again
-// when a silence or an acknowledgement ends. Each node counts by itself, and one that has no
-// counts yet takes them from the ledger.
+// unackedAt returns the escalation timers as of the tick of v. A timer starts at the first tick at
+// which the alert is not muted, acknowledged or rate-limited, so it restarts when a silence or an
+// acknowledgment ends. Each node keeps its own timers, and initializes them from the ledger.
 func (g *group) unackedAt(v *view) unacked {
 	if len(g.stages) == 0 {
 		return nil
@@ -107,8 +109,8 @@ func (g *group) unackedAt(v *view) unacked {
 	return counts
 }
 
-// carriedOver returns the count of an alert by those of the last tick; zero if it has none. A
-// message that waited for a limit goes out between two ticks, and its alerts count from then.
+// unackedSince returns the start of an alert's timer according to the previous tick, or the zero
+// time. A rate-limited message is sent between two ticks, and the timers of its alerts start then.
 func (g *group) carriedOver(before unacked, h model.AlertHash) time.Time {
 	since, had := before[h]
 	last := g.lastView.Load()
@@ -124,9 +126,10 @@ func (g *group) carriedOver(before unacked, h model.AlertHash) time.Time {
 	return since
 }
 
-// FirstNotified returns when a receiver was first notified of an alert, or a try failed, by
-// the entries of its integrations; zero if never. The ledger has that time for the first alerts
-// of a group only. For those that joined later it returns their start, which is earlier.
+// FirstNotified returns when a receiver was first notified of a, or an attempt failed, according to
+// the entries of its integrations. It returns the zero time if neither happened. The ledger has
+// this time only for the first alerts of a group. For alerts that joined later, FirstNotified
+// returns their start, which is earlier.
 func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
 	for i := range entries {
 		if e := &entries[i]; e.Must.Has(a.Hash) || e.Attempt > 0 && e.Maybe.Has(a.Hash) {
@@ -136,9 +139,8 @@ func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
 	return first
 }
 
-// opens returns from when on the stage is notified of these alerts of v, by the monotonic
-// clock, and why; the zero time if it is not. It reads the acknowledgements as they are now
-// (I22).
+// opensAt returns the monotonic time from which the stage is notified of the firing alerts, and the
+// trigger. The time is zero if the stage does not open. It reads the current acknowledgments (I22).
 func (s *Stage) opens(v *view, firing model.AlertSet) (at time.Time, why Trigger) {
 	var oldest time.Time
 	attended := true
@@ -162,7 +164,7 @@ func (s *Stage) opens(v *view, firing model.AlertSet) (at time.Time, why Trigger
 	return at, why
 }
 
-// awaitStages has the group tick at the moment when its next stage opens.
+// scheduleStages makes the group tick at the moment when its next stage opens.
 func (g *group) awaitStages() {
 	v := g.lastView.Load()
 	if v == nil || g.epoch.ctx.Err() != nil {
@@ -183,16 +185,16 @@ func (g *group) awaitStages() {
 	}
 }
 
-// undelivered is a message that nodes have tried to send, and that has not arrived.
+// undelivered describes a message that nodes have tried to send without success.
 type undelivered struct {
-	since time.Time // by the monotonic clock
-	// last is the stamp of the message before it.
+	since time.Time // monotonic
+	// last is the stamp of the previous message.
 	last model.Millis
 }
 
-// noteTry records that this node or another tries to send what is due. The count begins before
-// the wait for a permit, and not with the first failure: a receiver that hangs takes minutes to
-// fail, and uses up its permits. A message that only some recipients have missed has arrived.
+// startFallbackTimer records that some node is trying to send the due message. The timer starts
+// before the wait for a permit, not at the first failure, because a hung receiver takes minutes to
+// fail and uses up its permits. A message that only some recipients missed counts as delivered.
 func (d *delivery) noteTry(v *view, s *step) {
 	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt {
 		return
@@ -208,8 +210,9 @@ func (d *delivery) noteTry(v *view, s *step) {
 	d.group.awaitStages()
 }
 
-// unreachedSince returns since when the group's message has reached no integration of a
-// receiver, by the monotonic clock; zero if it has reached one, or none is due.
+// unreachedSince returns the monotonic time since which the group's message has failed to reach
+// every integration of receiver. It returns the zero time if the message has reached one, or none
+// is due.
 func (g *group) unreachedSince(receiver string) (since time.Time) {
 	for _, d := range g.deliveries {
 		if d.key.Receiver != receiver {
@@ -224,7 +227,7 @@ func (g *group) unreachedSince(receiver string) (since time.Time) {
 	return since
 }
 
-// soonest is the earlier of two times, of which zero means never.
+// soonest returns the earlier of two times, where the zero time means never.
 func soonest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -52,7 +52,7 @@ func (d *destination) gateOpen(v *view, firing model.AlertSet) bool {
 	}
 }
 
-// only returns n with no alerts but those that a message about s has.
+// restrictTo returns n with only the firing and resolved alerts of s.
 func (n narrowed) only(s Situation) narrowed {
 	if len(s.Firing)+len(s.Resolved) == len(n.alerts) {
 		return n
@@ -64,10 +64,10 @@ func (n narrowed) only(s Situation) narrowed {
 	return n
 }
 
-// escalationAnnotation tells a further receiver why it is notified.
+// escalationAnnotation is the annotation that tells a stage's receiver why it is notified.
 const escalationAnnotation = "escalation"
 
-// explain adds that annotation to the alerts of a message.
+// annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
 func (s *Stage) explain(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
 	at, why := s.opens(v, firing)
 	if at.IsZero() || at.After(v.tick) {
@@ -82,15 +82,16 @@ func (s *Stage) explain(v *view, firing model.AlertSet, alerts []notify.MessageA
 	}
 }
 
-// A ping is the repeat of an alert that always fires, so it takes the way of every page:
-// tick, claim, send, settlement. Its group ticks pingTicks times in each interval.
+// pingTicks is how often a ping's group ticks per interval. A ping is the repeat of an alert that
+// always fires, so it exercises the whole path of a notification: tick, claim, send and settlement.
 const pingTicks = 4
 
-// pingFailures is for how many intervals a receiver may be unreachable before pings stop.
+// pingFailures is the number of intervals for which a receiver may be unreachable before pings
+// stop.
 const pingFailures = 5
 
-// startPings makes a group for each ping. Their alert is not in the node's store, so lists do
-// not show it and nobody can resolve it.
+// startPings creates a hidden group for each ping. The ping alert is not in the store, so it is not
+// listed and cannot be resolved.
 func (e *epoch) startPings() {
 	now := e.core.opts.Now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": model.PingName}))
@@ -108,7 +109,7 @@ func (e *epoch) startPings() {
 	}
 }
 
-// pingHeld says why a ping is not sent; empty if it is.
+// pingHoldReason returns why the ping is suppressed, or "" if it is sent.
 func (e *epoch) pingHeld(p *config.Ping) string {
 	for _, name := range p.Heard {
 		if e.core.heartbeats.Lost(name) {
@@ -130,7 +131,7 @@ func (e *epoch) pingHeld(p *config.Ping) string {
 	return ""
 }
 
-// Pings returns how the pings stand, in the order of the configuration.
+// Pings returns the status of each ping, in the order of the configuration.
 func (d *Dispatcher) Pings() []model.Ping {
 	e := d.reading()
 	if e == nil {

@@ -2,10 +2,9 @@ package dispatcher
 
 import "tocsin/fsm/model"
 
-// withoutImported returns e with the group's alerts in place of the imported hashes that stand
-// for them (see model.AlertHash), so that what Alertmanager notified is not notified again. What
-// the entry records under an alert's own hash is newer, and takes precedence. The caller must not
-// hold g.mu.
+// withoutImported replaces the imported hashes in e (see model.AlertHash) with the hashes of the
+// group's alerts, so that alerts that Alertmanager notified are not notified again. An entry under
+// an alert's own hash is newer, and takes precedence. The caller must not hold g.mu.
 func (g *group) withoutImported(e model.Entry) model.Entry {
 	sets := [...]*model.AlertSet{&e.Must, &e.Maybe, &e.Resolved}
 	found := false

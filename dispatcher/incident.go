@@ -9,14 +9,14 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A service identifies an incident by the group key. The ledger's keys also contain the receiver,
-// the integration and the number of an identical route, so after an edit several entries can stand
-// for one incident: those of closers, and those of live groups. None of them may resolve the
-// incident while an alert of another fires. Integrations with the same destination are assumed to
-// share incidents, because their credentials may or may not select the same service.
+// An incident service identifies an incident by the group key. Ledger keys also contain the
+// receiver, the integration and the number of an identical route, so after a route edit several
+// entries, of closers and of live groups, can stand for one incident. None of them may resolve the
+// incident while an alert of another still fires. Integrations with the same destination are
+// assumed to share incidents, because their credentials may or may not select the same service.
 
-// keptOpen returns s without its resolved alerts if notifying them would resolve an incident
-// that is still in use. The group keeps these alerts and tries again at its next tick.
+// keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
+// that is still in use. The group retains these alerts and tries again at its next tick.
 func (d *destination) keptOpen(v *view, s Situation) Situation {
 	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.resolvesMuted() || !d.incidentInUse() {
 		return s
@@ -26,9 +26,9 @@ func (d *destination) keptOpen(v *view, s Situation) Situation {
 	return s
 }
 
-// incidentInUse reports whether another group has a firing alert that belongs to the
-// destination's incident. Live groups wait only for closers, so that they behave as
-// Alertmanager's do until the configuration changes.
+// incidentInUse reports whether another group has a firing alert that belongs to the delivery's
+// incident. Live groups wait only for closers, so that they behave like Alertmanager's until the
+// configuration changes.
 func (d *destination) incidentInUse() bool {
 	g, e := d.group, d.group.epoch
 	shares := func(other *delivery) bool { return config.SameDestination(other.key.Integration, d.key.Integration) }
@@ -39,7 +39,7 @@ func (d *destination) incidentInUse() bool {
 			}
 			alerts := notified(new(e.core.known(c.closes.key)))
 			if g.closes == nil {
-				alerts = alerts.Minus(g.among(alerts)) // the view decides about these
+				alerts = alerts.Minus(g.among(alerts)) // g's own view covers these
 			}
 			if e.core.anyFires(e.core.stored(alerts)) {
 				return true
@@ -58,8 +58,8 @@ func (d *destination) incidentInUse() bool {
 	return false
 }
 
-// anyFires reports whether one of the alerts fires, or has only timed out while this node
-// cannot trust timeouts.
+// anyFiring reports whether one of the alerts fires, or has merely timed out while this node cannot
+// trust timeouts.
 func (d *Dispatcher) anyFires(records []*alert.Record) bool {
 	now, ignoreTimeouts := d.opts.Now(), d.sources.ignoreTimeouts(d.mode(), time.Now())
 	return slices.ContainsFunc(records, func(r *alert.Record) bool {
@@ -68,8 +68,9 @@ func (d *Dispatcher) anyFires(records []*alert.Record) bool {
 	})
 }
 
-// owes reports whether the group has an alert, and its delivery to the receiver and integration
-// of key has yet to conclude a view in which that alert is resolved. Other deliveries do not count.
+// owesResolved reports whether alert h is a member, and the group's delivery to the receiver and
+// integration of key has yet to conclude a view in which h is resolved. Other deliveries do not
+// count, so a failing sibling integration cannot keep an incident open.
 func (g *group) owes(key model.DeliveryKey, h model.AlertHash) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,42 +7,42 @@ import (
 	"time"
 )
 
-// sendLimiter limits how many deliveries claim and send at once, so that receivers that hang do
-// not delay the others. Deliveries beyond the limits queue, each at most once.
+// sendLimiter limits how many deliveries claim and send concurrently, so that hung receivers do not
+// delay the rest. Deliveries beyond the limits wait in a queue, each at most once.
 //
-// Most permits come from a common pool. One integration or one team may hold a quarter of it.
-// One receiver, or all teams together, may hold half. Integrations whose last send was slow get
-// a permit only while half of the pool is free.
+// Most permits come from a common pool. One integration or one team may hold a quarter of it. One
+// receiver, or all teams together, may hold half. An integration whose last send was slow gets a
+// permit only while half of the pool is free.
 //
-// Enough receivers can still fill the pool by hanging at the same time. So there are small
-// reserves beside it, for integrations with few sends in flight: one for each team and for
-// each type of integration in the main file, and separately for each pace.
+// Several receivers that hang at the same time can still exhaust the pool. So there are also small
+// reserves for integrations with few sends in flight: one per team and one per integration type in
+// the main file, separately for each pace.
 //
-// Receivers of one type can fill their reserve too. So each integration of the main file also
-// has one permit of its own, unless its last send was slow. The size of the main file bounds
-// their number, and a receiver that hangs loses its own permit after one send.
+// Receivers of one type can exhaust their reserve too. So each integration of the main file also
+// has one permit of its own, unless its last send was slow. The size of the main file limits the
+// number of these permits, and a hung receiver loses its permit after one send.
 type sendLimiter struct {
 	total int
 
 	mu sync.Mutex
-	// used counts all permits, pooled those of the common pool, and teams those that teams
-	// hold of the common pool.
+	// used counts all granted permits, pooled counts those from the common pool, and teams counts
+	// the pooled permits that teams hold.
 	used, pooled, teams int
 	lanes               map[laneKey]*lane
 	// shares counts the pooled permits of each receiver and each team.
 	shares   map[shareKey]*int
 	reserves map[shareKey]*[paces]int
-	// waiting are the lanes with a queue, in the order in which they are served.
+	// waiting holds the lanes that have a queue, in the order in which they are served.
 	waiting []*lane
 }
 
-// laneKey names an integration. team is empty for a receiver of the main file.
+// laneKey identifies an integration. team is empty for a receiver of the main file.
 type laneKey struct{ team, receiver, integration string }
 
-// shareKey has one field set.
+// shareKey identifies a share or a reserve. Exactly one field is set.
 type shareKey struct{ team, receiver, integrationType string }
 
-// pace is how an integration's last send went.
+// pace classifies the duration of an integration's last send.
 type pace int
 
 const (
@@ -57,26 +57,26 @@ type lane struct {
 	// receiver, team and reserve point into the limiter's maps. team is nil for the main file.
 	receiver, team *int
 	reserve        *[paces]int
-	// used counts the integration's permits, and own is 1 if its own permit is among them.
+	// used counts the integration's permits. own is 1 while its own permit is in use.
 	used, own int
 	queue     []*permit
 	pace      pace
-	// deadline is the time that the next send gets at least, after a slow success.
+	// minTimeout is the minimum timeout of the next send, after a slow success.
 	deadline time.Duration
 }
 
-// permit is the right of one delivery to claim and send, or its place in the queue.
+// permit is the right of one delivery to claim and send, or its request for that right.
 type permit struct {
 	key laneKey
 	// granted is called when the permit is granted. It must not block.
 	granted func()
-	// epoch is the one whose end drops the permit from the queue.
+	// run is the configRun whose end removes the permit from the queue.
 	epoch *epoch
-	// dropped is called when that happens.
+	// dropped is called when the permit is removed from the queue.
 	dropped func()
 
 	lane *lane
-	// reserve is the counter that the permit was taken from; nil for the common pool.
+	// reserve is the counter that the permit was taken from, or nil for the common pool.
 	reserve *int
 }
 
@@ -104,14 +104,14 @@ func (l *sendLimiter) request(p *permit) {
 	}
 }
 
-// release returns a permit, and grants those that it makes room for.
+// release returns a permit, and grants the queued permits that now fit.
 func (l *sendLimiter) release(p *permit) {
 	var room [2]*permit
 	next := room[:0]
 	l.mu.Lock()
 	l.count(p, -1)
-	// The permit frees a place in the pool or in a reserve, and the new pace of its integration
-	// may open another.
+	// At most two fit: the permit frees a place in the pool or in a reserve, and the new pace of
+	// its integration may open another.
 	for len(next) < cap(room) {
 		q := l.next()
 		if q == nil {
@@ -125,21 +125,21 @@ func (l *sendLimiter) release(p *permit) {
 	}
 }
 
-// observe records how the send under p went, and the deadline that the next one needs at least.
+// observe records the pace of the send under p, and the minimum timeout for the next send.
 func (l *sendLimiter) observe(p *permit, pace pace, deadline time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p.lane.pace, p.lane.deadline = pace, deadline
 }
 
-// deadline returns what observe has last recorded for the integration of p.
+// minTimeout returns the timeout that observe last recorded for the integration of p.
 func (l *sendLimiter) deadline(p *permit) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return p.lane.deadline
 }
 
-// drop removes the permits of an ended epoch from the queues.
+// drop removes the permits of an ended run from the queues.
 func (l *sendLimiter) drop(e *epoch) {
 	var out []*permit
 	l.mu.Lock()
@@ -158,7 +158,7 @@ func (l *sendLimiter) drop(e *epoch) {
 	}
 }
 
-// prune forgets the idle integrations that s does not have.
+// prune removes the idle lanes of integrations that are not in s.
 func (l *sendLimiter) prune(s *Setup) {
 	keep := make(map[laneKey]bool)
 	for receiver, integrations := range s.Receivers {
@@ -182,7 +182,7 @@ func (l *sendLimiter) prune(s *Setup) {
 	l.shares, l.reserves = shares, reserves
 }
 
-// laneKey returns the limiter's name for an integration.
+// laneKey returns the key of an integration's lane.
 func (s *Setup) laneKey(receiver, identity string) laneKey {
 	key := laneKey{receiver: receiver, integration: identity}
 	if team, _, ok := strings.Cut(receiver, "/"); ok && s.Extensions.Teams[team] != nil {
@@ -191,7 +191,7 @@ func (s *Setup) laneKey(receiver, identity string) laneKey {
 	return key
 }
 
-// reserve names the reserves that the integration may use.
+// reserveKey returns the key of the reserves that the integration may use.
 func (k laneKey) reserve() shareKey {
 	if k.team != "" {
 		return shareKey{team: k.team}
@@ -220,10 +220,10 @@ func counter[T any](all map[shareKey]*T, key shareKey) *T {
 	return all[key]
 }
 
-// part returns the nth part of the common pool, and at least 1.
+// fraction returns 1/n of the common pool, and at least 1.
 func (l *sendLimiter) part(n int) int { return max(1, l.total/n) }
 
-// take counts p as granted if the limits allow it. The caller must hold l.mu.
+// tryAcquire counts p as granted if the limits allow it. The caller must hold l.mu.
 func (l *sendLimiter) take(p *permit) bool {
 	n := p.lane
 	pool, fewSends := l.total, 1
@@ -265,8 +265,8 @@ func (l *sendLimiter) count(p *permit, delta int) {
 	}
 }
 
-// next grants the oldest permit of the first waiting lane that the limits allow, and returns
-// it. That lane moves to the end, so that integrations take turns. The caller must hold l.mu.
+// grantNext grants and returns the oldest permit of the first waiting lane that the limits allow,
+// or nil. That lane moves to the end, so that integrations take turns. The caller must hold l.mu.
 func (l *sendLimiter) next() *permit {
 	for i, n := range l.waiting {
 		p := n.queue[0]
@@ -282,7 +282,7 @@ func (l *sendLimiter) next() *permit {
 	return nil
 }
 
-// inUse returns how many permits are granted.
+// inUse returns the number of granted permits.
 func (l *sendLimiter) inUse() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,23 +12,25 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A group's key contains the matchers of its route, so a route edit moves alerts to other keys
-// while the ledger, and the receiver, still know them under the former key. Three rules follow
-// from the ledger, the alerts and the routes alone, so all nodes agree, also after a restart:
+// A group's key contains the matchers of its route, so a route edit moves alerts to other keys,
+// while the ledger and the receiver still know them under the former key. Three rules handle this.
+// They depend only on the ledger, the alerts and the routes, so all nodes agree, even after a
+// restart.
 //
-//   - A group with the same receiver and labels continues under the former key until that has
-//     nothing open any more (group.currentKey). The receiver notices nothing.
+//   - A group with the same receiver and labels continues under the former key until no alert is
+//     open under it (group.currentKey). The receiver notices nothing.
 //   - If it cannot, because groups were split or merged, the alerts that it inherits count as
 //     notified (Inherit).
-//   - A former key that no group continues is closed when its alerts have resolved (closing.go).
+//   - A former key that no group continues is closed when its alerts have resolved (closer.go).
 
-// scanEvery is how often the ledger is searched for former keys. A new configuration is
-// searched at once; this finds entries and alerts that arrive later.
+// scanInterval is how often the ledger is scanned for former keys. A reload scans at once; the
+// periodic scan finds entries and alerts that arrive later.
 const scanEvery = 30 * time.Second
 
-// Audience is what the groups before and after an edit of matchers have in common.
+// Audience identifies a group independently of its route's matchers, so it is stable when they are
+// edited.
 type Audience struct {
-	// Receiver is the route's receiver, Labels the hash of the group's labels.
+	// Receiver is the route's receiver, and Labels is the hash of the group's labels.
 	Receiver string
 	Labels   model.AlertHash
 }
@@ -46,7 +48,7 @@ func (to Audience) routes(tree *route.Tree, a *alert.Alert) []*route.Route {
 	})
 }
 
-// HasLeft reports whether no route leads an alert with these labels to the group of key.
+// HasLeft reports whether an alert with these labels is no longer routed to the group of key.
 func HasLeft(tree *route.Tree, labels alert.Labels, key model.DeliveryKey) bool {
 	receiver, group := key.Routed()
 	return !slices.ContainsFunc(tree.Match(labels), func(r *route.Route) bool {
@@ -54,7 +56,8 @@ func HasLeft(tree *route.Tree, labels alert.Labels, key model.DeliveryKey) bool 
 	})
 }
 
-// notified returns the alerts that the receiver may know as firing, or is about to.
+// notifiedAlerts returns the alerts that the receiver may know as firing, including those of a live
+// claim.
 func notified(e *model.Entry) model.AlertSet {
 	all := e.Must.Union(e.Maybe)
 	if e.Claim != nil {
@@ -63,7 +66,7 @@ func notified(e *model.Entry) model.AlertSet {
 	return all
 }
 
-// known returns what the receiver knows, by the ledger, the overlays and the outbox.
+// knownEntry returns what the receiver knows according to the ledger, the overlays and the outbox.
 func (d *Dispatcher) known(key model.DeliveryKey) model.Entry {
 	e := model.Entry{Key: key}
 	if l, ok := d.opts.Ledger.Entry(key); ok {
@@ -72,7 +75,7 @@ func (d *Dispatcher) known(key model.DeliveryKey) model.Entry {
 	return ledger.WithOverlays(d.sends.withArrived(e), d.opts.Overlay.Overlays(key))
 }
 
-// stored returns the records that the store has of these alerts.
+// storedRecords returns the records of the alerts that are in the store.
 func (d *Dispatcher) stored(alerts model.AlertSet) []*alert.Record {
 	var records []*alert.Record
 	for _, h := range alerts {
@@ -83,8 +86,8 @@ func (d *Dispatcher) stored(alerts model.AlertSet) []*alert.Record {
 	return records
 }
 
-// scan finds the open entries whose alerts have left their group, or may have. The caller
-// must hold Dispatcher.applying.
+// scanLedger finds the open entries whose alerts have, or may have, left their group, and updates
+// formerKeys and closers. The caller must hold Dispatcher.applyMu.
 func (e *epoch) scan() {
 	live := make(map[model.DeliveryKey]*group)
 	for _, g := range e.list() {
@@ -102,7 +105,8 @@ func (e *epoch) scan() {
 		// Removing an escalation or a fallback moves the alerts away from its receiver, too.
 		dropped := name.Receiver != entry.Key.Receiver &&
 			!slices.ContainsFunc(e.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
-		// So does a change of identity, when a twin of the integration is added or removed.
+		// So does a change of identity, which happens when a twin of the integration is added or
+		// removed.
 		dropped = dropped || e.setup.Extensions.ResolvesMuted(entry.Key) && !e.setup.has(entry.Key.Receiver, entry.Key.Integration) &&
 			twinsOf(entry.Key.Integration, e.setup.Receivers[entry.Key.Receiver]) != nil
 		if g := live[name]; g != nil && !dropped && !g.continues && len(g.among(alerts)) == len(alerts) {
@@ -126,8 +130,8 @@ func (e *epoch) scan() {
 	e.keepClosers(closing)
 }
 
-// displaced reports whether an alert of an incident went to an overflow group instead of usual,
-// the group of key, which may be nil. The caller must hold Dispatcher.applying.
+// isDisplaced reports whether an alert of an incident went to an overflow group instead of usual,
+// the group of key. usual may be nil. The caller must hold Dispatcher.applyMu.
 func (e *epoch) displaced(a *alert.Alert, key model.DeliveryKey, usual *group) bool {
 	has := func(g *group) bool { return g != nil && len(g.among(model.AlertSet{a.Hash})) > 0 }
 	if has(usual) || !e.setup.Extensions.ResolvesMuted(key) {
@@ -140,7 +144,7 @@ func (e *epoch) displaced(a *alert.Alert, key model.DeliveryKey, usual *group) b
 	})
 }
 
-// scan has the current epoch scan the ledger, unless the epoch is being replaced.
+// scanLedger makes the current run scan the ledger, unless the run is being replaced.
 func (d *Dispatcher) scan() {
 	if d.applying.TryLock() {
 		defer d.applying.Unlock()
@@ -150,8 +154,8 @@ func (d *Dispatcher) scan() {
 
 func (g *group) audience() Audience { return Audience{g.route.Receiver, g.id.labels} }
 
-// formerKeys returns the ledger keys under which the group's alerts may have been notified.
-// The caller must not change them.
+// formerKeys returns the ledger keys under which the group's alerts may have been notified. The
+// caller must not modify the slice.
 func (g *group) formerKeys() []string {
 	var keys []string
 	if all := g.epoch.formers.Load(); all != nil && g.ping == nil && g.closes == nil {
@@ -163,7 +167,7 @@ func (g *group) formerKeys() []string {
 	return keys
 }
 
-// under returns the destination's key if its group had this ledger key.
+// keyUnder returns the key that the delivery would have if its group had this ledger key.
 func (d *destination) under(group string) model.DeliveryKey {
 	key := model.DeliveryKey{Group: group, Receiver: d.group.route.Receiver, Integration: d.key.Integration}
 	if d.stage != nil {
@@ -181,8 +185,8 @@ func (g *group) notifiedUnder(key string) model.AlertSet {
 	return all
 }
 
-// currentKey returns the ledger key that the group must have now: its own, unless its alerts
-// were notified only under a former key that it can continue.
+// currentKey returns the ledger key that the group must use now. That is its own key, unless its
+// alerts were notified only under a former key that it can continue.
 func (g *group) currentKey() string {
 	formers := g.formerKeys()
 	if len(formers) == 0 && !g.continues {
@@ -223,14 +227,14 @@ func (g *group) canContinue(key string) bool {
 	return true
 }
 
-// find returns a route's group with these labels; nil if there is none.
+// findGroup returns the group of rt with this hash of labels, or nil.
 func (e *epoch) find(rt *route.Route, labels model.AlertHash) *group {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	return e.groups[groupID{rt.Idx, labels}]
 }
 
-// rekey replaces the group by one with another ledger key, which ticks at once.
+// rekey replaces the group with one that has another ledger key and ticks at once.
 func (g *group) rekey(key string) {
 	e := g.epoch
 	next := newGroupUnder(e, g.route, g.labels, key)
@@ -252,7 +256,7 @@ func (g *group) rekey(key string) {
 	}
 }
 
-// retire ends a group in the middle of its epoch. Its deliveries drop what they have pending.
+// retire ends a group before its run ends. Its deliveries drop their pending messages.
 func (g *group) retire() {
 	g.retired.Store(true)
 	g.close()
@@ -265,13 +269,14 @@ func (g *group) retire() {
 	}
 }
 
-// Inherit returns e with those of the alerts as notified that the receiver certainly knows from
-// former, the entry of another group of the same Audience, and that have left that group.
+// Inherit returns e with inherited alerts added to Must. An alert is inherited if it has left the
+// group of former, another entry of the same Audience, and the receiver certainly knows it from
+// there.
 func Inherit(e model.Entry, former *model.Entry, routes *route.Tree, alerts []*alert.Alert) model.Entry {
 	var inherited []model.AlertHash
 	for _, a := range alerts {
 		h := a.Hash
-		// An alert that began after the last notification has resolved and fired again.
+		// An alert that started after the last notification has resolved and fired again.
 		if former.Must.Has(h) && !e.Must.Has(h) && !e.Maybe.Has(h) && !e.Resolved.Has(h) &&
 			millis(alert.Time(a.StartsAt)) <= former.Stamp && HasLeft(routes, a.Labels, former.Key) {
 			inherited = append(inherited, h)
@@ -284,7 +289,7 @@ func Inherit(e model.Entry, former *model.Entry, routes *route.Tree, alerts []*a
 	return e
 }
 
-// withInherited returns base with what the receiver knows of v's alerts under former keys.
+// withInherited returns base plus what the receiver knows about v's alerts under former keys.
 func (d *destination) withInherited(v *view, base model.Entry) model.Entry {
 	g := d.group
 	for _, key := range g.formerKeys() {
@@ -292,7 +297,8 @@ func (d *destination) withInherited(v *view, base model.Entry) model.Entry {
 			continue
 		}
 		former := g.epoch.core.known(d.under(key))
-		// ended are resolved under the former key: they were already, or its closer will do it.
+		// ended holds the alerts that are resolved under the former key, or that its closer will
+		// resolve.
 		ended := former.Resolved
 		if d.resolvesMuted() {
 			ended = ended.Union(former.Must)

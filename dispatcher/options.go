@@ -19,69 +19,66 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Options is what a Dispatcher works with. Ledger, Peers, Overlay, Silences,
-// Store and Node are required.
+// Options configures a Dispatcher. Ledger, Peers, Overlay, Silences, Store, Node, Outbox and Claims
+// are required.
 type Options struct {
 	Ledger   Ledger
 	Peers    Peers
 	Overlay  Overlay
 	Silences Silences
-	// Acks says what is not repeated; nil: all is.
+	// Acks suppresses repeats. If it is nil, no alert is acknowledged.
 	Acks  Acks
 	Store *alert.Store
 	// Partner is required for a Setup that names a partner cluster.
 	Partner Partner
 	// Node is this node's ID.
 	Node model.NodeID
-	// Epoch grows with each start of this node. It is that of its overlays.
+	// BootCount grows with each start of this node. It is the Epoch of the node's overlays.
 	Epoch uint64
-	// Outbox remembers sends beyond the process. Claims are the entries with a
-	// live claim, as far as this node's own state knows.
+	// Outbox records sends across restarts. Claims returns the entries that have a live claim in
+	// this node's applied state.
 	Outbox Outbox
 	Claims func() iter.Seq[*model.Entry]
-	// Entries are all entries of this node's own state; nil is none. Without them, route
-	// edits notify again and leave incidents open.
+	// Entries returns all entries of this node's applied state. If it is nil, a route edit causes
+	// duplicate notifications and leaves incidents open.
 	Entries func() iter.Seq[*model.Entry]
-	// Final reports whether an error of the Ledger is an answer, which no
-	// repetition would change: a refusal, not silence. Nil takes none as one.
+	// IsPermanent reports whether a Ledger error is a rejection, which a retry cannot change. If it
+	// is nil, no error is permanent.
 	Final func(error) bool
-	// Behind reports whether an error of the Ledger says that the cluster has
-	// done what was asked, but this node's own state has not got there. Nil
-	// takes none as that.
+	// IsBehind reports whether a Ledger error means that the cluster committed the request, but
+	// this node has not applied it yet. If it is nil, no error means that.
 	Behind func(error) bool
-	// InStep reports whether this node's alerts are in step with those of the
-	// others. While they are not, an alert that is over by time alone is not
-	// told as resolved. It must not block; nil is always.
+	// InSync reports whether this node's alerts are in sync with its peers'. While they are not, an
+	// alert that merely timed out is not notified as resolved. It must not block. If it is nil, the
+	// node is always in sync.
 	InStep func() bool
-	// Cluster is the cluster's ID, which goes into delivery IDs. It is asked
-	// at each send; nil is the empty ID.
+	// ClusterID returns the cluster's ID, which is part of every delivery ID. It is called for each
+	// send. If it is nil, the ID is empty.
 	Cluster func() model.ClusterID
-	// Started is when the process started; the time of New if zero.
+	// StartTime is when the process started. It defaults to the time of New.
 	Started time.Time
-	// StartDelay is how long after Started nothing is sent yet, so that
-	// inhibiting alerts and the peers' can arrive first. Alertmanager's
-	// --dispatch.start-delay.
+	// StartDelay pauses notifications after StartTime, so that inhibiting alerts and the peers'
+	// alerts can arrive first. It is Alertmanager's --dispatch.start-delay.
 	StartDelay time.Duration
-	// PeerTimeout is how long a node waits for each node that ranks before it
-	// when there is no quorum. Alertmanager's --cluster.peer-timeout; 15s if
-	// not positive.
+	// PeerTimeout is how long a node without a quorum waits for each node that ranks before it. It
+	// is Alertmanager's --cluster.peer-timeout, and defaults to 15 seconds.
 	PeerTimeout time.Duration
-	// MaxSends is the size of the pool for deliveries in flight, 512 if not positive. See
-	// sendLimiter for how it is shared, and for the reserves beside it.
+	// MaxSends is the size of the common pool of concurrent sends, and defaults to 512. Small
+	// reserves come on top; see sendLimiter.
 	MaxSends int
-	// Events writes down what happens; nil nothing.
+	// Events records events. It may be nil.
 	Events *event.Recorder
-	// Changes remembers what changed about alerts; nil nothing.
+	// History records the state changes of alerts. It may be nil.
 	Changes *event.History
-	// GroupKeyInMetrics puts the group key on alertmanager_alerts.
+	// GroupKeyInMetrics adds the label group_key to alertmanager_alerts.
 	GroupKeyInMetrics bool
-	// Now is the wall clock; time.Now if nil. Timers do not use it.
+	// Now is the wall clock, and defaults to time.Now. Timers do not use it.
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// The defaults of Options.
+// Defaults for Options.
 const (
 	DefaultPeerTimeout = 15 * time.Second
 	DefaultMaxSends    = 512
@@ -123,40 +120,41 @@ func (o *Options) fill() {
 	}
 }
 
-// Setup is what a dispatcher runs from one configuration. Shared and immutable.
+// Setup is the part of a configuration that a Dispatcher needs. It is shared and must not be
+// modified.
 type Setup struct {
-	// Rev is the configuration's number, which claims are made under. 0 is a node's own
-	// file, which it runs while it has no cluster.
+	// Rev is the revision of the configuration, which every claim carries. It is 0 for the local
+	// file that a node runs while it has no cluster.
 	Rev          uint64
 	Routes       *route.Tree
 	InhibitRules []amcommon.InhibitRule
 	Intervals    *timeinterval.Intervener
-	// Template renders route labels; nil if no route has any.
+	// Template renders route labels. It is nil if no route has labels.
 	Template *template.Template
-	// Receivers are the integrations of each receiver that a route names.
+	// Receivers holds the integrations of each receiver that a route names.
 	Receivers map[string][]Integration
-	// Unrouted returns the integrations of a receiver that is not in Receivers; it may be nil.
+	// Unrouted returns the integrations of a receiver that is not in Receivers. It may be nil.
 	Unrouted func(receiver string) []Integration
-	// Extensions are what tocsin.yml says.
+	// Extensions holds the settings from tocsin.yml.
 	Extensions config.Extensions
 }
 
-// Integration is one way to notify a receiver. Its values must be comparable.
+// Integration is one way to notify a receiver. Implementations must be comparable.
 type Integration interface {
-	// Identity names it within its receiver.
+	// Identity returns a name that is unique within the receiver.
 	Identity() string
+	// SendResolved reports whether the integration wants resolved notifications.
 	SendResolved() bool
-	// Send makes one try and returns when it has ended. It is abandoned if it does not return
-	// soon after ctx ends.
+	// Send makes one attempt to deliver m. A call that does not return soon after ctx is canceled
+	// is abandoned.
 	Send(ctx context.Context, m *notify.Message) notify.Result
-	// Begun counts a notification, once for all its tries; Failed counts one
-	// that was given up for one of notify.Reasons.
+	// CountNotification counts a notification, once for all its attempts.
 	Begun()
+	// CountFailure counts a failed notification. reason is one of notify.Reasons.
 	Failed(reason string)
 }
 
-// SetupOf is the part of a configuration that a dispatcher runs. Notifications
-// are counted in metrics, which may be nil.
+// NewSetup returns the Setup for c. Notifications are counted in metrics, which may be nil.
 func SetupOf(c *config.Config, metrics *notify.Metrics) Setup {
 	s := Setup{
 		Rev: c.Rev, Routes: c.Routes, InhibitRules: c.InhibitRules, Intervals: c.Intervals,
@@ -176,7 +174,7 @@ func SetupOf(c *config.Config, metrics *notify.Metrics) Setup {
 	return s
 }
 
-// integration is one of package notify with the metrics that it is counted in.
+// meteredIntegration adapts a notify.Integration to Integration, and counts its notifications.
 type integration struct {
 	*notify.Integration
 	metrics *notify.Metrics
@@ -188,67 +186,67 @@ func (i integration) Begun() { i.metrics.CountNotification(i.Integration) }
 // Failed implements Integration.
 func (i integration) Failed(reason string) { i.metrics.CountFailure(i.Integration, reason) }
 
-// Ledger is the replicated record of what receivers know and of which node is about to
-// send. Methods are called by many goroutines. Entry and Watch answer from this node's own
-// state, without waiting; the others wait for the cluster until their context ends.
+// Ledger is the replicated record of what each receiver knows, and of which node is about to send.
+// It must be safe for concurrent use. Entry and Watch read this node's applied state and do not
+// block. The other methods wait for the cluster until their context is canceled.
 type Ledger interface {
-	// Entry is what this node's applied state knows of the key. The value is
-	// shared and must not be changed.
+	// Entry returns the entry for key. The value is shared and must not be modified.
 	Entry(key model.DeliveryKey) (*model.Entry, bool)
-	// Claim asks for the right to send. It answers after the decision is
-	// visible through Entry. Repeating a request with the same token is safe.
+	// Claim requests the right to send. It returns after the result is visible through Entry.
+	// Repeating a request with the same token is safe.
 	Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error)
-	// Renew restarts the time of a live claim.
+	// Renew restarts the lease of a live claim.
 	Renew(ctx context.Context, key model.DeliveryKey, token model.Token) error
-	// Settle reports what was sent. It may be repeated.
+	// Settle records what was sent, and ends the claim. It is idempotent.
 	Settle(ctx context.Context, s model.Settlement) error
-	// Release ends a claim without a settlement. It may be repeated.
+	// Release ends a claim without a settlement. It is idempotent.
 	Release(ctx context.Context, r model.Release) error
-	// Watch calls changed with the keys whose entries have changed, once that is visible through
+	// Watch calls changed with the keys of changed entries, after the changes are visible through
 	// Entry, until cancel is called. changed does not block.
 	Watch(changed func([]model.DeliveryKey)) (cancel func())
 }
 
-// Peers is how this node sees the others.
+// Peers is this node's view of the other nodes.
 type Peers interface {
-	// Rank returns this node's rank, from 0, among the reachable nodes that may send for the
-	// key, and how many these are.
+	// Rank returns this node's rank, from 0, among the reachable nodes that may send for key, and
+	// the number of those nodes.
 	Rank(key model.DeliveryKey) (rank, of int)
-	// Quorum is how the node sees its cluster now.
+	// Quorum returns the current state of the quorum.
 	Quorum() model.Quorum
 }
 
-// Overlay keeps what was sent without a quorum until it is in the ledger.
+// Overlay stores the record of notifications sent without a quorum, until it is merged into the
+// ledger.
 type Overlay interface {
-	// Keep writes the overlay to the local file, synced. It waits for the disk for a second
-	// at most, because a disk that hangs must not delay a page.
+	// Keep writes o to disk and syncs it. It waits for at most one second, because a hung disk must
+	// not delay a notification.
 	Keep(o model.Overlay) error
-	// Announce sends the overlay to the peers, without waiting for them, and replaces the
-	// one that was kept before the send.
+	// Announce sends o to the peers, and replaces the overlay that Keep wrote before the send. It
+	// does not block.
 	Announce(o model.Overlay)
-	// Withdraw removes an overlay that was kept for a message of which nothing was sent. It
-	// does not wait.
+	// Withdraw removes an overlay that Keep wrote for a message that was never sent. It does not
+	// block.
 	Withdraw(o model.Overlay)
-	// Overlays returns those of the key that are not in the ledger yet, of this node and of
-	// others: the newest of each origin, ordered by origin.
+	// Overlays returns the unmerged overlays for key from all nodes: the newest of each origin,
+	// sorted by origin.
 	Overlays(key model.DeliveryKey) []model.Overlay
 }
 
-// Outbox is the memory, beyond the process, of messages that are sent under claims.
-// PutSend and DropSend do not wait for the disk.
+// Outbox records sends under claims on disk, so that they survive a restart. PutSend and DropSend
+// do not wait for the disk.
 type Outbox interface {
-	// PutSend writes the record in place of an earlier one of its token.
+	// PutSend writes s, and replaces an earlier record with the same token.
 	PutSend(s model.Send)
 	// DropSend deletes the record of a token, if there is one.
 	DropSend(t model.Token)
-	// Sends returns the records in the file. It is called before the first PutSend.
+	// Sends returns the stored records. It is called before the first PutSend.
 	Sends() ([]model.Send, error)
 }
 
-// Acks says which alerts somebody works on.
+// Acks looks up acknowledgments.
 type Acks interface {
-	// Until returns until when somebody works on an alert that fires at now; the zero
-	// time if nobody does.
+	// Until returns the time at which the acknowledgment of a ends, or the zero time if a is not
+	// acknowledged at now.
 	Until(a *alert.Alert, now time.Time) time.Time
 }
 
@@ -256,13 +254,12 @@ type noAcks struct{}
 
 func (noAcks) Until(*alert.Alert, time.Time) (none time.Time) { return none }
 
-// Silences says which silences mute an alert.
+// Silences looks up the silences that mute an alert.
 type Silences interface {
-	// Mutes is the IDs of the silences that are active at now and match the
-	// alert, ascending; nil if none.
+	// Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
 	Mutes(a *alert.Alert, now time.Time) []string
-	// EndsAt is the first moment at which the silence with this ID mutes nothing any
-	// more; the zero time if there is none.
+	// EndsAt returns the end of the silence with this ID, or the zero time if there is no such
+	// silence.
 	EndsAt(id string) time.Time
 	// Changed returns the IDs of the silences that changed since its last call. If all is true,
 	// any silence may have changed or gone.

@@ -12,35 +12,36 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Two partner clusters get the same alerts. Each notifies the groups that are at home with it,
-// and waits with the others. What the partner sends comes into the ledger, and then nothing is
-// due any more. The wait always ends: a partner that is heard may still lack the alert (I24).
+// Two partner clusters receive the same alerts. Each notifies its home groups at once, and delays
+// the rest. The partner's notifications are copied into the ledger, after which nothing is due
+// here. The delay always ends, because a reachable partner may still lack the alert (I24).
 
-// Partner is how this node sees the partner cluster. Its methods must not block.
+// Partner is this node's view of the partner cluster. Its methods must not block.
 type Partner interface {
-	// Heard returns when the partner was last heard, by the monotonic clock. If it never was,
-	// it returns since when this node has tried, and false.
+	// Heard returns the monotonic time of the last contact with the partner. If there was none, it
+	// returns the time of the first attempt, and false.
 	Heard() (at time.Time, ever bool)
-	// Failing reports whether the partner's last try for the key has failed.
+	// Failing reports whether the partner's last attempt for key has failed.
 	Failing(key model.DeliveryKey) bool
 }
 
-// partnerTimeout is how long an exchange with the partner may take. After a start all
-// notifications wait so long for the first one, because the partner may have sent them.
+// partnerTimeout is how long an exchange with the partner may take. After a start, all
+// notifications wait this long for the first exchange, because the partner may have sent them.
 const partnerTimeout = 5 * time.Second
 
-// Shared reports whether partner clusters send for the key in each other's place. Each pings
-// for itself, and forwards by itself: the target takes the same alerts twice without harm.
+// IsShared reports whether partner clusters send for key on each other's behalf. Pings and
+// forwarding are not shared: each cluster sends its own pings, and forwarding an alert twice is
+// harmless.
 func Shared(key model.DeliveryKey) bool {
 	return key.Group != model.PingGroup && !notify.IsForward(key.Integration)
 }
 
-// shared reports whether a partner may send in this delivery's place.
+// isShared reports whether a partner may send on behalf of this delivery.
 func (d *destination) shared() bool {
 	return d.group.epoch.setup.Extensions.Partner != nil && Shared(d.key)
 }
 
-// away reports whether the partner sends first.
+// partnerSendsFirst reports whether the group's home is the partner cluster.
 func (d *destination) away() bool {
 	return d.shared() && !d.group.epoch.setup.Extensions.Partner.Home.Match(d.group.labels)
 }
@@ -79,9 +80,9 @@ func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bo
 	return until.After(now)
 }
 
-// withUnreported adds what a partner that is not heard may have sent after its last report. An
-// alert that began after the last known message and is in Must has resolved in between, and the
-// partner may have said so. One that is resolved by now may have been notified as firing.
+// withUnreported adds to base what an unreachable partner may have sent since its last report. An
+// alert in Must that started after the last known message has resolved in between, and the partner
+// may have notified that. An alert that is resolved by now may have been notified as firing.
 func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
 	if !d.away() {
 		return base
@@ -106,9 +107,9 @@ func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
 	return ledger.MaybeDelivered(base, model.CauseApart, firing, resolved)
 }
 
-// withoutOutdated holds back alerts that this node has only from before its start, if a later
-// message says the opposite: the partner sent it while this cluster was down (I17). The next post
-// of Prometheus ends that.
+// withoutOutdated holds back alerts whose state predates this node's start and contradicts a later
+// message, which the partner sent while this cluster was down (I17). The next post from Prometheus
+// releases them.
 func (d *destination) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
 	if !d.shared() {
 		return s
@@ -129,12 +130,13 @@ func (d *destination) withoutOutdated(v *view, s Situation, base *model.Entry) S
 	return s
 }
 
-// PartnerOutlook is the partner's part in the notifications of an integration.
+// PartnerOutlook describes the partner cluster's role in the notifications of an integration.
 type PartnerOutlook struct {
 	// Name is empty if there is no partner.
 	Name string
-	// SentLast: the last message was the partner's. SendsNext: the next one is left to it, for
-	// After and perhaps a group interval. Due: that one is due now.
+	// SentLast is set if the partner sent the last message. SendsNext is set if the next message is
+	// left to the partner, for After plus at most a group interval. Due is set if that message is
+	// due now.
 	SentLast, SendsNext, Due bool
 	After                    time.Duration
 }
@@ -150,7 +152,8 @@ func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
 	return o
 }
 
-// TakenOver reports whether the partner was not heard for so long that nothing waits for it.
+// HasTakenOver reports whether the partner has been unreachable for so long that no notification
+// waits for it.
 func (d *Dispatcher) TakenOver() bool {
 	e := d.current.Load()
 	if e == nil || e.setup.Extensions.Partner == nil {
@@ -160,8 +163,8 @@ func (d *Dispatcher) TakenOver() bool {
 	return time.Since(heard) >= e.setup.Extensions.Partner.After
 }
 
-// SharedGroups returns the labels of the groups that either of two partners may notify: those
-// at home here, and the others.
+// SharedGroups returns the labels of the groups that either partner may notify, split into those
+// whose home is this cluster and those whose home is the partner.
 func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 	e := d.current.Load()
 	if e == nil {
@@ -179,14 +182,15 @@ func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 	return home, away
 }
 
-// A delivery that forwards posts alerts to another cluster, where they expire unless they
-// are posted again (I23). It has no queue: the ledger knows what the target got last, and the
-// route's repeat interval, which config.Load has shortened, brings the refreshes.
+// A forwarding delivery posts alerts to another cluster, where they expire unless they are posted
+// again (I23). It needs no queue: the ledger records what the target last received, and the route's
+// repeat interval, which config.Load shortens, triggers the refreshes.
 
 // forwards reports whether the delivery posts alerts to another cluster.
 func (d *destination) forwards() bool { return notify.IsForward(d.key.Integration) }
 
-// forwardValid is how long forwarded alerts fire at the target; 0 for other deliveries.
+// forwardTTL returns how long forwarded alerts fire at the target, or 0 if the delivery does not
+// forward.
 func (d *destination) forwardValid() time.Duration {
 	if f, ok := d.to.(interface{ Valid() time.Duration }); ok {
 		return f.Valid()
@@ -194,9 +198,9 @@ func (d *destination) forwardValid() time.Duration {
 	return 0
 }
 
-// atTarget returns the alerts that may fire at the target; none if the delivery does not
-// forward. Muting does not apply to them: without refreshes the target would notify them as
-// resolved while they fire.
+// atTarget returns the alerts that may be firing at the target, or nil if the delivery does not
+// forward. They are exempt from muting, because without refreshes the target would notify them as
+// resolved while they still fire.
 func (d *destination) atTarget(base *model.Entry) model.AlertSet {
 	if !d.forwards() {
 		return nil
@@ -204,8 +208,8 @@ func (d *destination) atTarget(base *model.Entry) model.AlertSet {
 	return base.Must.Union(base.Maybe)
 }
 
-// forwarded returns s with the muted alerts that the target has, firing or resolved. An
-// acknowledgement does not stop the refreshes.
+// withForwarded adds to s the muted alerts that the target has, as firing or resolved. An
+// acknowledgment does not stop the refreshes.
 func (d *destination) forwarded(v *view, s Situation, base *model.Entry) Situation {
 	if !d.forwards() {
 		return s
@@ -216,7 +220,7 @@ func (d *destination) forwarded(v *view, s Situation, base *model.Entry) Situati
 	var resolved model.AlertSet
 	ended := v.endedMuted.Intersect(there)
 	for i := range v.alerts {
-		// One that only timed out may still fire (I17). It times out at the target, too.
+		// An alert that merely timed out may still fire (I17). It will time out at the target too.
 		if a := v.alerts[i].record.Load(); ended.Has(a.Hash) && a.EndsAt <= a.UpdatedAt {
 			resolved = append(resolved, a.Hash)
 		}
@@ -228,11 +232,12 @@ func (d *destination) forwarded(v *view, s Situation, base *model.Entry) Situati
 // maxHops is how often an alert may be forwarded.
 const maxHops = 5
 
-// pathName is this cluster in a path. A node that has no cluster yet stands for itself.
+// pathName returns this cluster's name in a forwarding path. A node without a cluster uses its own
+// ID.
 func (d *Dispatcher) pathName() string { return cmp.Or(string(d.opts.Cluster()), string(d.opts.Node)) }
 
-// markPaths adds this cluster to the path of alerts that are forwarded, and removes the path
-// from those that go to people.
+// markPaths appends this cluster to the path of forwarded alerts, and removes the path from all
+// other alerts.
 func (d *destination) markPaths(alerts []notify.MessageAlert) {
 	for i := range alerts {
 		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)
@@ -250,9 +255,8 @@ func (d *destination) markPaths(alerts []notify.MessageAlert) {
 	}
 }
 
-// withoutLooped drops and counts the posted alerts that this cluster has forwarded itself, or
-// that were forwarded too often. Clusters in a ring would otherwise refresh each other's
-// alerts for ever.
+// withoutLooped drops and counts posted alerts that this cluster has already forwarded, or that
+// were forwarded too often. Clusters in a ring would otherwise refresh each other's alerts forever.
 func (d *Dispatcher) withoutLooped(alerts []alert.Alert) []alert.Alert {
 	looped := func(a alert.Alert) bool {
 		path := a.Annotations.Get(alert.PathAnnotation)

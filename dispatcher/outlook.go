@@ -10,37 +10,38 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Outlook is what one integration of a group was notified of, and when it is notified next
-// if nothing changes until then.
+// Outlook describes the last notification of one integration of a group, and predicts the next,
+// assuming that nothing changes.
 type Outlook struct {
-	// Integration is its identity within the receiver, Key the ledger's name for it.
+	// Integration is the identity within the receiver, and Key is the ledger key.
 	Integration string
 	Key         model.DeliveryKey
-	// Last is when the last message arrived; zero if none did. Notified: the receiver
-	// knows of something that fires.
+	// Last is when the last message was delivered, or zero. Notified is set if the receiver knows
+	// of a firing alert.
 	Last     time.Time
 	Notified bool
-	// Told are the alerts that it was certainly notified of as firing.
+	// Known holds the alerts that the receiver certainly knows as firing.
 	Told model.AlertSet
-	// Partner is the part of the partner cluster.
+	// Partner describes the role of the partner cluster.
 	Partner PartnerOutlook
-	// Valid is how long forwarded alerts fire at the target; 0 unless it forwards.
+	// ForwardTTL is how long forwarded alerts fire at the target, or 0 if the integration does not
+	// forward.
 	Valid time.Duration
-	// Failures counts the failed tries since then. Sending: Node has been sending since Began,
-	// and has no result yet.
+	// Failures counts the failed attempts since Last. If Sending is set, Node has been sending
+	// since SendingSince, without a result yet.
 	Failures int
 	Sending  bool
 	Node     model.NodeID
 	Began    time.Time
-	// Next is when the next message is due, Reason why; the zero time if none is to come.
+	// Next is when the next message is due, or zero if none will be. Reason is its reason.
 	Next   time.Time
 	Reason model.Reason
-	// Limit is the limit of the receiver while a message waits for it. Next is not known then.
+	// Limit is set while a message waits for the receiver's rate limit. Next is then unknown.
 	Limit *config.Limit
 }
 
-// Outlook returns one for each integration of the group's receiver, in the order of the
-// configuration. It asks the same functions that decide what is sent.
+// Outlook returns the outlook for each integration of the group's receiver, in the order of the
+// configuration. It uses the same functions that decide what is sent.
 func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
 	if v.group == nil || len(v.group.direct) == 0 {
 		return nil
@@ -48,15 +49,15 @@ func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
 	return d.forecast(v).ofStage(nil)
 }
 
-// Escalation is the outlook of a further receiver of a group.
+// Escalation is the outlook for one stage of a group.
 type Escalation struct {
 	Stage
-	// Trigger is the first of its triggers to hold if nothing changes; nil if none will.
+	// Trigger is the trigger that will hold first if nothing changes, or nil if none will.
 	Trigger  *Trigger
 	Outlooks []Outlook
 }
 
-// Escalations returns one for each further receiver of the group.
+// Escalations returns the outlook for each stage of the group.
 func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 	if v.group == nil || len(v.group.stages) == 0 {
 		return nil
@@ -87,7 +88,7 @@ func (d *Dispatcher) forecast(v *GroupView) *forecast {
 	return f
 }
 
-// ofStage returns the outlooks of a stage, or with nil those of the route's receiver.
+// stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
 func (f *forecast) ofStage(s *Stage) (all []Outlook) {
 	held := f.group.epoch.core.HeldUntil()
 	for _, to := range f.group.deliveries {
@@ -103,22 +104,23 @@ func (f *forecast) ofStage(s *Stage) (all []Outlook) {
 	return all
 }
 
-// forecast finds the next message of a group. It assumes that alerts stay as they are, and
-// looks at the moments at which something becomes due by time alone: the next tick, the
-// repeat interval, and the end of a silence, an acknowledgement or the time intervals.
+// forecast predicts the next message of a group. It assumes that the alerts do not change, and
+// checks each time at which a message can become due by itself: the next tick, the next repeat, and
+// the end of a silence, an acknowledgment or a time interval.
 type forecast struct {
 	group   *group
 	records []*alert.Record
-	// now and tick, the group's next, are by the wall clock.
+	// now and tick, the group's next tick, are wall-clock times.
 	now, tick time.Time
-	// began is now by the monotonic clock.
+	// monoNow is now on the monotonic clock.
 	began time.Time
-	// unacked are the counts at the next tick; opens is when the stage in question does.
+	// unacked holds the escalation timers at the next tick. stageOpens is when the current stage
+	// opens.
 	unacked unacked
 	opens   time.Time
 	// asOf is the time at which timeouts and inhibition are evaluated.
 	asOf time.Time
-	// views are those made so far, by their time.
+	// views caches the results of viewAt.
 	views []*view
 }
 
@@ -158,18 +160,18 @@ func (f *forecast) of(d *delivery) Outlook {
 	return o
 }
 
-// reason is why a message would be due at a tick at that time.
+// reasonAt returns why a message would be due at a tick at the given time.
 func (f *forecast) reason(d *delivery, base *model.Entry, at time.Time) model.Reason {
 	v := f.viewAt(at)
 	s := d.situation(v, false, base)
 	s.Now = millis(at)
 	if len(s.Firing) == 0 && !s.SendResolved {
-		return model.ReasonNone // the ledger is told, and the receiver is not
+		return model.ReasonNone // only the ledger is updated
 	}
 	return NeedsUpdate(base, s)
 }
 
-// viewAt is the group as a tick at that time would see it.
+// viewAt returns the view that a tick at the given time would take.
 func (f *forecast) viewAt(at time.Time) *view {
 	for _, v := range f.views {
 		if v.now.Equal(at) {
@@ -184,7 +186,7 @@ func (f *forecast) viewAt(at time.Time) *view {
 	return v
 }
 
-// moments are the times at which something may become due, in order.
+// candidateTimes returns the times at which a message may become due, in ascending order.
 func (f *forecast) moments(base *model.Entry) []time.Time {
 	rt := f.group.route
 	repeat := time.UnixMilli(int64(base.Stamp)).Add(rt.RepeatInterval + time.Millisecond)
@@ -208,7 +210,7 @@ func (f *forecast) moments(base *model.Entry) []time.Time {
 	return all
 }
 
-// tickFrom is the group's first regular tick that is not before at.
+// tickFrom returns the group's first regular tick at or after the given time.
 func (f *forecast) tickFrom(at time.Time) time.Time {
 	wait := at.Sub(f.tick)
 	if wait <= 0 {
@@ -218,8 +220,8 @@ func (f *forecast) tickFrom(at time.Time) time.Time {
 	return f.tick.Add((wait + every - 1) / every * every)
 }
 
-// open is at, or when the time intervals of the route stop to mute it after that; zero if
-// they do not within a week.
+// unmutedFrom returns the first time at or after at when the route's time intervals do not mute it,
+// or the zero time if that is more than a week away.
 func (f *forecast) open(at time.Time) time.Time {
 	until, ok := f.group.epoch.openFrom(f.group.route, at, week)
 	if !ok {
@@ -230,8 +232,8 @@ func (f *forecast) open(at time.Time) time.Time {
 
 const week = 7 * 24 * time.Hour
 
-// Muted returns the time intervals that mute the groups of a route now, and until when: the
-// zero time if that is more than a week away.
+// MutingIntervals returns the time intervals that mute the groups of rt now, and when they stop
+// doing so. until is zero if that is more than a week away.
 func (d *Dispatcher) Muted(rt *route.Route) (by []string, until time.Time) {
 	e := d.reading()
 	if e == nil || rt == nil {

@@ -16,25 +16,25 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A team's file multiplies its alerts by routes and integrations, so the groups of its routes
-// have an allowance of memory, which grows with the number of its alerts. Beyond it, an alert that
-// needs a new group joins its route's overflow group instead. When overflowReserve is used up too,
-// it joins only the overflow group of the team's top route. In both cases it stays there until it
-// resolves or the epoch ends.
+// A team's file multiplies its alerts by routes and integrations, so the groups of its routes have
+// a memory allowance, which grows with the number of its alerts. Beyond the allowance, an alert
+// that needs a new group joins its route's overflow group instead. When overflowReserve is used up
+// too, it joins only the overflow group of the team's top route. In both cases it stays there until
+// it resolves or the configuration is reloaded.
 const (
 	baseAllowance, allowancePerAlert, maxAllowance = 32 << 20, 7 << 10, 256 << 20
 	overflowReserve                                = 16 << 20
 
-	// These are estimates, in bytes.
+	// Estimated sizes in bytes.
 	groupCost, deliveryCost, memberCost, routeLabelCost = 1536, 896, 128, 64
 )
 
-// overflowLabels are the labels of every overflow group. They are only read.
+// overflowLabels are the labels of every overflow group.
 var overflowLabels = alert.NewLabels(map[string]string{"tocsin_overflow": "true"})
 
-// messageLabels returns the group labels of a message about alerts. Keys and URLs may be made of
-// them, so an overflow group adds the group_by labels of one alert to its own. It prefers an alert
-// that fires, then one that has more of those labels, then the newest.
+// messageLabels returns the group labels for a message about alerts. Templates may build keys and
+// URLs from them, so an overflow group adds the group_by labels of one alert to its own. It prefers
+// a firing alert, then the alert with the most such labels, then the newest.
 func (g *group) messageLabels(alerts []notify.MessageAlert) alert.Labels {
 	if !g.labels.Equal(overflowLabels) || len(alerts) == 0 {
 		return g.labels
@@ -58,21 +58,22 @@ func (g *group) messageLabels(alerts []notify.MessageAlert) alert.Labels {
 	return alert.NewLabels(labels)
 }
 
-// allowance accounts for the groups of one team's routes in one epoch.
+// allowance accounts for the memory of one team's groups in one run.
 type allowance struct {
 	team string
 	top  *route.Route
-	// overflowed counts the entries into overflow groups; first and last are their times.
+	// overflowed counts the alerts that joined overflow groups. first and last are the times of the
+	// first and the last.
 	overflowed  atomic.Int64
 	first, last atomic.Pointer[time.Time]
 
-	mu sync.Mutex // guards what follows; no other lock is taken inside it
+	mu sync.Mutex // guards the fields below; no other lock is acquired under it
 	// used is in bytes. groupsOf counts the groups that each alert is in.
 	used     int
 	groupsOf map[model.AlertHash]int
 }
 
-// left returns the unused bytes, which are negative beyond the allowance.
+// remaining returns the unused bytes. It is negative if the allowance is exceeded.
 func (a *allowance) left() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,7 +107,7 @@ func (g *group) charge(bytes int) {
 	}
 }
 
-// chargeMember is charge for an alert that joins the group (n is 1) or leaves it (n is -1).
+// chargeMember charges for an alert that joins the group (n is 1) or leaves it (n is -1).
 func (g *group) chargeMember(h model.AlertHash, n int) {
 	if a := g.epoch.allowances[g.route]; a != nil {
 		a.mu.Lock()
@@ -130,8 +131,8 @@ func (g *group) cost() int {
 	return bytes + rendered
 }
 
-// overflow returns the route whose overflow group must take a record that matches rt, or nil if
-// the record belongs in its usual group. a is the allowance of rt, or nil.
+// overflowRoute returns the route whose overflow group must take a record that matches rt, or nil
+// if the record belongs in its usual group. a is the allowance of rt, or nil.
 func (e *epoch) overflow(a *allowance, rt *route.Route, r *alert.Record) *route.Route {
 	if a == nil {
 		return nil
@@ -159,12 +160,12 @@ func (e *epoch) overflow(a *allowance, rt *route.Route, r *alert.Record) *route.
 	a.first.CompareAndSwap(nil, &now)
 	e.core.metrics.overflowed.Inc()
 	if a.overflowed.Add(1) == 1 {
-		e.core.opts.Logger.Warn("A team has too many groups; its further alerts share overflow groups", "team", a.team)
+		e.core.opts.Logger.Warn("Team has too many groups; using overflow groups for further alerts", "team", a.team)
 	}
 	return rt
 }
 
-// Overflows describes the teams that have an overflow group now, ordered by name.
+// Overflows describes the teams that have an overflow group now, sorted by name.
 func (d *Dispatcher) Overflows() []model.Loss {
 	e := d.current.Load()
 	if e == nil {

@@ -9,56 +9,56 @@ import (
 	"tocsin/fsm/model"
 )
 
-// claimTimeout is how long a node waits for the answer to a claim before it sends without
-// a quorum.
+// claimTimeout is how long a node waits for the response to a claim, a settlement or a release.
 const claimTimeout = 3 * time.Second
 
-// quorumState tracks whether this node has a quorum, and since when. All grace periods are
-// counted from the loss of the quorum, so each is paid once a loss and not once a
-// notification (I10).
+// quorumState tracks whether this node has a quorum, and since when. Grace periods are counted from
+// the loss of the quorum, so they delay notifications once per loss, not once per notification
+// (I10).
 type quorumState struct {
 	peerTimeout time.Duration
 	now         func() time.Time
 	logger      *slog.Logger
 
-	mu sync.Mutex // guards what follows
-	// lostAt is when the quorum was lost, by the monotonic clock; zero while there is one.
-	// heldSince is since when there has been one without a break; zero while there is none.
+	mu sync.Mutex // guards the fields below
+	// lostAt is the monotonic time at which the quorum was lost, or zero while it is held.
+	// heldSince is when it was last regained, or zero while it is lost.
 	lostAt, heldSince time.Time
-	// unansweredSince is since when claims have timed out, whether or not a leader was known;
-	// zero after an answer. lastProbe is when a claim was last begun or timed out,
-	// lastTimeout when one last timed out, lastAnswer when one was last answered.
+	// unansweredSince is when claims started to time out, whether or not a leader was known; a
+	// response resets it. lastProbe is when a probe last started or a claim last timed out.
+	// lastTimeout and lastResponse are the times of the last timeout and response.
 	unansweredSince, lastProbe, lastTimeout, lastAnswer time.Time
-	// interruptedSince is the start of the first claim that a loss of the quorum interrupted,
-	// with no answer since. interruptedBy is when the quorum was lost the last time that
-	// this happened.
+	// interruptedSince is the start of the first claim that a quorum loss interrupted; a response
+	// resets it. interruptedBy is the time of the last loss that interrupted a claim.
 	interruptedSince, interruptedBy time.Time
-	// lastIsolated is when this node last reached no other voter.
+	// lastIsolated is the last time at which this node could reach no other voter.
 	lastIsolated time.Time
-	// sendingSince is since when this node has sent without a quorum, by the wall clock; zero
-	// while it does not.
+	// sendingSince is the wall-clock time at which this node started to send without a quorum, or
+	// zero.
 	sendingSince time.Time
 }
 
-// mode is how notifications are sent at the moment.
+// mode describes how notifications are sent at one moment.
 type mode struct {
-	// degraded: there is no quorum. From sendFrom on notifications are sent without claims.
+	// degraded is set if there is no quorum. Notifications are then sent without claims, starting
+	// at sendFrom.
 	degraded bool
 	sendFrom time.Time
-	// gracePeriod is how long a delivery waits for the quorum at most.
+	// gracePeriod is the longest time that a delivery waits for the quorum.
 	gracePeriod time.Duration
-	// returned: the node is still degraded, but it has a quorum again under which no claim has timed out.
+	// quorumReturned is set if the node is still degraded, but has a quorum again under which no
+	// claim has timed out.
 	returned bool
-	// stable: there has been a quorum for long enough to answer a claim.
+	// stable is set if the quorum has been held for long enough to respond to a claim.
 	stable bool
-	// othersSend: this node has no quorum, but other nodes have, and they have this node's
-	// alerts. So they notify, and this node does not.
+	// peersSend is set if this node has no quorum, but other nodes have both a quorum and this
+	// node's alerts. They notify, and this node does not.
 	othersSend bool
-	// isolated: this node reaches no other voter, or did not until a moment ago.
+	// isolated is set if this node cannot reach any other voter, or could not until recently.
 	isolated bool
 }
 
-// mode returns how notifications are sent at now, given the quorum q.
+// mode records the quorum q, and returns the sending mode at now.
 func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +81,7 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 	m.stable = false
 	m.sendFrom = since.Add(m.gracePeriod)
 	if s.lostAt.IsZero() && now.Before(m.sendFrom) {
-		// There is a leader that has not answered yet: keep claiming during the grace period.
+		// The leader has not responded yet. Keep claiming during the grace period.
 		return m
 	}
 	m.degraded, m.returned = true, q.Held && s.lastTimeout.Before(s.heldSince)
@@ -91,15 +91,15 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 	return m
 }
 
-// healTime is what a cluster needs, after the network is back, before it answers claims:
-// connections, an election, a heartbeat.
+// healDelay is how long a cluster needs after a partition heals before it responds to claims. It
+// covers reconnecting, an election and a heartbeat.
 const healTime = 2500 * time.Millisecond
 
-// gracePeriod returns how long notifications are paused after the quorum is lost. It covers
-// the peer timeout, because the others may still have a quorum and notify: gossip needs up
-// to ten seconds to notice that a node is unreachable, and a leader that does not answer
-// is mostly being replaced. Only the single voter of a cluster need not wait for others. A
-// node that does not know the voters yet waits, too: it may have lost its Raft log.
+// gracePeriod returns how long notifications are paused after the quorum is lost. It covers the
+// peer timeout, because other nodes may still have a quorum and notify: gossip needs up to ten
+// seconds to notice an unreachable node, and an unresponsive leader is usually being replaced. Only
+// the single voter of a cluster has no peers to wait for. A node that does not know the voters yet
+// waits too, because it may have lost its Raft log.
 func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {
 	if q.Voters != 1 {
 		return max(claimTimeout, s.peerTimeout+healTime)
@@ -107,14 +107,14 @@ func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {
 	return claimTimeout
 }
 
-// isolationMemory is how long a node still counts as isolated after it has reached another:
-// until then its alerts may not be in sync with theirs.
+// isolationTTL is how long a node still counts as isolated after it has reached a peer, because
+// their alerts may not be in sync yet.
 const isolationMemory = 15 * time.Second
 
-// update records whether there is a quorum. Each loss has a grace period of its own, even if
-// nobody asked in between, because the others may have sent while the quorum was back.
-// Claims that timed out are forgotten once the quorum has been back for a claimTimeout: a
-// node with nothing to claim would stay degraded otherwise.
+// update records whether there is a quorum. Each loss gets its own grace period, even if update was
+// not called in between, because peers may have sent while the quorum was back. Claim timeouts are
+// forgotten once the quorum has been back for claimTimeout; otherwise a node with nothing to claim
+// would stay degraded.
 func (s *quorumState) update(q model.Quorum, now time.Time) {
 	if !q.Held {
 		s.heldSince = time.Time{}
@@ -122,7 +122,7 @@ func (s *quorumState) update(q model.Quorum, now time.Time) {
 			s.lostAt = at
 		}
 		if q.Elsewhere {
-			// The others notify. The grace period begins when they become unreachable.
+			// The peers notify. The grace period starts when they become unreachable.
 			s.lostAt = later(s.lostAt, now.Add(-s.age(q.ElsewhereAt)))
 		}
 		if q.Reachable <= 1 && (q.Voters > 1 || q.Voters == 0 && now.Sub(s.lostAt) >= claimTimeout) {
@@ -141,10 +141,10 @@ func (s *quorumState) update(q model.Quorum, now time.Time) {
 	}
 }
 
-// sameLoss is how much two reports of LostAt may differ and still mean the same loss.
+// sameLossTolerance is how much two values of LostAt may differ and still describe the same loss.
 const sameLoss = 100 * time.Millisecond
 
-// age returns how long ago a moment of the cluster's clock was, at most an hour.
+// age returns the time since the wall-clock time at, clamped to between zero and one hour.
 func (s *quorumState) age(at time.Time) time.Duration {
 	if at.IsZero() {
 		return 0
@@ -152,47 +152,47 @@ func (s *quorumState) age(at time.Time) time.Duration {
 	return min(max(0, s.now().Sub(at)), time.Hour)
 }
 
-// setSending logs the beginning and the end of sending without a quorum, once each.
+// setSending records and logs the start or the end of sending without a quorum. The caller must
+// hold s.mu.
 func (s *quorumState) setSending(degraded bool, q model.Quorum) {
 	if degraded == !s.sendingSince.IsZero() {
 		return
 	}
 	if degraded {
 		s.sendingSince = s.now()
-		s.logger.Warn("no quorum: notifications are sent without it, and may be sent twice",
+		s.logger.Warn("No quorum; sending notifications without claims, duplicates are possible",
 			"reachable", q.Reachable, "voters", q.Voters, "quorum_held", q.Held)
 	} else {
-		s.logger.Info("quorum is back: notifications are claimed again", "after", s.now().Sub(s.sendingSince))
+		s.logger.Info("Quorum restored; claiming notifications again", "after", s.now().Sub(s.sendingSince))
 		s.sendingSince = time.Time{}
 	}
 }
 
-// sendsDegraded records that a message is about to be sent without a quorum.
+// markDegradedSend records that a message is about to be sent without a quorum.
 func (s *quorumState) sendsDegraded(q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.setSending(true, q)
 }
 
-// degradedSince returns since when this node has sent without a quorum, by its wall clock;
-// zero if it does not.
+// degradedSince returns the wall-clock time at which this node started to send without a quorum, or
+// zero.
 func (s *quorumState) degradedSince() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sendingSince
 }
 
-// claimTimedOut records that a claim proposed at began got no answer in time.
+// claimTimedOut records that a claim proposed at began got no response in time.
 func (s *quorumState) claimTimedOut(began time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.timedOut(began)
 }
 
-// claimInterrupted records that a claim proposed at began got no answer because the quorum
-// was lost. One loss interrupts all claims in flight, which says nothing about later
-// claims. But when the next loss, too, comes before any answer, claims do not get
-// through, and count as timed out.
+// claimInterrupted records that a claim proposed at began got no response because the quorum was
+// lost. One loss interrupts all claims in flight, which predicts nothing about later claims. But if
+// a second loss comes before any response, claims are not getting through, and count as timed out.
 func (s *quorumState) claimInterrupted(began time.Time, q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,7 +210,7 @@ func (s *quorumState) claimInterrupted(began time.Time, q model.Quorum) {
 	}
 }
 
-// timedOut needs the lock.
+// recordTimeout records that claims have timed out since the given time. The caller must hold s.mu.
 func (s *quorumState) timedOut(since time.Time) {
 	if s.unansweredSince.IsZero() {
 		s.unansweredSince = since
@@ -219,22 +219,22 @@ func (s *quorumState) timedOut(since time.Time) {
 	s.lastTimeout = s.lastProbe
 }
 
-// claimAnswered records that the ledger has answered.
+// claimAnswered records that the ledger has responded.
 func (s *quorumState) claimAnswered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unansweredSince, s.interruptedSince, s.lastAnswer = time.Time{}, time.Time{}, time.Now()
 }
 
-// mayProbe reports whether a claim may be tried although claims time out, to find out when
-// they are answered again: one every claimTimeout.
+// mayProbe reports whether a probe is due. While claims time out, one claim per claimTimeout is
+// still tried, to find out when the ledger responds again.
 func (s *quorumState) mayProbe(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.probeIsDue(now)
 }
 
-// startProbe is mayProbe for the caller that then claims: it gets true once.
+// startProbe is like mayProbe, but returns true for only one caller, which must then claim.
 func (s *quorumState) startProbe(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,14 +249,14 @@ func (s *quorumState) probeIsDue(now time.Time) bool {
 	return s.lostAt.IsZero() && !s.unansweredSince.IsZero() && now.Sub(s.lastProbe) >= claimTimeout
 }
 
-// sourceLiveness decides whether an alert that only timed out is resolved. An alert times out
-// when its Prometheus stops posting it; a node that is cut off gets no posts either, so for
-// it the timeout means nothing (I17).
+// sourceLiveness decides whether an alert that merely timed out counts as resolved. An alert times
+// out when its Prometheus stops posting it. A partitioned node receives no posts either, so a
+// timeout there means nothing (I17).
 type sourceLiveness struct {
 	inSync func() bool
-	// lastPost is when a Prometheus last posted, by the wall clock in nanoseconds; the start
-	// of the process before that. outOfSyncSince is since when this node's alerts have not been
-	// in sync with the others', in monotonic nanoseconds since started; 0 while they are.
+	// lastPost is the Unix time in nanoseconds of the last post, or of the start of the process.
+	// outOfSyncSince is when this node's alerts went out of sync with its peers', in monotonic
+	// nanoseconds since started, or 0 while they are in sync.
 	lastPost       atomic.Int64
 	started        time.Time
 	outOfSyncSince atomic.Int64
@@ -268,15 +268,15 @@ func newSourceLiveness(inStep func() bool, started time.Time) *sourceLiveness {
 	return l
 }
 
-// posted records that a Prometheus has posted alerts.
+// recordPost records that a Prometheus has posted alerts.
 func (l *sourceLiveness) posted(wall time.Time) { l.lastPost.Store(wall.UnixNano()) }
 
-// syncTimeout is how long a node with a quorum may take to get its alerts in sync. After that
-// the exchange counts as broken, and timeouts count again.
+// syncTimeout is how long a node with a quorum may take to get its alerts in sync. After that the
+// alert exchange is considered broken, and timeouts count again.
 const syncTimeout = 30 * time.Second
 
-// ignoreTimeouts reports whether alerts that only timed out must not be notified as
-// resolved: this node is isolated, or its alerts are not in sync with the others'.
+// ignoreTimeouts reports whether alerts that merely timed out must not be notified as resolved,
+// because this node is isolated or its alerts are out of sync.
 func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
 	if m.isolated {
 		return true
@@ -290,9 +290,9 @@ func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
 	return m.degraded || time.Duration(at-l.outOfSyncSince.Load()) < syncTimeout
 }
 
-// asOf returns the time at which timeouts and inhibition are evaluated. On an isolated node
-// that is the time of the last post: when all sources go silent at once, it is more likely
-// the node that is cut off, so alerts and what they inhibit stay as they were.
+// asOf returns the time at which timeouts and inhibition are evaluated. On an isolated node that is
+// the time of the last post: if all sources go silent at once, the node is probably partitioned, so
+// alerts and inhibitions stay as they were.
 func (l *sourceLiveness) asOf(m mode, wall time.Time) time.Time {
 	if !m.isolated {
 		return wall

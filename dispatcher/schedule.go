@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// schedule is the one timer of a dispatcher: a heap of slots, earliest first. A slot is in
-// it at most once. Times are of the monotonic clock.
+// schedule is the dispatcher's only timer: a heap of slots, earliest first. A slot is in it at most
+// once. All times are monotonic.
 type schedule struct {
-	// gate is the end of the start delay: nothing is due before it.
+	// notBefore is the end of the start delay. No slot fires before it.
 	gate time.Time
 	wake chan struct{}
 
@@ -18,17 +18,17 @@ type schedule struct {
 	slots slotHeap
 }
 
-// slot is something that will be due. It belongs to whoever pushes it.
+// slot is a function call that can be scheduled.
 type slot struct {
-	// fire is called by a worker when it is due; it must not block for long.
+	// fire is called by a worker when the slot is due. It must not block for long.
 	fire func()
-	// epoch is the one whose end drops the slot; nil for none.
+	// run is the configRun whose end drops the slot, or nil.
 	epoch *epoch
-	// owner chooses the team's queue from which the slot fires; nil for the shared workers.
+	// owner selects the team queue that fires the slot. If it is nil, the shared workers do.
 	owner *ownership
 
 	at time.Time
-	// index is the place in the heap plus one, 0 for a slot that is not in it.
+	// index is the position in the heap plus one, or 0 if the slot is not scheduled.
 	index int
 }
 
@@ -36,7 +36,7 @@ func newSchedule(gate time.Time) *schedule {
 	return &schedule{gate: gate, wake: make(chan struct{}, 1)}
 }
 
-// push schedules s for at, instead of any other time.
+// push schedules s for at, replacing any earlier or later time.
 func (q *schedule) push(s *slot, at time.Time) {
 	q.mu.Lock()
 	s.at = at
@@ -52,7 +52,7 @@ func (q *schedule) push(s *slot, at time.Time) {
 	}
 }
 
-// pushEarlier schedules s for at, unless it is scheduled for earlier.
+// pushEarlier schedules s for at, unless it is already scheduled for an earlier time.
 func (q *schedule) pushEarlier(s *slot, at time.Time) {
 	q.mu.Lock()
 	if s.index == 0 {
@@ -63,7 +63,7 @@ func (q *schedule) pushEarlier(s *slot, at time.Time) {
 	q.advance(s, at)
 }
 
-// advance schedules s for at if it is scheduled for later.
+// advance moves s to at if it is scheduled for a later time. It ignores an unscheduled slot.
 func (q *schedule) advance(s *slot, at time.Time) {
 	q.mu.Lock()
 	early := s.index > 0 && at.Before(s.at)
@@ -77,7 +77,7 @@ func (q *schedule) advance(s *slot, at time.Time) {
 	}
 }
 
-// due returns when s is due, by the monotonic clock; false if it is not scheduled.
+// due returns the time at which s fires. ok is false if s is not scheduled.
 func (q *schedule) due(s *slot) (at time.Time, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,7 +93,7 @@ func (q *schedule) remove(s *slot) {
 	}
 }
 
-// drop removes all slots of an epoch.
+// drop removes all slots of a run.
 func (q *schedule) drop(of *epoch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -131,11 +131,11 @@ func (q *schedule) pop(now time.Time) (s *slot, wait time.Duration) {
 	return heap.Pop(&q.slots).(*slot), 0
 }
 
-// forever is a wait for an empty schedule: a push interrupts it.
+// forever is the timeout of a wait that an event is expected to end.
 const forever = time.Hour
 
-// run hands due slots to the workers, in order, until ctx ends. While all workers are busy
-// it waits for one.
+// run passes due slots to the workers, in order, until ctx is canceled. It blocks while all workers
+// are busy.
 func (q *schedule) run(ctx context.Context, workers chan<- *slot) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -159,7 +159,7 @@ func (q *schedule) run(ctx context.Context, workers chan<- *slot) {
 	}
 }
 
-// poke leaves a signal in a channel with room for one.
+// trySignal sends on c, which has a buffer of one, unless a signal is already pending.
 func poke(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -178,14 +178,14 @@ func (h slotHeap) Swap(i, j int) {
 	h[i].index, h[j].index = i+1, j+1
 }
 
-// Push is for package heap.
+// Push implements heap.Interface.
 func (h *slotHeap) Push(x any) {
 	s := x.(*slot)
 	*h = append(*h, s)
 	s.index = len(*h)
 }
 
-// Pop is for package heap.
+// Pop implements heap.Interface.
 func (h *slotHeap) Pop() any {
 	old := *h
 	s := old[len(old)-1]

@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// senders is a pool of goroutines. A goroutine that is done takes the next job, because a new
-// one would have to grow its stack several times.
+// workerPool runs functions on reused goroutines. It saves CPU in a burst, because every new
+// goroutine would have to grow its stack several times to send a request. It does not limit
+// concurrency; sendLimiter does.
 type senders struct {
 	idle    chan func() // closed by close
 	running sync.WaitGroup
 
-	mu      sync.Mutex // guards stopped, and is held to start something
+	mu      sync.Mutex // guards stopped; held while a job is started
 	stopped bool
 }
 
-// senderIdle is how long a sender waits for another job before it ends.
+// workerIdleTimeout is how long a worker waits for another job before it exits.
 const senderIdle = time.Second
 
 func newSenders() *senders { return &senders{idle: make(chan func())} }
 
-// start runs f on an idle sender or a new one. It returns false after close.
+// start runs f on an idle worker or a new one. It returns false after close.
 func (s *senders) start(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +50,7 @@ func (s *senders) run(f func()) {
 	}
 }
 
-// close ends each sender once it is idle. It may be called more than once.
+// close makes each worker exit once it is idle. It is idempotent.
 func (s *senders) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +60,7 @@ func (s *senders) close() {
 	}
 }
 
-// stop is close, and waits for all senders.
+// stop closes the pool and waits for all workers.
 func (s *senders) stop() {
 	s.close()
 	s.running.Wait()

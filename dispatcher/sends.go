@@ -12,40 +12,46 @@ import (
 	"tocsin/fsm/model"
 )
 
-// sends are the sends that this node has not finished. A claim is in use from before it is
-// proposed until nothing was sent on it or the ledger has acknowledged the result. The
-// ledger may have more claims of this node: some are granted after the delivery gave up,
-// and some are of the process before this one. They would block their keys until they
-// expire, so sweep releases them.
+// sendTracker tracks this node's unfinished sends, and mirrors them in the outbox.
+//
+// A claim is in use from before it is proposed until it is clear that nothing was sent on it, or
+// the ledger has acknowledged the result. The ledger may have other claims of this node: some are
+// granted after the delivery gave up, and some belong to the previous process. They would block
+// their keys until they expire, so sweep releases them.
+//
+// The outbox tells the next process which sends were started and which were delivered. That process
+// settles the delivered ones, and counts them as delivered until the ledger does. It lets the
+// claims of started sends expire. It releases claims without a record with their alerts in doubt,
+// in case the record did not reach the disk.
 type sends struct {
 	core   *Dispatcher
 	outbox Outbox
-	// process is the prefix of all tokens of this process, and of no others.
+	// process is the random prefix of all tokens of this process.
 	process [8]byte
 
-	mu   sync.Mutex // guards keys, and what is in them
+	mu   sync.Mutex // guards keys and the sends in it
 	keys map[model.DeliveryKey][]*send
 }
 
-// send is one of them.
+// trackedSend is one unfinished send.
 type send struct {
 	key   model.DeliveryKey
-	token model.Token // of the claim; zero without a quorum
-	// begun: the outbox has a record of it.
+	token model.Token // zero for a send without a claim
+	// recorded is set if the outbox has a record of the send.
 	begun bool
-	// settlement or release is the result that the ledger has not acknowledged.
+	// settlement or release is set to a result that the ledger has not acknowledged yet.
 	settlement *model.Settlement
 	release    *model.Release
 }
 
-// newSends reads what the process before left in the outbox.
+// newSendTracker returns a tracker with the sends that the previous process left in the outbox.
 func newSends(core *Dispatcher) *sends {
 	s := &sends{core: core, outbox: core.opts.Outbox, keys: make(map[model.DeliveryKey][]*send)}
-	// It never fails: the runtime ends the process if there is no randomness.
+	// rand.Read never fails.
 	_, _ = rand.Read(s.process[:])
 	left, err := s.outbox.Sends()
 	if err != nil {
-		core.opts.Logger.Error("the records of earlier sends cannot be read; what was being sent may be sent twice", "err", err)
+		core.opts.Logger.Error("Failed to read outbox; notifications that were in flight may be sent twice", "err", err)
 	}
 	for _, r := range left {
 		u := &send{key: r.Key, token: r.Token, begun: true}
@@ -57,7 +63,7 @@ func newSends(core *Dispatcher) *sends {
 	return s
 }
 
-// propose returns a send with the token of a new claim.
+// beginClaimed starts to track a send, with the token for a new claim.
 func (s *sends) propose(key model.DeliveryKey) *send {
 	u := &send{key: key}
 	copy(u.token[:], s.process[:])
@@ -68,9 +74,9 @@ func (s *sends) propose(key model.DeliveryKey) *send {
 	return u
 }
 
-// degrade returns a send without a claim, nil if there is one for the key already. Claims
-// prevent two sends for one key; without claims, a delivery of the epoch before a reload may
-// still be sending when its successor wants to.
+// beginDegraded starts to track a send without a claim. It returns nil if the key already has one:
+// no claim prevents a second send, and a delivery from before a reload may still be sending when
+// its successor starts.
 func (s *sends) degrade(key model.DeliveryKey) *send {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +88,7 @@ func (s *sends) degrade(key model.DeliveryKey) *send {
 	return u
 }
 
-// find returns nil if there is no such send. s.mu is held.
+// find returns the send with this key and token, or nil. The caller must hold s.mu.
 func (s *sends) find(key model.DeliveryKey, token model.Token) *send {
 	i := slices.IndexFunc(s.keys[key], func(u *send) bool { return u.token == token })
 	if i < 0 {
@@ -91,17 +97,17 @@ func (s *sends) find(key model.DeliveryKey, token model.Token) *send {
 	return s.keys[key][i]
 }
 
-// has reports whether there is such a send.
+// has reports whether a send with this key and token is unfinished.
 func (s *sends) has(key model.DeliveryKey, token model.Token) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.find(key, token) != nil
 }
 
-// own reports whether a token was made by this process.
+// isOwn reports whether this process created token.
 func (s *sends) own(token model.Token) bool { return [8]byte(token[:8]) == s.process }
 
-// record writes to the outbox how far a send is. st is for SendDone.
+// record writes the phase of a send to the outbox. st is used only with SendDone.
 func (s *sends) record(u *send, phase model.SendPhase, st model.Settlement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,23 +115,23 @@ func (s *sends) record(u *send, phase model.SendPhase, st model.Settlement) {
 	s.outbox.PutSend(model.Send{Key: u.key, Token: u.token, Phase: phase, Settlement: st})
 }
 
-// settleLater and releaseLater have the result reported that the ledger did not acknowledge
-// in time.
+// settleLater leaves a settlement that the ledger did not acknowledge in time to sweep.
 func (s *sends) settleLater(u *send, st model.Settlement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.settlement = &st
 }
 
+// releaseLater leaves a release that the ledger did not acknowledge in time to sweep.
 func (s *sends) releaseLater(u *send, r model.Release) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.release, u.begun = &r, false
-	// A start of this node does not have to wait for its expiry.
+	// Without a record, the next process releases the claim instead of waiting for it to expire.
 	s.outbox.DropSend(u.token)
 }
 
-// end is called when the delivery is done with a send.
+// end stops tracking a send, unless its result is still to be reported.
 func (s *sends) end(u *send) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +140,7 @@ func (s *sends) end(u *send) {
 	}
 }
 
-// forget removes a send. s.mu is held.
+// forget removes a send. The caller must hold s.mu.
 func (s *sends) forget(u *send) {
 	if u.begun {
 		s.outbox.DropSend(u.token)
@@ -146,8 +152,8 @@ func (s *sends) forget(u *send) {
 	}
 }
 
-// withArrived returns the entry as it will be once the messages that arrived in the process
-// before are settled.
+// withDelivered returns e as it will be once the messages that the previous process delivered are
+// settled.
 func (s *sends) withArrived(e model.Entry) model.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,17 +166,17 @@ func (s *sends) withArrived(e model.Entry) model.Entry {
 }
 
 const (
-	// sweepInterval is short because a flapping quorum may be there for half a second only,
-	// and claims expire meanwhile.
+	// sweepInterval is short because a flapping quorum may last for only half a second, and claims
+	// expire meanwhile.
 	sweepInterval = 250 * time.Millisecond
 	// maxReports limits the reports in flight.
 	maxReports = 64
-	// restartFor is how long claims of the process before may still show up once there is a
-	// quorum: longer than any claim lives that nobody renews.
+	// oldClaimTTL is how long claims of the previous process may still appear once there is a
+	// quorum. It exceeds the lifetime of any claim that is not renewed.
 	restartFor = 30 * time.Second
 )
 
-// run sweeps while there is a quorum, until ctx ends.
+// run sweeps periodically while there is a quorum, until ctx is canceled.
 func (s *sends) run(ctx context.Context) {
 	var held time.Duration
 	for sleep(ctx, sweepInterval) {
@@ -199,7 +205,7 @@ func (s *sends) sweep(ctx context.Context) {
 	}
 }
 
-// unreported returns the sends with a result.
+// unreported returns the sends whose result the ledger has not acknowledged.
 func (s *sends) unreported() []*send {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -214,15 +220,15 @@ func (s *sends) unreported() []*send {
 	return out
 }
 
-// unused returns the releases of this node's claims that are not in use. On one of this
-// process nothing was sent. Most likely that is so for one of the process before, too; but
-// its record may not have reached the disk, so its alerts are put in doubt.
+// unused returns a release for each claim of this node that is not in use. Nothing was sent on such
+// a claim of this process. That is likely for a claim of the previous process too, but its record
+// may not have reached the disk, so its alerts are put in doubt.
 func (s *sends) unused() []*send {
 	opts := &s.core.opts
 	var out []*send
 	for e := range opts.Claims() {
 		c := e.Claim
-		// In this order: a claim that ended a moment ago is not in the ledger any more.
+		// Check the ledger last: a claim whose send ended a moment ago is no longer live.
 		if c.Node != opts.Node || s.has(e.Key, c.Token) || !s.live(e.Key, c.Token) {
 			continue
 		}
@@ -240,13 +246,13 @@ func (s *sends) unused() []*send {
 	return out
 }
 
-// live reports whether the ledger has the claim.
+// isLive reports whether the ledger has the claim.
 func (s *sends) live(key model.DeliveryKey, token model.Token) bool {
 	e, ok := s.core.opts.Ledger.Entry(key)
 	return ok && e.Claim != nil && e.Claim.Token == token
 }
 
-// report tells the ledger a result.
+// report sends the result of u to the ledger.
 func (s *sends) report(ctx context.Context, u *send) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
@@ -260,7 +266,7 @@ func (s *sends) report(ctx context.Context, u *send) {
 	if err == nil || opts.Behind(err) {
 		s.core.quorum.claimAnswered()
 	} else if s.wanted(u, err) {
-		opts.Logger.Debug("result of a claim is not acknowledged", "key", u.key.String(), "token", u.token, "err", err)
+		opts.Logger.Debug("Result of claim not acknowledged", "key", u.key.String(), "token", u.token, "err", err)
 		return
 	}
 	s.mu.Lock()
@@ -268,9 +274,9 @@ func (s *sends) report(ctx context.Context, u *send) {
 	s.forget(u)
 }
 
-// wanted reports whether the ledger can still use a result after it answered with err. While
-// the claim is live it stays in use, even if the result is refused: it must expire, and not
-// be released as if nothing had been sent.
+// shouldRetry reports whether the ledger can still use a result after it responded with err. A live
+// claim stays in use even if the result is rejected: it must expire, and not be released as if
+// nothing had been sent.
 func (s *sends) wanted(u *send, err error) bool {
 	if s.live(u.key, u.token) {
 		return true
@@ -280,7 +286,8 @@ func (s *sends) wanted(u *send, err error) bool {
 		slices.ContainsFunc(e.ExpiredClaims, func(c model.Claim) bool { return c.Token == u.token })
 }
 
-// forgetBegun forgets what the process before had begun to send. Those claims have expired.
+// forgetOldSends drops the sends that the previous process had started. Their claims have expired
+// by now.
 func (s *sends) forgetBegun() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,27 +9,27 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// minStall is the time between two readings of the clock from which on the process counts as
-// having stood still. A running dispatcher reads the clock every checkInterval.
+// minStall is the smallest gap between two readings of the clock that counts as a suspension of the
+// process. A running dispatcher reads the clock every checkInterval.
 const minStall = 3 * checkInterval
 
-// stallClock is the dispatcher's wall clock. When the process or its machine has stood still, no
-// source could refresh an alert, so the clock has the store keep those that timed out before it
-// returns the new time. It is part of the clock because all timers fire at once after a stall: a
-// separate watcher would race with the ticks that resolve the alerts.
+// stallClock is the dispatcher's wall clock. While the process or its machine is suspended, no
+// source can refresh an alert. So before the clock returns the new time, it makes the store keep
+// the alerts that timed out meanwhile. This is part of the clock because all timers fire at once
+// after a stall, and a separate watcher would race with the ticks that resolve the alerts.
 //
-// A wall clock that is set forward looks the same, and is treated the same.
+// Setting the wall clock forward is indistinguishable from a stall, and is treated as one.
 type stallClock struct {
 	wall   func() time.Time
 	store  *alert.Store
 	logger *slog.Logger
 	// last is a recent reading in Unix nanoseconds, or 0 until start.
 	last atomic.Int64
-	// resuming is held while the store is updated.
+	// resumeMu is held while the store is updated.
 	resuming sync.Mutex
 }
 
-// start begins to look for stalls. From then on, now must be called every checkInterval.
+// start enables stall detection. From then on, now must be called every checkInterval.
 func (c *stallClock) start() { c.last.Store(c.wall().UnixNano()) }
 
 // now returns the time. The caller must not hold a lock of the store.
@@ -55,5 +55,5 @@ func (c *stallClock) resume(now time.Time) {
 	if kept := c.store.Resume(from, now); kept > 0 {
 		c.logger.Warn("Process was suspended; waiting for sources to resend their alerts", "duration", now.Sub(from), "alerts", kept)
 	}
-	c.last.Store(c.wall().UnixNano()) // the time that this took is no further stall
+	c.last.Store(c.wall().UnixNano()) // a slow Resume must not look like another stall
 }

@@ -9,22 +9,22 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-// teamQueues fire the slots of groups that have only one team's alerts. A team's silences and
-// inhibition rules can make the ticks of these groups slow, so each team has a queue and
-// goroutines of its own, and never holds the workers that all other groups need.
+// teamQueues fires the slots of groups whose alerts all belong to one team. A team's silences and
+// inhibition rules can make these ticks slow, so each team has its own queue and goroutines, and
+// never occupies the shared workers.
 type teamQueues struct {
-	// width is how many slots of one team fire at the same time.
+	// maxWorkers is the number of slots that one team may fire concurrently.
 	width int
-	// running owns the goroutines.
+	// running tracks the goroutines.
 	running *sync.WaitGroup
 
 	mu sync.Mutex
-	// of has the teams with a slot that waits or fires.
+	// byTeam has an entry for each team with a queued or firing slot.
 	of map[string]*teamQueue
 }
 
 type teamQueue struct {
-	// queue has each slot at most once; queued has the same slots.
+	// queue holds each slot at most once, and queued is its index.
 	queue   []*slot
 	queued  map[*slot]bool
 	workers int
@@ -34,8 +34,8 @@ func newTeamQueues(width int, running *sync.WaitGroup) *teamQueues {
 	return &teamQueues{width: width, running: running, of: make(map[string]*teamQueue)}
 }
 
-// fire fires s at once if it belongs to no team. Otherwise it queues s, which then fires unless
-// ctx ends first.
+// fire fires s at once if it belongs to no team. Otherwise it queues s, which fires later unless
+// ctx is canceled first.
 func (qs *teamQueues) fire(ctx context.Context, s *slot) {
 	team := s.owner.team()
 	if team == nil {
@@ -63,7 +63,7 @@ func (qs *teamQueues) fire(ctx context.Context, s *slot) {
 	}
 }
 
-// next takes a slot from a team's queue. If it returns nil, the calling goroutine must end.
+// next pops a slot from a team's queue. If it returns nil, the calling goroutine must exit.
 func (qs *teamQueues) next(ctx context.Context, team string) *slot {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
@@ -80,14 +80,15 @@ func (qs *teamQueues) next(ctx context.Context, team string) *slot {
 	return s
 }
 
-// ownership says which team owns all alerts that a group has had. It is safe for concurrent use.
+// ownership tracks whether one team owns all alerts that a group has ever had. It is safe for
+// concurrent use.
 type ownership struct {
 	first atomic.Pointer[config.Team]
-	// shared is set by an alert of another team, or of none.
+	// shared is set once an alert belongs to another team, or to none.
 	shared atomic.Bool
 }
 
-// note is called for each alert of the group.
+// observe must be called for each alert that joins the group.
 func (o *ownership) note(teams config.Teams, ls alert.Labels) {
 	if len(teams) == 0 || o.shared.Load() {
 		return
@@ -100,7 +101,7 @@ func (o *ownership) note(teams config.Teams, ls alert.Labels) {
 	}
 }
 
-// team returns nil if no single team owns the alerts, or if o is nil.
+// team returns the owning team. It returns nil if there is no single owner, or if o is nil.
 func (o *ownership) team() *config.Team {
 	if o == nil || o.shared.Load() {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// inspect makes a view of the group, and notes what mutes its firing alerts: when the
-// first of these blockers ends, the group is inspected again.
+// inspect takes a view of the group, and records the blockers of its firing alerts. When the first
+// blocker ends, the group is inspected again.
 func (g *group) inspect(tick time.Time) *view {
 	g.inspecting.Lock()
 	defer g.inspecting.Unlock()
@@ -29,14 +29,13 @@ func (g *group) inspect(tick time.Time) *view {
 		return v
 	}
 	core := g.epoch.core
-	// In this order: blockers reports what changes from now on, and what has changed since
-	// the view was made is found below.
+	// The order matters: blockers reports changes from now on, and unblockedAt finds those since
+	// the view was taken.
 	g.epoch.blockers.set(g, all, core.opts.Silences.EndsAt)
 	if first, ok := v.unblockedAt(all); ok {
 		wait := first.Sub(core.opts.Now())
 		if wait <= 0 {
-			// The blocker has just ended; or a clock was set back, and without a pause this
-			// would repeat in a busy loop.
+			// The blocker has just ended, or a clock was set back. Avoid a busy loop.
 			wait = checkInterval
 		}
 		core.schedule.push(&g.unblock, time.Now().Add(wait))
@@ -46,10 +45,9 @@ func (g *group) inspect(tick time.Time) *view {
 	return v
 }
 
-// unblocked is called when a blocker of the group has ended, or may have. If a receiver
-// was never notified of an alert that is not muted any more, the next tick comes after the
-// group wait. Often that is time enough for whoever replaces a silence, and for what depends
-// on a host to recover after the host.
+// onUnblock is called when a blocker of the group has, or may have, ended. If a receiver was never
+// notified of an alert that is no longer muted, the group ticks after the group wait. That is often
+// long enough for a person to replace a silence, or for services to recover after their host.
 func (g *group) unblocked() {
 	if g.epoch.ctx.Err() != nil {
 		return
@@ -63,8 +61,8 @@ func (g *group) unblocked() {
 	}
 }
 
-// mutedSince notes alerts that were muted after the tick, and has the group inspected, to
-// find their blockers.
+// markMuted records alerts that were muted after the tick, and schedules an inspection to find
+// their blockers.
 func (g *group) mutedSince(alerts model.AlertSet) {
 	g.mu.Lock()
 	g.muted = g.muted.Union(alerts)
@@ -72,8 +70,8 @@ func (g *group) mutedSince(alerts model.AlertSet) {
 	g.epoch.core.schedule.push(&g.unblock, time.Now())
 }
 
-// tickIn moves the next tick to after wait, if it is later than that, but not to before
-// the ledger grants the group a claim.
+// tickIn moves the next tick forward to wait from now, but not before the ledger would grant the
+// group a claim.
 func (g *group) tickIn(wait time.Duration) {
 	if next, now := g.earliest(); !now {
 		wait = max(wait, next)
@@ -81,7 +79,7 @@ func (g *group) tickIn(wait time.Duration) {
 	g.epoch.core.schedule.advance(&g.slot, time.Now().Add(wait))
 }
 
-// blockers returns what mutes the firing alerts.
+// blockers returns the blockers of the firing alerts.
 func (v *view) blockers() map[blocker]struct{} {
 	if len(v.muted) == 0 {
 		return nil
@@ -95,8 +93,8 @@ func (v *view) blockers() map[blocker]struct{} {
 	return all
 }
 
-// unblockedAt returns when the first of the blockers ends, by the wall clock; false if
-// that is after the next tick, or not known.
+// unblockedAt returns the wall-clock time at which the first of the blockers ends. ok is false if
+// that is unknown or after the next tick.
 func (v *view) unblockedAt(all map[blocker]struct{}) (first time.Time, ok bool) {
 	tick := v.now.Add(v.group.route.GroupInterval)
 	for b := range all {
@@ -107,7 +105,7 @@ func (v *view) unblockedAt(all map[blocker]struct{}) (first time.Time, ok bool) 
 	return first, ok
 }
 
-// endOf returns when a blocker ends by time, if that is known.
+// blockerEnd returns when b ends by itself, if that is known.
 func (v *view) endOf(b blocker) (at time.Time, known bool) {
 	e := v.group.epoch
 	switch {
@@ -125,8 +123,9 @@ func (v *view) endOf(b blocker) (at time.Time, known bool) {
 	return r.Load().ExpiresAt()
 }
 
-// openFrom returns the first moment from at on at which the time intervals of a route do
-// not mute it; false if there is none within the time. They change at full minutes.
+// nextUnmuted returns the first time at or after at when the time intervals of rt do not mute it.
+// It returns false if there is none within the given duration. Time intervals change only at full
+// minutes.
 func (e *epoch) openFrom(rt *route.Route, at time.Time, within time.Duration) (time.Time, bool) {
 	if len(rt.ActiveTimeIntervals)+len(rt.MuteTimeIntervals) == 0 {
 		return at, true
@@ -139,7 +138,7 @@ func (e *epoch) openFrom(rt *route.Route, at time.Time, within time.Duration) (t
 	return time.Time{}, false
 }
 
-// unblock has groups inspected because a blocker of theirs has changed.
+// reinspect schedules an inspection of groups whose blockers have changed.
 func (e *epoch) unblock(gs []*group) {
 	now := time.Now()
 	for _, g := range gs {
@@ -147,30 +146,27 @@ func (e *epoch) unblock(gs []*group) {
 	}
 }
 
-// SilencesChanged has to be called after a silence was added, changed or removed. It does
-// not wait.
+// SilencesChanged must be called after a silence was added, changed or removed. It does not block.
 func (d *Dispatcher) SilencesChanged() { d.schedule.push(&d.silences, time.Now()) }
 
-// freeSilenced inspects the groups whose silences have changed.
+// onSilencesChanged schedules an inspection of the groups whose silences have changed.
 func (d *Dispatcher) freeSilenced() {
-	// In this order: an epoch that begins later has never seen the old silences.
+	// The order matters: a run that starts after Changed has never seen the old silences.
 	ids, all := d.opts.Silences.Changed()
 	if e := d.current.Load(); e != nil {
 		e.unblock(e.blockers.changed(ids, all, d.opts.Silences.EndsAt))
 	}
 }
 
-// mutedAlert is a firing alert of a group with what muted it when the group was last
-// inspected.
+// mutedAlert records why a firing alert was muted at the last inspection of its group.
 type mutedAlert struct {
 	hash model.AlertHash
 	why  muting
 	by   blocker
 }
 
-// rememberMuting notes which alerts are muted, or muted by something else, since the group
-// was last inspected, and which are not any more. m is what v was judged by. The caller
-// holds inspecting.
+// recordMuting adds a history entry for each alert that was muted or unmuted, or whose blocker
+// changed, since the last inspection. m is the muter of v. The caller must hold g.inspectMu.
 func (g *group) rememberMuting(v *view, m *muter) {
 	if len(g.wasMuted) == 0 && len(v.muted) == 0 {
 		return
@@ -197,7 +193,7 @@ func (g *group) rememberMuting(v *view, m *muter) {
 	}
 }
 
-// changeOf describes what mutes an alert now, or that nothing does.
+// muteChange returns the history entry for the current mute state of an alert.
 func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
 	c := event.Change{
 		Kind: event.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
@@ -217,7 +213,7 @@ func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
 	return c
 }
 
-// rememberResolved notes which of the changed alerts have resolved.
+// recordResolved adds a history entry for each change that resolved an alert.
 func (d *Dispatcher) rememberResolved(all []alert.Change) {
 	for _, c := range all {
 		if c.Kind == alert.Resolved {
@@ -226,7 +222,7 @@ func (d *Dispatcher) rememberResolved(all []alert.Change) {
 	}
 }
 
-// rememberTimeout notes that an alert which the group drops timed out, if it did.
+// recordTimeout adds a history entry if an alert that the group drops has timed out.
 func (g *group) rememberTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
 		g.epoch.core.opts.Changes.AddEnd(event.TimedOut, at, a)

@@ -240,7 +240,7 @@ func TestSecretsStayInside(t *testing.T) {
 			}
 		}
 		for what, want := range map[string]string{
-			"the log": "notification failed", a.ip + " GET /api/tocsin/v1/config": "slack_configs", a.ip + " GET /api/tocsin/v1/audit": "api_token.create",
+			"the log": "Notification failed", a.ip + " GET /api/tocsin/v1/config": "slack_configs", a.ip + " GET /api/tocsin/v1/audit": "api_token.create",
 			a.ip + " GET /api/tocsin/v1/deliveries": "team", a.ip + " GET /api/tocsin/v1/tokens": `"ann"`,
 		} {
 			if !strings.Contains(answers[what], want) {
