@@ -15,7 +15,7 @@ import (
 // context even if the notifier hangs. It abandons a call that does not return, and limits the
 // number of abandoned calls.
 type supervisor struct {
-	workers *senders
+	workers *workerPool
 
 	mu sync.Mutex
 	// abandoned counts the abandoned calls that are still running, and total is their sum. A reload
@@ -26,7 +26,7 @@ type supervisor struct {
 
 const (
 	// abandonTimeout is how long a call may take to return after its context is canceled.
-	abandonAfter = time.Second
+	abandonTimeout = time.Second
 	// An integration gets no new attempt while maxAbandonedEach of its abandoned calls are running.
 	// Once maxAbandoned are running in total, a single one blocks it.
 	maxAbandonedEach = 32
@@ -41,7 +41,7 @@ var (
 )
 
 func newSupervisor() *supervisor {
-	return &supervisor{workers: newSenders(), abandoned: make(map[Integration]int)}
+	return &supervisor{workers: newWorkerPool(), abandoned: make(map[Integration]int)}
 }
 
 // attempt is one call of Integration.Send.
@@ -61,11 +61,11 @@ func (s *supervisor) start(ctx context.Context, to Integration, m *notify.Messag
 	finish := func(res notify.Result) {
 		a.cancel(nil)
 		if a.ended.Swap(true) {
-			s.count(to, -1)
+			s.addAbandoned(to, -1)
 		}
 		a.done <- res
 	}
-	if s.stuck(to) {
+	if s.isStuck(to) {
 		finish(notify.RetryableFailure(errStuck, true))
 	} else if !s.workers.start(func() { finish(to.Send(ctx, m)) }) {
 		finish(notify.RetryableFailure(errStopped, true))
@@ -76,7 +76,7 @@ func (s *supervisor) start(ctx context.Context, to Integration, m *notify.Messag
 // stop cancels an attempt and returns its result. It waits for at most abandonTimeout.
 func (s *supervisor) stop(a *attempt, cause error) notify.Result {
 	a.cancel(cause)
-	timer := time.NewTimer(abandonAfter)
+	timer := time.NewTimer(abandonTimeout)
 	defer timer.Stop()
 	select {
 	case res := <-a.done:
@@ -86,11 +86,11 @@ func (s *supervisor) stop(a *attempt, cause error) notify.Result {
 	if a.ended.Swap(true) {
 		return <-a.done
 	}
-	s.count(a.to, 1)
+	s.addAbandoned(a.to, 1)
 	return notify.RetryableFailure(fmt.Errorf("%w: %w", cause, errAbandoned), false)
 }
 
-func (s *supervisor) count(to Integration, n int) {
+func (s *supervisor) addAbandoned(to Integration, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total += n
@@ -99,14 +99,14 @@ func (s *supervisor) count(to Integration, n int) {
 	}
 }
 
-func (s *supervisor) stuck(to Integration) bool {
+func (s *supervisor) isStuck(to Integration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.total > 0 && (s.abandoned[to] >= maxAbandonedEach || s.abandoned[to] > 0 && s.total >= maxAbandoned)
 }
 
 // numAbandoned returns the number of abandoned calls that are still running.
-func (s *supervisor) running() int {
+func (s *supervisor) numAbandoned() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.total
@@ -114,35 +114,35 @@ func (s *supervisor) running() int {
 
 // hedgePolicy describes when a second attempt starts in parallel with one that has no result yet. A
 // slow receiver looks the same as a lost request, so the first attempt keeps running.
-type secondAttempt struct {
+type hedgePolicy struct {
 	// delay is the time until the second attempt, or zero for none.
-	after time.Duration
+	delay time.Duration
 	// interval is how long a second attempt runs before a new one replaces it.
-	every time.Duration
+	interval time.Duration
 	// exclusive lets only one attempt deliver, for receivers that would show a duplicate.
 	exclusive bool
 }
 
 // hedgeResult is the outcome of supervisor.send.
-type raced struct {
+type hedgeResult struct {
 	notify.Result
 	// attempts counts the attempts that were started.
 	attempts int
 	// duplicate is set if the message was delivered, and another attempt may have delivered it too.
-	twice bool
+	duplicate bool
 }
 
 // send delivers m with at most two concurrent attempts. The first success wins, and the other
 // attempt has ended or been abandoned when send returns. If all attempts fail, it returns the
 // result of the first. It returns at most twice abandonTimeout after ctx is canceled.
-func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message, plan secondAttempt) raced {
+func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message, hedge hedgePolicy) hedgeResult {
 	var writer atomic.Pointer[notify.Message]
 	start := func(fresh bool) *attempt {
-		if !fresh && !plan.exclusive {
+		if !fresh && !hedge.exclusive {
 			return s.start(ctx, to, m)
 		}
 		own := *m
-		if own.Fresh = fresh; plan.exclusive {
+		if own.Fresh = fresh; hedge.exclusive {
 			own.Commit = func() error {
 				if writer.CompareAndSwap(nil, &own) || writer.Load() == &own {
 					return nil
@@ -152,19 +152,19 @@ func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message
 		}
 		return s.start(ctx, to, &own)
 	}
-	r := race{supervisor: s, first: start(false), out: raced{attempts: 1}}
+	r := race{supervisor: s, first: start(false), out: hedgeResult{attempts: 1}}
 	var due <-chan time.Time
-	if plan.after > 0 {
-		timer := time.NewTimer(plan.after)
+	if hedge.delay > 0 {
+		timer := time.NewTimer(hedge.delay)
 		defer timer.Stop()
 		due = timer.C
 	}
 	for !r.won && (r.first != nil || r.second != nil) {
 		select {
 		case res := <-r.first.result():
-			r.ended(&r.first, res)
+			r.finish(&r.first, res)
 		case res := <-r.second.result():
-			r.ended(&r.second, res)
+			r.finish(&r.second, res)
 		case <-ctx.Done():
 			r.stopAll(context.Cause(ctx))
 		case <-due:
@@ -172,13 +172,13 @@ func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message
 				continue
 			}
 			if r.stop(&r.second, errLostRace); !r.won && ctx.Err() == nil {
-				r.second, due = start(true), time.After(plan.every)
+				r.second, due = start(true), time.After(hedge.interval)
 				r.out.attempts++
 			}
 		}
 	}
 	r.stopAll(errLostRace)
-	r.out.Unsent, r.out.twice = r.written == 0, r.won && r.written > 1
+	r.out.Unsent, r.out.duplicate = r.written == 0, r.won && r.written > 1
 	return r.out
 }
 
@@ -187,7 +187,7 @@ type race struct {
 	supervisor *supervisor
 	// first and second are nil unless they are running.
 	first, second *attempt
-	out           raced
+	out           hedgeResult
 	won           bool
 	// written counts the attempts that may have delivered the message.
 	written int
@@ -202,7 +202,7 @@ func (a *attempt) result() <-chan notify.Result {
 }
 
 // finish records the result of r.first or r.second.
-func (r *race) ended(a **attempt, res notify.Result) {
+func (r *race) finish(a **attempt, res notify.Result) {
 	if *a = nil; res.Err == nil || !res.Unsent {
 		r.written++
 	}
@@ -214,7 +214,7 @@ func (r *race) ended(a **attempt, res notify.Result) {
 // stop stops r.first or r.second if it is running.
 func (r *race) stop(a **attempt, cause error) {
 	if *a != nil {
-		r.ended(a, r.supervisor.stop(*a, cause))
+		r.finish(a, r.supervisor.stop(*a, cause))
 	}
 }
 

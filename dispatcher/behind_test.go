@@ -49,7 +49,7 @@ func TestBehindIsNoSilence(t *testing.T) {
 			t.Errorf("degraded %v, %d claims expired", r.nodes[0].Degraded(), r.ledger.tally().expiries)
 		}
 	}, func(o *dispatcher.Options) {
-		o.Behind = func(err error) bool { return errors.Is(err, errBehind) }
+		o.IsBehind = func(err error) bool { return errors.Is(err, errBehind) }
 		if first == nil {
 			first = &late{seat: o.Ledger.(*seat)}
 			o.Ledger = first
@@ -80,6 +80,6 @@ func TestQuorumElsewhere(t *testing.T) {
 			if got := r.tellings(); len(got) != 1 {
 				t.Errorf("in step %v: told %v", inStep, got)
 			}
-		}, func(o *dispatcher.Options) { o.InStep = func() bool { return inStep } })
+		}, func(o *dispatcher.Options) { o.InSync = func() bool { return inStep } })
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
+	"tocsin/dispatcher/silence"
 )
 
 // deafEar takes every message at once.
@@ -20,8 +20,8 @@ type deafEar struct{}
 
 func (deafEar) Identity() string                                          { return "ear" }
 func (deafEar) SendResolved() bool                                        { return true }
-func (deafEar) Begun()                                                    {}
-func (deafEar) Failed(string)                                             {}
+func (deafEar) CountNotification()                                        {}
+func (deafEar) CountFailure(string)                                       {}
 func (deafEar) Send(context.Context, *notify.Message) (res notify.Result) { return }
 
 func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *seat) {
@@ -44,7 +44,7 @@ func benchDispatcher(b *testing.B, yaml string) (*dispatcher.Dispatcher, *seat) 
 		Silences: silence.NewSilencer(func() silence.View { return silenceView{} }),
 	})
 	setup := dispatcher.Setup{Rev: 1, Routes: tree, InhibitRules: c.InhibitRules, Receivers: map[string][]dispatcher.Integration{"hook": {deafEar{}}}}
-	if err := d.Use(setup); err != nil {
+	if err := d.ApplySetup(setup); err != nil {
 		b.Fatal(err)
 	}
 	go func() { _ = d.Run(context.Background()) }()
@@ -111,7 +111,7 @@ func BenchmarkReload(b *testing.B) {
 	setup.Routes, _ = route.New(c.Route)
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := d.Use(setup); err != nil {
+		if err := d.ApplySetup(setup); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -22,13 +22,13 @@ import (
 // resolvesMuted reports whether the receiver keeps incidents open, and so gets resolved
 // notifications for muted alerts.
 func (d *destination) resolvesMuted() bool {
-	return d.to.SendResolved() && d.group.epoch.setup.Extensions.ResolvesMuted(d.key)
+	return d.integration.SendResolved() && d.group.run.setup.Extensions.ResolvesMuted(d.key)
 }
 
 // mutedEnds returns the alerts that resolved while muted but are notified anyway. These are the
 // alerts that the receiver knows, once none of them fires.
 func (d *destination) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
-	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.Behind || !d.resolvesMuted() {
+	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
 		return nil
 	}
 	if known := base.Must.Union(base.Maybe); !known.Meets(s.Muted) {
@@ -46,56 +46,56 @@ const closerName = "closer"
 
 // syncClosers creates or updates a closer for each key in wanted, and retires all other closers.
 // The caller must hold Dispatcher.applyMu.
-func (e *epoch) keepClosers(wanted map[model.DeliveryKey][]*alert.Record) {
-	for key, g := range e.closers {
+func (run *configRun) syncClosers(wanted map[model.DeliveryKey][]*alert.Record) {
+	for key, g := range run.closers {
 		if wanted[key] == nil {
 			g.retire()
-			delete(e.closers, key)
+			delete(run.closers, key)
 		}
 	}
 	if len(wanted) == 0 {
-		e.closersByGroupKey.Store(nil)
+		run.closersByGroupKey.Store(nil)
 		return
 	}
 	// The former route's interval is unknown. A short one is harmless, because resolved
 	// notifications wake no one.
-	interval := scanEvery
-	for rt := range e.setup.Routes.All() {
+	interval := scanInterval
+	for rt := range run.setup.Routes.All() {
 		interval = min(interval, rt.GroupInterval)
 	}
 	var all []*group
 	byGroupKey := make(map[string][]*group)
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), model.DeliveryKey.Compare) {
-		g := e.closers[key]
+		g := run.closers[key]
 		if g == nil {
-			if g = e.newCloser(key, interval); g == nil {
+			if g = run.newCloser(key, interval); g == nil {
 				continue
 			}
-			e.closers[key] = g
+			run.closers[key] = g
 		}
-		g.hold(wanted[key])
+		g.addMembers(wanted[key])
 		all, byGroupKey[g.key] = append(all, g), append(byGroupKey[g.key], g)
 	}
 	// No closer may tick before it can find the others.
-	e.closersByGroupKey.Store(&byGroupKey)
+	run.closersByGroupKey.Store(&byGroupKey)
 	for _, g := range all {
-		e.core.schedule.pushEarlier(&g.slot, time.Now())
+		run.dispatcher.schedule.pushEarlier(&g.tickSlot, time.Now())
 	}
 }
 
 // newCloser returns a closer for key, or nil if the entry needs a resolved notification that no
 // integration can send.
-func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group {
-	var to Integration = unnotified(key.Integration)
-	if e.setup.Extensions.ResolvesMuted(key) {
-		all := e.setup.Receivers[key.Receiver]
-		if all == nil && e.setup.Unrouted != nil {
-			all = e.setup.Unrouted(key.Receiver)
+func (run *configRun) newCloser(key model.DeliveryKey, interval time.Duration) *group {
+	var to Integration = noopIntegration(key.Integration)
+	if run.setup.Extensions.ResolvesMuted(key) {
+		all := run.setup.Receivers[key.Receiver]
+		if all == nil && run.setup.Unrouted != nil {
+			all = run.setup.Unrouted(key.Receiver)
 		}
 		i := slices.IndexFunc(all, func(i Integration) bool { return i.Identity() == key.Integration })
 		if i >= 0 {
 			to = all[i]
-		} else if t := twinsOf(key.Integration, all); t != nil {
+		} else if t := findTwins(key.Integration, all); t != nil {
 			to = t
 		} else {
 			return nil
@@ -104,15 +104,15 @@ func (e *epoch) newCloser(key model.DeliveryKey, interval time.Duration) *group 
 	receiver, ledgerKey := key.Routed()
 	rt := route.NewDirect(closerName, receiver)
 	rt.GroupInterval = interval
-	g := emptyGroup(e, rt, alert.NewLabels(route.ParseKeyLabels(ledgerKey)), ledgerKey)
-	g.closes = newDelivery(g, to, nil)
-	g.closes.key = key
-	g.deliveries = []*delivery{g.closes}
+	g := newEmptyGroup(run, rt, alert.NewLabels(route.ParseKeyLabels(ledgerKey)), ledgerKey)
+	g.closer = newDelivery(g, to, nil)
+	g.closer.key = key
+	g.deliveries = []*delivery{g.closer}
 	return g
 }
 
 // addMembers adds records to a closer.
-func (g *group) hold(records []*alert.Record) {
+func (g *group) addMembers(records []*alert.Record) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, r := range records {
@@ -124,12 +124,12 @@ func (g *group) hold(records []*alert.Record) {
 
 // gateCloser is the filter of a closer. It lets resolved alerts through only once all alerts that
 // the receiver knows have resolved.
-func (d *destination) closing(v *view, s Situation, base *model.Entry) Situation {
-	e, known := d.group.epoch, base.Must.Union(base.Maybe)
+func (d *destination) gateCloser(v *view, s Situation, base *model.Entry) Situation {
+	run, known := d.group.run, base.Must.Union(base.Maybe)
 	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
 	// A node that is out of sync with its peers may lack an alert that still fires (I17).
-	unsure := !base.Must.SubsetOf(s.Resolved) && e.core.sources.ignoreTimeouts(e.core.mode(), time.Now())
-	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(e.core.stored(known), func(r *alert.Record) bool { return d.inUse(v, r) }) {
+	unsure := !base.Must.SubsetOf(s.Resolved) && run.dispatcher.liveness.ignoreTimeouts(run.dispatcher.mode(), time.Now())
+	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(run.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
 		s.Resolved = nil
 	}
 	return s
@@ -138,24 +138,24 @@ func (d *destination) closing(v *view, s Situation, base *model.Entry) Situation
 // alertInUse reports whether a closer must wait for an alert. That is the case if the view lacks
 // the alert, or if a group that may continue or inherit from the key has not finished with it for
 // this integration.
-func (d *destination) inUse(v *view, r *alert.Record) bool {
+func (d *destination) alertInUse(v *view, r *alert.Record) bool {
 	g, a := d.group, r.Load()
-	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.epoch.setup.Routes, a), func(rt *route.Route) bool {
-		heir := g.epoch.find(rt, g.id.labels)
-		return heir != nil && heir.owes(d.key, a.Hash)
+	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.run.setup.Routes, a), func(rt *route.Route) bool {
+		heir := g.run.findGroup(rt, g.id.labels)
+		return heir != nil && heir.owesResolved(d.key, a.Hash)
 	})
 }
 
 // noopIntegration replaces an integration that keeps no incidents open. Its closer sends nothing,
 // but the ledger must forget the alerts, or they would count as notified if they came back.
-type unnotified string
+type noopIntegration string
 
-func (u unnotified) Identity() string { return string(u) }
-func (unnotified) SendResolved() bool { return false }
-func (unnotified) Begun()             {}
-func (unnotified) Failed(string)      {}
+func (u noopIntegration) Identity() string  { return string(u) }
+func (noopIntegration) SendResolved() bool  { return false }
+func (noopIntegration) CountNotification()  {}
+func (noopIntegration) CountFailure(string) {}
 
-func (unnotified) Send(context.Context, *notify.Message) notify.Result {
+func (noopIntegration) Send(context.Context, *notify.Message) notify.Result {
 	return notify.Result{Err: errors.New("a closer has nothing to send to this integration"), Unsent: true}
 }
 
@@ -169,7 +169,7 @@ type twins struct {
 
 // findTwins returns the twins of identity, or nil if no integration with the same destination wants
 // resolved notifications.
-func twinsOf(identity string, configured []Integration) *twins {
+func findTwins(identity string, configured []Integration) *twins {
 	t := &twins{identity: identity}
 	for _, i := range configured {
 		if i.SendResolved() && config.SameDestination(i.Identity(), identity) {
@@ -182,10 +182,10 @@ func twinsOf(identity string, configured []Integration) *twins {
 	return t
 }
 
-func (t *twins) Identity() string     { return t.identity }
-func (t *twins) SendResolved() bool   { return true }
-func (t *twins) Begun()               { t.all[0].Begun() }
-func (t *twins) Failed(reason string) { t.all[0].Failed(reason) }
+func (t *twins) Identity() string           { return t.identity }
+func (t *twins) SendResolved() bool         { return true }
+func (t *twins) CountNotification()         { t.all[0].CountNotification() }
+func (t *twins) CountFailure(reason string) { t.all[0].CountFailure(reason) }
 
 // Send sends to all twins and returns the first failure. It sends concurrently, so that a hung twin
 // does not use up the deadline of the rest.

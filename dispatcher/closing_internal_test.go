@@ -11,7 +11,7 @@ import (
 
 // slowTwin accepts a notification after a delay.
 type slowTwin struct {
-	unnotified
+	noopIntegration
 	delay    time.Duration
 	accepted bool
 }

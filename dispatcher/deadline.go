@@ -15,29 +15,29 @@ import (
 )
 
 // sendTimeouts holds the timeouts for one kind of integration.
-type sendTimes struct {
+type sendTimeouts struct {
 	// initial applies unless the group interval is shorter or the last send timed out. longest
 	// applies after repeated timeouts.
-	usual, longest time.Duration
-	second         secondAttempt
+	initial, longest time.Duration
+	hedge            hedgePolicy
 }
 
 // timeoutsFor returns the timeouts for the integration with this identity.
-func timesOf(identity string) sendTimes {
+func timeoutsFor(identity string) sendTimeouts {
 	switch {
 	case notify.Deduplicates(identity):
-		return sendTimes{2 * time.Minute, 5 * time.Minute, secondAttempt{after: 15 * time.Second}}
+		return sendTimeouts{2 * time.Minute, 5 * time.Minute, hedgePolicy{delay: 15 * time.Second}}
 	case notify.IsMail(identity):
 		// A server may take five minutes to greet (RFC 5321, 4.5.3.2).
-		return sendTimes{6 * time.Minute, 10 * time.Minute, secondAttempt{after: 40 * time.Second, exclusive: true}}
+		return sendTimeouts{6 * time.Minute, 10 * time.Minute, hedgePolicy{delay: 40 * time.Second, exclusive: true}}
 	default:
-		return sendTimes{usual: 50 * time.Second, longest: 5 * time.Minute}
+		return sendTimeouts{initial: 50 * time.Second, longest: 5 * time.Minute}
 	}
 }
 
 // timeoutGrowth multiplies the timeout after it was reached, so that a receiver that is always slow
 // eventually gets its notification.
-const deadlineGrowth = 3
+const timeoutGrowth = 3
 
 var (
 	errDeadline = fmt.Errorf("the receiver did not respond in time: %w", context.DeadlineExceeded)
@@ -45,45 +45,45 @@ var (
 )
 
 // sendTimeout returns how long the next send may take, and when it starts a second attempt.
-func (d *delivery) timeLimit() (time.Duration, secondAttempt) {
-	t := timesOf(d.key.Integration)
-	usual := min(t.usual, max(d.group.route.GroupInterval, maxSendTime))
-	t.second.every = max(usual, t.second.after)
-	limit := max(usual, d.retry.deadline, d.group.epoch.core.limiter.deadline(d.permit))
-	if limit <= t.second.after {
-		return limit, secondAttempt{}
+func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
+	t := timeoutsFor(d.key.Integration)
+	usual := min(t.initial, max(d.group.route.GroupInterval, maxSendTime))
+	t.hedge.interval = max(usual, t.hedge.delay)
+	limit := max(usual, d.retry.deadline, d.group.run.dispatcher.limiter.minTimeout(d.permit))
+	if limit <= t.hedge.delay {
+		return limit, hedgePolicy{}
 	}
-	return limit, t.second
+	return limit, t.hedge
 }
 
 // adjustTimeout sets the timeout of later sends, after a send that was allowed to take limit. A
 // timeout extends it only for this notification. A slow success also extends it for the
 // integration's other groups.
-func (d *delivery) learn(limit, took time.Duration, res notify.Result) {
-	limiter := d.group.epoch.core.limiter
+func (d *delivery) adjustTimeout(limit, took time.Duration, res notify.Result) {
+	limiter := d.group.run.dispatcher.limiter
 	d.retry.deadline = 0
 	switch {
 	case took < maxSendTime:
 		limiter.observe(d.permit, paceQuick, 0)
 	case res.Err == nil:
-		limiter.observe(d.permit, paceSlow, min(limit, deadlineGrowth*took))
+		limiter.observe(d.permit, paceSlow, min(limit, timeoutGrowth*took))
 	case took < limit:
 		d.retry.deadline = limit
-		limiter.observe(d.permit, paceSlow, limiter.deadline(d.permit))
+		limiter.observe(d.permit, paceSlow, limiter.minTimeout(d.permit))
 	default:
-		d.retry.deadline = min(deadlineGrowth*limit, timesOf(d.key.Integration).longest)
+		d.retry.deadline = min(timeoutGrowth*limit, timeoutsFor(d.key.Integration).longest)
 		limiter.observe(d.permit, paceSlow, 0)
 	}
 }
 
 // isRemoved reports whether a reload has removed the delivery's integration.
-func (d *delivery) removed() bool {
-	e := d.group.epoch.core.current.Load()
-	return e != d.group.epoch && !e.setup.has(d.key.Receiver, d.key.Integration)
+func (d *delivery) isRemoved() bool {
+	run := d.group.run.dispatcher.current.Load()
+	return run != d.group.run && !run.setup.hasIntegration(d.key.Receiver, d.key.Integration)
 }
 
 // hasIntegration reports whether the receiver has an integration with this identity.
-func (s *Setup) has(receiver, identity string) bool {
+func (s *Setup) hasIntegration(receiver, identity string) bool {
 	return slices.ContainsFunc(s.Receivers[receiver], func(i Integration) bool { return i.Identity() == identity })
 }
 
@@ -99,7 +99,7 @@ type SlowSend struct {
 // seconds, sorted by name.
 func (d *Dispatcher) SlowSends() []SlowSend {
 	byName := make(map[model.DeliveryKey]SlowSend)
-	for of, began := range d.lasting.all() {
+	for of, began := range d.longSends.all() {
 		if age := time.Since(began); age >= maxSendTime {
 			name := model.DeliveryKey{Receiver: of.key.Receiver, Integration: of.key.Integration}
 			byName[name] = SlowSend{name.Receiver, name.Integration, byName[name].Sends + 1, max(byName[name].Waiting, age)}
@@ -111,13 +111,13 @@ func (d *Dispatcher) SlowSends() []SlowSend {
 }
 
 // longSends records the start of each send that has lasted long enough to renew its lease.
-type lastingSends struct {
+type longSends struct {
 	mu    sync.Mutex
 	began map[*delivery]time.Time
 }
 
 // add registers a send until remove is called.
-func (l *lastingSends) add(d *delivery, began time.Time) (remove func()) {
+func (l *longSends) add(d *delivery, began time.Time) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.began == nil {
@@ -132,14 +132,14 @@ func (l *lastingSends) add(d *delivery, began time.Time) (remove func()) {
 }
 
 // startOf returns the start of d's send, if it is registered.
-func (l *lastingSends) of(d *delivery) (began time.Time, ok bool) {
+func (l *longSends) startOf(d *delivery) (began time.Time, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	began, ok = l.began[d]
 	return began, ok
 }
 
-func (l *lastingSends) all() map[*delivery]time.Time {
+func (l *longSends) all() map[*delivery]time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.began)

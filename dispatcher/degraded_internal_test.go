@@ -26,7 +26,7 @@ func TestDegradedTurn(t *testing.T) {
 	} {
 		var turn degradedTurn
 		for i, l := range looks {
-			if got := turn.at(l.rank, from, from.Add(l.at), wait).Sub(from); got != l.turn {
+			if got := turn.startsAt(l.rank, from, from.Add(l.at), wait).Sub(from); got != l.turn {
 				t.Errorf("%s: look %d: the turn of rank %d is at %v, want %v", name, i, l.rank, got, l.turn)
 			}
 		}

@@ -239,7 +239,7 @@ func TestDegradedMessageSaysSo(t *testing.T) {
 		n.fire("a")
 		r.until(50 * sec)
 		got := r.tellings()
-		if len(got) != 1 || !got[0].degraded || log.lines("sent without a quorum", got[0].id) != 1 || log.lines("no quorum") != 1 {
+		if len(got) != 1 || !got[0].degraded || log.lines("sent without a quorum", got[0].id) != 1 || log.lines("No quorum") != 1 {
 			t.Errorf("told %v, the log is\n%s", got, log.buf.String())
 		}
 		for _, o := range n.mouth.Overlays(model.DeliveryKey{Group: "{}:{}", Receiver: "hook", Integration: "webhook/0"}) {

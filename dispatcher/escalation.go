@@ -73,7 +73,7 @@ func Stages(policies map[string]config.Policy, first string) []Stage {
 type unacked map[model.AlertHash]time.Time
 
 // anyRunning reports whether the timer of any alert is running.
-func (u unacked) counting() bool {
+func (u unacked) anyRunning() bool {
 	for _, since := range u {
 		if !since.IsZero() {
 			return true
@@ -92,16 +92,16 @@ func (g *group) unackedAt(v *view) unacked {
 	before, counts := g.unacked.Load(), make(unacked)
 	entries, limited := make([]model.Entry, len(g.direct)), len(g.direct) > 0
 	for i, d := range g.direct {
-		entries[i], limited = d.withInherited(v, g.withoutImported(d.known())), limited && d.limited.Load()
+		entries[i], limited = d.withInherited(v, g.withoutImported(d.knownEntry())), limited && d.limited.Load()
 	}
 	for _, h := range v.firing {
 		notified := FirstNotified(entries, v.find(h).alert)
 		switch {
-		case v.acked(h), notified.IsZero() && v.kept.Has(h):
+		case v.isAcked(h), notified.IsZero() && v.kept.Has(h):
 		case notified.IsZero() && limited:
 			counts[h] = time.Time{}
 		case before != nil:
-			counts[h] = cmp.Or(g.carriedOver(*before, h), v.tick)
+			counts[h] = cmp.Or(g.unackedSince(*before, h), v.tick)
 		default:
 			counts[h] = v.tick.Add(min(0, cmp.Or(notified, v.now).Sub(v.now)))
 		}
@@ -111,7 +111,7 @@ func (g *group) unackedAt(v *view) unacked {
 
 // unackedSince returns the start of an alert's timer according to the previous tick, or the zero
 // time. A rate-limited message is sent between two ticks, and the timers of its alerts start then.
-func (g *group) carriedOver(before unacked, h model.AlertHash) time.Time {
+func (g *group) unackedSince(before unacked, h model.AlertHash) time.Time {
 	since, had := before[h]
 	last := g.lastView.Load()
 	if !had || last == nil || !since.IsZero() && since.Before(last.tick) {
@@ -141,16 +141,16 @@ func FirstNotified(entries []model.Entry, a *alert.Alert) (first time.Time) {
 
 // opensAt returns the monotonic time from which the stage is notified of the firing alerts, and the
 // trigger. The time is zero if the stage does not open. It reads the current acknowledgments (I22).
-func (s *Stage) opens(v *view, firing model.AlertSet) (at time.Time, why Trigger) {
+func (s *Stage) opensAt(v *view, firing model.AlertSet) (at time.Time, trigger Trigger) {
 	var oldest time.Time
-	attended := true
+	allAcked := true
 	for _, h := range firing {
-		if !v.acked(h) {
-			attended, oldest = false, soonest(oldest, v.unacked[h])
+		if !v.isAcked(h) {
+			allAcked, oldest = false, soonest(oldest, v.unacked[h])
 		}
 	}
-	if attended {
-		return at, why
+	if allAcked {
+		return at, trigger
 	}
 	for _, t := range s.Triggers {
 		since := oldest
@@ -158,30 +158,30 @@ func (s *Stage) opens(v *view, firing model.AlertSet) (at time.Time, why Trigger
 			since = v.group.unreachedSince(t.From)
 		}
 		if due := since.Add(t.After); !since.IsZero() && (at.IsZero() || due.Before(at)) {
-			at, why = due, t
+			at, trigger = due, t
 		}
 	}
-	return at, why
+	return at, trigger
 }
 
 // scheduleStages makes the group tick at the moment when its next stage opens.
-func (g *group) awaitStages() {
+func (g *group) scheduleStages() {
 	v := g.lastView.Load()
-	if v == nil || g.epoch.ctx.Err() != nil {
+	if v == nil || g.run.ctx.Err() != nil {
 		return
 	}
 	var next time.Time
 	for i := range g.stages {
-		if at, _ := g.stages[i].opens(v, v.firing); at.After(v.tick) {
+		if at, _ := g.stages[i].opensAt(v, v.firing); at.After(v.tick) {
 			next = soonest(next, at)
 		}
 	}
-	switch schedule := g.epoch.core.schedule; {
+	switch schedule := g.run.dispatcher.schedule; {
 	case next.IsZero():
 	case next.After(time.Now()):
-		schedule.pushEarlier(&g.nextStage, next)
+		schedule.pushEarlier(&g.stageSlot, next)
 	default:
-		schedule.advance(&g.slot, next)
+		schedule.advance(&g.tickSlot, next)
 	}
 }
 
@@ -195,7 +195,7 @@ type undelivered struct {
 // startFallbackTimer records that some node is trying to send the due message. The timer starts
 // before the wait for a permit, not at the first failure, because a hung receiver takes minutes to
 // fail and uses up its permits. A message that only some recipients missed counts as delivered.
-func (d *delivery) noteTry(v *view, s *step) {
+func (d *delivery) startFallbackTimer(v *view, s *decision) {
 	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt {
 		return
 	}
@@ -207,7 +207,7 @@ func (d *delivery) noteTry(v *view, s *step) {
 		since = v.tick.Add(min(0, model.AtMillis(s.base.Failing).Sub(v.now)))
 	}
 	d.undelivered.Store(&undelivered{since, s.last})
-	d.group.awaitStages()
+	d.group.scheduleStages()
 }
 
 // unreachedSince returns the monotonic time since which the group's message has failed to reach
@@ -219,7 +219,7 @@ func (g *group) unreachedSince(receiver string) (since time.Time) {
 			continue
 		}
 		u := d.undelivered.Load()
-		if u == nil || u.last != d.known().Stamp {
+		if u == nil || u.last != d.knownEntry().Stamp {
 			return time.Time{}
 		}
 		since = later(since, u.since)

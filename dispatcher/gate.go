@@ -14,46 +14,46 @@ import (
 
 // situation returns the view as NeedsUpdate wants it for this delivery.
 func (d *destination) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
-	s := v.situation(d.to.SendResolved(), ignoreTimeouts, base)
+	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
 	s = d.withoutOutdated(v, s, base)
-	s = d.gated(v, d.forwarded(v, s, base), base)
+	s = d.gate(v, d.withForwarded(v, s, base), base)
 	if ends := d.mutedEnds(s, base); len(ends) > 0 {
 		s.Resolved, s.EndedMuted, s.exempt = s.Resolved.Union(ends), s.EndedMuted.Minus(ends), ends
 	}
 	return s
 }
 
-// gated applies the gate of a further receiver or of a ping. A closed gate holds back new
+// gate applies the gate of a further receiver or of a ping. A closed gate holds back new
 // alerts and repeats. It never holds back the end of an alert that the receiver knows of; only
 // keptOpen does.
-func (d *destination) gated(v *view, s Situation, base *model.Entry) Situation {
-	if d.group.closes != nil {
-		return d.keptOpen(v, d.closing(v, s, base))
+func (d *destination) gate(v *view, s Situation, base *model.Entry) Situation {
+	if d.group.closer != nil {
+		return d.keepIncidentOpen(v, d.gateCloser(v, s, base))
 	}
 	if d.stage != nil {
 		s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
 	}
-	if !d.gateOpen(v, s.Firing) {
-		news := s.Firing.Minus(base.Must)
-		s.Firing, s.Muted, s.Acked = s.Firing.Minus(news), s.Muted.Union(news), true
+	if !d.isGateOpen(v, s.Firing) {
+		added := s.Firing.Minus(base.Must)
+		s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true
 	}
-	return d.keptOpen(v, s)
+	return d.keepIncidentOpen(v, s)
 }
 
-func (d *destination) gateOpen(v *view, firing model.AlertSet) bool {
+func (d *destination) isGateOpen(v *view, firing model.AlertSet) bool {
 	switch {
 	case d.stage != nil:
-		at, _ := d.stage.opens(v, firing)
+		at, _ := d.stage.opensAt(v, firing)
 		return !at.IsZero() && !at.After(v.tick)
 	case d.group.ping != nil:
-		return d.group.epoch.pingHeld(d.group.ping) == ""
+		return d.group.run.pingHoldReason(d.group.ping) == ""
 	default:
 		return true
 	}
 }
 
 // restrictTo returns n with only the firing and resolved alerts of s.
-func (n narrowed) only(s Situation) narrowed {
+func (n rechecked) restrictTo(s Situation) rechecked {
 	if len(s.Firing)+len(s.Resolved) == len(n.alerts) {
 		return n
 	}
@@ -68,8 +68,8 @@ func (n narrowed) only(s Situation) narrowed {
 const escalationAnnotation = "escalation"
 
 // annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
-func (s *Stage) explain(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
-	at, why := s.opens(v, firing)
+func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
+	at, why := s.opensAt(v, firing)
 	if at.IsZero() || at.After(v.tick) {
 		return
 	}
@@ -92,34 +92,34 @@ const pingFailures = 5
 
 // startPings creates a hidden group for each ping. The ping alert is not in the store, so it is not
 // listed and cannot be resolved.
-func (e *epoch) startPings() {
-	now := e.core.opts.Now()
+func (run *configRun) startPings() {
+	now := run.dispatcher.opts.Now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": model.PingName}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": "Tocsin works. Page somebody when these messages stop."})
 	a.StartsAt, a.UpdatedAt = alert.Nanos(now), alert.Nanos(now)
-	for _, p := range e.setup.Extensions.Pings {
+	for _, p := range run.setup.Extensions.Pings {
 		rt := route.NewDirect(model.PingName, p.Receiver)
 		rt.GroupInterval = p.Every / pingTicks
 		rt.RepeatInterval = p.Every - rt.GroupInterval
-		g := newGroup(e, rt, a.Labels)
+		g := newGroup(run, rt, a.Labels)
 		g.ping = &p
 		g.insert(alert.NewRecord(a))
-		e.pings = append(e.pings, g)
-		e.core.schedule.push(&g.slot, time.Now())
+		run.pings = append(run.pings, g)
+		run.dispatcher.schedule.push(&g.tickSlot, time.Now())
 	}
 }
 
 // pingHoldReason returns why the ping is suppressed, or "" if it is sent.
-func (e *epoch) pingHeld(p *config.Ping) string {
+func (run *configRun) pingHoldReason(p *config.Ping) string {
 	for _, name := range p.Heard {
-		if e.core.heartbeats.Lost(name) {
+		if run.dispatcher.heartbeats.Lost(name) {
 			return "heartbeat " + name + " is lost"
 		}
 	}
 	if len(p.Delivers) == 0 {
 		return ""
 	}
-	groups := e.list()
+	groups := run.listGroups()
 	for _, receiver := range p.Delivers {
 		if slices.ContainsFunc(groups, func(g *group) bool {
 			since := g.unreachedSince(receiver)
@@ -133,15 +133,15 @@ func (e *epoch) pingHeld(p *config.Ping) string {
 
 // Pings returns the status of each ping, in the order of the configuration.
 func (d *Dispatcher) Pings() []model.Ping {
-	e := d.reading()
-	if e == nil {
+	run := d.readyRun()
+	if run == nil {
 		return nil
 	}
 	var all []model.Ping
-	for _, g := range e.pings {
-		p := model.Ping{Receiver: g.ping.Receiver, Every: model.Seconds(g.ping.Every.Seconds()), Held: e.pingHeld(g.ping)}
+	for _, g := range run.pings {
+		p := model.Ping{Receiver: g.ping.Receiver, Every: model.Seconds(g.ping.Every.Seconds()), Held: run.pingHoldReason(g.ping)}
 		for _, to := range g.direct {
-			known := to.known()
+			known := to.knownEntry()
 			p.Last, p.Failing = model.At(later(p.Last.Time, model.AtMillis(known.Stamp).Time)), p.Failing || known.Attempt > 0
 		}
 		all = append(all, p)

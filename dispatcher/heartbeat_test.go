@@ -175,7 +175,7 @@ func TestNewNodeDoesNotResolveALoss(t *testing.T) {
 			r.beats(minute, "Watchdog job=eu")
 			r.until(6 * minute)
 			lost := *r.last().alerts[0].Alert
-			n := r.add(1, 2, func(o *dispatcher.Options) { o.InStep = func() bool { return false } })
+			n := r.add(1, 2, func(o *dispatcher.Options) { o.InSync = func() bool { return false } })
 			n.use(1, extended(beat))
 			n.Merge([]alert.Alert{lost})
 			r.until(6*minute + 3*sec)

@@ -17,11 +17,11 @@ import (
 
 // keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
 // that is still in use. The group retains these alerts and tries again at its next tick.
-func (d *destination) keptOpen(v *view, s Situation) Situation {
+func (d *destination) keepIncidentOpen(v *view, s Situation) Situation {
 	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.resolvesMuted() || !d.incidentInUse() {
 		return s
 	}
-	v.outdated.Store(true)
+	v.keepResolved.Store(true)
 	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
 	return s
 }
@@ -30,28 +30,28 @@ func (d *destination) keptOpen(v *view, s Situation) Situation {
 // incident. Live groups wait only for closers, so that they behave like Alertmanager's until the
 // configuration changes.
 func (d *destination) incidentInUse() bool {
-	g, e := d.group, d.group.epoch
+	g, run := d.group, d.group.run
 	shares := func(other *delivery) bool { return config.SameDestination(other.key.Integration, d.key.Integration) }
-	if all := e.closersByGroupKey.Load(); all != nil {
+	if all := run.closersByGroupKey.Load(); all != nil {
 		for _, c := range (*all)[g.key] {
-			if c == g || !shares(c.closes) {
+			if c == g || !shares(c.closer) {
 				continue
 			}
-			alerts := notified(new(e.core.known(c.closes.key)))
-			if g.closes == nil {
-				alerts = alerts.Minus(g.among(alerts)) // g's own view covers these
+			alerts := notifiedAlerts(new(run.dispatcher.knownEntry(c.closer.key)))
+			if g.closer == nil {
+				alerts = alerts.Minus(g.filterMembers(alerts)) // g's own view covers these
 			}
-			if e.core.anyFires(e.core.stored(alerts)) {
+			if run.dispatcher.anyFiring(run.dispatcher.storedRecords(alerts)) {
 				return true
 			}
 		}
 	}
-	if g.closes == nil {
+	if g.closer == nil {
 		return false
 	}
-	for rt := range e.setup.Routes.All() {
-		live := e.find(rt, g.id.labels)
-		if live != nil && live.key == g.key && slices.ContainsFunc(live.deliveries, shares) && e.core.anyFires(live.records()) {
+	for rt := range run.setup.Routes.All() {
+		live := run.findGroup(rt, g.id.labels)
+		if live != nil && live.key == g.key && slices.ContainsFunc(live.deliveries, shares) && run.dispatcher.anyFiring(live.records()) {
 			return true
 		}
 	}
@@ -60,8 +60,8 @@ func (d *destination) incidentInUse() bool {
 
 // anyFiring reports whether one of the alerts fires, or has merely timed out while this node cannot
 // trust timeouts.
-func (d *Dispatcher) anyFires(records []*alert.Record) bool {
-	now, ignoreTimeouts := d.opts.Now(), d.sources.ignoreTimeouts(d.mode(), time.Now())
+func (d *Dispatcher) anyFiring(records []*alert.Record) bool {
+	now, ignoreTimeouts := d.opts.Now(), d.liveness.ignoreTimeouts(d.mode(), time.Now())
 	return slices.ContainsFunc(records, func(r *alert.Record) bool {
 		a := r.Load()
 		return !a.Resolved(now) || ignoreTimeouts && a.EndsAt > a.UpdatedAt
@@ -71,7 +71,7 @@ func (d *Dispatcher) anyFires(records []*alert.Record) bool {
 // owesResolved reports whether alert h is a member, and the group's delivery to the receiver and
 // integration of key has yet to conclude a view in which h is resolved. Other deliveries do not
 // count, so a failing sibling integration cannot keep an incident open.
-func (g *group) owes(key model.DeliveryKey, h model.AlertHash) bool {
+func (g *group) owesResolved(key model.DeliveryKey, h model.AlertHash) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.members[h] != nil && slices.ContainsFunc(g.deliveries, func(d *delivery) bool {

@@ -20,7 +20,7 @@ func TestLeaseCoversWhatWasSentInIt(t *testing.T) {
 		}
 		time.Sleep(38 * time.Second)
 		for d, want := range map[time.Duration]bool{
-			0: true, 2 * time.Second: true, leaseTerm - time.Millisecond: true, leaseTerm: false, 39 * time.Second: false,
+			0: true, 2 * time.Second: true, leaseTTL - time.Millisecond: true, leaseTTL: false, 39 * time.Second: false,
 		} {
 			if got := l.covers(at(d)); got != want {
 				t.Errorf("sent after %v: %v", d, got)

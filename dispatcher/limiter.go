@@ -31,7 +31,7 @@ type sendLimiter struct {
 	lanes               map[laneKey]*lane
 	// shares counts the pooled permits of each receiver and each team.
 	shares   map[shareKey]*int
-	reserves map[shareKey]*[paces]int
+	reserves map[shareKey]*[numPaces]int
 	// waiting holds the lanes that have a queue, in the order in which they are served.
 	waiting []*lane
 }
@@ -49,20 +49,20 @@ const (
 	paceUnknown pace = iota
 	paceQuick
 	paceSlow
-	paces
+	numPaces
 )
 
 // lane is the limiter's state for one integration.
 type lane struct {
 	// receiver, team and reserve point into the limiter's maps. team is nil for the main file.
 	receiver, team *int
-	reserve        *[paces]int
+	reserve        *[numPaces]int
 	// used counts the integration's permits. own is 1 while its own permit is in use.
 	used, own int
 	queue     []*permit
 	pace      pace
 	// minTimeout is the minimum timeout of the next send, after a slow success.
-	deadline time.Duration
+	minTimeout time.Duration
 }
 
 // permit is the right of one delivery to claim and send, or its request for that right.
@@ -71,7 +71,7 @@ type permit struct {
 	// granted is called when the permit is granted. It must not block.
 	granted func()
 	// run is the configRun whose end removes the permit from the queue.
-	epoch *epoch
+	run *configRun
 	// dropped is called when the permit is removed from the queue.
 	dropped func()
 
@@ -83,7 +83,7 @@ type permit struct {
 func newSendLimiter(total int) *sendLimiter {
 	return &sendLimiter{
 		total: total, lanes: make(map[laneKey]*lane),
-		shares: make(map[shareKey]*int), reserves: make(map[shareKey]*[paces]int),
+		shares: make(map[shareKey]*int), reserves: make(map[shareKey]*[numPaces]int),
 	}
 }
 
@@ -92,7 +92,7 @@ func (l *sendLimiter) request(p *permit) {
 	l.mu.Lock()
 	n := l.laneOf(p.key)
 	p.lane = n
-	granted := len(n.queue) == 0 && l.take(p)
+	granted := len(n.queue) == 0 && l.tryAcquire(p)
 	if !granted {
 		if n.queue = append(n.queue, p); len(n.queue) == 1 {
 			l.waiting = append(l.waiting, n)
@@ -106,14 +106,14 @@ func (l *sendLimiter) request(p *permit) {
 
 // release returns a permit, and grants the queued permits that now fit.
 func (l *sendLimiter) release(p *permit) {
-	var room [2]*permit
-	next := room[:0]
+	var buf [2]*permit
+	next := buf[:0]
 	l.mu.Lock()
 	l.count(p, -1)
 	// At most two fit: the permit frees a place in the pool or in a reserve, and the new pace of
 	// its integration may open another.
-	for len(next) < cap(room) {
-		q := l.next()
+	for len(next) < cap(buf) {
+		q := l.grantNext()
 		if q == nil {
 			break
 		}
@@ -129,26 +129,26 @@ func (l *sendLimiter) release(p *permit) {
 func (l *sendLimiter) observe(p *permit, pace pace, deadline time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p.lane.pace, p.lane.deadline = pace, deadline
+	p.lane.pace, p.lane.minTimeout = pace, deadline
 }
 
 // minTimeout returns the timeout that observe last recorded for the integration of p.
-func (l *sendLimiter) deadline(p *permit) time.Duration {
+func (l *sendLimiter) minTimeout(p *permit) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return p.lane.deadline
+	return p.lane.minTimeout
 }
 
 // drop removes the permits of an ended run from the queues.
-func (l *sendLimiter) drop(e *epoch) {
+func (l *sendLimiter) drop(run *configRun) {
 	var out []*permit
 	l.mu.Lock()
 	l.waiting = slices.DeleteFunc(l.waiting, func(n *lane) bool {
 		n.queue = slices.DeleteFunc(n.queue, func(p *permit) bool {
-			if p.epoch == e {
+			if p.run == run {
 				out = append(out, p)
 			}
-			return p.epoch == e
+			return p.run == run
 		})
 		return len(n.queue) == 0
 	})
@@ -168,13 +168,13 @@ func (l *sendLimiter) prune(s *Setup) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	shares, reserves := make(map[shareKey]*int), make(map[shareKey]*[paces]int)
+	shares, reserves := make(map[shareKey]*int), make(map[shareKey]*[numPaces]int)
 	for key, n := range l.lanes {
 		if !keep[key] && n.used == 0 && len(n.queue) == 0 {
 			delete(l.lanes, key)
 			continue
 		}
-		shares[shareKey{receiver: key.receiver}], reserves[key.reserve()] = n.receiver, n.reserve
+		shares[shareKey{receiver: key.receiver}], reserves[key.reserveKey()] = n.receiver, n.reserve
 		if n.team != nil {
 			shares[shareKey{team: key.team}] = n.team
 		}
@@ -192,7 +192,7 @@ func (s *Setup) laneKey(receiver, identity string) laneKey {
 }
 
 // reserveKey returns the key of the reserves that the integration may use.
-func (k laneKey) reserve() shareKey {
+func (k laneKey) reserveKey() shareKey {
 	if k.team != "" {
 		return shareKey{team: k.team}
 	}
@@ -204,7 +204,7 @@ func (k laneKey) reserve() shareKey {
 func (l *sendLimiter) laneOf(key laneKey) *lane {
 	n := l.lanes[key]
 	if n == nil {
-		n = &lane{receiver: counter(l.shares, shareKey{receiver: key.receiver}), reserve: counter(l.reserves, key.reserve())}
+		n = &lane{receiver: counter(l.shares, shareKey{receiver: key.receiver}), reserve: counter(l.reserves, key.reserveKey())}
 		if key.team != "" {
 			n.team = counter(l.shares, shareKey{team: key.team})
 		}
@@ -221,25 +221,25 @@ func counter[T any](all map[shareKey]*T, key shareKey) *T {
 }
 
 // fraction returns 1/n of the common pool, and at least 1.
-func (l *sendLimiter) part(n int) int { return max(1, l.total/n) }
+func (l *sendLimiter) fraction(n int) int { return max(1, l.total/n) }
 
 // tryAcquire counts p as granted if the limits allow it. The caller must hold l.mu.
-func (l *sendLimiter) take(p *permit) bool {
+func (l *sendLimiter) tryAcquire(p *permit) bool {
 	n := p.lane
 	pool, fewSends := l.total, 1
 	switch n.pace {
 	case paceSlow:
-		pool = l.part(2)
+		pool = l.fraction(2)
 	case paceQuick:
-		fewSends = l.part(128)
+		fewSends = l.fraction(128)
 	}
 	switch {
-	case n.used >= l.part(4):
+	case n.used >= l.fraction(4):
 		return false
-	case l.pooled < pool && *n.receiver < l.part(2) && (n.team == nil || *n.team < l.part(4) && l.teams < l.part(2)):
+	case l.pooled < pool && *n.receiver < l.fraction(2) && (n.team == nil || *n.team < l.fraction(4) && l.teams < l.fraction(2)):
 	case n.team == nil && n.pace != paceSlow && n.used == 0:
 		p.reserve = &n.own
-	case n.used < fewSends && n.reserve[n.pace] < l.part(64):
+	case n.used < fewSends && n.reserve[n.pace] < l.fraction(64):
 		p.reserve = &n.reserve[n.pace]
 	default:
 		return false
@@ -267,10 +267,10 @@ func (l *sendLimiter) count(p *permit, delta int) {
 
 // grantNext grants and returns the oldest permit of the first waiting lane that the limits allow,
 // or nil. That lane moves to the end, so that integrations take turns. The caller must hold l.mu.
-func (l *sendLimiter) next() *permit {
+func (l *sendLimiter) grantNext() *permit {
 	for i, n := range l.waiting {
 		p := n.queue[0]
-		if !l.take(p) {
+		if !l.tryAcquire(p) {
 			continue
 		}
 		n.queue[0], n.queue = nil, n.queue[1:]

@@ -10,10 +10,10 @@ import (
 // and the others move up in their order.
 func TestLineOfAnEpochThatIsOver(t *testing.T) {
 	l := newSendLimiter(4) // one for each integration
-	over, next := &epoch{}, &epoch{}
+	over, next := &configRun{}, &configRun{}
 	var got []string
-	line := func(of *epoch, what string) *permit {
-		n := &permit{key: laneKey{receiver: "hook"}, epoch: of}
+	line := func(of *configRun, what string) *permit {
+		n := &permit{key: laneKey{receiver: "hook"}, run: of}
 		n.granted = func() { got = append(got, what+" starts") }
 		n.dropped = func() { got = append(got, what+" quits") }
 		l.request(n)
@@ -75,7 +75,7 @@ func TestHungReceiversLeaveRoom(t *testing.T) {
 		"one team":          func(n int) laneKey { return laneKey{"db", fmt.Sprint("db/r", n), "webhook/1"} },
 		"ten teams":         func(n int) laneKey { return laneKey{fmt.Sprint("t", n%10), fmt.Sprint("t/r", n), "webhook/1"} },
 	} {
-		l := newSendLimiter(DefaultMaxSends)
+		l := newSendLimiter(defaultMaxSends)
 		var granted []*permit
 		request := func(key laneKey) *permit {
 			p := &permit{key: key}
@@ -93,7 +93,7 @@ func TestHungReceiversLeaveRoom(t *testing.T) {
 				own++
 			}
 		}
-		if n := l.inUse(); n > DefaultMaxSends+8+own {
+		if n := l.inUse(); n > defaultMaxSends+8+own {
 			t.Errorf("%s: %d sends are in flight", name, n)
 		}
 		others := []laneKey{{"", "oncall", "webhook/1"}, {"", "r", "pagerduty/1"}, {"web", "web/r", "webhook/1"}}
@@ -115,13 +115,13 @@ func TestHungReceiversLeaveRoom(t *testing.T) {
 
 func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 	t.Parallel()
-	l := newSendLimiter(DefaultMaxSends)
+	l := newSendLimiter(defaultMaxSends)
 	for n := range 1000 {
 		p := &permit{key: laneKey{receiver: fmt.Sprint(n % 10)}, granted: func() {}}
 		l.request(p)
 		l.observe(p, paceSlow, 0)
 	}
-	if n := l.inUse(); n != DefaultMaxSends/2 {
+	if n := l.inUse(); n != defaultMaxSends/2 {
 		t.Errorf("%d sends to slow integrations are in flight", n)
 	}
 }
@@ -131,7 +131,7 @@ func TestSlowIntegrationsLeaveHalfOfThePool(t *testing.T) {
 func TestHungReceiversOfOneType(t *testing.T) {
 	t.Parallel()
 	for _, before := range []pace{paceUnknown, paceQuick} {
-		l := newSendLimiter(DefaultMaxSends)
+		l := newSendLimiter(defaultMaxSends)
 		var granted []*permit
 		request := func(receiver string) *permit {
 			p := &permit{key: laneKey{"", receiver, "webhook/1"}}
@@ -160,7 +160,7 @@ func TestHungReceiversOfOneType(t *testing.T) {
 		for _, p := range hung {
 			l.release(p)
 		}
-		if n := l.inUse(); n != DefaultMaxSends/2+8 {
+		if n := l.inUse(); n != defaultMaxSends/2+8 {
 			t.Errorf("pace %d: %d sends are in flight", before, n)
 		}
 	}

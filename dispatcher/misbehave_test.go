@@ -244,11 +244,11 @@ func misbehave(r *rig, s subject, m *misbehaviour, secretFile string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	setup := dispatcher.SetupOf(c, nil)
+	setup := dispatcher.NewSetup(c, nil)
 	other := &timed{Integration: setup.Receivers["other"][0]}
 	subjectIntegration := &timed{Integration: setup.Receivers["r"][0]}
 	setup.Receivers["other"][0], setup.Receivers["r"][0] = other, subjectIntegration
-	if err := r.nodes[0].Use(setup); err != nil {
+	if err := r.nodes[0].ApplySetup(setup); err != nil {
 		t.Fatal(err)
 	}
 	if m.change != nil {
@@ -326,7 +326,7 @@ func (i *timed) Send(ctx context.Context, m *notify.Message) notify.Result {
 	return res
 }
 
-func (i *timed) Failed(reason string) {
+func (i *timed) CountFailure(reason string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.failed = append(i.failed, reason)

@@ -25,7 +25,7 @@ import (
 
 // scanInterval is how often the ledger is scanned for former keys. A reload scans at once; the
 // periodic scan finds entries and alerts that arrive later.
-const scanEvery = 30 * time.Second
+const scanInterval = 30 * time.Second
 
 // Audience identifies a group independently of its route's matchers, so it is stable when they are
 // edited.
@@ -58,7 +58,7 @@ func HasLeft(tree *route.Tree, labels alert.Labels, key model.DeliveryKey) bool 
 
 // notifiedAlerts returns the alerts that the receiver may know as firing, including those of a live
 // claim.
-func notified(e *model.Entry) model.AlertSet {
+func notifiedAlerts(e *model.Entry) model.AlertSet {
 	all := e.Must.Union(e.Maybe)
 	if e.Claim != nil {
 		all = all.Union(e.Claim.Firing)
@@ -67,16 +67,16 @@ func notified(e *model.Entry) model.AlertSet {
 }
 
 // knownEntry returns what the receiver knows according to the ledger, the overlays and the outbox.
-func (d *Dispatcher) known(key model.DeliveryKey) model.Entry {
+func (d *Dispatcher) knownEntry(key model.DeliveryKey) model.Entry {
 	e := model.Entry{Key: key}
 	if l, ok := d.opts.Ledger.Entry(key); ok {
 		e = *l
 	}
-	return ledger.WithOverlays(d.sends.withArrived(e), d.opts.Overlay.Overlays(key))
+	return ledger.WithOverlays(d.sends.withDelivered(e), d.opts.Overlay.Overlays(key))
 }
 
 // storedRecords returns the records of the alerts that are in the store.
-func (d *Dispatcher) stored(alerts model.AlertSet) []*alert.Record {
+func (d *Dispatcher) storedRecords(alerts model.AlertSet) []*alert.Record {
 	var records []*alert.Record
 	for _, h := range alerts {
 		if r, ok := d.opts.Store.Get(h); ok {
@@ -88,15 +88,15 @@ func (d *Dispatcher) stored(alerts model.AlertSet) []*alert.Record {
 
 // scanLedger finds the open entries whose alerts have, or may have, left their group, and updates
 // formerKeys and closers. The caller must hold Dispatcher.applyMu.
-func (e *epoch) scan() {
+func (run *configRun) scanLedger() {
 	live := make(map[model.DeliveryKey]*group)
-	for _, g := range e.list() {
-		live[g.name()] = g
+	for _, g := range run.listGroups() {
+		live[g.baseKey()] = g
 	}
 	formers := make(map[Audience][]string)
 	closing := make(map[model.DeliveryKey][]*alert.Record)
-	for entry := range e.core.opts.Entries() {
-		alerts := notified(entry)
+	for entry := range run.dispatcher.opts.Entries() {
+		alerts := notifiedAlerts(entry)
 		if len(alerts) == 0 || entry.Key.Group == model.PingGroup {
 			continue
 		}
@@ -104,21 +104,21 @@ func (e *epoch) scan() {
 		name.Receiver, name.Group = entry.Key.Routed()
 		// Removing an escalation or a fallback moves the alerts away from its receiver, too.
 		dropped := name.Receiver != entry.Key.Receiver &&
-			!slices.ContainsFunc(e.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
+			!slices.ContainsFunc(run.stages[name.Receiver], func(s Stage) bool { return s.Receiver == entry.Key.Receiver })
 		// So does a change of identity, which happens when a twin of the integration is added or
 		// removed.
-		dropped = dropped || e.setup.Extensions.ResolvesMuted(entry.Key) && !e.setup.has(entry.Key.Receiver, entry.Key.Integration) &&
-			twinsOf(entry.Key.Integration, e.setup.Receivers[entry.Key.Receiver]) != nil
-		if g := live[name]; g != nil && !dropped && !g.continues && len(g.among(alerts)) == len(alerts) {
+		dropped = dropped || run.setup.Extensions.ResolvesMuted(entry.Key) && !run.setup.hasIntegration(entry.Key.Receiver, entry.Key.Integration) &&
+			findTwins(entry.Key.Integration, run.setup.Receivers[entry.Key.Receiver]) != nil
+		if g := live[name]; g != nil && !dropped && !g.continuesKey && len(g.filterMembers(alerts)) == len(alerts) {
 			continue
 		}
 		to := AudienceOf(entry.Key)
 		if !slices.Contains(formers[to], name.Group) {
 			formers[to] = append(formers[to], name.Group)
 		}
-		records := e.core.stored(alerts)
+		records := run.dispatcher.storedRecords(alerts)
 		if slices.ContainsFunc(records, func(r *alert.Record) bool {
-			return dropped || HasLeft(e.setup.Routes, r.Load().Labels, entry.Key) || e.displaced(r.Load(), entry.Key, live[name])
+			return dropped || HasLeft(run.setup.Routes, r.Load().Labels, entry.Key) || run.isDisplaced(r.Load(), entry.Key, live[name])
 		}) {
 			closing[entry.Key] = records
 		}
@@ -126,29 +126,29 @@ func (e *epoch) scan() {
 	for keys := range maps.Values(formers) {
 		slices.Sort(keys)
 	}
-	e.formers.Store(&formers)
-	e.keepClosers(closing)
+	run.formerKeys.Store(&formers)
+	run.syncClosers(closing)
 }
 
 // isDisplaced reports whether an alert of an incident went to an overflow group instead of usual,
 // the group of key. usual may be nil. The caller must hold Dispatcher.applyMu.
-func (e *epoch) displaced(a *alert.Alert, key model.DeliveryKey, usual *group) bool {
-	has := func(g *group) bool { return g != nil && len(g.among(model.AlertSet{a.Hash})) > 0 }
-	if has(usual) || !e.setup.Extensions.ResolvesMuted(key) {
+func (run *configRun) isDisplaced(a *alert.Alert, key model.DeliveryKey, usual *group) bool {
+	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{a.Hash})) > 0 }
+	if has(usual) || !run.setup.Extensions.ResolvesMuted(key) {
 		return false
 	}
 	// The overflow group may drop the resolved alert before the closer has succeeded.
-	return e.closers[key] != nil || slices.ContainsFunc(e.setup.Routes.Match(a.Labels), func(rt *route.Route) bool {
-		team := e.allowances[rt]
-		return team != nil && (has(e.find(rt, overflowLabels.Hash())) || has(e.find(team.top, overflowLabels.Hash())))
+	return run.closers[key] != nil || slices.ContainsFunc(run.setup.Routes.Match(a.Labels), func(rt *route.Route) bool {
+		team := run.allowances[rt]
+		return team != nil && (has(run.findGroup(rt, overflowLabels.Hash())) || has(run.findGroup(team.top, overflowLabels.Hash())))
 	})
 }
 
 // scanLedger makes the current run scan the ledger, unless the run is being replaced.
-func (d *Dispatcher) scan() {
-	if d.applying.TryLock() {
-		defer d.applying.Unlock()
-		d.current.Load().scan()
+func (d *Dispatcher) scanLedger() {
+	if d.applyMu.TryLock() {
+		defer d.applyMu.Unlock()
+		d.current.Load().scanLedger()
 	}
 }
 
@@ -158,17 +158,17 @@ func (g *group) audience() Audience { return Audience{g.route.Receiver, g.id.lab
 // caller must not modify the slice.
 func (g *group) formerKeys() []string {
 	var keys []string
-	if all := g.epoch.formers.Load(); all != nil && g.ping == nil && g.closes == nil {
+	if all := g.run.formerKeys.Load(); all != nil && g.ping == nil && g.closer == nil {
 		keys = (*all)[g.audience()]
 	}
-	if g.previous != "" && !slices.Contains(keys, g.previous) {
-		keys = append(slices.Clip(keys), g.previous)
+	if g.previousKey != "" && !slices.Contains(keys, g.previousKey) {
+		keys = append(slices.Clip(keys), g.previousKey)
 	}
 	return keys
 }
 
 // keyUnder returns the key that the delivery would have if its group had this ledger key.
-func (d *destination) under(group string) model.DeliveryKey {
+func (d *destination) keyUnder(group string) model.DeliveryKey {
 	key := model.DeliveryKey{Group: group, Receiver: d.group.route.Receiver, Integration: d.key.Integration}
 	if d.stage != nil {
 		return key.Further(d.stage.Receiver)
@@ -180,7 +180,7 @@ func (d *destination) under(group string) model.DeliveryKey {
 func (g *group) notifiedUnder(key string) model.AlertSet {
 	var all model.AlertSet
 	for _, d := range g.deliveries {
-		all = all.Union(notified(new(g.withoutImported(g.epoch.core.known(d.under(key))))))
+		all = all.Union(notifiedAlerts(new(g.withoutImported(g.run.dispatcher.knownEntry(d.keyUnder(key))))))
 	}
 	return all
 }
@@ -189,14 +189,14 @@ func (g *group) notifiedUnder(key string) model.AlertSet {
 // alerts were notified only under a former key that it can continue.
 func (g *group) currentKey() string {
 	formers := g.formerKeys()
-	if len(formers) == 0 && !g.continues {
+	if len(formers) == 0 && !g.continuesKey {
 		return g.ledgerKey
 	}
 	own := g.route.LedgerKey(g.labels)
-	if len(g.among(g.notifiedUnder(own))) > 0 {
+	if len(g.filterMembers(g.notifiedUnder(own))) > 0 {
 		return own
 	}
-	if g.continues && g.canContinue(g.ledgerKey) {
+	if g.continuesKey && g.canContinue(g.ledgerKey) {
 		return g.ledgerKey
 	}
 	for _, key := range formers {
@@ -210,17 +210,17 @@ func (g *group) currentKey() string {
 // canContinue reports whether the group has alerts that were notified under key, and no other
 // group could use that key (I2).
 func (g *group) canContinue(key string) bool {
-	e, alerts := g.epoch, g.notifiedUnder(key)
-	if len(g.among(alerts)) == 0 {
+	run, alerts := g.run, g.notifiedUnder(key)
+	if len(g.filterMembers(alerts)) == 0 {
 		return false
 	}
-	for _, r := range e.core.stored(alerts) {
-		if slices.ContainsFunc(g.audience().routes(e.setup.Routes, r.Load()), func(rt *route.Route) bool { return rt != g.route }) {
+	for _, r := range run.dispatcher.storedRecords(alerts) {
+		if slices.ContainsFunc(g.audience().routes(run.setup.Routes, r.Load()), func(rt *route.Route) bool { return rt != g.route }) {
 			return false
 		}
 	}
-	for rt := range e.setup.Routes.All() {
-		if rt.Receiver == g.route.Receiver && strings.HasPrefix(key, rt.Key) && rt.LedgerKey(g.labels) == key && e.find(rt, g.id.labels) != nil {
+	for rt := range run.setup.Routes.All() {
+		if rt.Receiver == g.route.Receiver && strings.HasPrefix(key, rt.Key) && rt.LedgerKey(g.labels) == key && run.findGroup(rt, g.id.labels) != nil {
 			return false
 		}
 	}
@@ -228,28 +228,28 @@ func (g *group) canContinue(key string) bool {
 }
 
 // findGroup returns the group of rt with this hash of labels, or nil.
-func (e *epoch) find(rt *route.Route, labels model.AlertHash) *group {
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	return e.groups[groupID{rt.Idx, labels}]
+func (run *configRun) findGroup(rt *route.Route, labels model.AlertHash) *group {
+	run.mu.RLock()
+	defer run.mu.RUnlock()
+	return run.groups[groupID{rt.Idx, labels}]
 }
 
 // rekey replaces the group with one that has another ledger key and ticks at once.
 func (g *group) rekey(key string) {
-	e := g.epoch
-	next := newGroupUnder(e, g.route, g.labels, key)
-	next.previous, next.rebuilt, next.armed = g.ledgerKey, true, true
-	next.continues = key != g.route.LedgerKey(g.labels)
+	run := g.run
+	next := newGroupWithKey(run, g.route, g.labels, key)
+	next.previousKey, next.rebuilt, next.scheduled = g.ledgerKey, true, true
+	next.continuesKey = key != g.route.LedgerKey(g.labels)
 	next.unacked.Store(g.unacked.Load())
 	g.mu.Lock()
-	e.mu.Lock()
-	replaced := !g.dead && !e.over
+	run.mu.Lock()
+	replaced := !g.dead && !run.closed
 	if replaced {
-		next.members, next.begun, g.members, g.dead = g.members, g.begun, nil, true
-		e.groups[g.id] = next
-		e.core.schedule.push(&next.slot, time.Now())
+		next.members, next.hasTicked, g.members, g.dead = g.members, g.hasTicked, nil, true
+		run.groups[g.id] = next
+		run.dispatcher.schedule.push(&next.tickSlot, time.Now())
 	}
-	e.mu.Unlock()
+	run.mu.Unlock()
 	g.mu.Unlock()
 	if replaced {
 		g.retire()
@@ -260,12 +260,12 @@ func (g *group) rekey(key string) {
 func (g *group) retire() {
 	g.retired.Store(true)
 	g.close()
-	for _, s := range []*slot{&g.slot, &g.unblock, &g.nextStage} {
-		g.epoch.core.schedule.remove(s)
+	for _, s := range []*slot{&g.tickSlot, &g.unblockSlot, &g.stageSlot} {
+		g.run.dispatcher.schedule.remove(s)
 	}
-	g.epoch.blockers.set(g, nil, nil)
+	g.run.blockers.set(g, nil, nil)
 	for _, d := range g.deliveries {
-		d.entryChanged()
+		d.wakeAsync()
 	}
 }
 
@@ -296,7 +296,7 @@ func (d *destination) withInherited(v *view, base model.Entry) model.Entry {
 		if key == g.ledgerKey || d.forwards() {
 			continue
 		}
-		former := g.epoch.core.known(d.under(key))
+		former := g.run.dispatcher.knownEntry(d.keyUnder(key))
 		// ended holds the alerts that are resolved under the former key, or that its closer will
 		// resolve.
 		ended := former.Resolved
@@ -309,7 +309,7 @@ func (d *destination) withInherited(v *view, base model.Entry) model.Entry {
 		for _, h := range former.Must.Intersect(v.firing.Union(v.resolved)) {
 			alerts = append(alerts, v.find(h).alert)
 		}
-		base = Inherit(base, &former, g.epoch.setup.Routes, alerts)
+		base = Inherit(base, &former, g.run.setup.Routes, alerts)
 	}
 	return base
 }

@@ -34,7 +34,7 @@ type Options struct {
 	// Node is this node's ID.
 	Node model.NodeID
 	// BootCount grows with each start of this node. It is the Epoch of the node's overlays.
-	Epoch uint64
+	BootCount uint64
 	// Outbox records sends across restarts. Claims returns the entries that have a live claim in
 	// this node's applied state.
 	Outbox Outbox
@@ -44,19 +44,19 @@ type Options struct {
 	Entries func() iter.Seq[*model.Entry]
 	// IsPermanent reports whether a Ledger error is a rejection, which a retry cannot change. If it
 	// is nil, no error is permanent.
-	Final func(error) bool
+	IsPermanent func(error) bool
 	// IsBehind reports whether a Ledger error means that the cluster committed the request, but
 	// this node has not applied it yet. If it is nil, no error means that.
-	Behind func(error) bool
+	IsBehind func(error) bool
 	// InSync reports whether this node's alerts are in sync with its peers'. While they are not, an
 	// alert that merely timed out is not notified as resolved. It must not block. If it is nil, the
 	// node is always in sync.
-	InStep func() bool
+	InSync func() bool
 	// ClusterID returns the cluster's ID, which is part of every delivery ID. It is called for each
 	// send. If it is nil, the ID is empty.
-	Cluster func() model.ClusterID
+	ClusterID func() model.ClusterID
 	// StartTime is when the process started. It defaults to the time of New.
-	Started time.Time
+	StartTime time.Time
 	// StartDelay pauses notifications after StartTime, so that inhibiting alerts and the peers'
 	// alerts can arrive first. It is Alertmanager's --dispatch.start-delay.
 	StartDelay time.Duration
@@ -69,7 +69,7 @@ type Options struct {
 	// Events records events. It may be nil.
 	Events *event.Recorder
 	// History records the state changes of alerts. It may be nil.
-	Changes *event.History
+	History *event.History
 	// GroupKeyInMetrics adds the label group_key to alertmanager_alerts.
 	GroupKeyInMetrics bool
 	// Now is the wall clock, and defaults to time.Now. Timers do not use it.
@@ -80,40 +80,40 @@ type Options struct {
 
 // Defaults for Options.
 const (
-	DefaultPeerTimeout = 15 * time.Second
-	DefaultMaxSends    = 512
+	defaultPeerTimeout = 15 * time.Second
+	defaultMaxSends    = 512
 )
 
-func (o *Options) fill() {
+func (o *Options) setDefaults() {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
 	if o.Entries == nil {
 		o.Entries = func() iter.Seq[*model.Entry] { return func(func(*model.Entry) bool) {} }
 	}
-	if o.Final == nil {
-		o.Final = func(error) bool { return false }
+	if o.IsPermanent == nil {
+		o.IsPermanent = func(error) bool { return false }
 	}
-	if o.Behind == nil {
-		o.Behind = func(error) bool { return false }
+	if o.IsBehind == nil {
+		o.IsBehind = func(error) bool { return false }
 	}
-	if o.InStep == nil {
-		o.InStep = func() bool { return true }
+	if o.InSync == nil {
+		o.InSync = func() bool { return true }
 	}
 	if o.Acks == nil {
 		o.Acks = noAcks{}
 	}
-	if o.Cluster == nil {
-		o.Cluster = func() model.ClusterID { return "" }
+	if o.ClusterID == nil {
+		o.ClusterID = func() model.ClusterID { return "" }
 	}
-	if o.Started.IsZero() {
-		o.Started = o.Now()
+	if o.StartTime.IsZero() {
+		o.StartTime = o.Now()
 	}
 	if o.PeerTimeout <= 0 {
-		o.PeerTimeout = DefaultPeerTimeout
+		o.PeerTimeout = defaultPeerTimeout
 	}
 	if o.MaxSends <= 0 {
-		o.MaxSends = DefaultMaxSends
+		o.MaxSends = defaultMaxSends
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -149,25 +149,25 @@ type Integration interface {
 	// is abandoned.
 	Send(ctx context.Context, m *notify.Message) notify.Result
 	// CountNotification counts a notification, once for all its attempts.
-	Begun()
+	CountNotification()
 	// CountFailure counts a failed notification. reason is one of notify.Reasons.
-	Failed(reason string)
+	CountFailure(reason string)
 }
 
 // NewSetup returns the Setup for c. Notifications are counted in metrics, which may be nil.
-func SetupOf(c *config.Config, metrics *notify.Metrics) Setup {
+func NewSetup(c *config.Config, metrics *notify.Metrics) Setup {
 	s := Setup{
 		Rev: c.Rev, Routes: c.Routes, InhibitRules: c.InhibitRules, Intervals: c.Intervals,
 		Template: c.Template, Extensions: c.Extensions, Receivers: make(map[string][]Integration, len(c.Receivers)),
 	}
 	for name, r := range c.Receivers {
 		for _, i := range r.Integrations {
-			s.Receivers[name] = append(s.Receivers[name], integration{i, metrics})
+			s.Receivers[name] = append(s.Receivers[name], meteredIntegration{i, metrics})
 		}
 	}
 	s.Unrouted = func(receiver string) (all []Integration) {
 		for _, i := range c.Integrations(receiver) {
-			all = append(all, integration{i, metrics})
+			all = append(all, meteredIntegration{i, metrics})
 		}
 		return all
 	}
@@ -175,16 +175,18 @@ func SetupOf(c *config.Config, metrics *notify.Metrics) Setup {
 }
 
 // meteredIntegration adapts a notify.Integration to Integration, and counts its notifications.
-type integration struct {
+type meteredIntegration struct {
 	*notify.Integration
 	metrics *notify.Metrics
 }
 
-// Begun implements Integration.
-func (i integration) Begun() { i.metrics.CountNotification(i.Integration) }
+// CountNotification implements Integration.
+func (i meteredIntegration) CountNotification() { i.metrics.CountNotification(i.Integration) }
 
-// Failed implements Integration.
-func (i integration) Failed(reason string) { i.metrics.CountFailure(i.Integration, reason) }
+// CountFailure implements Integration.
+func (i meteredIntegration) CountFailure(reason string) {
+	i.metrics.CountFailure(i.Integration, reason)
+}
 
 // Ledger is the replicated record of what each receiver knows, and of which node is about to send.
 // It must be safe for concurrent use. Entry and Watch read this node's applied state and do not

@@ -32,35 +32,35 @@ const partnerTimeout = 5 * time.Second
 // IsShared reports whether partner clusters send for key on each other's behalf. Pings and
 // forwarding are not shared: each cluster sends its own pings, and forwarding an alert twice is
 // harmless.
-func Shared(key model.DeliveryKey) bool {
+func IsShared(key model.DeliveryKey) bool {
 	return key.Group != model.PingGroup && !notify.IsForward(key.Integration)
 }
 
 // isShared reports whether a partner may send on behalf of this delivery.
-func (d *destination) shared() bool {
-	return d.group.epoch.setup.Extensions.Partner != nil && Shared(d.key)
+func (d *destination) isShared() bool {
+	return d.group.run.setup.Extensions.Partner != nil && IsShared(d.key)
 }
 
 // partnerSendsFirst reports whether the group's home is the partner cluster.
-func (d *destination) away() bool {
-	return d.shared() && !d.group.epoch.setup.Extensions.Partner.Home.Match(d.group.labels)
+func (d *destination) partnerSendsFirst() bool {
+	return d.isShared() && !d.group.run.setup.Extensions.Partner.Home.Match(d.group.labels)
 }
 
 // partnerDeadline returns until when what is due waits for the partner; zero if it does not.
 func (d *delivery) partnerDeadline(base *model.Entry) time.Time {
-	if !d.shared() {
+	if !d.isShared() {
 		return time.Time{}
 	}
-	partner := d.group.epoch.core.opts.Partner
+	partner := d.group.run.dispatcher.opts.Partner
 	heard, ever := partner.Heard()
 	var until time.Time
-	if d.away() {
+	if d.partnerSendsFirst() {
 		d.retry.leftSince = cmp.Or(d.retry.leftSince, time.Now())
 		due := d.retry.leftSince
 		if base.Open() && !partner.Failing(d.key) {
 			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
-		until = earlier(due, heard).Add(d.group.epoch.setup.Extensions.Partner.After)
+		until = earlier(due, heard).Add(d.group.run.setup.Extensions.Partner.After)
 	}
 	if !ever {
 		until = later(until, heard.Add(partnerTimeout))
@@ -76,7 +76,7 @@ func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bo
 		return false
 	}
 	m.sendFrom = later(m.sendFrom, until)
-	d.count(!until.After(now))
+	d.setPending(!until.After(now))
 	return until.After(now)
 }
 
@@ -84,10 +84,10 @@ func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bo
 // alert in Must that started after the last known message has resolved in between, and the partner
 // may have notified that. An alert that is resolved by now may have been notified as firing.
 func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
-	if !d.away() {
+	if !d.partnerSendsFirst() {
 		return base
 	}
-	core := d.group.epoch.core
+	core := d.group.run.dispatcher
 	heard, _ := core.opts.Partner.Heard()
 	if time.Since(heard) < partnerTimeout {
 		return base
@@ -100,7 +100,7 @@ func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
 		case millis(began) <= base.Stamp || began.After(v.now):
 		case v.firing.Has(h) && base.Must.Has(h):
 			resolved = append(resolved, h)
-		case v.resolved.Has(h) && d.to.SendResolved() && d.stage == nil && began.Before(lost):
+		case v.resolved.Has(h) && d.integration.SendResolved() && d.stage == nil && began.Before(lost):
 			firing = append(firing, h)
 		}
 	}
@@ -111,10 +111,10 @@ func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
 // message, which the partner sent while this cluster was down (I17). The next post from Prometheus
 // releases them.
 func (d *destination) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
-	if !d.shared() {
+	if !d.isShared() {
 		return s
 	}
-	started := d.group.epoch.core.opts.Started
+	started := d.group.run.dispatcher.opts.StartTime
 	var outdated model.AlertSet
 	for _, h := range s.Firing.Intersect(base.Resolved).Union(s.Resolved.Intersect(base.Must)) {
 		a := v.find(h)
@@ -142,38 +142,38 @@ type PartnerOutlook struct {
 }
 
 func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
-	if !d.shared() {
+	if !d.isShared() {
 		return PartnerOutlook{}
 	}
-	p := d.group.epoch.setup.Extensions.Partner
-	o := PartnerOutlook{Name: p.Name, After: p.After, SendsNext: d.away() && !d.pending.Load() && !d.group.epoch.core.TakenOver()}
-	o.Due = o.SendsNext && d.latest() != nil
+	p := d.group.run.setup.Extensions.Partner
+	o := PartnerOutlook{Name: p.Name, After: p.After, SendsNext: d.partnerSendsFirst() && !d.pending.Load() && !d.group.run.dispatcher.HasTakenOver()}
+	o.Due = o.SendsNext && d.beginDecision() != nil
 	o.SentLast = len(base.Branches) == 1 && base.Branches[0].Origin.IsPartner()
 	return o
 }
 
 // HasTakenOver reports whether the partner has been unreachable for so long that no notification
 // waits for it.
-func (d *Dispatcher) TakenOver() bool {
-	e := d.current.Load()
-	if e == nil || e.setup.Extensions.Partner == nil {
+func (d *Dispatcher) HasTakenOver() bool {
+	run := d.current.Load()
+	if run == nil || run.setup.Extensions.Partner == nil {
 		return false
 	}
 	heard, _ := d.opts.Partner.Heard()
-	return time.Since(heard) >= e.setup.Extensions.Partner.After
+	return time.Since(heard) >= run.setup.Extensions.Partner.After
 }
 
 // SharedGroups returns the labels of the groups that either partner may notify, split into those
 // whose home is this cluster and those whose home is the partner.
 func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
-	e := d.current.Load()
-	if e == nil {
+	run := d.current.Load()
+	if run == nil {
 		return nil, nil
 	}
-	for _, g := range e.list() {
+	for _, g := range run.listGroups() {
 		switch {
-		case len(g.deliveries) == 0 || !g.deliveries[0].shared():
-		case g.deliveries[0].away():
+		case len(g.deliveries) == 0 || !g.deliveries[0].isShared():
+		case g.deliveries[0].partnerSendsFirst():
 			away = append(away, g.labels)
 		default:
 			home = append(home, g.labels)
@@ -191,8 +191,8 @@ func (d *destination) forwards() bool { return notify.IsForward(d.key.Integratio
 
 // forwardTTL returns how long forwarded alerts fire at the target, or 0 if the delivery does not
 // forward.
-func (d *destination) forwardValid() time.Duration {
-	if f, ok := d.to.(interface{ Valid() time.Duration }); ok {
+func (d *destination) forwardTTL() time.Duration {
+	if f, ok := d.integration.(interface{ Valid() time.Duration }); ok {
 		return f.Valid()
 	}
 	return 0
@@ -210,7 +210,7 @@ func (d *destination) atTarget(base *model.Entry) model.AlertSet {
 
 // withForwarded adds to s the muted alerts that the target has, as firing or resolved. An
 // acknowledgment does not stop the refreshes.
-func (d *destination) forwarded(v *view, s Situation, base *model.Entry) Situation {
+func (d *destination) withForwarded(v *view, s Situation, base *model.Entry) Situation {
 	if !d.forwards() {
 		return s
 	}
@@ -234,7 +234,9 @@ const maxHops = 5
 
 // pathName returns this cluster's name in a forwarding path. A node without a cluster uses its own
 // ID.
-func (d *Dispatcher) pathName() string { return cmp.Or(string(d.opts.Cluster()), string(d.opts.Node)) }
+func (d *Dispatcher) pathName() string {
+	return cmp.Or(string(d.opts.ClusterID()), string(d.opts.Node))
+}
 
 // markPaths appends this cluster to the path of forwarded alerts, and removes the path from all
 // other alerts.
@@ -248,7 +250,7 @@ func (d *destination) markPaths(alerts []notify.MessageAlert) {
 		annotations := a.Annotations.Map()
 		delete(annotations, alert.PathAnnotation)
 		if d.forwards() {
-			annotations[alert.PathAnnotation] = strings.TrimPrefix(path+","+d.group.epoch.core.pathName(), ",")
+			annotations[alert.PathAnnotation] = strings.TrimPrefix(path+","+d.group.run.dispatcher.pathName(), ",")
 		}
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a

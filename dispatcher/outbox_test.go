@@ -75,7 +75,7 @@ func (b *box) with(r *rig) (options, *slot) {
 	s := &slot{box: b}
 	return func(o *dispatcher.Options) {
 		o.Outbox = s
-		o.Final = func(err error) bool { return errors.Is(err, errTooLarge) }
+		o.IsPermanent = func(err error) bool { return errors.Is(err, errTooLarge) }
 	}, s
 }
 

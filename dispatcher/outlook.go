@@ -21,18 +21,18 @@ type Outlook struct {
 	Last     time.Time
 	Notified bool
 	// Known holds the alerts that the receiver certainly knows as firing.
-	Told model.AlertSet
+	Known model.AlertSet
 	// Partner describes the role of the partner cluster.
 	Partner PartnerOutlook
 	// ForwardTTL is how long forwarded alerts fire at the target, or 0 if the integration does not
 	// forward.
-	Valid time.Duration
+	ForwardTTL time.Duration
 	// Failures counts the failed attempts since Last. If Sending is set, Node has been sending
 	// since SendingSince, without a result yet.
-	Failures int
-	Sending  bool
-	Node     model.NodeID
-	Began    time.Time
+	Failures     int
+	Sending      bool
+	Node         model.NodeID
+	SendingSince time.Time
 	// Next is when the next message is due, or zero if none will be. Reason is its reason.
 	Next   time.Time
 	Reason model.Reason
@@ -46,7 +46,7 @@ func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
 	if v.group == nil || len(v.group.direct) == 0 {
 		return nil
 	}
-	return d.forecast(v).ofStage(nil)
+	return d.newForecast(v).stageOutlooks(nil)
 }
 
 // Escalation is the outlook for one stage of a group.
@@ -62,40 +62,40 @@ func (d *Dispatcher) Escalations(v *GroupView) []Escalation {
 	if v.group == nil || len(v.group.stages) == 0 {
 		return nil
 	}
-	f := d.forecast(v)
+	f := d.newForecast(v)
 	next := f.viewAt(f.tick)
 	f.unacked = v.group.unackedAt(next)
 	next.unacked = f.unacked
 	all := make([]Escalation, len(v.group.stages))
 	for i := range all {
 		s := &v.group.stages[i]
-		all[i].Stage, f.opens = *s, time.Time{}
-		if at, why := s.opens(next, next.firing); !at.IsZero() {
-			all[i].Trigger, f.opens = &why, f.now.Add(max(0, at.Sub(f.began)))
+		all[i].Stage, f.stageOpens = *s, time.Time{}
+		if at, why := s.opensAt(next, next.firing); !at.IsZero() {
+			all[i].Trigger, f.stageOpens = &why, f.now.Add(max(0, at.Sub(f.monoNow)))
 		}
-		all[i].Outlooks = f.ofStage(s)
+		all[i].Outlooks = f.stageOutlooks(s)
 	}
 	return all
 }
 
-func (d *Dispatcher) forecast(v *GroupView) *forecast {
+func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 	g := v.group
-	f := &forecast{group: g, records: g.records(), now: d.opts.Now(), began: time.Now()}
-	f.tick, f.asOf = f.now, d.sources.asOf(v.mode, f.now)
-	if at, ok := d.schedule.due(&g.slot); ok {
+	f := &forecast{group: g, records: g.records(), now: d.opts.Now(), monoNow: time.Now()}
+	f.tick, f.asOf = f.now, d.liveness.asOf(v.mode, f.now)
+	if at, ok := d.schedule.due(&g.tickSlot); ok {
 		f.tick = later(f.now, f.now.Add(time.Until(at)))
 	}
 	return f
 }
 
 // stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
-func (f *forecast) ofStage(s *Stage) (all []Outlook) {
-	held := f.group.epoch.core.HeldUntil()
+func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
+	held := f.group.run.dispatcher.PausedUntil()
 	for _, to := range f.group.deliveries {
 		if to.stage != s {
 			continue
 		}
-		o := f.of(to)
+		o := f.outlook(to)
 		if !o.Next.IsZero() {
 			o.Next = later(o.Next, held)
 		}
@@ -113,46 +113,46 @@ type forecast struct {
 	// now and tick, the group's next tick, are wall-clock times.
 	now, tick time.Time
 	// monoNow is now on the monotonic clock.
-	began time.Time
+	monoNow time.Time
 	// unacked holds the escalation timers at the next tick. stageOpens is when the current stage
 	// opens.
-	unacked unacked
-	opens   time.Time
+	unacked    unacked
+	stageOpens time.Time
 	// asOf is the time at which timeouts and inhibition are evaluated.
 	asOf time.Time
 	// views caches the results of viewAt.
 	views []*view
 }
 
-func (f *forecast) of(d *delivery) Outlook {
-	base := d.group.withoutImported(d.known())
+func (f *forecast) outlook(d *delivery) Outlook {
+	base := d.group.withoutImported(d.knownEntry())
 	if len(d.group.formerKeys()) > 0 {
 		base = d.withInherited(f.viewAt(f.now), base)
 	}
 	o := Outlook{
 		Integration: d.key.Integration, Key: d.key, Notified: len(base.Must) > 0,
-		Told: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, Valid: d.forwardValid(), Partner: d.partnerOutlook(&base),
+		Known: base.Must, Failures: int(base.Attempt), Sending: base.Claim != nil, ForwardTTL: d.forwardTTL(), Partner: d.partnerOutlook(&base),
 	}
 	if o.Sending {
-		o.Node, o.Began = base.Claim.Node, model.AtMillis(base.Claim.GrantedStamp).Time
-	} else if began, ok := d.group.epoch.core.lasting.of(d); ok { // without a quorum there is no claim
-		o.Sending, o.Node, o.Began = true, d.group.epoch.core.opts.Node, f.now.Add(began.Sub(f.began))
+		o.Node, o.SendingSince = base.Claim.Node, model.AtMillis(base.Claim.GrantedStamp).Time
+	} else if began, ok := d.group.run.dispatcher.longSends.startOf(d); ok { // without a quorum there is no claim
+		o.Sending, o.Node, o.SendingSince = true, d.group.run.dispatcher.opts.Node, f.now.Add(began.Sub(f.monoNow))
 	}
 	if base.Stamp > 0 {
 		o.Last = time.UnixMilli(int64(base.Stamp)).UTC()
 	}
 	if d.limited.Load() {
-		o.Limit = d.budget.limit
+		o.Limit = d.rateLimiter.limit
 		return o
 	}
 	if d.pending.Load() || o.Partner.Due {
-		if o.Reason = f.reason(d, &base, f.now); o.Reason != model.ReasonNone {
+		if o.Reason = f.reasonAt(d, &base, f.now); o.Reason != model.ReasonNone {
 			o.Next = later(f.now, time.UnixMilli(int64(base.NotBefore)))
 			return o
 		}
 	}
-	for _, at := range f.moments(&base) {
-		if o.Reason = f.reason(d, &base, at); o.Reason != model.ReasonNone {
+	for _, at := range f.candidateTimes(&base) {
+		if o.Reason = f.reasonAt(d, &base, at); o.Reason != model.ReasonNone {
 			o.Next = at
 			return o
 		}
@@ -161,7 +161,7 @@ func (f *forecast) of(d *delivery) Outlook {
 }
 
 // reasonAt returns why a message would be due at a tick at the given time.
-func (f *forecast) reason(d *delivery, base *model.Entry, at time.Time) model.Reason {
+func (f *forecast) reasonAt(d *delivery, base *model.Entry, at time.Time) model.Reason {
 	v := f.viewAt(at)
 	s := d.situation(v, false, base)
 	s.Now = millis(at)
@@ -178,31 +178,31 @@ func (f *forecast) viewAt(at time.Time) *view {
 			return v
 		}
 	}
-	m := f.group.epoch.muterAsOf(f.group.route, at, f.asOf)
-	m.quiet = true
-	v := f.group.newView(f.records, f.began.Add(at.Sub(f.now)), m)
+	m := f.group.run.newMuterAsOf(f.group.route, at, f.asOf)
+	m.dryRun = true
+	v := f.group.newView(f.records, f.monoNow.Add(at.Sub(f.now)), m)
 	v.unacked = f.unacked
 	f.views = append(f.views, v)
 	return v
 }
 
 // candidateTimes returns the times at which a message may become due, in ascending order.
-func (f *forecast) moments(base *model.Entry) []time.Time {
+func (f *forecast) candidateTimes(base *model.Entry) []time.Time {
 	rt := f.group.route
 	repeat := time.UnixMilli(int64(base.Stamp)).Add(rt.RepeatInterval + time.Millisecond)
-	all := []time.Time{f.open(f.tick), f.open(f.tickFrom(repeat))}
+	all := []time.Time{f.unmutedFrom(f.tick), f.unmutedFrom(f.tickFrom(repeat))}
 	if len(base.Must) == 0 {
-		all = append(all, f.opens)
+		all = append(all, f.stageOpens)
 	}
 	v := f.viewAt(f.now)
 	if end := v.ackedUntil(v.firing); !end.IsZero() {
-		all = append(all, f.open(f.tickFrom(later(end, repeat))))
+		all = append(all, f.unmutedFrom(f.tickFrom(later(end, repeat))))
 	}
-	silences := f.group.epoch.core.opts.Silences
+	silences := f.group.run.dispatcher.opts.Silences
 	for b := range v.blockers() {
 		if b.silence != "" {
 			end := silences.EndsAt(b.silence)
-			all = append(all, f.open(earlier(end.Add(rt.GroupWait), f.tickFrom(end))))
+			all = append(all, f.unmutedFrom(earlier(end.Add(rt.GroupWait), f.tickFrom(end))))
 		}
 	}
 	all = slices.DeleteFunc(all, time.Time.IsZero)
@@ -222,8 +222,8 @@ func (f *forecast) tickFrom(at time.Time) time.Time {
 
 // unmutedFrom returns the first time at or after at when the route's time intervals do not mute it,
 // or the zero time if that is more than a week away.
-func (f *forecast) open(at time.Time) time.Time {
-	until, ok := f.group.epoch.openFrom(f.group.route, at, week)
+func (f *forecast) unmutedFrom(at time.Time) time.Time {
+	until, ok := f.group.run.nextUnmuted(f.group.route, at, week)
 	if !ok {
 		return time.Time{}
 	}
@@ -234,15 +234,15 @@ const week = 7 * 24 * time.Hour
 
 // MutingIntervals returns the time intervals that mute the groups of rt now, and when they stop
 // doing so. until is zero if that is more than a week away.
-func (d *Dispatcher) Muted(rt *route.Route) (by []string, until time.Time) {
-	e := d.reading()
-	if e == nil || rt == nil {
+func (d *Dispatcher) MutingIntervals(rt *route.Route) (by []string, until time.Time) {
+	run := d.readyRun()
+	if run == nil || rt == nil {
 		return nil, time.Time{}
 	}
-	why, by := e.hours(rt, d.opts.Now())
+	why, by := run.mutingIntervals(rt, d.opts.Now())
 	if why == notMuted {
 		return nil, time.Time{}
 	}
-	until, _ = e.openFrom(rt, d.opts.Now(), week)
+	until, _ = run.nextUnmuted(rt, d.opts.Now(), week)
 	return by, until
 }

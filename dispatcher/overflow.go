@@ -74,7 +74,7 @@ type allowance struct {
 }
 
 // remaining returns the unused bytes. It is negative if the allowance is exceeded.
-func (a *allowance) left() int {
+func (a *allowance) remaining() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return min(baseAllowance+allowancePerAlert*len(a.groupsOf), maxAllowance) - a.used
@@ -100,7 +100,7 @@ func newAllowances(s *Setup) map[*route.Route]*allowance {
 
 // charge adds bytes, which may be negative, to the allowance of the group's team, if it has one.
 func (g *group) charge(bytes int) {
-	if a := g.epoch.allowances[g.route]; a != nil {
+	if a := g.run.allowances[g.route]; a != nil {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.used += bytes
@@ -109,7 +109,7 @@ func (g *group) charge(bytes int) {
 
 // chargeMember charges for an alert that joins the group (n is 1) or leaves it (n is -1).
 func (g *group) chargeMember(h model.AlertHash, n int) {
-	if a := g.epoch.allowances[g.route]; a != nil {
+	if a := g.run.allowances[g.route]; a != nil {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.used += n * memberCost
@@ -133,47 +133,47 @@ func (g *group) cost() int {
 
 // overflowRoute returns the route whose overflow group must take a record that matches rt, or nil
 // if the record belongs in its usual group. a is the allowance of rt, or nil.
-func (e *epoch) overflow(a *allowance, rt *route.Route, r *alert.Record) *route.Route {
+func (run *configRun) overflowRoute(a *allowance, rt *route.Route, r *alert.Record) *route.Route {
 	if a == nil {
 		return nil
 	}
-	left := a.left()
+	left := a.remaining()
 	if left > 0 && a.overflowed.Load() == 0 {
 		return nil
 	}
-	has := func(g *group) bool { return g != nil && len(g.among(model.AlertSet{r.Load().Hash})) > 0 }
-	usual := e.find(rt, rt.GroupHash(r.Load().Labels))
+	has := func(g *group) bool { return g != nil && len(g.filterMembers(model.AlertSet{r.Load().Hash})) > 0 }
+	usual := run.findGroup(rt, rt.GroupHash(r.Load().Labels))
 	switch {
 	case has(usual):
 		return nil
-	case has(e.find(rt, overflowLabels.Hash())):
+	case has(run.findGroup(rt, overflowLabels.Hash())):
 		return rt
-	case has(e.find(a.top, overflowLabels.Hash())):
+	case has(run.findGroup(a.top, overflowLabels.Hash())):
 		return a.top
 	case left <= -overflowReserve:
 		rt = a.top
 	case left > 0 || usual != nil:
 		return nil
 	}
-	now := e.core.opts.Now()
+	now := run.dispatcher.opts.Now()
 	a.last.Store(&now)
 	a.first.CompareAndSwap(nil, &now)
-	e.core.metrics.overflowed.Inc()
+	run.dispatcher.metrics.overflowed.Inc()
 	if a.overflowed.Add(1) == 1 {
-		e.core.opts.Logger.Warn("Team has too many groups; using overflow groups for further alerts", "team", a.team)
+		run.dispatcher.opts.Logger.Warn("Team has too many groups; using overflow groups for further alerts", "team", a.team)
 	}
 	return rt
 }
 
 // Overflows describes the teams that have an overflow group now, sorted by name.
 func (d *Dispatcher) Overflows() []model.Loss {
-	e := d.current.Load()
-	if e == nil {
+	run := d.current.Load()
+	if run == nil {
 		return nil
 	}
 	var teams []*allowance
-	for rt, a := range e.allowances {
-		if a.overflowed.Load() > 0 && e.find(rt, overflowLabels.Hash()) != nil && !slices.Contains(teams, a) {
+	for rt, a := range run.allowances {
+		if a.overflowed.Load() > 0 && run.findGroup(rt, overflowLabels.Hash()) != nil && !slices.Contains(teams, a) {
 			teams = append(teams, a)
 		}
 	}

@@ -27,7 +27,7 @@ type quorumState struct {
 	// unansweredSince is when claims started to time out, whether or not a leader was known; a
 	// response resets it. lastProbe is when a probe last started or a claim last timed out.
 	// lastTimeout and lastResponse are the times of the last timeout and response.
-	unansweredSince, lastProbe, lastTimeout, lastAnswer time.Time
+	unansweredSince, lastProbe, lastTimeout, lastResponse time.Time
 	// interruptedSince is the start of the first claim that a quorum loss interrupted; a response
 	// resets it. interruptedBy is the time of the last loss that interrupted a claim.
 	interruptedSince, interruptedBy time.Time
@@ -48,12 +48,12 @@ type mode struct {
 	gracePeriod time.Duration
 	// quorumReturned is set if the node is still degraded, but has a quorum again under which no
 	// claim has timed out.
-	returned bool
+	quorumReturned bool
 	// stable is set if the quorum has been held for long enough to respond to a claim.
 	stable bool
 	// peersSend is set if this node has no quorum, but other nodes have both a quorum and this
 	// node's alerts. They notify, and this node does not.
-	othersSend bool
+	peersSend bool
 	// isolated is set if this node cannot reach any other voter, or could not until recently.
 	isolated bool
 }
@@ -64,8 +64,8 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 	defer s.mu.Unlock()
 	s.update(q, now)
 	m := mode{
-		othersSend:  !q.Held && q.Elsewhere,
-		gracePeriod: s.gracePeriod(q), isolated: !s.lastIsolated.IsZero() && now.Sub(s.lastIsolated) < isolationMemory,
+		peersSend:   !q.Held && q.Elsewhere,
+		gracePeriod: s.gracePeriod(q), isolated: !s.lastIsolated.IsZero() && now.Sub(s.lastIsolated) < isolationTTL,
 		stable: !s.heldSince.IsZero() && now.Sub(s.heldSince) >= claimTimeout,
 	}
 	since := s.lostAt
@@ -73,7 +73,7 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 		since = s.unansweredSince
 	}
 	if since.IsZero() {
-		if m.stable || !s.lastAnswer.Before(s.heldSince) {
+		if m.stable || !s.lastResponse.Before(s.heldSince) {
 			s.setSending(false, q)
 		}
 		return m
@@ -84,7 +84,7 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 		// The leader has not responded yet. Keep claiming during the grace period.
 		return m
 	}
-	m.degraded, m.returned = true, q.Held && s.lastTimeout.Before(s.heldSince)
+	m.degraded, m.quorumReturned = true, q.Held && s.lastTimeout.Before(s.heldSince)
 	if !now.Before(m.sendFrom) {
 		s.setSending(true, q)
 	}
@@ -93,7 +93,7 @@ func (s *quorumState) mode(q model.Quorum, now time.Time) mode {
 
 // healDelay is how long a cluster needs after a partition heals before it responds to claims. It
 // covers reconnecting, an election and a heartbeat.
-const healTime = 2500 * time.Millisecond
+const healDelay = 2500 * time.Millisecond
 
 // gracePeriod returns how long notifications are paused after the quorum is lost. It covers the
 // peer timeout, because other nodes may still have a quorum and notify: gossip needs up to ten
@@ -102,14 +102,14 @@ const healTime = 2500 * time.Millisecond
 // waits too, because it may have lost its Raft log.
 func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {
 	if q.Voters != 1 {
-		return max(claimTimeout, s.peerTimeout+healTime)
+		return max(claimTimeout, s.peerTimeout+healDelay)
 	}
 	return claimTimeout
 }
 
 // isolationTTL is how long a node still counts as isolated after it has reached a peer, because
 // their alerts may not be in sync yet.
-const isolationMemory = 15 * time.Second
+const isolationTTL = 15 * time.Second
 
 // update records whether there is a quorum. Each loss gets its own grace period, even if update was
 // not called in between, because peers may have sent while the quorum was back. Claim timeouts are
@@ -118,7 +118,7 @@ const isolationMemory = 15 * time.Second
 func (s *quorumState) update(q model.Quorum, now time.Time) {
 	if !q.Held {
 		s.heldSince = time.Time{}
-		if at := now.Add(-s.age(q.LostAt.Time)); s.lostAt.IsZero() || at.Sub(s.lostAt) > sameLoss {
+		if at := now.Add(-s.age(q.LostAt.Time)); s.lostAt.IsZero() || at.Sub(s.lostAt) > sameLossTolerance {
 			s.lostAt = at
 		}
 		if q.Elsewhere {
@@ -142,7 +142,7 @@ func (s *quorumState) update(q model.Quorum, now time.Time) {
 }
 
 // sameLossTolerance is how much two values of LostAt may differ and still describe the same loss.
-const sameLoss = 100 * time.Millisecond
+const sameLossTolerance = 100 * time.Millisecond
 
 // age returns the time since the wall-clock time at, clamped to between zero and one hour.
 func (s *quorumState) age(at time.Time) time.Duration {
@@ -169,7 +169,7 @@ func (s *quorumState) setSending(degraded bool, q model.Quorum) {
 }
 
 // markDegradedSend records that a message is about to be sent without a quorum.
-func (s *quorumState) sendsDegraded(q model.Quorum) {
+func (s *quorumState) markDegradedSend(q model.Quorum) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.setSending(true, q)
@@ -187,7 +187,7 @@ func (s *quorumState) degradedSince() time.Time {
 func (s *quorumState) claimTimedOut(began time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.timedOut(began)
+	s.recordTimeout(began)
 }
 
 // claimInterrupted records that a claim proposed at began got no response because the quorum was
@@ -198,20 +198,20 @@ func (s *quorumState) claimInterrupted(began time.Time, q model.Quorum) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	loss := now.Add(-s.age(q.LostAt.Time))
-	another, late := loss.Sub(s.interruptedBy) > sameLoss, loss.Sub(s.interruptedBy) > s.gracePeriod(q)
+	another, late := loss.Sub(s.interruptedBy) > sameLossTolerance, loss.Sub(s.interruptedBy) > s.gracePeriod(q)
 	s.interruptedBy = loss
 	switch {
 	case !s.unansweredSince.IsZero():
-		s.timedOut(began)
+		s.recordTimeout(began)
 	case s.interruptedSince.IsZero() || late:
 		s.interruptedSince, s.lastTimeout = began, now
 	case another:
-		s.timedOut(s.interruptedSince)
+		s.recordTimeout(s.interruptedSince)
 	}
 }
 
 // recordTimeout records that claims have timed out since the given time. The caller must hold s.mu.
-func (s *quorumState) timedOut(since time.Time) {
+func (s *quorumState) recordTimeout(since time.Time) {
 	if s.unansweredSince.IsZero() {
 		s.unansweredSince = since
 	}
@@ -223,7 +223,7 @@ func (s *quorumState) timedOut(since time.Time) {
 func (s *quorumState) claimAnswered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unansweredSince, s.interruptedSince, s.lastAnswer = time.Time{}, time.Time{}, time.Now()
+	s.unansweredSince, s.interruptedSince, s.lastResponse = time.Time{}, time.Time{}, time.Now()
 }
 
 // mayProbe reports whether a probe is due. While claims time out, one claim per claimTimeout is
@@ -231,21 +231,21 @@ func (s *quorumState) claimAnswered() {
 func (s *quorumState) mayProbe(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.probeIsDue(now)
+	return s.isProbeDue(now)
 }
 
 // startProbe is like mayProbe, but returns true for only one caller, which must then claim.
 func (s *quorumState) startProbe(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.probeIsDue(now) {
+	if !s.isProbeDue(now) {
 		return false
 	}
 	s.lastProbe = now
 	return true
 }
 
-func (s *quorumState) probeIsDue(now time.Time) bool {
+func (s *quorumState) isProbeDue(now time.Time) bool {
 	return s.lostAt.IsZero() && !s.unansweredSince.IsZero() && now.Sub(s.lastProbe) >= claimTimeout
 }
 
@@ -262,14 +262,14 @@ type sourceLiveness struct {
 	outOfSyncSince atomic.Int64
 }
 
-func newSourceLiveness(inStep func() bool, started time.Time) *sourceLiveness {
-	l := &sourceLiveness{inSync: inStep, started: time.Now()}
+func newSourceLiveness(inSync func() bool, started time.Time) *sourceLiveness {
+	l := &sourceLiveness{inSync: inSync, started: time.Now()}
 	l.lastPost.Store(started.UnixNano())
 	return l
 }
 
 // recordPost records that a Prometheus has posted alerts.
-func (l *sourceLiveness) posted(wall time.Time) { l.lastPost.Store(wall.UnixNano()) }
+func (l *sourceLiveness) recordPost(wall time.Time) { l.lastPost.Store(wall.UnixNano()) }
 
 // syncTimeout is how long a node with a quorum may take to get its alerts in sync. After that the
 // alert exchange is considered broken, and timeouts count again.

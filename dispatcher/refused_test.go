@@ -12,7 +12,7 @@ import (
 )
 
 func isTooLarge(o *dispatcher.Options) {
-	o.Final = func(err error) bool { return errors.Is(err, errTooLarge) }
+	o.IsPermanent = func(err error) bool { return errors.Is(err, errTooLarge) }
 }
 
 // A claim that is refused for good is not repeated for ever: the message goes

@@ -129,7 +129,7 @@ func (r *retryState) forgetTimeouts() { r.firstTimeout, r.starvedFrom = time.Tim
 // quorum starts a new grace period with each loss, and could delay it for ever otherwise.
 func (r *retryState) limitWait(m mode, now time.Time) mode {
 	switch {
-	case m.stable || m.othersSend:
+	case m.stable || m.peersSend:
 		r.waitingSince = time.Time{}
 	case m.degraded && r.waitingSince.IsZero():
 		r.waitingSince = now
@@ -159,14 +159,14 @@ func (r *retryState) tooEarly(reason model.Reason, until time.Time) {
 
 // repeatTooEarly reports whether the only thing due is a repeat, and the ledger has denied
 // it as too early. The delivery does not wait for it: the next tick checks again.
-func (r *retryState) repeatTooEarly(s *step, now time.Time) bool {
+func (r *retryState) repeatTooEarly(s *decision, now time.Time) bool {
 	return s.reason == model.ReasonRepeat && r.tooEarlyReason == model.ReasonRepeat && r.rev == s.entry.Rev && now.Before(r.tooEarlyUntil)
 }
 
 // notBefore returns the earliest time for the next try. The entry's NotBefore is a time by
 // another node's clock, so it delays a try by no more than the group interval, or the
 // longest back-off, after it was first read.
-func (r *retryState) notBefore(s *step, interval time.Duration, wall time.Time) time.Time {
+func (r *retryState) notBefore(s *decision, interval time.Duration, wall time.Time) time.Time {
 	if s.reason == model.ReasonNone {
 		return r.pausedUntil
 	}

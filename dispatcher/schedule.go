@@ -11,8 +11,8 @@ import (
 // once. All times are monotonic.
 type schedule struct {
 	// notBefore is the end of the start delay. No slot fires before it.
-	gate time.Time
-	wake chan struct{}
+	notBefore time.Time
+	wake      chan struct{}
 
 	mu    sync.Mutex
 	slots slotHeap
@@ -23,7 +23,7 @@ type slot struct {
 	// fire is called by a worker when the slot is due. It must not block for long.
 	fire func()
 	// run is the configRun whose end drops the slot, or nil.
-	epoch *epoch
+	run *configRun
 	// owner selects the team queue that fires the slot. If it is nil, the shared workers do.
 	owner *ownership
 
@@ -32,8 +32,8 @@ type slot struct {
 	index int
 }
 
-func newSchedule(gate time.Time) *schedule {
-	return &schedule{gate: gate, wake: make(chan struct{}, 1)}
+func newSchedule(notBefore time.Time) *schedule {
+	return &schedule{notBefore: notBefore, wake: make(chan struct{}, 1)}
 }
 
 // push schedules s for at, replacing any earlier or later time.
@@ -48,7 +48,7 @@ func (q *schedule) push(s *slot, at time.Time) {
 	first := s.index == 1
 	q.mu.Unlock()
 	if first {
-		poke(q.wake)
+		trySignal(q.wake)
 	}
 }
 
@@ -73,7 +73,7 @@ func (q *schedule) advance(s *slot, at time.Time) {
 	}
 	q.mu.Unlock()
 	if early {
-		poke(q.wake)
+		trySignal(q.wake)
 	}
 }
 
@@ -81,7 +81,7 @@ func (q *schedule) advance(s *slot, at time.Time) {
 func (q *schedule) due(s *slot) (at time.Time, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return later(s.at, q.gate), s.index > 0
+	return later(s.at, q.notBefore), s.index > 0
 }
 
 // remove removes s, if it is scheduled.
@@ -94,12 +94,12 @@ func (q *schedule) remove(s *slot) {
 }
 
 // drop removes all slots of a run.
-func (q *schedule) drop(of *epoch) {
+func (q *schedule) drop(run *configRun) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	kept := q.slots[:0]
 	for _, s := range q.slots {
-		if s.epoch == of {
+		if s.run == run {
 			s.index = 0
 			continue
 		}
@@ -122,8 +122,8 @@ func (q *schedule) pop(now time.Time) (s *slot, wait time.Duration) {
 		return nil, forever
 	}
 	at := q.slots[0].at
-	if at.Before(q.gate) {
-		at = q.gate
+	if at.Before(q.notBefore) {
+		at = q.notBefore
 	}
 	if wait := at.Sub(now); wait > 0 {
 		return nil, wait
@@ -160,7 +160,7 @@ func (q *schedule) run(ctx context.Context, workers chan<- *slot) {
 }
 
 // trySignal sends on c, which has a buffer of one, unless a signal is already pending.
-func poke(c chan<- struct{}) {
+func trySignal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

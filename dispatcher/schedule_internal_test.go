@@ -14,7 +14,7 @@ func TestScheduleOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Now()
 		q := newSchedule(now.Add(-time.Hour))
-		epochs := []*epoch{{}, {}}
+		epochs := []*configRun{{}, {}}
 		want := map[*slot]time.Duration{}
 		var all []*slot
 		for range rapid.IntRange(0, 60).Draw(t, "n") {
@@ -31,12 +31,12 @@ func TestScheduleOrder(t *testing.T) {
 			case op == 2 && rapid.IntRange(0, 9).Draw(t, "drop") == 0:
 				q.drop(epochs[0])
 				for s := range want {
-					if s.epoch == epochs[0] {
+					if s.run == epochs[0] {
 						delete(want, s)
 					}
 				}
 			default:
-				s := &slot{epoch: rapid.SampledFrom(epochs).Draw(t, "of")}
+				s := &slot{run: rapid.SampledFrom(epochs).Draw(t, "of")}
 				at := time.Duration(rapid.IntRange(-50, 0).Draw(t, "at"))
 				q.push(s, now.Add(at))
 				all, want[s] = append(all, s), at

@@ -8,7 +8,7 @@ import (
 // workerPool runs functions on reused goroutines. It saves CPU in a burst, because every new
 // goroutine would have to grow its stack several times to send a request. It does not limit
 // concurrency; sendLimiter does.
-type senders struct {
+type workerPool struct {
 	idle    chan func() // closed by close
 	running sync.WaitGroup
 
@@ -17,12 +17,12 @@ type senders struct {
 }
 
 // workerIdleTimeout is how long a worker waits for another job before it exits.
-const senderIdle = time.Second
+const workerIdleTimeout = time.Second
 
-func newSenders() *senders { return &senders{idle: make(chan func())} }
+func newWorkerPool() *workerPool { return &workerPool{idle: make(chan func())} }
 
 // start runs f on an idle worker or a new one. It returns false after close.
-func (s *senders) start(f func()) bool {
+func (s *workerPool) start(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
@@ -36,12 +36,12 @@ func (s *senders) start(f func()) bool {
 	return true
 }
 
-func (s *senders) run(f func()) {
-	timer := time.NewTimer(senderIdle)
+func (s *workerPool) run(f func()) {
+	timer := time.NewTimer(workerIdleTimeout)
 	defer timer.Stop()
 	for f != nil {
 		f()
-		timer.Reset(senderIdle)
+		timer.Reset(workerIdleTimeout)
 		select {
 		case f = <-s.idle:
 		case <-timer.C:
@@ -51,7 +51,7 @@ func (s *senders) run(f func()) {
 }
 
 // close makes each worker exit once it is idle. It is idempotent.
-func (s *senders) close() {
+func (s *workerPool) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopped {
@@ -61,7 +61,7 @@ func (s *senders) close() {
 }
 
 // stop closes the pool and waits for all workers.
-func (s *senders) stop() {
+func (s *workerPool) stop() {
 	s.close()
 	s.running.Wait()
 }

@@ -51,7 +51,7 @@ func (k *kept) list() iter.Seq[*model.Entry] {
 	return slices.Values(slices.Clone(k.claims))
 }
 
-func (k *kept) grant(u *send) {
+func (k *kept) grant(u *trackedSend) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.claims = append(k.claims, &model.Entry{Key: u.key, Claim: &model.Claim{Node: "n1", Token: u.token}})
@@ -64,18 +64,18 @@ func TestSweepReleasesWhatIsNotInUse(t *testing.T) {
 		k := &kept{}
 		core := &Dispatcher{quorum: &quorumState{}, opts: Options{
 			Node: "n1", Ledger: k, Peers: k, Outbox: k, Claims: k.list, Now: time.Now,
-			Cluster: func() model.ClusterID { return "c" }, Logger: slog.New(slog.DiscardHandler),
+			ClusterID: func() model.ClusterID { return "c" }, Logger: slog.New(slog.DiscardHandler),
 		}}
-		core.opts.fill()
-		s := newSends(core)
+		core.opts.setDefaults()
+		s := newSendTracker(core)
 		go s.run(t.Context())
 
-		inUse := s.propose(model.DeliveryKey{Group: "in use"})
-		late := s.propose(model.DeliveryKey{Group: "late"})
+		inUse := s.beginClaimed(model.DeliveryKey{Group: "in use"})
+		late := s.beginClaimed(model.DeliveryKey{Group: "late"})
 		s.end(late)
-		before := newSends(core).propose(model.DeliveryKey{Group: "before"})
+		before := newSendTracker(core).beginClaimed(model.DeliveryKey{Group: "before"})
 		time.Sleep(time.Hour)
-		for _, u := range []*send{inUse, late, before} {
+		for _, u := range []*trackedSend{inUse, late, before} {
 			k.grant(u)
 		}
 		time.Sleep(time.Minute)

@@ -77,7 +77,7 @@ func TestOutOfStepTellsNoTimeouts(t *testing.T) {
 			} else {
 				r.wants("51s hook resolved a")
 			}
-		}, func(o *dispatcher.Options) { o.InStep = func() bool { return !out.Load() } })
+		}, func(o *dispatcher.Options) { o.InSync = func() bool { return !out.Load() } })
 	}
 }
 
@@ -90,7 +90,7 @@ func TestOutOfStepTellsWhatWasSaid(t *testing.T) {
 		n.resolve("a")
 		r.until(time.Minute)
 		r.wants("1s hook firing a", "11s hook resolved a")
-	}, func(o *dispatcher.Options) { o.InStep = func() bool { return false } })
+	}, func(o *dispatcher.Options) { o.InSync = func() bool { return false } })
 }
 
 // An alert that was only not heard of again comes back between the tick and the

@@ -26,7 +26,7 @@ type stallClock struct {
 	// last is a recent reading in Unix nanoseconds, or 0 until start.
 	last atomic.Int64
 	// resumeMu is held while the store is updated.
-	resuming sync.Mutex
+	resumeMu sync.Mutex
 }
 
 // start enables stall detection. From then on, now must be called every checkInterval.
@@ -46,8 +46,8 @@ func (c *stallClock) now() time.Time {
 }
 
 func (c *stallClock) resume(now time.Time) {
-	c.resuming.Lock()
-	defer c.resuming.Unlock()
+	c.resumeMu.Lock()
+	defer c.resumeMu.Unlock()
 	from := alert.Time(c.last.Load())
 	if now.Sub(from) < minStall {
 		return // another goroutine was first

@@ -14,13 +14,13 @@ import (
 // never occupies the shared workers.
 type teamQueues struct {
 	// maxWorkers is the number of slots that one team may fire concurrently.
-	width int
+	maxWorkers int
 	// running tracks the goroutines.
 	running *sync.WaitGroup
 
 	mu sync.Mutex
 	// byTeam has an entry for each team with a queued or firing slot.
-	of map[string]*teamQueue
+	byTeam map[string]*teamQueue
 }
 
 type teamQueue struct {
@@ -30,8 +30,8 @@ type teamQueue struct {
 	workers int
 }
 
-func newTeamQueues(width int, running *sync.WaitGroup) *teamQueues {
-	return &teamQueues{width: width, running: running, of: make(map[string]*teamQueue)}
+func newTeamQueues(maxWorkers int, running *sync.WaitGroup) *teamQueues {
+	return &teamQueues{maxWorkers: maxWorkers, running: running, byTeam: make(map[string]*teamQueue)}
 }
 
 // fire fires s at once if it belongs to no team. Otherwise it queues s, which fires later unless
@@ -44,16 +44,16 @@ func (qs *teamQueues) fire(ctx context.Context, s *slot) {
 	}
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	q := qs.of[team.Name]
+	q := qs.byTeam[team.Name]
 	if q == nil {
 		q = &teamQueue{queued: make(map[*slot]bool)}
-		qs.of[team.Name] = q
+		qs.byTeam[team.Name] = q
 	}
 	if q.queued[s] {
 		return
 	}
 	q.queue, q.queued[s] = append(q.queue, s), true
-	if q.workers < qs.width {
+	if q.workers < qs.maxWorkers {
 		q.workers++
 		qs.running.Go(func() {
 			for s := qs.next(ctx, team.Name); s != nil; s = qs.next(ctx, team.Name) {
@@ -67,10 +67,10 @@ func (qs *teamQueues) fire(ctx context.Context, s *slot) {
 func (qs *teamQueues) next(ctx context.Context, team string) *slot {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	q := qs.of[team]
+	q := qs.byTeam[team]
 	if len(q.queue) == 0 || ctx.Err() != nil {
 		if q.workers--; q.workers == 0 {
-			delete(qs.of, team)
+			delete(qs.byTeam, team)
 		}
 		return nil
 	}
@@ -89,7 +89,7 @@ type ownership struct {
 }
 
 // observe must be called for each alert that joins the group.
-func (o *ownership) note(teams config.Teams, ls alert.Labels) {
+func (o *ownership) observe(teams config.Teams, ls alert.Labels) {
 	if len(teams) == 0 || o.shared.Load() {
 		return
 	}

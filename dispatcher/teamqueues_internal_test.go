@@ -28,7 +28,7 @@ func TestOwnership(t *testing.T) {
 	} {
 		var o ownership
 		for _, team := range c.alerts {
-			o.note(teams, alert.NewLabels(map[string]string{"team": team}))
+			o.observe(teams, alert.NewLabels(map[string]string{"team": team}))
 		}
 		if got := o.team(); got != c.want {
 			t.Errorf("a group with alerts of %v belongs to %v", c.alerts, got)

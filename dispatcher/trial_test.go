@@ -15,7 +15,7 @@ import (
 func TestTry(t *testing.T) {
 	inBubble(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
-		tried, err := n.Try(r.t.Context(), dispatcher.Trial{Receiver: "first", By: "ann"})
+		tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", By: "ann"})
 		if err != nil || len(tried) != 1 || tried[0].Err != nil || tried[0].Integration != "webhook/0" {
 			t.Fatalf("%+v, %v", tried, err)
 		}
@@ -23,7 +23,7 @@ func TestTry(t *testing.T) {
 			t.Errorf("the message says %q", text)
 		}
 		r.wants("0s first firing TocsinTest")
-		if _, err := n.Try(r.t.Context(), dispatcher.Trial{Receiver: "first", Resolved: true}); err != nil {
+		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", Resolved: true}); err != nil {
 			t.Fatal(err)
 		}
 		if r.last().id == "" || r.last().alerts[0].Resolved != true {
@@ -35,7 +35,7 @@ func TestTry(t *testing.T) {
 		}
 		r.until(time.Hour)
 		r.wants()
-		if _, err := n.Try(r.t.Context(), dispatcher.Trial{Receiver: "third"}); !errors.Is(err, dispatcher.ErrNoReceiver) {
+		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "third"}); !errors.Is(err, dispatcher.ErrNoReceiver) {
 			t.Errorf("a receiver that is not there: %v", err)
 		}
 	})
@@ -51,11 +51,11 @@ func TestTryOneAtATime(t *testing.T) {
 		}
 		done := make(chan error)
 		go func() {
-			tried, err := n.Try(r.t.Context(), dispatcher.Trial{Receiver: "first"})
+			tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first"})
 			done <- errors.Join(err, tried[0].Err)
 		}()
 		synctest.Wait()
-		if _, err := n.Try(r.t.Context(), dispatcher.Trial{Receiver: "second"}); !errors.Is(err, dispatcher.ErrTrying) {
+		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "second"}); !errors.Is(err, dispatcher.ErrTestInProgress) {
 			t.Errorf("a second test at once: %v", err)
 		}
 		if err := <-done; !errors.Is(err, context.DeadlineExceeded) || time.Since(r.zero) > 20*time.Second {

@@ -15,11 +15,11 @@ import (
 // inspect takes a view of the group, and records the blockers of its firing alerts. When the first
 // blocker ends, the group is inspected again.
 func (g *group) inspect(tick time.Time) *view {
-	g.inspecting.Lock()
-	defer g.inspecting.Unlock()
-	m := g.epoch.muter(g.route, g.epoch.core.opts.Now())
+	g.inspectMu.Lock()
+	defer g.inspectMu.Unlock()
+	m := g.run.newMuter(g.route, g.run.dispatcher.opts.Now())
 	v := g.newView(g.records(), tick, m)
-	g.rememberMuting(v, m)
+	g.recordMuting(v, m)
 	all := v.blockers()
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -28,19 +28,19 @@ func (g *group) inspect(tick time.Time) *view {
 	if g.dead {
 		return v
 	}
-	core := g.epoch.core
+	core := g.run.dispatcher
 	// The order matters: blockers reports changes from now on, and unblockedAt finds those since
 	// the view was taken.
-	g.epoch.blockers.set(g, all, core.opts.Silences.EndsAt)
+	g.run.blockers.set(g, all, core.opts.Silences.EndsAt)
 	if first, ok := v.unblockedAt(all); ok {
 		wait := first.Sub(core.opts.Now())
 		if wait <= 0 {
 			// The blocker has just ended, or a clock was set back. Avoid a busy loop.
 			wait = checkInterval
 		}
-		core.schedule.push(&g.unblock, time.Now().Add(wait))
+		core.schedule.push(&g.unblockSlot, time.Now().Add(wait))
 	} else {
-		core.schedule.remove(&g.unblock)
+		core.schedule.remove(&g.unblockSlot)
 	}
 	return v
 }
@@ -48,8 +48,8 @@ func (g *group) inspect(tick time.Time) *view {
 // onUnblock is called when a blocker of the group has, or may have, ended. If a receiver was never
 // notified of an alert that is no longer muted, the group ticks after the group wait. That is often
 // long enough for a person to replace a silence, or for services to recover after their host.
-func (g *group) unblocked() {
-	if g.epoch.ctx.Err() != nil {
+func (g *group) onUnblock() {
+	if g.run.ctx.Err() != nil {
 		return
 	}
 	v := g.inspect(time.Now())
@@ -63,20 +63,20 @@ func (g *group) unblocked() {
 
 // markMuted records alerts that were muted after the tick, and schedules an inspection to find
 // their blockers.
-func (g *group) mutedSince(alerts model.AlertSet) {
+func (g *group) markMuted(alerts model.AlertSet) {
 	g.mu.Lock()
 	g.muted = g.muted.Union(alerts)
 	g.mu.Unlock()
-	g.epoch.core.schedule.push(&g.unblock, time.Now())
+	g.run.dispatcher.schedule.push(&g.unblockSlot, time.Now())
 }
 
 // tickIn moves the next tick forward to wait from now, but not before the ledger would grant the
 // group a claim.
 func (g *group) tickIn(wait time.Duration) {
-	if next, now := g.earliest(); !now {
+	if next, now := g.nextGrant(); !now {
 		wait = max(wait, next)
 	}
-	g.epoch.core.schedule.advance(&g.slot, time.Now().Add(wait))
+	g.run.dispatcher.schedule.advance(&g.tickSlot, time.Now().Add(wait))
 }
 
 // blockers returns the blockers of the firing alerts.
@@ -98,7 +98,7 @@ func (v *view) blockers() map[blocker]struct{} {
 func (v *view) unblockedAt(all map[blocker]struct{}) (first time.Time, ok bool) {
 	tick := v.now.Add(v.group.route.GroupInterval)
 	for b := range all {
-		if at, known := v.endOf(b); known && at.Before(tick) && (!ok || at.Before(first)) {
+		if at, known := v.blockerEnd(b); known && at.Before(tick) && (!ok || at.Before(first)) {
 			first, ok = at, true
 		}
 	}
@@ -106,17 +106,17 @@ func (v *view) unblockedAt(all map[blocker]struct{}) (first time.Time, ok bool) 
 }
 
 // blockerEnd returns when b ends by itself, if that is known.
-func (v *view) endOf(b blocker) (at time.Time, known bool) {
-	e := v.group.epoch
+func (v *view) blockerEnd(b blocker) (at time.Time, known bool) {
+	run := v.group.run
 	switch {
 	case b.silence != "":
-		return e.core.opts.Silences.EndsAt(b.silence), true
+		return run.dispatcher.opts.Silences.EndsAt(b.silence), true
 	case b.source == 0:
-		return e.openFrom(v.group.route, v.now, v.group.route.GroupInterval)
+		return run.nextUnmuted(v.group.route, v.now, v.group.route.GroupInterval)
 	case v.asOf.Before(v.now):
 		return time.Time{}, false // alerts do not time out on an isolated node
 	}
-	r, ok := e.core.opts.Store.Get(b.source)
+	r, ok := run.dispatcher.opts.Store.Get(b.source)
 	if !ok {
 		return time.Time{}, false
 	}
@@ -126,12 +126,12 @@ func (v *view) endOf(b blocker) (at time.Time, known bool) {
 // nextUnmuted returns the first time at or after at when the time intervals of rt do not mute it.
 // It returns false if there is none within the given duration. Time intervals change only at full
 // minutes.
-func (e *epoch) openFrom(rt *route.Route, at time.Time, within time.Duration) (time.Time, bool) {
+func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, within time.Duration) (time.Time, bool) {
 	if len(rt.ActiveTimeIntervals)+len(rt.MuteTimeIntervals) == 0 {
 		return at, true
 	}
 	for end := at.Add(within); at.Before(end); at = at.Truncate(time.Minute).Add(time.Minute) {
-		if why, _ := e.hours(rt, at); why == notMuted {
+		if why, _ := run.mutingIntervals(rt, at); why == notMuted {
 			return at, true
 		}
 	}
@@ -139,35 +139,35 @@ func (e *epoch) openFrom(rt *route.Route, at time.Time, within time.Duration) (t
 }
 
 // reinspect schedules an inspection of groups whose blockers have changed.
-func (e *epoch) unblock(gs []*group) {
+func (run *configRun) reinspect(gs []*group) {
 	now := time.Now()
 	for _, g := range gs {
-		e.core.schedule.push(&g.unblock, now)
+		run.dispatcher.schedule.push(&g.unblockSlot, now)
 	}
 }
 
 // SilencesChanged must be called after a silence was added, changed or removed. It does not block.
-func (d *Dispatcher) SilencesChanged() { d.schedule.push(&d.silences, time.Now()) }
+func (d *Dispatcher) SilencesChanged() { d.schedule.push(&d.silenceSlot, time.Now()) }
 
 // onSilencesChanged schedules an inspection of the groups whose silences have changed.
-func (d *Dispatcher) freeSilenced() {
+func (d *Dispatcher) onSilencesChanged() {
 	// The order matters: a run that starts after Changed has never seen the old silences.
 	ids, all := d.opts.Silences.Changed()
-	if e := d.current.Load(); e != nil {
-		e.unblock(e.blockers.changed(ids, all, d.opts.Silences.EndsAt))
+	if run := d.current.Load(); run != nil {
+		run.reinspect(run.blockers.changed(ids, all, d.opts.Silences.EndsAt))
 	}
 }
 
 // mutedAlert records why a firing alert was muted at the last inspection of its group.
 type mutedAlert struct {
-	hash model.AlertHash
-	why  muting
-	by   blocker
+	hash   model.AlertHash
+	reason muteReason
+	by     blocker
 }
 
 // recordMuting adds a history entry for each alert that was muted or unmuted, or whose blocker
 // changed, since the last inspection. m is the muter of v. The caller must hold g.inspectMu.
-func (g *group) rememberMuting(v *view, m *muter) {
+func (g *group) recordMuting(v *view, m *muter) {
 	if len(g.wasMuted) == 0 && len(v.muted) == 0 {
 		return
 	}
@@ -181,8 +181,8 @@ func (g *group) rememberMuting(v *view, m *muter) {
 		if len(before) > 0 && before[0].hash == s.alert.Hash {
 			was = before[0]
 		}
-		if !s.resolved && (s.muted != was.why || s.by != was.by) {
-			g.epoch.core.opts.Changes.Add(g.changeOf(s, m))
+		if !s.resolved && (s.muted != was.reason || s.by != was.by) {
+			g.run.dispatcher.opts.History.Add(g.muteChange(s, m))
 		}
 	}
 	g.wasMuted = g.wasMuted[:0]
@@ -194,7 +194,7 @@ func (g *group) rememberMuting(v *view, m *muter) {
 }
 
 // muteChange returns the history entry for the current mute state of an alert.
-func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
+func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
 	c := event.Change{
 		Kind: event.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
 		Receiver: g.route.Receiver, Group: g.ledgerKey,
@@ -203,28 +203,28 @@ func (g *group) changeOf(s *viewedAlert, m *muter) event.Change {
 	case mutedSilenced:
 		c.Kind, c.By = event.Silenced, s.by.silence
 	case mutedInactive, mutedInterval:
-		c.Kind, c.By = event.Muted, strings.Join(m.by, ", ")
+		c.Kind, c.By = event.Muted, strings.Join(m.intervals, ", ")
 	case mutedInhibited:
 		c.Kind = event.Inhibited
-		if by, rule, ok := g.epoch.inhibitor.Find(s.alert, m.asOf); ok {
-			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.epoch.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
+		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {
+			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
 		}
 	}
 	return c
 }
 
 // recordResolved adds a history entry for each change that resolved an alert.
-func (d *Dispatcher) rememberResolved(all []alert.Change) {
+func (d *Dispatcher) recordResolved(all []alert.Change) {
 	for _, c := range all {
 		if c.Kind == alert.Resolved {
-			d.opts.Changes.AddEnd(event.Resolved, d.opts.Now(), c.New)
+			d.opts.History.AddEnd(event.Resolved, d.opts.Now(), c.New)
 		}
 	}
 }
 
 // recordTimeout adds a history entry if an alert that the group drops has timed out.
-func (g *group) rememberTimeout(a *alert.Alert, now time.Time) {
+func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
-		g.epoch.core.opts.Changes.AddEnd(event.TimedOut, at, a)
+		g.run.dispatcher.opts.History.AddEnd(event.TimedOut, at, a)
 	}
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // remembers gives a node a memory of changes.
-func remembers(o *dispatcher.Options) { o.Changes = event.NewHistory(o.Now, nil) }
+func remembers(o *dispatcher.Options) { o.History = event.NewHistory(o.Now, nil) }
 
 // why is what the node answers to `tocsin why` with these matchers.
 func (n *node) why(known *acks, matchers ...string) string {
@@ -81,7 +81,7 @@ func (n *node) teller(known *acks) *why.Explainer {
 // status has what a story needs of it.
 func (n *node) status() model.Status {
 	s := model.Status{Peers: []model.Peer{{ID: "n0", Name: "mon1"}, {ID: "n1", Name: "mon2"}}}
-	if !n.HeldUntil().IsZero() {
+	if !n.PausedUntil().IsZero() {
 		s.Node.Paused = "This node waits for a quorum."
 	}
 	return s

@@ -125,9 +125,9 @@ func (f *fakes) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedA
 
 func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView        { return nil }
 func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook          { return nil }
-func (f *fakes) Muted(*route.Route) (by []string, until time.Time)           { return nil, until }
+func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time) { return nil, until }
 func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool)          { return nil, 0, false }
-func (f *fakes) Running() (r dispatcher.Running)                             { return r }
+func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)                 { return r }
 func (f *fakes) Silence(string) (*model.Silence, bool)                       { return nil, false }
 func (f *fakes) Silences() iter.Seq[*model.Silence]                          { return func(func(*model.Silence) bool) {} }
 func (f *fakes) WriteSilence(context.Context, silence.Change) error          { return nil }
@@ -148,7 +148,9 @@ func (f *fakes) SetSchedule(context.Context, admin.Schedule) error           { r
 func (f *fakes) Write(context.Context, io.Writer, bool) error                { return nil }
 func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)     { return nil, nil }
 
-func (f *fakes) Try(context.Context, dispatcher.Trial) ([]dispatcher.Tried, error) { return nil, nil }
+func (f *fakes) SendTest(context.Context, dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+	return nil, nil
+}
 
 func (f *fakes) Objections(context.Context, *model.ConfigVersion) []config.InvalidError {
 	return nil

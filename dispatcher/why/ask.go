@@ -96,7 +96,7 @@ func (t *Explainer) ended(filter alert.Filter, takes func(*alert.Alert, dispatch
 // was dropped and, with hints, what is near and whether alerts come at all.
 func (t *Explainer) nothing(ms []*labels.Matcher, hints bool) []string {
 	now := t.opts.Now()
-	if t.opts.Dispatcher.Running().Routes == nil {
+	if t.opts.Dispatcher.RunningConfig().Routes == nil {
 		return []string{"There is no configuration yet, so no one is notified."}
 	}
 	since, drops := timeline.Clock(t.opts.Changes.Since(), now), t.drops(now)

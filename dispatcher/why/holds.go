@@ -89,7 +89,7 @@ func (t *Explainer) holdNow(g *Group) timeline.Step {
 	switch StateOf(a) {
 	case Inhibited:
 		by, rule, ok := t.opts.Dispatcher.InhibitedBy(a.Alert)
-		rules := t.opts.Dispatcher.Running().InhibitRules
+		rules := t.opts.Dispatcher.RunningConfig().InhibitRules
 		if !ok || rule >= len(rules) {
 			return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: "Inhibited by another alert"}
 		}
@@ -97,7 +97,7 @@ func (t *Explainer) holdNow(g *Group) timeline.Step {
 		s.At = model.At(later(alert.Time(by.StartsAt), alert.Time(a.StartsAt)))
 		return s
 	case Muted:
-		_, until := t.opts.Dispatcher.Muted(g.Route)
+		_, until := t.opts.Dispatcher.MutingIntervals(g.Route)
 		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: mutedText(g.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
 	default:
 		last := t.lastSilence(a.Status.SilencedBy)
@@ -211,9 +211,9 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 	for i := range all {
 		o := &all[i]
 		sending = sending || o.Sending
-		if o.Sending && waited(o.Began, now) {
-			if hangs = o.Began; o.Failures > 0 {
-				retryHangs = o.Began
+		if o.Sending && waited(o.SendingSince, now) {
+			if hangs = o.SendingSince; o.Failures > 0 {
+				retryHangs = o.SendingSince
 			}
 		}
 		switch {
@@ -233,13 +233,13 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 		retry, retryAt = "trying again, no response for", model.At(retryHangs)
 	}
 	switch {
-	case len(failed) > 0 && len(all) == 1 && all[0].Valid > 0: // people are reached by other routes
+	case len(failed) > 0 && len(all) == 1 && all[0].ForwardTTL > 0: // people are reached by other routes
 		return timeline.Verdict{First: "Forwarding to " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0 && len(known) == 0:
 		return timeline.Verdict{First: noOneReached + strings.Join(failed, ", ") + " of " + receiver + " failed", Then: retry, At: retryAt, Failed: true}
 	case len(failed) > 0:
 		return timeline.Verdict{First: strings.Join(failed, ", ") + " of " + receiver + " failed", Then: strings.Join(known, ", ") + " notified", At: model.At(last), After: "ago", Failed: true}
-	case len(known) > 0 && all[0].Valid > 0 && all[0].Notified:
+	case len(known) > 0 && all[0].ForwardTTL > 0 && all[0].Notified:
 		return timeline.Verdict{First: receiver, Then: "forwarded", At: model.At(all[0].Last), After: "ago"}
 	case len(known) > 0:
 		return timeline.Verdict{First: receiver + ": " + strings.Join(known, ", "), Then: "notified", At: model.At(last), After: "ago"}
@@ -276,7 +276,7 @@ func (t *Explainer) heldBy(g *Group) timeline.Verdict {
 		return timeline.Verdict{First: "Inhibited by another alert"}
 	case Muted:
 		v := timeline.Verdict{First: mutedText(g.Route, strings.Join(s.MutedBy, ", "))}
-		if _, until := t.opts.Dispatcher.Muted(g.Route); !until.IsZero() {
+		if _, until := t.opts.Dispatcher.MutingIntervals(g.Route); !until.IsZero() {
 			v.Then, v.At = "for another", model.At(until)
 		}
 		return v

@@ -33,7 +33,7 @@ type Ended struct {
 // Ended are the groups with alerts that were over in the last 24 hours, the last first, as
 // far as this node remembers. Their routes are those that such alerts take now.
 func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
-	routes := t.opts.Dispatcher.Running().Routes
+	routes := t.opts.Dispatcher.RunningConfig().Routes
 	if routes == nil {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 // OverStory is the story of a group whose alerts are over.
 func (t *Explainer) OverStory(e *Ended) timeline.Story {
 	c := e.last
-	running := t.opts.Dispatcher.Running()
+	running := t.opts.Dispatcher.RunningConfig()
 	ids := running.Integrations[e.Receiver]
 	names := namesOf(ids)
 	s := timeline.Story{Labels: c.Labels.Map(), More: e.More, State: StateOver, Receiver: e.Receiver, Group: e.Group}

@@ -143,7 +143,7 @@ func forwarding(o *dispatcher.Outlook) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
 	if o.Notified {
 		s.Text += " again"
-		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", timeline.Span(o.Valid))
+		s.Note = fmt.Sprintf("It fires there for %s after each post, even if it is silenced or acknowledged here.", timeline.Span(o.ForwardTTL))
 	}
 	return s
 }

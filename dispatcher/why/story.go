@@ -89,7 +89,7 @@ func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
 	out := t.opts.Dispatcher.Outlook(g.GroupView)
 	for i := range out {
-		if o := &out[i]; o.Notified && o.Told != nil && !o.Told.Has(g.Lead.Hash) {
+		if o := &out[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Hash) {
 			o.Notified, o.Last = false, time.Time{}
 		}
 	}
@@ -119,7 +119,7 @@ func received(began time.Time, known []*event.Change) []timeline.Step {
 // routed is the route that an alert took, and where else it went.
 func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) timeline.Step {
 	s := timeline.Step{Kind: timeline.Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
-	running := t.opts.Dispatcher.Running()
+	running := t.opts.Dispatcher.RunningConfig()
 	if running.Routes == nil || rt == nil {
 		return s
 	}
@@ -184,8 +184,8 @@ func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) [
 		case o.Limit != nil:
 			steps = append(steps, limited(names[i], o, t.opts.Now()))
 		case o.Sending:
-			steps = append(steps, sending(names[i], sender(&status, o.Node), o.Began, t.opts.Now()))
-		case !o.Next.IsZero() && o.Valid > 0 && o.Failures == 0:
+			steps = append(steps, sending(names[i], sender(&status, o.Node), o.SendingSince, t.opts.Now()))
+		case !o.Next.IsZero() && o.ForwardTTL > 0 && o.Failures == 0:
 			steps = append(steps, forwarding(o))
 		case !o.Next.IsZero():
 			s := next(names[i], o, g)

@@ -29,11 +29,11 @@ type Dispatcher interface {
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 	Outlook(*dispatcher.GroupView) []dispatcher.Outlook
 	Escalations(*dispatcher.GroupView) []dispatcher.Escalation
-	// Muted returns the time intervals that mute a route now, and until when.
-	Muted(*route.Route) (by []string, until time.Time)
+	// MutingIntervals returns the time intervals that mute a route now, and until when.
+	MutingIntervals(*route.Route) (by []string, until time.Time)
 	// InhibitedBy returns the alert that inhibits another, and the number of the rule.
 	InhibitedBy(*alert.Alert) (by *alert.Alert, rule int, ok bool)
-	Running() dispatcher.Running
+	RunningConfig() dispatcher.RunningConfig
 }
 
 // Options are what a Explainer is made of. All but Changes, Losses and Teams are needed.

@@ -73,7 +73,7 @@ func (a *configAPI) testRoutes(c echo.Context) error {
 	out := TakenBy(tree, labels)
 	out.Rev = v
 	if active := a.versions.Active(); active != nil && active.Rev == v {
-		integrations := a.receivers.Running().Integrations
+		integrations := a.receivers.RunningConfig().Integrations
 		for i := range out.Routes {
 			out.Routes[i].Integrations = integrations[out.Routes[i].Receiver]
 		}

@@ -130,14 +130,14 @@ type fake struct {
 	pilot    model.Autopilot
 	looks    int
 
-	running dispatcher.Running
-	trial   dispatcher.Trial
-	tried   []dispatcher.Tried
+	running dispatcher.RunningConfig
+	trial   dispatcher.TestRequest
+	tried   []dispatcher.TestResult
 }
 
-func (f *fake) Running() dispatcher.Running { return f.running }
+func (f *fake) RunningConfig() dispatcher.RunningConfig { return f.running }
 
-func (f *fake) Try(_ context.Context, t dispatcher.Trial) ([]dispatcher.Tried, error) {
+func (f *fake) SendTest(_ context.Context, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	f.trial = t
 	return f.tried, f.refuse
 }

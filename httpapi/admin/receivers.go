@@ -31,15 +31,15 @@ func registerReceivers(g *echo.Group, o *Options) {
 
 // Receivers are those of the active configuration.
 type Receivers interface {
-	Running() dispatcher.Running
-	// Try sends a test message, and has the audit say so. Errors: those of
+	RunningConfig() dispatcher.RunningConfig
+	// SendTest sends a test message, and has the audit say so. Errors: those of
 	// dispatcher.Dispatcher.Try.
-	Try(context.Context, dispatcher.Trial) ([]dispatcher.Tried, error)
+	SendTest(context.Context, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
 // ReceiversOf lists the receivers in the order in which routes name them, then those that only
 // tocsin.yml names.
-func ReceiversOf(running dispatcher.Running) []apitypes.Receiver {
+func ReceiversOf(running dispatcher.RunningConfig) []apitypes.Receiver {
 	out := []apitypes.Receiver{}
 	if running.Routes == nil {
 		return out
@@ -65,7 +65,7 @@ func ReceiversOf(running dispatcher.Running) []apitypes.Receiver {
 func (a *receiversAPI) getReceivers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Receivers []apitypes.Receiver `json:"receivers"`
-	}{ReceiversOf(a.receivers.Running())})
+	}{ReceiversOf(a.receivers.RunningConfig())})
 	return nil
 }
 
@@ -87,12 +87,12 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
-	tried, err := a.receivers.Try(ctx, dispatcher.Trial{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
+	tried, err := a.receivers.SendTest(ctx, dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
 		return &fault{http.StatusNotFound, faultBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
-	case errors.Is(err, dispatcher.ErrTrying):
-		return &fault{http.StatusConflict, faultBody{Error: dispatcher.ErrTrying.Error()}}
+	case errors.Is(err, dispatcher.ErrTestInProgress):
+		return &fault{http.StatusConflict, faultBody{Error: dispatcher.ErrTestInProgress.Error()}}
 	case err != nil:
 		return err
 	}
@@ -106,7 +106,7 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 	return nil
 }
 
-func triedOf(t *dispatcher.Tried) apitypes.TestResult {
+func triedOf(t *dispatcher.TestResult) apitypes.TestResult {
 	out := apitypes.TestResult{
 		Integration: t.Integration, OK: t.Err == nil, Skipped: t.Skipped, Status: t.Status,
 		TookMillis: t.Took.Milliseconds(), Warning: t.Warning,

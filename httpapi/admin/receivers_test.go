@@ -31,7 +31,7 @@ func TestReceivers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.fake.running = dispatcher.Running{Routes: tree, Integrations: map[string][]string{"shop": {"slack/1"}}}
+	n.fake.running = dispatcher.RunningConfig{Routes: tree, Integrations: map[string][]string{"shop": {"slack/1"}}}
 	n.expect(t, "GET", "/receivers", "", 200, `{"receivers":[`+
 		`{"name":"shop","integrations":["slack/1"],"routes":["{}","{}/{team=\"db\"}"]},`+
 		`{"name":"quiet","integrations":[],"routes":["{}/{severity=\"info\"}"]}]}`)
@@ -39,7 +39,7 @@ func TestReceivers(t *testing.T) {
 
 func TestReceiverTest(t *testing.T) {
 	n := newNode(t)
-	n.fake.tried = []dispatcher.Tried{
+	n.fake.tried = []dispatcher.TestResult{
 		{Integration: "slack/1", Result: notify.Result{Status: 200, Took: 64 * time.Millisecond}},
 		{Integration: "email/2", Result: notify.Result{Err: errors.New("no such mailbox")}},
 	}
@@ -54,7 +54,7 @@ func TestReceiverTest(t *testing.T) {
 	}
 	n.fake.refuse = dispatcher.ErrNoReceiver
 	n.expect(t, "POST", "/receivers/nope/test", "", 404, "{\"error\":\"no route leads to a receiver of that name\",\"hint\":\"`tocsin receiver list` shows them\"}")
-	n.fake.refuse = dispatcher.ErrTrying
+	n.fake.refuse = dispatcher.ErrTestInProgress
 	if w := n.do("POST", "/receivers/shop/test", ""); w.Code != 409 {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}

@@ -59,7 +59,7 @@ func TestWhoWasNotified(t *testing.T) {
 		"team: Slack, PagerDuty notified 11 min ago":            {with(slack, told), with(pager, told)},
 		"Slack of team failed PagerDuty notified 11 min ago":    {with(slack, failed), with(pager, told)},
 		"No one reached: Slack of team failed next try in 20 s": {with(slack, failed)},
-		"Forwarding to team failed next try in 20 s":            {with(dispatcher.Outlook{Integration: "forward/1", Valid: time.Hour}, failed)},
+		"Forwarding to team failed next try in 20 s":            {with(dispatcher.Outlook{Integration: "forward/1", ForwardTTL: time.Hour}, failed)},
 		"team: Slack will be notified in 28 s":                  {with(slack, func(o *dispatcher.Outlook) { o.Next = now.Add(28 * time.Second) })},
 		"team: Slack is being notified":                         {with(slack, func(o *dispatcher.Outlook) { o.Sending = true })},
 		"team: Slack, Slack 2 notified 11 min ago":              {with(slack, told), with(slack, told)},

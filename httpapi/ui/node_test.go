@@ -51,7 +51,7 @@ type node struct {
 	changed   atomic.Uint64
 	mutedBy   []string
 	inhibitor *alert.Alert
-	running   dispatcher.Running
+	running   dispatcher.RunningConfig
 	changes   *event.History
 	versions  []*model.ConfigVersion
 	history   []model.Delivery // newest first
@@ -79,7 +79,7 @@ func (n *node) Groups(dispatcher.GroupFilter) []dispatcher.GroupView {
 
 func (n *node) Outlook(g *dispatcher.GroupView) []dispatcher.Outlook { return n.outlook[g.Receiver] }
 
-func (n *node) Muted(*route.Route) (by []string, until time.Time) {
+func (n *node) MutingIntervals(*route.Route) (by []string, until time.Time) {
 	return n.mutedBy, now.Add(5 * time.Hour)
 }
 
@@ -87,7 +87,7 @@ func (n *node) InhibitedBy(*alert.Alert) (by *alert.Alert, rule int, ok bool) {
 	return n.inhibitor, 0, n.inhibitor != nil
 }
 
-func (n *node) Running() dispatcher.Running { return n.running }
+func (n *node) RunningConfig() dispatcher.RunningConfig { return n.running }
 
 func (n *node) Version(rev uint64) (*model.ConfigVersion, bool, error) {
 	for _, v := range n.versions {
@@ -113,13 +113,13 @@ func (n *node) Apply(_ context.Context, v *model.ConfigVersion, baseRev uint64) 
 
 func (n *node) Plan(context.Context, *model.ConfigVersion) (plan.Plan, error) { return n.plan, nil }
 
-// Try finds that the first service works, and the others do not.
-func (n *node) Try(_ context.Context, t dispatcher.Trial) ([]dispatcher.Tried, error) {
+// SendTest finds that the first service works, and the others do not.
+func (n *node) SendTest(_ context.Context, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	ids, ok := n.running.Integrations[t.Receiver]
 	if !ok {
 		return nil, dispatcher.ErrNoReceiver
 	}
-	out := make([]dispatcher.Tried, len(ids))
+	out := make([]dispatcher.TestResult, len(ids))
 	for i, id := range ids {
 		if out[i].Integration = id; i > 0 {
 			out[i].Err = errors.New("401 no such key")

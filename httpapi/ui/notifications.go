@@ -171,7 +171,7 @@ func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 	type place struct{ receiver, integration string }
 	at := make(map[place]*integrationRow)
-	running := l.page.opts.Dispatcher.Running().Integrations
+	running := l.page.opts.Dispatcher.RunningConfig().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
 		for _, id := range running[receiver] {
 			at[place{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)
@@ -241,8 +241,8 @@ func (l *list) historyRow(d *model.Delivery) historyRow {
 
 // Receivers take test messages.
 type Receivers interface {
-	// Try has the errors of dispatcher.Dispatcher.Try.
-	Try(context.Context, dispatcher.Trial) ([]dispatcher.Tried, error)
+	// SendTest has the errors of dispatcher.Dispatcher.Try.
+	SendTest(context.Context, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
 // testReceiver sends a test message to a receiver, and says what each service answered.
@@ -251,9 +251,9 @@ func (p *Pages) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
 		return p.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
-	tried, err := p.opts.Receivers.Try(ctx, dispatcher.Trial{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
+	tried, err := p.opts.Receivers.SendTest(ctx, dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
 	switch {
-	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTrying):
+	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
 		return p.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
 	case err != nil:
 		p.opts.Logger.Error("A receiver could not be tested", "err", err)
@@ -262,7 +262,7 @@ func (p *Pages) testReceiver(c echo.Context) error {
 	return p.showNotifications(c, 0, &toast{Text: answersOf(tried)})
 }
 
-func answersOf(tried []dispatcher.Tried) string {
+func answersOf(tried []dispatcher.TestResult) string {
 	if len(tried) == 0 {
 		return "This receiver has no integrations: no one is notified."
 	}

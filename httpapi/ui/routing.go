@@ -55,7 +55,7 @@ const maxRoutes = 500
 
 func (p *Pages) getRouting(c echo.Context) error {
 	l := p.newList(c.Request().Context())
-	running := p.opts.Dispatcher.Running()
+	running := p.opts.Dispatcher.RunningConfig()
 	b := routingBody{Labels: strings.TrimSpace(c.QueryParam("labels"))}
 	var taken []*route.Route
 	if b.Labels != "" && running.Routes != nil {
@@ -99,7 +99,7 @@ func labelsOf(text string) (alert.Labels, error) {
 	return alert.NewLabels(set), nil
 }
 
-func receiverText(receiver string, running *dispatcher.Running) string {
+func receiverText(receiver string, running *dispatcher.RunningConfig) string {
 	var names []string
 	for _, id := range running.Integrations[receiver] {
 		names = append(names, why.IntegrationName(id))
@@ -115,14 +115,14 @@ func codeOf(r *route.Route) []string {
 	return out
 }
 
-func (l *list) answerOf(r *route.Route, running *dispatcher.Running) routeAnswer {
+func (l *list) answerOf(r *route.Route, running *dispatcher.RunningConfig) routeAnswer {
 	a := routeAnswer{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
-	by, until := l.page.opts.Dispatcher.Muted(r)
+	by, until := l.page.opts.Dispatcher.MutingIntervals(r)
 	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
 	return a
 }
 
-func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Running, left *int) *routeNode {
+func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.RunningConfig, left *int) *routeNode {
 	*left--
 	n := &routeNode{Matchers: codeOf(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
 	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
@@ -132,7 +132,7 @@ func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Ru
 	if names := strings.Join(r.ActiveTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "active only in "+clip(names))
 	}
-	if by, _ := l.page.opts.Dispatcher.Muted(r); len(by) > 0 {
+	if by, _ := l.page.opts.Dispatcher.MutingIntervals(r); len(by) > 0 {
 		n.Notes = append(n.Notes, "muted now")
 	}
 	if r.Continue {
@@ -153,7 +153,7 @@ func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Ru
 }
 
 // rules are the inhibition rules with what they hold back now.
-func (l *list) rules(running *dispatcher.Running) []ruleRow {
+func (l *list) rules(running *dispatcher.RunningConfig) []ruleRow {
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {
 		source, target := matchersText(r.SourceMatchers), matchersText(r.TargetMatchers)

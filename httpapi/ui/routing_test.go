@@ -39,7 +39,7 @@ func TestRouting(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := newNode()
-	n.running = dispatcher.Running{
+	n.running = dispatcher.RunningConfig{
 		Routes: tree, Integrations: map[string][]string{"shop-page": {"pagerduty/1", "slack/2"}, "quiet": nil},
 		InhibitRules: []amcommon.InhibitRule{{Equal: []string{"cluster"}}},
 	}

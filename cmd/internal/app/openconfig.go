@@ -72,7 +72,7 @@ func (n *Node) openConfigs() error {
 		Compared: func() bool { return n.cluster.Peers.Quorum().Voters > 1 },
 		Now:      n.cluster.Now,
 		Apply:    n.applyConfig,
-		Renumber: n.dispatch.Renumber,
+		Renumber: n.dispatch.SetConfigRev,
 		Announce: n.cluster.Peers.ConfigLoaded,
 		Previous: n.join.previousConfig(),
 		Said:     n.local,
@@ -81,7 +81,7 @@ func (n *Node) openConfigs() error {
 		Author:   "file of " + n.cluster.Name(),
 		Logger:   n.opts.Logger,
 	}, newConfigMetrics(n.opts.Registerer))
-	if starts := n.dispatch.StartsAt(); !starts.IsZero() {
+	if starts := n.dispatch.StartDelayEnd(); !starts.IsZero() {
 		n.opts.Logger.Info(reporter{n}.delayed(starts))
 	}
 	n.background("configuration", closeFile, n.configs.run)

@@ -15,10 +15,10 @@ type receivers struct {
 	audit members
 }
 
-// Try sends a test message and notes that in the audit. Without a quorum it is still sent, and
+// SendTest sends a test message and notes that in the audit. Without a quorum it is still sent, and
 // only logged: then it matters most whether a receiver is reached.
-func (r receivers) Try(ctx context.Context, t dispatcher.Trial) ([]dispatcher.Tried, error) {
-	tried, err := r.Dispatcher.Try(ctx, t)
+func (r receivers) SendTest(ctx context.Context, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+	tried, err := r.Dispatcher.SendTest(ctx, t)
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,7 @@ type partnership struct{ *Node }
 func (p partnership) open() error {
 	p.partner = partner.New(partner.Options{
 		Self: p.cluster.ID(), Raft: p.cluster.Raft, Quorum: p.cluster.Peers.Quorum, Now: p.cluster.Now,
-		View: p.machine.View, Shared: dispatcher.Shared, Logger: p.opts.Logger,
+		View: p.machine.View, Shared: dispatcher.IsShared, Logger: p.opts.Logger,
 	})
 	p.background("link to the partner", closeFile, p.partner.Run)
 	promauto.With(p.opts.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
@@ -125,7 +125,7 @@ func (p partnership) status() *model.PartnerStatus {
 	s, _ := p.partner.Status()
 	if s != nil {
 		_, away := p.dispatch.SharedGroups()
-		s.Groups, s.TakenOver = len(away), p.dispatch.TakenOver()
+		s.Groups, s.TakenOver = len(away), p.dispatch.HasTakenOver()
 	}
 	return s
 }

@@ -110,7 +110,7 @@ type reporter struct{ *Node }
 // when it reaches no other that has a quorum: then it may be all that is left.
 func (r reporter) readiness() error {
 	s := r.cluster.Status()
-	pages := !r.dispatch.DegradedSince().IsZero() && !r.dispatch.LeavesToOthers() && r.configs.running.Load() != nil
+	pages := !r.dispatch.DegradedSince().IsZero() && !r.dispatch.DefersToPeers() && r.configs.running.Load() != nil
 	if s.Node.Joining {
 		return fmt.Errorf("%w: it waits for the newest state, and for its vote", errWaiting)
 	}
@@ -182,7 +182,7 @@ func (r reporter) sayWithoutCluster(ctx context.Context) error {
 // pausedUntil is until when this node holds all notifications back on purpose; zero if
 // it does not.
 func (r reporter) pausedUntil() time.Time {
-	starts, held := r.dispatch.StartsAt(), r.dispatch.HeldUntil()
+	starts, held := r.dispatch.StartDelayEnd(), r.dispatch.PausedUntil()
 	if starts.After(held) {
 		return starts
 	}
@@ -191,13 +191,13 @@ func (r reporter) pausedUntil() time.Time {
 
 // paused says why, and until when; "" if this node sends.
 func (r reporter) paused() string {
-	starts, held := r.dispatch.StartsAt(), r.dispatch.HeldUntil()
+	starts, held := r.dispatch.StartDelayEnd(), r.dispatch.PausedUntil()
 	switch {
 	case !starts.IsZero() && !held.After(starts):
 		return r.delayed(starts)
 	case !held.IsZero():
 		return fmt.Sprintf("This node sends no notifications until %s: it waits for a quorum. If there is none by then, it sends without one.", clockTime(held))
-	case r.dispatch.LeavesToOthers():
+	case r.dispatch.DefersToPeers():
 		return "This node has no quorum and leaves notifications to the other nodes, which have one. It sends when it cannot reach them any more."
 	default:
 		return ""

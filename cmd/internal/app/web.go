@@ -96,7 +96,7 @@ func (n *Node) webOptions() httpapi.Options {
 		LacksState:      n.cluster.LacksState,
 		Joining:         joiningAPI{n.cluster.CA, n.join},
 		Ledger:          ledger{n.machine, n.cluster},
-		Revision:        func() uint64 { return n.dispatch.Changes() + n.machine.View().Index() },
+		Revision:        func() uint64 { return n.dispatch.Revision() + n.machine.View().Index() },
 		Partner:         partnership{n}.report,
 		Doctor:          n.Examine,
 		Audit:           audit{n.machine},
