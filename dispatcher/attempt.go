@@ -125,7 +125,7 @@ type hedgePolicy struct {
 
 // hedgeResult is the outcome of supervisor.send.
 type hedgeResult struct {
-	notify.Result
+	result notify.Result
 	// attempts counts the attempts that were started.
 	attempts int
 	// duplicate is set if the message was delivered, and another attempt may have delivered it too.
@@ -178,7 +178,7 @@ func (s *supervisor) send(ctx context.Context, to Integration, m *notify.Message
 		}
 	}
 	r.stopAll(errLostRace)
-	r.out.Unsent, r.out.duplicate = r.written == 0, r.won && r.written > 1
+	r.out.result.Unsent, r.out.duplicate = r.written == 0, r.won && r.written > 1
 	return r.out
 }
 
@@ -207,7 +207,7 @@ func (r *race) finish(a **attempt, res notify.Result) {
 		r.written++
 	}
 	if !r.won && (res.Err == nil || a == &r.first) {
-		r.out.Result, r.won = res, res.Err == nil
+		r.out.result, r.won = res, res.Err == nil
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 // and counts for the whole cluster. All nodes sort the waiting deliveries in the same way, so they
 // admit the same ones.
 type rateLimiter struct {
+schedule *schedule
 	run   *configRun
 	key   model.DeliveryKey // without a group
 	limit *config.Limit
@@ -64,7 +65,10 @@ func newRateLimiters(run *configRun, before map[model.DeliveryKey]*rateLimiter) 
 		}
 		for _, to := range run.setup.Receivers[receiver] {
 			key := model.DeliveryKey{Receiver: receiver, Integration: to.Identity()}
-			l := &rateLimiter{run: run, key: key, limit: policy.Limit, sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket)}
+			l := &rateLimiter{
+schedule: run.dispatcher.schedule, run: run, key: key, limit: policy.Limit,
+sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
+}
 			l.slot = slot{fire: l.admit, run: run}
 			if old := before[key]; old != nil {
 				old.mu.Lock()
@@ -139,20 +143,20 @@ func dueSince(v *view, s *decision) int64 {
 // countMessage records a delivered message. The sender's and the ledger's timestamps differ
 // slightly, so a stamp close to the previous one belongs to the same message.
 func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
-	at := earlier(model.AtMillis(stamp).Time, l.run.dispatcher.opts.Now())
+	at := earlier(model.AtMillis(stamp).Time, l.run.opts.Now())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	times := l.sent[d.key.Group]
 	if n := len(times); n == 0 || at.Sub(times[n-1]) > min(d.group.route.GroupInterval/2, leaseTTL) {
 		l.sent[d.key.Group] = append(times, at)
 	}
-	l.run.dispatcher.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
+	l.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
 }
 
 // ask queues a delivery, and reports whether it is admitted. During a burst the queues of the
 // nodes differ. So they take turns, and each sees the claims of the nodes before it.
 func (l *rateLimiter) ask(d *delivery, t ticket) bool {
-	rank, of := l.run.dispatcher.opts.Peers.Rank(l.key)
+	rank, of := l.run.opts.Peers.Rank(l.key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if has := l.queue[d]; has != nil && has.last == t.last {
@@ -161,7 +165,7 @@ func (l *rateLimiter) ask(d *delivery, t ticket) bool {
 	}
 	t.notBefore = time.Now().Add(gatherDelay + time.Duration(rank*of)*turnInterval)
 	l.queue[d] = &t
-	l.run.dispatcher.schedule.pushEarlier(&l.slot, t.notBefore)
+	l.schedule.pushEarlier(&l.slot, t.notBefore)
 	return false
 }
 
@@ -184,7 +188,7 @@ func (l *rateLimiter) admit() {
 	if l.run.ctx.Err() != nil {
 		return
 	}
-	now, schedule := time.Now(), l.run.dispatcher.schedule
+	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiting := l.waiting(now)
@@ -198,7 +202,7 @@ func (l *rateLimiter) admit() {
 			next = earlier(next, later(t.notBefore, now.Add(gatherDelay)))
 		case i < capacity:
 			t.admitted = now
-			schedule.push(&d.slot, now)
+			l.schedule.push(&d.slot, now)
 		default:
 			held = append(held, d)
 		}
@@ -206,7 +210,7 @@ func (l *rateLimiter) admit() {
 	}
 	l.raiseStormAlert(held, now)
 	if len(l.queue) > 0 {
-		schedule.pushEarlier(&l.slot, next)
+		l.schedule.pushEarlier(&l.slot, next)
 	}
 }
 
@@ -225,12 +229,12 @@ func (l *rateLimiter) waiting(now time.Time) []*delivery {
 			continue
 		case now.Sub(t.admitted) >= l.limit.Per:
 			// A message that keeps failing must not block the queue forever.
-			t.admitted, t.dueSince = time.Time{}, l.run.dispatcher.opts.Now().UnixNano()
+			t.admitted, t.dueSince = time.Time{}, l.run.opts.Now().UnixNano()
 			all = append(all, d)
 			continue
 		}
 		d.setLimited(false)
-		l.run.dispatcher.schedule.push(&d.slot, now)
+		l.schedule.push(&d.slot, now)
 	}
 	slices.SortFunc(all, func(x, y *delivery) int {
 		return cmp.Or(cmp.Compare(l.queue[x].dueSince, l.queue[y].dueSince), cmp.Compare(x.key.Group, y.key.Group))
@@ -241,7 +245,7 @@ func (l *rateLimiter) waiting(now time.Time) []*delivery {
 // countRecent returns the number of messages within limit.Per, and drops older records. The caller
 // must hold l.mu.
 func (l *rateLimiter) countRecent() (count int) {
-	now := l.run.dispatcher.opts.Now()
+	now := l.run.opts.Now()
 	for group, times := range l.sent {
 		l.sent[group] = slices.DeleteFunc(times, func(at time.Time) bool { return now.Sub(at).Abs() >= l.limit.Per })
 		count += len(l.sent[group])
@@ -273,7 +277,7 @@ func (l *rateLimiter) raiseStormAlert(held []*delivery, now time.Time) {
 	for _, d := range held[:min(len(held), stormExamples)] {
 		largest = append(largest, fmt.Sprintf("%s (%d)", truncate(d.group.labels.String()), l.queue[d].alerts))
 	}
-	a, wall := alert.FromLabels(route.StormLabels(l.key.Receiver)), l.run.dispatcher.opts.Now()
+	a, wall := alert.FromLabels(route.StormLabels(l.key.Receiver)), l.run.opts.Now()
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(wall), alert.Nanos(wall), alert.Nanos(wall.Add(timeout))
 	a.Annotations = alert.NewAnnotations(map[string]string{
 		"summary": fmt.Sprintf("Alert storm: %s is at its limit of %d messages in %s. Groups that wait: %d",

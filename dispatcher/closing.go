@@ -21,13 +21,13 @@ import (
 
 // resolvesMuted reports whether the receiver keeps incidents open, and so gets resolved
 // notifications for muted alerts.
-func (d *destination) resolvesMuted() bool {
-	return d.integration.SendResolved() && d.group.run.setup.Extensions.ResolvesMuted(d.key)
+func (d *delivery) resolvesMuted() bool {
+	return d.integration.SendResolved() && d.run.setup.Extensions.ResolvesMuted(d.key)
 }
 
 // mutedEnds returns the alerts that resolved while muted but are notified anyway. These are the
 // alerts that the receiver knows, once none of them fires.
-func (d *destination) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
+func (d *delivery) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
 	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
 		return nil
 	}
@@ -124,8 +124,8 @@ func (g *group) addMembers(records []*alert.Record) {
 
 // gateCloser is the filter of a closer. It lets resolved alerts through only once all alerts that
 // the receiver knows have resolved.
-func (d *destination) gateCloser(v *view, s Situation, base *model.Entry) Situation {
-	run, known := d.group.run, base.Must.Union(base.Maybe)
+func (d *delivery) gateCloser(v *view, s Situation, base *model.Entry) Situation {
+	run, known := d.run, base.Must.Union(base.Maybe)
 	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
 	// A node that is out of sync with its peers may lack an alert that still fires (I17).
 	unsure := !base.Must.SubsetOf(s.Resolved) && run.dispatcher.liveness.ignoreTimeouts(run.dispatcher.mode(), time.Now())
@@ -138,7 +138,7 @@ func (d *destination) gateCloser(v *view, s Situation, base *model.Entry) Situat
 // alertInUse reports whether a closer must wait for an alert. That is the case if the view lacks
 // the alert, or if a group that may continue or inherit from the key has not finished with it for
 // this integration.
-func (d *destination) alertInUse(v *view, r *alert.Record) bool {
+func (d *delivery) alertInUse(v *view, r *alert.Record) bool {
 	g, a := d.group, r.Load()
 	return v.find(a.Hash) == nil || slices.ContainsFunc(g.audience().routes(g.run.setup.Routes, a), func(rt *route.Route) bool {
 		heir := g.run.findGroup(rt, g.id.labels)

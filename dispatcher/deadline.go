@@ -49,7 +49,7 @@ func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
 	t := timeoutsFor(d.key.Integration)
 	usual := min(t.initial, max(d.group.route.GroupInterval, maxSendTime))
 	t.hedge.interval = max(usual, t.hedge.delay)
-	limit := max(usual, d.retry.deadline, d.group.run.dispatcher.limiter.minTimeout(d.permit))
+	limit := max(usual, d.retry.deadline, d.dispatcher.limiter.minTimeout(d.permit))
 	if limit <= t.hedge.delay {
 		return limit, hedgePolicy{}
 	}
@@ -60,7 +60,7 @@ func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
 // timeout extends it only for this notification. A slow success also extends it for the
 // integration's other groups.
 func (d *delivery) adjustTimeout(limit, took time.Duration, res notify.Result) {
-	limiter := d.group.run.dispatcher.limiter
+	limiter := d.dispatcher.limiter
 	d.retry.deadline = 0
 	switch {
 	case took < maxSendTime:
@@ -78,8 +78,8 @@ func (d *delivery) adjustTimeout(limit, took time.Duration, res notify.Result) {
 
 // isRemoved reports whether a reload has removed the delivery's integration.
 func (d *delivery) isRemoved() bool {
-	run := d.group.run.dispatcher.current.Load()
-	return run != d.group.run && !run.setup.hasIntegration(d.key.Receiver, d.key.Integration)
+	run := d.dispatcher.current.Load()
+	return run != d.run && !run.setup.hasIntegration(d.key.Receiver, d.key.Integration)
 }
 
 // hasIntegration reports whether the receiver has an integration with this identity.

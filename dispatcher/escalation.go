@@ -176,7 +176,7 @@ func (g *group) scheduleStages() {
 			next = soonest(next, at)
 		}
 	}
-	switch schedule := g.run.dispatcher.schedule; {
+	switch schedule := g.dispatcher.schedule; {
 	case next.IsZero():
 	case next.After(time.Now()):
 		schedule.pushEarlier(&g.stageSlot, next)

@@ -13,7 +13,7 @@ import (
 )
 
 // situation returns the view as NeedsUpdate wants it for this delivery.
-func (d *destination) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
+func (d *delivery) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
 	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
 	s = d.withoutOutdated(v, s, base)
 	s = d.gate(v, d.withForwarded(v, s, base), base)
@@ -26,7 +26,7 @@ func (d *destination) situation(v *view, ignoreTimeouts bool, base *model.Entry)
 // gate applies the gate of a further receiver or of a ping. A closed gate holds back new
 // alerts and repeats. It never holds back the end of an alert that the receiver knows of; only
 // keptOpen does.
-func (d *destination) gate(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) gate(v *view, s Situation, base *model.Entry) Situation {
 	if d.group.closer != nil {
 		return d.keepIncidentOpen(v, d.gateCloser(v, s, base))
 	}
@@ -40,13 +40,13 @@ func (d *destination) gate(v *view, s Situation, base *model.Entry) Situation {
 	return d.keepIncidentOpen(v, s)
 }
 
-func (d *destination) isGateOpen(v *view, firing model.AlertSet) bool {
+func (d *delivery) isGateOpen(v *view, firing model.AlertSet) bool {
 	switch {
 	case d.stage != nil:
 		at, _ := d.stage.opensAt(v, firing)
 		return !at.IsZero() && !at.After(v.tick)
 	case d.group.ping != nil:
-		return d.group.run.pingHoldReason(d.group.ping) == ""
+		return d.run.pingHoldReason(d.group.ping) == ""
 	default:
 		return true
 	}
@@ -93,7 +93,7 @@ const pingFailures = 5
 // startPings creates a hidden group for each ping. The ping alert is not in the store, so it is not
 // listed and cannot be resolved.
 func (run *configRun) startPings() {
-	now := run.dispatcher.opts.Now()
+	now := run.opts.Now()
 	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": model.PingName}))
 	a.Annotations = alert.NewAnnotations(map[string]string{"summary": "Tocsin works. Page somebody when these messages stop."})
 	a.StartsAt, a.UpdatedAt = alert.Nanos(now), alert.Nanos(now)

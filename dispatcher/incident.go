@@ -17,7 +17,7 @@ import (
 
 // keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
 // that is still in use. The group retains these alerts and tries again at its next tick.
-func (d *destination) keepIncidentOpen(v *view, s Situation) Situation {
+func (d *delivery) keepIncidentOpen(v *view, s Situation) Situation {
 	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.resolvesMuted() || !d.incidentInUse() {
 		return s
 	}
@@ -29,8 +29,8 @@ func (d *destination) keepIncidentOpen(v *view, s Situation) Situation {
 // incidentInUse reports whether another group has a firing alert that belongs to the delivery's
 // incident. Live groups wait only for closers, so that they behave like Alertmanager's until the
 // configuration changes.
-func (d *destination) incidentInUse() bool {
-	g, run := d.group, d.group.run
+func (d *delivery) incidentInUse() bool {
+	g, run := d.group, d.run
 	shares := func(other *delivery) bool { return config.SameDestination(other.key.Integration, d.key.Integration) }
 	if all := run.closersByGroupKey.Load(); all != nil {
 		for _, c := range (*all)[g.key] {

@@ -95,7 +95,7 @@ func (run *configRun) scanLedger() {
 	}
 	formers := make(map[Audience][]string)
 	closing := make(map[model.DeliveryKey][]*alert.Record)
-	for entry := range run.dispatcher.opts.Entries() {
+	for entry := range run.opts.Entries() {
 		alerts := notifiedAlerts(entry)
 		if len(alerts) == 0 || entry.Key.Group == model.PingGroup {
 			continue
@@ -168,7 +168,7 @@ func (g *group) formerKeys() []string {
 }
 
 // keyUnder returns the key that the delivery would have if its group had this ledger key.
-func (d *destination) keyUnder(group string) model.DeliveryKey {
+func (d *delivery) keyUnder(group string) model.DeliveryKey {
 	key := model.DeliveryKey{Group: group, Receiver: d.group.route.Receiver, Integration: d.key.Integration}
 	if d.stage != nil {
 		return key.Further(d.stage.Receiver)
@@ -180,7 +180,7 @@ func (d *destination) keyUnder(group string) model.DeliveryKey {
 func (g *group) notifiedUnder(key string) model.AlertSet {
 	var all model.AlertSet
 	for _, d := range g.deliveries {
-		all = all.Union(notifiedAlerts(new(g.withoutImported(g.run.dispatcher.knownEntry(d.keyUnder(key))))))
+		all = all.Union(notifiedAlerts(new(g.withoutImported(g.dispatcher.knownEntry(d.keyUnder(key))))))
 	}
 	return all
 }
@@ -261,7 +261,7 @@ func (g *group) retire() {
 	g.retired.Store(true)
 	g.close()
 	for _, s := range []*slot{&g.tickSlot, &g.unblockSlot, &g.stageSlot} {
-		g.run.dispatcher.schedule.remove(s)
+		g.dispatcher.schedule.remove(s)
 	}
 	g.run.blockers.set(g, nil, nil)
 	for _, d := range g.deliveries {
@@ -290,13 +290,13 @@ func Inherit(e model.Entry, former *model.Entry, routes *route.Tree, alerts []*a
 }
 
 // withInherited returns base plus what the receiver knows about v's alerts under former keys.
-func (d *destination) withInherited(v *view, base model.Entry) model.Entry {
+func (d *delivery) withInherited(v *view, base model.Entry) model.Entry {
 	g := d.group
 	for _, key := range g.formerKeys() {
 		if key == g.ledgerKey || d.forwards() {
 			continue
 		}
-		former := g.run.dispatcher.knownEntry(d.keyUnder(key))
+		former := g.dispatcher.knownEntry(d.keyUnder(key))
 		// ended holds the alerts that are resolved under the former key, or that its closer will
 		// resolve.
 		ended := former.Resolved

@@ -37,13 +37,13 @@ func IsShared(key model.DeliveryKey) bool {
 }
 
 // isShared reports whether a partner may send on behalf of this delivery.
-func (d *destination) isShared() bool {
-	return d.group.run.setup.Extensions.Partner != nil && IsShared(d.key)
+func (d *delivery) isShared() bool {
+	return d.run.setup.Extensions.Partner != nil && IsShared(d.key)
 }
 
 // partnerSendsFirst reports whether the group's home is the partner cluster.
-func (d *destination) partnerSendsFirst() bool {
-	return d.isShared() && !d.group.run.setup.Extensions.Partner.Home.Match(d.group.labels)
+func (d *delivery) partnerSendsFirst() bool {
+	return d.isShared() && !d.run.setup.Extensions.Partner.Home.Match(d.group.labels)
 }
 
 // partnerDeadline returns until when what is due waits for the partner; zero if it does not.
@@ -51,7 +51,7 @@ func (d *delivery) partnerDeadline(base *model.Entry) time.Time {
 	if !d.isShared() {
 		return time.Time{}
 	}
-	partner := d.group.run.dispatcher.opts.Partner
+	partner := d.opts.Partner
 	heard, ever := partner.Heard()
 	var until time.Time
 	if d.partnerSendsFirst() {
@@ -60,7 +60,7 @@ func (d *delivery) partnerDeadline(base *model.Entry) time.Time {
 		if base.Open() && !partner.Failing(d.key) {
 			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
-		until = earlier(due, heard).Add(d.group.run.setup.Extensions.Partner.After)
+		until = earlier(due, heard).Add(d.run.setup.Extensions.Partner.After)
 	}
 	if !ever {
 		until = later(until, heard.Add(partnerTimeout))
@@ -83,16 +83,15 @@ func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bo
 // withUnreported adds to base what an unreachable partner may have sent since its last report. An
 // alert in Must that started after the last known message has resolved in between, and the partner
 // may have notified that. An alert that is resolved by now may have been notified as firing.
-func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
+func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 	if !d.partnerSendsFirst() {
 		return base
 	}
-	core := d.group.run.dispatcher
-	heard, _ := core.opts.Partner.Heard()
+	heard, _ := d.opts.Partner.Heard()
 	if time.Since(heard) < partnerTimeout {
 		return base
 	}
-	lost := core.opts.Now().Add(partnerTimeout - time.Since(heard))
+	lost := d.opts.Now().Add(partnerTimeout - time.Since(heard))
 	var firing, resolved model.AlertSet
 	for i := range v.alerts {
 		h, began := v.alerts[i].alert.Hash, alert.Time(v.alerts[i].alert.StartsAt)
@@ -110,11 +109,11 @@ func (d *destination) withUnreported(v *view, base model.Entry) model.Entry {
 // withoutOutdated holds back alerts whose state predates this node's start and contradicts a later
 // message, which the partner sent while this cluster was down (I17). The next post from Prometheus
 // releases them.
-func (d *destination) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) withoutOutdated(v *view, s Situation, base *model.Entry) Situation {
 	if !d.isShared() {
 		return s
 	}
-	started := d.group.run.dispatcher.opts.StartTime
+	started := d.opts.StartTime
 	var outdated model.AlertSet
 	for _, h := range s.Firing.Intersect(base.Resolved).Union(s.Resolved.Intersect(base.Must)) {
 		a := v.find(h)
@@ -145,8 +144,8 @@ func (d *delivery) partnerOutlook(base *model.Entry) PartnerOutlook {
 	if !d.isShared() {
 		return PartnerOutlook{}
 	}
-	p := d.group.run.setup.Extensions.Partner
-	o := PartnerOutlook{Name: p.Name, After: p.After, SendsNext: d.partnerSendsFirst() && !d.pending.Load() && !d.group.run.dispatcher.HasTakenOver()}
+	p := d.run.setup.Extensions.Partner
+	o := PartnerOutlook{Name: p.Name, After: p.After, SendsNext: d.partnerSendsFirst() && !d.pending.Load() && !d.dispatcher.HasTakenOver()}
 	o.Due = o.SendsNext && d.beginDecision() != nil
 	o.SentLast = len(base.Branches) == 1 && base.Branches[0].Origin.IsPartner()
 	return o
@@ -187,11 +186,11 @@ func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 // repeat interval, which config.Load shortens, triggers the refreshes.
 
 // forwards reports whether the delivery posts alerts to another cluster.
-func (d *destination) forwards() bool { return notify.IsForward(d.key.Integration) }
+func (d *delivery) forwards() bool { return notify.IsForward(d.key.Integration) }
 
 // forwardTTL returns how long forwarded alerts fire at the target, or 0 if the delivery does not
 // forward.
-func (d *destination) forwardTTL() time.Duration {
+func (d *delivery) forwardTTL() time.Duration {
 	if f, ok := d.integration.(interface{ Valid() time.Duration }); ok {
 		return f.Valid()
 	}
@@ -201,7 +200,7 @@ func (d *destination) forwardTTL() time.Duration {
 // atTarget returns the alerts that may be firing at the target, or nil if the delivery does not
 // forward. They are exempt from muting, because without refreshes the target would notify them as
 // resolved while they still fire.
-func (d *destination) atTarget(base *model.Entry) model.AlertSet {
+func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
 	if !d.forwards() {
 		return nil
 	}
@@ -210,7 +209,7 @@ func (d *destination) atTarget(base *model.Entry) model.AlertSet {
 
 // withForwarded adds to s the muted alerts that the target has, as firing or resolved. An
 // acknowledgment does not stop the refreshes.
-func (d *destination) withForwarded(v *view, s Situation, base *model.Entry) Situation {
+func (d *delivery) withForwarded(v *view, s Situation, base *model.Entry) Situation {
 	if !d.forwards() {
 		return s
 	}
@@ -240,7 +239,7 @@ func (d *Dispatcher) pathName() string {
 
 // markPaths appends this cluster to the path of forwarded alerts, and removes the path from all
 // other alerts.
-func (d *destination) markPaths(alerts []notify.MessageAlert) {
+func (d *delivery) markPaths(alerts []notify.MessageAlert) {
 	for i := range alerts {
 		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)
 		if path == "" && !d.forwards() {
@@ -250,7 +249,7 @@ func (d *destination) markPaths(alerts []notify.MessageAlert) {
 		annotations := a.Annotations.Map()
 		delete(annotations, alert.PathAnnotation)
 		if d.forwards() {
-			annotations[alert.PathAnnotation] = strings.TrimPrefix(path+","+d.group.run.dispatcher.pathName(), ",")
+			annotations[alert.PathAnnotation] = strings.TrimPrefix(path+","+d.dispatcher.pathName(), ",")
 		}
 		a.Annotations = alert.NewAnnotations(annotations)
 		alerts[i].Alert = &a

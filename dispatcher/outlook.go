@@ -51,7 +51,7 @@ func (d *Dispatcher) Outlook(v *GroupView) []Outlook {
 
 // Escalation is the outlook for one stage of a group.
 type Escalation struct {
-	Stage
+	Stage Stage
 	// Trigger is the trigger that will hold first if nothing changes, or nil if none will.
 	Trigger  *Trigger
 	Outlooks []Outlook
@@ -90,7 +90,7 @@ func (d *Dispatcher) newForecast(v *GroupView) *forecast {
 
 // stageOutlooks returns the outlooks of stage s, or those of the route's receiver if s is nil.
 func (f *forecast) stageOutlooks(s *Stage) (all []Outlook) {
-	held := f.group.run.dispatcher.PausedUntil()
+	held := f.group.dispatcher.PausedUntil()
 	for _, to := range f.group.deliveries {
 		if to.stage != s {
 			continue
@@ -135,8 +135,8 @@ func (f *forecast) outlook(d *delivery) Outlook {
 	}
 	if o.Sending {
 		o.Node, o.SendingSince = base.Claim.Node, model.AtMillis(base.Claim.GrantedStamp).Time
-	} else if began, ok := d.group.run.dispatcher.longSends.startOf(d); ok { // without a quorum there is no claim
-		o.Sending, o.Node, o.SendingSince = true, d.group.run.dispatcher.opts.Node, f.now.Add(began.Sub(f.monoNow))
+	} else if began, ok := d.dispatcher.longSends.startOf(d); ok { // without a quorum there is no claim
+		o.Sending, o.Node, o.SendingSince = true, d.opts.Node, f.now.Add(began.Sub(f.monoNow))
 	}
 	if base.Stamp > 0 {
 		o.Last = time.UnixMilli(int64(base.Stamp)).UTC()
@@ -198,7 +198,7 @@ func (f *forecast) candidateTimes(base *model.Entry) []time.Time {
 	if end := v.ackedUntil(v.firing); !end.IsZero() {
 		all = append(all, f.unmutedFrom(f.tickFrom(later(end, repeat))))
 	}
-	silences := f.group.run.dispatcher.opts.Silences
+	silences := f.group.opts.Silences
 	for b := range v.blockers() {
 		if b.silence != "" {
 			end := silences.EndsAt(b.silence)

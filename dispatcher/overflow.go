@@ -155,12 +155,12 @@ func (run *configRun) overflowRoute(a *allowance, rt *route.Route, r *alert.Reco
 	case left > 0 || usual != nil:
 		return nil
 	}
-	now := run.dispatcher.opts.Now()
+	now := run.opts.Now()
 	a.last.Store(&now)
 	a.first.CompareAndSwap(nil, &now)
 	run.dispatcher.metrics.overflowed.Inc()
 	if a.overflowed.Add(1) == 1 {
-		run.dispatcher.opts.Logger.Warn("Team has too many groups; using overflow groups for further alerts", "team", a.team)
+		run.opts.Logger.Warn("Team has too many groups; using overflow groups for further alerts", "team", a.team)
 	}
 	return rt
 }

@@ -24,7 +24,8 @@ import (
 // claims of started sends expire. It releases claims without a record with their alerts in doubt,
 // in case the record did not reach the disk.
 type sendTracker struct {
-	dispatcher *Dispatcher
+	opts *Options
+quorum *quorumState
 	outbox     Outbox
 	// process is the random prefix of all tokens of this process.
 	process [8]byte
@@ -45,13 +46,13 @@ type trackedSend struct {
 }
 
 // newSendTracker returns a tracker with the sends that the previous process left in the outbox.
-func newSendTracker(core *Dispatcher) *sendTracker {
-	s := &sendTracker{dispatcher: core, outbox: core.opts.Outbox, keys: make(map[model.DeliveryKey][]*trackedSend)}
+func newSendTracker(opts *Options, quorum *quorumState) *sendTracker {
+	s := &sendTracker{opts: opts, quorum: quorum, outbox: opts.Outbox, keys: make(map[model.DeliveryKey][]*trackedSend)}
 	// rand.Read never fails.
 	_, _ = rand.Read(s.process[:])
 	left, err := s.outbox.Sends()
 	if err != nil {
-		core.opts.Logger.Error("Failed to read outbox; notifications that were in flight may be sent twice", "err", err)
+		opts.Logger.Error("Failed to read outbox; notifications that were in flight may be sent twice", "err", err)
 	}
 	for _, r := range left {
 		send := &trackedSend{key: r.Key, token: r.Token, recorded: true}
@@ -180,7 +181,7 @@ const (
 func (s *sendTracker) run(ctx context.Context) {
 	var held time.Duration
 	for sleep(ctx, sweepInterval) {
-		if !s.dispatcher.opts.Peers.Quorum().Held {
+		if !s.opts.Peers.Quorum().Held {
 			continue
 		}
 		s.sweep(ctx)
@@ -224,20 +225,19 @@ func (s *sendTracker) unreported() []*trackedSend {
 // a claim of this process. That is likely for a claim of the previous process too, but its record
 // may not have reached the disk, so its alerts are put in doubt.
 func (s *sendTracker) unused() []*trackedSend {
-	opts := &s.dispatcher.opts
 	var out []*trackedSend
-	for e := range opts.Claims() {
+	for e := range s.opts.Claims() {
 		c := e.Claim
 		// Check the ledger last: a claim whose send ended a moment ago is no longer live.
-		if c.Node != opts.Node || s.has(e.Key, c.Token) || !s.isLive(e.Key, c.Token) {
+		if c.Node != s.opts.Node || s.has(e.Key, c.Token) || !s.isLive(e.Key, c.Token) {
 			continue
 		}
 		r := &model.Release{Key: e.Key, Token: c.Token, Node: c.Node}
 		if !s.isOwn(c.Token) {
 			r.Failed = true
 			r.Delivery = model.Delivery{
-				ID:     notify.DeliveryID(opts.ClusterID(), e.Key, e.Gen, c.Firing, c.Resolved),
-				Reason: c.Reason, At: millis(opts.Now()),
+				ID:     notify.DeliveryID(s.opts.ClusterID(), e.Key, e.Gen, c.Firing, c.Resolved),
+				Reason: c.Reason, At: millis(s.opts.Now()),
 				Error: "the node was restarted before it sent",
 			}
 		}
@@ -248,7 +248,7 @@ func (s *sendTracker) unused() []*trackedSend {
 
 // isLive reports whether the ledger has the claim.
 func (s *sendTracker) isLive(key model.DeliveryKey, token model.Token) bool {
-	e, ok := s.dispatcher.opts.Ledger.Entry(key)
+	e, ok := s.opts.Ledger.Entry(key)
 	return ok && e.Claim != nil && e.Claim.Token == token
 }
 
@@ -256,17 +256,16 @@ func (s *sendTracker) isLive(key model.DeliveryKey, token model.Token) bool {
 func (s *sendTracker) report(ctx context.Context, send *trackedSend) {
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	opts := &s.dispatcher.opts
 	var err error
 	if send.settlement != nil {
-		err = opts.Ledger.Settle(ctx, *send.settlement)
+		err = s.opts.Ledger.Settle(ctx, *send.settlement)
 	} else {
-		err = opts.Ledger.Release(ctx, *send.release)
+		err = s.opts.Ledger.Release(ctx, *send.release)
 	}
-	if err == nil || opts.IsBehind(err) {
-		s.dispatcher.quorum.claimAnswered()
+	if err == nil || s.opts.IsBehind(err) {
+		s.quorum.claimAnswered()
 	} else if s.shouldRetry(send, err) {
-		opts.Logger.Debug("Result of claim not acknowledged", "key", send.key.String(), "token", send.token, "err", err)
+		s.opts.Logger.Debug("Result of claim not acknowledged", "key", send.key.String(), "token", send.token, "err", err)
 		return
 	}
 	s.mu.Lock()
@@ -281,8 +280,8 @@ func (s *sendTracker) shouldRetry(send *trackedSend, err error) bool {
 	if s.isLive(send.key, send.token) {
 		return true
 	}
-	e, ok := s.dispatcher.opts.Ledger.Entry(send.key)
-	return ok && send.settlement != nil && !s.dispatcher.opts.IsPermanent(err) &&
+	e, ok := s.opts.Ledger.Entry(send.key)
+	return ok && send.settlement != nil && !s.opts.IsPermanent(err) &&
 		slices.ContainsFunc(e.ExpiredClaims, func(c model.Claim) bool { return c.Token == send.token })
 }
 

@@ -62,18 +62,18 @@ func (k *kept) grant(u *trackedSend) {
 func TestSweepReleasesWhatIsNotInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &kept{}
-		core := &Dispatcher{quorum: &quorumState{}, opts: Options{
+		opts := &Options{
 			Node: "n1", Ledger: k, Peers: k, Outbox: k, Claims: k.list, Now: time.Now,
 			ClusterID: func() model.ClusterID { return "c" }, Logger: slog.New(slog.DiscardHandler),
-		}}
-		core.opts.setDefaults()
-		s := newSendTracker(core)
+		}
+		opts.setDefaults()
+		s := newSendTracker(opts, &quorumState{})
 		go s.run(t.Context())
 
 		inUse := s.beginClaimed(model.DeliveryKey{Group: "in use"})
 		late := s.beginClaimed(model.DeliveryKey{Group: "late"})
 		s.end(late)
-		before := newSendTracker(core).beginClaimed(model.DeliveryKey{Group: "before"})
+		before := newSendTracker(opts, &quorumState{}).beginClaimed(model.DeliveryKey{Group: "before"})
 		time.Sleep(time.Hour)
 		for _, u := range []*trackedSend{inUse, late, before} {
 			k.grant(u)

@@ -16,7 +16,7 @@ func TestTry(t *testing.T) {
 	inBubble(t, 1, twoReceivers, func(r *rig) {
 		n := r.nodes[0]
 		tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first", By: "ann"})
-		if err != nil || len(tried) != 1 || tried[0].Err != nil || tried[0].Integration != "webhook/0" {
+		if err != nil || len(tried) != 1 || tried[0].Result.Err != nil || tried[0].Integration != "webhook/0" {
 			t.Fatalf("%+v, %v", tried, err)
 		}
 		if text := r.last().alerts[0].Alert.Annotations.Get("summary"); text != "TEST of receiver first: nothing is wrong" {
@@ -52,7 +52,7 @@ func TestTryOneAtATime(t *testing.T) {
 		done := make(chan error)
 		go func() {
 			tried, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "first"})
-			done <- errors.Join(err, tried[0].Err)
+			done <- errors.Join(err, tried[0].Result.Err)
 		}()
 		synctest.Wait()
 		if _, err := n.SendTest(r.t.Context(), dispatcher.TestRequest{Receiver: "second"}); !errors.Is(err, dispatcher.ErrTestInProgress) {

@@ -17,7 +17,7 @@ import (
 func (g *group) inspect(tick time.Time) *view {
 	g.inspectMu.Lock()
 	defer g.inspectMu.Unlock()
-	m := g.run.newMuter(g.route, g.run.dispatcher.opts.Now())
+	m := g.run.newMuter(g.route, g.opts.Now())
 	v := g.newView(g.records(), tick, m)
 	g.recordMuting(v, m)
 	all := v.blockers()
@@ -28,19 +28,18 @@ func (g *group) inspect(tick time.Time) *view {
 	if g.dead {
 		return v
 	}
-	core := g.run.dispatcher
 	// The order matters: blockers reports changes from now on, and unblockedAt finds those since
 	// the view was taken.
-	g.run.blockers.set(g, all, core.opts.Silences.EndsAt)
+	g.run.blockers.set(g, all, g.opts.Silences.EndsAt)
 	if first, ok := v.unblockedAt(all); ok {
-		wait := first.Sub(core.opts.Now())
+		wait := first.Sub(g.opts.Now())
 		if wait <= 0 {
 			// The blocker has just ended, or a clock was set back. Avoid a busy loop.
 			wait = checkInterval
 		}
-		core.schedule.push(&g.unblockSlot, time.Now().Add(wait))
+		g.dispatcher.schedule.push(&g.unblockSlot, time.Now().Add(wait))
 	} else {
-		core.schedule.remove(&g.unblockSlot)
+		g.dispatcher.schedule.remove(&g.unblockSlot)
 	}
 	return v
 }
@@ -67,7 +66,7 @@ func (g *group) markMuted(alerts model.AlertSet) {
 	g.mu.Lock()
 	g.muted = g.muted.Union(alerts)
 	g.mu.Unlock()
-	g.run.dispatcher.schedule.push(&g.unblockSlot, time.Now())
+	g.dispatcher.schedule.push(&g.unblockSlot, time.Now())
 }
 
 // tickIn moves the next tick forward to wait from now, but not before the ledger would grant the
@@ -76,7 +75,7 @@ func (g *group) tickIn(wait time.Duration) {
 	if next, now := g.nextGrant(); !now {
 		wait = max(wait, next)
 	}
-	g.run.dispatcher.schedule.advance(&g.tickSlot, time.Now().Add(wait))
+	g.dispatcher.schedule.advance(&g.tickSlot, time.Now().Add(wait))
 }
 
 // blockers returns the blockers of the firing alerts.
@@ -110,13 +109,13 @@ func (v *view) blockerEnd(b blocker) (at time.Time, known bool) {
 	run := v.group.run
 	switch {
 	case b.silence != "":
-		return run.dispatcher.opts.Silences.EndsAt(b.silence), true
+		return run.opts.Silences.EndsAt(b.silence), true
 	case b.source == 0:
 		return run.nextUnmuted(v.group.route, v.now, v.group.route.GroupInterval)
 	case v.asOf.Before(v.now):
 		return time.Time{}, false // alerts do not time out on an isolated node
 	}
-	r, ok := run.dispatcher.opts.Store.Get(b.source)
+	r, ok := run.opts.Store.Get(b.source)
 	if !ok {
 		return time.Time{}, false
 	}
@@ -182,7 +181,7 @@ func (g *group) recordMuting(v *view, m *muter) {
 			was = before[0]
 		}
 		if !s.resolved && (s.muted != was.reason || s.by != was.by) {
-			g.run.dispatcher.opts.History.Add(g.muteChange(s, m))
+			g.opts.History.Add(g.muteChange(s, m))
 		}
 	}
 	g.wasMuted = g.wasMuted[:0]
@@ -225,6 +224,6 @@ func (d *Dispatcher) recordResolved(all []alert.Change) {
 // recordTimeout adds a history entry if an alert that the group drops has timed out.
 func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
 	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
-		g.run.dispatcher.opts.History.AddEnd(event.TimedOut, at, a)
+		g.opts.History.AddEnd(event.TimedOut, at, a)
 	}
 }

@@ -201,11 +201,11 @@ func (t *Explainer) escalating(g *Group) (steps []timeline.Step) {
 		case f.next.IsZero():
 			continue
 		case f.failed:
-			s.Text = "Receiver " + f.Receiver + " is tried again"
+			s.Text = "Receiver " + f.Stage.Receiver + " is tried again"
 		case f.Trigger.Fallback:
-			s.Text, s.Note = "Falls back to receiver "+f.Receiver, "Unless a message gets through to "+f.Trigger.From+", or somebody acknowledges."
+			s.Text, s.Note = "Falls back to receiver "+f.Stage.Receiver, "Unless a message gets through to "+f.Trigger.From+", or somebody acknowledges."
 		default:
-			s.Text, s.Note = "Escalates to receiver "+f.Receiver, "Unless somebody acknowledges."
+			s.Text, s.Note = "Escalates to receiver "+f.Stage.Receiver, "Unless somebody acknowledges."
 		}
 		steps = append(steps, s)
 	}
@@ -232,15 +232,15 @@ func (t *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdic
 	}
 	switch {
 	case next.failed:
-		v.Then, v.At, v.After, v.Failed = "receiver "+next.Receiver+" not reached, next try in", model.At(next.next), "", true
+		v.Then, v.At, v.After, v.Failed = "receiver "+next.Stage.Receiver+" not reached, next try in", model.At(next.next), "", true
 	case next.Escalation != nil && next.Trigger.Fallback:
-		v.Then, v.At, v.After = "falls back to "+next.Receiver+" in", model.At(next.next), ""
+		v.Then, v.At, v.After = "falls back to "+next.Stage.Receiver+" in", model.At(next.next), ""
 	case next.Escalation != nil:
-		v.Then, v.At, v.After = "escalates to "+next.Receiver+" in", model.At(next.next), ""
+		v.Then, v.At, v.After = "escalates to "+next.Stage.Receiver+" in", model.At(next.next), ""
 	case last.Escalation != nil && v.Failed:
-		v.Then, v.At, v.After = "sent to "+last.Receiver+" instead", model.At(last.last), "ago"
+		v.Then, v.At, v.After = "sent to "+last.Stage.Receiver+" instead", model.At(last.last), "ago"
 	case last.Escalation != nil:
-		v.Then, v.At, v.After = "also sent to "+last.Receiver, model.At(last.last), "ago"
+		v.Then, v.At, v.After = "also sent to "+last.Stage.Receiver, model.At(last.last), "ago"
 	}
 	return v
 }

@@ -108,11 +108,11 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 
 func triedOf(t *dispatcher.TestResult) apitypes.TestResult {
 	out := apitypes.TestResult{
-		Integration: t.Integration, OK: t.Err == nil, Skipped: t.Skipped, Status: t.Status,
-		TookMillis: t.Took.Milliseconds(), Warning: t.Warning,
+		Integration: t.Integration, OK: t.Result.Err == nil, Skipped: t.Result.Skipped, Status: t.Result.Status,
+		TookMillis: t.Result.Took.Milliseconds(), Warning: t.Result.Warning,
 	}
-	if t.Err != nil {
-		out.Error = t.Err.Error()
+	if t.Result.Err != nil {
+		out.Error = t.Result.Err.Error()
 	}
 	return out
 }

@@ -141,11 +141,11 @@ func (l *list) groupBodyOf(g *why.Group) groupBody {
 	out := l.page.opts.Dispatcher.Outlook(g.GroupView)
 	b.Notified = notifiedOf(b.Receiver, out)
 	for _, e := range l.page.opts.Dispatcher.Escalations(g.GroupView) {
-		when := ", after " + timeline.Span(e.Triggers[0].After) + " without an ack"
-		if e.Triggers[0].Fallback {
-			when = ", if " + clip(e.Triggers[0].From) + " fails"
+		when := ", after " + timeline.Span(e.Stage.Triggers[0].After) + " without an ack"
+		if e.Stage.Triggers[0].Fallback {
+			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
 		}
-		b.Notified = append(b.Notified, notifiedOf(clip(e.Receiver)+when, e.Outlooks)...)
+		b.Notified = append(b.Notified, notifiedOf(clip(e.Stage.Receiver)+when, e.Outlooks)...)
 	}
 	b.story, b.Why = l.page.opts.Why.Story(g), "Why no one was notified"
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {

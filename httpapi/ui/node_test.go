@@ -122,7 +122,7 @@ func (n *node) SendTest(_ context.Context, t dispatcher.TestRequest) ([]dispatch
 	out := make([]dispatcher.TestResult, len(ids))
 	for i, id := range ids {
 		if out[i].Integration = id; i > 0 {
-			out[i].Err = errors.New("401 no such key")
+			out[i].Result.Err = errors.New("401 no such key")
 		}
 	}
 	return out, nil

@@ -269,9 +269,9 @@ func answersOf(tried []dispatcher.TestResult) string {
 	parts := make([]string, len(tried))
 	for i := range tried {
 		t := &tried[i]
-		parts[i] = fmt.Sprintf("%s took the test message in %d ms.", why.IntegrationName(t.Integration), t.Took.Milliseconds())
-		if t.Err != nil {
-			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Err.Error()), "."))
+		parts[i] = fmt.Sprintf("%s took the test message in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
+		if t.Result.Err != nil {
+			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
 		}
 	}
 	return strings.Join(parts, " ")

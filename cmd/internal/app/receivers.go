@@ -25,7 +25,7 @@ func (r receivers) SendTest(ctx context.Context, t dispatcher.TestRequest) ([]di
 	var said []string
 	for i := range tried {
 		became := " ok"
-		if tried[i].Err != nil {
+		if tried[i].Result.Err != nil {
 			became = " failed"
 		}
 		said = append(said, tried[i].Integration+became)
