@@ -50,11 +50,11 @@ var mutants = []mutant{
 		{"dispatcher/quorum.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
 	}},
 	{"lonely-node-calls-silence-an-end", "hermit", 3, []change{
-		{"dispatcher/step.go", "	s.ignoreTimeouts = core.sources.ignoreTimeouts(m, now)\n", "	s.ignoreTimeouts = false\n"},
+		{"dispatcher/step.go", "	s.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(m, now)\n", "	s.ignoreTimeouts = false\n"},
 		{"dispatcher/quorum.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
 	{"no-second-look-at-silences", "hush,delay", 3, []change{
-		{"dispatcher/view.go", "		case why != notMuted &&", "		case why > 200 &&"},
+		{"dispatcher/view.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
 	}},
 	{"acknowledged-before-it-is-here", "silence,delay", 3, []change{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
@@ -66,7 +66,7 @@ var mutants = []mutant{
 		{"dispatcher/degraded.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
 	}},
 	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []change{
-		{"dispatcher/step.go", "c != nil && !sentKnowing(s.overlays, c) {", "c != nil && (c.Rev == 0 || !sentKnowing(nil, c)) {"},
+		{"dispatcher/step.go", "c != nil && !sentDespite(s.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
 	}},
 	{"alerts-are-not-exchanged", "reach", 3, []change{
 		{"cmd/internal/app/dispatch.go", "NewStore(n.alerts, n.dispatch.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
