@@ -16,8 +16,8 @@ import (
 // errOtherCluster makes memberlist ignore a node.
 var errOtherCluster = errors.New("node of another cluster")
 
-// delegate is what memberlist calls. It must not block, and most of it is
-// called with memberlist's own lock held, so it never calls memberlist.
+// delegate implements memberlist's callbacks. They must not block. Most run under memberlist's
+// lock, so they must not call back into memberlist.
 type delegate struct{ g *Gossip }
 
 var (
@@ -28,14 +28,14 @@ var (
 	_ memberlist.PingDelegate     = (*delegate)(nil)
 )
 
-// NodeMeta is what this node publishes about itself.
+// NodeMeta returns this node's encoded Meta.
 func (d *delegate) NodeMeta(int) []byte {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
 	return d.g.encoded
 }
 
-// NotifyMsg takes a message that another node spread.
+// NotifyMsg receives a broadcast from another node.
 func (d *delegate) NotifyMsg(b []byte) {
 	d.g.metrics.received(typeUpdate, len(b))
 	if d.g.opts.Receive != nil {
@@ -43,7 +43,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 	}
 }
 
-// GetBroadcasts are the messages that go with the next packet.
+// GetBroadcasts returns the messages to send with the next packet.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	out := d.g.queue.take(overhead, limit)
 	for _, b := range out {
@@ -52,21 +52,21 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return out
 }
 
-// LocalState is the full state for another node.
+// LocalState returns this node's state for a push/pull exchange.
 func (d *delegate) LocalState(bool) []byte {
 	if d.g.opts.State == nil {
 		return nil
 	}
 	b := d.g.opts.State()
 	if len(b) > MaxState {
-		d.g.opts.Logger.Warn("state is too large for a full exchange", "bytes", len(b), "limit", MaxState)
+		d.g.opts.Logger.Warn("State is too large for a gossip push/pull", "bytes", len(b), "limit", MaxState)
 		return nil
 	}
 	d.g.metrics.sent(typeFull, len(b))
 	return b
 }
 
-// MergeRemoteState takes the full state of another node.
+// MergeRemoteState receives another node's state from a push/pull exchange.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	d.g.metrics.received(typeFull, len(b))
 	if d.g.opts.Merge != nil && len(b) > 0 {
@@ -74,7 +74,7 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	}
 }
 
-// NotifyJoin records a node that appeared.
+// NotifyJoin records a node that joined.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.g.metrics.joined.Inc()
 	d.g.seen(n)
@@ -86,7 +86,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.g.lost(n)
 }
 
-// NotifyUpdate records that a node's facts changed.
+// NotifyUpdate records a change of a node's Meta.
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	d.g.metrics.updated.Inc()
 	d.g.seen(n)
@@ -105,15 +105,15 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// NotifyConflict says that two nodes use one ID.
+// NotifyConflict records that two nodes use the same ID.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.g.metrics.conflicts.Inc()
 	d.g.noteConflict(model.NodeID(existing.Name), hostPort(existing), hostPort(other))
-	d.g.opts.Logger.Error("two nodes have the same ID; was a data folder copied?",
+	d.g.opts.Logger.Error("Two nodes have the same ID; check whether a data directory was copied",
 		"node", existing.Name, "address", hostPort(existing), "other_address", hostPort(other))
 }
 
-// AckPayload goes with the answer to a ping.
+// AckPayload returns nil: ping responses carry no payload.
 func (d *delegate) AckPayload() []byte { return nil }
 
 // NotifyPingComplete records how long a ping took.
@@ -124,27 +124,26 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ [
 	d.g.acked(n)
 }
 
-// ErrMessageTooLarge says that a message does not fit a packet.
+// errMessageTooLarge means that a broadcast exceeds MaxMessage.
 var ErrMessageTooLarge = errors.New("message does not fit a gossip packet")
 
-// maxQueued bounds the messages that wait to be spread.
+// maxQueued limits the broadcast queue.
 const maxQueued = 4096
 
-// A message is sent retransmit times for each node, up to manyNodes of them. That
-// is more often than memberlist sends its own, for which it reckons with nodes
-// that pass on what they receive: here only the origin speaks, and a ping that
-// happens to go to the same node twice counts as well.
+// A broadcast is sent retransmitsPerNode times for each live node, counting at most
+// maxRetransmitNodes. That is more often than memberlist sends its own messages, which receivers
+// forward. Here only the origin sends, and two packets to the same node count twice.
 const (
 	retransmit = 4
 	manyNodes  = 16
 )
 
-// Spread queues b, which is not copied, to be sent to all nodes with the next
-// packets. A message takes the place of a queued one of the same name. When too
-// many wait, the one that was sent most often is dropped and counted.
+// Broadcast queues b to be sent to all nodes with the next packets. It retains b, which must not
+// exceed MaxMessage. The message replaces any queued message with the same name. If the queue is
+// full, the message that has been sent most often is dropped.
 func (g *Gossip) Spread(name string, b []byte) error {
 	if len(b) > MaxMessage {
-		return fmt.Errorf("spread %s, %d bytes: %w", name, len(b), ErrMessageTooLarge)
+		return fmt.Errorf("broadcast %s, %d bytes: %w", name, len(b), ErrMessageTooLarge)
 	}
 	if dropped := g.queue.put(name, b); dropped {
 		g.metrics.pruned.Inc()
@@ -152,12 +151,11 @@ func (g *Gossip) Spread(name string, b []byte) error {
 	return nil
 }
 
-// queue holds the messages to be spread. memberlist's own loses some: see
-// republishFirst.
+// queue holds pending broadcasts. memberlist's own queue loses messages; see minRepublishInterval.
 type queue struct {
 	nodes func() int
 
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	next  uint64
 	items map[string]*message
 }
@@ -174,7 +172,7 @@ func newQueue(nodes func() int) *queue {
 	return &queue{nodes: nodes, items: make(map[string]*message)}
 }
 
-// put queues a message and reports whether another had to go.
+// put queues a message and reports whether one was dropped to stay within maxQueued.
 func (q *queue) put(name string, body []byte) (dropped bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -188,8 +186,8 @@ func (q *queue) put(name string, body []byte) (dropped bool) {
 	return true
 }
 
-// take picks the messages for one packet of limit bytes, of which each message
-// costs overhead more than its own: those first that were sent least often.
+// take returns the messages for one packet of limit bytes, least often sent first. Each message
+// costs overhead bytes in addition to its length.
 func (q *queue) take(overhead, limit int) [][]byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -212,8 +210,8 @@ func (q *queue) take(overhead, limit int) [][]byte {
 	return out
 }
 
-// sorted is what is queued, the least sent and then the oldest first. q.mu is
-// held.
+// sorted returns the queued messages, ordered by send count and then by age. The caller must hold
+// q.mu.
 func (q *queue) sorted() []*message {
 	all := make([]*message, 0, len(q.items))
 	for _, m := range q.items {

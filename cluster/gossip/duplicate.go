@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// moveTime is how long gossip may take to give up on a node's old address. A node that restarts
-	// at another address conflicts with itself until then.
+	// addressChangeDelay is how long gossip may take to give up on a node's old address. Until
+	// then, a node that restarted at another address conflicts with itself.
 	moveTime = 30 * time.Second
-	// duplicateMemory is how long a duplicate is reported after it was last seen. Conflicts show in
-	// full state exchanges, which a node has once a minute with a random peer.
+	// duplicateTTL is how long a duplicate is reported after it was last seen. Conflicts surface in
+	// push/pull exchanges, which happen once a minute with a random peer.
 	duplicateMemory = 5 * time.Minute
 )
 
@@ -23,7 +23,7 @@ type conflict struct {
 	first, last           time.Time
 }
 
-// noteConflict records a conflict. There is at most one for each member.
+// recordConflict records a conflict. It keeps at most one per member.
 func (g *Gossip) noteConflict(id model.NodeID, address, otherAddress string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

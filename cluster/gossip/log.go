@@ -9,42 +9,43 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"tocsin/fsm/model"
 )
 
-// logWriter turns memberlist's lines, "[WARN] memberlist: text", into records. Its warnings
-// are mostly about single lost packets, so they come one level lower than memberlist has them.
-// Anybody can send unreadable messages, so they are logged once a minute for each sender.
+// logWriter converts memberlist's log lines ("[WARN] memberlist: text") to slog records. Most of
+// memberlist's warnings concern single lost packets, so errors and warnings are lowered by one
+// level. Anyone can send unreadable messages, so those are throttled per sender.
 type logWriter struct {
-	logger *slog.Logger
+	logger   *slog.Logger
+	throttle throttle
 
-	mu    sync.Mutex // guards the rest
-	said  map[string]time.Time
-	since map[string]time.Time // gossip of a sender could not be decrypted
+	mu    sync.Mutex           // guards since
+	since map[string]time.Time // when each sender's gossip first failed to decrypt
 }
 
-// unread are memberlist's words for what it cannot read. The rest of such a line
-// may hold bytes of the sender's choice.
+// unreadablePatterns match memberlist's log lines about malformed input. The rest of such a line
+// may contain bytes chosen by the sender.
 var unread = []string{
 	"Decrypt packet failed", "failed to receive", "unexpected double", "unacceptable label", "Got invalid checksum",
 	"msg type", "Message type", "msgType", "Failed to decode", "Failed to decompress", "Failed to read", "label header", "decode label",
 	"UDP packet too short", "Failed to send error", "missing message type byte",
 }
 
-// undecrypted is what it says of another key.
+// undecryptablePatterns match memberlist's log lines about a wrong or missing key.
 var undecrypted = []string{"no installed keys could decrypt", "remote state is not encrypted", "Decrypt packet failed"}
 
-// onlyTCP is what it says at each probe of a node that UDP does not get through to.
+// tcpOnlyPattern matches the line that memberlist logs on every probe of a node that UDP does not
+// reach.
 var onlyTCP = regexp.MustCompile(`Was able to connect to (\S+) over TCP but UDP probes failed`)
 
 var sender = regexp.MustCompile(`from=(\S+?)(:\d+)?$`)
 
-const (
-	sayAgain   = time.Minute
-	maxSenders = 256
-)
+// maxSenders limits the senders that are tracked for logging.
+const maxSenders = 256
 
-// Write takes one line.
+// Write logs one line.
 func (w *logWriter) Write(b []byte) (int, error) {
 	level, text := slog.LevelDebug, string(bytes.TrimSpace(b))
 	if tag, rest, ok := strings.Cut(text, "] "); ok && strings.HasPrefix(tag, "[") {
@@ -56,7 +57,7 @@ func (w *logWriter) Write(b []byte) (int, error) {
 			level = slog.LevelInfo
 		}
 	}
-	// A refused node was said once, with more, by us.
+	// logOtherClusterNodes has already logged this, with more detail.
 	if strings.Contains(text, errOtherCluster.Error()) {
 		level = slog.LevelDebug
 	}
@@ -65,8 +66,8 @@ func (w *logWriter) Write(b []byte) (int, error) {
 		return len(b), nil
 	}
 	if m := onlyTCP.FindStringSubmatch(text); m != nil {
-		if w.isTime(m[1]) {
-			w.logger.Info("a node does not answer over UDP, so gossip uses TCP", "node", model.NodeID(m[1]))
+		if w.throttle.allow(m[1]) {
+			w.logger.Info("Node does not respond over UDP; gossip falls back to TCP", "node", model.NodeID(m[1]))
 		}
 		return len(b), nil
 	}
@@ -80,20 +81,20 @@ func (w *logWriter) sayUnread(text string) {
 		from = m[1]
 	}
 	otherKey := contains(text, undecrypted)
-	if otherKey && !w.lasts(from) || !w.isTime(from) {
-		w.logger.Debug("gossip was not understood", "address", from)
+	if otherKey && !w.lasts(from) || !w.throttle.allow(from) {
+		w.logger.Debug("Ignoring unreadable gossip", "address", from)
 		return
 	}
 	if otherKey {
-		w.logger.Warn("refused gossip that is encrypted with another key, or not at all", "address", from,
-			"next", "a node gets the keys of its cluster when it joins: give it --cluster.join-token-file; if it is of another cluster, give each its own peers")
+		w.logger.Warn("Refused gossip that is unencrypted or uses an unknown key", "address", from,
+			"next", "if the sender should join this cluster, start it with --cluster.join-token-file; otherwise give each cluster its own peers")
 		return
 	}
-	w.logger.Warn("refused gossip that makes no sense", "address", from, "next", "does something else use this port, or another --cluster.label?")
+	w.logger.Warn("Refused malformed gossip", "address", from, "next", "check whether another program sends to this port, or a node has a different --cluster.label")
 }
 
-// lasts reports whether a sender's gossip cannot be decrypted for longer than it takes a
-// node to join.
+// isPersistent reports whether a sender's gossip has been undecryptable for longer than a node
+// needs to join. The first call for a sender starts the clock.
 func (w *logWriter) lasts(from string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,22 +109,28 @@ func (w *logWriter) lasts(from string) bool {
 	return false
 }
 
-func (w *logWriter) isTime(from string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := time.Now()
-	if at, ok := w.said[from]; ok && now.Sub(at) < sayAgain {
-		return false
-	}
-	if w.said == nil || len(w.said) >= maxSenders {
-		w.said = make(map[string]time.Time)
-	}
-	w.said[from] = now
-	return true
+// throttle allows one log message per minute for each key. The zero value is ready to use.
+type throttle struct {
+	mu   sync.Mutex // guards keys
+	keys map[string]*rate.Sometimes
 }
 
-func contains(text string, any []string) bool {
-	for _, s := range any {
+// allow reports whether a message about key may be logged now.
+func (t *throttle) allow(key string) (ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.keys[key] == nil {
+		if t.keys == nil || len(t.keys) >= maxSenders {
+			t.keys = make(map[string]*rate.Sometimes)
+		}
+		t.keys[key] = &rate.Sometimes{Interval: time.Minute}
+	}
+	t.keys[key].Do(func() { ok = true })
+	return ok
+}
+
+func contains(text string, patterns []string) bool {
+	for _, s := range patterns {
 		if strings.Contains(text, s) {
 			return true
 		}

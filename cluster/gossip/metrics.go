@@ -9,7 +9,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The names are Alertmanager's, and mean what they mean there.
+// metrics holds the gossip metrics. Those named alertmanager_* have the same meaning as in
+// Alertmanager.
 type metrics struct {
 	joined, left, updated, conflicts prometheus.Counter
 	pruned, eventsDropped            prometheus.Counter
@@ -21,7 +22,7 @@ type metrics struct {
 	all                              []prometheus.Collector
 }
 
-// The two kinds of message, as Alertmanager labels them.
+// Values of Alertmanager's msg_type label.
 const (
 	typeFull   = "full_state"
 	typeUpdate = "update"
@@ -29,20 +30,20 @@ const (
 
 func newMetrics(g *Gossip) *metrics {
 	m := &metrics{messages: make(map[string]*prometheus.CounterVec)}
-	m.joined = m.counter("alertmanager_cluster_peers_joined_total", "Nodes that gossip has seen appear.")
-	m.left = m.counter("alertmanager_cluster_peers_left_total", "Nodes that gossip has seen die or leave.")
-	m.updated = m.counter("alertmanager_cluster_peers_update_total", "Changes that nodes published about themselves.")
-	m.conflicts = m.counter("alertmanager_cluster_peer_name_conflicts_total", "Times that two nodes had the same ID.")
-	m.pruned = m.counter("alertmanager_cluster_messages_pruned_total", "Messages dropped because too many waited to be spread.")
-	m.eventsDropped = m.counter("tocsin_gossip_events_dropped_total", "Membership events that nobody took in time.")
-	m.reconnects = m.counter("alertmanager_cluster_reconnections_total", "Lost nodes that were reached again.")
-	m.reconnectsFailed = m.counter("alertmanager_cluster_reconnections_failed_total", "Lost nodes that were not reached.")
-	m.refreshes = m.counter("alertmanager_cluster_refresh_join_total", "Initial peers that were joined.")
-	m.refreshesFailed = m.counter("alertmanager_cluster_refresh_join_failed_total", "Initial peers that were not reached.")
+	m.joined = m.counter("alertmanager_cluster_peers_joined_total", "Number of nodes that joined gossip.")
+	m.left = m.counter("alertmanager_cluster_peers_left_total", "Number of nodes that died or left gossip.")
+	m.updated = m.counter("alertmanager_cluster_peers_update_total", "Number of node metadata updates.")
+	m.conflicts = m.counter("alertmanager_cluster_peer_name_conflicts_total", "Number of times two nodes used the same ID.")
+	m.pruned = m.counter("alertmanager_cluster_messages_pruned_total", "Number of broadcasts dropped because the queue was full.")
+	m.eventsDropped = m.counter("tocsin_gossip_events_dropped_total", "Number of membership events dropped because the queue was full.")
+	m.reconnects = m.counter("alertmanager_cluster_reconnections_total", "Number of successful reconnections to lost nodes.")
+	m.reconnectsFailed = m.counter("alertmanager_cluster_reconnections_failed_total", "Number of failed reconnections to lost nodes.")
+	m.refreshes = m.counter("alertmanager_cluster_refresh_join_total", "Number of successful joins of configured peers.")
+	m.refreshesFailed = m.counter("alertmanager_cluster_refresh_join_failed_total", "Number of failed joins of configured peers.")
 	for _, name := range []string{"received", "received_size", "sent", "sent_size"} {
 		v := prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "alertmanager_cluster_messages_" + name + "_total",
-			Help: "Gossip messages or their bytes, by kind.",
+			Help: "Number or total bytes of gossip messages, by type.",
 		}, []string{"msg_type"})
 		v.WithLabelValues(typeFull)
 		v.WithLabelValues(typeUpdate)
@@ -51,19 +52,19 @@ func newMetrics(g *Gossip) *metrics {
 	}
 	m.pings = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "alertmanager_cluster_pings_seconds",
-		Help:    "Round trips of gossip's pings.",
+		Help:    "Round-trip time of gossip pings.",
 		Buckets: []float64{.005, .01, .025, .05, .1, .25, .5},
 	}, []string{"peer"})
 	m.alive = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "alertmanager_cluster_alive_messages_total",
-		Help: "Signs of life of nodes of this cluster.",
+		Help: "Number of alive messages from nodes of this cluster.",
 	}, []string{"peer"})
 	m.all = append(m.all, m.pings, m.alive)
-	m.gauge("alertmanager_cluster_members", "Nodes that gossip sees, this one included.", func() float64 { return float64(g.count(true)) })
-	m.gauge("alertmanager_cluster_failed_peers", "Nodes that gossip has lost.", func() float64 { return float64(g.count(false)) })
-	m.gauge("alertmanager_cluster_health_score", "Health of gossip on this node; 0 is best.", func() float64 { return float64(g.HealthScore()) })
-	m.gauge("alertmanager_cluster_messages_queued", "Messages that wait to be spread.", func() float64 { return float64(g.queue.len()) })
-	m.gauge("alertmanager_peer_position", "Place of this node among those that gossip sees, by name.", func() float64 { return float64(g.position()) })
+	m.gauge("alertmanager_cluster_members", "Number of live nodes, including this one.", func() float64 { return float64(g.count(true)) })
+	m.gauge("alertmanager_cluster_failed_peers", "Number of lost nodes.", func() float64 { return float64(g.count(false)) })
+	m.gauge("alertmanager_cluster_health_score", "Gossip health score of this node; 0 is healthy.", func() float64 { return float64(g.HealthScore()) })
+	m.gauge("alertmanager_cluster_messages_queued", "Number of queued broadcasts.", func() float64 { return float64(g.queue.len()) })
+	m.gauge("alertmanager_peer_position", "Position of this node among the live nodes, ordered by name.", func() float64 { return float64(g.position()) })
 	m.all = append(m.all, &peerInfo{g})
 	return m
 }
@@ -108,7 +109,7 @@ func (m *metrics) count(what, kind string, n int) {
 	m.messages[what+"_size"].WithLabelValues(kind).Add(float64(n))
 }
 
-// forget drops the series of a name.
+// deleteSeries deletes the series labeled with peer.
 func (m *metrics) forget(peer string) {
 	m.pings.DeleteLabelValues(peer)
 	m.alive.DeleteLabelValues(peer)
@@ -127,7 +128,7 @@ func (m *metrics) joinTried(reconnect bool, err error) {
 	}
 }
 
-// position is Alertmanager's: the place among the living by name.
+// position returns this node's index among the live nodes ordered by name, as in Alertmanager.
 func (g *Gossip) position() int {
 	type named struct {
 		name string
@@ -147,18 +148,18 @@ func (g *Gossip) position() int {
 	return max(0, slices.Index(alive, self))
 }
 
-// peerInfo is one series a living node.
+// peerInfo collects alertmanager_cluster_peer_info.
 type peerInfo struct{ g *Gossip }
 
 func (p *peerInfo) desc() *prometheus.Desc {
-	return prometheus.NewDesc("alertmanager_cluster_peer_info", "A node that gossip sees.", []string{"peer"}, nil)
+	return prometheus.NewDesc("alertmanager_cluster_peer_info", "A live gossip member.", []string{"peer"}, nil)
 }
 
 // Describe implements prometheus.Collector.
 func (p *peerInfo) Describe(ch chan<- *prometheus.Desc) { ch <- p.desc() }
 
-// Collect gives one series a living node, by name, or by ID where two nodes
-// have the same name.
+// Collect emits one series per live node, labeled with its name, or with its ID if the name is
+// taken.
 func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 	used := make(map[string]bool)
 	for _, m := range p.g.Members() {
@@ -174,20 +175,20 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// There are series of the names that members have, and of no others. A scrape holds a vector
-// while it waits for gauges that want g.mu, so no vector is touched with g.mu held. Creating
-// and dropping a series both look the name up under g.series, which no scrape takes. A name is
-// given up before its series is dropped: so whoever made one meanwhile made it before the
-// drop.
+// Per-peer series exist only for the names of current members.
+//
+// A scrape holds a vector's lock while it waits for gauges that need g.mu, so vectors must not be
+// used with g.mu held. Instead, creating and deleting a series both look up the name under
+// g.seriesMu, which scrapes never take. A member gives up its name before the series is deleted, so
+// any concurrent creation happens before the deletion.
 
-// heard counts a sign of life of a member, by the name that it is known by. The
-// first one is counted by seen: a series for a node that seen never sees, or under a name
-// that it does not take, would never be dropped.
+// countAlive counts an alive message from a known member. A new member's first message is counted
+// by markAlive, because a series for a node that never becomes a member would never be deleted.
 func (g *Gossip) heard(id model.NodeID) {
 	g.observe(id, func(name string) { g.metrics.alive.WithLabelValues(name).Inc() })
 }
 
-// observe has f write to a series of the member, if there is such a one.
+// observe calls f with the member's metric label, if the member exists.
 func (g *Gossip) observe(id model.NodeID, f func(name string)) {
 	g.series.Lock()
 	defer g.series.Unlock()
@@ -196,7 +197,7 @@ func (g *Gossip) observe(id model.NodeID, f func(name string)) {
 	}
 }
 
-// nameOf is what a member is called in metrics, "" if it is none.
+// labelOf returns a member's metric label, or "" if id is not a member.
 func (g *Gossip) nameOf(id model.NodeID) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -206,7 +207,7 @@ func (g *Gossip) nameOf(id model.NodeID) string {
 	return ""
 }
 
-// dropSeries drops the series of a name, if no member has it any more.
+// dropSeries deletes the series for name, unless a member still uses it.
 func (g *Gossip) dropSeries(name string) {
 	g.series.Lock()
 	defer g.series.Unlock()
@@ -215,7 +216,7 @@ func (g *Gossip) dropSeries(name string) {
 	}
 }
 
-// isNamed reports whether a member has that name.
+// isLabelInUse reports whether any member has name as its metric label.
 func (g *Gossip) isNamed(name string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

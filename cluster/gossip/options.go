@@ -10,11 +10,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ResolveFunc finds the IP addresses of a host name; of an IP, itself.
+// ResolveFunc returns the IP addresses of host. An IP address resolves to itself.
 type ResolveFunc func(ctx context.Context, host string) ([]string, error)
 
-// Timing are the timings of Alertmanager's --cluster.* flags. Zero fields take
-// its defaults.
+// Timing holds the values of Alertmanager's --cluster.* timing flags. A zero field selects
+// Alertmanager's default, shown beside it.
 type Timing struct {
 	GossipInterval      time.Duration // 200 ms
 	PushPullInterval    time.Duration // 1 min
@@ -26,39 +26,38 @@ type Timing struct {
 	ReconnectTimeout    time.Duration // 6 h
 }
 
-// Options say how a Gossip is made.
+// Options configures a Gossip.
 type Options struct {
-	// Meta is what this node publishes about itself at first. Meta.ID must be set.
+	// Meta is this node's initial metadata. Meta.ID is required.
 	Meta Meta
 	// Label keeps separate clusters on one network apart.
 	Label string
-	// Sockets are needed. Gossip owns them from Open on, also if that fails.
+	// Sockets is required. Open takes ownership of it, even if it fails.
 	Sockets Sockets
-	// Advertise is IP:port at which others reach this node; "" = found out.
+	// Advertise is the IP:port at which other nodes reach this one. If empty, it is detected.
 	Advertise string
-	// Peers are host:port of others, and perhaps of this node.
+	// Peers lists the host:port of other nodes. It may include this node.
 	Peers  []string
 	Timing Timing
-	// Keys encrypt gossip, with 16, 24 or 32 bytes each: the first what is sent,
-	// all what comes. None: gossip is not encrypted.
-	// Alone: no other node has the keys yet; see SetKeys.
+	// Alone is set if no other node has Keys yet. See SetKeys.
 	Alone bool
-	Keys  [][]byte
-	// Receive is called with each message spread by another node. It must
-	// not block and not keep b.
+	// Keys are AES keys of 16, 24 or 32 bytes. The first encrypts, and all of them decrypt.
+	// Without keys, gossip is not encrypted.
+	Keys [][]byte
+	// Receive is called with each message that another node broadcasts. It must not block or retain
+	// b.
 	Receive func(b []byte)
-	// State is the full state for a node that meets this one, and Merge
-	// takes that of another; both over tcp, at most MaxState bytes. They must
-	// not block. Either may be nil.
+	// State returns this node's state for a push/pull exchange over TCP, at most MaxState bytes.
+	// Merge receives the state of the other node. Both are optional and must not block.
 	State func() []byte
 	Merge func(b []byte)
 
-	// Identify says which node is at an address whose gossip cannot be read, and of which
-	// cluster; empty if that is not known. It may take seconds. May be nil.
+	// Identify, if set, returns the node and cluster at an address whose gossip cannot be
+	// decrypted, or empty values if they are unknown. It may block for seconds.
 	Identify func(ctx context.Context, address string) (model.NodeID, model.ClusterID)
 
-	// Removed reports whether a node is not to come back: once it is lost, it is forgotten.
-	// It must not block. May be nil.
+	// Removed, if set, reports whether a node was removed from the cluster. Such a node is
+	// forgotten as soon as it is lost. It must not block.
 	Removed func(model.NodeID) bool
 
 	Resolve    ResolveFunc // default: the system's resolver
@@ -66,11 +65,11 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// MaxState bounds what Options.State may return; memberlist's own limit is
+// MaxState is the maximum size in bytes of the result of Options.State. memberlist's own limit is
 // 20 MiB.
 const MaxState = 8 << 20
 
-// MaxMessage bounds a message that Spread takes: it must fit a packet with
+// MaxMessage is the maximum size in bytes of a broadcast. It must fit into one packet together with
 // memberlist's framing and a label.
 const MaxMessage = 1100
 

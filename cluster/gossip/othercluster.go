@@ -11,41 +11,39 @@ import (
 	"tocsin/fsm/model"
 )
 
-// metNode is a node of another cluster. Its ID, Name and Cluster are empty if its gossip is
-// encrypted with a key that this node does not have.
+// sighting records contact with a node of another cluster. The node's ID, Name and Cluster are
+// empty if its gossip uses a key that this node does not have.
 type metNode struct {
 	model.OtherClusterNode
-	first, last time.Time // when it was met
+	first, last time.Time
 }
 
-// confirmUnreadableAfter is how long the gossip of a peer must be unreadable before the peer
-// counts as a node of another cluster. A node without a cluster has no key yet; it joins
-// within seconds.
+// unreadableGracePeriod is how long a peer's gossip must be unreadable before the peer counts as a
+// node of another cluster. A new node has no key yet, but joins within seconds.
 const confirmUnreadableAfter = 30 * time.Second
 
-// met is a node that was met now.
 func met(m Meta, address string) metNode {
 	return metNode{OtherClusterNode: model.OtherClusterNode{ID: m.ID, Name: m.Name, Cluster: m.Cluster, Address: address}, last: time.Now()}
 }
 
-// isConfirmed reports whether it counts as a node of another cluster.
+// isConfirmed reports whether the node is known to be in another cluster, rather than still
+// joining.
 func (f metNode) isConfirmed() bool {
 	return f.ID != "" || f.last.Sub(f.first) >= confirmUnreadableAfter
 }
 
 const (
-	// forgetOtherAfter is how long a node counts after it was last met. If one of the two has the
-	// other as a peer, they meet every ten seconds at the least.
+	// sightingTTL is how long a node is reported after the last contact. If either node has the
+	// other as a peer, they make contact at least every ten seconds.
 	forgetOtherAfter = time.Minute
-	// maxOtherClusterNodes bounds how many are remembered. Beyond it, expired ones are deleted.
+	// maxOtherClusterNodes limits the stored sightings. At the limit, expired ones are deleted.
 	maxOtherClusterNodes = 256
 )
 
-// otherClusterNodes has the nodes of other clusters by cluster and ID, or by address if
-// those are not known.
+// sightings is keyed by cluster and node ID, or by address if those are unknown.
 type otherClusterNodes map[string]metNode
 
-// record stores a node, and reports whether it now counts for the first time.
+// record stores f and reports whether it has just become confirmed.
 func (fs otherClusterNodes) record(f metNode) (first bool) {
 	key := string(f.Cluster) + "/" + string(f.ID)
 	if f.ID == "" {
@@ -66,8 +64,9 @@ func (fs otherClusterNodes) record(f metNode) (first bool) {
 	return f.isConfirmed() && (!known || !old.isConfirmed())
 }
 
-// OtherClusterNodes returns the nodes of other clusters that were met within the last minute,
-// by name and address. A node whose gossip cannot be read is listed only if it is a peer.
+// OtherClusterNodes returns the nodes of other clusters seen within the last minute, ordered by
+// name and address. A node whose gossip cannot be decrypted is listed only if it is a configured
+// peer.
 func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -87,7 +86,7 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 			out = append(out, f.OtherClusterNode)
 		}
 	}
-	// A peer of another cluster brings its whole cluster along: list the peer only.
+	// A configured peer in another cluster introduces all its members. List only the peer.
 	called := make(map[model.ClusterID]bool)
 	for _, f := range out {
 		called[f.Cluster] = called[f.Cluster] || f.Peer
@@ -99,7 +98,7 @@ func (g *Gossip) OtherClusterNodes() []model.OtherClusterNode {
 	return out
 }
 
-// refuse reports whether the node belongs to another cluster, and logs that once.
+// rejectIfOtherCluster reports whether the node belongs to another cluster, and logs it once if so.
 func (g *Gossip) refuse(meta Meta, address string) bool {
 	g.mu.Lock()
 	foreign := meta.ID != g.meta.ID && g.isOtherCluster(meta)
@@ -113,8 +112,8 @@ func (g *Gossip) refuse(meta Meta, address string) bool {
 	return foreign
 }
 
-// recordOther stores a node of another cluster, and appends it to those to log if it is new. g.mu
-// is held.
+// recordSighting stores a node of another cluster, and appends it to toLog if it is new. The caller
+// must hold g.mu.
 func (g *Gossip) recordOther(toLog []metNode, meta Meta, address string) []metNode {
 	f := met(meta, address)
 	if !g.otherClusters.record(f) {
@@ -126,17 +125,17 @@ func (g *Gossip) recordOther(toLog []metNode, meta Meta, address string) []metNo
 
 func (g *Gossip) logOtherClusterNodes(own model.ClusterID, met []metNode) {
 	for _, f := range met {
-		next := "give each cluster its own peers and --cluster.label; if it was to join this one, start it with an empty data folder"
+		next := "give each cluster its own peers and --cluster.label; if the node should join this cluster, start it with an empty data directory"
 		if f.Peer {
-			next = "this node was given it as a peer: to join its cluster, start this node with an empty data folder"
+			next = "it is a configured peer of this node; to join its cluster, start this node with an empty data directory"
 		}
-		g.opts.Logger.Error("refused a node of another cluster", slog.Any("node", f.ID), slog.String("name", f.Name), slog.String("address", f.Address),
+		g.opts.Logger.Error("Refused node of another cluster", slog.Any("node", f.ID), slog.String("name", f.Name), slog.String("address", f.Address),
 			slog.Any("its_cluster", f.Cluster), slog.Any("our_cluster", own), slog.String("next", next))
 	}
 }
 
-// recordUnreadable stores a peer whose gossip is encrypted with a key that this node, a
-// member of a cluster, does not have.
+// recordUnreadable records a peer whose gossip uses an unknown key. It does nothing until this node
+// has a cluster.
 func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 	own := g.Meta().Cluster
 	if own == "" {
@@ -147,7 +146,7 @@ func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 		f.ID, f.Cluster = g.opts.Identify(ctx, address)
 	}
 	if f.Cluster == own || f.Cluster == "" {
-		f.ID, f.Cluster = "", "" // same cluster: one of the two has missed a change of keys
+		f.ID, f.Cluster = "", "" // not another cluster: one side may have missed a key rotation
 	}
 	f.last = time.Now()
 	g.mu.Lock()
@@ -159,7 +158,7 @@ func (g *Gossip) recordUnreadable(ctx context.Context, address string) {
 	case f.ID != "":
 		g.logOtherClusterNodes(own, []metNode{f})
 	default:
-		g.opts.Logger.Error("a peer encrypts its gossip with another key", "address", address, "our_cluster", own,
-			"next", "if it is of another cluster that this node is to join, start this node with an empty data folder; if not, see `tocsin help security-nodes`")
+		g.opts.Logger.Error("Peer encrypts its gossip with an unknown key", "address", address, "our_cluster", own,
+			"next", "to join the peer's cluster, start this node with an empty data directory; otherwise see `tocsin help security-nodes`")
 	}
 }

@@ -11,20 +11,20 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Sockets are the port that gossip travels on, for streams and for packets.
+// Sockets holds the stream and packet sockets that gossip uses.
 type Sockets struct {
-	// Streams and Packets have the same address. Gossip closes both.
+	// Streams and Packets must have the same address. Gossip closes both.
 	Streams net.Listener
 	Packets net.PacketConn
-	// Dial opens a stream to host:port. Default: TCP.
+	// Dial opens a stream to host:port. The default is TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 func (s Sockets) close() error { return errors.Join(s.Streams.Close(), s.Packets.Close()) }
 
-// transport carries memberlist over the port between nodes. memberlist knows no
-// contexts: its calls end when the transport is shut down, else a node would wait
-// out the connect timeout of a dead peer before it could stop.
+// transport runs memberlist over the cluster port. memberlist does not use contexts, so Shutdown
+// aborts its pending calls. Otherwise a stopping node would wait for the connect timeout of a dead
+// peer.
 type transport struct {
 	sockets Sockets
 	in      chan *memberlist.Packet
@@ -33,16 +33,16 @@ type transport struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	mu      sync.Mutex // guards dialled
+	mu      sync.Mutex // guards dialed
 	dialled map[*heldConn]struct{}
 }
 
 var _ memberlist.Transport = (*transport)(nil)
 
-// maxPacket is the most that a UDP packet can hold.
+// maxPacket is the maximum size of a UDP packet.
 const maxPacket = 1 << 16
 
-// readAgain is the pause after a packet could not be read.
+// readRetryDelay is the delay after a failed packet read.
 const readAgain = 100 * time.Millisecond
 
 func newTransport(s Sockets) *transport {
@@ -74,7 +74,7 @@ func (t *transport) receive() {
 			continue
 		}
 		if n == 0 {
-			continue // memberlist wants a byte
+			continue // memberlist requires at least one byte
 		}
 		select {
 		case t.in <- &memberlist.Packet{Buf: append([]byte(nil), b[:n]...), From: from, Timestamp: time.Now()}:
@@ -87,7 +87,7 @@ func (t *transport) accept() {
 	for {
 		c, err := t.sockets.Streams.Accept()
 		if err != nil {
-			return // its owner has closed it
+			return // the listener was closed
 		}
 		select {
 		case t.conns <- c:
@@ -97,7 +97,7 @@ func (t *transport) accept() {
 	}
 }
 
-// FinalAdvertiseAddr is what advertise has found.
+// FinalAdvertiseAddr returns the address chosen by advertiseAddress.
 func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	parsed := net.ParseIP(ip)
 	if short := parsed.To4(); short != nil {
@@ -106,7 +106,7 @@ func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 	return parsed, port, nil
 }
 
-// WriteTo sends a packet. memberlist looks at the kind of the error.
+// WriteTo sends a packet. It must not wrap the error, because memberlist inspects its type.
 func (t *transport) WriteTo(b []byte, address string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err == nil {
@@ -115,10 +115,10 @@ func (t *transport) WriteTo(b []byte, address string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// PacketCh is where packets arrive.
+// PacketCh returns the channel of incoming packets.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.in }
 
-// StreamCh is where streams arrive.
+// StreamCh returns the channel of incoming streams.
 func (t *transport) StreamCh() <-chan net.Conn { return t.conns }
 
 // DialTimeout opens a stream.
@@ -140,7 +140,7 @@ func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn
 	return held, nil
 }
 
-// Shutdown hangs up everywhere and closes the sockets.
+// Shutdown closes all dialed streams and the sockets.
 func (t *transport) Shutdown() error {
 	t.cancel()
 	t.mu.Lock()
@@ -154,13 +154,13 @@ func (t *transport) Shutdown() error {
 	return err
 }
 
-// heldConn is a stream that this node has opened.
+// dialedConn is a stream that this node has opened.
 type heldConn struct {
 	net.Conn
 	owner *transport
 }
 
-// Close closes the stream and forgets it.
+// Close implements net.Conn.
 func (c *heldConn) Close() error {
 	c.owner.mu.Lock()
 	delete(c.owner.dialled, c)
@@ -168,24 +168,24 @@ func (c *heldConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Where UDP is blocked, memberlist probes over TCP, and that is all: other nodes learn of
-// changed facts with the next full exchange, up to minutes later, and a node that missed
-// one probe cannot object before it is declared dead. So this node makes a full exchange
-// with each such member every second.
+// If UDP is blocked, memberlist falls back to TCP only for probes. Metadata changes then wait for
+// the next push/pull, up to minutes later, and a node that misses one probe cannot refute the
+// suspicion before it is declared dead. To compensate, this node runs a push/pull with each
+// affected member every second.
 const (
 	exchangeInterval = time.Second
-	// A member is probed in turn with the others. Three rounds without an answer over
-	// UDP, leastSilence at least, mean that it is blocked.
+	// Members are probed in turn. UDP counts as blocked after silentRounds rounds without a
+	// response, but no sooner than minSilence.
 	silentRounds = 3
 	leastSilence = 5 * time.Second
-	// lostLately is how long a lost member gets exchanges, too: it may be there.
+	// lostGracePeriod is how long a lost member is still included, since it may be alive.
 	lostLately = time.Minute
 )
 
 func (g *Gossip) runExchanges(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	var busy sync.Map // addresses: one that does not answer holds up no other
+	var busy sync.Map // addresses with a push/pull in progress
 	for ctx.Err() == nil {
 		for _, address := range g.withoutUDP() {
 			if _, is := busy.LoadOrStore(address, true); is {
@@ -193,7 +193,7 @@ func (g *Gossip) runExchanges(ctx context.Context) {
 			}
 			wg.Go(func() {
 				defer busy.Delete(address)
-				_, _ = g.list.Join([]string{address}) // runJoin says what is wrong
+				_, _ = g.list.Join([]string{address}) // runJoin logs failures
 			})
 		}
 		select {
@@ -203,7 +203,7 @@ func (g *Gossip) runExchanges(ctx context.Context) {
 	}
 }
 
-// withoutUDP are the addresses of the members that answer no ping over UDP.
+// withoutUDP returns the addresses of the members that do not respond to UDP pings.
 func (g *Gossip) withoutUDP() (out []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

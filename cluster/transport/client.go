@@ -9,18 +9,17 @@ import (
 	"time"
 )
 
-// Client asks other nodes, over one connection each that is kept open. All
-// methods may be called from several goroutines.
+// Client sends RPC requests over one persistent connection per peer. It is safe for concurrent use.
 type Client struct {
 	// Dial opens a connection to a peer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Lost is called, and must not block, when a connection that was open ended
-	// without the client's doing. May be nil.
+	// OnDisconnect, if set, is called when an open connection fails for a reason other than the
+	// Client closing it. It must not block.
 	Lost func(address string)
-	// WriteTimeout bounds sending one question. Default 2 s.
+	// WriteTimeout limits the time to send one request. The default is 2 s.
 	WriteTimeout time.Duration
-	// IdleTimeout closes a connection that nothing was asked on for that
-	// long. Default 5 min.
+	// IdleTimeout is how long a connection stays open without receiving a response. The default is
+	// 5 min.
 	IdleTimeout time.Duration
 
 	mu     sync.Mutex // guards peers and closed
@@ -29,24 +28,24 @@ type Client struct {
 	wg     sync.WaitGroup
 }
 
-// MaxWaiting bounds the questions that wait for an answer of one peer.
+// maxPending limits the outstanding requests per peer.
 const MaxWaiting = 1024
 
 var (
 	errClosed  = errors.New("rpc client is closed")
-	errTooMany = errors.New("too many questions wait for this peer")
-	errTooBig  = errors.New("question too large")
-	errDeaf    = errors.New("peer has not been heard on this connection")
+	errTooMany = errors.New("too many pending requests to this peer")
+	errTooBig  = errors.New("request too large")
+	errDeaf    = errors.New("peer is unresponsive on this connection")
 )
 
-// Call asks the node at address and waits for its answer. Errors: *Refusal,
-// ErrNotSent, ErrNoAnswer, the latter two with their cause.
+// Call sends a request to the node at address and waits for the response. The error is a
+// *RemoteError, or wraps ErrNotSent or ErrNoResponse together with the cause.
 func (c *Client) Call(ctx context.Context, address string, kind uint8, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
 		return nil, notSent(errTooBig)
 	}
-	// A kept connection may have been closed by the other side long ago. A
-	// question that was certainly not sent on it is asked once more.
+	// The peer may have closed a reused connection long ago, so retry once if the request was
+	// definitely not sent.
 	p, fresh, err := c.peer(ctx, address)
 	if err != nil {
 		return nil, notSent(err)
@@ -61,7 +60,7 @@ func (c *Client) Call(ctx context.Context, address string, kind uint8, body []by
 	return answer, err
 }
 
-// Forget closes the connection to address; what waits on it gets ErrNoAnswer.
+// Disconnect closes the connection to address. Pending calls fail with ErrNoResponse.
 func (c *Client) Forget(address string) {
 	c.mu.Lock()
 	p := c.peers[address]
@@ -71,8 +70,7 @@ func (c *Client) Forget(address string) {
 	}
 }
 
-// Close closes all connections and waits for their goroutines. Later calls get
-// ErrNotSent.
+// Close closes all connections and waits for their goroutines. Later calls fail with ErrNotSent.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -87,8 +85,8 @@ func (c *Client) Close() {
 	c.wg.Wait()
 }
 
-// peer is the connection to address, dialled if there is none. Callers that arrive during a
-// dial wait for the same connection.
+// connect returns the connection to address, dialing if there is none. Concurrent callers share one
+// dial. fresh is set if this call started the dial.
 func (c *Client) peer(ctx context.Context, address string) (_ *peer, fresh bool, err error) {
 	c.mu.Lock()
 	if c.closed {
@@ -124,7 +122,7 @@ func (c *Client) newPeer(address string) *peer {
 	return p
 }
 
-// run dials and then reads answers until the connection fails.
+// run dials and then reads responses until the connection fails.
 func (c *Client) run(p *peer) {
 	defer func() {
 		c.mu.Lock()
@@ -149,24 +147,23 @@ func (c *Client) run(p *peer) {
 	}
 }
 
-// peer is one connection.
+// clientConn is a Client's connection to one peer.
 type peer struct {
 	address string
 	idle    time.Duration
-	ctx     context.Context // ends with the connection
+	ctx     context.Context // canceled when the connection fails
 	cancel  context.CancelCauseFunc
-	ready   chan struct{} // dialled, or failed to
+	ready   chan struct{} // closed when the dial has finished
 	w       *lockedWriter // set before ready is closed
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	next    uint64
 	waiting map[uint64]chan frame
 	failed  error
-	heard   time.Time // when something last came
+	heard   time.Time // time of the last response
 }
 
-// hasFailed: the connection is no good any more, though its goroutine may not
-// have ended yet.
+// hasFailed reports whether the connection is unusable. Its goroutine may still be running.
 func (p *peer) hasFailed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -194,7 +191,7 @@ func (p *peer) ask(ctx context.Context, kind uint8, body []byte) ([]byte, error)
 		if whole {
 			return nil, noAnswer(err)
 		}
-		// Half a frame may have arrived, which is no question.
+		// The peer ignores a partial frame.
 		return nil, notSent(err)
 	}
 	select {
@@ -262,13 +259,13 @@ func (p *peer) read(conn net.Conn) error {
 	}
 }
 
-// deafTime is how long a question may wait on a connection on which nothing at
-// all has come meanwhile, before the connection is given up: it may have died
-// with a cut cable, and the next question must not wait on it too.
+// unresponsiveTimeout is how long a request may wait without any response arriving on its
+// connection before the connection is dropped. A partition may have killed it silently, and the
+// next request must not wait on it too.
 const deafTime = 2 * time.Second
 
-// suspect gives the connection up if nothing has come since a question that was
-// asked long ago.
+// failIfUnresponsive drops the connection if a request was sent at least unresponsiveTimeout ago
+// and no response has arrived since.
 func (p *peer) suspect(asked time.Time) {
 	p.mu.Lock()
 	deaf := time.Since(asked) >= deafTime && p.heard.Before(asked)
@@ -278,7 +275,8 @@ func (p *peer) suspect(asked time.Time) {
 	}
 }
 
-// fail ends the connection; the first reason counts. It reports whether this is.
+// fail closes the connection. Only the first error is kept, and fail reports whether err is the
+// first.
 func (p *peer) fail(err error) (first bool) {
 	p.mu.Lock()
 	if first = p.failed == nil; first {

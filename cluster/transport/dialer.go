@@ -14,19 +14,18 @@ import (
 // DialFunc opens a stream to host:port.
 type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
-// Dialer reaches the mux of another node.
+// Dialer connects to the Mux of another node.
 type Dialer struct {
-	// Dial opens the connection. Default: TCP.
+	// Dial opens the underlying connection. The default is TCP.
 	Dial DialFunc
-	// TLS is asked for the configuration of every handshake; nil means no
-	// TLS. NextProtos is filled in; ServerName must be set there if it is not
-	// the host that is dialled.
+	// TLS returns the configuration for each handshake. The Dialer sets NextProtos, and ServerName
+	// defaults to the dialed host. If TLS is nil, connections are not encrypted.
 	TLS func() (*tls.Config, error)
-	// Timeout bounds dial and handshake together. Default 5 s.
+	// Timeout limits the dial and the handshake together. The default is 5 s.
 	Timeout time.Duration
 }
 
-// Connect dials address and says which protocol is wanted.
+// Connect dials address and negotiates protocol.
 func (d *Dialer) Connect(ctx context.Context, address, protocol string) (net.Conn, error) {
 	timeout := d.Timeout
 	if timeout <= 0 {
@@ -99,18 +98,18 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// ErrNotTLS says that a connection began with neither TLS nor gossip. It got an answer that says so.
-var ErrNotTLS = errors.New("it speaks no TLS")
+// errNotTLS means that an incoming connection started with neither TLS nor gossip.
+var ErrNotTLS = errors.New("client does not use TLS")
 
-// ErrOtherPort says that what listens at an address speaks no TLS.
-var ErrOtherPort = errors.New("what listens there speaks no TLS; is it the port between nodes, 9094 unless it was changed?")
+// errWrongPort means that the server at a dialed address does not use TLS.
+var ErrOtherPort = errors.New("server does not use TLS; check that this is the cluster port (9094 by default)")
 
-// notTLS is the answer to such a connection: its client has a wrong address, in
-// a browser, in a probe or in a flag.
-const notTLS = "This is the port between Tocsin's nodes. It speaks TLS, for nodes with a certificate of the cluster only. " +
-	"The API is on another port, 9093 unless it was changed.\n"
+// notTLSMessage is sent to plaintext clients, typically a browser, a probe or a flag with the wrong
+// port.
+const notTLS = "This is Tocsin's cluster port. It requires TLS and a certificate of the cluster. " +
+	"The API is on another port (9093 by default).\n"
 
-// explainTLS says on a connection that is about to be closed what this port is.
+// explainTLS writes notTLSMessage to c, as an HTTP response if the client sent HTTP.
 func explainTLS(c net.Conn, began [5]byte) {
 	text := notTLS
 	if looksLikeHTTP(began[:]) {
@@ -124,7 +123,7 @@ func explainTLS(c net.Conn, began [5]byte) {
 	Linger(c)
 }
 
-// looksLikeHTTP reports whether a connection began as an HTTP/1 request does.
+// looksLikeHTTP reports whether prefix is the start of an HTTP/1 request.
 func looksLikeHTTP(began []byte) bool {
 	for _, m := range []string{"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PATCH "} {
 		if n := min(len(m), len(began)); bytes.Equal(began[:n], []byte(m[:n])) {
@@ -139,9 +138,8 @@ const (
 	lingerBytes = 16 << 10
 )
 
-// Linger waits a moment for the other side to read the answer before the
-// connection is closed: a TCP connection that is closed while bytes wait to be
-// read is reset, and what was said last is lost with it.
+// Linger gives the peer time to read the last response before c is closed. Closing a TCP connection
+// with unread input resets it, which discards data that the peer has not read yet.
 func Linger(c net.Conn) {
 	c = untracked(c)
 	if half, ok := c.(interface{ CloseWrite() error }); ok {
@@ -151,8 +149,8 @@ func Linger(c net.Conn) {
 	_, _ = io.CopyN(io.Discard, c, lingerBytes)
 }
 
-// Handshaken is what TLS knows of a connection from a Mux or a Dialer; false if
-// it has none.
+// TLSState returns the TLS state of a connection from a Mux or a Dialer. It reports false if the
+// connection does not use TLS.
 func Handshaken(c net.Conn) (tls.ConnectionState, bool) {
 	t, ok := untracked(c).(*tls.Conn)
 	if !ok {

@@ -9,15 +9,15 @@ import (
 	"sync/atomic"
 )
 
-// MaxBody bounds a question or an answer: the largest log entry with some room
-// around it.
+// MaxBody is the maximum size of a request or response in bytes. It leaves space for the largest
+// log entry and its envelope.
 const MaxBody = 9 << 20
 
-// A frame: length of the rest (4 bytes), number (8), kind (1), body. In an
-// answer the kind is the verdict.
+// headerBytes is the size of a frame's header: the length of the rest of the frame (4 bytes), the
+// request ID (8) and the kind (1). The body follows. In a response, the kind holds the Code.
 const headBytes = 4 + 8 + 1
 
-// ErrFrame says that the other side does not speak this protocol.
+// errBadFrame means that the peer does not speak the RPC protocol.
 var ErrFrame = errors.New("malformed rpc frame")
 
 type frame struct {
@@ -26,7 +26,7 @@ type frame struct {
 	body []byte
 }
 
-// appendFrame writes f behind b.
+// appendFrame appends the encoding of f to b.
 func appendFrame(b []byte, f frame) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(headBytes-4+len(f.body)))
 	b = binary.BigEndian.AppendUint64(b, f.id)
@@ -34,10 +34,9 @@ func appendFrame(b []byte, f frame) []byte {
 	return append(b, f.body...)
 }
 
-// errBudget says that the frames that are held already leave no room.
-var errBudget = errors.New("too many bytes of questions are held")
+var errBudget = errors.New("too many bytes of requests in memory")
 
-// budget is how many bytes of frames may be held at a time.
+// budget limits the total bytes of frames held in memory.
 type budget struct{ left atomic.Int64 }
 
 func newBudget(bytes int) *budget {
@@ -56,11 +55,11 @@ func (b *budget) take(n int) bool {
 
 func (b *budget) give(n int) { b.left.Add(int64(n)) }
 
-// step is how much of a body is read, and counted, at a time.
+// chunkBytes is how much of a body is read and charged to the budget at a time.
 const step = 64 << 10
 
-// readFrame reads one frame. The frame's last user returns its body's share of the budget;
-// after an error nothing is held. A nil budget is without bounds.
+// readFrame reads one frame and charges its body to quota, unless quota is nil. On success, the
+// caller must release len(body) bytes when it is done with the frame.
 func readFrame(r io.Reader, of *budget) (frame, error) {
 	var head [headBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -79,8 +78,8 @@ func readFrame(r io.Reader, of *budget) (frame, error) {
 	return f, err
 }
 
-// readBody reads n bytes. Memory follows what arrives, not what the head
-// promises.
+// readBody reads n bytes. It allocates as data arrives, so that a header alone cannot reserve
+// memory.
 func readBody(r io.Reader, n int, of *budget) ([]byte, error) {
 	var body bytes.Buffer
 	body.Grow(min(n, step))
@@ -102,40 +101,40 @@ func readBody(r io.Reader, n int, of *budget) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// Verdict is how a handler answered. The numbers are part of the wire format.
+// Code is the status of an RPC response. The numbers are part of the wire format.
 type Verdict uint8
 
-// The verdicts.
+// Response codes.
 const (
-	// VerdictOK: done; the body is the answer.
+	// CodeOK means that the request succeeded. The body is the result.
 	VerdictOK Verdict = iota
-	// VerdictNotLeader: nothing was done. The body says where the leader is,
-	// as far as that node knows.
+	// CodeNotLeader means that the request had no effect. The body is the leader's address, if the
+	// node knows it.
 	VerdictNotLeader
-	// VerdictUnknown: it may have been done.
+	// CodeUnknown means that the request may have taken effect.
 	VerdictUnknown
-	// VerdictRefused: nothing was done and asking again will not help. The
-	// body says why.
+	// CodeRefused means that the request had no effect and must not be retried. The body is the
+	// reason.
 	VerdictRefused
-	// VerdictBusy: nothing was done; asking later may help.
+	// CodeBusy means that the request had no effect and may be retried later.
 	VerdictBusy
 )
 
-// Refusal is an answer other than VerdictOK, from the other side.
+// RemoteError is a response with a code other than CodeOK.
 type Refusal struct {
 	Verdict Verdict
-	// Text is the reason, or for VerdictNotLeader the leader's address.
+	// Message is the reason or, for CodeNotLeader, the leader's address.
 	Text string
 }
 
-// Error says what the other side said.
+// Error implements error.
 func (r *Refusal) Error() string {
 	switch r.Verdict {
 	case VerdictNotLeader:
 		if r.Text == "" {
-			return "peer is not the leader and knows none"
+			return "peer is not the leader and knows no leader"
 		}
-		return "peer is not the leader; it names " + r.Text
+		return "peer is not the leader; the leader is " + r.Text
 	case VerdictUnknown:
 		return "peer does not know the outcome: " + r.Text
 	case VerdictBusy:
@@ -146,11 +145,10 @@ func (r *Refusal) Error() string {
 }
 
 var (
-	// ErrNotSent says that the other side cannot have seen the question.
-	ErrNotSent = errors.New("question was not sent")
-	// ErrNoAnswer says that the question was or may have been seen, and no
-	// answer came.
-	ErrNoAnswer = errors.New("no answer")
+	// ErrNotSent means that the peer cannot have received the request.
+	ErrNotSent = errors.New("request was not sent")
+	// ErrNoResponse means that the peer may have received the request, but no response arrived.
+	ErrNoAnswer = errors.New("no response")
 )
 
 func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }

@@ -15,42 +15,41 @@ import (
 	"tocsin/fsm/model"
 )
 
-// helloTimeout bounds the exchange, maxOtherClusterNodes how many nodes of other clusters
-// are logged.
 const (
 	helloTimeout         = 5 * time.Second
-	maxOtherClusterNodes = 256
+	maxOtherClusterNodes = 256 // limits how many are logged
 	maxHelloBytes        = 4 << 10
 )
 
-// Hello describes the node that opens a connection and, in the answer, the node that accepts
-// or refuses it. It is JSON, so that newer nodes can add fields.
+// Hello identifies a node at the start of a connection. The dialing node sends one, and the
+// accepting node responds with its own, which may be a refusal. It is encoded as JSON so that newer
+// versions can add fields.
 type Hello struct {
 	Node    model.NodeID    `json:"node"`
-	Cluster model.ClusterID `json:"cluster,omitempty"` // "" while not known
+	Cluster model.ClusterID `json:"cluster,omitempty"` // empty until known
 	Name    string          `json:"name,omitempty"`
-	// Founding is the new cluster that a node without one has promised to be part of.
+	// Bootstrap is the cluster that this node has agreed to bootstrap, if it has no cluster yet.
 	Founding model.ClusterID `json:"founding,omitempty"`
 	Refused  bool            `json:"refused,omitempty"`
-	// Removed: it is refused because it was removed from the cluster.
+	// Removed is set if the peer is refused because it was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
-	// Why is the reason of a refusal, for people.
+	// Reason is a human-readable explanation of a refusal.
 	Why string `json:"why,omitempty"`
-	// Incarnation is the generation that a member is on, in its wire form, in hexadecimal
-	// digits; "" on the first, and from whoever is on none.
-	Incarnation string `json:"line,omitempty"`
-	// OtherIncarnation: it is refused because of its generation.
-	OtherIncarnation bool `json:"other_generation,omitempty"`
+	// Incarnation is the member's encoded cluster incarnation, in hexadecimal. It is empty in the
+	// first incarnation and for non-members.
+	Generation string `json:"line,omitempty"`
+	// OtherIncarnation is set if the peer is refused because of its incarnation.
+	OtherGeneration bool `json:"other_generation,omitempty"`
 }
 
-// isOtherCluster reports whether both nodes know their cluster and it is not the same.
+// isOtherCluster reports whether both nodes know their cluster and the clusters differ.
 func (h Hello) isOtherCluster(o Hello) bool {
 	return h.Cluster != "" && o.Cluster != "" && h.Cluster != o.Cluster
 }
 
-// foundsOther reports whether o has no cluster yet and is to found another than the one that
-// h is or will be in. An attempt to found a cluster may come back to life with the log of its
-// founder: nodes that have taken part in another since give it no vote.
+// hasOtherBootstrap reports whether o has no cluster yet and has agreed to bootstrap a different
+// cluster than h's. An abandoned bootstrap can be revived from the log of the node that started it,
+// and nodes that have since joined another attempt must not vote in it.
 func (h Hello) foundsOther(o Hello) bool {
 	own := cmp.Or(h.Cluster, h.Founding)
 	return o.Cluster == "" && o.Founding != "" && own != "" && o.Founding != own
@@ -83,10 +82,10 @@ func readHello(r io.Reader) (Hello, error) {
 	return h, err
 }
 
-const refusedHere = "refused a connection to the port between nodes"
+const refusedHere = "Refused incoming cluster connection"
 
-// greet exchanges hellos on a connection that this node opened, until ctx ends or for
-// helloTimeout, and returns the answer.
+// greet runs the dialing side of the hello exchange and returns the peer's hello. It gives up after
+// helloTimeout or when ctx is canceled.
 func (p *Port) greet(ctx context.Context, c net.Conn, alertsOnly bool) (Hello, error) {
 	deadline := time.Now().Add(helloTimeout)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
@@ -106,15 +105,15 @@ func (p *Port) greet(ctx context.Context, c net.Conn, alertsOnly bool) (Hello, e
 	return answer, c.SetDeadline(time.Time{})
 }
 
-// sayHello sends the hello and checks the answer.
+// exchangeHellos sends this node's hello and validates the response.
 func (p *Port) sayHello(c net.Conn, alertsOnly bool) (Hello, error) {
 	shown, err := p.vet(c, alertsOnly)
 	if err != nil {
-		return Hello{}, p.refuse(c, "refused a node that this one has called", err)
+		return Hello{}, p.refuse(c, "Refused outgoing cluster connection", err)
 	}
 	own := p.opts.Self()
 	if err := writeHello(c, own); err != nil {
-		return Hello{}, fmt.Errorf("say hello: %w", err)
+		return Hello{}, fmt.Errorf("write hello: %w", err)
 	}
 	answer, err := readHello(c)
 	if err != nil {
@@ -127,7 +126,7 @@ func (p *Port) sayHello(c net.Conn, alertsOnly bool) (Hello, error) {
 		return Hello{}, p.refusedBy(answer, c.RemoteAddr())
 	}
 	if shown != "" && shown != answer.Node {
-		return Hello{}, fmt.Errorf("node %s says that it is %s: %w", shown, answer.Node, ErrOtherNode)
+		return Hello{}, fmt.Errorf("node %s claims to be %s: %w", shown, answer.Node, ErrOtherNode)
 	}
 	if answer.Refused || answer.isOtherCluster(own) {
 		return Hello{}, p.otherCluster(answer, c.RemoteAddr())
@@ -138,8 +137,7 @@ func (p *Port) sayHello(c net.Conn, alertsOnly bool) (Hello, error) {
 	return answer, nil
 }
 
-// answer answers the hello of a connection that another node opened, and gives the connection back
-// as one whose other side is known.
+// acceptHello runs the accepting side of the hello exchange and returns the identified connection.
 func (p *Port) answer(c net.Conn, protocol string) (net.Conn, error) {
 	if err := c.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return nil, err
@@ -167,7 +165,7 @@ func (p *Port) answer(c net.Conn, protocol string) (net.Conn, error) {
 	}
 	own.Refused = own.isOtherCluster(asked) || protocol == ProtocolRaft && own.foundsOther(asked)
 	if err := writeHello(c, own); err != nil {
-		return nil, fmt.Errorf("say hello: %w", err)
+		return nil, fmt.Errorf("write hello: %w", err)
 	}
 	if own.Refused {
 		return nil, p.otherCluster(asked, c.RemoteAddr())
@@ -175,11 +173,12 @@ func (p *Port) answer(c net.Conn, protocol string) (net.Conn, error) {
 	return p.conns.add(c, asked.Node, alertsOnly), c.SetDeadline(time.Time{})
 }
 
-// checkNode is an error if a node shows another name than it says, or was removed. Certificates
-// of the cluster are looked at before; the operator's own do not say who was removed.
+// checkNode returns an error if the ID that a node claims differs from the one in its certificate,
+// or if the node was removed. For certificates of the cluster's CA, verifyPeer has already checked
+// for removal. Operator-provided certificates name no node, so that check happens here.
 func (p *Port) checkNode(says, shown model.NodeID, alertsOnly bool) error {
 	if shown != "" && shown != says {
-		return fmt.Errorf("node %s says that it is %s: %w", shown, says, ErrOtherNode)
+		return fmt.Errorf("node %s claims to be %s: %w", shown, says, ErrOtherNode)
 	}
 	if t := p.opts.Trust; t == nil || !t.External() || alertsOnly {
 		return nil
@@ -190,9 +189,9 @@ func (p *Port) checkNode(says, shown model.NodeID, alertsOnly bool) error {
 	return nil
 }
 
-// vet says who is on the other side of c; "" where there is no TLS, or where the
-// certificates are the operator's and name no nodes. For alerts, those of a removed node
-// are taken, so that it can leave notifications to the others.
+// verifyPeer checks the certificate of c's peer and returns its node ID. The ID is empty without
+// TLS and for operator-provided certificates. If alertsOnly is set, a removed node is accepted, so
+// that it can hand its alerts to the remaining nodes.
 func (p *Port) vet(c net.Conn, alertsOnly bool) (model.NodeID, error) {
 	if p.opts.Trust == nil {
 		return "", nil
@@ -208,9 +207,9 @@ func (p *Port) vet(c net.Conn, alertsOnly bool) (model.NodeID, error) {
 	return name.Node, err
 }
 
-// refuse tells the other side why it is not welcome.
+// refuse logs msg, sends the reason to the peer, and returns the reason.
 func (p *Port) refuse(c net.Conn, what string, reason error) error {
-	// A node that is about to join is a matter of course.
+	// These two errors are routine while a node is joining.
 	if !errors.Is(reason, pki.ErrProvisional) && !errors.Is(reason, pki.ErrNotEnrolled) {
 		p.opts.Refusals.Say(what, c.RemoteAddr(), reason)
 	}
@@ -220,14 +219,14 @@ func (p *Port) refuse(c net.Conn, what string, reason error) error {
 	return reason
 }
 
-// sayLast sends a hello that the other side is to get although the connection is closed after it.
+// sendRefusal sends own and gives the peer time to read it before the connection is closed.
 func (p *Port) sayLast(c net.Conn, own Hello) {
 	if writeHello(c, own) == nil {
 		Linger(c)
 	}
 }
 
-// WithNext is an error's text, with what to do about it if it says so.
+// WithHint returns the error's text, followed by its hint if it has one.
 func WithNext(reason error) string {
 	if next := pki.Next(reason); next != "" {
 		return reason.Error() + "; " + next
@@ -235,7 +234,7 @@ func WithNext(reason error) string {
 	return reason.Error()
 }
 
-// refusedBy is the error of a hello that was answered with a refusal.
+// handleRefusal records that the peer refused this node and returns the corresponding error.
 func (p *Port) refusedBy(answer Hello, from net.Addr) error {
 	name := cmp.Or(answer.Name, string(answer.Node))
 	err := fmt.Errorf("%w: %s: %s", ErrRefusedBy, name, answer.Why)
@@ -244,16 +243,16 @@ func (p *Port) refusedBy(answer Hello, from net.Addr) error {
 		err = fmt.Errorf("%w: %s: %w", ErrRefusedBy, name, pki.ErrRemoved)
 	}
 	if p.opts.Trust != nil && p.opts.Trust.Certificate() != nil {
-		p.opts.Refusals.Say("another node refuses this one", from, err, "node", answer.Node)
+		p.opts.Refusals.Say("Peer refused this node", from, err, "node", answer.Node)
 	}
 	return err
 }
 
-// otherCluster is the error of a node of another cluster. It is logged once for each of them.
+// otherClusterError returns the error for a node of another cluster, and logs it once per node.
 func (p *Port) otherCluster(h Hello, from net.Addr) error {
 	if _, logged := p.others.Load(h.Node); !logged && p.otherCount.Add(1) <= maxOtherClusterNodes {
 		p.others.Store(h.Node, true)
-		p.opts.Logger.Error("refused a connection with a node of another cluster",
+		p.opts.Logger.Error("Refused connection with node of another cluster",
 			"node", h.Node, "name", h.Name, "address", from, "its_cluster", h.Cluster, "our_cluster", p.opts.Self().Cluster)
 	}
 	return fmt.Errorf("node %s (%s) of cluster %s: %w", h.Node, h.Name, h.Cluster, ErrOtherCluster)

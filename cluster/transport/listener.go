@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// listener is one protocol's share of a Mux.
+// protocolListener receives the connections of one protocol from a Mux.
 type listener struct {
 	mux   *Mux
 	name  string
@@ -17,7 +17,7 @@ type listener struct {
 	done  chan struct{} // closed under mux.mu
 }
 
-// Accept waits for the next connection that wants this protocol.
+// Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -27,7 +27,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close gives the protocol up; the mux itself goes on.
+// Close unregisters the protocol. The Mux keeps running.
 func (l *listener) Close() error {
 	l.mux.mu.Lock()
 	defer l.mux.mu.Unlock()
@@ -46,38 +46,39 @@ func (l *listener) closeLocked() {
 	}
 }
 
-// Addr is the mux's address.
+// Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return l.mux.Addr() }
 
-// trackedConn tells the mux when it is closed.
+// trackedConn notifies the Mux when it is closed.
 type trackedConn struct {
 	net.Conn
 	once    sync.Once
 	release func()
 }
 
-// Close closes the connection and takes it off the mux's list.
+// Close implements net.Conn.
 func (c *trackedConn) Close() error {
 	c.once.Do(c.release)
 	return c.Conn.Close()
 }
 
-// minIdleTime is how long a connection may be silent before another one can take its place.
+// minIdleTime is how long a connection may stay idle before a new one can evict it.
 const minIdleTime = time.Second
 
-// ConnLimit bounds the connections whose other side is not identified yet. One stranger with
-// many connections, even from many addresses, must not keep the others out. So half of the
-// places are reserved for known addresses.
+// ConnLimit limits the number of unauthenticated connections. An attacker with many connections,
+// even from many addresses, must not lock out other nodes, so half of the slots are reserved for
+// known hosts.
 //
-// When no place is free, a new connection replaces one of the address that has most: the one
-// that has been silent for longest. That one must be older than minIdleTime, unless its address
-// has at least two connections more than the new one's. The methods may be called from several
-// goroutines.
+// When no slot is free, a new connection evicts the oldest connection of the host that has the
+// most. The evicted connection must be older than minIdleTime, unless its host has at least two
+// more connections than the new connection's host.
+//
+// ConnLimit is safe for concurrent use.
 type ConnLimit struct {
 	max   int
 	known func(host string) bool
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	conns  map[net.Conn]*limitedConn
 	closed bool
 }
@@ -89,8 +90,8 @@ type limitedConn struct {
 	pinned bool
 }
 
-// NewConnLimit makes a ConnLimit with max places, at least two. known reports whether an
-// address, without its port, is that of a member or a peer; nil: none is.
+// NewConnLimit returns a ConnLimit with the given number of slots, at least two. known reports
+// whether a host belongs to a member or a configured peer. If known is nil, no host does.
 func NewConnLimit(places int, known func(host string) bool) *ConnLimit {
 	if known == nil {
 		known = func(string) bool { return false }
@@ -98,7 +99,7 @@ func NewConnLimit(places int, known func(host string) bool) *ConnLimit {
 	return &ConnLimit{max: places, known: known, conns: make(map[net.Conn]*limitedConn)}
 }
 
-// Add takes a place for c until Remove, and reports whether there was one.
+// Add takes a slot for c until Remove is called. It reports false if no slot is available.
 func (l *ConnLimit) Add(c net.Conn) bool {
 	host := hostOf(c)
 	g := &limitedConn{host: host, known: l.known(host), since: time.Now()}
@@ -136,7 +137,8 @@ func (l *ConnLimit) add(c net.Conn, g *limitedConn) (gone net.Conn, ok bool) {
 	return gone, true
 }
 
-// toEvict is the connection to close first; nil if all are pinned. l.mu is held.
+// evictionCandidate returns the connection to close first, or nil if all are pinned. The caller
+// must hold l.mu.
 func (l *ConnLimit) toEvict(known bool, from map[string]int) (out net.Conn) {
 	for c, g := range l.conns {
 		if g.known != known || g.pinned {
@@ -149,8 +151,8 @@ func (l *ConnLimit) toEvict(known bool, from map[string]int) (out net.Conn) {
 	return out
 }
 
-// Pin keeps the place of c, or ends that. It is for a connection that has sent its request and
-// waits for this node.
+// Pin sets whether c is protected from eviction. Pin a connection that has sent its request and is
+// waiting for this node.
 func (l *ConnLimit) Pin(c net.Conn, on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,14 +161,14 @@ func (l *ConnLimit) Pin(c net.Conn, on bool) {
 	}
 }
 
-// Remove frees the place of c. It may be called more than once.
+// Remove frees the slot of c. It is idempotent.
 func (l *ConnLimit) Remove(c net.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, c)
 }
 
-// Close closes all connections, and refuses new ones.
+// Close closes all connections and refuses new ones.
 func (l *ConnLimit) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,13 +187,13 @@ func hostOf(c net.Conn) string {
 }
 
 const (
-	// bindTries is how often a free port is looked for that nobody uses for UDP.
+	// bindAttempts is how often Listen tries to find a port that is free for both TCP and UDP.
 	bindTries = 10
-	// packetBuffer is in bytes, and more than most systems allow.
+	// packetBufferBytes is more than most systems allow.
 	packetBuffer = 2 << 20
 )
 
-// Listen binds TCP and UDP to the same port of host:port. Port 0 is any free one.
+// Listen binds TCP and UDP to the same host:port. Port 0 selects any free port.
 func Listen(address string) (net.Listener, net.PacketConn, error) {
 	_, port, err := net.SplitHostPort(address)
 	tries := 1
@@ -214,7 +216,7 @@ func Listen(address string) (net.Listener, net.PacketConn, error) {
 	return nil, nil, fmt.Errorf("listen for other nodes: %w", err)
 }
 
-// maxHellos bounds the hellos in progress on one helloListener; see ConnLimit.
+// maxHellos limits the concurrent hello exchanges of a helloListener. See ConnLimit.
 const maxHellos = 64
 
 // helloListener accepts connections and returns those whose hello succeeded.
@@ -229,8 +231,8 @@ type helloListener struct {
 	once     sync.Once
 }
 
-// Listen accepts the connections that other nodes open for a protocol, hellos exchanged. There may
-// be one helloListener a protocol at a time. It accepts when the mux runs; the caller closes it.
+// Listen returns a listener for incoming connections of protocol that have passed the hello
+// exchange. A protocol can have only one listener at a time. The caller must close it.
 func (p *Port) Listen(protocol string) net.Listener {
 	l := &helloListener{
 		listener: p.opts.Mux.Protocol(protocol),
@@ -263,7 +265,7 @@ func (l *helloListener) take(c net.Conn) {
 	known, err := l.hello(c)
 	l.pending.Remove(c)
 	if err != nil {
-		l.log.Debug("connection refused", "remote", c.RemoteAddr(), "err", err)
+		l.log.Debug("Connection refused", "remote", c.RemoteAddr(), "err", err)
 		_ = c.Close()
 		return
 	}
@@ -274,7 +276,7 @@ func (l *helloListener) take(c net.Conn) {
 	}
 }
 
-// stop aborts all hellos.
+// stop aborts all pending hello exchanges.
 func (l *helloListener) stop() {
 	l.once.Do(func() {
 		close(l.done)
@@ -282,7 +284,7 @@ func (l *helloListener) stop() {
 	})
 }
 
-// Accept waits for the next connection whose hello succeeded.
+// Accept implements net.Listener.
 func (l *helloListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -292,7 +294,7 @@ func (l *helloListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close stops accepting and waits for the hellos in progress.
+// Close stops accepting and waits for pending hello exchanges to end.
 func (l *helloListener) Close() error {
 	l.stop()
 	err := l.listener.Close()
@@ -300,5 +302,5 @@ func (l *helloListener) Close() error {
 	return err
 }
 
-// Addr is the address of the helloListener.
+// Addr implements net.Listener.
 func (l *helloListener) Addr() net.Addr { return l.listener.Addr() }

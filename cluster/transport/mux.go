@@ -1,36 +1,3 @@
-// Package transport is the connections between nodes: one port for all protocols (Mux), and
-// questions with answers on one of them (Client, Server). Port decides who may connect. The package
-// must not know Raft, who the peers are, what the protocols mean or what is asked.
-//
-// # The port
-//
-// A connection says first which protocol it wants: with TLS by ALPN, in the clear by a short
-// preamble. Streams of gossip say nothing: their first byte distinguishes them from both. The Mux hands
-// each connection to its protocol's listener. It reads the TLS configuration for every handshake,
-// so certificates can be replaced without a restart. The port's packets are gossip's alone (see
-// Listen).
-//
-// A connection that has not said what it wants within the handshake timeout is closed, and only a
-// bounded number may be in that state (see ConnLimit). Streams of gossip have bounded places of
-// their own. All accepted connections are closed with the Mux, so nothing reads from a dead node
-// for ever.
-//
-// A client that speaks neither TLS nor gossip gets an error in plain text, a browser in HTTP. The protocols'
-// owners judge certificates (see Handshaken).
-//
-// # Who may connect
-//
-// Every connection of a Port begins with a hello and its answer. So a node of another cluster, of another
-// generation, or one that was removed is refused, with a reason, before any protocol starts: Raft's
-// messages do not name their cluster. A connection needs a good certificate of this cluster (package pki),
-// and a hello with the same name. Connections with a node that is removed later are closed.
-//
-// # Questions
-//
-// There is one connection for each peer, with many questions on it at a time, each with a number.
-// Every question ends in an answer or in one of two errors. ErrNotSent: the other side cannot
-// have seen it. ErrNoAnswer: it may have. Delivery depends on this difference. Frames, waiting
-// questions and running handlers are bounded.
 package transport
 
 import (
@@ -42,31 +9,32 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
-// MuxOptions say how a Mux accepts.
+// MuxOptions configures a Mux.
 type MuxOptions struct {
-	// Listeners are owned by the mux from NewMux on. Each takes all protocols.
+	// Listeners each serve all protocols. NewMux takes ownership of them.
 	Listeners []net.Listener
-	// TLS is asked for the configuration of every handshake; nil means no
-	// TLS. NextProtos is filled in by the mux.
+	// TLS returns the configuration for each handshake. The Mux sets NextProtos. If TLS is nil,
+	// connections are not encrypted.
 	TLS func() (*tls.Config, error)
-	// HandshakeTimeout bounds the time until a connection has said what it
-	// wants. Default 5 s.
+	// HandshakeTimeout limits how long a connection may take to name its protocol. The default is 5
+	// s.
 	HandshakeTimeout time.Duration
-	// MaxUnidentified bounds the connections that have not said it yet, and
-	// MaxGossip the streams of gossip; see ConnLimit. Default 64 each.
+	// MaxUnidentified limits the connections that have not named a protocol yet, and MaxGossip
+	// limits gossip streams. Both default to 64. See ConnLimit.
 	MaxUnidentified, MaxGossip int
-	// Known is for NewConnLimit. It is called for each connection.
+	// IsKnownHost is passed to NewConnLimit. It is called for each connection.
 	Known func(host string) bool
-	// Stranger is called, from several goroutines, for a connection that began
-	// with what is not TLS though TLS is wanted, or whose handshake failed. May
-	// be nil.
+	// OnHandshakeError, if set, is called for each connection whose handshake fails, including
+	// plaintext connections to a TLS port. It is called concurrently.
 	Stranger func(from net.Addr, err error)
 	Logger   *slog.Logger // default: discard
 }
 
-// Mux accepts connections and hands each to the listener of its protocol.
+// Mux accepts connections and routes each to the listener for its protocol.
 type Mux struct {
 	opts MuxOptions
 	wg   sync.WaitGroup
@@ -74,24 +42,22 @@ type Mux struct {
 
 	unidentified, gossip *ConnLimit
 
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
 	conns     map[net.Conn]struct{}
 	refused   uint64
 	closed    bool
 }
 
-// Accepting may fail for a while, mostly because there are no file descriptors left. A node
-// that gave up would be cut off from the others until it is started again, so it
-// is tried for as long as the listener is open, at intervals that double.
+// Accept can fail temporarily, usually for lack of file descriptors. Giving up would isolate the
+// node until it restarts, so the Mux retries with exponential backoff for as long as the listener
+// is open.
 const (
-	acceptAgain  = 50 * time.Millisecond
-	acceptAtMost = time.Second
-	// sayAgain is how often that is logged.
-	sayAgain = time.Minute
+	minAcceptDelay = 50 * time.Millisecond
+	maxAcceptDelay = time.Second
 )
 
-// NewMux makes a Mux over opts.Listener. It accepts nothing before Run.
+// NewMux returns a Mux for opts.Listeners. It accepts no connections until Run is called.
 func NewMux(opts MuxOptions) *Mux {
 	if opts.HandshakeTimeout <= 0 {
 		opts.HandshakeTimeout = 5 * time.Second
@@ -115,17 +81,16 @@ func NewMux(opts MuxOptions) *Mux {
 	}
 }
 
-// Addr is the address of the first listener.
+// Addr returns the address of the first listener.
 func (m *Mux) Addr() net.Addr { return m.opts.Listeners[0].Addr() }
 
-// Protocol makes the listener for the named protocol. Closing it leaves the mux
-// and the connections that it handed out alone; afterwards the protocol can be
-// asked for again. It is an error of the caller to ask twice at a time.
+// Protocol returns a listener for the named protocol. Closing the listener affects neither the Mux
+// nor accepted connections, and frees the name. Protocol panics if the name is in use.
 func (m *Mux) Protocol(name string) net.Listener {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.listeners[name] != nil {
-		panic(fmt.Sprintf("BUG: protocol %q is listened for twice", name))
+		panic(fmt.Sprintf("BUG: protocol %q already has a listener", name))
 	}
 	l := &listener{mux: m, name: name, conns: make(chan net.Conn), done: make(chan struct{})}
 	if m.closed {
@@ -136,8 +101,8 @@ func (m *Mux) Protocol(name string) net.Listener {
 	return l
 }
 
-// Run accepts until ctx ends or the mux is closed, and returns when all of its
-// goroutines have ended and all connections are closed.
+// Run accepts connections until ctx is canceled or the Mux is closed. It returns after all its
+// goroutines have exited and all connections are closed.
 func (m *Mux) Run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = m.Close() })
 	defer stop()
@@ -151,26 +116,23 @@ func (m *Mux) Run(ctx context.Context) error {
 	return err
 }
 
-// accept takes connections from l until it is closed.
+// accept accepts connections from l until l is closed.
 func (m *Mux) accept(l net.Listener) {
-	pause, said := acceptAgain, time.Time{}
+	delay, logThrottle := minAcceptDelay, rate.Sometimes{Interval: time.Minute}
 	for {
 		c, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
-			if time.Since(said) >= sayAgain {
-				said = time.Now()
-				m.opts.Logger.Error("connections of other nodes cannot be accepted; it is tried again", "err", err)
-			}
-			if !m.pause(pause) {
+			logThrottle.Do(func() { m.opts.Logger.Error("Failed to accept cluster connection; retrying", "err", err) })
+			if !m.pause(delay) {
 				return
 			}
-			pause = min(2*pause, acceptAtMost)
+			delay = min(2*delay, maxAcceptDelay)
 			continue
 		}
-		pause = acceptAgain
+		delay = minAcceptDelay
 		hasten(c)
 		if !m.unidentified.Add(c) {
 			m.countRefused()
@@ -186,7 +148,7 @@ func (m *Mux) accept(l net.Listener) {
 	}
 }
 
-// serve finds out what c wants and hands it on.
+// serve identifies the protocol of raw and passes the connection to its listener.
 func (m *Mux) serve(raw net.Conn) {
 	c, protocol, err := m.identify(raw)
 	m.unidentified.Remove(raw)
@@ -194,7 +156,7 @@ func (m *Mux) serve(raw net.Conn) {
 		err = errManyStreams
 	}
 	if err != nil {
-		m.opts.Logger.Debug("connection refused", "remote", raw.RemoteAddr(), "err", err)
+		m.opts.Logger.Debug("Connection refused", "remote", raw.RemoteAddr(), "err", err)
 		m.countRefused()
 		if m.opts.Stranger != nil {
 			m.opts.Stranger(raw.RemoteAddr(), err)
@@ -250,8 +212,7 @@ func (m *Mux) handshake(raw net.Conn) (net.Conn, string, error) {
 	return c, protocol, nil
 }
 
-// serverConfig is the current configuration with the protocols that somebody
-// listens for.
+// serverConfig returns the current TLS configuration, offering the protocols that have a listener.
 func (m *Mux) serverConfig() (*tls.Config, error) {
 	cfg, err := m.opts.TLS()
 	if err != nil {
@@ -269,14 +230,14 @@ func (m *Mux) serverConfig() (*tls.Config, error) {
 	return cfg, nil
 }
 
-// hand gives c to the listener of protocol. A listener that accepts nothing for
-// the handshake timeout gets nothing.
+// route passes c to the listener for protocol. It reports false if there is no listener, or if the
+// listener does not accept c within the handshake timeout.
 func (m *Mux) hand(c net.Conn, protocol string) bool {
 	m.mu.Lock()
 	l := m.listeners[protocol]
 	m.mu.Unlock()
 	if l == nil {
-		m.opts.Logger.Debug("connection refused", "remote", c.RemoteAddr(), "protocol", protocol, "err", ErrUnknownProtocol)
+		m.opts.Logger.Debug("Connection refused", "remote", c.RemoteAddr(), "protocol", protocol, "err", ErrUnknownProtocol)
 		return false
 	}
 	wait := time.NewTimer(m.opts.HandshakeTimeout)
@@ -291,15 +252,14 @@ func (m *Mux) hand(c net.Conn, protocol string) bool {
 	return false
 }
 
-// Refused counts connections that were closed before a protocol took them.
+// Refused returns the number of connections that were closed before a protocol accepted them.
 func (m *Mux) Refused() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.refused
 }
 
-// Close stops accepting and closes every connection. It may be called at any
-// time, more than once.
+// Close closes the listeners and all connections. It is idempotent.
 func (m *Mux) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -348,7 +308,7 @@ func (m *Mux) countRefused() {
 	m.refused++
 }
 
-// pause waits for d and reports whether the mux still is open.
+// sleep waits for d and reports whether the Mux is still open.
 func (m *Mux) pause(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -18,56 +18,55 @@ import (
 )
 
 var (
-	// ErrRefusedBy says that the other node does not accept this one.
-	ErrRefusedBy = errors.New("the other node refuses this one")
-	// ErrOtherCluster says that data or a node of another cluster was met.
+	// errRefusedByPeer means that the other node rejected this node's hello or certificate.
+	ErrRefusedBy = errors.New("refused by peer")
+	// ErrOtherCluster means that a node or its data belongs to another cluster.
 	ErrOtherCluster = errors.New("belongs to another cluster")
-	// ErrOtherNode says that another node listens where one was looked for: its
-	// machine lost its disk, perhaps.
+	// ErrOtherNode means that a different node than expected listens at an address, for example
+	// because the machine lost its disk.
 	ErrOtherNode = errors.New("another node has its address")
 )
 
-// PortOptions say how a Port is made. All fields are needed, but Trust.
+// PortOptions configures a Port. All fields except Trust are required.
 type PortOptions struct {
 	Mux    *Mux
 	Dialer Dialer
-	// Trust is nil where there is no TLS.
+	// Trust is nil if TLS is disabled.
 	Trust    *pki.Trust
 	Refusals *pki.Refusals
-	// Self is what this node says of itself now.
+	// Self returns this node's current hello.
 	Self func() Hello
-	// Check refuses a node of another generation of the cluster. why is the reason in the other
-	// node's words. alertsOnly: the connection is only for alerts.
+	// Check returns an error if h comes from another incarnation of the cluster, along with a
+	// reason to send to that node. alertsOnly is set for connections of the alert exchange.
 	Check func(h Hello, from string, alertsOnly bool) (why string, err error)
-	// Removed are the nodes that were removed from the cluster, and when.
+	// Removed returns the nodes that were removed from the cluster, with the time of removal.
 	Removed func() map[model.NodeID]time.Time
-	// Known reports whether a member or a peer is at a host, for ConnLimit.
+	// IsKnownHost reports whether host belongs to a member or a configured peer. See ConnLimit.
 	Known func(host string) bool
-	// Now is the corrected wall clock.
+	// Now returns the corrected wall clock time.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// Port opens and takes the connections between nodes. All methods may be called from several
-// goroutines.
+// Port dials and accepts authenticated connections between nodes. It is safe for concurrent use.
 type Port struct {
 	opts  PortOptions
 	conns conns
-	// reportedRemoved: another node says that this one was removed.
+	// reportedRemoved is set when a peer reports that this node was removed.
 	reportedRemoved atomic.Bool
-	others          sync.Map // of nodes of other clusters that were logged
+	others          sync.Map // IDs of nodes of other clusters that have been logged
 	otherCount      atomic.Int64
 }
 
-// NewPort makes a port on one that is open.
+// NewPort returns a Port on top of opts.Mux.
 func NewPort(opts PortOptions) *Port { return &Port{opts: opts} }
 
-// IsReportedRemoved reports whether another node has said that this one was removed, and none has
-// welcomed it since.
+// IsReportedRemoved reports whether a peer has refused this node as removed, and no peer has
+// accepted it since.
 func (p *Port) IsReportedRemoved() bool { return p.reportedRemoved.Load() }
 
-// Dial opens a connection to the node of that ID, or with none to whatever node listens there.
-// Errors: ErrOtherNode, ErrOtherCluster, ErrRefusedBy, those of PortOptions.Check and of the network.
+// Dial connects to the node with the given ID at address. An empty id accepts any node. Errors
+// include ErrOtherNode, ErrOtherCluster and those of PortOptions.Check.
 func (p *Port) Dial(ctx context.Context, id model.NodeID, address, protocol string) (net.Conn, error) {
 	c, err := p.opts.Dialer.Connect(ctx, address, protocol)
 	if err != nil {
@@ -85,25 +84,25 @@ func (p *Port) Dial(ctx context.Context, id model.NodeID, address, protocol stri
 	return p.conns.add(c, answer.Node, alertsOnly), nil
 }
 
-// DialRPC opens a connection for questions.
+// DialRPC opens an RPC connection.
 func (p *Port) DialRPC(ctx context.Context, address string) (net.Conn, error) {
 	return p.Dial(ctx, "", address, ProtocolRPC)
 }
 
-// DialRaft opens a connection of Raft's.
+// DialRaft opens a Raft connection.
 func (p *Port) DialRaft(ctx context.Context, id model.NodeID, address string) (net.Conn, error) {
 	return p.Dial(ctx, id, address, ProtocolRaft)
 }
 
-// ListenRaft takes Raft's connections.
+// ListenRaft returns the listener for Raft connections.
 func (p *Port) ListenRaft() net.Listener { return p.Listen(ProtocolRaft) }
 
-// closeDelay gives a removed node a moment to learn of it.
+// closeDelay gives a removed node time to learn of its removal.
 const closeDelay = time.Second
 
-// CloseRefused closes the connections with nodes that would not be let in any more: that were
-// removed a moment ago, or whose certificate is of an authority that was replaced. again is when
-// to call it again because it is too early for some, 0 if it is for none.
+// CloseRefused closes connections that would now be refused, because the peer was removed or its
+// certificate was issued by a retired CA. If a removal is too recent, CloseRefused returns the
+// delay after which to call it again. Otherwise it returns 0.
 func (p *Port) CloseRefused() (again time.Duration) {
 	removed, now := p.opts.Removed(), p.opts.Now()
 	for _, c := range p.conns.all() {
@@ -117,27 +116,27 @@ func (p *Port) CloseRefused() (again time.Duration) {
 			continue
 		}
 		if err := c.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-			p.opts.Logger.Debug("close a connection with a node that is not welcome any more", "err", err)
+			p.opts.Logger.Debug("Failed to close connection to refused node", "err", err)
 		}
 	}
 	return again
 }
 
-// HandshakeFailed is called for connections that got no further than the handshake. With the
-// operator's own certificates that is where one that has expired is refused.
+// HandshakeFailed logs a failed TLS handshake if the operator should know about it. With
+// operator-provided certificates, an expired certificate fails at this stage.
 func (p *Port) HandshakeFailed(from net.Addr, err error) {
 	if errors.Is(err, ErrNotTLS) || p.opts.Trust.External() && !errors.Is(err, io.EOF) {
 		p.opts.Refusals.Say(refusedHere, from, err)
 	}
 }
 
-// conns are the open connections whose other side is known.
+// connSet holds the open connections that have passed the hello exchange.
 type conns struct {
 	mu   sync.Mutex // guards open
 	open map[*knownConn]bool
 }
 
-// knownConn takes itself off the list when it is closed.
+// peerConn is a connection to an identified node. It removes itself from its connSet when closed.
 type knownConn struct {
 	net.Conn
 	list       *conns
@@ -162,7 +161,7 @@ func (g *conns) all() []*knownConn {
 	return slices.Collect(maps.Keys(g.open))
 }
 
-// Close closes the connection.
+// Close implements net.Conn.
 func (k *knownConn) Close() error {
 	k.list.mu.Lock()
 	delete(k.list.open, k)

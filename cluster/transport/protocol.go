@@ -8,32 +8,31 @@ import (
 	"time"
 )
 
-// The protocols between nodes, as ALPN names. The number grows when a protocol
-// changes so that old nodes cannot follow.
+// The ALPN names of the protocols between nodes. Increase the version when a change is incompatible
+// with older nodes.
 const (
 	ProtocolRaft     = "tocsin-raft/1"
 	ProtocolRPC      = "tocsin-rpc/1"
 	ProtocolExchange = "tocsin-exchange/1"
-	// ProtocolEnrol is for nodes that have no certificate yet.
+	// ProtocolEnroll is used by nodes that have no certificate yet.
 	ProtocolEnrol = "tocsin-enrol/1"
 )
 
-// maxProtocolBytes bounds a protocol's name in the preamble; ALPN allows 255.
+// maxProtocolBytes limits the protocol name in the preamble. ALPN allows 255.
 const maxProtocolBytes = 64
 
-// The preamble of a connection without TLS: magic, one byte of length, the
-// protocol's name. The first byte differs from those of a TLS record and of gossip, so
-// a node that expects another kind notices at once.
+// magic starts the preamble of a connection without TLS. A length byte and the protocol name
+// follow. The first byte differs from that of a TLS record and of a gossip stream, so a mismatch is
+// detected immediately.
 const magic = "tcs\x00"
 
 var (
-	// ErrNotOurs says that a connection began with something else than the
-	// preamble; perhaps a TLS handshake, where TLS is off.
+	// errBadPreamble means that a connection did not start with the preamble, for example because
+	// the peer uses TLS and this node does not.
 	ErrNotOurs = errors.New("not a tocsin connection")
-	// ErrUnknownProtocol says that nobody listens for the protocol here.
+	// errUnknownProtocol means that the protocol has no listener.
 	ErrUnknownProtocol = errors.New("unknown protocol")
-	// ErrClosed says that the mux or the protocol's listener was closed. It
-	// wraps net.ErrClosed.
+	// errMuxClosed means that the Mux or the protocol's listener was closed.
 	ErrClosed = fmt.Errorf("mux closed: %w", net.ErrClosed)
 )
 
@@ -62,7 +61,7 @@ func readPreamble(r io.Reader) (string, error) {
 	return string(name), nil
 }
 
-// deadlineIn sets c's deadline, or clears it for d = 0.
+// setTimeout sets c's deadline to d from now, or clears it if d is 0.
 func deadlineIn(c net.Conn, d time.Duration) error {
 	if d == 0 {
 		return c.SetDeadline(time.Time{})
@@ -70,23 +69,22 @@ func deadlineIn(c net.Conn, d time.Duration) error {
 	return c.SetDeadline(time.Now().Add(d))
 }
 
-// ProtocolGossip are the streams of memberlist. They have neither TLS nor a name;
-// their first byte distinguishes them from others.
+// ProtocolGossip identifies memberlist's streams. They have neither TLS nor a preamble, and are
+// recognized by their first byte.
 const ProtocolGossip = "gossip"
 
-// The first bytes of memberlist's streams: its kinds of messages, of which the
-// last is 13, and the label that may come before them. TLS begins with 22, HTTP and
-// the preamble with a letter.
+// A memberlist stream starts with a message type (the highest in use is 13) or with a label marker.
+// TLS starts with 22, and HTTP and the preamble start with a letter.
 const (
 	lastGossipKind = 15
 	gossipLabel    = 244
 )
 
-var errManyStreams = errors.New("too many streams of gossip")
+var errManyStreams = errors.New("too many gossip streams")
 
 func isGossip(first byte) bool { return first <= lastGossipKind || first == gossipLabel }
 
-// begunConn is a connection whose first byte was read already, and is read again.
+// peekedConn is a connection that replays its first byte, which has already been read.
 type begunConn struct {
 	net.Conn
 	first []byte
@@ -98,7 +96,7 @@ func begin(c net.Conn) (*begunConn, error) {
 	return b, err
 }
 
-// Read gives the first byte, then the rest.
+// Read implements net.Conn.
 func (b *begunConn) Read(p []byte) (int, error) {
 	if len(b.first) == 0 || len(p) == 0 {
 		return b.Conn.Read(p)
@@ -108,30 +106,30 @@ func (b *begunConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// The questions between nodes. The numbers are part of the wire format. A handler that a kind
-// is "for the leader" of answers VerdictNotLeader on other nodes.
+// The kinds of RPC request. The numbers are part of the wire format. Followers respond to the kinds
+// marked "leader only" with CodeNotLeader.
 const (
-	KindPropose      uint8 = iota + 1 // an envelope, for the leader
-	KindRenew                         // a claim to renew, for the leader
-	KindIndex                         // how far the leader's state is
-	KindProgress                      // how far a node's log is
-	KindJoin                          // a node that wants to be a member, for the leader
-	KindForm                          // a new cluster that is to be formed
-	KindKeys                          // which keys a node goes by
-	KindTransfer                      // leadership to hand over, for the leader
-	KindOverlay                       // an overlay too large for gossip
-	KindState                         // how a node is, and what its wall clock shows
-	KindQuestion                      // what the program above asks the voters
-	KindOverlays                      // what was sent without a quorum, against the same
-	KindExamine                       // how a node and its machine are
-	KindChangeMember                  // a member to change, for the leader
-	KindWho                           // who a node is, from one without a cluster
-	KindChecksum                      // the checksum of a node's state at a log index
-	KindReadIndex                     // KindIndex after a proof of leadership, for the leader
-	KindCheckJoin                     // whether a node would be added, for the leader
+	KindPropose      uint8 = iota + 1 // commit an envelope of commands; leader only
+	KindRenew                         // renew a claim; leader only
+	KindIndex                         // get the leader's applied index
+	KindProgress                      // get the progress of a node's log
+	KindJoin                          // add a member; leader only
+	KindForm                          // agree to bootstrap a cluster
+	KindKeys                          // get the keys that a node uses
+	KindTransfer                      // transfer leadership; leader only
+	KindOverlay                       // deliver an overlay that is too large for gossip
+	KindState                         // get a node's state and wall clock
+	KindQuestion                      // put an application-defined request to a voter
+	KindOverlays                      // exchange all overlays
+	KindExamine                       // get diagnostics of a node and its machine
+	KindChangeMember                  // change a member; leader only
+	KindWho                           // get a node's identity, before joining a cluster
+	KindChecksum                      // get the state checksum at a log index
+	KindReadIndex                     // like KindIndex, but verify leadership first; leader only
+	KindCheckJoin                     // check whether KindJoin would succeed; leader only
 )
 
-// Refuse is the refusal of a question that is not to be asked again.
+// Refusef returns a *RemoteError with CodeRefused, which tells the caller not to retry.
 func Refuse(format string, args ...any) error {
 	return &Refusal{Verdict: VerdictRefused, Text: fmt.Sprintf(format, args...)}
 }

@@ -10,34 +10,33 @@ import (
 	"time"
 )
 
-// Handler answers one question. It must return soon after ctx ends. An error
-// that is a *Refusal is sent as it is; any other counts as VerdictUnknown.
+// Handler handles one RPC request. It must return soon after ctx is canceled. A *RemoteError is
+// sent to the caller unchanged, and any other error is sent as CodeUnknown.
 type Handler func(ctx context.Context, kind uint8, body []byte) ([]byte, error)
 
-// Server answers the questions of other nodes.
+// Server serves RPC requests from other nodes.
 type Server struct {
 	Handler Handler
-	// MaxRunning bounds the handlers that run for one connection; more
-	// questions wait in the connection. Default 256.
+	// MaxRunning limits the concurrent handlers per connection. Further requests wait in the
+	// connection. The default is 256.
 	MaxRunning int
-	// MaxConns bounds the connections; more are closed at once. Default 64.
+	// MaxConns limits the open connections. Further ones are closed immediately. The default is 64.
 	MaxConns int
-	// WriteTimeout bounds sending one answer. Default 10 s.
+	// WriteTimeout limits the time to send one response. The default is 10 s.
 	WriteTimeout time.Duration
-	// IdleTimeout closes a connection on which no whole question has come for
-	// that long. Default 10 min.
+	// IdleTimeout is how long a connection stays open without a request. The default is 10 min.
 	IdleTimeout time.Duration
-	// FrameTimeout closes a connection on which a question has begun to come
-	// and is not whole after that long. Default 10 s.
+	// FrameTimeout limits the time from the first to the last byte of a request. The default is 10
+	// s.
 	FrameTimeout time.Duration
-	// MaxBytes bounds the bytes of all questions that are being read or
-	// answered. A connection that goes beyond it is closed. Default 64 MiB.
+	// MaxBytes limits the total size of the requests that are being read or handled. A connection
+	// that would exceed it is closed. The default is 64 MiB.
 	MaxBytes int
 	Logger   *slog.Logger // default: discard
 }
 
-// Serve answers what comes in on l until ctx ends or l is closed, and returns
-// when all handlers have.
+// Serve handles connections from l until ctx is canceled or l is closed. It returns after all
+// handlers have returned.
 func (s *Server) Serve(ctx context.Context, l net.Listener) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -81,7 +80,7 @@ func (s *Server) serveConn(ctx context.Context, c net.Conn, held *budget) {
 		f, err := s.next(c, r, held)
 		if err != nil {
 			if (errors.Is(err, ErrFrame) || errors.Is(err, errBudget)) && s.Logger != nil {
-				s.Logger.Warn("closing a connection", "remote", c.RemoteAddr(), "err", err)
+				s.Logger.Warn("Closing RPC connection", "remote", c.RemoteAddr(), "err", err)
 			}
 			return
 		}
@@ -100,7 +99,7 @@ func (s *Server) serveConn(ctx context.Context, c net.Conn, held *budget) {
 	}
 }
 
-// next is the next question on c.
+// readRequest reads the next request from c.
 func (s *Server) next(c net.Conn, r *bufio.Reader, held *budget) (frame, error) {
 	if err := c.SetReadDeadline(time.Now().Add(orDefault(s.IdleTimeout, 10*time.Minute))); err != nil {
 		return frame{}, err
@@ -119,23 +118,22 @@ func (s *Server) answer(ctx context.Context, f frame) frame {
 	if err == nil && len(body) <= MaxBody {
 		return frame{id: f.id, kind: uint8(VerdictOK), body: body}
 	}
-	refusal := &Refusal{Verdict: VerdictUnknown, Text: "answer too large"}
+	refusal := &Refusal{Verdict: VerdictUnknown, Text: "response too large"}
 	if err != nil && !errors.As(err, &refusal) {
 		refusal.Text = err.Error()
 	}
 	return frame{id: f.id, kind: uint8(refusal.Verdict), body: []byte(refusal.Text)}
 }
 
-// lockedWriter writes whole frames from several goroutines.
+// frameWriter serializes frame writes from several goroutines.
 type lockedWriter struct {
-	mu      sync.Mutex // guards conn's writes and buf
+	mu      sync.Mutex // guards buf and writes to conn
 	conn    net.Conn
 	timeout time.Duration
 	buf     []byte
 }
 
-// write reports whether all of f was handed to the connection, also when the
-// connection failed then.
+// write sends f. whole is set if the connection accepted the entire frame, even if err is not nil.
 func (w *lockedWriter) write(f frame) (whole bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

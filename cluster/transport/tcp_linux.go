@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unackedTime is how long sent bytes may stay without acknowledgement before the
-// connection counts as broken. Without it a connection that lived through a cut
-// cable waits for the kernel's next attempt, which after a cut of a minute is a
-// minute away, or for a quarter of an hour if the peer is gone.
+// tcpUserTimeout is how long sent data may remain unacknowledged before the connection fails.
+// Without it, a connection that survives a one-minute partition waits up to another minute for the
+// kernel's next retransmission, or 15 minutes if the peer is gone.
 const unackedTime = 5 * time.Second
 
-// hasten bounds the wait of a TCP connection for a peer that does not answer.
+// tuneRetransmits makes a TCP connection detect an unresponsive peer quickly.
 func hasten(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -26,8 +25,8 @@ func hasten(c net.Conn) {
 	}
 	_ = raw.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedTime.Milliseconds()))
-		// What gets lost is sent again every 200 ms, and not after ever longer
-		// pauses: heartbeats have to get through where a third is lost.
+		// Retransmit every 200 ms instead of backing off exponentially, so that heartbeats get
+		// through even with a third of all packets lost.
 		_ = unix.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1)
 	})
 }

@@ -4,5 +4,5 @@ package transport
 
 import "net"
 
-// hasten does nothing where the system has no bound on unacknowledged bytes.
+// tuneRetransmits does nothing on systems without TCP_USER_TIMEOUT.
 func hasten(net.Conn) {}

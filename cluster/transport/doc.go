@@ -1,0 +1,29 @@
+// Package transport carries traffic between nodes over a single port. It knows neither Raft nor
+// the meaning of the messages.
+//
+// It has three layers: Mux and Dialer select a protocol, Port decides who may connect, and Client
+// and Server implement RPC.
+//
+// # Multiplexing
+//
+// A connection names its protocol through ALPN or, without TLS, through a short preamble. Gossip
+// streams use neither, and are recognized by their first byte. The Mux loads the TLS configuration
+// for every handshake, so certificates can be replaced without a restart. UDP is used only by
+// gossip.
+//
+// Connections that have not named a protocol are limited in time and in number (see ConnLimit).
+// Closing the Mux closes every connection that it accepted.
+//
+// # Admission
+//
+// Every connection of a Port starts with an exchange of Hello messages. Raft's messages do not
+// name their cluster, so this is where a node of another cluster or incarnation, or a removed
+// node, is refused. The peer needs a valid certificate of this cluster (see package pki) that
+// matches the ID in its hello. Connections to a node that is removed later are closed.
+//
+// # RPC
+//
+// A Client keeps one connection per peer and multiplexes requests on it by ID. Every call ends in
+// a response, in ErrNotSent (the peer cannot have received the request) or in ErrNoResponse (it
+// may have). Callers rely on this distinction to decide whether a retry is safe.
+package transport
