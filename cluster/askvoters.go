@@ -34,19 +34,19 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 		wg  sync.WaitGroup
 	)
 	for _, m := range n.Peers.Members() {
-		if !m.Alive || m.Self || m.Raft == "" || !slices.Contains(voters, m.ID) {
+		if !m.Alive || m.Self || m.Meta.Raft == "" || !slices.Contains(voters, m.Meta.ID) {
 			continue
 		}
 		wg.Go(func() {
-			_, err := n.client.Call(ctx, m.Raft, transport.KindQuestion, body)
-			var refusal *transport.Refusal
+			_, err := n.client.Call(ctx, m.Meta.Raft, transport.KindAskVoter, body)
+			var refusal *transport.RemoteError
 			switch {
 			case errors.As(err, &refusal):
 				mu.Lock()
 				defer mu.Unlock()
-				out = append(out, Objection{Node: m.ID, Name: m.Name, Text: refusal.Text})
+				out = append(out, Objection{Node: m.Meta.ID, Name: m.Meta.Name, Text: refusal.Message})
 			case err != nil:
-				n.log.Warn("a voter could not be asked", "node", m.Name, "err", err)
+				n.log.Warn("a voter could not be asked", "node", m.Meta.Name, "err", err)
 			}
 		})
 	}
@@ -61,7 +61,7 @@ func (n *Node) handleQuestion(ctx context.Context, body []byte) error {
 		return nil
 	}
 	if err := n.opts.Question(ctx, body); err != nil {
-		return transport.Refuse("%v", err)
+		return transport.Refusef("%v", err)
 	}
 	return nil
 }

@@ -121,10 +121,10 @@ func (n *Node) fetchChecksum(ctx context.Context, id model.NodeID, index uint64)
 func (n *Node) handleChecksum(ctx context.Context, body []byte) ([]byte, error) {
 	var req checksumRequest
 	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, transport.Refuse("malformed checksum request: %v", err)
+		return nil, transport.Refusef("malformed checksum request: %v", err)
 	}
 	if req.Node != n.self {
-		return nil, transport.Refuse("this is node %s, not %s", n.self, req.Node)
+		return nil, transport.Refusef("this is node %s, not %s", n.self, req.Node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -133,7 +133,7 @@ func (n *Node) handleChecksum(ctx context.Context, body []byte) ([]byte, error) 
 	}
 	sum, ok := n.opts.Machine.ChecksumAt(req.Index)
 	if !ok {
-		return nil, transport.Refuse("no checksum is kept for index %d", req.Index)
+		return nil, transport.Refusef("no checksum is kept for index %d", req.Index)
 	}
 	return json.Marshal(n.comparedNode(sum))
 }

@@ -55,7 +55,7 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 // handleExamine answers another node's Examine.
 func (n *Node) handleExamine(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Examine == nil {
-		return nil, transport.Refuse("this node does not tell how it is")
+		return nil, transport.Refusef("this node does not tell how it is")
 	}
 	return n.opts.Examine(ctx, body)
 }

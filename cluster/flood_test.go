@@ -47,7 +47,7 @@ func idle(ctx context.Context, d transport.Dialer, to string, how int) {
 			_, _ = c.Write([]byte{10})
 		}
 	case 2:
-		c, err = d.Connect(ctx, to, transport.ProtocolEnrol)
+		c, err = d.Connect(ctx, to, transport.ProtocolEnroll)
 	default:
 		c, err = d.Connect(ctx, to, transport.ProtocolRPC)
 	}

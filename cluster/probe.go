@@ -47,7 +47,7 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 			wg.Go(func() { r.GossipTCP = probeTCP(ctx, r.Peer.Gossip) })
 		}
 		wg.Go(func() {
-			if !n.Peers.Gossip().Pings(r.Peer.ID, probePings) {
+			if !n.Peers.Gossip().Ping(r.Peer.ID, probePings) {
 				r.GossipUDP = errNoPong
 			}
 		})

@@ -362,7 +362,7 @@ func enrolNoise(r *rig, noise *noise, times int) {
 		return &tls.Config{InsecureSkipVerify: true}, nil
 	}}
 	for i := range times {
-		c, err := d.Connect(context.Background(), ip(1)+":9094", transport.ProtocolEnrol)
+		c, err := d.Connect(context.Background(), ip(1)+":9094", transport.ProtocolEnroll)
 		if err != nil {
 			time.Sleep(time.Second) // too many from one address at a time
 			continue

@@ -25,10 +25,10 @@ const dialTimeout = 2 * time.Second
 func (n *Node) wire(listeners []net.Listener) error {
 	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
-	options := transport.MuxOptions{Listeners: listeners, Known: known, Logger: n.log}
+	options := transport.MuxOptions{Listeners: listeners, IsKnownHost: known, Logger: n.log}
 	if n.trust != nil {
 		dialer.TLS, options.TLS = n.trust.Client, n.trust.Server
-		options.Stranger = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
+		options.OnHandshakeError = func(from net.Addr, err error) { n.port.HandshakeFailed(from, err) }
 	}
 	n.mux = transport.NewMux(options)
 	refusals := &pki.Refusals{Logger: n.log}
@@ -38,10 +38,10 @@ func (n *Node) wire(listeners []net.Listener) error {
 		Check: func(h transport.Hello, from string, alertsOnly bool) (string, error) {
 			return n.Peers.CheckHello(h, from, alertsOnly)
 		},
-		Removed: func() map[model.NodeID]time.Time { return n.CA.Removed() },
-		Known:   known, Now: n.Now, Logger: n.log,
+		Removed:     func() map[model.NodeID]time.Time { return n.CA.Removed() },
+		IsKnownHost: known, Now: n.Now, Logger: n.log,
 	})
-	n.client = &transport.Client{Dial: n.port.DialRPC, Lost: func(string) { n.Peers.ConnectionLost() }}
+	n.client = &transport.Client{Dial: n.port.DialRPC, OnDisconnect: func(string) { n.Peers.ConnectionLost() }}
 	n.Raft = consensus.New(consensus.Options{
 		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
 		Disk: n.opts.Disk, LogLimit: n.opts.LogLimit,
@@ -138,7 +138,7 @@ type offlinePeers struct {
 // Spread implements offline.Peers.
 func (p offlinePeers) Spread(name string, message []byte) {
 	if g := p.Gossip(); g != nil {
-		_ = g.Spread(name, message)
+		_ = g.Broadcast(name, message)
 	}
 }
 

@@ -70,12 +70,12 @@ func outcomeOf(err error) outcome {
 		}
 	}
 	// An unknown outcome on the other side is unknown here, whatever it wraps.
-	var refusal *transport.Refusal
+	var refusal *transport.RemoteError
 	if errors.As(err, &refusal) {
-		switch refusal.Verdict {
-		case transport.VerdictNotLeader, transport.VerdictBusy:
+		switch refusal.Code {
+		case transport.CodeNotLeader, transport.CodeBusy:
 			return notApplied
-		case transport.VerdictRefused:
+		case transport.CodeRefused:
 			return hopeless
 		default:
 			return unknown
@@ -91,17 +91,17 @@ func outcomeOf(err error) outcome {
 
 // verdictOf is how the leader tells another node what became of a forwarded
 // proposal.
-func verdictOf(err error) *transport.Refusal {
+func verdictOf(err error) *transport.RemoteError {
 	switch outcomeOf(err) {
 	case notApplied:
-		return &transport.Refusal{Verdict: transport.VerdictNotLeader}
+		return &transport.RemoteError{Code: transport.CodeNotLeader}
 	case hopeless:
 		if errors.Is(err, ErrBusy) || errors.Is(err, ErrClosed) {
-			return &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
+			return &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 		}
-		return &transport.Refusal{Verdict: transport.VerdictRefused, Text: err.Error()}
+		return &transport.RemoteError{Code: transport.CodeRefused, Message: err.Error()}
 	default:
-		return &transport.Refusal{Verdict: transport.VerdictUnknown, Text: err.Error()}
+		return &transport.RemoteError{Code: transport.CodeUnknown, Message: err.Error()}
 	}
 }
 

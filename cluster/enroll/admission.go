@@ -121,10 +121,10 @@ func (srv *Server) isKnownAddress(ctx context.Context, address string) bool {
 // isPeerAddress reports whether the name of a peer resolves to an address. It looks the name up
 // again if needed: a replaced machine often has another address.
 func (srv *Server) isPeerAddress(ctx context.Context, address string) bool {
-	named, _, _ := srv.peers.Gossip().Named()
+	named, _, _ := srv.peers.Gossip().PeerAddresses()
 	if !slices.Contains(named, address) && srv.lookups.Allow() {
-		srv.peers.Gossip().LookUp(ctx)
-		named, _, _ = srv.peers.Gossip().Named()
+		srv.peers.Gossip().RefreshPeers(ctx)
+		named, _, _ = srv.peers.Gossip().PeerAddresses()
 	}
 	return slices.Contains(named, address)
 }
@@ -157,7 +157,7 @@ func (srv *Server) verifyAddress(ctx context.Context, c applicant) bool {
 
 // keyAt is the key of the node that listens at an address.
 func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey, error) {
-	c, err := certificateAt(ctx, srv.dialer, address, transport.ProtocolEnrol)
+	c, err := certificateAt(ctx, srv.dialer, address, transport.ProtocolEnroll)
 	if err != nil {
 		return nil, err
 	}

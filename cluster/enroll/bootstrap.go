@@ -278,7 +278,7 @@ func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
 // now: another founder may have been faster.
 func (srv *Server) installBootstrapGrant(g pki.Grant, cluster model.ClusterID, from string) error {
 	if !srv.bootstrapper.IsPromised(cluster) {
-		return transport.Refuse("this node is part of another cluster now")
+		return transport.Refusef("this node is part of another cluster now")
 	}
 	return srv.ca.installGrant(g, nil, srv.ca.opts.JoinToken, from)
 }

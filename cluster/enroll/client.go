@@ -127,7 +127,7 @@ func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.
 
 // dial opens an enrolment connection, and returns the function that closes it.
 func (cl *Client) dial(ctx context.Context, address string) (*conn, func(), error) {
-	c, err := cl.dialer.Connect(ctx, address, transport.ProtocolEnrol)
+	c, err := cl.dialer.Connect(ctx, address, transport.ProtocolEnroll)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -190,7 +190,7 @@ func certificateAt(ctx context.Context, dialer transport.Dialer, address, protoc
 		return nil, err
 	}
 	defer c.Close()
-	s, ok := transport.Handshaken(c)
+	s, ok := transport.TLSState(c)
 	if !ok || len(s.PeerCertificates) == 0 {
 		return nil, pki.ErrNoCertificate
 	}
@@ -279,7 +279,7 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 
 // CheckReachable reports an error if no node accepts connections at address. The node need not be a member.
 func (cl *Client) CheckReachable(ctx context.Context, address string) error {
-	protocol := transport.ProtocolEnrol
+	protocol := transport.ProtocolEnroll
 	if cl.ca.IsDisabled() {
 		protocol = transport.ProtocolRPC
 	}

@@ -188,7 +188,7 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	}
 	var given []string
 	if g := ca.opts.Peers.Gossip(); g != nil {
-		given, _, _ = g.Named()
+		given, _, _ = g.PeerAddresses()
 	}
 	cfg, _ := ca.opts.Raft.Configuration()
 	current, _ := incarnation.FromState(ca.opts.Machine.View())

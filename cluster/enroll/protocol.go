@@ -97,7 +97,7 @@ type conn struct {
 
 // newConn wraps c, as the client (asks) or as the server.
 func newConn(c net.Conn, isClient bool) (*conn, error) {
-	s, ok := transport.Handshaken(c)
+	s, ok := transport.TLSState(c)
 	if !ok {
 		return nil, pki.ErrNoTLS
 	}

@@ -65,7 +65,7 @@ func (srv *Server) Run(ctx context.Context) {
 	if srv.ca.IsDisabled() {
 		return
 	}
-	l := srv.mux.Protocol(transport.ProtocolEnrol)
+	l := srv.mux.Protocol(transport.ProtocolEnroll)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	var wg sync.WaitGroup
 	defer wg.Wait()

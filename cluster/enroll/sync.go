@@ -85,7 +85,7 @@ func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from
 		"authority", pki.FingerprintOf(authority), "how", reason, "ends", g.Certificate.NotAfter)
 	ca.applyGossipKeys()
 	if ca.opts.Peers.Gossip() != nil {
-		ca.opts.Peers.Gossip().Meet(members)
+		ca.opts.Peers.Gossip().AddSeeds(members)
 	}
 	return nil
 }

@@ -309,7 +309,7 @@ func (l *link) ask(ctx context.Context, kind uint8, question []byte) (*reader, e
 	l.x.metrics.sent(kind, question)
 	answer, err := l.x.client.Call(ctx, address, kind, question)
 	if err != nil {
-		if refusal := (*transport.Refusal)(nil); errors.As(err, &refusal) {
+		if refusal := (*transport.RemoteError)(nil); errors.As(err, &refusal) {
 			l.x.metrics.received(kind, nil)
 		}
 		return nil, err

@@ -29,10 +29,10 @@ func (x *Exchange) serve(_ context.Context, kind uint8, body []byte) ([]byte, er
 	case kindPull:
 		out = x.servePull(out, r)
 	default:
-		return nil, &transport.Refusal{Verdict: transport.VerdictRefused, Text: "unknown kind of question"}
+		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: "unknown kind of question"}
 	}
 	if r.err != nil {
-		return nil, &transport.Refusal{Verdict: transport.VerdictRefused, Text: r.err.Error()}
+		return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: r.err.Error()}
 	}
 	x.metrics.sent(kind, out)
 	return out, nil

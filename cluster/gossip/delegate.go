@@ -77,19 +77,19 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 // NotifyJoin records a node that joined.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.g.metrics.joined.Inc()
-	d.g.seen(n)
+	d.g.markAlive(n)
 }
 
 // NotifyLeave records a node that died or left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.g.metrics.left.Inc()
-	d.g.lost(n)
+	d.g.markLost(n)
 }
 
 // NotifyUpdate records a change of a node's Meta.
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	d.g.metrics.updated.Inc()
-	d.g.seen(n)
+	d.g.markAlive(n)
 }
 
 // NotifyAlive refuses nodes of another cluster.
@@ -98,17 +98,17 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if err != nil {
 		return fmt.Errorf("node %s at %s: %w", n.Name, hostPort(n), err)
 	}
-	if d.g.refuse(meta, hostPort(n)) {
+	if d.g.rejectIfOtherCluster(meta, hostPort(n)) {
 		return errOtherCluster
 	}
-	d.g.heard(meta.ID)
+	d.g.countAlive(meta.ID)
 	return nil
 }
 
 // NotifyConflict records that two nodes use the same ID.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.g.metrics.conflicts.Inc()
-	d.g.noteConflict(model.NodeID(existing.Name), hostPort(existing), hostPort(other))
+	d.g.recordConflict(model.NodeID(existing.Name), hostPort(existing), hostPort(other))
 	d.g.opts.Logger.Error("Two nodes have the same ID; check whether a data directory was copied",
 		"node", existing.Name, "address", hostPort(existing), "other_address", hostPort(other))
 }
@@ -119,13 +119,13 @@ func (d *delegate) AckPayload() []byte { return nil }
 // NotifyPingComplete records how long a ping took.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
 	if m, ok := d.g.Member(model.NodeID(n.Name)); ok {
-		d.g.observe(m.ID, func(name string) { d.g.metrics.pings.WithLabelValues(name).Observe(rtt.Seconds()) })
+		d.g.observe(m.Meta.ID, func(name string) { d.g.metrics.pings.WithLabelValues(name).Observe(rtt.Seconds()) })
 	}
-	d.g.acked(n)
+	d.g.markAcked(n)
 }
 
 // errMessageTooLarge means that a broadcast exceeds MaxMessage.
-var ErrMessageTooLarge = errors.New("message does not fit a gossip packet")
+var errMessageTooLarge = errors.New("message does not fit a gossip packet")
 
 // maxQueued limits the broadcast queue.
 const maxQueued = 4096
@@ -134,16 +134,16 @@ const maxQueued = 4096
 // maxRetransmitNodes. That is more often than memberlist sends its own messages, which receivers
 // forward. Here only the origin sends, and two packets to the same node count twice.
 const (
-	retransmit = 4
-	manyNodes  = 16
+	retransmitsPerNode = 4
+	maxRetransmitNodes = 16
 )
 
 // Broadcast queues b to be sent to all nodes with the next packets. It retains b, which must not
 // exceed MaxMessage. The message replaces any queued message with the same name. If the queue is
 // full, the message that has been sent most often is dropped.
-func (g *Gossip) Spread(name string, b []byte) error {
+func (g *Gossip) Broadcast(name string, b []byte) error {
 	if len(b) > MaxMessage {
-		return fmt.Errorf("broadcast %s, %d bytes: %w", name, len(b), ErrMessageTooLarge)
+		return fmt.Errorf("broadcast %s, %d bytes: %w", name, len(b), errMessageTooLarge)
 	}
 	if dropped := g.queue.put(name, b); dropped {
 		g.metrics.pruned.Inc()
@@ -194,7 +194,7 @@ func (q *queue) take(overhead, limit int) [][]byte {
 	if len(q.items) == 0 {
 		return nil
 	}
-	often := retransmit * max(1, min(q.nodes(), manyNodes))
+	maxSends := retransmitsPerNode * max(1, min(q.nodes(), maxRetransmitNodes))
 	var out [][]byte
 	for _, m := range q.sorted() {
 		need := len(m.body) + overhead
@@ -203,7 +203,7 @@ func (q *queue) take(overhead, limit int) [][]byte {
 		}
 		limit -= need
 		out = append(out, m.body)
-		if m.sent++; m.sent >= often {
+		if m.sent++; m.sent >= maxSends {
 			delete(q.items, m.name)
 		}
 	}

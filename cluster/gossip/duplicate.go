@@ -11,10 +11,10 @@ import (
 const (
 	// addressChangeDelay is how long gossip may take to give up on a node's old address. Until
 	// then, a node that restarted at another address conflicts with itself.
-	moveTime = 30 * time.Second
+	addressChangeDelay = 30 * time.Second
 	// duplicateTTL is how long a duplicate is reported after it was last seen. Conflicts surface in
 	// push/pull exchanges, which happen once a minute with a random peer.
-	duplicateMemory = 5 * time.Minute
+	duplicateTTL = 5 * time.Minute
 )
 
 // conflict records that a member's ID was announced from another address.
@@ -24,7 +24,7 @@ type conflict struct {
 }
 
 // recordConflict records a conflict. It keeps at most one per member.
-func (g *Gossip) noteConflict(id model.NodeID, address, otherAddress string) {
+func (g *Gossip) recordConflict(id model.NodeID, address, otherAddress string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := g.members[id]
@@ -32,7 +32,7 @@ func (g *Gossip) noteConflict(id model.NodeID, address, otherAddress string) {
 		return
 	}
 	now, c := time.Now(), g.conflicts[id]
-	if c.address != address || c.otherAddress != otherAddress || now.Sub(c.last) > duplicateMemory {
+	if c.address != address || c.otherAddress != otherAddress || now.Sub(c.last) > duplicateTTL {
 		c = conflict{address: address, otherAddress: otherAddress, first: now}
 	}
 	c.last = now
@@ -50,10 +50,10 @@ func (g *Gossip) Duplicates() []model.DuplicateNode {
 	var out []model.DuplicateNode
 	for id, c := range g.conflicts {
 		switch m := g.members[id]; {
-		case m == nil || !m.Alive || m.Address != c.address || time.Since(c.last) > duplicateMemory:
+		case m == nil || !m.Alive || m.Address != c.address || time.Since(c.last) > duplicateTTL:
 			delete(g.conflicts, id)
-		case time.Since(c.first) > moveTime && m.Since.Before(c.first) && (m.Self || m.Acked.After(c.first)):
-			out = append(out, model.DuplicateNode{ID: id, Name: m.Name, Address: c.address, OtherAddress: c.otherAddress})
+		case time.Since(c.first) > addressChangeDelay && m.Since.Before(c.first) && (m.Self || m.Acked.After(c.first)):
+			out = append(out, model.DuplicateNode{ID: id, Name: m.Meta.Name, Address: c.address, OtherAddress: c.otherAddress})
 		}
 	}
 	slices.SortFunc(out, func(a, b model.DuplicateNode) int { return cmp.Compare(a.ID, b.ID) })

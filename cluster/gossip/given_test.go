@@ -20,12 +20,12 @@ func TestAbsentPeers(t *testing.T) {
 		defer a.stop()
 		const mistyped = "[nod3:9094 does not resolve: lookup nod3: no such host nobody:9094 (10.0.0.8:9094) does not answer 10.0.0.9:9094 does not answer]"
 		time.Sleep(30 * time.Second)
-		want(t, "before node2 is there", fmt.Sprint(a.Absent()), "[node2:9094 (10.0.0.2:9094) does not answer "+mistyped[1:])
+		want(t, "before node2 is there", fmt.Sprint(a.AbsentPeers()), "[node2:9094 (10.0.0.2:9094) does not answer "+mistyped[1:])
 		b := open(t, n, 2, nil)
 		time.Sleep(30 * time.Second)
-		want(t, "with node2", fmt.Sprint(a.Absent()), mistyped)
+		want(t, "with node2", fmt.Sprint(a.AbsentPeers()), mistyped)
 		b.stop()
 		time.Sleep(time.Minute)
-		want(t, "after node2 was lost", fmt.Sprint(a.Absent()), mistyped)
+		want(t, "after node2 was lost", fmt.Sprint(a.AbsentPeers()), mistyped)
 	})
 }

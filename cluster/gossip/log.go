@@ -27,20 +27,20 @@ type logWriter struct {
 
 // unreadablePatterns match memberlist's log lines about malformed input. The rest of such a line
 // may contain bytes chosen by the sender.
-var unread = []string{
+var unreadablePatterns = []string{
 	"Decrypt packet failed", "failed to receive", "unexpected double", "unacceptable label", "Got invalid checksum",
 	"msg type", "Message type", "msgType", "Failed to decode", "Failed to decompress", "Failed to read", "label header", "decode label",
 	"UDP packet too short", "Failed to send error", "missing message type byte",
 }
 
 // undecryptablePatterns match memberlist's log lines about a wrong or missing key.
-var undecrypted = []string{"no installed keys could decrypt", "remote state is not encrypted", "Decrypt packet failed"}
+var undecryptablePatterns = []string{"no installed keys could decrypt", "remote state is not encrypted", "Decrypt packet failed"}
 
 // tcpOnlyPattern matches the line that memberlist logs on every probe of a node that UDP does not
 // reach.
-var onlyTCP = regexp.MustCompile(`Was able to connect to (\S+) over TCP but UDP probes failed`)
+var tcpOnlyPattern = regexp.MustCompile(`Was able to connect to (\S+) over TCP but UDP probes failed`)
 
-var sender = regexp.MustCompile(`from=(\S+?)(:\d+)?$`)
+var senderPattern = regexp.MustCompile(`from=(\S+?)(:\d+)?$`)
 
 // maxSenders limits the senders that are tracked for logging.
 const maxSenders = 256
@@ -61,11 +61,11 @@ func (w *logWriter) Write(b []byte) (int, error) {
 	if strings.Contains(text, errOtherCluster.Error()) {
 		level = slog.LevelDebug
 	}
-	if contains(text, unread) || contains(text, undecrypted) {
-		w.sayUnread(text)
+	if containsAny(text, unreadablePatterns) || containsAny(text, undecryptablePatterns) {
+		w.logUnreadable(text)
 		return len(b), nil
 	}
-	if m := onlyTCP.FindStringSubmatch(text); m != nil {
+	if m := tcpOnlyPattern.FindStringSubmatch(text); m != nil {
 		if w.throttle.allow(m[1]) {
 			w.logger.Info("Node does not respond over UDP; gossip falls back to TCP", "node", model.NodeID(m[1]))
 		}
@@ -75,13 +75,13 @@ func (w *logWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (w *logWriter) sayUnread(text string) {
+func (w *logWriter) logUnreadable(text string) {
 	from := "unknown"
-	if m := sender.FindStringSubmatch(text); m != nil {
+	if m := senderPattern.FindStringSubmatch(text); m != nil {
 		from = m[1]
 	}
-	otherKey := contains(text, undecrypted)
-	if otherKey && !w.lasts(from) || !w.throttle.allow(from) {
+	otherKey := containsAny(text, undecryptablePatterns)
+	if otherKey && !w.isPersistent(from) || !w.throttle.allow(from) {
 		w.logger.Debug("Ignoring unreadable gossip", "address", from)
 		return
 	}
@@ -95,12 +95,12 @@ func (w *logWriter) sayUnread(text string) {
 
 // isPersistent reports whether a sender's gossip has been undecryptable for longer than a node
 // needs to join. The first call for a sender starts the clock.
-func (w *logWriter) lasts(from string) bool {
+func (w *logWriter) isPersistent(from string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	since, known := w.since[from]
 	if known {
-		return time.Since(since) >= confirmUnreadableAfter
+		return time.Since(since) >= unreadableGracePeriod
 	}
 	if w.since == nil || len(w.since) >= maxSenders {
 		w.since = make(map[string]time.Time)
@@ -129,7 +129,7 @@ func (t *throttle) allow(key string) (ok bool) {
 	return ok
 }
 
-func contains(text string, patterns []string) bool {
+func containsAny(text string, patterns []string) bool {
 	for _, s := range patterns {
 		if strings.Contains(text, s) {
 			return true

@@ -62,7 +62,7 @@ func newMetrics(g *Gossip) *metrics {
 	m.all = append(m.all, m.pings, m.alive)
 	m.gauge("alertmanager_cluster_members", "Number of live nodes, including this one.", func() float64 { return float64(g.count(true)) })
 	m.gauge("alertmanager_cluster_failed_peers", "Number of lost nodes.", func() float64 { return float64(g.count(false)) })
-	m.gauge("alertmanager_cluster_health_score", "Gossip health score of this node; 0 is healthy.", func() float64 { return float64(g.HealthScore()) })
+	m.gauge("alertmanager_cluster_health_score", "Gossip health score of this node; 0 is healthy.", func() float64 { return float64(g.healthScore()) })
 	m.gauge("alertmanager_cluster_messages_queued", "Number of queued broadcasts.", func() float64 { return float64(g.queue.len()) })
 	m.gauge("alertmanager_peer_position", "Position of this node among the live nodes, ordered by name.", func() float64 { return float64(g.position()) })
 	m.all = append(m.all, &peerInfo{g})
@@ -104,18 +104,18 @@ func (m *metrics) received(kind string, n int) { m.count("received", kind, n) }
 
 func (m *metrics) sent(kind string, n int) { m.count("sent", kind, n) }
 
-func (m *metrics) count(what, kind string, n int) {
-	m.messages[what].WithLabelValues(kind).Inc()
-	m.messages[what+"_size"].WithLabelValues(kind).Add(float64(n))
+func (m *metrics) count(direction, kind string, n int) {
+	m.messages[direction].WithLabelValues(kind).Inc()
+	m.messages[direction+"_size"].WithLabelValues(kind).Add(float64(n))
 }
 
 // deleteSeries deletes the series labeled with peer.
-func (m *metrics) forget(peer string) {
+func (m *metrics) deleteSeries(peer string) {
 	m.pings.DeleteLabelValues(peer)
 	m.alive.DeleteLabelValues(peer)
 }
 
-func (m *metrics) joinTried(reconnect bool, err error) {
+func (m *metrics) countJoin(reconnect bool, err error) {
 	switch {
 	case reconnect && err == nil:
 		m.reconnects.Inc()
@@ -138,10 +138,10 @@ func (g *Gossip) position() int {
 	var self named
 	for _, m := range g.Members() {
 		if m.Alive {
-			alive = append(alive, named{m.Name, m.ID})
+			alive = append(alive, named{m.Meta.Name, m.Meta.ID})
 		}
 		if m.Self {
-			self = named{m.Name, m.ID}
+			self = named{m.Meta.Name, m.Meta.ID}
 		}
 	}
 	slices.SortFunc(alive, func(a, b named) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.id, b.id)) })
@@ -166,9 +166,9 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 		if !m.Alive {
 			continue
 		}
-		name := cmp.Or(m.Name, string(m.ID))
+		name := cmp.Or(m.Meta.Name, string(m.Meta.ID))
 		if used[name] {
-			name = string(m.ID)
+			name = string(m.Meta.ID)
 		}
 		used[name] = true
 		ch <- prometheus.MustNewConstMetric(p.desc(), prometheus.GaugeValue, 1, name)
@@ -184,44 +184,44 @@ func (p *peerInfo) Collect(ch chan<- prometheus.Metric) {
 
 // countAlive counts an alive message from a known member. A new member's first message is counted
 // by markAlive, because a series for a node that never becomes a member would never be deleted.
-func (g *Gossip) heard(id model.NodeID) {
+func (g *Gossip) countAlive(id model.NodeID) {
 	g.observe(id, func(name string) { g.metrics.alive.WithLabelValues(name).Inc() })
 }
 
 // observe calls f with the member's metric label, if the member exists.
 func (g *Gossip) observe(id model.NodeID, f func(name string)) {
-	g.series.Lock()
-	defer g.series.Unlock()
-	if name := g.nameOf(id); name != "" {
+	g.seriesMu.Lock()
+	defer g.seriesMu.Unlock()
+	if name := g.labelOf(id); name != "" {
 		f(name)
 	}
 }
 
 // labelOf returns a member's metric label, or "" if id is not a member.
-func (g *Gossip) nameOf(id model.NodeID) string {
+func (g *Gossip) labelOf(id model.NodeID) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if m := g.members[id]; m != nil {
-		return m.label()
+		return m.Meta.label()
 	}
 	return ""
 }
 
 // dropSeries deletes the series for name, unless a member still uses it.
 func (g *Gossip) dropSeries(name string) {
-	g.series.Lock()
-	defer g.series.Unlock()
-	if !g.isNamed(name) {
-		g.metrics.forget(name)
+	g.seriesMu.Lock()
+	defer g.seriesMu.Unlock()
+	if !g.isLabelInUse(name) {
+		g.metrics.deleteSeries(name)
 	}
 }
 
 // isLabelInUse reports whether any member has name as its metric label.
-func (g *Gossip) isNamed(name string) bool {
+func (g *Gossip) isLabelInUse(name string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, m := range g.members {
-		if m.label() == name {
+		if m.Meta.label() == name {
 			return true
 		}
 	}

@@ -73,7 +73,7 @@ const MaxState = 8 << 20
 // memberlist's framing and a label.
 const MaxMessage = 1100
 
-func (t *Timing) fill() {
+func (t *Timing) setDefaults() {
 	for _, f := range []struct {
 		d *time.Duration
 		v time.Duration

@@ -67,6 +67,6 @@ func appearWhile[T any](g *Gossip, round int, scrape func() (T, error)) error {
 		if err != nil {
 			return err
 		}
-		g.seen(&memberlist.Node{Name: id, Addr: net.IPv4(10, 0, 1, 1), Meta: meta})
+		g.markAlive(&memberlist.Node{Name: id, Addr: net.IPv4(10, 0, 1, 1), Meta: meta})
 	}
 }

@@ -31,7 +31,7 @@ func TestNameThatIsNotTaken(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.taken {
-			g.seen(n)
+			g.markAlive(n)
 		}
 	}
 	if got := testutil.CollectAndCount(g.metrics.alive); got != 1 {
@@ -51,8 +51,8 @@ func TestSeriesOfWhoGoes(t *testing.T) {
 		g.members["n2"] = &Member{Meta: Meta{ID: "n2"}}
 		var forgotten sync.WaitGroup
 		g.observe("n2", func(name string) {
-			forgotten.Go(g.forget)
-			for g.nameOf("n2") != "" {
+			forgotten.Go(g.pruneLost)
+			for g.labelOf("n2") != "" {
 				runtime.Gosched()
 			}
 			g.metrics.alive.WithLabelValues(name).Inc()

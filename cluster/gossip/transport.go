@@ -33,8 +33,8 @@ type transport struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	mu      sync.Mutex // guards dialed
-	dialled map[*heldConn]struct{}
+	mu     sync.Mutex // guards dialed
+	dialed map[*dialedConn]struct{}
 }
 
 var _ memberlist.Transport = (*transport)(nil)
@@ -43,7 +43,7 @@ var _ memberlist.Transport = (*transport)(nil)
 const maxPacket = 1 << 16
 
 // readRetryDelay is the delay after a failed packet read.
-const readAgain = 100 * time.Millisecond
+const readRetryDelay = 100 * time.Millisecond
 
 func newTransport(s Sockets) *transport {
 	if s.Dial == nil {
@@ -52,7 +52,7 @@ func newTransport(s Sockets) *transport {
 			return d.DialContext(ctx, "tcp", address)
 		}
 	}
-	t := &transport{sockets: s, in: make(chan *memberlist.Packet), conns: make(chan net.Conn), dialled: make(map[*heldConn]struct{})}
+	t := &transport{sockets: s, in: make(chan *memberlist.Packet), conns: make(chan net.Conn), dialed: make(map[*dialedConn]struct{})}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.wg.Go(t.receive)
 	t.wg.Go(t.accept)
@@ -69,7 +69,7 @@ func (t *transport) receive() {
 		if err != nil {
 			select {
 			case <-t.ctx.Done():
-			case <-time.After(readAgain):
+			case <-time.After(readRetryDelay):
 			}
 			continue
 		}
@@ -129,14 +129,14 @@ func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	held := &heldConn{Conn: c, owner: t}
+	held := &dialedConn{Conn: c, owner: t}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil {
 		_ = c.Close()
 		return nil, t.ctx.Err()
 	}
-	t.dialled[held] = struct{}{}
+	t.dialed[held] = struct{}{}
 	return held, nil
 }
 
@@ -144,10 +144,10 @@ func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn
 func (t *transport) Shutdown() error {
 	t.cancel()
 	t.mu.Lock()
-	for c := range t.dialled {
+	for c := range t.dialed {
 		_ = c.Conn.Close()
 	}
-	clear(t.dialled)
+	clear(t.dialed)
 	t.mu.Unlock()
 	err := t.sockets.close()
 	t.wg.Wait()
@@ -155,15 +155,15 @@ func (t *transport) Shutdown() error {
 }
 
 // dialedConn is a stream that this node has opened.
-type heldConn struct {
+type dialedConn struct {
 	net.Conn
 	owner *transport
 }
 
 // Close implements net.Conn.
-func (c *heldConn) Close() error {
+func (c *dialedConn) Close() error {
 	c.owner.mu.Lock()
-	delete(c.owner.dialled, c)
+	delete(c.owner.dialed, c)
 	c.owner.mu.Unlock()
 	return c.Conn.Close()
 }
@@ -173,22 +173,22 @@ func (c *heldConn) Close() error {
 // suspicion before it is declared dead. To compensate, this node runs a push/pull with each
 // affected member every second.
 const (
-	exchangeInterval = time.Second
+	fallbackInterval = time.Second
 	// Members are probed in turn. UDP counts as blocked after silentRounds rounds without a
 	// response, but no sooner than minSilence.
 	silentRounds = 3
-	leastSilence = 5 * time.Second
+	minSilence   = 5 * time.Second
 	// lostGracePeriod is how long a lost member is still included, since it may be alive.
-	lostLately = time.Minute
+	lostGracePeriod = time.Minute
 )
 
-func (g *Gossip) runExchanges(ctx context.Context) {
+func (g *Gossip) runTCPFallback(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	var busy sync.Map // addresses with a push/pull in progress
 	for ctx.Err() == nil {
 		for _, address := range g.withoutUDP() {
-			if _, is := busy.LoadOrStore(address, true); is {
+			if _, inProgress := busy.LoadOrStore(address, true); inProgress {
 				continue
 			}
 			wg.Go(func() {
@@ -198,7 +198,7 @@ func (g *Gossip) runExchanges(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(exchangeInterval):
+		case <-time.After(fallbackInterval):
 		}
 	}
 }
@@ -207,10 +207,10 @@ func (g *Gossip) runExchanges(ctx context.Context) {
 func (g *Gossip) withoutUDP() (out []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	silence := max(leastSilence, time.Duration(silentRounds*len(g.members))*g.opts.Timing.ProbeInterval)
+	silence := max(minSilence, time.Duration(silentRounds*len(g.members))*g.opts.Timing.ProbeInterval)
 	for _, m := range g.members {
-		there := m.Alive || time.Since(m.Since) < lostLately
-		if there && !m.Self && !g.isOtherCluster(m.Meta) && time.Since(m.Acked) > silence {
+		mayBeAlive := m.Alive || time.Since(m.Since) < lostGracePeriod
+		if mayBeAlive && !m.Self && !g.isOtherCluster(m.Meta) && time.Since(m.Acked) > silence {
 			out = append(out, m.Address)
 		}
 	}

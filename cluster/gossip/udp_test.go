@@ -30,8 +30,8 @@ func TestWithoutUDP(t *testing.T) {
 			}
 			time.Sleep(3 * time.Second)
 			for _, x := range nodes[1:] {
-				if m, _ := x.Member("n1"); m.ConfigRev != uint64(round+1) {
-					t.Errorf("%s knows version %d of n1, want %d", x.Meta().ID, m.ConfigRev, round+1)
+				if m, _ := x.Member("n1"); m.Meta.ConfigRev != uint64(round+1) {
+					t.Errorf("%s knows version %d of n1, want %d", x.Meta().ID, m.Meta.ConfigRev, round+1)
 				}
 			}
 			n.Split([]string{"10.0.0.1"}, []string{"10.0.0.2", "10.0.0.3"})

@@ -24,8 +24,8 @@ func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress stri
 // commandVersionOf returns the command version of a node that is added by hand. The node cannot be asked
 // before it is a member, so the version comes from gossip, or is assumed to be the cluster's.
 func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
-	if peer, ok := m.peers.Member(id); ok && peer.Commands > 0 {
-		return peer.Commands
+	if peer, ok := m.peers.Member(id); ok && peer.Meta.Commands > 0 {
+		return peer.Meta.Commands
 	}
 	return m.raft.CommandVersion()
 }
@@ -34,10 +34,10 @@ func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
 func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var j joinRequest
 	if err := json.Unmarshal(body, &j); err != nil || j.ID == "" || j.Address == "" {
-		return nil, transport.Refuse("malformed request to join")
+		return nil, transport.Refusef("malformed request to join")
 	}
 	if own := m.identity.Get().Cluster; j.Cluster != "" && j.Cluster != own {
-		return nil, transport.Refuse("this is cluster %s, not %s", own, j.Cluster)
+		return nil, transport.Refusef("this is cluster %s, not %s", own, j.Cluster)
 	}
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
@@ -49,7 +49,7 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 		return nil, errJoiningOther
 	}
 	if j.Member && m.ca.IsRemoved(j.ID) { // without TLS the port lets it in
-		return nil, transport.Refuse("%v", ErrWasRemoved)
+		return nil, transport.Refusef("%v", ErrWasRemoved)
 	}
 	if err := m.checkCommandVersion(j); err != nil {
 		return nil, err
@@ -62,10 +62,10 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	}
 	m.identity.Update(func(to *datadir.Identity) { to.HasOthers = true })
 	if err := m.identity.Save(); err != nil {
-		return nil, &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
+		return nil, &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}
 	if err := m.ca.CloseIfComplete(ctx, len(t.Configuration().Servers)+1); err != nil {
-		return nil, &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
+		return nil, &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}
 	err := t.Add(ctx, consensus.Server{ID: j.ID, Address: j.Address})
 	if err == nil {
@@ -78,7 +78,7 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 // checkCommandVersion refuses a node that is too old to apply the cluster's log.
 func (m *Manager) checkCommandVersion(j joinRequest) error {
 	if have := m.raft.CommandVersion(); j.Commands < have {
-		return transport.Refuse("node %s knows commands up to version %d, and this cluster uses version %d: upgrade it first", j.ID, j.Commands, have)
+		return transport.Refusef("node %s knows commands up to version %d, and this cluster uses version %d: upgrade it first", j.ID, j.Commands, have)
 	}
 	return nil
 }
@@ -101,14 +101,14 @@ func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg con
 			continue
 		}
 		peer, ok := m.peers.Member(s.ID)
-		if s.ID == m.self || ok && peer.Alive && peer.Raft == s.Address && !m.peers.HasTakenAddress(ctx, j.ID, s.ID, s.Address) {
-			return transport.Refuse("node %s is alive at %s", s.ID, s.Address)
+		if s.ID == m.self || ok && peer.Alive && peer.Meta.Raft == s.Address && !m.peers.HasTakenAddress(ctx, j.ID, s.ID, s.Address) {
+			return transport.Refusef("node %s is alive at %s", s.ID, s.Address)
 		}
 		if !m.peers.IsReachable(ctx, j.ID, j.Address) {
-			return transport.Refuse("node %s is a member with this address, and the new one does not answer there", s.ID)
+			return transport.Refusef("node %s is a member with this address, and the new one does not answer there", s.ID)
 		}
 		if t.Configuration().IsLastVoter(s.ID) {
-			return transport.Refuse("node %s has the only vote", s.ID)
+			return transport.Refusef("node %s has the only vote", s.ID)
 		}
 		if err := m.remove(ctx, t, s.ID); err != nil {
 			return err

@@ -69,7 +69,7 @@ func (m *Manager) gatherPromises(ctx context.Context, proposal bootstrap.Proposa
 		if !m.ca.IsDisabled() {
 			err = m.enroller.Invite(ctx, initial[i+1].Address, v, proposal)
 		} else {
-			_, err = m.client.Call(ctx, initial[i+1].Address, transport.KindForm, body)
+			_, err = m.client.Call(ctx, initial[i+1].Address, transport.KindBootstrap, body)
 		}
 		if err != nil {
 			return fmt.Errorf("node %s: %w", v.ID, err)
@@ -81,7 +81,7 @@ func (m *Manager) gatherPromises(ctx context.Context, proposal bootstrap.Proposa
 // Promise promises to be part of a new cluster, or says why not.
 func (m *Manager) Promise(proposal bootstrap.Proposal) error {
 	if proposal.Cluster == "" || len(proposal.Voters) == 0 {
-		return transport.Refuse("malformed list of founders")
+		return transport.Refusef("malformed list of founders")
 	}
 	if err := m.recordPromise(proposal, m.bootstrapView()); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (m *Manager) Promise(proposal bootstrap.Proposal) error {
 	// The promise must survive a restart: it keeps the node from voting in another founding
 	// (transport.Hello).
 	if err := m.identity.Save(); err != nil {
-		return transport.Refuse("this node cannot keep its promise: %v", err)
+		return transport.Refusef("this node cannot keep its promise: %v", err)
 	}
 	return nil
 }
@@ -100,17 +100,17 @@ func (m *Manager) recordPromise(proposal bootstrap.Proposal, v bootstrap.View) e
 	defer m.mu.Unlock()
 	switch {
 	case !m.isEmpty():
-		return transport.Refuse("this node has a cluster or a Raft log already")
+		return transport.Refusef("this node has a cluster or a Raft log already")
 	case !slices.ContainsFunc(proposal.Voters, func(v bootstrap.Voter) bool { return v.ID == m.self }):
-		return transport.Refuse("this node is not on the list of founders")
+		return transport.Refusef("this node is not on the list of founders")
 	case v.Expect == 0 && !bootstrap.IsEnough(len(proposal.Voters), v.ExpectedSize()), v.Expect > 0 && len(proposal.Voters) != v.Expect:
-		return transport.Refuse("%d founders are not enough for this node, which counts %d nodes", len(proposal.Voters), v.ExpectedSize())
+		return transport.Refusef("%d founders are not enough for this node, which counts %d nodes", len(proposal.Voters), v.ExpectedSize())
 	case slices.ContainsFunc(proposal.Voters, func(v bootstrap.Voter) bool { return !isAmong(candidates, v.ID) }):
 		return bootstrap.ErrNotReady
 	case initial != nil && initial[0].Node.ID < proposal.Voters[0].ID:
-		return transport.Refuse("node %s has a lower ID and is to found the cluster", initial[0].Node.ID)
+		return transport.Refusef("node %s has a lower ID and is to found the cluster", initial[0].Node.ID)
 	case m.promise.cluster != "" && m.promise.cluster != proposal.Cluster && time.Now().Before(m.promise.until):
-		return transport.Refuse("this node has promised to be part of another new cluster")
+		return transport.Refusef("this node has promised to be part of another new cluster")
 	}
 	m.promise = promise{proposal.Cluster, time.Now().Add(promiseTTL)}
 	m.identity.Update(func(to *datadir.Identity) { to.Bootstrapping = proposal.Cluster })

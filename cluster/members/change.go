@@ -54,7 +54,7 @@ func (m *Manager) ChangeMember(ctx context.Context, c Change) (message string, e
 func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var c Change
 	if err := json.Unmarshal(body, &c); err != nil || c.Node == "" {
-		return nil, transport.Refuse("malformed request to change a member")
+		return nil, transport.Refusef("malformed request to change a member")
 	}
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
@@ -64,7 +64,7 @@ func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []by
 		if c.Op == OpRemove {
 			return fmt.Appendf(nil, "node %s is no member of the cluster: nothing to do", c.Node), nil
 		}
-		return nil, transport.Refuse("node %s is no member of the cluster; `tocsin raft list-peers` shows who is", c.Node)
+		return nil, transport.Refusef("node %s is no member of the cluster; `tocsin raft list-peers` shows who is", c.Node)
 	}
 	var message string
 	var err error
@@ -78,7 +78,7 @@ func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []by
 	case OpAddress:
 		message, err = m.changeMemberAddress(ctx, t, cfg, s, c)
 	default:
-		return nil, transport.Refuse("unknown change %q of a member; is the leader older than the node that asks?", c.Op)
+		return nil, transport.Refusef("unknown change %q of a member; is the leader older than the node that asks?", c.Op)
 	}
 	if err != nil {
 		return nil, err
@@ -90,18 +90,18 @@ func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []by
 func (m *Manager) changeMemberAddress(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name, to := m.nameAndID(s.ID), c.Address
 	if to == "" {
-		return "", transport.Refuse("no address is given")
+		return "", transport.Refusef("no address is given")
 	}
 	for _, o := range cfg.Servers {
 		if o.Address == to && o.ID != s.ID {
-			return "", transport.Refuse("%s has the address %s: change that one first", m.nameAndID(o.ID), to)
+			return "", transport.Refusef("%s has the address %s: change that one first", m.nameAndID(o.ID), to)
 		}
 	}
 	if s.Address == to {
 		return fmt.Sprintf("%s has the address %s already: nothing to do", name, to), nil
 	}
-	if peer, ok := m.peers.Member(s.ID); ok && peer.Alive && peer.Raft != "" && peer.Raft != c.Address && !c.Force {
-		return "", transport.Refuse("%s is there and says that its address is %s: start it with --raft.advertise-address=%s, and the cluster follows by itself", name, peer.Raft, to)
+	if peer, ok := m.peers.Member(s.ID); ok && peer.Alive && peer.Meta.Raft != "" && peer.Meta.Raft != c.Address && !c.Force {
+		return "", transport.Refusef("%s is there and says that its address is %s: start it with --raft.advertise-address=%s, and the cluster follows by itself", name, peer.Meta.Raft, to)
 	}
 	was := s.Address
 	if err := m.setAddress(ctx, t, s, to); err != nil {

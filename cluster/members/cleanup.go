@@ -134,7 +134,7 @@ func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration,
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	err := a.m.remove(ctx, a.term, s.ID)
-	var refusal *transport.Refusal
+	var refusal *transport.RemoteError
 	if errors.As(err, &refusal) && a.term.Context().Err() == nil {
 		a.m.log.Warn("removing a dead member failed; it will be tried again", "node", s.ID, "err", err)
 	}

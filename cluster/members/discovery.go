@@ -50,7 +50,7 @@ func (d *discovery) poll(ctx context.Context) {
 	d.mu.Lock()
 	due := d.isDue()
 	d.mu.Unlock()
-	addresses, unresolved, ok := d.peers.Gossip().Named()
+	addresses, unresolved, ok := d.peers.Gossip().PeerAddresses()
 	if !due || !ok {
 		return
 	}
@@ -101,7 +101,7 @@ func (d *discovery) describePeer(ctx context.Context, p *bootstrap.Peer) {
 	}
 	// The handshake has verified the operator's certificate, so the answer is trusted.
 	var b []byte
-	if b, p.Err = d.client.Call(ctx, p.Address, transport.KindWho, nil); p.Err == nil {
+	if b, p.Err = d.client.Call(ctx, p.Address, transport.KindIdentify, nil); p.Err == nil {
 		p.Trusted, p.Err = true, json.Unmarshal(b, &p.Node)
 	}
 }

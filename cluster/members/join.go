@@ -128,8 +128,8 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
 	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != own })
 	for _, peer := range seen {
-		if peer.Alive && !peer.Self && peer.Cluster == own && peer.Raft != "" {
-			out = append(out, bootstrap.Peer{Address: peer.Raft, Node: bootstrap.Node{ID: peer.ID, Cluster: own}})
+		if peer.Alive && !peer.Self && peer.Meta.Cluster == own && peer.Meta.Raft != "" {
+			out = append(out, bootstrap.Peer{Address: peer.Meta.Raft, Node: bootstrap.Node{ID: peer.Meta.ID, Cluster: own}})
 		}
 	}
 	return out
@@ -195,13 +195,13 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 		if callErr == nil {
 			return errors.New("the leader's log, after it has added this node")
 		}
-		var refusal *transport.Refusal
-		final := errors.As(callErr, &refusal) && refusal.Verdict == transport.VerdictRefused
+		var refusal *transport.RemoteError
+		final := errors.As(callErr, &refusal) && refusal.Code == transport.CodeRefused
 		if !refused || final { // a refusal explains more than a network error
 			err, refused = explainJoinError(via[i], callErr), final
 		}
-		if refusal != nil && refusal.Verdict == transport.VerdictNotLeader && refusal.Text != "" {
-			via = append(via, refusal.Text)
+		if refusal != nil && refusal.Code == transport.CodeNotLeader && refusal.Message != "" {
+			via = append(via, refusal.Message)
 		}
 	}
 	return err
@@ -209,8 +209,8 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 
 // explainJoinError explains why a member did not add this node.
 func explainJoinError(at string, err error) error {
-	var r *transport.Refusal
-	if errors.As(err, &r) && r.Verdict == transport.VerdictNotLeader && r.Text == "" {
+	var r *transport.RemoteError
+	if errors.As(err, &r) && r.Code == transport.CodeNotLeader && r.Message == "" {
 		return pki.WithAdvice(
 			fmt.Errorf("a quorum of the cluster, which adds no node without one: %s knows no leader", at),
 			"start the members that are missing; if most of them are gone for good, `tocsin help recover`")

@@ -100,5 +100,5 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 }
 
 func explainEnrollError(address string, err error) error {
-	return fmt.Errorf("%w at %s: %s", consensus.ErrRefused, address, transport.WithNext(err))
+	return fmt.Errorf("%w at %s: %s", consensus.ErrRefused, address, transport.WithHint(err))
 }

@@ -41,7 +41,7 @@ var (
 	// ErrClusteringDisabled reports that a node has no cluster port.
 	ErrClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
 
-	errJoiningOther = transport.Refuse("that node is joining another cluster itself; join a member of that cluster instead")
+	errJoiningOther = transport.Refusef("that node is joining another cluster itself; join a member of that cluster instead")
 )
 
 // joinCheck is the body of transport.KindCheckJoin. The response is a JSON array of the members'
@@ -159,14 +159,14 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 	}
 	// Use the advertised address, as this node will once it is a member.
 	response, err := client.Call(ctx, node.Address, transport.KindCheckJoin, body)
-	refusal, refused := errors.AsType[*transport.Refusal](err)
+	refusal, refused := errors.AsType[*transport.RemoteError](err)
 	switch {
 	case err != nil && !refused:
 		return "", pki.WithAdvice(fmt.Errorf("the node there advertises %s: %w", node.Address, err), adviseAddress)
-	case refused && refusal.Verdict == transport.VerdictNotLeader && refusal.Text == "":
+	case refused && refusal.Code == transport.CodeNotLeader && refusal.Message == "":
 		return "", errors.New("the cluster has no leader; start its missing members")
-	case refused && refusal.Verdict == transport.VerdictNotLeader:
-		response, err = client.Call(ctx, refusal.Text, transport.KindCheckJoin, body)
+	case refused && refusal.Code == transport.CodeNotLeader:
+		response, err = client.Call(ctx, refusal.Message, transport.KindCheckJoin, body)
 	}
 	if err != nil {
 		return "", err
@@ -191,7 +191,7 @@ func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Clie
 }
 
 func describeNode(ctx context.Context, client *transport.Client, address string) (node bootstrap.Node, err error) {
-	b, err := client.Call(ctx, address, transport.KindWho, nil)
+	b, err := client.Call(ctx, address, transport.KindIdentify, nil)
 	if err != nil {
 		return node, err
 	}
@@ -235,23 +235,23 @@ func (m *Manager) pruneExpected() {
 func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var c joinCheck
 	if err := json.Unmarshal(body, &c); err != nil || c.ID == "" || c.Address == "" {
-		return nil, transport.Refuse("malformed request to join")
+		return nil, transport.Refusef("malformed request to join")
 	}
 	if c.Label != m.opts.ClusterLabel {
-		return nil, transport.Refuse("the cluster has --cluster.label=%q, and the joining node has %q", m.opts.ClusterLabel, c.Label)
+		return nil, transport.Refusef("the cluster has --cluster.label=%q, and the joining node has %q", m.opts.ClusterLabel, c.Label)
 	}
 	if err := m.checkCommandVersion(c.joinRequest); err != nil {
 		return nil, err
 	}
 	if err := m.enroller.CheckReachable(ctx, c.Address); err != nil {
-		return nil, transport.Refuse("the leader cannot reach the joining node at %s: %v; %s", c.Address, err, adviseAddress)
+		return nil, transport.Refusef("the leader cannot reach the joining node at %s: %v; %s", c.Address, err, adviseAddress)
 	}
 	for _, s := range t.Configuration().Servers {
 		switch {
 		case s.ID == c.ID:
-			return nil, transport.Refuse("node %s is a member already; remove it with `tocsin raft remove-peer`", c.ID)
+			return nil, transport.Refusef("node %s is a member already; remove it with `tocsin raft remove-peer`", c.ID)
 		case s.Address == c.Address && (s.ID == m.self || m.peers.IsReachable(ctx, s.ID, s.Address)):
-			return nil, transport.Refuse("member %s is alive at the joining node's address %s", s.ID, s.Address)
+			return nil, transport.Refusef("member %s is alive at the joining node's address %s", s.ID, s.Address)
 		}
 	}
 	if err := m.addExpected(c); err != nil {
@@ -275,7 +275,7 @@ func (m *Manager) addExpected(c joinCheck) error {
 	case m.departing:
 		return errJoiningOther
 	case len(m.expected) >= maxExpected:
-		return transport.Refuse("too many nodes are joining; retry in a minute")
+		return transport.Refusef("too many nodes are joining; retry in a minute")
 	}
 	m.expected[c.ID] = expectedNode{name: c.Name, from: c.From, until: time.Now().Add(expectedTTL)}
 	return nil

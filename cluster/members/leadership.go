@@ -49,7 +49,7 @@ func (m *Manager) awaitNextVoters(ctx context.Context) {
 func (m *Manager) countRemainingVoters() (voters, remaining int) {
 	for _, id := range m.raft.Voters() {
 		voters++
-		if peer, ok := m.peers.Member(id); id != m.self && ok && peer.Alive && !peer.Is(gossip.FlagDraining) {
+		if peer, ok := m.peers.Member(id); id != m.self && ok && peer.Alive && !peer.Meta.Has(gossip.FlagDraining) {
 			remaining++
 		}
 	}

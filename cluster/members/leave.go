@@ -33,9 +33,9 @@ func (m *Manager) CheckLeave(force bool) error {
 		return fmt.Errorf("%w: without a quorum no node can leave. Bring back %s first; "+
 			"if they are gone for good, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
 	}
-	var refusal *transport.Refusal
+	var refusal *transport.RemoteError
 	if errors.As(m.checkQuorumWithout(cfg, self, force, "removing"), &refusal) {
-		return fmt.Errorf("%w: %s", consensus.ErrRefused, refusal.Text)
+		return fmt.Errorf("%w: %s", consensus.ErrRefused, refusal.Message)
 	}
 	return nil
 }

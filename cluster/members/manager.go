@@ -135,13 +135,13 @@ func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response
 		transport.KindCheckJoin: m.handleJoinCheck,
 	}[kind]
 	switch t := m.raft.Term(); {
-	case kind == transport.KindForm: // of a node that has the operator's certificate
+	case kind == transport.KindBootstrap: // of a node that has the operator's certificate
 		var f bootstrap.Proposal
 		if json.Unmarshal(body, &f) != nil {
-			return nil, true, transport.Refuse("malformed list of founders")
+			return nil, true, transport.Refusef("malformed list of founders")
 		}
 		return nil, true, m.Promise(f)
-	case kind == transport.KindWho:
+	case kind == transport.KindIdentify:
 		response, err = json.Marshal(m.Describe())
 		return response, true, err
 	case handler == nil:

@@ -52,7 +52,7 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 // isPromotable reports whether a node is there, and was neither demoted nor started without a vote.
 func (m *Manager) isPromotable(id model.NodeID) bool {
 	peer, ok := m.peers.Member(id)
-	return ok && peer.Alive && !m.IsDemoted(id) && peer.Is(gossip.FlagVoter) && !peer.Is(gossip.FlagStorageFailed) && !peer.Is(gossip.FlagDraining)
+	return ok && peer.Alive && !m.IsDemoted(id) && peer.Meta.Has(gossip.FlagVoter) && !peer.Meta.Has(gossip.FlagStorageFailed) && !peer.Meta.Has(gossip.FlagDraining)
 }
 
 // promote gives s its vote, unless it was demoted meanwhile or cfg is out of date.
@@ -85,7 +85,7 @@ func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consen
 	case !ok || !peer.Alive:
 		return name + " is not there now; it gets its vote when it is back and has caught up", nil
 	case !m.isPromotable(s.ID):
-		return "", transport.Refuse("%s does not want a vote now: it is stopping, its disk has failed, or it was started without one", name)
+		return "", transport.Refusef("%s does not want a vote now: it is stopping, its disk has failed, or it was started without one", name)
 	case !t.Follows(ctx, s):
 		return name + " gets its vote as soon as it has caught up", nil
 	}
@@ -102,9 +102,9 @@ func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg conse
 	case !s.Voter && m.IsDemoted(s.ID):
 		return name + " has no vote: nothing to do", nil
 	case cfg.IsLastVoter(s.ID):
-		return "", transport.Refuse("%s has the only vote: promote another node first", name)
+		return "", transport.Refusef("%s has the only vote: promote another node first", name)
 	case s.ID == m.self:
-		return "", transport.Refuse("%s leads: have another node lead first with `tocsin raft transfer-leadership`", name)
+		return "", transport.Refusef("%s leads: have another node lead first with `tocsin raft transfer-leadership`", name)
 	}
 	if s.Voter {
 		if err := m.checkQuorumWithout(cfg, s, c.Force, "demoting"); err != nil {
@@ -169,7 +169,7 @@ func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.No
 		err = consensus.Rejection(rs[0])
 	}
 	if err != nil {
-		return &transport.Refusal{Verdict: transport.VerdictBusy, Text: err.Error()}
+		return &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (m *Manager) recordPendingRemovals(ctx context.Context, t *consensus.Term) 
 func (m *Manager) removeMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name := m.nameAndID(s.ID)
 	if cfg.IsLastVoter(s.ID) {
-		return "", transport.Refuse("%s has the only vote: without it there would be no cluster left. To end the cluster, stop the node; to move it, let another node join first", name)
+		return "", transport.Refusef("%s has the only vote: without it there would be no cluster left. To end the cluster, stop the node; to move it, let another node join first", name)
 	}
 	if err := m.checkQuorumWithout(cfg, s, c.Force, "removing"); err != nil {
 		return "", err
@@ -90,7 +90,7 @@ func (m *Manager) checkQuorumWithout(cfg consensus.Configuration, s consensus.Se
 	}
 	voters, missing := m.countOtherVoters(cfg, s.ID)
 	if reachable := voters - len(missing); reachable <= voters/2 {
-		return transport.Refuse("%s %s would leave %d of %d voters reachable, which is no quorum: bring back or remove %s first, or give --force",
+		return transport.Refusef("%s %s would leave %d of %d voters reachable, which is no quorum: bring back or remove %s first, or give --force",
 			verb, m.nameAndID(s.ID), reachable, voters, strings.Join(missing, " and "))
 	}
 	return nil

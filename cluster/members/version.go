@@ -32,8 +32,8 @@ func (m *Manager) memberVersions() []memberVersion {
 		if r, ok := view.Node(v.id); ok {
 			v.name, v.version, v.commands = r.Name, r.Version, r.Commands
 		}
-		if peer, ok := m.peers.Member(v.id); ok && peer.Alive && peer.Commands > 0 {
-			v.name, v.version, v.commands = peer.Name, peer.Version, peer.Commands
+		if peer, ok := m.peers.Member(v.id); ok && peer.Alive && peer.Meta.Commands > 0 {
+			v.name, v.version, v.commands = peer.Meta.Name, peer.Meta.Version, peer.Meta.Commands
 		}
 		if v.commands == 0 { // gossip has not met it yet, or takes it for dead
 			v.commands = m.discovery.lastResponse(v.id).Commands

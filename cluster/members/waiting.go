@@ -52,5 +52,5 @@ func (m *Manager) WaitingFor() (event, advice string) {
 func (m *Manager) SeesCluster() bool {
 	own := m.identity.Get().Cluster
 	return slices.ContainsFunc(m.bootstrapView().Peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != "" }) ||
-		own != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Cluster == own })
+		own != "" && slices.ContainsFunc(m.peers.Members(), func(p gossip.Member) bool { return p.Alive && !p.Self && p.Meta.Cluster == own })
 }

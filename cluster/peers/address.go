@@ -24,7 +24,7 @@ func (ps *Peers) Address(id model.NodeID) string {
 		return ps.address
 	}
 	m, _ := ps.Member(id)
-	return m.Raft
+	return m.Meta.Raft
 }
 
 // IsOwnAddress reports whether this node listens at an address.
@@ -78,7 +78,7 @@ func (ps *Peers) IsKnownHost(host string) bool {
 func (ps *Peers) collectKnownHosts() map[string]bool {
 	var addresses []string
 	if ps.gossip != nil {
-		addresses, _, _ = ps.gossip.Named()
+		addresses, _, _ = ps.gossip.PeerAddresses()
 	}
 	for node := range ps.opts.Machine.View().Nodes() {
 		addresses = append(addresses, node.Gossip, node.Raft)

@@ -51,7 +51,7 @@ func (ps *Peers) incarnationStatus() *model.Incarnation {
 // Hello is what this node says of itself when a connection begins.
 func (ps *Peers) Hello() transport.Hello {
 	id := ps.opts.Identity.Get()
-	h := transport.Hello{Node: ps.self, Name: ps.opts.Self.Name, Cluster: id.Cluster, Founding: id.Bootstrapping}
+	h := transport.Hello{Node: ps.self, Name: ps.opts.Self.Name, Cluster: id.Cluster, Bootstrap: id.Bootstrapping}
 	if sd, ok := ps.currentIncarnation(); ok {
 		h.Incarnation = hex.EncodeToString([]byte(sd.Incarnation.Encode()))
 	}

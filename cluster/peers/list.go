@@ -29,7 +29,7 @@ func (ps *Peers) AbsentPeers(given []string, members []model.Peer) (out []string
 	if ps.gossip == nil {
 		return nil
 	}
-	for _, p := range ps.gossip.Absent() {
+	for _, p := range ps.gossip.AbsentPeers() {
 		if slices.Contains(given, p.Peer) && !slices.ContainsFunc(p.Addresses, ps.IsOwnAddress) &&
 			!slices.ContainsFunc(members, func(m model.Peer) bool { return slices.Contains(p.Addresses, m.Gossip) }) {
 			out = append(out, p.String())
@@ -122,7 +122,7 @@ func (ps *Peers) ListPeers() []model.Peer {
 	}
 	fillFromState(ps.opts.Machine.View(), peers)
 	for _, m := range ps.Members() {
-		p := at(m.ID)
+		p := at(m.Meta.ID)
 		p.Gossip, p.Alive, p.LastSeen = m.Address, m.Alive, model.At(ps.lastContact(m))
 		fillFromMeta(p, m.Meta)
 	}
@@ -183,7 +183,7 @@ func fillFromMeta(p *model.Peer, m gossip.Meta) {
 	p.Name, p.API, p.Version = cmp.Or(m.Name, p.Name), cmp.Or(m.API, p.API), cmp.Or(m.Version, p.Version)
 	p.Raft = cmp.Or(m.Raft, p.Raft)
 	p.ConfigRev, p.Commands = m.ConfigRev, m.Commands
-	p.Degraded, p.Draining = m.Is(gossip.FlagDegraded), m.Is(gossip.FlagDraining)
-	p.StorageFailed, p.Silent = m.Is(gossip.FlagStorageFailed), m.Is(gossip.FlagSilent)
+	p.Degraded, p.Draining = m.Has(gossip.FlagDegraded), m.Has(gossip.FlagDraining)
+	p.StorageFailed, p.Silent = m.Has(gossip.FlagStorageFailed), m.Has(gossip.FlagSilent)
 	p.Waiting = m.Cluster == ""
 }

@@ -129,7 +129,7 @@ func (ps *Peers) pollQuorum(ctx context.Context) {
 		_, at := ps.opts.Raft.Leader()
 		if last != "" && at != last {
 			// What waits for the old leader's answer may never get it; the new one can be asked now.
-			ps.opts.Client.Forget(last)
+			ps.opts.Client.Disconnect(last)
 		}
 		last = at
 	}
@@ -141,7 +141,7 @@ func (ps *Peers) Gossip() *gossip.Gossip { return ps.gossip }
 // CanLead reports whether a node is alive and fit to lead.
 func (ps *Peers) CanLead(id model.NodeID) bool {
 	m, ok := ps.Member(id)
-	return ok && m.Alive && m.Flags&(gossip.FlagDraining|gossip.FlagStorageFailed|gossip.FlagDegraded) == 0
+	return ok && m.Alive && m.Meta.Flags&(gossip.FlagDraining|gossip.FlagStorageFailed|gossip.FlagDegraded) == 0
 }
 
 // IsSelf reports whether that is this node.
@@ -160,5 +160,5 @@ func (ps *Peers) NameOf(id model.NodeID) string {
 	}
 	m, _ := ps.Member(id)
 	r, _ := ps.opts.Machine.View().Node(id)
-	return cmp.Or(m.Name, r.Name)
+	return cmp.Or(m.Meta.Name, r.Name)
 }

@@ -145,8 +145,8 @@ func (ps *Peers) Members() []gossip.Member {
 	out := ps.gossip.Members()
 	known := make(map[model.NodeID]bool, len(out))
 	for i, m := range out {
-		known[m.ID] = true
-		if s, ok := ps.probes.get(m.ID); ok && !m.Self {
+		known[m.Meta.ID] = true
+		if s, ok := ps.probes.get(m.Meta.ID); ok && !m.Self {
 			out[i] = s.apply(m)
 		}
 	}
@@ -246,7 +246,7 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 		sent := ps.opts.Clock.Elapsed()
 		resp, err := ps.sendProbe(ctx, address)
 		took := ps.opts.Clock.Elapsed() - sent
-		var refusal *transport.Refusal
+		var refusal *transport.RemoteError
 		switch {
 		case err == nil:
 			ps.opts.Clock.Observe(id, resp.Clock, sent, sent+took)
@@ -281,7 +281,7 @@ func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 	if s, _ := ps.probes.get(id); !s.goneSince.IsZero() {
 		return
 	}
-	if m, ok := ps.Member(id); !ok || !m.Alive || ps.gossip.Pings(id, lostPingsBeforeGone) || ctx.Err() != nil {
+	if m, ok := ps.Member(id); !ok || !m.Alive || ps.gossip.Ping(id, lostPingsBeforeGone) || ctx.Err() != nil {
 		return
 	}
 	ps.probes.recordGone(id)
@@ -334,7 +334,7 @@ func (ps *Peers) HandleProbe() ([]byte, error) {
 // IsReachable reports whether a node answers a probe or, if its port is blocked, a ping.
 func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address string) bool {
 	a, err := ps.sendProbe(ctx, address)
-	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Pings(id, lostPingsBeforeGone)
+	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Ping(id, lostPingsBeforeGone)
 }
 
 // HasTakenAddress reports whether a node answers at the address of an old one, which does not answer

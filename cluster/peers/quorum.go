@@ -48,7 +48,7 @@ func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	}
 	var with []time.Time
 	for _, id := range voters {
-		if m, ok := ps.Member(id); ok && id != ps.self && m.Alive && m.Flags&(gossip.FlagDegraded|gossip.FlagStorageFailed) == 0 {
+		if m, ok := ps.Member(id); ok && id != ps.self && m.Alive && m.Meta.Flags&(gossip.FlagDegraded|gossip.FlagStorageFailed) == 0 {
 			with = append(with, ps.lastContact(m))
 		}
 	}
@@ -67,7 +67,7 @@ const quorumReportTTL = 10 * time.Second
 // one member that reports a quorum is enough.
 func (ps *Peers) quorumOfMembers() (contact time.Time, ok bool) {
 	for _, m := range ps.Members() {
-		if at := ps.lastContact(m); m.Alive && !m.Self && m.Is(gossip.FlagQuorum) && at.After(contact) {
+		if at := ps.lastContact(m); m.Alive && !m.Self && m.Meta.Has(gossip.FlagQuorum) && at.After(contact) {
 			contact = at
 		}
 	}
@@ -81,7 +81,7 @@ func (ps *Peers) lastContact(m gossip.Member) time.Time {
 	if m.Acked.After(at) {
 		at = m.Acked
 	}
-	if s, ok := ps.probes.get(m.ID); ok && s.respondedAt.After(at) {
+	if s, ok := ps.probes.get(m.Meta.ID); ok && s.respondedAt.After(at) {
 		at = s.respondedAt
 	}
 	return at

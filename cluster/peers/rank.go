@@ -70,7 +70,7 @@ func (ps *Peers) refreshRanks() {
 		}
 	} else {
 		if _, elsewhere := ps.quorumElsewhere(); elsewhere {
-			without := slices.DeleteFunc(slices.Clone(alive), func(m gossip.Meta) bool { return !m.Is(gossip.FlagDegraded) })
+			without := slices.DeleteFunc(slices.Clone(alive), func(m gossip.Meta) bool { return !m.Has(gossip.FlagDegraded) })
 			next.ahead = len(alive) - len(without)
 			alive = without
 		}
@@ -92,7 +92,7 @@ func (ps *Peers) aliveSenders() []gossip.Meta {
 		out = append(out, own)
 	}
 	for _, m := range ps.Members() {
-		if m.Alive && !m.Self && maySend(m.Meta) && m.Cluster != "" {
+		if m.Alive && !m.Self && maySend(m.Meta) && m.Meta.Cluster != "" {
 			out = append(out, m.Meta)
 		}
 	}

@@ -17,18 +17,18 @@ import (
 // incarnationOf returns the generation of a node that gossip shows, and how it relates to this
 // node's; Same if one of the two is in none.
 func (sd *splitDetector) incarnationOf(own incarnation.Record, m *gossip.Member) (incarnation.Incarnation, model.Relation) {
-	if m.Incarnation == "" && own.Incarnation.IsFirst() {
+	if m.Meta.Incarnation == "" && own.Incarnation.IsFirst() {
 		return incarnation.Incarnation{}, model.IncarnationSame
 	}
-	member := m.Flags&(gossip.FlagQuorum|gossip.FlagDegraded) != 0
-	if m.Self || m.Cluster == "" || m.Cluster != sd.ps.opts.Identity.Get().Cluster || !member {
+	member := m.Meta.Flags&(gossip.FlagQuorum|gossip.FlagDegraded) != 0
+	if m.Self || m.Meta.Cluster == "" || m.Meta.Cluster != sd.ps.opts.Identity.Get().Cluster || !member {
 		return incarnation.Incarnation{}, model.IncarnationSame
 	}
-	theirs, err := incarnation.Decode(m.Incarnation)
+	theirs, err := incarnation.Decode(m.Meta.Incarnation)
 	switch {
 	case err != nil:
 		return theirs, model.IncarnationUnrelated
-	case m.Incarnation == "" && (sd.ps.isMember(m.ID) || !m.Is(gossip.FlagQuorum) && !slices.Contains(own.LeftBehind, m.ID)):
+	case m.Meta.Incarnation == "" && (sd.ps.isMember(m.Meta.ID) || !m.Meta.Has(gossip.FlagQuorum) && !slices.Contains(own.LeftBehind, m.Meta.ID)):
 		return own.Incarnation, model.IncarnationSame // a member that has not applied the record yet, or a removed node
 	}
 	return theirs, own.Incarnation.RelationOf(theirs)
@@ -43,7 +43,7 @@ func (sd *splitDetector) quorumInOtherIncarnation() (contact time.Time, ok bool)
 		return time.Time{}, false
 	}
 	for _, m := range sd.ps.Members() {
-		if _, relation := sd.incarnationOf(own, &m); relation == model.IncarnationSame || !m.Alive || !m.Is(gossip.FlagQuorum) || !sd.hasRecentHello(m.ID) {
+		if _, relation := sd.incarnationOf(own, &m); relation == model.IncarnationSame || !m.Alive || !m.Meta.Has(gossip.FlagQuorum) || !sd.hasRecentHello(m.Meta.ID) {
 			continue
 		}
 		if at := sd.ps.lastContact(m); at.After(contact) {
@@ -238,10 +238,10 @@ func (sd *splitDetector) findInGossip() (out []sighting) {
 		if m.Self || !m.Alive {
 			continue
 		}
-		v := sighting{ID: m.ID, Name: m.Name, Address: m.Raft, Quorum: m.Is(gossip.FlagQuorum)}
+		v := sighting{ID: m.Meta.ID, Name: m.Meta.Name, Address: m.Meta.Raft, Quorum: m.Meta.Has(gossip.FlagQuorum)}
 		if v.Incarnation, v.Relation = sd.incarnationOf(own, &m); v.Relation != model.IncarnationSame {
 			out = append(out, v)
-		} else if sd.ps.opts.Raft.HasQuorum() && v.Quorum && m.Cluster != "" && m.Cluster == sd.ps.opts.Identity.Get().Cluster && !sd.ps.isMember(m.ID) {
+		} else if sd.ps.opts.Raft.HasQuorum() && v.Quorum && m.Meta.Cluster != "" && m.Meta.Cluster == sd.ps.opts.Identity.Get().Cluster && !sd.ps.isMember(m.Meta.ID) {
 			v.Incarnation = own.Incarnation
 			out = append(out, v)
 		}

@@ -15,7 +15,7 @@ type Client struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// OnDisconnect, if set, is called when an open connection fails for a reason other than the
 	// Client closing it. It must not block.
-	Lost func(address string)
+	OnDisconnect func(address string)
 	// WriteTimeout limits the time to send one request. The default is 2 s.
 	WriteTimeout time.Duration
 	// IdleTimeout is how long a connection stays open without receiving a response. The default is
@@ -23,45 +23,45 @@ type Client struct {
 	IdleTimeout time.Duration
 
 	mu     sync.Mutex // guards peers and closed
-	peers  map[string]*peer
+	peers  map[string]*clientConn
 	closed bool
 	wg     sync.WaitGroup
 }
 
 // maxPending limits the outstanding requests per peer.
-const MaxWaiting = 1024
+const maxPending = 1024
 
 var (
-	errClosed  = errors.New("rpc client is closed")
-	errTooMany = errors.New("too many pending requests to this peer")
-	errTooBig  = errors.New("request too large")
-	errDeaf    = errors.New("peer is unresponsive on this connection")
+	errClientClosed    = errors.New("rpc client is closed")
+	errTooManyPending  = errors.New("too many pending requests to this peer")
+	errRequestTooLarge = errors.New("request too large")
+	errUnresponsive    = errors.New("peer is unresponsive on this connection")
 )
 
 // Call sends a request to the node at address and waits for the response. The error is a
 // *RemoteError, or wraps ErrNotSent or ErrNoResponse together with the cause.
 func (c *Client) Call(ctx context.Context, address string, kind uint8, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
-		return nil, notSent(errTooBig)
+		return nil, notSent(errRequestTooLarge)
 	}
 	// The peer may have closed a reused connection long ago, so retry once if the request was
 	// definitely not sent.
-	p, fresh, err := c.peer(ctx, address)
+	p, fresh, err := c.connect(ctx, address)
 	if err != nil {
 		return nil, notSent(err)
 	}
-	answer, err := p.ask(ctx, kind, body)
-	if errors.Is(err, ErrNotSent) && !fresh && ctx.Err() == nil && !errors.Is(err, errTooMany) {
-		if p, _, err = c.peer(ctx, address); err != nil {
+	response, err := p.call(ctx, kind, body)
+	if errors.Is(err, ErrNotSent) && !fresh && ctx.Err() == nil && !errors.Is(err, errTooManyPending) {
+		if p, _, err = c.connect(ctx, address); err != nil {
 			return nil, notSent(err)
 		}
-		return p.ask(ctx, kind, body)
+		return p.call(ctx, kind, body)
 	}
-	return answer, err
+	return response, err
 }
 
 // Disconnect closes the connection to address. Pending calls fail with ErrNoResponse.
-func (c *Client) Forget(address string) {
+func (c *Client) Disconnect(address string) {
 	c.mu.Lock()
 	p := c.peers[address]
 	c.mu.Unlock()
@@ -74,31 +74,31 @@ func (c *Client) Forget(address string) {
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
-	peers := make([]*peer, 0, len(c.peers))
+	peers := make([]*clientConn, 0, len(c.peers))
 	for _, p := range c.peers {
 		peers = append(peers, p)
 	}
 	c.mu.Unlock()
 	for _, p := range peers {
-		p.fail(errClosed)
+		p.fail(errClientClosed)
 	}
 	c.wg.Wait()
 }
 
 // connect returns the connection to address, dialing if there is none. Concurrent callers share one
 // dial. fresh is set if this call started the dial.
-func (c *Client) peer(ctx context.Context, address string) (_ *peer, fresh bool, err error) {
+func (c *Client) connect(ctx context.Context, address string) (_ *clientConn, fresh bool, err error) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return nil, false, errClosed
+		return nil, false, errClientClosed
 	}
 	if c.peers == nil {
-		c.peers = make(map[string]*peer)
+		c.peers = make(map[string]*clientConn)
 	}
 	p := c.peers[address]
 	if p == nil || p.hasFailed() {
-		p, fresh = c.newPeer(address), true
+		p, fresh = c.newConn(address), true
 		c.peers[address] = p
 		c.wg.Go(func() { c.run(p) })
 	}
@@ -111,19 +111,19 @@ func (c *Client) peer(ctx context.Context, address string) (_ *peer, fresh bool,
 	}
 }
 
-func (c *Client) newPeer(address string) *peer {
-	p := &peer{
-		address: address,
-		idle:    orDefault(c.IdleTimeout, 5*time.Minute),
-		ready:   make(chan struct{}),
-		waiting: make(map[uint64]chan frame),
+func (c *Client) newConn(address string) *clientConn {
+	p := &clientConn{
+		address:     address,
+		idleTimeout: orDefault(c.IdleTimeout, 5*time.Minute),
+		ready:       make(chan struct{}),
+		pending:     make(map[uint64]chan frame),
 	}
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	return p
 }
 
 // run dials and then reads responses until the connection fails.
-func (c *Client) run(p *peer) {
+func (c *Client) run(p *clientConn) {
 	defer func() {
 		c.mu.Lock()
 		if c.peers[p.address] == p {
@@ -137,40 +137,40 @@ func (c *Client) run(p *peer) {
 		close(p.ready)
 		return
 	}
-	p.w = &lockedWriter{conn: conn, timeout: orDefault(c.WriteTimeout, 2*time.Second)}
+	p.w = &frameWriter{conn: conn, timeout: orDefault(c.WriteTimeout, 2*time.Second)}
 	stop := context.AfterFunc(p.ctx, func() { _ = conn.Close() })
 	defer stop()
 	defer conn.Close()
 	close(p.ready)
-	if p.fail(p.read(conn)) && c.Lost != nil {
-		c.Lost(p.address)
+	if p.fail(p.readResponses(conn)) && c.OnDisconnect != nil {
+		c.OnDisconnect(p.address)
 	}
 }
 
 // clientConn is a Client's connection to one peer.
-type peer struct {
-	address string
-	idle    time.Duration
-	ctx     context.Context // canceled when the connection fails
-	cancel  context.CancelCauseFunc
-	ready   chan struct{} // closed when the dial has finished
-	w       *lockedWriter // set before ready is closed
+type clientConn struct {
+	address     string
+	idleTimeout time.Duration
+	ctx         context.Context // canceled when the connection fails
+	cancel      context.CancelCauseFunc
+	ready       chan struct{} // closed when the dial has finished
+	w           *frameWriter  // set before ready is closed
 
-	mu      sync.Mutex // guards the fields below
-	next    uint64
-	waiting map[uint64]chan frame
-	failed  error
-	heard   time.Time // time of the last response
+	mu           sync.Mutex // guards the fields below
+	lastID       uint64
+	pending      map[uint64]chan frame
+	failed       error
+	lastResponse time.Time // time of the last response
 }
 
 // hasFailed reports whether the connection is unusable. Its goroutine may still be running.
-func (p *peer) hasFailed() bool {
+func (p *clientConn) hasFailed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.failed != nil
 }
 
-func (p *peer) dialErr() error {
+func (p *clientConn) dialErr() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.w == nil {
@@ -179,69 +179,69 @@ func (p *peer) dialErr() error {
 	return nil
 }
 
-func (p *peer) ask(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
-	asked := time.Now()
-	id, answer, err := p.enlist()
+func (p *clientConn) call(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
+	sentAt := time.Now()
+	id, response, err := p.addPending()
 	if err != nil {
 		return nil, notSent(err)
 	}
-	defer p.delist(id)
+	defer p.removePending(id)
 	if whole, err := p.w.write(frame{id: id, kind: kind, body: body}); err != nil {
 		p.fail(err)
 		if whole {
-			return nil, noAnswer(err)
+			return nil, noResponse(err)
 		}
 		// The peer ignores a partial frame.
 		return nil, notSent(err)
 	}
 	select {
-	case f := <-answer:
-		return open(f)
+	case f := <-response:
+		return decodeResponse(f)
 	case <-ctx.Done():
-		p.suspect(asked)
-		return nil, noAnswer(ctx.Err())
+		p.failIfUnresponsive(sentAt)
+		return nil, noResponse(ctx.Err())
 	case <-p.ctx.Done():
 		select {
-		case f := <-answer:
-			return open(f)
+		case f := <-response:
+			return decodeResponse(f)
 		default:
-			return nil, noAnswer(context.Cause(p.ctx))
+			return nil, noResponse(context.Cause(p.ctx))
 		}
 	}
 }
 
-func open(f frame) ([]byte, error) {
-	if v := Verdict(f.kind); v != VerdictOK {
-		return nil, &Refusal{Verdict: v, Text: string(f.body)}
+func decodeResponse(f frame) ([]byte, error) {
+	if v := Code(f.kind); v != CodeOK {
+		return nil, &RemoteError{Code: v, Message: string(f.body)}
 	}
 	return f.body, nil
 }
 
-func (p *peer) enlist() (uint64, <-chan frame, error) {
+func (p *clientConn) addPending() (uint64, <-chan frame, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failed != nil {
 		return 0, nil, p.failed
 	}
-	if len(p.waiting) >= MaxWaiting {
-		return 0, nil, errTooMany
+	if len(p.pending) >= maxPending {
+		return 0, nil, errTooManyPending
 	}
-	p.next++
+	p.lastID++
 	ch := make(chan frame, 1)
-	p.waiting[p.next] = ch
-	return p.next, ch, nil
+	p.pending[p.lastID] = ch
+	return p.lastID, ch, nil
 }
 
-func (p *peer) delist(id uint64) {
+func (p *clientConn) removePending(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.waiting, id)
+	delete(p.pending, id)
 }
 
-func (p *peer) read(conn net.Conn) error {
+func (p *clientConn) readResponses(conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(p.idle)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(p.idleTimeout)); err != nil {
 			return err
 		}
 		f, err := readFrame(r, nil)
@@ -249,9 +249,9 @@ func (p *peer) read(conn net.Conn) error {
 			return err
 		}
 		p.mu.Lock()
-		p.heard = time.Now()
-		ch := p.waiting[f.id]
-		delete(p.waiting, f.id)
+		p.lastResponse = time.Now()
+		ch := p.pending[f.id]
+		delete(p.pending, f.id)
 		p.mu.Unlock()
 		if ch != nil {
 			ch <- f
@@ -262,22 +262,22 @@ func (p *peer) read(conn net.Conn) error {
 // unresponsiveTimeout is how long a request may wait without any response arriving on its
 // connection before the connection is dropped. A partition may have killed it silently, and the
 // next request must not wait on it too.
-const deafTime = 2 * time.Second
+const unresponsiveTimeout = 2 * time.Second
 
 // failIfUnresponsive drops the connection if a request was sent at least unresponsiveTimeout ago
 // and no response has arrived since.
-func (p *peer) suspect(asked time.Time) {
+func (p *clientConn) failIfUnresponsive(sentAt time.Time) {
 	p.mu.Lock()
-	deaf := time.Since(asked) >= deafTime && p.heard.Before(asked)
+	unresponsive := time.Since(sentAt) >= unresponsiveTimeout && p.lastResponse.Before(sentAt)
 	p.mu.Unlock()
-	if deaf {
-		p.fail(errDeaf)
+	if unresponsive {
+		p.fail(errUnresponsive)
 	}
 }
 
 // fail closes the connection. Only the first error is kept, and fail reports whether err is the
 // first.
-func (p *peer) fail(err error) (first bool) {
+func (p *clientConn) fail(err error) (first bool) {
 	p.mu.Lock()
 	if first = p.failed == nil; first {
 		p.failed = err

@@ -41,8 +41,8 @@ func (d *Dialer) Connect(ctx context.Context, address, protocol string) (net.Con
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", address, err)
 	}
-	hasten(raw)
-	c, err := d.introduce(ctx, raw, address, protocol)
+	tuneRetransmits(raw)
+	c, err := d.negotiate(ctx, raw, address, protocol)
 	if err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("open %s to %s: %w", protocol, address, err)
@@ -50,7 +50,7 @@ func (d *Dialer) Connect(ctx context.Context, address, protocol string) (net.Con
 	return c, nil
 }
 
-func (d *Dialer) introduce(ctx context.Context, raw net.Conn, address, protocol string) (net.Conn, error) {
+func (d *Dialer) negotiate(ctx context.Context, raw net.Conn, address, protocol string) (net.Conn, error) {
 	if d.TLS != nil {
 		return d.clientTLS(ctx, raw, address, protocol)
 	}
@@ -61,7 +61,7 @@ func (d *Dialer) introduce(ctx context.Context, raw net.Conn, address, protocol 
 	if err := writePreamble(raw, protocol); err != nil {
 		return nil, err
 	}
-	return raw, deadlineIn(raw, 0)
+	return raw, setTimeout(raw, 0)
 }
 
 func (d *Dialer) clientTLS(ctx context.Context, raw net.Conn, address, protocol string) (net.Conn, error) {
@@ -83,12 +83,12 @@ func (d *Dialer) clientTLS(ctx context.Context, raw net.Conn, address, protocol 
 	if err := c.HandshakeContext(ctx); err != nil {
 		var header tls.RecordHeaderError
 		if errors.As(err, &header) {
-			return nil, ErrOtherPort
+			return nil, errWrongPort
 		}
 		return nil, fmt.Errorf("tls handshake: %w", err)
 	}
 	if got := c.ConnectionState().NegotiatedProtocol; got != protocol {
-		return nil, fmt.Errorf("peer speaks %q: %w", got, ErrUnknownProtocol)
+		return nil, fmt.Errorf("peer speaks %q: %w", got, errUnknownProtocol)
 	}
 	return c, nil
 }
@@ -99,24 +99,24 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // errNotTLS means that an incoming connection started with neither TLS nor gossip.
-var ErrNotTLS = errors.New("client does not use TLS")
+var errNotTLS = errors.New("client does not use TLS")
 
 // errWrongPort means that the server at a dialed address does not use TLS.
-var ErrOtherPort = errors.New("server does not use TLS; check that this is the cluster port (9094 by default)")
+var errWrongPort = errors.New("server does not use TLS; check that this is the cluster port (9094 by default)")
 
 // notTLSMessage is sent to plaintext clients, typically a browser, a probe or a flag with the wrong
 // port.
-const notTLS = "This is Tocsin's cluster port. It requires TLS and a certificate of the cluster. " +
+const notTLSMessage = "This is Tocsin's cluster port. It requires TLS and a certificate of the cluster. " +
 	"The API is on another port (9093 by default).\n"
 
 // explainTLS writes notTLSMessage to c, as an HTTP response if the client sent HTTP.
-func explainTLS(c net.Conn, began [5]byte) {
-	text := notTLS
-	if looksLikeHTTP(began[:]) {
+func explainTLS(c net.Conn, prefix [5]byte) {
+	text := notTLSMessage
+	if looksLikeHTTP(prefix[:]) {
 		text = fmt.Sprintf("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
-			len(notTLS), notTLS)
+			len(notTLSMessage), notTLSMessage)
 	}
-	_ = c.SetDeadline(time.Now().Add(lingerTime))
+	_ = c.SetDeadline(time.Now().Add(lingerTimeout))
 	if _, err := io.WriteString(c, text); err != nil {
 		return
 	}
@@ -124,9 +124,9 @@ func explainTLS(c net.Conn, began [5]byte) {
 }
 
 // looksLikeHTTP reports whether prefix is the start of an HTTP/1 request.
-func looksLikeHTTP(began []byte) bool {
+func looksLikeHTTP(prefix []byte) bool {
 	for _, m := range []string{"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PATCH "} {
-		if n := min(len(m), len(began)); bytes.Equal(began[:n], []byte(m[:n])) {
+		if n := min(len(m), len(prefix)); bytes.Equal(prefix[:n], []byte(m[:n])) {
 			return true
 		}
 	}
@@ -134,32 +134,32 @@ func looksLikeHTTP(began []byte) bool {
 }
 
 const (
-	lingerTime  = time.Second
-	lingerBytes = 16 << 10
+	lingerTimeout = time.Second
+	lingerBytes   = 16 << 10
 )
 
 // Linger gives the peer time to read the last response before c is closed. Closing a TCP connection
 // with unread input resets it, which discards data that the peer has not read yet.
 func Linger(c net.Conn) {
-	c = untracked(c)
+	c = unwrapConn(c)
 	if half, ok := c.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
 	}
-	_ = c.SetDeadline(time.Now().Add(lingerTime))
+	_ = c.SetDeadline(time.Now().Add(lingerTimeout))
 	_, _ = io.CopyN(io.Discard, c, lingerBytes)
 }
 
 // TLSState returns the TLS state of a connection from a Mux or a Dialer. It reports false if the
 // connection does not use TLS.
-func Handshaken(c net.Conn) (tls.ConnectionState, bool) {
-	t, ok := untracked(c).(*tls.Conn)
+func TLSState(c net.Conn) (tls.ConnectionState, bool) {
+	t, ok := unwrapConn(c).(*tls.Conn)
 	if !ok {
 		return tls.ConnectionState{}, false
 	}
 	return t.ConnectionState(), true
 }
 
-func untracked(c net.Conn) net.Conn {
+func unwrapConn(c net.Conn) net.Conn {
 	if t, ok := c.(*trackedConn); ok {
 		return t.Conn
 	}

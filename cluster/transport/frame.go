@@ -15,10 +15,10 @@ const MaxBody = 9 << 20
 
 // headerBytes is the size of a frame's header: the length of the rest of the frame (4 bytes), the
 // request ID (8) and the kind (1). The body follows. In a response, the kind holds the Code.
-const headBytes = 4 + 8 + 1
+const headerBytes = 4 + 8 + 1
 
 // errBadFrame means that the peer does not speak the RPC protocol.
-var ErrFrame = errors.New("malformed rpc frame")
+var errBadFrame = errors.New("malformed rpc frame")
 
 type frame struct {
 	id   uint64
@@ -28,13 +28,13 @@ type frame struct {
 
 // appendFrame appends the encoding of f to b.
 func appendFrame(b []byte, f frame) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(headBytes-4+len(f.body)))
+	b = binary.BigEndian.AppendUint32(b, uint32(headerBytes-4+len(f.body)))
 	b = binary.BigEndian.AppendUint64(b, f.id)
 	b = append(b, f.kind)
 	return append(b, f.body...)
 }
 
-var errBudget = errors.New("too many bytes of requests in memory")
+var errOverBudget = errors.New("too many bytes of requests in memory")
 
 // budget limits the total bytes of frames held in memory.
 type budget struct{ left atomic.Int64 }
@@ -45,55 +45,55 @@ func newBudget(bytes int) *budget {
 	return b
 }
 
-func (b *budget) take(n int) bool {
+func (b *budget) acquire(n int) bool {
 	if b.left.Add(-int64(n)) >= 0 {
 		return true
 	}
-	b.give(n)
+	b.release(n)
 	return false
 }
 
-func (b *budget) give(n int) { b.left.Add(int64(n)) }
+func (b *budget) release(n int) { b.left.Add(int64(n)) }
 
 // chunkBytes is how much of a body is read and charged to the budget at a time.
-const step = 64 << 10
+const chunkBytes = 64 << 10
 
 // readFrame reads one frame and charges its body to quota, unless quota is nil. On success, the
 // caller must release len(body) bytes when it is done with the frame.
-func readFrame(r io.Reader, of *budget) (frame, error) {
-	var head [headBytes]byte
+func readFrame(r io.Reader, quota *budget) (frame, error) {
+	var head [headerBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return frame{}, err
 	}
-	n := int(binary.BigEndian.Uint32(head[:])) - (headBytes - 4)
+	n := int(binary.BigEndian.Uint32(head[:])) - (headerBytes - 4)
 	if n < 0 || n > MaxBody {
-		return frame{}, fmt.Errorf("%w: body of %d bytes", ErrFrame, n)
+		return frame{}, fmt.Errorf("%w: body of %d bytes", errBadFrame, n)
 	}
 	f := frame{id: binary.BigEndian.Uint64(head[4:]), kind: head[12]}
 	if n == 0 {
 		return f, nil
 	}
 	var err error
-	f.body, err = readBody(r, n, of)
+	f.body, err = readBody(r, n, quota)
 	return f, err
 }
 
 // readBody reads n bytes. It allocates as data arrives, so that a header alone cannot reserve
 // memory.
-func readBody(r io.Reader, n int, of *budget) ([]byte, error) {
+func readBody(r io.Reader, n int, quota *budget) ([]byte, error) {
 	var body bytes.Buffer
-	body.Grow(min(n, step))
+	body.Grow(min(n, chunkBytes))
 	held := 0
 	for held < n {
-		part := min(step, n-held)
-		err := errBudget
-		if of == nil || of.take(part) {
+		part := min(chunkBytes, n-held)
+		err := errOverBudget
+		if quota == nil || quota.acquire(part) {
 			held += part
 			_, err = io.CopyN(&body, r, int64(part))
 		}
 		if err != nil {
-			if of != nil {
-				of.give(held)
+			if quota != nil {
+				quota.release(held)
 			}
 			return nil, err
 		}
@@ -102,45 +102,45 @@ func readBody(r io.Reader, n int, of *budget) ([]byte, error) {
 }
 
 // Code is the status of an RPC response. The numbers are part of the wire format.
-type Verdict uint8
+type Code uint8
 
 // Response codes.
 const (
 	// CodeOK means that the request succeeded. The body is the result.
-	VerdictOK Verdict = iota
+	CodeOK Code = iota
 	// CodeNotLeader means that the request had no effect. The body is the leader's address, if the
 	// node knows it.
-	VerdictNotLeader
+	CodeNotLeader
 	// CodeUnknown means that the request may have taken effect.
-	VerdictUnknown
+	CodeUnknown
 	// CodeRefused means that the request had no effect and must not be retried. The body is the
 	// reason.
-	VerdictRefused
+	CodeRefused
 	// CodeBusy means that the request had no effect and may be retried later.
-	VerdictBusy
+	CodeBusy
 )
 
 // RemoteError is a response with a code other than CodeOK.
-type Refusal struct {
-	Verdict Verdict
+type RemoteError struct {
+	Code Code
 	// Message is the reason or, for CodeNotLeader, the leader's address.
-	Text string
+	Message string
 }
 
 // Error implements error.
-func (r *Refusal) Error() string {
-	switch r.Verdict {
-	case VerdictNotLeader:
-		if r.Text == "" {
+func (r *RemoteError) Error() string {
+	switch r.Code {
+	case CodeNotLeader:
+		if r.Message == "" {
 			return "peer is not the leader and knows no leader"
 		}
-		return "peer is not the leader; the leader is " + r.Text
-	case VerdictUnknown:
-		return "peer does not know the outcome: " + r.Text
-	case VerdictBusy:
-		return "peer is busy: " + r.Text
+		return "peer is not the leader; the leader is " + r.Message
+	case CodeUnknown:
+		return "peer does not know the outcome: " + r.Message
+	case CodeBusy:
+		return "peer is busy: " + r.Message
 	default:
-		return "peer refused: " + r.Text
+		return "peer refused: " + r.Message
 	}
 }
 
@@ -148,9 +148,9 @@ var (
 	// ErrNotSent means that the peer cannot have received the request.
 	ErrNotSent = errors.New("request was not sent")
 	// ErrNoResponse means that the peer may have received the request, but no response arrived.
-	ErrNoAnswer = errors.New("no response")
+	ErrNoResponse = errors.New("no response")
 )
 
 func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
 
-func noAnswer(err error) error { return fmt.Errorf("%w: %w", ErrNoAnswer, err) }
+func noResponse(err error) error { return fmt.Errorf("%w: %w", ErrNoResponse, err) }

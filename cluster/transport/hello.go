@@ -29,17 +29,17 @@ type Hello struct {
 	Cluster model.ClusterID `json:"cluster,omitempty"` // empty until known
 	Name    string          `json:"name,omitempty"`
 	// Bootstrap is the cluster that this node has agreed to bootstrap, if it has no cluster yet.
-	Founding model.ClusterID `json:"founding,omitempty"`
-	Refused  bool            `json:"refused,omitempty"`
+	Bootstrap model.ClusterID `json:"founding,omitempty"`
+	Refused   bool            `json:"refused,omitempty"`
 	// Removed is set if the peer is refused because it was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
 	// Reason is a human-readable explanation of a refusal.
-	Why string `json:"why,omitempty"`
+	Reason string `json:"why,omitempty"`
 	// Incarnation is the member's encoded cluster incarnation, in hexadecimal. It is empty in the
 	// first incarnation and for non-members.
-	Generation string `json:"line,omitempty"`
+	Incarnation string `json:"line,omitempty"`
 	// OtherIncarnation is set if the peer is refused because of its incarnation.
-	OtherGeneration bool `json:"other_generation,omitempty"`
+	OtherIncarnation bool `json:"other_generation,omitempty"`
 }
 
 // isOtherCluster reports whether both nodes know their cluster and the clusters differ.
@@ -50,9 +50,9 @@ func (h Hello) isOtherCluster(o Hello) bool {
 // hasOtherBootstrap reports whether o has no cluster yet and has agreed to bootstrap a different
 // cluster than h's. An abandoned bootstrap can be revived from the log of the node that started it,
 // and nodes that have since joined another attempt must not vote in it.
-func (h Hello) foundsOther(o Hello) bool {
-	own := cmp.Or(h.Cluster, h.Founding)
-	return o.Cluster == "" && o.Founding != "" && own != "" && o.Founding != own
+func (h Hello) hasOtherBootstrap(o Hello) bool {
+	own := cmp.Or(h.Cluster, h.Bootstrap)
+	return o.Cluster == "" && o.Bootstrap != "" && own != "" && o.Bootstrap != own
 }
 
 func writeHello(w io.Writer, h Hello) error {
@@ -82,7 +82,7 @@ func readHello(r io.Reader) (Hello, error) {
 	return h, err
 }
 
-const refusedHere = "Refused incoming cluster connection"
+const msgRefusedIncoming = "Refused incoming cluster connection"
 
 // greet runs the dialing side of the hello exchange and returns the peer's hello. It gives up after
 // helloTimeout or when ctx is canceled.
@@ -95,19 +95,19 @@ func (p *Port) greet(ctx context.Context, c net.Conn, alertsOnly bool) (Hello, e
 		return Hello{}, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
-	answer, err := p.sayHello(c, alertsOnly)
+	remote, err := p.exchangeHellos(c, alertsOnly)
 	if !stop() {
 		return Hello{}, errors.Join(context.Cause(ctx), err)
 	}
 	if err != nil {
 		return Hello{}, err
 	}
-	return answer, c.SetDeadline(time.Time{})
+	return remote, c.SetDeadline(time.Time{})
 }
 
 // exchangeHellos sends this node's hello and validates the response.
-func (p *Port) sayHello(c net.Conn, alertsOnly bool) (Hello, error) {
-	shown, err := p.vet(c, alertsOnly)
+func (p *Port) exchangeHellos(c net.Conn, alertsOnly bool) (Hello, error) {
+	certified, err := p.verifyPeer(c, alertsOnly)
 	if err != nil {
 		return Hello{}, p.refuse(c, "Refused outgoing cluster connection", err)
 	}
@@ -115,76 +115,76 @@ func (p *Port) sayHello(c net.Conn, alertsOnly bool) (Hello, error) {
 	if err := writeHello(c, own); err != nil {
 		return Hello{}, fmt.Errorf("write hello: %w", err)
 	}
-	answer, err := readHello(c)
+	remote, err := readHello(c)
 	if err != nil {
 		return Hello{}, fmt.Errorf("read hello: %w", err)
 	}
-	if _, err := p.opts.Check(answer, c.RemoteAddr().String(), alertsOnly); err != nil {
+	if _, err := p.opts.Check(remote, c.RemoteAddr().String(), alertsOnly); err != nil {
 		return Hello{}, err
 	}
-	if answer.Refused && answer.Why != "" {
-		return Hello{}, p.refusedBy(answer, c.RemoteAddr())
+	if remote.Refused && remote.Reason != "" {
+		return Hello{}, p.handleRefusal(remote, c.RemoteAddr())
 	}
-	if shown != "" && shown != answer.Node {
-		return Hello{}, fmt.Errorf("node %s claims to be %s: %w", shown, answer.Node, ErrOtherNode)
+	if certified != "" && certified != remote.Node {
+		return Hello{}, fmt.Errorf("node %s claims to be %s: %w", certified, remote.Node, ErrOtherNode)
 	}
-	if answer.Refused || answer.isOtherCluster(own) {
-		return Hello{}, p.otherCluster(answer, c.RemoteAddr())
+	if remote.Refused || remote.isOtherCluster(own) {
+		return Hello{}, p.otherClusterError(remote, c.RemoteAddr())
 	}
 	if !alertsOnly {
 		p.reportedRemoved.Store(false)
 	}
-	return answer, nil
+	return remote, nil
 }
 
 // acceptHello runs the accepting side of the hello exchange and returns the identified connection.
-func (p *Port) answer(c net.Conn, protocol string) (net.Conn, error) {
+func (p *Port) acceptHello(c net.Conn, protocol string) (net.Conn, error) {
 	if err := c.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return nil, err
 	}
 	alertsOnly := protocol == ProtocolExchange
-	shown, err := p.vet(c, alertsOnly)
+	certified, err := p.verifyPeer(c, alertsOnly)
 	if err != nil {
-		return nil, p.refuse(c, refusedHere, err)
+		return nil, p.refuse(c, msgRefusedIncoming, err)
 	}
-	asked, err := readHello(c)
+	remote, err := readHello(c)
 	if err != nil {
 		return nil, fmt.Errorf("read hello: %w", err)
 	}
-	if asked.Refused {
-		return nil, p.refusedBy(asked, c.RemoteAddr())
+	if remote.Refused {
+		return nil, p.handleRefusal(remote, c.RemoteAddr())
 	}
-	if err := p.checkNode(asked.Node, shown, alertsOnly); err != nil {
-		return nil, p.refuse(c, refusedHere, err)
+	if err := p.checkNode(remote.Node, certified, alertsOnly); err != nil {
+		return nil, p.refuse(c, msgRefusedIncoming, err)
 	}
 	own := p.opts.Self()
-	if why, err := p.opts.Check(asked, c.RemoteAddr().String(), alertsOnly); err != nil {
-		own.Refused, own.OtherIncarnation, own.Why = true, true, why
-		p.sayLast(c, own)
+	if reason, err := p.opts.Check(remote, c.RemoteAddr().String(), alertsOnly); err != nil {
+		own.Refused, own.OtherIncarnation, own.Reason = true, true, reason
+		p.sendRefusal(c, own)
 		return nil, err
 	}
-	own.Refused = own.isOtherCluster(asked) || protocol == ProtocolRaft && own.foundsOther(asked)
+	own.Refused = own.isOtherCluster(remote) || protocol == ProtocolRaft && own.hasOtherBootstrap(remote)
 	if err := writeHello(c, own); err != nil {
 		return nil, fmt.Errorf("write hello: %w", err)
 	}
 	if own.Refused {
-		return nil, p.otherCluster(asked, c.RemoteAddr())
+		return nil, p.otherClusterError(remote, c.RemoteAddr())
 	}
-	return p.conns.add(c, asked.Node, alertsOnly), c.SetDeadline(time.Time{})
+	return p.conns.add(c, remote.Node, alertsOnly), c.SetDeadline(time.Time{})
 }
 
 // checkNode returns an error if the ID that a node claims differs from the one in its certificate,
 // or if the node was removed. For certificates of the cluster's CA, verifyPeer has already checked
 // for removal. Operator-provided certificates name no node, so that check happens here.
-func (p *Port) checkNode(says, shown model.NodeID, alertsOnly bool) error {
-	if shown != "" && shown != says {
-		return fmt.Errorf("node %s claims to be %s: %w", shown, says, ErrOtherNode)
+func (p *Port) checkNode(claimed, certified model.NodeID, alertsOnly bool) error {
+	if certified != "" && certified != claimed {
+		return fmt.Errorf("node %s claims to be %s: %w", certified, claimed, ErrOtherNode)
 	}
 	if t := p.opts.Trust; t == nil || !t.External() || alertsOnly {
 		return nil
 	}
-	if _, removed := p.opts.Removed()[says]; removed {
-		return fmt.Errorf("%w: %s", pki.ErrRemoved, says)
+	if _, removed := p.opts.Removed()[claimed]; removed {
+		return fmt.Errorf("%w: %s", pki.ErrRemoved, claimed)
 	}
 	return nil
 }
@@ -192,11 +192,11 @@ func (p *Port) checkNode(says, shown model.NodeID, alertsOnly bool) error {
 // verifyPeer checks the certificate of c's peer and returns its node ID. The ID is empty without
 // TLS and for operator-provided certificates. If alertsOnly is set, a removed node is accepted, so
 // that it can hand its alerts to the remaining nodes.
-func (p *Port) vet(c net.Conn, alertsOnly bool) (model.NodeID, error) {
+func (p *Port) verifyPeer(c net.Conn, alertsOnly bool) (model.NodeID, error) {
 	if p.opts.Trust == nil {
 		return "", nil
 	}
-	s, ok := Handshaken(c)
+	s, ok := TLSState(c)
 	if !ok {
 		return "", pki.ErrNoTLS
 	}
@@ -208,26 +208,26 @@ func (p *Port) vet(c net.Conn, alertsOnly bool) (model.NodeID, error) {
 }
 
 // refuse logs msg, sends the reason to the peer, and returns the reason.
-func (p *Port) refuse(c net.Conn, what string, reason error) error {
+func (p *Port) refuse(c net.Conn, msg string, reason error) error {
 	// These two errors are routine while a node is joining.
 	if !errors.Is(reason, pki.ErrProvisional) && !errors.Is(reason, pki.ErrNotEnrolled) {
-		p.opts.Refusals.Say(what, c.RemoteAddr(), reason)
+		p.opts.Refusals.Say(msg, c.RemoteAddr(), reason)
 	}
 	own := p.opts.Self()
-	own.Refused, own.Removed, own.Why = true, errors.Is(reason, pki.ErrRemoved), WithNext(reason)
-	p.sayLast(c, own)
+	own.Refused, own.Removed, own.Reason = true, errors.Is(reason, pki.ErrRemoved), WithHint(reason)
+	p.sendRefusal(c, own)
 	return reason
 }
 
 // sendRefusal sends own and gives the peer time to read it before the connection is closed.
-func (p *Port) sayLast(c net.Conn, own Hello) {
+func (p *Port) sendRefusal(c net.Conn, own Hello) {
 	if writeHello(c, own) == nil {
 		Linger(c)
 	}
 }
 
 // WithHint returns the error's text, followed by its hint if it has one.
-func WithNext(reason error) string {
+func WithHint(reason error) string {
 	if next := pki.Next(reason); next != "" {
 		return reason.Error() + "; " + next
 	}
@@ -235,23 +235,23 @@ func WithNext(reason error) string {
 }
 
 // handleRefusal records that the peer refused this node and returns the corresponding error.
-func (p *Port) refusedBy(answer Hello, from net.Addr) error {
-	name := cmp.Or(answer.Name, string(answer.Node))
-	err := fmt.Errorf("%w: %s: %s", ErrRefusedBy, name, answer.Why)
-	if answer.Removed {
+func (p *Port) handleRefusal(remote Hello, from net.Addr) error {
+	name := cmp.Or(remote.Name, string(remote.Node))
+	err := fmt.Errorf("%w: %s: %s", errRefusedByPeer, name, remote.Reason)
+	if remote.Removed {
 		p.reportedRemoved.Store(true)
-		err = fmt.Errorf("%w: %s: %w", ErrRefusedBy, name, pki.ErrRemoved)
+		err = fmt.Errorf("%w: %s: %w", errRefusedByPeer, name, pki.ErrRemoved)
 	}
 	if p.opts.Trust != nil && p.opts.Trust.Certificate() != nil {
-		p.opts.Refusals.Say("Peer refused this node", from, err, "node", answer.Node)
+		p.opts.Refusals.Say("Peer refused this node", from, err, "node", remote.Node)
 	}
 	return err
 }
 
 // otherClusterError returns the error for a node of another cluster, and logs it once per node.
-func (p *Port) otherCluster(h Hello, from net.Addr) error {
-	if _, logged := p.others.Load(h.Node); !logged && p.otherCount.Add(1) <= maxOtherClusterNodes {
-		p.others.Store(h.Node, true)
+func (p *Port) otherClusterError(h Hello, from net.Addr) error {
+	if _, logged := p.loggedNodes.Load(h.Node); !logged && p.loggedCount.Add(1) <= maxOtherClusterNodes {
+		p.loggedNodes.Store(h.Node, true)
 		p.opts.Logger.Error("Refused connection with node of another cluster",
 			"node", h.Node, "name", h.Name, "address", from, "its_cluster", h.Cluster, "our_cluster", p.opts.Self().Cluster)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // protocolListener receives the connections of one protocol from a Mux.
-type listener struct {
+type protocolListener struct {
 	mux   *Mux
 	name  string
 	conns chan net.Conn
@@ -18,17 +18,17 @@ type listener struct {
 }
 
 // Accept implements net.Listener.
-func (l *listener) Accept() (net.Conn, error) {
+func (l *protocolListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
 	case <-l.done:
-		return nil, ErrClosed
+		return nil, errMuxClosed
 	}
 }
 
 // Close unregisters the protocol. The Mux keeps running.
-func (l *listener) Close() error {
+func (l *protocolListener) Close() error {
 	l.mux.mu.Lock()
 	defer l.mux.mu.Unlock()
 	if l.mux.listeners[l.name] == l {
@@ -38,7 +38,7 @@ func (l *listener) Close() error {
 	return nil
 }
 
-func (l *listener) closeLocked() {
+func (l *protocolListener) closeLocked() {
 	select {
 	case <-l.done:
 	default:
@@ -47,7 +47,7 @@ func (l *listener) closeLocked() {
 }
 
 // Addr implements net.Listener.
-func (l *listener) Addr() net.Addr { return l.mux.Addr() }
+func (l *protocolListener) Addr() net.Addr { return l.mux.Addr() }
 
 // trackedConn notifies the Mux when it is closed.
 type trackedConn struct {
@@ -75,7 +75,7 @@ const minIdleTime = time.Second
 //
 // ConnLimit is safe for concurrent use.
 type ConnLimit struct {
-	max   int
+	slots int
 	known func(host string) bool
 
 	mu     sync.Mutex // guards the fields below
@@ -92,59 +92,59 @@ type limitedConn struct {
 
 // NewConnLimit returns a ConnLimit with the given number of slots, at least two. known reports
 // whether a host belongs to a member or a configured peer. If known is nil, no host does.
-func NewConnLimit(places int, known func(host string) bool) *ConnLimit {
+func NewConnLimit(slots int, known func(host string) bool) *ConnLimit {
 	if known == nil {
 		known = func(string) bool { return false }
 	}
-	return &ConnLimit{max: places, known: known, conns: make(map[net.Conn]*limitedConn)}
+	return &ConnLimit{slots: slots, known: known, conns: make(map[net.Conn]*limitedConn)}
 }
 
 // Add takes a slot for c until Remove is called. It reports false if no slot is available.
 func (l *ConnLimit) Add(c net.Conn) bool {
 	host := hostOf(c)
-	g := &limitedConn{host: host, known: l.known(host), since: time.Now()}
-	gone, ok := l.add(c, g)
-	if gone != nil {
-		_ = gone.Close()
+	entry := &limitedConn{host: host, known: l.known(host), since: time.Now()}
+	evicted, ok := l.add(c, entry)
+	if evicted != nil {
+		_ = evicted.Close()
 	}
 	return ok
 }
 
-func (l *ConnLimit) add(c net.Conn, g *limitedConn) (gone net.Conn, ok bool) {
+func (l *ConnLimit) add(c net.Conn, entry *limitedConn) (evicted net.Conn, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return nil, false
 	}
-	taken, from := 0, make(map[string]int)
+	taken, perHost := 0, make(map[string]int)
 	for _, o := range l.conns {
-		if o.known == g.known {
+		if o.known == entry.known {
 			taken++
-			from[o.host]++
+			perHost[o.host]++
 		}
 	}
-	if taken >= max(1, l.max/2) {
-		if gone = l.toEvict(g.known, from); gone == nil {
+	if taken >= max(1, l.slots/2) {
+		if evicted = l.evictionCandidate(entry.known, perHost); evicted == nil {
 			return nil, false
 		}
-		o := l.conns[gone]
-		if from[o.host] <= from[g.host]+1 && g.since.Sub(o.since) < minIdleTime {
+		o := l.conns[evicted]
+		if perHost[o.host] <= perHost[entry.host]+1 && entry.since.Sub(o.since) < minIdleTime {
 			return nil, false
 		}
-		delete(l.conns, gone)
+		delete(l.conns, evicted)
 	}
-	l.conns[c] = g
-	return gone, true
+	l.conns[c] = entry
+	return evicted, true
 }
 
 // evictionCandidate returns the connection to close first, or nil if all are pinned. The caller
 // must hold l.mu.
-func (l *ConnLimit) toEvict(known bool, from map[string]int) (out net.Conn) {
-	for c, g := range l.conns {
-		if g.known != known || g.pinned {
+func (l *ConnLimit) evictionCandidate(known bool, perHost map[string]int) (out net.Conn) {
+	for c, entry := range l.conns {
+		if entry.known != known || entry.pinned {
 			continue
 		}
-		if out == nil || from[g.host] > from[l.conns[out].host] || from[g.host] == from[l.conns[out].host] && g.since.Before(l.conns[out].since) {
+		if out == nil || perHost[entry.host] > perHost[l.conns[out].host] || perHost[entry.host] == perHost[l.conns[out].host] && entry.since.Before(l.conns[out].since) {
 			out = c
 		}
 	}
@@ -156,8 +156,8 @@ func (l *ConnLimit) toEvict(known bool, from map[string]int) (out net.Conn) {
 func (l *ConnLimit) Pin(c net.Conn, on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if g := l.conns[c]; g != nil {
-		g.pinned = on
+	if entry := l.conns[c]; entry != nil {
+		entry.pinned = on
 	}
 }
 
@@ -188,9 +188,9 @@ func hostOf(c net.Conn) string {
 
 const (
 	// bindAttempts is how often Listen tries to find a port that is free for both TCP and UDP.
-	bindTries = 10
+	bindAttempts = 10
 	// packetBufferBytes is more than most systems allow.
-	packetBuffer = 2 << 20
+	packetBufferBytes = 2 << 20
 )
 
 // Listen binds TCP and UDP to the same host:port. Port 0 selects any free port.
@@ -198,7 +198,7 @@ func Listen(address string) (net.Listener, net.PacketConn, error) {
 	_, port, err := net.SplitHostPort(address)
 	tries := 1
 	if port == "0" {
-		tries = bindTries
+		tries = bindAttempts
 	}
 	for range tries {
 		var l net.Listener
@@ -208,7 +208,7 @@ func Listen(address string) (net.Listener, net.PacketConn, error) {
 		at := l.Addr().(*net.TCPAddr)
 		var packets *net.UDPConn
 		if packets, err = net.ListenUDP("udp", &net.UDPAddr{IP: at.IP, Port: at.Port, Zone: at.Zone}); err == nil {
-			_ = packets.SetReadBuffer(packetBuffer)
+			_ = packets.SetReadBuffer(packetBufferBytes)
 			return l, packets, nil
 		}
 		err = errors.Join(err, l.Close())
@@ -236,11 +236,11 @@ type helloListener struct {
 func (p *Port) Listen(protocol string) net.Listener {
 	l := &helloListener{
 		listener: p.opts.Mux.Protocol(protocol),
-		hello:    func(c net.Conn) (net.Conn, error) { return p.answer(c, protocol) },
+		hello:    func(c net.Conn) (net.Conn, error) { return p.acceptHello(c, protocol) },
 		log:      p.opts.Logger,
 		conns:    make(chan net.Conn),
 		done:     make(chan struct{}),
-		pending:  NewConnLimit(maxHellos, p.opts.Known),
+		pending:  NewConnLimit(maxHellos, p.opts.IsKnownHost),
 	}
 	l.wg.Go(l.run)
 	return l
@@ -254,14 +254,14 @@ func (l *helloListener) run() {
 			return
 		}
 		if l.pending.Add(c) {
-			l.wg.Go(func() { l.take(c) })
+			l.wg.Go(func() { l.handshake(c) })
 		} else {
 			_ = c.Close()
 		}
 	}
 }
 
-func (l *helloListener) take(c net.Conn) {
+func (l *helloListener) handshake(c net.Conn) {
 	known, err := l.hello(c)
 	l.pending.Remove(c)
 	if err != nil {

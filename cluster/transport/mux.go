@@ -27,11 +27,11 @@ type MuxOptions struct {
 	// limits gossip streams. Both default to 64. See ConnLimit.
 	MaxUnidentified, MaxGossip int
 	// IsKnownHost is passed to NewConnLimit. It is called for each connection.
-	Known func(host string) bool
+	IsKnownHost func(host string) bool
 	// OnHandshakeError, if set, is called for each connection whose handshake fails, including
 	// plaintext connections to a TLS port. It is called concurrently.
-	Stranger func(from net.Addr, err error)
-	Logger   *slog.Logger // default: discard
+	OnHandshakeError func(from net.Addr, err error)
+	Logger           *slog.Logger // default: discard
 }
 
 // Mux accepts connections and routes each to the listener for its protocol.
@@ -43,7 +43,7 @@ type Mux struct {
 	unidentified, gossip *ConnLimit
 
 	mu        sync.Mutex // guards the fields below
-	listeners map[string]*listener
+	listeners map[string]*protocolListener
 	conns     map[net.Conn]struct{}
 	refused   uint64
 	closed    bool
@@ -73,10 +73,10 @@ func NewMux(opts MuxOptions) *Mux {
 	}
 	return &Mux{
 		opts:         opts,
-		unidentified: NewConnLimit(opts.MaxUnidentified, opts.Known),
-		gossip:       NewConnLimit(opts.MaxGossip, opts.Known),
+		unidentified: NewConnLimit(opts.MaxUnidentified, opts.IsKnownHost),
+		gossip:       NewConnLimit(opts.MaxGossip, opts.IsKnownHost),
 		done:         make(chan struct{}),
-		listeners:    make(map[string]*listener),
+		listeners:    make(map[string]*protocolListener),
 		conns:        make(map[net.Conn]struct{}),
 	}
 }
@@ -92,7 +92,7 @@ func (m *Mux) Protocol(name string) net.Listener {
 	if m.listeners[name] != nil {
 		panic(fmt.Sprintf("BUG: protocol %q already has a listener", name))
 	}
-	l := &listener{mux: m, name: name, conns: make(chan net.Conn), done: make(chan struct{})}
+	l := &protocolListener{mux: m, name: name, conns: make(chan net.Conn), done: make(chan struct{})}
 	if m.closed {
 		close(l.done)
 		return l
@@ -126,14 +126,14 @@ func (m *Mux) accept(l net.Listener) {
 		}
 		if err != nil {
 			logThrottle.Do(func() { m.opts.Logger.Error("Failed to accept cluster connection; retrying", "err", err) })
-			if !m.pause(delay) {
+			if !m.sleep(delay) {
 				return
 			}
 			delay = min(2*delay, maxAcceptDelay)
 			continue
 		}
 		delay = minAcceptDelay
-		hasten(c)
+		tuneRetransmits(c)
 		if !m.unidentified.Add(c) {
 			m.countRefused()
 			_ = c.Close()
@@ -153,47 +153,47 @@ func (m *Mux) serve(raw net.Conn) {
 	c, protocol, err := m.identify(raw)
 	m.unidentified.Remove(raw)
 	if err == nil && protocol == ProtocolGossip && !m.gossip.Add(raw) {
-		err = errManyStreams
+		err = errTooManyStreams
 	}
 	if err != nil {
 		m.opts.Logger.Debug("Connection refused", "remote", raw.RemoteAddr(), "err", err)
 		m.countRefused()
-		if m.opts.Stranger != nil {
-			m.opts.Stranger(raw.RemoteAddr(), err)
+		if m.opts.OnHandshakeError != nil {
+			m.opts.OnHandshakeError(raw.RemoteAddr(), err)
 		}
 		m.drop(raw)
 		return
 	}
-	tracked := &trackedConn{Conn: c, release: func() { m.gossip.Remove(raw); m.forget(raw) }}
-	if !m.hand(tracked, protocol) {
+	tracked := &trackedConn{Conn: c, release: func() { m.gossip.Remove(raw); m.untrack(raw) }}
+	if !m.route(tracked, protocol) {
 		m.countRefused()
 		_ = tracked.Close()
 	}
 }
 
 func (m *Mux) identify(raw net.Conn) (net.Conn, string, error) {
-	if err := deadlineIn(raw, m.opts.HandshakeTimeout); err != nil {
+	if err := setTimeout(raw, m.opts.HandshakeTimeout); err != nil {
 		return nil, "", err
 	}
 	c, protocol, err := m.handshake(raw)
 	if err != nil {
 		return nil, "", err
 	}
-	return c, protocol, deadlineIn(raw, 0)
+	return c, protocol, setTimeout(raw, 0)
 }
 
 func (m *Mux) handshake(raw net.Conn) (net.Conn, string, error) {
-	begun, err := begin(raw)
+	peeked, err := peekFirstByte(raw)
 	switch {
 	case err != nil:
 		return nil, "", err
-	case isGossip(begun.first[0]):
-		return begun, ProtocolGossip, nil
+	case isGossip(peeked.first[0]):
+		return peeked, ProtocolGossip, nil
 	case m.opts.TLS == nil:
-		protocol, err := readPreamble(begun)
+		protocol, err := readPreamble(peeked)
 		return raw, protocol, err
 	}
-	c := tls.Server(begun, &tls.Config{
+	c := tls.Server(peeked, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return m.serverConfig() },
 	})
@@ -201,13 +201,13 @@ func (m *Mux) handshake(raw net.Conn) (net.Conn, string, error) {
 		var header tls.RecordHeaderError
 		if errors.As(err, &header) && header.Conn != nil {
 			explainTLS(raw, header.RecordHeader)
-			return nil, "", ErrNotTLS
+			return nil, "", errNotTLS
 		}
 		return nil, "", fmt.Errorf("tls handshake: %w", err)
 	}
 	protocol := c.ConnectionState().NegotiatedProtocol
 	if protocol == "" {
-		return nil, "", fmt.Errorf("tls handshake without ALPN: %w", ErrUnknownProtocol)
+		return nil, "", fmt.Errorf("tls handshake without ALPN: %w", errUnknownProtocol)
 	}
 	return c, protocol, nil
 }
@@ -232,12 +232,12 @@ func (m *Mux) serverConfig() (*tls.Config, error) {
 
 // route passes c to the listener for protocol. It reports false if there is no listener, or if the
 // listener does not accept c within the handshake timeout.
-func (m *Mux) hand(c net.Conn, protocol string) bool {
+func (m *Mux) route(c net.Conn, protocol string) bool {
 	m.mu.Lock()
 	l := m.listeners[protocol]
 	m.mu.Unlock()
 	if l == nil {
-		m.opts.Logger.Debug("Connection refused", "remote", c.RemoteAddr(), "protocol", protocol, "err", ErrUnknownProtocol)
+		m.opts.Logger.Debug("Connection refused", "remote", c.RemoteAddr(), "protocol", protocol, "err", errUnknownProtocol)
 		return false
 	}
 	wait := time.NewTimer(m.opts.HandshakeTimeout)
@@ -291,14 +291,14 @@ func (m *Mux) track(c net.Conn) bool {
 	return true
 }
 
-func (m *Mux) forget(c net.Conn) {
+func (m *Mux) untrack(c net.Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.conns, c)
 }
 
 func (m *Mux) drop(c net.Conn) {
-	m.forget(c)
+	m.untrack(c)
 	_ = c.Close()
 }
 
@@ -309,7 +309,7 @@ func (m *Mux) countRefused() {
 }
 
 // sleep waits for d and reports whether the Mux is still open.
-func (m *Mux) pause(d time.Duration) bool {
+func (m *Mux) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

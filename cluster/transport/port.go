@@ -19,7 +19,7 @@ import (
 
 var (
 	// errRefusedByPeer means that the other node rejected this node's hello or certificate.
-	ErrRefusedBy = errors.New("refused by peer")
+	errRefusedByPeer = errors.New("refused by peer")
 	// ErrOtherCluster means that a node or its data belongs to another cluster.
 	ErrOtherCluster = errors.New("belongs to another cluster")
 	// ErrOtherNode means that a different node than expected listens at an address, for example
@@ -42,7 +42,7 @@ type PortOptions struct {
 	// Removed returns the nodes that were removed from the cluster, with the time of removal.
 	Removed func() map[model.NodeID]time.Time
 	// IsKnownHost reports whether host belongs to a member or a configured peer. See ConnLimit.
-	Known func(host string) bool
+	IsKnownHost func(host string) bool
 	// Now returns the corrected wall clock time.
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -51,11 +51,11 @@ type PortOptions struct {
 // Port dials and accepts authenticated connections between nodes. It is safe for concurrent use.
 type Port struct {
 	opts  PortOptions
-	conns conns
+	conns connSet
 	// reportedRemoved is set when a peer reports that this node was removed.
 	reportedRemoved atomic.Bool
-	others          sync.Map // IDs of nodes of other clusters that have been logged
-	otherCount      atomic.Int64
+	loggedNodes     sync.Map // IDs of nodes of other clusters that have been logged
+	loggedCount     atomic.Int64
 }
 
 // NewPort returns a Port on top of opts.Mux.
@@ -73,15 +73,15 @@ func (p *Port) Dial(ctx context.Context, id model.NodeID, address, protocol stri
 		return nil, err
 	}
 	alertsOnly := protocol == ProtocolExchange
-	answer, err := p.greet(ctx, c, alertsOnly)
-	if err == nil && id != "" && answer.Node != id {
-		err = fmt.Errorf("node %s at %s: %w: %s", id, address, ErrOtherNode, answer.Node)
+	remote, err := p.greet(ctx, c, alertsOnly)
+	if err == nil && id != "" && remote.Node != id {
+		err = fmt.Errorf("node %s at %s: %w: %s", id, address, ErrOtherNode, remote.Node)
 	}
 	if err != nil {
 		_ = c.Close()
 		return nil, err
 	}
-	return p.conns.add(c, answer.Node, alertsOnly), nil
+	return p.conns.add(c, remote.Node, alertsOnly), nil
 }
 
 // DialRPC opens an RPC connection.
@@ -103,68 +103,68 @@ const closeDelay = time.Second
 // CloseRefused closes connections that would now be refused, because the peer was removed or its
 // certificate was issued by a retired CA. If a removal is too recent, CloseRefused returns the
 // delay after which to call it again. Otherwise it returns 0.
-func (p *Port) CloseRefused() (again time.Duration) {
+func (p *Port) CloseRefused() (retryAfter time.Duration) {
 	removed, now := p.opts.Removed(), p.opts.Now()
 	for _, c := range p.conns.all() {
 		at, isRemoved := removed[c.node]
-		switch _, err := p.vet(c.Conn, c.alertsOnly); {
+		switch _, err := p.verifyPeer(c.Conn, c.alertsOnly); {
 		case errors.Is(err, pki.ErrUnknownAuthority):
 		case !isRemoved || c.alertsOnly:
 			continue
 		case now.Sub(at) < closeDelay:
-			again = closeDelay
+			retryAfter = closeDelay
 			continue
 		}
 		if err := c.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 			p.opts.Logger.Debug("Failed to close connection to refused node", "err", err)
 		}
 	}
-	return again
+	return retryAfter
 }
 
 // HandshakeFailed logs a failed TLS handshake if the operator should know about it. With
 // operator-provided certificates, an expired certificate fails at this stage.
 func (p *Port) HandshakeFailed(from net.Addr, err error) {
-	if errors.Is(err, ErrNotTLS) || p.opts.Trust.External() && !errors.Is(err, io.EOF) {
-		p.opts.Refusals.Say(refusedHere, from, err)
+	if errors.Is(err, errNotTLS) || p.opts.Trust.External() && !errors.Is(err, io.EOF) {
+		p.opts.Refusals.Say(msgRefusedIncoming, from, err)
 	}
 }
 
 // connSet holds the open connections that have passed the hello exchange.
-type conns struct {
+type connSet struct {
 	mu   sync.Mutex // guards open
-	open map[*knownConn]bool
+	open map[*peerConn]bool
 }
 
 // peerConn is a connection to an identified node. It removes itself from its connSet when closed.
-type knownConn struct {
+type peerConn struct {
 	net.Conn
-	list       *conns
+	set        *connSet
 	node       model.NodeID
 	alertsOnly bool
 }
 
-func (g *conns) add(c net.Conn, id model.NodeID, alertsOnly bool) net.Conn {
-	k := &knownConn{Conn: c, list: g, node: id, alertsOnly: alertsOnly}
+func (g *connSet) add(c net.Conn, id model.NodeID, alertsOnly bool) net.Conn {
+	k := &peerConn{Conn: c, set: g, node: id, alertsOnly: alertsOnly}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.open == nil {
-		g.open = make(map[*knownConn]bool)
+		g.open = make(map[*peerConn]bool)
 	}
 	g.open[k] = true
 	return k
 }
 
-func (g *conns) all() []*knownConn {
+func (g *connSet) all() []*peerConn {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Collect(maps.Keys(g.open))
 }
 
 // Close implements net.Conn.
-func (k *knownConn) Close() error {
-	k.list.mu.Lock()
-	delete(k.list.open, k)
-	k.list.mu.Unlock()
+func (k *peerConn) Close() error {
+	k.set.mu.Lock()
+	delete(k.set.open, k)
+	k.set.mu.Unlock()
 	return k.Conn.Close()
 }

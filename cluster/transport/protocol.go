@@ -15,7 +15,7 @@ const (
 	ProtocolRPC      = "tocsin-rpc/1"
 	ProtocolExchange = "tocsin-exchange/1"
 	// ProtocolEnroll is used by nodes that have no certificate yet.
-	ProtocolEnrol = "tocsin-enrol/1"
+	ProtocolEnroll = "tocsin-enrol/1"
 )
 
 // maxProtocolBytes limits the protocol name in the preamble. ALPN allows 255.
@@ -29,16 +29,16 @@ const magic = "tcs\x00"
 var (
 	// errBadPreamble means that a connection did not start with the preamble, for example because
 	// the peer uses TLS and this node does not.
-	ErrNotOurs = errors.New("not a tocsin connection")
+	errBadPreamble = errors.New("not a tocsin connection")
 	// errUnknownProtocol means that the protocol has no listener.
-	ErrUnknownProtocol = errors.New("unknown protocol")
+	errUnknownProtocol = errors.New("unknown protocol")
 	// errMuxClosed means that the Mux or the protocol's listener was closed.
-	ErrClosed = fmt.Errorf("mux closed: %w", net.ErrClosed)
+	errMuxClosed = fmt.Errorf("mux closed: %w", net.ErrClosed)
 )
 
 func writePreamble(w io.Writer, protocol string) error {
 	if len(protocol) == 0 || len(protocol) > maxProtocolBytes {
-		return fmt.Errorf("protocol %q: %w", protocol, ErrUnknownProtocol)
+		return fmt.Errorf("protocol %q: %w", protocol, errUnknownProtocol)
 	}
 	b := append([]byte(magic), byte(len(protocol)))
 	_, err := w.Write(append(b, protocol...))
@@ -52,7 +52,7 @@ func readPreamble(r io.Reader) (string, error) {
 	}
 	n := int(head[len(magic)])
 	if string(head[:len(magic)]) != magic || n == 0 || n > maxProtocolBytes {
-		return "", ErrNotOurs
+		return "", errBadPreamble
 	}
 	name := make([]byte, n)
 	if _, err := io.ReadFull(r, name); err != nil {
@@ -62,7 +62,7 @@ func readPreamble(r io.Reader) (string, error) {
 }
 
 // setTimeout sets c's deadline to d from now, or clears it if d is 0.
-func deadlineIn(c net.Conn, d time.Duration) error {
+func setTimeout(c net.Conn, d time.Duration) error {
 	if d == 0 {
 		return c.SetDeadline(time.Time{})
 	}
@@ -80,24 +80,24 @@ const (
 	gossipLabel    = 244
 )
 
-var errManyStreams = errors.New("too many gossip streams")
+var errTooManyStreams = errors.New("too many gossip streams")
 
 func isGossip(first byte) bool { return first <= lastGossipKind || first == gossipLabel }
 
 // peekedConn is a connection that replays its first byte, which has already been read.
-type begunConn struct {
+type peekedConn struct {
 	net.Conn
 	first []byte
 }
 
-func begin(c net.Conn) (*begunConn, error) {
-	b := &begunConn{Conn: c, first: make([]byte, 1)}
+func peekFirstByte(c net.Conn) (*peekedConn, error) {
+	b := &peekedConn{Conn: c, first: make([]byte, 1)}
 	_, err := io.ReadFull(c, b.first)
 	return b, err
 }
 
 // Read implements net.Conn.
-func (b *begunConn) Read(p []byte) (int, error) {
+func (b *peekedConn) Read(p []byte) (int, error) {
 	if len(b.first) == 0 || len(p) == 0 {
 		return b.Conn.Read(p)
 	}
@@ -114,22 +114,22 @@ const (
 	KindIndex                         // get the leader's applied index
 	KindProgress                      // get the progress of a node's log
 	KindJoin                          // add a member; leader only
-	KindForm                          // agree to bootstrap a cluster
+	KindBootstrap                     // agree to bootstrap a cluster
 	KindKeys                          // get the keys that a node uses
 	KindTransfer                      // transfer leadership; leader only
 	KindOverlay                       // deliver an overlay that is too large for gossip
 	KindState                         // get a node's state and wall clock
-	KindQuestion                      // put an application-defined request to a voter
+	KindAskVoter                      // put an application-defined request to a voter
 	KindOverlays                      // exchange all overlays
 	KindExamine                       // get diagnostics of a node and its machine
 	KindChangeMember                  // change a member; leader only
-	KindWho                           // get a node's identity, before joining a cluster
+	KindIdentify                      // get a node's identity, before joining a cluster
 	KindChecksum                      // get the state checksum at a log index
 	KindReadIndex                     // like KindIndex, but verify leadership first; leader only
 	KindCheckJoin                     // check whether KindJoin would succeed; leader only
 )
 
 // Refusef returns a *RemoteError with CodeRefused, which tells the caller not to retry.
-func Refuse(format string, args ...any) error {
-	return &Refusal{Verdict: VerdictRefused, Text: fmt.Sprintf(format, args...)}
+func Refusef(format string, args ...any) error {
+	return &RemoteError{Code: CodeRefused, Message: fmt.Sprintf(format, args...)}
 }

@@ -61,16 +61,16 @@ func TestVerdicts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, stop := serve(t, clustertest.New(1), func(_ context.Context, kind uint8, _ []byte) ([]byte, error) {
 			if kind == 1 {
-				return nil, &transport.Refusal{Verdict: transport.VerdictNotLeader, Text: "10.0.0.3:9094"}
+				return nil, &transport.RemoteError{Code: transport.CodeNotLeader, Message: "10.0.0.3:9094"}
 			}
 			return nil, errors.New("something broke")
 		})
-		var refusal *transport.Refusal
+		var refusal *transport.RemoteError
 		if _, err := c.Call(t.Context(), address, 1, nil); !errors.As(err, &refusal) ||
-			refusal.Verdict != transport.VerdictNotLeader || refusal.Text != "10.0.0.3:9094" {
+			refusal.Code != transport.CodeNotLeader || refusal.Message != "10.0.0.3:9094" {
 			t.Errorf("got %v", err)
 		}
-		if _, err := c.Call(t.Context(), address, 2, nil); !errors.As(err, &refusal) || refusal.Verdict != transport.VerdictUnknown {
+		if _, err := c.Call(t.Context(), address, 2, nil); !errors.As(err, &refusal) || refusal.Code != transport.CodeUnknown {
 			t.Errorf("got %v, want an unknown outcome", err)
 		}
 		stop()
@@ -94,7 +94,7 @@ func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoAnswer) || !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoResponse) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("no answer in time: %v, want ErrNoAnswer", err)
 		}
 		<-asked
@@ -106,7 +106,7 @@ func TestNotSentAndNoAnswerAreToldApart(t *testing.T) {
 		}()
 		<-asked
 		n.Crash("10.0.0.1")
-		if err := <-errs; !errors.Is(err, transport.ErrNoAnswer) {
+		if err := <-errs; !errors.Is(err, transport.ErrNoResponse) {
 			t.Errorf("crash: %v, want ErrNoAnswer", err)
 		}
 		if _, err := c.Call(t.Context(), address, 1, nil); !errors.Is(err, transport.ErrNotSent) {
@@ -126,7 +126,7 @@ func TestCutLinkEndsInNotSentOrNoAnswer(t *testing.T) {
 		n.Cut("10.0.0.2", "10.0.0.1")
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoAnswer) {
+			if _, err := c.Call(ctx, address, 1, nil); !errors.Is(err, transport.ErrNoResponse) {
 				t.Errorf("over a cut link: %v, want ErrNoAnswer", err)
 			}
 			cancel()
@@ -277,7 +277,7 @@ func TestDeafConnectionIsGivenUp(t *testing.T) {
 		c.Dial = func(ctx context.Context, a string) (net.Conn, error) { dials++; return dial(ctx, a) }
 		for _, wait := range []time.Duration{time.Second, 3 * time.Second, time.Second} {
 			ctx, cancel := context.WithTimeout(t.Context(), wait)
-			if _, err := c.Call(ctx, address, 9, nil); !errors.Is(err, transport.ErrNoAnswer) {
+			if _, err := c.Call(ctx, address, 9, nil); !errors.Is(err, transport.ErrNoResponse) {
 				t.Errorf("got %v, want ErrNoAnswer", err)
 			}
 			cancel()

@@ -46,7 +46,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 	defer wg.Wait()
 	defer cancel()
 	conns := make(chan struct{}, orDefault(s.MaxConns, 64))
-	held := newBudget(orDefault(s.MaxBytes, 64<<20))
+	quota := newBudget(orDefault(s.MaxBytes, 64<<20))
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -56,7 +56,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 		case conns <- struct{}{}:
 			wg.Go(func() {
 				defer func() { <-conns }()
-				s.serveConn(ctx, c, held)
+				s.serveConn(ctx, c, quota)
 			})
 		default:
 			_ = c.Close()
@@ -64,7 +64,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) {
 	}
 }
 
-func (s *Server) serveConn(ctx context.Context, c net.Conn, held *budget) {
+func (s *Server) serveConn(ctx context.Context, c net.Conn, quota *budget) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
@@ -74,12 +74,12 @@ func (s *Server) serveConn(ctx context.Context, c net.Conn, held *budget) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	w := &lockedWriter{conn: c, timeout: orDefault(s.WriteTimeout, 10*time.Second)}
+	w := &frameWriter{conn: c, timeout: orDefault(s.WriteTimeout, 10*time.Second)}
 	r := bufio.NewReaderSize(c, 64<<10)
 	for {
-		f, err := s.next(c, r, held)
+		f, err := s.readRequest(c, r, quota)
 		if err != nil {
-			if (errors.Is(err, ErrFrame) || errors.Is(err, errBudget)) && s.Logger != nil {
+			if (errors.Is(err, errBadFrame) || errors.Is(err, errOverBudget)) && s.Logger != nil {
 				s.Logger.Warn("Closing RPC connection", "remote", c.RemoteAddr(), "err", err)
 			}
 			return
@@ -87,12 +87,12 @@ func (s *Server) serveConn(ctx context.Context, c net.Conn, held *budget) {
 		select {
 		case running <- struct{}{}:
 		case <-ctx.Done():
-			held.give(len(f.body))
+			quota.release(len(f.body))
 			return
 		}
 		wg.Go(func() {
-			defer func() { <-running; held.give(len(f.body)) }()
-			if _, err := w.write(s.answer(ctx, f)); err != nil {
+			defer func() { <-running; quota.release(len(f.body)) }()
+			if _, err := w.write(s.handle(ctx, f)); err != nil {
 				cancel()
 			}
 		})
@@ -100,7 +100,7 @@ func (s *Server) serveConn(ctx context.Context, c net.Conn, held *budget) {
 }
 
 // readRequest reads the next request from c.
-func (s *Server) next(c net.Conn, r *bufio.Reader, held *budget) (frame, error) {
+func (s *Server) readRequest(c net.Conn, r *bufio.Reader, quota *budget) (frame, error) {
 	if err := c.SetReadDeadline(time.Now().Add(orDefault(s.IdleTimeout, 10*time.Minute))); err != nil {
 		return frame{}, err
 	}
@@ -110,23 +110,23 @@ func (s *Server) next(c net.Conn, r *bufio.Reader, held *budget) (frame, error) 
 	if err := c.SetReadDeadline(time.Now().Add(orDefault(s.FrameTimeout, 10*time.Second))); err != nil {
 		return frame{}, err
 	}
-	return readFrame(r, held)
+	return readFrame(r, quota)
 }
 
-func (s *Server) answer(ctx context.Context, f frame) frame {
+func (s *Server) handle(ctx context.Context, f frame) frame {
 	body, err := s.Handler(ctx, f.kind, f.body)
 	if err == nil && len(body) <= MaxBody {
-		return frame{id: f.id, kind: uint8(VerdictOK), body: body}
+		return frame{id: f.id, kind: uint8(CodeOK), body: body}
 	}
-	refusal := &Refusal{Verdict: VerdictUnknown, Text: "response too large"}
-	if err != nil && !errors.As(err, &refusal) {
-		refusal.Text = err.Error()
+	remoteErr := &RemoteError{Code: CodeUnknown, Message: "response too large"}
+	if err != nil && !errors.As(err, &remoteErr) {
+		remoteErr.Message = err.Error()
 	}
-	return frame{id: f.id, kind: uint8(refusal.Verdict), body: []byte(refusal.Text)}
+	return frame{id: f.id, kind: uint8(remoteErr.Code), body: []byte(remoteErr.Message)}
 }
 
 // frameWriter serializes frame writes from several goroutines.
-type lockedWriter struct {
+type frameWriter struct {
 	mu      sync.Mutex // guards buf and writes to conn
 	conn    net.Conn
 	timeout time.Duration
@@ -134,7 +134,7 @@ type lockedWriter struct {
 }
 
 // write sends f. whole is set if the connection accepted the entire frame, even if err is not nil.
-func (w *lockedWriter) write(f frame) (whole bool, err error) {
+func (w *frameWriter) write(f frame) (whole bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.buf = appendFrame(w.buf[:0], f)

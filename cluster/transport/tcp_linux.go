@@ -11,10 +11,10 @@ import (
 // tcpUserTimeout is how long sent data may remain unacknowledged before the connection fails.
 // Without it, a connection that survives a one-minute partition waits up to another minute for the
 // kernel's next retransmission, or 15 minutes if the peer is gone.
-const unackedTime = 5 * time.Second
+const tcpUserTimeout = 5 * time.Second
 
 // tuneRetransmits makes a TCP connection detect an unresponsive peer quickly.
-func hasten(c net.Conn) {
+func tuneRetransmits(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
 		return
@@ -24,7 +24,7 @@ func hasten(c net.Conn) {
 		return
 	}
 	_ = raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedTime.Milliseconds()))
+		_ = unix.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(tcpUserTimeout.Milliseconds()))
 		// Retransmit every 200 ms instead of backing off exponentially, so that heartbeats get
 		// through even with a third of all packets lost.
 		_ = unix.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1)

@@ -5,4 +5,4 @@ package transport
 import "net"
 
 // tuneRetransmits does nothing on systems without TCP_USER_TIMEOUT.
-func hasten(net.Conn) {}
+func tuneRetransmits(net.Conn) {}

@@ -158,7 +158,7 @@ func (n *Node) exchangePeers() []exchange.Peer {
 // for it says so, and is not waited for.
 func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	err := n.cluster.SwapOverlays(ctx, p.Address)
-	if refusal := (*transport.Refusal)(nil); errors.As(err, &refusal) {
+	if refusal := (*transport.RemoteError)(nil); errors.As(err, &refusal) {
 		return nil
 	}
 	return err

@@ -193,7 +193,7 @@ func (w *world) doPromised(step, *member, *member, *source) {
 			if node == nil {
 				continue
 			}
-			if id := node.Cluster().Peers.Hello().Founding; id != "" && !w.foundings[id] {
+			if id := node.Cluster().Peers.Hello().Bootstrap; id != "" && !w.foundings[id] {
 				w.foundings[id] = true
 				w.note("%s has promised to be part of a new cluster", m.name)
 				return
