@@ -1,10 +1,11 @@
-// Command pack makes the packages for Debian and RHEL: the files of `tocsin
-// install` in the layout of packages, and nfpm's description of them. It asks
-// nfpm, which has a module file of its own beside this, so that the program's
-// own dependencies do not grow by it.
+// Command pack builds the Debian and RHEL packages.
+//
+// The packages contain the files listed by package install, and are assembled by nfpm. nfpm has its
+// own module file, nfpm.mod, to keep it out of Tocsin's dependencies.
 package main
 
 import (
+	"cmp"
 	"debug/buildinfo"
 	"embed"
 	"errors"
@@ -25,9 +26,9 @@ import (
 var scripts embed.FS
 
 func main() {
-	binary := flag.String("binary", "bin/tocsin", "The program.")
-	version := flag.String("version", "", "Its version.")
-	out := flag.String("out", "bin", "Folder for the packages.")
+	binary := flag.String("binary", "bin/tocsin", "Path of the tocsin binary.")
+	version := flag.String("version", "", "Version of the packages.")
+	out := flag.String("out", "bin", "Output directory.")
 	flag.Parse()
 	if err := pack(*binary, *version, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "pack:", err)
@@ -76,7 +77,7 @@ func pack(binary, version, out string) error {
 	return nil
 }
 
-// archOf is what a binary was built for.
+// binaryArch returns the GOARCH that binary was built for.
 func archOf(binary string) (string, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
@@ -87,10 +88,10 @@ func archOf(binary string) (string, error) {
 			return s.Value, nil
 		}
 	}
-	return "", errors.New(binary + " does not say what machine it is for")
+	return "", errors.New(binary + " has no GOARCH in its build information")
 }
 
-// nfpm runs in the module's folder, where its module file is found.
+// runNfpm runs nfpm through go tool, using nfpm.mod.
 func nfpm(args ...string) error {
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
@@ -105,7 +106,7 @@ func nfpm(args ...string) error {
 	return nil
 }
 
-// description is nfpm's configuration.
+// nfpmConfig is the format of nfpm.yaml.
 type description struct {
 	Name        string            `yaml:"name"`
 	Arch        string            `yaml:"arch"`
@@ -143,18 +144,18 @@ func describe(version, arch string) *description {
 		Section:    "net",
 		Priority:   "optional",
 		Maintainer: "The Tocsin authors <tocsin@localhost>",
-		Description: "alerting appliance for people who run Prometheus\n" +
-			"Takes alerts from Prometheus and tells people, as Alertmanager does, from three\n" +
-			"machines that keep one memory of what is configured, silenced and told.",
+		Description: "highly available replacement for Prometheus Alertmanager\n" +
+			"Tocsin receives alerts from Prometheus and sends notifications. Its nodes replicate\n" +
+			"the configuration, silences and notification history through Raft.",
 		License: "Apache-2.0",
 		Scripts: map[string]string{},
 	}
 }
 
-// addFiles writes the files below dir, where nfpm takes them from.
+// addFiles writes files to dir and adds them to the package.
 func (d *description) addFiles(dir string, files []install.File) error {
 	for i, f := range files {
-		c := content{Dst: f.Path, Info: fileInfo{uint32(f.Mode.Perm()), name(f.Owner), name(f.Group)}}
+		c := content{Dst: f.Path, Info: fileInfo{uint32(f.Mode.Perm()), cmp.Or(f.Owner, "root"), cmp.Or(f.Group, "root")}}
 		switch {
 		case f.IsDir():
 			c.Type = "dir"
@@ -172,15 +173,8 @@ func (d *description) addFiles(dir string, files []install.File) error {
 	return nil
 }
 
-func name(account string) string {
-	if account == "" {
-		return "root"
-	}
-	return account
-}
-
-// addScripts has the package make the account that the files belong to, with the
-// same description.
+// addScripts writes the maintainer scripts to dir and adds them to the package. It substitutes the
+// sysusers declaration, so that preinstall creates the same account as `tocsin install`.
 func (d *description) addScripts(dir string) error {
 	entries, err := scripts.ReadDir("scripts")
 	if err != nil {

@@ -1,14 +1,7 @@
-// Package dev is `tocsin dev`: three nodes on loopback with temporary data, a receiver
-// that prints what it gets, and a small incident to watch.
-//
-// The nodes are processes of their own, as on three machines, so that one of them can be
-// killed. The package owns what the person who tries it sees. It must not know how a node
-// works. Nothing of it outlives it: the nodes end with it, and their data is removed.
 package dev
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,29 +13,26 @@ import (
 	"time"
 )
 
-// Options say how the demonstration is run. Out and Err are needed.
+// Options configures the demo. Out and Err are required.
 type Options struct {
-	// Program is the name by which the program was called, for the commands that are
-	// printed. Binary is the file that runs the nodes; default: this program's.
-	Program, Binary string
-	LogLevel        string
-	// Quiet leaves the incident out.
+	// Program is the command name to use in the printed examples.
+	Program string
+	// Binary is the executable that runs the nodes. It defaults to the current one.
+	Binary   string
+	LogLevel string
+	// Quiet disables the simulated incident.
 	Quiet bool
-	// Keys are what the person types; nil: nothing.
+	// Keys is the keyboard input. It may be nil.
 	Keys     io.Reader
 	Out, Err io.Writer
 }
 
-// size is how many nodes the demonstration has.
 const size = 3
 
-// formWithin bounds how long the nodes have to form a cluster.
+// startTimeout limits how long the nodes may take to form a cluster.
 const formWithin = 30 * time.Second
 
-// ErrForm says that the nodes did not form a cluster in time.
-var ErrForm = errors.New("the nodes did not form a cluster in time")
-
-// demonstration is what runs.
+// demo is a running demo cluster.
 type demonstration struct {
 	opts   Options
 	screen *screen
@@ -50,20 +40,20 @@ type demonstration struct {
 	config string
 	nodes  []*node
 	server *http.Server
-	// incidents counts those that play.
+	// incidents tracks the goroutines that simulate incidents.
 	incidents sync.WaitGroup
 }
 
-// Run runs the demonstration until ctx ends or the person quits.
+// Run runs the demo until ctx is canceled or the user quits.
 func Run(ctx context.Context, o Options) error {
 	folder, err := os.MkdirTemp("", "tocsin-dev-")
 	if err != nil {
-		return fmt.Errorf("make the temporary data folder: %w", err)
+		return fmt.Errorf("create temporary data directory: %w", err)
 	}
 	defer os.RemoveAll(folder)
 	if o.Binary == "" {
 		if o.Binary, err = os.Executable(); err != nil {
-			return fmt.Errorf("find this program's file: %w", err)
+			return fmt.Errorf("locate the running binary: %w", err)
 		}
 	}
 	d := &demonstration{opts: o, screen: &screen{out: o.Out}, folder: folder, config: filepath.Join(folder, "alertmanager.yml")}
@@ -87,7 +77,7 @@ func (d *demonstration) start(ctx context.Context) error {
 		return err
 	}
 	if err := os.WriteFile(d.config, []byte(demo("http://"+address+"/")), 0o600); err != nil {
-		return fmt.Errorf("write the demonstration's configuration: %w", err)
+		return fmt.Errorf("write demo configuration: %w", err)
 	}
 	if d.nodes, err = newNodes(d.folder); err != nil {
 		return err
@@ -101,24 +91,24 @@ func (d *demonstration) start(ctx context.Context) error {
 	defer cancel()
 	for _, n := range d.nodes {
 		if err := n.awaitReady(ctx); err != nil {
-			return fmt.Errorf("%w: %w", ErrForm, err)
+			return fmt.Errorf("the nodes did not form a cluster: %w", err)
 		}
 	}
 	return nil
 }
 
-// startSink starts the receiver and returns its host:port.
+// startSink starts the webhook receiver and returns its host:port.
 func (d *demonstration) startSink() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", fmt.Errorf("start the receiver: %w", err)
 	}
 	d.server = &http.Server{Handler: &sink{screen: d.screen, now: time.Now}, ReadHeaderTimeout: time.Minute}
-	go d.server.Serve(l) // ends with Close, in stop
+	go d.server.Serve(l) // returns when stop closes the server
 	return l.Addr().String(), nil
 }
 
-// stop takes the nodes down, all at once, then the receiver.
+// stop stops the nodes concurrently, then the receiver.
 func (d *demonstration) stop() {
 	d.incidents.Wait()
 	var wg sync.WaitGroup
@@ -131,26 +121,27 @@ func (d *demonstration) stop() {
 	}
 }
 
-// welcome says where things are and what to try.
+// welcomeText returns the nodes' URLs and some commands to try.
 func (d *demonstration) welcome(took time.Duration) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Three nodes of Tocsin formed a cluster in %.1f s. Their pages, the same on all three:\n\n", took.Seconds())
+	fmt.Fprintf(&b, "Three Tocsin nodes formed a cluster in %.1f s. Each serves the same web UI:\n\n", took.Seconds())
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %s   %s\n", n.name, n.url())
 	}
 	command := func(what, args string) {
 		fmt.Fprintf(&b, "\n  # %s\n  %s %s\n", what, d.opts.Program, args+d.address())
 	}
-	b.WriteString("\nWhat the receivers get is printed here. To try, in another terminal:\n")
-	command("an alert: one notification, although there are three nodes", `alert add DiskFull instance=db9 severity=critical --annotation summary="Disk of db9 is full"`)
+	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n")
+	command("add an alert; the three nodes send one notification", `alert add DiskFull instance=db9 severity=critical --annotation summary="Disk of db9 is full"`)
 	command("silence it", `silence add DiskFull -d 10m -c "new disk is coming"`)
-	command("who leads, and how many nodes may fail", "status")
-	command("change the configuration, after you edited it", "config apply "+d.config)
+	command("show the leader, and how many nodes may fail", "status")
+	command("edit the configuration, then apply it", "config apply "+d.config)
 	b.WriteString("\n" + keysText + "\n")
 	return b.String()
 }
 
-// address is the flag that the commands need, if the first node has not the default port.
+// addressFlag returns the --address flag for the examples, or "" if the first node has the default
+// port.
 func (d *demonstration) address() string {
 	if first := d.nodes[0]; first.web != "127.0.0.1:9093" {
 		return " --address " + strings.TrimSuffix(first.url(), "/")
@@ -158,7 +149,7 @@ func (d *demonstration) address() string {
 	return ""
 }
 
-// screen is where several goroutines print, one text at a time.
+// screen serializes the output of several goroutines.
 type screen struct {
 	mu  sync.Mutex
 	out io.Writer // guarded by mu
@@ -170,10 +161,9 @@ func (s *screen) print(text string) {
 	io.WriteString(s.out, text)
 }
 
-// keysText says what can be typed.
-const keysText = "Press 1, 2 or 3 to kill that node or to start it again, i for an incident, q to quit."
+const keysText = "Press 1, 2 or 3 to kill or restart that node, i to simulate an incident, q to quit."
 
-// play does what the person types until ctx ends or he quits.
+// interact handles key presses until ctx is canceled or the user quits.
 func (d *demonstration) play(ctx context.Context) {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
@@ -200,8 +190,8 @@ func (d *demonstration) play(ctx context.Context) {
 	}
 }
 
-// readKeys passes on what is typed. Nothing can end a read of a terminal, so it ends with the
-// process or with the input.
+// readKeys sends each byte of in to keys. A terminal read cannot be interrupted, so the goroutine
+// may outlive ctx until the next key or the end of the process.
 func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
 	b := make([]byte, 1)
 	for {
@@ -225,14 +215,14 @@ func (d *demonstration) press(ctx context.Context, key byte) {
 	}
 }
 
-// toggle kills a node that runs, and starts one that does not.
+// toggleNode kills n if it is running, and starts it otherwise.
 func (d *demonstration) toggle(n *node) {
 	if !n.runs() {
 		if err := d.startNode(n); err != nil {
 			d.screen.print(fmt.Sprintf("\n%v\n", err))
 			return
 		}
-		d.screen.print(fmt.Sprintf("\n%s starts again.\n", n.name))
+		d.screen.print(fmt.Sprintf("\nRestarting %s.\n", n.name))
 		return
 	}
 	n.kill()
@@ -244,10 +234,10 @@ func (d *demonstration) toggle(n *node) {
 	}
 	switch len(left) {
 	case 0:
-		d.screen.print(fmt.Sprintf("\n%s is killed. No node is left, so nobody is notified.\n", n.name))
+		d.screen.print(fmt.Sprintf("\nKilled %s. No nodes are left, so no notifications are sent.\n", n.name))
 	case 1:
-		d.screen.print(fmt.Sprintf("\n%s is killed. One node is left: %s. It notifies without the others, up to 20 s later.\n", n.name, left[0]))
+		d.screen.print(fmt.Sprintf("\nKilled %s. One node is left: %s. It notifies without a quorum, up to 20 s later.\n", n.name, left[0]))
 	default:
-		d.screen.print(fmt.Sprintf("\n%s is killed. The others go on: %s.\n", n.name, strings.Join(left, ", ")))
+		d.screen.print(fmt.Sprintf("\nKilled %s. Still running: %s.\n", n.name, strings.Join(left, ", ")))
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"tocsin/cmd/internal/dev"
 )
 
-// screen is what a person would see.
+// screen collects the demo's output.
 type screen struct {
 	mu    sync.Mutex
 	text  strings.Builder // guarded by mu
@@ -38,7 +38,7 @@ func (s *screen) String() string {
 	return s.text.String()
 }
 
-// shows waits until the pattern is on the screen and returns its groups.
+// waitFor waits until the output matches pattern, and returns the submatches.
 func (s *screen) shows(t *testing.T, pattern string) []string {
 	t.Helper()
 	re := regexp.MustCompile(pattern)
@@ -54,7 +54,7 @@ func (s *screen) shows(t *testing.T, pattern string) []string {
 	}
 }
 
-// TestMain lets this program be the nodes, too.
+// TestMain lets the test binary act as the nodes.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "server" {
 		os.Exit(cli.Main(os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}))
@@ -81,7 +81,7 @@ func TestDemonstration(t *testing.T) {
 	if _, err := io.WriteString(pressed, "1"); err != nil {
 		t.Fatal(err)
 	}
-	out.shows(t, `node1 is killed. The others go on: node2`)
+	out.shows(t, `Killed node1. Still running: node2`)
 	resp, err := http.Post(node3+"/api/v2/alerts", "application/json", strings.NewReader(`[{"labels":{"alertname":"Other","instance":"db1"}}]`))
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestDemonstration(t *testing.T) {
 	if _, err := io.WriteString(pressed, "1"); err != nil {
 		t.Fatal(err)
 	}
-	out.shows(t, `node1 starts again`)
+	out.shows(t, `Restarting node1`)
 	resp, err = http.Get(node3 + "/api/tocsin/v1/status")
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func TestDemonstration(t *testing.T) {
 	status, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
 	if err != nil || resp.StatusCode != http.StatusOK || strings.Contains(string(status), `"warnings":["`) {
-		t.Errorf("a new user is warned: %v\n%s", err, status)
+		t.Errorf("the demo cluster has warnings: %v\n%s", err, status)
 	}
 
 	if _, err := io.WriteString(pressed, "q"); err != nil {

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// scene is an alert of the incident, and from when until when it fires.
+// incidentAlert is an alert that fires between two offsets from the start of the incident.
 type scene struct {
 	from, until time.Duration
 	labels      map[string]string
 	summary     string
 }
 
-// incident is a disk that runs full and takes a shop with it. The critical alert of db1 inhibits
-// its warning.
+// incident simulates a full disk that takes down a shop. The critical alert for db1 inhibits its
+// warning.
 var incident = []scene{
 	{0, 70 * time.Second, map[string]string{"alertname": "DiskFillsUp", "severity": "warning", "instance": "db1"}, "Disk of db1 is full in 4 hours"},
 	{10 * time.Second, 60 * time.Second, map[string]string{"alertname": "DiskFull", "severity": "critical", "instance": "db1"}, "Disk of db1 is full"},
@@ -30,17 +30,16 @@ var incident = []scene{
 }
 
 const (
-	// resendEvery is how often alerts are posted, as Prometheus does, and validFor how long each
-	// counts without being posted again.
+	// As Prometheus does, the demo resends alerts periodically with an end time in the future.
 	resendEvery = 5 * time.Second
 	validFor    = 20 * time.Second
 	postTime    = 2 * time.Second
 )
 
-// startIncident plays the incident.
+// startIncident posts the incident's alerts in the background until all have resolved.
 func (d *demonstration) startIncident(ctx context.Context) {
 	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).runs))]
-	d.screen.print("\nAn incident begins: a disk runs full. Look at " + running.url() + "\n")
+	d.screen.print("\nSimulating an incident: a disk fills up. Watch it at " + running.url() + "\n")
 	d.incidents.Go(func() {
 		tick := time.NewTicker(resendEvery)
 		defer tick.Stop()
@@ -60,7 +59,7 @@ func (d *demonstration) startIncident(ctx context.Context) {
 	})
 }
 
-// postable is an alert as Prometheus posts it.
+// postableAlert is an alert in the format that Prometheus posts.
 type postable struct {
 	Labels      map[string]string `json:"labels"`
 	Annotations map[string]string `json:"annotations"`
@@ -68,8 +67,8 @@ type postable struct {
 	EndsAt      time.Time         `json:"endsAt"`
 }
 
-// alertsAt are those of the incident at a time after its beginning, the ended ones included. more
-// is false when all are over.
+// alertsAt returns the alerts that have started by the offset at, including resolved ones. more is
+// false once all have resolved.
 func alertsAt(at time.Duration, now time.Time) (alerts []postable, more bool) {
 	for _, s := range incident {
 		more = more || at < s.until
@@ -85,11 +84,11 @@ func alertsAt(at time.Duration, now time.Time) (alerts []postable, more bool) {
 	return alerts, more
 }
 
-// post gives the alerts to each node that runs.
+// postAlerts posts alerts to every node.
 func (d *demonstration) post(ctx context.Context, alerts []postable) {
 	body, err := json.Marshal(alerts)
 	if err != nil {
-		panic(err) // strings and times
+		panic(err) // strings and times always encode
 	}
 	ctx, cancel := context.WithTimeout(ctx, postTime)
 	defer cancel()
@@ -99,20 +98,19 @@ func (d *demonstration) post(ctx context.Context, alerts []postable) {
 			continue
 		}
 		req.Header.Set("Content-Type", "application/json")
-		if resp, err := http.DefaultClient.Do(req); err == nil { // a killed node does not answer
+		if resp, err := http.DefaultClient.Do(req); err == nil { // killed nodes are expected to fail
 			resp.Body.Close()
 		}
 	}
 }
 
-// sink is the receiver of the demonstration: it takes webhook messages and
-// prints them.
+// sink is a webhook receiver that prints its notifications.
 type sink struct {
 	screen *screen
 	now    func() time.Time
 }
 
-// message is what of a webhook message is printed.
+// webhookMessage holds the printed fields of a webhook payload.
 type message struct {
 	Status   string `json:"status"`
 	Receiver string `json:"receiver"`
@@ -124,7 +122,6 @@ type message struct {
 	} `json:"alerts"`
 }
 
-// maxMessage bounds what is read of a message.
 const maxMessage = 4 << 20
 
 func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -136,7 +133,7 @@ func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.screen.print(m.text(s.now(), r.Header.Get("Idempotency-Key")))
 }
 
-// text is the message for people.
+// format renders m for the terminal.
 func (m *message) text(now time.Time, id string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  NOTIFICATION %s to %s", now.Format(time.TimeOnly), strings.ToUpper(m.Status), m.Receiver)
@@ -157,7 +154,7 @@ func (m *message) text(now time.Time, id string) string {
 	return b.String()
 }
 
-// pairs are the labels in order, the alertname first.
+// formatLabels returns the alertname followed by the other labels, sorted.
 func pairs(labels map[string]string) string {
 	var out []string
 	for name, value := range labels {
@@ -169,10 +166,9 @@ func pairs(labels map[string]string) string {
 	return strings.Join(append([]string{labels["alertname"]}, out...), " ")
 }
 
-// demo is the demonstration's configuration: everything goes to the sink, and
-// the waits are short enough to watch.
+// demoConfig returns a configuration that routes every alert to the sink.
 func demo(sinkURL string) string {
-	return fmt.Sprintf(`# The configuration of the demonstration. All waits are short, to watch.
+	return fmt.Sprintf(`# Demo configuration. The intervals are short so that you can watch them pass.
 route:
   receiver: team
   group_by: [alertname]

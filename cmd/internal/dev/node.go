@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// node is one of the demonstration's, running or not.
+// node is a demo node, which may or may not be running.
 type node struct {
 	name string
-	// web and cluster are host:port of its API and of its port between nodes.
+	// web and cluster are the host:port of its API and its cluster port.
 	web, cluster string
 	data         string
 	peers        []string
 
-	cmd  *exec.Cmd     // nil: it does not run
-	done chan struct{} // closed when the process has ended
+	cmd  *exec.Cmd     // nil until the node is first started
+	done chan struct{} // closed when the process exits
 }
 
 // newNodes names the nodes and picks their ports.
@@ -46,7 +46,7 @@ func newNodes(folder string) ([]*node, error) {
 	return nodes, nil
 }
 
-// freeAddress is the port on loopback if it is free, and any free one otherwise.
+// freeAddress returns a loopback address with the given port, or with any free port if it is taken.
 func freeAddress(port int) (string, error) {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
@@ -85,7 +85,7 @@ func (d *demonstration) startNode(n *node) error {
 	return nil
 }
 
-// awaitReady waits until the node answers that it is a member.
+// awaitReady polls the node's readiness endpoint until it succeeds.
 func (n *node) awaitReady(ctx context.Context) error {
 	for {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.url()+"-/ready", nil)
@@ -101,7 +101,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-n.done:
-			return fmt.Errorf("%s has ended: %s", n.name, n.cmd.ProcessState)
+			return fmt.Errorf("%s exited: %s", n.name, n.cmd.ProcessState)
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready: %w", n.name, ctx.Err())
 		}
@@ -120,16 +120,16 @@ func (n *node) runs() bool {
 	}
 }
 
-// kill ends the process at once, as a power cut does.
+// kill ends the process with SIGKILL, to simulate a crash.
 func (n *node) kill() {
 	_ = n.cmd.Process.Kill()
 	<-n.done
 }
 
-// stopWithin is how long a node has to stop in order.
+// stopTimeout is how long a node may take to shut down gracefully.
 const stopWithin = 10 * time.Second
 
-// stop asks the process to end, and kills it if it does not.
+// stop sends SIGTERM, and kills the process if it has not exited after stopTimeout.
 func (n *node) stop() {
 	if !n.runs() {
 		return

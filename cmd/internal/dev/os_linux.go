@@ -7,14 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childAttr keeps Ctrl-C from the nodes, which are stopped in order, and has the kernel end
-// them if this process is killed.
+// childAttr puts a node in its own process group, so that Ctrl-C reaches only the demo, and has the
+// kernel terminate the node if the demo is killed.
 func childAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }
 
-// singleKeys has a terminal give each key as it is pressed, and returns what undoes it. Where f is
-// no terminal it does nothing.
+// disableLineBuffering makes a terminal deliver keys immediately and without echo. It does nothing
+// if f is not a terminal.
 func singleKeys(f *os.File) (undo func()) {
 	before, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	if err != nil {

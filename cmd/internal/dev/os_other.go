@@ -9,5 +9,5 @@ import (
 
 func childAttr() *syscall.SysProcAttr { return nil }
 
-// singleKeys does nothing here: keys count once Enter is pressed.
-func singleKeys(*os.File) func() { return func() {} }
+// disableLineBuffering does nothing on this system, so keys take effect after Enter.
+func disableLineBuffering(*os.File) func() { return func() {} }

@@ -24,11 +24,11 @@ func TestSinkPrintsWhatItGets(t *testing.T) {
           resolved Slow
 `
 	if w.Code != http.StatusOK || out.String() != want {
-		t.Errorf("answered %d and printed\n%s, want\n%s", w.Code, out.String(), want)
+		t.Errorf("got status %d and printed\n%s, want\n%s", w.Code, out.String(), want)
 	}
 	w = httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader("nonsense")))
 	if w.Code != http.StatusBadRequest {
-		t.Errorf("nonsense was answered with %d", w.Code)
+		t.Errorf("invalid JSON: got status %d", w.Code)
 	}
 }

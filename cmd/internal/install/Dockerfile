@@ -1,12 +1,12 @@
-# Made after `make build`, from the top folder of the source:
+# Run `make build` first. Then, from the repository root:
 #
 #   docker build -f cmd/internal/install/Dockerfile -t tocsin .
 #   docker run -d --name node1 --network host -v tocsin:/var/lib/tocsin \
 #     -v ./alertmanager.yml:/etc/tocsin/alertmanager.yml:ro tocsin
 #
-# Flags come after the image's name, together with those of CMD.
+# Arguments after the image name replace CMD, so repeat its flags.
 
-# What a program without a system around it lacks: certificates to trust.
+# This stage provides the CA certificates and directories that scratch lacks.
 FROM debian:stable-slim AS system
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates \

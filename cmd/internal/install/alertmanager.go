@@ -18,55 +18,52 @@ import (
 	"time"
 )
 
-// Alertmanager are what is known of an Alertmanager. What is missing is left out of the
-// judgement, and said.
+// Alertmanager holds the facts gathered about an Alertmanager. Check skips the checks for facts
+// that are missing.
 type Alertmanager struct {
-	// Version is the Alertmanager's; empty if none was asked.
+	// Version is empty if no running Alertmanager was queried.
 	Version string
-	// Debian: it was built by Debian, with paths of its own.
+	// Debian is set for Debian's build, which has different default paths.
 	Debian bool
-	// Args are its flags, ArgsFrom where they were read; empty: they are not
-	// known.
-	Args     []string
+	// Args holds its flags.
+	Args []string
+	// ArgsFrom describes where Args came from. It is empty if the flags are unknown.
 	ArgsFrom string
-	// Config is its configuration file, or what the API shows of it, and then
-	// Masked. ConfigFile is the file's name; empty for the API's.
+	// Config is the content of ConfigFile or, without one, the configuration shown by the API.
 	Config     []byte
 	ConfigFile string
-	Masked     bool
-	// Hash is alertmanager_config_hash; 0 if it is not known.
+	// Masked is set if Config came from the API, which masks secrets.
+	Masked bool
+	// Hash is the value of alertmanager_config_hash, or 0 if it is unknown.
 	Hash float64
-	// Members counts the instances of its cluster, itself included; 0: not
-	// known, or it has none.
+	// Members is the size of its cluster, or 0 if that is unknown or clustering is off.
 	Members int
-	// Silences counts those that are active or pending.
+	// Silences counts the active and pending silences.
 	Silences int
-	// Missing are what could not be read, and why.
+	// Missing has a message for each fact that could not be read.
 	Missing []string
 }
 
-// AlertmanagerSource says where to look.
+// Source specifies where to find an Alertmanager.
 type AlertmanagerSource struct {
-	// URL is the Alertmanager's, with its route prefix; nil: none is asked.
+	// URL is its base URL, including any route prefix. If it is nil, no request is made.
 	URL *url.URL
-	// Transport is for its API.
+	// Transport defaults to http.DefaultTransport.
 	Transport http.RoundTripper
-	// Flags is its command line, where it is known already.
+	// Flags is its command line. If it is empty, the flags are detected.
 	Flags string
-	// ConfigFile is its configuration file, if it is at hand.
+	// ConfigFile is the path of its configuration file. It is optional.
 	ConfigFile string
-	// Proc is where processes are looked for: "/proc".
+	// Proc is the mount point of procfs, normally "/proc".
 	Proc string
 }
 
-// maxAnswer bounds what is read of one answer.
 const maxAnswer = 64 << 20
 
-// ErrNotAlertmanager says that something else answers.
-var ErrNotAlertmanager = errors.New("that is no Alertmanager")
+var ErrNotAlertmanager = errors.New("not an Alertmanager")
 
-// InspectAlertmanager reads what can be read. Error: the Alertmanager does not answer, or the
-// file cannot be read.
+// Inspect gathers facts about an Alertmanager. It fails if the status endpoint or the configuration
+// file cannot be read, or if s.Flags is malformed. Other failures go into Missing.
 func InspectAlertmanager(ctx context.Context, s AlertmanagerSource) (Alertmanager, error) {
 	var f Alertmanager
 	if s.URL != nil {
@@ -80,7 +77,7 @@ func InspectAlertmanager(ctx context.Context, s AlertmanagerSource) (Alertmanage
 	return f, f.config(s)
 }
 
-// ask reads the API and the metrics.
+// readAPI reads the status, silences and metrics endpoints.
 func (f *Alertmanager) ask(ctx context.Context, s AlertmanagerSource) error {
 	var status struct {
 		Cluster struct {
@@ -120,8 +117,7 @@ func (f *Alertmanager) miss(what string, err error) {
 	f.Missing = append(f.Missing, fmt.Sprintf("%s could not be read: %v", what, err))
 }
 
-// flags finds the command line: as it was given, as the Alertmanager reports it, or
-// as the kernel does.
+// readFlags takes the command line from s.Flags, the pprof endpoint or procfs, in that order.
 func (f *Alertmanager) flags(ctx context.Context, s AlertmanagerSource) error {
 	if s.Flags != "" {
 		args, err := SplitFlags(s.Flags)
@@ -138,16 +134,16 @@ func (f *Alertmanager) flags(ctx context.Context, s AlertmanagerSource) error {
 	}
 	if ip := net.ParseIP(s.URL.Hostname()); s.URL.Hostname() == "localhost" || ip != nil && ip.IsLoopback() {
 		if args, ok := running(s.Proc); ok {
-			f.Args, f.ArgsFrom = args, "the list of processes"
+			f.Args, f.ArgsFrom = args, "the process list"
 			return nil
 		}
 	}
-	f.Missing = append(f.Missing, "its flags could not be found out: give them with --flags")
+	f.Missing = append(f.Missing, "its flags could not be detected: pass them with --flags")
 	return nil
 }
 
-// running are the flags of the one Alertmanager that runs on this machine; false
-// if there are none or several.
+// findProcessArgs returns the flags of the local Alertmanager process. It returns false unless
+// there is exactly one.
 func running(proc string) ([]string, bool) {
 	files, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "cmdline"))
 	if err != nil {
@@ -170,15 +166,15 @@ func running(proc string) ([]string, bool) {
 	return found[0], true
 }
 
-// config reads the file, which says more than the API: its secrets, its
-// templates, and the names of its keys.
+// readConfigFile replaces the API's view of the configuration with the file, which also has the
+// secrets and the original keys, and locates the templates.
 func (f *Alertmanager) config(s AlertmanagerSource) error {
 	if s.ConfigFile == "" {
 		return nil
 	}
 	text, err := os.ReadFile(s.ConfigFile)
 	if err != nil {
-		return fmt.Errorf("read the Alertmanager's configuration: %w", err)
+		return fmt.Errorf("read Alertmanager's configuration: %w", err)
 	}
 	f.Config, f.ConfigFile, f.Masked = text, s.ConfigFile, false
 	return nil
@@ -207,22 +203,22 @@ func (s *AlertmanagerSource) get(ctx context.Context, path ...string) ([]byte, e
 	if err != nil {
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
-			err = wrapped.Err // without the address, which may hold a password
+			err = wrapped.Err // drop the URL, which may contain a password
 		}
-		return nil, fmt.Errorf("ask %s: %w", at.Redacted(), err)
+		return nil, fmt.Errorf("get %s: %w", at.Redacted(), err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("ask %s: it answers %s", at.Redacted(), resp.Status)
+		return nil, fmt.Errorf("get %s: unexpected status %s", at.Redacted(), resp.Status)
 	}
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", at.Redacted(), err)
+		return nil, fmt.Errorf("get %s: %w", at.Redacted(), err)
 	}
 	return text, nil
 }
 
-// metric is the value of a metric without labels; 0 if it is not there.
+// metricValue returns the value of an unlabeled metric in text, or 0 if it is absent.
 func metric(text []byte, name string) float64 {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	lines.Buffer(nil, 1<<20)
@@ -237,12 +233,10 @@ func metric(text []byte, name string) float64 {
 	return 0
 }
 
-// ErrQuote says that a command line ends inside of quotes.
-var ErrQuote = errors.New("the flags end inside of quotes")
+var ErrQuote = errors.New("unterminated quote in flags")
 
-// SplitFlags divides a command line as a shell does: at blanks, but for those in
-// quotes or behind a backslash. A backslash at the end of a line joins it with
-// the next, as in unit files.
+// splitCommandLine splits line into words, honoring quotes and backslashes as a shell does. A
+// backslash before a newline continues the line, as in unit files.
 func SplitFlags(line string) ([]string, error) {
 	var out []string
 	var word strings.Builder
@@ -282,7 +276,7 @@ func SplitFlags(line string) ([]string, error) {
 	return out, nil
 }
 
-// dropProgram drops what stands before the first flag: the program, an ExecStart=.
+// dropProgram removes everything before the first flag, such as "ExecStart=/usr/bin/alertmanager".
 func dropProgram(args []string) []string {
 	for i, a := range args {
 		if strings.HasPrefix(a, "-") {

@@ -21,47 +21,47 @@ import (
 	"time"
 )
 
-// resolveTime bounds looking up the peers' names, all together.
+// resolveTimeout limits the total time spent resolving peer names.
 const resolveTime = 5 * time.Second
 
-// Firewall is the program that decides what comes in.
+// Firewall identifies a firewall manager.
 type Firewall string
 
-// The firewalls that are known.
+// Supported firewall managers.
 const (
 	NoFirewall Firewall = ""
 	UFW        Firewall = "ufw"
 	Firewalld  Firewall = "firewalld"
 )
 
-// Facts are what a machine is like before anything is done.
+// Facts describes a machine before any step has run.
 type Facts struct {
 	Layout Layout
-	// Env is the text of the file of flags; ours if there is none.
+	// Env is the content of EnvFile, or the default content if the file does not exist.
 	Env string
-	// Mute: the first configuration is ours, which notifies no one.
+	// DefaultConfig is set if ConfigFile is missing or is the default, which notifies no one.
 	Mute bool
-	// Data: the data folder holds a node's data. What an Alertmanager left is for the first start.
+	// HasData is set if DataDir holds a node's data. Files left by Alertmanager do not count.
 	Data bool
-	// Live: systemd runs here, so the service can be started.
+	// HasSystemd is set if systemd is running, so the service can be started.
 	Live     bool
 	Firewall Firewall
-	// Addresses are this machine's; Resolved are those of the peers by their
-	// host. A name that is not known is missing.
+	// Addresses holds the machine's own IP addresses.
 	Addresses []netip.Addr
-	Resolved  map[string][]netip.Addr
+	// Resolved maps peer host names to their addresses. It omits names that did not resolve.
+	Resolved map[string][]netip.Addr
 }
 
-// Look finds the facts. Program is the path of the running binary.
+// Inspect gathers the facts about m. executable is the path of the running binary.
 func Look(ctx context.Context, m *Machine, o *Options, program string) (Facts, error) {
 	f := Facts{Layout: Local(), Env: envText}
 	if _, err := os.Stat(m.at("/etc/passwd")); m.Root != "" && errors.Is(err, fs.ErrNotExist) {
-		return f, fmt.Errorf("--root: %s holds no system, there is no /etc/passwd in it: give the folder of an image that a system is unpacked in", m.Root)
+		return f, fmt.Errorf("--root: %s has no /etc/passwd\nHint: pass the root directory of an unpacked system image", m.Root)
 	}
 	if _, err := os.Stat(m.at(Packaged().UnitPath())); err == nil {
 		f.Layout = Packaged()
 		if program != m.at(f.Layout.Binary) {
-			return f, errors.New("Tocsin is installed as a package here: upgrade that, and use its " + f.Layout.Binary)
+			return f, errors.New("a Tocsin package is installed on this machine\nHint: upgrade the package, and use " + f.Layout.Binary)
 		}
 	}
 	text, err := os.ReadFile(m.at(EnvFile))
@@ -82,7 +82,7 @@ func Look(ctx context.Context, m *Machine, o *Options, program string) (Facts, e
 	}
 	f.Data = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "silences" && e.Name() != "nflog" })
 	if m.Root != "" {
-		return f, nil // the rest is this machine's
+		return f, nil // the remaining facts would describe the host, not the image
 	}
 	_, err = os.Stat("/run/systemd/system")
 	f.Live = err == nil
@@ -105,7 +105,7 @@ func findFirewall(ctx context.Context, m *Machine) Firewall {
 func ownAddresses() []netip.Addr {
 	interfaces, err := net.InterfaceAddrs()
 	if err != nil {
-		return nil // then --advertise has to be given
+		return nil // no peer will be recognized as this machine
 	}
 	var out []netip.Addr
 	for _, a := range interfaces {
@@ -116,7 +116,7 @@ func ownAddresses() []netip.Addr {
 	return out
 }
 
-// hosts are the hosts of addresses that Check has seen.
+// hostsOf returns the host part of each host:port address.
 func hosts(addresses []string) []string {
 	var out []string
 	for _, a := range addresses {
@@ -137,7 +137,7 @@ func resolve(ctx context.Context, names []string) map[string][]netip.Addr {
 		}
 		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 		if err != nil {
-			continue // said by whoever needs it
+			continue // the plan reports unresolved names
 		}
 		for _, ip := range ips {
 			out[name] = append(out[name], ip.Unmap())
@@ -146,27 +146,27 @@ func resolve(ctx context.Context, names []string) map[string][]netip.Addr {
 	return out
 }
 
-// Machine is what is installed on: this one, or a folder that is a machine's
-// root. Not safe for concurrent use.
+// Machine is the target of an installation: this machine, or the root directory of an image. It is
+// not safe for concurrent use.
 type Machine struct {
-	// Root is empty for this machine.
+	// Root is the image's root directory, or empty for this machine.
 	Root string
-	// Exec runs a program and gives its output; nil: really. Tests replace it.
+	// Exec, if not nil, replaces the execution of external commands. Tests use it.
 	Exec func(ctx context.Context, name string, args ...string) (string, error)
 
-	// changed are the paths that this run has written, or would write.
+	// changed holds the paths that this run has written or, in a dry run, would write.
 	changed map[string]bool
-	// after is run when all was taken back.
+	// afterRollback holds functions to call once all steps have been rolled back.
 	after []func(context.Context) error
 }
 
-// errNoAccount says that a user or group is not there (yet).
-var errNoAccount = errors.New("there is no such account")
+// errNoAccount means that a user or group does not exist.
+var errNoAccount = errors.New("no such user or group")
 
-// at is a path of the machine as this process sees it.
+// hostPath converts a path on the machine to a path for this process.
 func (m *Machine) at(path string) string { return filepath.Join(m.Root, path) }
 
-// owns reports whether files can be given to others here.
+// canChown reports whether this process may change the owner of files.
 func (m *Machine) owns() bool { return os.Geteuid() == 0 }
 
 func (m *Machine) touch(path string) {
@@ -176,7 +176,7 @@ func (m *Machine) touch(path string) {
 	m.changed[path] = true
 }
 
-// run runs a program; the error has its output.
+// run runs a command and returns its combined output, which an error also includes.
 func (m *Machine) run(ctx context.Context, name string, args ...string) (string, error) {
 	if m.Exec != nil {
 		return m.Exec(ctx, name, args...)
@@ -190,14 +190,14 @@ func (m *Machine) run(ctx context.Context, name string, args ...string) (string,
 	return string(out), err
 }
 
-// has reports whether a program is there.
+// hasCommand reports whether name is in PATH.
 func (m *Machine) has(ctx context.Context, name string) bool {
 	_, err := m.run(ctx, "sh", "-c", "command -v "+name)
 	return err == nil
 }
 
-// ids are the numbers of a user and a group; empty names are root. Error:
-// errNoAccount.
+// lookupIDs returns the IDs of a user and a group, where an empty name means root. The error wraps
+// errNoAccount if either does not exist.
 func (m *Machine) ids(owner, group string) (uid, gid int, err error) {
 	if uid, err = m.lookUp("/etc/passwd", owner); err != nil {
 		return 0, 0, err
@@ -206,7 +206,7 @@ func (m *Machine) ids(owner, group string) (uid, gid int, err error) {
 	return uid, gid, err
 }
 
-// lookUp finds the number that /etc/passwd or /etc/group has for a name.
+// lookupID returns the ID of name in file, which is /etc/passwd or /etc/group.
 func (m *Machine) lookUp(file, name string) (int, error) {
 	if name == "" {
 		return 0, nil
@@ -223,9 +223,9 @@ func (m *Machine) lookUp(file, name string) (int, error) {
 	return 0, fmt.Errorf("%w: %s in %s", errNoAccount, name, file)
 }
 
-// The names on every machine, whoever installed it.
+// Names and paths that are the same in every layout.
 const (
-	// Account is the user and the group that a node runs as.
+	// Account is the name of the user and group that the service runs as.
 	Account    = "tocsin"
 	Unit       = "tocsin.service"
 	ConfigDir  = "/etc/tocsin"
@@ -235,7 +235,7 @@ const (
 	TokenFile  = ConfigDir + "/join-token"
 )
 
-// The files that are the same everywhere, but for the path of the binary.
+// Contents of the installed files. In unitText, @BINARY@ stands for the binary's path.
 var (
 	//go:embed payload/tocsin.service
 	unitText string
@@ -247,18 +247,17 @@ var (
 	configText string
 )
 
-// Layout is where the files go that are the program's.
+// Layout specifies where the binary and its supporting files are installed.
 type Layout struct {
 	Binary   string
 	unitDir  string
-	share    string // the rest is below it
+	share    string // prefix for man pages and shell completion
 	sysusers string
-	// Packaged: the files belong to a package; `tocsin install` leaves them to
-	// it.
+	// Packaged is set if a package owns the files, so that install and uninstall skip them.
 	Packaged bool
 }
 
-// Local is the layout of what an administrator installs.
+// LocalLayout returns the layout of a manual installation, under /usr/local.
 func Local() Layout {
 	return Layout{
 		Binary:   "/usr/local/bin/tocsin",
@@ -268,7 +267,7 @@ func Local() Layout {
 	}
 }
 
-// Packaged is the layout of the packages for Debian and RHEL.
+// PackageLayout returns the layout of the Debian and RHEL packages.
 func Packaged() Layout {
 	return Layout{
 		Binary:   "/usr/bin/tocsin",
@@ -279,21 +278,21 @@ func Packaged() Layout {
 	}
 }
 
-// UnitPath is the unit file.
+// UnitPath returns the path of the systemd unit file.
 func (l Layout) UnitPath() string { return path.Join(l.unitDir, Unit) }
 
-// SysusersPath is the description of the account.
+// SysusersPath returns the path of the sysusers.d file that declares the account.
 func (l Layout) SysusersPath() string { return path.Join(l.sysusers, "tocsin.conf") }
 
-// Doc is a page or script that the command line writes about itself.
+// Doc is a man page or a shell completion script.
 type Doc struct {
 	Kind DocKind
-	// Name is the file's name without folder.
+	// Name is the file's base name.
 	Name string
 	Text []byte
 }
 
-// DocKind says where a Doc goes.
+// DocKind determines the directory of a Doc.
 type DocKind string
 
 // The kinds of Doc.
@@ -313,38 +312,40 @@ func (l Layout) docDir(k DocKind) string {
 	}[k])
 }
 
-// File is a file or a folder as it has to be on the machine.
+// File describes the desired state of a file or directory.
 type File struct {
 	Path string
-	// What it is, for people: "unit file".
+	// Description names the file in output, such as "unit file".
 	What string
-	// Mode has fs.ModeDir for a folder.
+	// Mode includes fs.ModeDir for a directory.
 	Mode fs.FileMode
-	// Owner and Group are names; empty is root.
+	// Owner and Group are names. Empty means root.
 	Owner, Group string
 	Text         []byte
-	// doc: it is one of the pages and scripts about the command line.
+	// doc is set for man pages and completion scripts.
 	doc bool
-	// Theirs: it is the operator's or the node's once it is there. It is not
-	// written again, and stays after an uninstall.
+	// Preserve is set if the file belongs to the operator or the node once it exists. It is never
+	// overwritten, and survives an uninstall.
 	Theirs bool
 }
 
-// IsDir reports whether it is a folder.
+// IsDir reports whether f is a directory.
 func (f File) IsDir() bool { return f.Mode.IsDir() }
 
-// Files are all files and folders of an installation, folders before what is in
-// them. Binary is the program's content. There is no tocsin.yml: an empty one would remove the
-// cluster's at the next `config apply` on this machine.
+// Files returns all files and directories of an installation, each directory before its contents.
+// binary is the content of the executable.
+//
+// The list has no tocsin.yml, because an empty one would remove the cluster's tocsin.yml at the
+// next `config apply` on this machine.
 func Files(l Layout, binary []byte, docs []Doc) []File {
 	files := []File{
-		{Path: ConfigDir, What: "configuration folder", Mode: fs.ModeDir | 0o750, Group: Account, Theirs: true},
-		{Path: DataDir, What: "data folder", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account, Theirs: true},
-		{Path: ConfigFile, What: "first configuration", Mode: 0o640, Group: Account, Text: []byte(configText), Theirs: true},
+		{Path: ConfigDir, What: "configuration directory", Mode: fs.ModeDir | 0o750, Group: Account, Theirs: true},
+		{Path: DataDir, What: "data directory", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account, Theirs: true},
+		{Path: ConfigFile, What: "initial configuration", Mode: 0o640, Group: Account, Text: []byte(configText), Theirs: true},
 		{Path: EnvFile, What: "flags", Mode: 0o640, Group: Account, Text: []byte(envText), Theirs: true},
-		{Path: l.Binary, What: "program", Mode: 0o755, Text: binary},
+		{Path: l.Binary, What: "binary", Mode: 0o755, Text: binary},
 		{Path: l.UnitPath(), What: "unit file", Mode: 0o644, Text: []byte(strings.ReplaceAll(unitText, "@BINARY@", l.Binary))},
-		{Path: l.SysusersPath(), What: "account's description", Mode: 0o644, Text: []byte(sysusersText)},
+		{Path: l.SysusersPath(), What: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
 	}
 	for _, d := range docs {
 		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), What: string(d.Kind), Mode: 0o644, Text: d.Text, doc: true})
@@ -354,5 +355,5 @@ func Files(l Layout, binary []byte, docs []Doc) []File {
 	return files
 }
 
-// Sysusers describes the account to systemd-sysusers.
+// Sysusers returns the sysusers.d declaration of the account.
 func Sysusers() string { return sysusersText }

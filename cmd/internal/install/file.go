@@ -2,6 +2,7 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,18 +16,11 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// fileStep brings a file or folder about.
+// fileStep creates or updates a file or directory.
 type fileStep struct{ File }
 
 func (s fileStep) String() string {
-	owner, group := s.Owner, s.Group
-	if owner == "" {
-		owner = "root"
-	}
-	if group == "" {
-		group = "root"
-	}
-	return fmt.Sprintf("%s %s (%04o %s:%s)", s.What, s.Path, s.Mode.Perm(), owner, group)
+	return fmt.Sprintf("create %s %s (%04o %s:%s)", s.What, s.Path, s.Mode.Perm(), cmp.Or(s.Owner, "root"), cmp.Or(s.Group, "root"))
 }
 
 // Done implements Step.
@@ -38,7 +32,7 @@ func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
 	case err != nil:
 		return false, err
 	case info.IsDir() != s.IsDir() || !info.IsDir() && !info.Mode().IsRegular():
-		return false, fmt.Errorf("%s is there, and is no %s", s.Path, kindOf(s.Mode))
+		return false, fmt.Errorf("%s exists but is not a %s", s.Path, kindOf(s.Mode))
 	case s.Theirs && !s.IsDir():
 		return true, nil
 	case info.Mode().Perm() != s.Mode.Perm() || !s.ownedIn(m, info):
@@ -52,7 +46,7 @@ func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
 
 func kindOf(m fs.FileMode) string {
 	if m.IsDir() {
-		return "folder"
+		return "directory"
 	}
 	return "regular file"
 }
@@ -105,7 +99,7 @@ func (s fileStep) write(m *Machine, path string, before *remembered) error {
 	return os.Chmod(path, s.Mode.Perm())
 }
 
-// makeFolders makes the folders above a file, and gives those that it made.
+// makeDirs creates dir and its parents, and returns those that it created, innermost first.
 func makeFolders(dir string) (made []string, err error) {
 	for missing := dir; ; missing = filepath.Dir(missing) {
 		if _, err := os.Stat(missing); err == nil {
@@ -121,7 +115,7 @@ func makeFolders(dir string) (made []string, err error) {
 	if err = os.MkdirAll(dir, 0o755); err != nil {
 		return made, err
 	}
-	for _, d := range made { // the umask may be a strict one
+	for _, d := range made { // override a restrictive umask
 		err = errors.Join(err, os.Chmod(d, 0o755))
 	}
 	return made, err
@@ -137,9 +131,9 @@ func removeFolders(innermostFirst []string) error {
 	return errors.Join(errs...)
 }
 
-// remembered is what was at a path before.
+// savedFile is the previous state of a path, kept for rollback.
 type remembered struct {
-	info fs.FileInfo // nil: nothing
+	info fs.FileInfo // nil if the path did not exist
 	text []byte
 }
 
@@ -182,7 +176,7 @@ func (r *remembered) restore(path string) error {
 	return os.Chmod(path, r.info.Mode().Perm())
 }
 
-// bundle is several steps that are one to people.
+// stepGroup runs several steps and reports them as one.
 type bundle struct {
 	text  string
 	steps []Step
@@ -222,12 +216,12 @@ func (b bundle) Do(ctx context.Context, m *Machine) (func(context.Context) error
 	return undo, nil
 }
 
-// clusterVariable is the line of the file of flags that `tocsin install` writes.
+// clusterVariable is the variable in EnvFile that `tocsin install` manages.
 const clusterVariable = "TOCSIN_CLUSTER"
 
 var clusterLine = regexp.MustCompile(`(?m)^` + clusterVariable + `=.*$`)
 
-// setCluster replaces the line of flags that is ours, and nothing else.
+// setClusterFlags returns env with clusterVariable set to flags. Other lines are unchanged.
 func setCluster(env string, flags []string) string {
 	line := fmt.Sprintf("%s=%q", clusterVariable, strings.Join(flags, " "))
 	if !clusterLine.MatchString(env) {
@@ -239,21 +233,21 @@ func setCluster(env string, flags []string) string {
 	replaced := false
 	return clusterLine.ReplaceAllStringFunc(env, func(string) string {
 		if replaced {
-			return "# removed: " + clusterVariable + " was given twice"
+			return "# removed: " + clusterVariable + " was set twice"
 		}
 		replaced = true
 		return line
 	})
 }
 
-// clusterFlags are the flags on the line that is ours.
+// clusterFlags returns the flags in env's clusterVariable.
 func clusterFlags(env string) []string {
 	line := clusterLine.FindString(env)
 	_, value, _ := strings.Cut(line, "=")
 	return strings.Fields(strings.Trim(strings.TrimSpace(value), `"'`))
 }
 
-// peersOf are the peers that flags name.
+// peersOf returns the values of the --cluster.peer flags.
 func peersOf(flags []string) []string {
 	var peers []string
 	for _, f := range flags {

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// rule lets packets to a port in.
+// rule allows incoming traffic to a port.
 type rule struct {
 	port     string
 	protocol string
-	// from is the only source; the zero value is any.
+	// from is the allowed source. The zero value allows any source.
 	from netip.Addr
 }
 
-// rules let everybody speak to the API, and the other nodes to this one.
+// rulesFor returns rules that open the API port to everyone and the cluster port to peers.
 func rules(others []netip.Addr) []rule {
 	out := []rule{{port: "9093", protocol: "tcp"}}
 	for _, ip := range others {
@@ -26,14 +26,16 @@ func rules(others []netip.Addr) []rule {
 	return out
 }
 
-// firewallStep brings rules of a firewall about.
+// firewallStep adds firewall rules.
 type firewallStep struct {
 	firewall Firewall
 	others   []netip.Addr
 }
 
-func (s firewallStep) String() string {
-	text := string(s.firewall) + " lets in 9093/tcp"
+func (s firewallStep) String() string { return "add " + s.describeRules() }
+
+func (s firewallStep) describeRules() string {
+	text := string(s.firewall) + " rules for 9093/tcp"
 	for i, ip := range s.others {
 		text += []string{", and 9094/tcp, 9094/udp from ", ", "}[min(i, 1)] + ip.String()
 	}
@@ -55,7 +57,7 @@ func (s firewallStep) Do(ctx context.Context, m *Machine) (func(context.Context)
 	return func(ctx context.Context) error { return s.change(ctx, m, missing, false) }, s.change(ctx, m, missing, true)
 }
 
-// find gives the rules that are there, or those that are missing.
+// findRules returns the step's rules that are present or, if present is false, missing.
 func (s firewallStep) find(ctx context.Context, m *Machine, there bool) ([]rule, error) {
 	var known []string
 	var word func(rule) string
@@ -91,7 +93,7 @@ func (s firewallStep) find(ctx context.Context, m *Machine, there bool) ([]rule,
 	return out, nil
 }
 
-// change adds rules, or removes them.
+// changeRules adds or removes rules.
 func (s firewallStep) change(ctx context.Context, m *Machine, rules []rule, add bool) error {
 	if s.firewall == UFW {
 		for _, r := range rules {
@@ -113,13 +115,13 @@ func (s firewallStep) change(ctx context.Context, m *Machine, rules []rule, add 
 	for _, r := range rules {
 		args = append(args, verb+r.firewalld())
 	}
-	// What is kept, and what is in force.
+	// firewalld keeps the permanent and the runtime configuration separately.
 	_, kept := m.run(ctx, "firewall-cmd", append([]string{"--permanent"}, args...)...)
 	_, now := m.run(ctx, "firewall-cmd", args...)
 	return errors.Join(kept, now)
 }
 
-// ufw are the words of the rule for ufw; it lists them so, too.
+// ufw returns the rule as ufw arguments, in the form that `ufw show added` prints.
 func (r rule) ufw() []string {
 	if !r.from.IsValid() {
 		return []string{"allow", r.port + "/" + r.protocol}
@@ -127,8 +129,8 @@ func (r rule) ufw() []string {
 	return []string{"allow", "from", r.from.String(), "to", "any", "port", r.port, "proto", r.protocol}
 }
 
-// firewalld is the rule in firewalld's rich language; it lists it so, too. One
-// command takes several rules only if they are of one kind.
+// firewalld returns the rule as a rich rule, in the form that firewall-cmd lists. Plain ports use
+// rich rules too, because one firewall-cmd call cannot mix kinds of rules.
 func (r rule) firewalld() string {
 	if !r.from.IsValid() {
 		return fmt.Sprintf("rule port port=%q protocol=%q accept", r.port, r.protocol)
@@ -140,10 +142,10 @@ func (r rule) firewalld() string {
 	return fmt.Sprintf("rule family=%q source address=%q port port=%q protocol=%q accept", family, r.from, r.port, r.protocol)
 }
 
-// noFirewallStep takes the rules away.
+// removeFirewallStep removes the rules of a firewallStep.
 type noFirewallStep struct{ of firewallStep }
 
-func (s noFirewallStep) String() string { return "no longer: " + s.of.String() }
+func (s noFirewallStep) String() string { return "remove " + s.of.describeRules() }
 
 // Done implements Step.
 func (s noFirewallStep) Done(ctx context.Context, m *Machine) (bool, error) {

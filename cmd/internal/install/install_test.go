@@ -66,7 +66,7 @@ func TestDryRunChangesNothing(t *testing.T) {
 	}
 }
 
-// TestEveryFailureIsTakenBack lets each program that is run fail in turn.
+// TestFailedStepRollsBack makes each external command fail in turn.
 func TestEveryFailureIsTakenBack(t *testing.T) {
 	live := func(f *install.Facts) { f.Live, f.Firewall = true, install.UFW }
 	for _, fails := range []string{
@@ -88,7 +88,7 @@ func TestEveryFailureIsTakenBack(t *testing.T) {
 			}
 			for _, c := range r.called {
 				if rule, added := strings.CutPrefix(c, "ufw allow"); added && !slices.Contains(r.called, "ufw delete allow"+strings.TrimSuffix(rule, " comment tocsin")) {
-					t.Errorf("still there: %s", c)
+					t.Errorf("rule was not removed: %s", c)
 				}
 			}
 		})
@@ -97,15 +97,14 @@ func TestEveryFailureIsTakenBack(t *testing.T) {
 
 func keys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
-// TestServiceRunsAgainAfterAFailure: with the files of before.
 func TestServiceRunsAgainAfterAFailure(t *testing.T) {
 	r := newRoot(t)
 	r.says["systemctl show -p ActiveState,ExecMainStartTimestampMonotonic tocsin.service"] = "ActiveState=active\nExecMainStartTimestampMonotonic=1\n"
-	r.write("/usr/local/bin/tocsin", "the program of before")
+	r.write("/usr/local/bin/tocsin", "previous binary")
 	r.fails = "systemctl restart"
 	var o outcomes
 	err := install.Run(t.Context(), &r.Machine, plan(t, r, threeNodes, func(f *install.Facts) { f.Live = true }).Steps, o.report)
-	if err == nil || r.read("/usr/local/bin/tocsin") != "the program of before" {
+	if err == nil || r.read("/usr/local/bin/tocsin") != "previous binary" {
 		t.Fatalf("%v, program %q", err, r.read("/usr/local/bin/tocsin"))
 	}
 	if n := len(r.called); !slices.Equal(r.called[n-2:], []string{"systemctl daemon-reload", "systemctl restart tocsin.service"}) {
@@ -113,8 +112,6 @@ func TestServiceRunsAgainAfterAFailure(t *testing.T) {
 	}
 }
 
-// TestTheirsStays: what people wrote is not overwritten, also not where it is
-// strange.
 func TestTheirsStays(t *testing.T) {
 	r := newRoot(t)
 	r.write(install.ConfigFile, "mine\n")
@@ -140,18 +137,18 @@ func TestTheDefaultConfigurationIsSaidToTellNobody(t *testing.T) {
 	}
 	r.write(install.DataDir+"/nflog", "an Alertmanager's")
 	if !said() {
-		t.Error("nothing is said where there is no configuration")
+		t.Error("no warning without a configuration")
 	}
 	var o outcomes
 	if err := install.Run(t.Context(), &r.Machine, plan(t, r, threeNodes, nil).Steps, o.report); err != nil {
 		t.Fatal(err)
 	}
 	if !said() {
-		t.Error("nothing is said of our own configuration")
+		t.Error("no warning for the default configuration")
 	}
 	r.write(install.ConfigFile, "theirs\n")
 	if said() {
-		t.Error("somebody's own configuration is said to tell nobody")
+		t.Error("unexpected warning for a custom configuration")
 	}
 }
 
@@ -191,7 +188,7 @@ func TestJoinTokenGoesAlong(t *testing.T) {
 	p := plan(t, r, o, nil)
 	for _, s := range p.Steps {
 		if strings.Contains(s.String(), "secret") {
-			t.Errorf("a step tells the token: %s", s)
+			t.Errorf("a step reveals the token: %s", s)
 		}
 	}
 	var out outcomes
@@ -225,11 +222,11 @@ func TestOptionsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-// TestRootWithoutASystem: a folder that was mistyped is not filled.
+// A mistyped --root must not be populated.
 func TestRootWithoutASystem(t *testing.T) {
 	m := &install.Machine{Root: t.TempDir()}
 	_, err := install.Look(t.Context(), m, &install.Options{}, "/usr/bin/tocsin")
-	if err == nil || !strings.Contains(err.Error(), "holds no system") || !strings.Contains(err.Error(), m.Root) {
-		t.Errorf("an empty folder: %v", err)
+	if err == nil || !strings.Contains(err.Error(), "has no /etc/passwd") || !strings.Contains(err.Error(), m.Root) {
+		t.Errorf("empty directory: %v", err)
 	}
 }

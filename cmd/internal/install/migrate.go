@@ -20,54 +20,53 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Level says what a finding asks of the operator.
+// Level is the severity of a finding.
 type Level int
 
-// The levels, the most pressing last.
+// Levels, in increasing severity.
 const (
-	// Same: as it was.
+	// Same means that Tocsin behaves like Alertmanager.
 	Same Level = iota
-	// Changes: it will be different; nothing has to be done.
+	// Changes means that Tocsin behaves differently, but no action is needed.
 	Changes
-	// Todo: something has to be done or looked at before.
+	// Todo means that the operator must act before migrating.
 	Todo
-	// Stop: Tocsin would not start, or not reach somebody.
+	// Blocker means that Tocsin would fail to start or to notify.
 	Stop
 )
 
-// String is a word for tables.
+// String returns the level's name.
 func (l Level) String() string {
-	return [...]string{"same", "changes", "to do", "in the way"}[l]
+	return [...]string{"same", "changes", "to do", "blocker"}[l]
 }
 
-// MarshalText writes the word.
+// MarshalText implements encoding.TextMarshaler.
 func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
-// Finding is one thing to know.
+// Finding is one result of Check.
 type Finding struct {
 	Level Level `json:"level"`
-	// About is a word: flags, config, cluster, silences, ports …
-	About string `json:"about"`
+	// Topic is a short category, such as flags, config or cluster.
+	About string `json:"topic"`
 	Text  string `json:"text"`
-	// Do is the next step; empty if there is none.
-	Do string `json:"do,omitempty"`
+	// Fix is the suggested action, if any.
+	Do string `json:"fix,omitempty"`
 }
 
-// findings collects findings.
 type findings []Finding
 
 func (r *findings) say(l Level, about, do, format string, args ...any) {
 	*r = append(*r, Finding{Level: l, About: about, Text: fmt.Sprintf(format, args...), Do: do})
 }
 
-// CheckMigration says what there is to know, the most pressing first.
+// Check reports how replacing the Alertmanager with Tocsin would differ, most severe first.
 func CheckMigration(f *Alertmanager) []Finding {
 	var r findings
 	for _, m := range f.Missing {
 		r.say(Todo, "reading", "", "%s", m)
 	}
 	if f.Version != "" {
-		r.say(Same, "version", "", "it is Alertmanager %s; its API v2, flags, configuration and templates are those of 0.35 here", f.Version)
+		r.say(Same, "version", "", "found Alertmanager %s; Tocsin implements the API v2, flags, configuration and templates of 0.35", f.Version)
 	}
 	r.flags(f)
 	r.config(f)
@@ -76,26 +75,26 @@ func CheckMigration(f *Alertmanager) []Finding {
 	return r
 }
 
-// state is about what the Alertmanager keeps.
+// checkState reports on the silences and the cluster size of a running Alertmanager.
 func (r *findings) state(f *Alertmanager) {
 	if f.Version == "" {
 		return
 	}
 	if f.Silences > 0 {
-		r.say(Same, "silences", "", "%d silences are active or pending; with their IDs they are taken over from the data folder at the first start, and so is the notification log, so that no one is notified twice", f.Silences)
+		r.say(Same, "silences", "", "active or pending silences: %d; the first start imports them with their IDs from the data directory, along with the notification log, so no one is notified twice", f.Silences)
 	}
 	switch {
 	case f.Members == 2:
-		r.say(Todo, "cluster", "add a third node: two of two are a majority, one is not",
+		r.say(Todo, "cluster", "add a third node: a two-node cluster has no quorum while one node is down",
 			"it is one of two instances: with two nodes, the configuration cannot be changed while one is down, and silences last an hour at most; notifications still go out")
 	case f.Members > 2 && f.Members%2 == 0:
-		r.say(Changes, "cluster", "", "it is one of %d instances: an even number bears no more failures than one fewer", f.Members)
+		r.say(Changes, "cluster", "", "it is one of %d instances: an even number of nodes tolerates no more failures than one node fewer", f.Members)
 	case f.Members > 1:
-		r.say(Same, "cluster", "`tocsin help migrating` goes through it node by node", "it is one of %d instances", f.Members)
+		r.say(Same, "cluster", "see `tocsin help migrating` to replace them one at a time", "it is one of %d instances", f.Members)
 	}
 }
 
-// Worst is the highest level of findings.
+// MaxLevel returns the highest level among all, or Same if there are no findings.
 func Worst(all []Finding) Level {
 	worst := Same
 	for _, f := range all {
@@ -104,13 +103,13 @@ func Worst(all []Finding) Level {
 	return worst
 }
 
-// config judges the configuration by loading it as a node does.
+// checkConfig loads the configuration as a node would.
 func (r *findings) config(f *Alertmanager) {
 	if len(f.Config) == 0 {
 		return
 	}
 	if f.Masked {
-		r.say(Todo, "config", "give the file with --config", "only what the API shows of the configuration was looked at: its secrets, template files and further files were not")
+		r.say(Todo, "config", "pass the file with --config", "only the configuration shown by the API was checked, without secrets, templates or referenced files")
 	}
 	r.hash(f)
 	v := &model.ConfigVersion{YAML: f.Config}
@@ -127,7 +126,7 @@ func (r *findings) config(f *Alertmanager) {
 	bad := false
 	for _, p := range problems {
 		if f.Masked && strings.Contains(p.Message, "<secret>") {
-			continue // the API shows no secrets
+			continue // the API masks secrets
 		}
 		bad = true
 		r.say(Stop, "config", "correct it", "%s", p)
@@ -135,7 +134,7 @@ func (r *findings) config(f *Alertmanager) {
 	if bad {
 		return
 	}
-	r.say(Same, "config", "", "the configuration is valid here")
+	r.say(Same, "config", "", "the configuration is valid")
 	r.templates(f, v)
 	r.sameRoutes(v, f.Masked)
 	if f.ConfigFile != "" {
@@ -143,7 +142,7 @@ func (r *findings) config(f *Alertmanager) {
 	}
 }
 
-// hash compares the file with what runs.
+// checkHash checks that the running Alertmanager has loaded the given file.
 func (r *findings) hash(f *Alertmanager) {
 	if f.ConfigFile == "" || f.Hash == 0 {
 		return
@@ -152,7 +151,7 @@ func (r *findings) hash(f *Alertmanager) {
 	var b [8]byte
 	copy(b[:], sum[:6])
 	if float64(binary.LittleEndian.Uint64(b[:])) != f.Hash {
-		r.say(Todo, "config", "find out which file it runs, or reload it first", "%s is not what the Alertmanager runs now (their hashes differ)", f.ConfigFile)
+		r.say(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", f.ConfigFile)
 	}
 }
 
@@ -162,15 +161,15 @@ func (r *findings) templates(f *Alertmanager, v *model.ConfigVersion) {
 	}
 	globs, empty := config.TemplateGlobs(f.ConfigFile, v)
 	for _, g := range empty {
-		r.say(Todo, "templates", "correct the path, or see to it that it is there where tocsin runs", "the pattern %q finds no file", g)
+		r.say(Todo, "templates", "correct the path, or make sure that it exists where Tocsin runs", "the pattern %q matches no file", g)
 	}
 	if globs > 0 {
-		r.say(Changes, "templates", "after a change of a template, reload or `tocsin config apply`",
-			"%d template files belong to the configuration's version and go to all nodes with it", len(v.Templates))
+		r.say(Changes, "templates", "after changing a template, reload or run `tocsin config apply`",
+			"template files (%d) are part of the configuration version and are replicated to all nodes", len(v.Templates))
 	}
 }
 
-// sameRoutes is about routes which Alertmanager takes for one.
+// checkDuplicateRoutes reports routes that share one notification log entry in Alertmanager.
 func (r *findings) sameRoutes(v *model.ConfigVersion, masked bool) {
 	tree, err := config.Routes(v)
 	if err != nil {
@@ -181,12 +180,12 @@ func (r *findings) sameRoutes(v *model.ConfigVersion, masked bool) {
 	}
 	for _, route := range tree.Routes() {
 		if route.LedgerKey(alert.Labels{}) != route.GroupKey(alert.Labels{}) {
-			r.say(Changes, "routes", "", "the route %s to %s is there more than once: Alertmanager counts a notification by one of them for all, here each notifies", route.Key, route.Receiver)
+			r.say(Changes, "routes", "", "the route %s to %s is defined more than once: Alertmanager deduplicates their notifications, but Tocsin notifies for each", route.Key, route.Receiver)
 		}
 	}
 }
 
-// files is about what each node reads for itself.
+// checkFiles reports the referenced files, which each node reads from its own disk.
 func (r *findings) files(f *Alertmanager, v *model.ConfigVersion) {
 	loaded, err := config.Load(v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
 	if err != nil {
@@ -194,20 +193,20 @@ func (r *findings) files(f *Alertmanager, v *model.ConfigVersion) {
 		return
 	}
 	for _, file := range loaded.Files {
-		do := fmt.Sprintf("see to it that %s has the same content on every node, readable for the user that tocsin runs as", file.Path)
+		do := fmt.Sprintf("make sure that %s is identical on every node and readable by the user that Tocsin runs as", file.Path)
 		switch {
 		case file.Err != nil:
-			r.say(Todo, "files", do, "the configuration names a file that cannot be read here: %v", file.Err)
+			r.say(Todo, "files", do, "the configuration references a file that cannot be read on this machine: %v", file.Err)
 		case !filepath.IsAbs(file.Path):
-			r.say(Todo, "files", "start tocsin in the same folder, or write the whole path", "%s is relative to the folder that the program is started in", file.Path)
+			r.say(Todo, "files", "start Tocsin in the same directory, or use an absolute path", "%s is relative to the working directory", file.Path)
 		default:
-			r.say(Changes, "files", do, "%s is not part of the version: each node reads its own", file.Path)
+			r.say(Changes, "files", do, "%s is not replicated: each node reads its own copy", file.Path)
 		}
 	}
 	r.receivers(loaded)
 }
 
-// receivers lists the differences that receivers will notice.
+// checkReceivers reports the differences that receivers will notice.
 func (r *findings) receivers(c *config.Config) {
 	types := make(map[string]int)
 	for _, receiver := range c.Receivers {
@@ -216,19 +215,19 @@ func (r *findings) receivers(c *config.Config) {
 		}
 	}
 	if n := types["webhook"]; n > 0 {
-		r.say(Changes, "receivers", "", "%d webhooks get the header Idempotency-Key and the field deliveryId in addition", n)
+		r.say(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
 	}
 	if n := types["email"]; n > 0 {
-		r.say(Changes, "receivers", "", "%d mail receivers get a Message-Id that is the same when a mail is repeated", n)
+		r.say(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when a message is sent again", n)
 	}
 	total := 0
 	for _, n := range types {
 		total += n
 	}
-	r.say(Same, "receivers", "", "%d integrations of %d receivers send as Alertmanager does, and incidents keep their keys", total, len(c.Receivers))
+	r.say(Same, "receivers", "", "integrations (%d) of receivers (%d) send the same requests as Alertmanager, and incidents keep their keys", total, len(c.Receivers))
 }
 
-// flags judges the command line by parsing it as a node does.
+// checkFlags parses the command line as a node would.
 func (r *findings) flags(f *Alertmanager) {
 	if f.ArgsFrom == "" {
 		return
@@ -237,12 +236,12 @@ func (r *findings) flags(f *Alertmanager) {
 	set.SetOutput(io.Discard)
 	server := app.RegisterFlags(set)
 	if err := set.Parse(long(f.Args)); err != nil {
-		r.say(Stop, "flags", "remove or correct it", "tocsin server does not take this command line (from %s): %v", f.ArgsFrom, err)
+		r.say(Stop, "flags", "remove or correct it", "tocsin server does not accept this command line (from %s): %v", f.ArgsFrom, err)
 		return
 	}
 	given := 0
 	set.Visit(func(*pflag.Flag) { given++ })
-	r.say(Same, "flags", "", "its %d flags (from %s) mean the same here, but for what is said of some", given, f.ArgsFrom)
+	r.say(Same, "flags", "", "its flags (%d, from %s) have the same meaning, except as noted", given, f.ArgsFrom)
 	if f.Debian {
 		r.debian(&server.Settings, set)
 	}
@@ -260,7 +259,8 @@ func (r *findings) flags(f *Alertmanager) {
 	r.folder(&server.Settings)
 }
 
-// debian is about the paths that Debian's Alertmanager has where no flag gives one.
+// checkDebianDefaults reports the paths that Debian's build uses without a flag, and sets them in
+// s.
 func (r *findings) debian(s *app.Settings, set *pflag.FlagSet) {
 	var add []string
 	if !set.Changed("config.file") {
@@ -272,11 +272,11 @@ func (r *findings) debian(s *app.Settings, set *pflag.FlagSet) {
 		add = append(add, "--storage.path="+s.DataDir)
 	}
 	if len(add) > 0 {
-		r.say(Todo, "flags", "give tocsin server "+strings.Join(add, " "), "Debian's Alertmanager knows by itself where its files are; Tocsin needs the flags")
+		r.say(Todo, "flags", "run tocsin server with "+strings.Join(add, " "), "Debian's Alertmanager has built-in default paths; Tocsin needs them as flags")
 	}
 }
 
-// long are flags with two dashes: Alertmanager takes one as well.
+// withDoubleDashes rewrites -flag as --flag. Alertmanager accepts both.
 func long(args []string) []string {
 	out := make([]string, len(args))
 	for i, a := range args {
@@ -288,10 +288,10 @@ func long(args []string) []string {
 }
 
 func (r *findings) web(s *app.Settings) {
-	r.say(Changes, "web", "give --web.enable-pprof if somebody uses it", "/debug/pprof/ is off, and a request's body is bounded to %d MiB", s.Web.MaxBodyBytes>>20)
+	r.say(Changes, "web", "pass --web.enable-pprof if you use it", "/debug/pprof/ is off, and request bodies are limited to %d MiB", s.Web.MaxBodyBytes>>20)
 	if s.Web.CORSOrigin == "" {
-		r.say(Changes, "web", `give --web.cors.origin='https://karma\.example\.com' (a regular expression) if a dashboard in the browser does so, such as Karma without "proxy: true"`,
-			"web pages of other origins cannot call the API; Alertmanager before 0.34.2 let all of them")
+		r.say(Changes, "web", `pass --web.cors.origin='https://karma\.example\.com' (a regular expression) if a browser-based dashboard calls the API, such as Karma without "proxy: true"`,
+			"cross-origin requests to the API are rejected; Alertmanager before 0.34.2 allowed them")
 	}
 	file := s.Web.ConfigFile
 	if file == "" {
@@ -300,17 +300,17 @@ func (r *findings) web(s *app.Settings) {
 	err := web.Validate(file)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		r.say(Todo, "web", "see to it that it is readable for the user that tocsin runs as", "--web.config.file=%s is not on this machine, so it was not looked at", file)
+		r.say(Todo, "web", "make sure that it is readable by the user that Tocsin runs as", "--web.config.file=%s is not on this machine, so it was not checked", file)
 	case err != nil:
 		r.say(Stop, "web", "correct it", "--web.config.file: %v", err)
 	default:
-		r.say(Same, "web", "", "--web.config.file (TLS, users) is read as it is; who is let in by it may do what the roles say, see `tocsin token --help`")
+		r.say(Same, "web", "", "--web.config.file (TLS, users) works unchanged; roles decide what its users may do, see `tocsin token --help`")
 	}
 }
 
 func (r *findings) ports(s *app.Settings) {
 	if !s.Clustered() {
-		r.say(Same, "ports", "", "clustering is off (--cluster.listen-address is empty), so there is no port beside those of the API")
+		r.say(Same, "ports", "", "clustering is off (--cluster.listen-address is empty), so only the API port is used")
 		return
 	}
 	r.say(Same, "ports", "", "the nodes use the same port as Alertmanager's (%s, TCP and UDP), and no other", s.Cluster.ListenAddress)
@@ -321,16 +321,16 @@ func (r *findings) cluster(s *app.Settings, set *pflag.FlagSet) {
 		return
 	}
 	if n := len(s.Cluster.Peers); n > 0 {
-		r.say(Same, "cluster", "", "nodes that name each other with their --cluster.peer (this one has %d) make a cluster by themselves, if they have the same configuration", n)
+		r.say(Same, "cluster", "", "nodes that list each other in --cluster.peer (this one has %d) form a cluster automatically if they have the same configuration", n)
 	}
 	if set.Changed("cluster.tls-config") {
-		r.say(Todo, "cluster", "try it with one node first; without the flag the nodes make certificates of their own", "--cluster.tls-config is used for the port between the nodes; the gossip is not in TLS")
+		r.say(Todo, "cluster", "test it on one node first; without the flag, nodes issue their own certificates", "--cluster.tls-config applies to the cluster port, but gossip does not use TLS")
 	}
 	if set.Changed("cluster.peer-timeout") {
-		r.say(Changes, "cluster", "", "--cluster.peer-timeout=%s counts only while there is no quorum; else the next node takes over within seconds", s.Cluster.PeerTimeout)
+		r.say(Changes, "cluster", "", "--cluster.peer-timeout=%s applies only without a quorum; otherwise the next node takes over within seconds", s.Cluster.PeerTimeout)
 	}
 	if len(s.Cluster.Peers) > 0 {
-		r.say(Changes, "cluster", "", "group_interval and repeat_interval hold for the cluster as a whole, and one node sends each notification")
+		r.say(Changes, "cluster", "", "group_interval and repeat_interval apply to the cluster as a whole, and one node sends each notification")
 	}
 }
 
@@ -338,10 +338,10 @@ func (r *findings) folder(s *app.Settings) {
 	for _, name := range []string{"silences", "nflog"} {
 		info, err := os.Stat(filepath.Join(s.DataDir, name))
 		if err == nil && info.Mode().IsRegular() {
-			r.say(Same, "data", "", "%s is there and will be taken over; it stays as it is", filepath.Join(s.DataDir, name))
+			r.say(Same, "data", "", "%s will be imported and left unchanged", filepath.Join(s.DataDir, name))
 		}
 	}
 	if !filepath.IsAbs(s.DataDir) {
-		r.say(Changes, "data", "", "--storage.path=%s is relative: start tocsin in the same folder", s.DataDir)
+		r.say(Changes, "data", "", "--storage.path=%s is relative: start Tocsin in the same directory", s.DataDir)
 	}
 }

@@ -28,7 +28,7 @@ receivers:
 templates: ["*.tmpl", "none/*.tmpl"]
 `
 
-// folder is a configuration with its files.
+// writeConfigDir creates a configuration and the files that it references.
 func folder(t *testing.T) string {
 	t.Helper()
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
@@ -45,7 +45,7 @@ func folder(t *testing.T) string {
 	return dir
 }
 
-// alertmanager answers as one does.
+// startAlertmanager starts a fake Alertmanager that serves responses by path.
 func alertmanager(t *testing.T, answers map[string]string) *url.URL {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -76,13 +76,13 @@ func find(t *testing.T, s install.AlertmanagerSource) []install.Finding {
 	return install.CheckMigration(&facts)
 }
 
-// expect wants findings of a level with these words, and no others that want
-// something to be done.
+// expectFindings checks that got has a finding for each substring and level in want, and no other
+// finding that requires action.
 func expect(t *testing.T, got []install.Finding, want map[string]install.Level) {
 	t.Helper()
 	for words, level := range want {
 		if !slices.ContainsFunc(got, func(f install.Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
-			t.Errorf("there is no %q of level %v in\n%+v", words, level, got)
+			t.Errorf("no finding %q at level %v in\n%+v", words, level, got)
 		}
 	}
 	for _, f := range got {
@@ -95,7 +95,7 @@ func expect(t *testing.T, got []install.Finding, want map[string]install.Level) 
 		}
 	}
 	if !slices.IsSortedFunc(got, func(a, b install.Finding) int { return int(b.Level) - int(a.Level) }) {
-		t.Error("the most pressing do not come first")
+		t.Error("findings are not sorted by level")
 	}
 }
 
@@ -108,13 +108,13 @@ func TestRunningAlertmanager(t *testing.T) {
 		"/debug/pprof/cmdline": "alertmanager\x00--config.file=x\x00--storage.path=" + dir + "\x00--cluster.peer=b:9094\x00-cluster.settle-timeout\x0010s\x00",
 	})
 	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir()}), map[string]install.Level{
-		"it is Alertmanager 0.25.0":              install.Same,
-		"2 silences are active or pending":       install.Same,
+		"found Alertmanager 0.25.0":              install.Same,
+		"active or pending silences: 2":          install.Same,
 		"one of two instances":                   install.Todo,
-		"only what the API shows":                install.Todo,
-		"the configuration is valid here":        install.Same,
-		"its 4 flags":                            install.Same,
-		"web pages of other origins cannot":      install.Changes,
+		"shown by the API":                       install.Todo,
+		"the configuration is valid":             install.Same,
+		"its flags (4,":                          install.Same,
+		"cross-origin requests":                  install.Changes,
 		"--cluster.settle-timeout has no effect": install.Changes,
 		"the nodes use the same port":            install.Same,
 		"this one has 1":                         install.Same,
@@ -122,18 +122,17 @@ func TestRunningAlertmanager(t *testing.T) {
 	})
 	file := filepath.Join(dir, "am.yml")
 	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]install.Level{
-		"is not what the Alertmanager runs now":    install.Todo,
-		`the pattern "none/*.tmpl" finds no file`:  install.Todo,
-		"clustering is off":                        install.Same,
-		"one of two instances":                     install.Todo,
-		"1 template files":                         install.Changes,
-		"is there more than once":                  install.Changes,
-		filepath.Join(dir, "url") + " is not part": install.Changes,
-		"2 webhooks get the header":                install.Changes,
+		"(their hashes differ)":                          install.Todo,
+		`the pattern "none/*.tmpl" matches no file`:      install.Todo,
+		"clustering is off":                              install.Same,
+		"one of two instances":                           install.Todo,
+		"template files (1)":                             install.Changes,
+		"is defined more than once":                      install.Changes,
+		filepath.Join(dir, "url") + " is not replicated": install.Changes,
+		"webhooks (2) also get":                          install.Changes,
 	})
 }
 
-// TestInTheWay finds what a node would refuse.
 func TestInTheWay(t *testing.T) {
 	dir := folder(t)
 	bad := filepath.Join(dir, "bad.yml")
@@ -165,8 +164,7 @@ func TestNothingToDo(t *testing.T) {
 	}
 }
 
-// TestFlagsOfTheProcess reads the flags from the kernel where the API does not
-// tell them.
+// Without the pprof endpoint, the flags come from procfs.
 func TestFlagsOfTheProcess(t *testing.T) {
 	folder(t)
 	proc := t.TempDir()
@@ -181,15 +179,15 @@ func TestFlagsOfTheProcess(t *testing.T) {
 	process("1", "/sbin/init")
 	process("7", "/usr/bin/prometheus-alertmanager", "--cluster.listen-address=")
 	u := alertmanager(t, map[string]string{"/api/v2/status": status, "/api/v2/silences": "[]", "/metrics": ""})
-	want := map[string]install.Level{"(from the list of processes)": install.Same, "only what the API shows": install.Todo, "one of two": install.Todo}
+	want := map[string]install.Level{"from the process list)": install.Same, "shown by the API": install.Todo, "one of two": install.Todo}
 	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
 	process("8", "/usr/bin/alertmanager")
-	delete(want, "(from the list of processes)")
-	want["its flags could not be found out"] = install.Todo
+	delete(want, "from the process list)")
+	want["its flags could not be detected"] = install.Todo
 	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
 }
 
-// TestDebian: Debian's Alertmanager runs without flags, and finds its files all the same.
+// Debian's Alertmanager has built-in paths, which Tocsin needs as flags.
 func TestDebian(t *testing.T) {
 	folder(t)
 	for flags, want := range map[string]string{
@@ -210,7 +208,7 @@ func TestDebian(t *testing.T) {
 				t.Errorf("flags %q: %s", flags, f.Text)
 			}
 		}
-		if strings.TrimPrefix(do, "give tocsin server ") != want {
+		if strings.TrimPrefix(do, "run tocsin server with ") != want {
 			t.Errorf("flags %q: to do is %q, want %q", flags, do, want)
 		}
 	}

@@ -1,23 +1,3 @@
-// Package install makes a machine a node: user, folders, unit file, flags,
-// firewall rules, shell completion, manual pages; and takes that away again.
-//
-// It owns which files Tocsin has on a machine, where, and with which modes: the
-// packages for Debian and RHEL are made of the same list (see Files). What is to
-// be done is a list of Steps, made by Plan from Options and Facts without
-// touching anything; Run does them.
-//
-// What always holds:
-//   - A step that is done already does nothing, so a plan can be run again.
-//   - When a step fails, what this run did is taken back, the newest first, and
-//     the service runs again if it ran.
-//   - What people wrote and what a node remembers (/etc/tocsin, /var/lib/tocsin)
-//     is never overwritten or removed, but for the one line of flags that is
-//     marked as ours, and Purge.
-//
-// It must not know what a node does with its flags.
-//
-// Where Tocsin replaces an Alertmanager, InspectAlertmanager reads the running one and
-// CheckMigration lists what will differ and what has to be done first. Neither changes anything.
 package install
 
 import (
@@ -31,15 +11,14 @@ import (
 	"strings"
 )
 
-// Plan is what an installation consists of.
+// Plan is the list of steps that installs or removes Tocsin.
 type Plan struct {
 	Steps []Step
-	// Notes are what the operator should know.
+	// Notes are messages for the operator.
 	Notes []string
 }
 
-// Make plans an installation. It looks at nothing but its arguments, which Check
-// and Look have made.
+// PlanInstall returns the plan for an installation. o must have passed [Options.Normalize].
 func Make(o Options, f Facts, binary []byte, docs []Doc) Plan {
 	p := Plan{}
 	files := Files(f.Layout, binary, docs)
@@ -62,21 +41,21 @@ func Make(o Options, f Facts, binary []byte, docs []Doc) Plan {
 		p.addFirewall(env, f)
 	}
 	if f.Mute && !f.Data {
-		p.Notes = append(p.Notes, "no one is notified yet: name a receiver in "+ConfigFile+
-			", the same on all machines; where the node runs already, `systemctl reload tocsin` on one of them then")
+		p.Notes = append(p.Notes, "no one is notified yet: configure a receiver in "+ConfigFile+
+			" on all machines; if the nodes are already running, then run `systemctl reload tocsin` on one of them")
 	}
 	switch {
 	case o.NoStart:
 	case f.Live:
 		p.Steps = append(p.Steps, enableStep{}, runStep{files: []string{f.Layout.Binary, f.Layout.UnitPath(), EnvFile, TokenFile}})
 	default:
-		p.Notes = append(p.Notes, "systemd does not run here: start the node yourself, with the command in "+f.Layout.UnitPath())
+		p.Notes = append(p.Notes, "systemd is not running: start the node manually with the command in "+f.Layout.UnitPath())
 	}
 	return p
 }
 
-// addFiles has the account before what belongs to it, and after its
-// description.
+// addFiles adds the steps that create files and the account. The account comes after its sysusers
+// file and before the files that it owns.
 func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	for _, x := range files {
 		if x.Path == f.Layout.SysusersPath() {
@@ -84,7 +63,7 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 		}
 	}
 	p.Steps = append(p.Steps, accountStep{sysusers: f.Layout.SysusersPath()})
-	docs := bundle{text: "manual pages and shell completion below " + f.Layout.share}
+	docs := bundle{text: "create man pages and shell completion in " + f.Layout.share}
 	for _, x := range files {
 		switch {
 		case x.doc:
@@ -103,9 +82,8 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	}
 }
 
-// flagsFor are the flags of the node. Its advertised address is only
-// among them if it was given: otherwise the node finds it at each start, so that machines
-// may get other addresses.
+// clusterFlagsFor returns the node's cluster flags, and notes for the operator. It sets the
+// advertise address only if one was given, so that by default the machine's address can change.
 func flagsFor(o Options, f Facts) (flags, notes []string) {
 	for _, p := range o.Peers {
 		flags = append(flags, "--cluster.peer="+p)
@@ -117,10 +95,10 @@ func flagsFor(o Options, f Facts) (flags, notes []string) {
 		flags = append(flags, tokenFlag)
 	}
 	if _, unknown := others(o.Peers, f); len(unknown) > 0 && f.Live {
-		notes = append(notes, "these names are not known here (yet): "+strings.Join(unknown, ", "))
+		notes = append(notes, "these names do not resolve yet: "+strings.Join(unknown, ", "))
 	}
 	if f.Data && len(peersOf(clusterFlags(f.Env))) == 0 {
-		notes = append(notes, fmt.Sprintf("%s holds data already: this node stays in the cluster that it is in. "+
+		notes = append(notes, fmt.Sprintf("%s already holds data, so this node stays in its current cluster. "+
 			"If it is that cluster's only member, `tocsin raft join ADDRESS` moves it into another one", DataDir))
 	}
 	return flags, notes
@@ -128,7 +106,8 @@ func flagsFor(o Options, f Facts) (flags, notes []string) {
 
 const tokenFlag = "--cluster.join-token-file=" + TokenFile
 
-// others are the addresses of the peers that are not this machine.
+// remotePeerIPs returns the addresses of the peers other than this machine, and the host names that
+// did not resolve.
 func others(peers []string, f Facts) (ips []netip.Addr, unknown []string) {
 	for _, host := range hosts(peers) {
 		found := f.Resolved[host]
@@ -144,44 +123,41 @@ func others(peers []string, f Facts) (ips []netip.Addr, unknown []string) {
 	return ips, unknown
 }
 
-// addFirewall opens the API to all, and the port between nodes to the nodes.
+// addFirewall adds the step that opens the API and cluster ports.
 func (p *Plan) addFirewall(env string, f Facts) {
 	ips, unknown := others(peersOf(clusterFlags(env)), f)
 	p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
 	if len(unknown) > 0 {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, whose address is not known: allow 9094/tcp and 9094/udp from there, or run this again",
+		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, which does not resolve: allow 9094/tcp and 9094/udp from there, or run this command again later",
 			f.Firewall, strings.Join(unknown, ", ")))
 	}
 }
 
-// gossipPort is where a peer is that was given without a port.
+// defaultClusterPort is used for peers given without a port.
 const gossipPort = "9094"
 
-// maxPeers bounds the line of flags.
 const maxPeers = 64
 
-// ErrOptions is wrapped by every error about options that make no sense.
-var ErrOptions = errors.New("the options make no sense")
+// ErrInvalidOptions is wrapped by the errors of [Options.Normalize].
+var ErrOptions = errors.New("invalid options")
 
-// Options are what the operator asked for.
+// Options configures an installation.
 type Options struct {
-	// Peers are hosts or host:port of the gossip of all nodes; the machine
-	// itself may be among them. None: the flags stay as they are.
+	// Peers holds the cluster address (host or host:port) of each node, and may include this
+	// machine. If it is empty, the existing flags are kept.
 	Peers []string
-	// Advertise is the IP address or IP:port by which the others reach this
-	// node; empty: the one of Peers that is this machine's.
+	// Advertise is the IP or IP:port to advertise. If it is empty, the node detects its address.
 	Advertise string
-	// Token is the text of the join token; empty: none.
+	// Token is the join token, if any.
 	Token string
-	// NoStart leaves the service alone, NoFirewall the firewall.
+	// NoStart and NoFirewall skip starting the service and changing the firewall.
 	NoStart, NoFirewall bool
 }
 
-// Check finds what makes no sense. It also gives every peer its port. Error:
-// ErrOptions.
+// Normalize validates o, adds the default port to its addresses, and removes duplicate peers.
 func (o *Options) Check() error {
 	if len(o.Peers) > maxPeers {
-		return fmt.Errorf("%w: %d peers, more than %d", ErrOptions, len(o.Peers), maxPeers)
+		return fmt.Errorf("%w: got %d peers, but at most %d are allowed", ErrOptions, len(o.Peers), maxPeers)
 	}
 	peers := make([]string, 0, len(o.Peers))
 	for _, p := range o.Peers {
@@ -202,7 +178,7 @@ func (o *Options) checkAdvertise() error {
 		return nil
 	}
 	if len(o.Peers) == 0 {
-		return fmt.Errorf("%w: --advertise needs --peers", ErrOptions)
+		return fmt.Errorf("%w: --advertise requires --peers", ErrOptions)
 	}
 	address, err := hostPort(o.Advertise)
 	if err != nil {
@@ -210,14 +186,14 @@ func (o *Options) checkAdvertise() error {
 	}
 	host, _, _ := net.SplitHostPort(address)
 	if _, err := netip.ParseAddr(host); err != nil {
-		return fmt.Errorf("%w: --advertise: %q is no IP address", ErrOptions, host)
+		return fmt.Errorf("%w: --advertise: %q is not an IP address", ErrOptions, host)
 	}
 	o.Advertise = address
 	return nil
 }
 
-// hostPort adds the port where it is missing. The characters are those that
-// neither systemd nor a shell takes for something else.
+// parseHostPort returns text as host:port, adding the default port if needed. It rejects characters
+// that are special to systemd or a shell.
 func hostPort(text string) (string, error) {
 	address := text
 	if ip, err := netip.ParseAddr(text); err == nil {
@@ -238,43 +214,43 @@ func hostPort(text string) (string, error) {
 	return address, nil
 }
 
-// Step is one thing to bring about. Its text says which.
+// Step is an idempotent change to a machine. Its String method describes it as an imperative.
 type Step interface {
 	fmt.Stringer
-	// Done reports whether it is so already. It changes nothing.
+	// Done reports whether the machine is already in the desired state. It changes nothing.
 	Done(context.Context, *Machine) (bool, error)
-	// Do brings it about; undo takes that back, and may be nil.
+	// Do makes the change. undo reverts it, and may be nil. If Do fails midway, it may return both
+	// undo and an error.
 	Do(context.Context, *Machine) (undo func(context.Context) error, err error)
 }
 
-// Outcome is what became of a step.
+// Outcome is the result of a step.
 type Outcome string
 
 // The outcomes of steps.
 const (
-	Already Outcome = "already so"
+	Already Outcome = "unchanged"
 	Would   Outcome = "to do"
 	Did     Outcome = "done"
 	Failed  Outcome = "FAILED"
-	Undone  Outcome = "taken back"
+	Undone  Outcome = "rolled back"
 	Kept    Outcome = "kept"
-	Stuck   Outcome = "NOT TAKEN BACK"
+	Stuck   Outcome = "ROLLBACK FAILED"
 )
 
-// errKept is why something stays although it could be taken back.
-var errKept = errors.New("there may be data in it")
+// errKept means that a rollback deliberately left something in place.
+var errKept = errors.New("it may contain data")
 
-// Report is called for every step.
+// ReportFunc receives the outcome of each step.
 type Report func(s Step, o Outcome, err error)
 
-// DryRun reports which steps are done already and which would be done. It
-// changes nothing.
+// DryRun reports each step as Unchanged or Pending without running it.
 func DryRun(ctx context.Context, m *Machine, steps []Step, report Report) error {
 	for _, s := range steps {
 		done, err := s.Done(ctx, m)
 		switch {
 		case err != nil:
-			return fmt.Errorf("look whether it is so: %s: %w", s, err)
+			return fmt.Errorf("check step %q: %w", s, err)
 		case done:
 			report(s, Already, nil)
 		default:
@@ -285,8 +261,7 @@ func DryRun(ctx context.Context, m *Machine, steps []Step, report Report) error 
 	return nil
 }
 
-// Run does the steps in order. If one fails, those that it did are taken back,
-// the newest first.
+// Run runs the steps in order. If one fails, it rolls back the changes so far in reverse order.
 func Run(ctx context.Context, m *Machine, steps []Step, report Report) error {
 	var did []done
 	for _, s := range steps {
@@ -302,7 +277,7 @@ func Run(ctx context.Context, m *Machine, steps []Step, report Report) error {
 	return nil
 }
 
-// done is a step that can be taken back.
+// appliedStep is a step that can be rolled back.
 type done struct {
 	step Step
 	undo func(context.Context) error
@@ -328,14 +303,14 @@ func run(ctx context.Context, m *Machine, s Step, report Report) (func(context.C
 	return undo, err
 }
 
-// note records which file a step changes, for the steps that depend on it.
+// recordChange records the file that s changes, so that later steps can react to it.
 func note(m *Machine, s Step) {
 	if f, ok := s.(fileStep); ok {
 		m.touch(f.Path)
 	}
 }
 
-// takeBack goes on where one step cannot be taken back.
+// rollBack undoes applied in reverse order. It continues after errors.
 func takeBack(ctx context.Context, m *Machine, did []done, report Report) error {
 	var errs []error
 	for i := len(did) - 1; i >= 0; i-- {
@@ -346,7 +321,7 @@ func takeBack(ctx context.Context, m *Machine, did []done, report Report) error 
 			outcome = Kept
 		case err != nil:
 			outcome = Stuck
-			errs = append(errs, fmt.Errorf("take back: %s: %w", did[i].step, err))
+			errs = append(errs, fmt.Errorf("roll back step %q: %w", did[i].step, err))
 		}
 		report(did[i].step, outcome, err)
 	}

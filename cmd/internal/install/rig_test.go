@@ -14,15 +14,15 @@ import (
 	"tocsin/cmd/internal/install"
 )
 
-// root is a machine's root folder with the account, and programs that only
-// write down how they are called.
+// fakeMachine is a temporary root directory whose external commands are only recorded.
 type root struct {
 	t *testing.T
 	install.Machine
 	called []string
-	// fails makes calls with these words fail; says are their outputs.
+	// Commands that contain failOn fail.
 	fails string
-	says  map[string]string
+	// outputs maps command lines to their output.
+	says map[string]string
 }
 
 var errExit = errors.New("exit status 1")
@@ -53,7 +53,7 @@ func (r *root) read(path string) string {
 	return string(text)
 }
 
-// exec plays the programs of the machine.
+// exec fakes the machine's external commands.
 func (r *root) exec(_ context.Context, name string, args ...string) (string, error) {
 	line := strings.Join(append([]string{name}, args...), " ")
 	r.called = append(r.called, line)
@@ -71,7 +71,7 @@ func (r *root) exec(_ context.Context, name string, args ...string) (string, err
 	return r.says[line], nil
 }
 
-// tree is all that is below the root, with modes and contents.
+// tree returns the mode and contents of every file under the root.
 func (r *root) tree() map[string]string {
 	r.t.Helper()
 	out := map[string]string{}
@@ -100,7 +100,7 @@ func (r *root) tree() map[string]string {
 	return out
 }
 
-// outcomes collects what is reported.
+// outcomes collects reported outcomes.
 type outcomes []install.Outcome
 
 func (o *outcomes) report(_ install.Step, what install.Outcome, _ error) { *o = append(*o, what) }
@@ -114,7 +114,7 @@ var docs = []install.Doc{
 	{Kind: install.ZshCompletion, Name: "_tocsin", Text: []byte("#compdef tocsin\n")},
 }
 
-// three are facts of the second of three machines.
+// threeNodeFacts returns the facts of the second of three machines.
 func three() install.Facts {
 	facts := install.Facts{Layout: install.Local(), Resolved: map[string][]netip.Addr{}}
 	for name, ip := range map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"} {

@@ -14,15 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// enableStep has the service started when the machine starts.
+// enableStep enables the service at boot.
 type enableStep struct{}
 
-func (enableStep) String() string { return "start " + Unit + " when the machine starts" }
+func (enableStep) String() string { return "enable " + Unit }
 
 // Done implements Step.
 func (enableStep) Done(ctx context.Context, m *Machine) (bool, error) {
 	out, err := m.run(ctx, "systemctl", "is-enabled", Unit)
-	return err == nil && strings.TrimSpace(out) == "enabled", nil // a "no" is an error, too
+	return err == nil && strings.TrimSpace(out) == "enabled", nil // systemctl exits non-zero for "disabled"
 }
 
 // Do implements Step.
@@ -34,13 +34,13 @@ func (enableStep) Do(ctx context.Context, m *Machine) (func(context.Context) err
 	}, err
 }
 
-// runStep has the service run with what is on the disk.
+// startStep starts the service, or restarts it if its files have changed.
 type runStep struct {
-	// files make a service old that runs since before they changed.
+	// files lists the paths whose change requires a restart.
 	files []string
 }
 
-func (s runStep) String() string { return Unit + " runs, with all of this" }
+func (s runStep) String() string { return "start or restart " + Unit }
 
 // Done implements Step.
 func (s runStep) Done(ctx context.Context, m *Machine) (bool, error) {
@@ -61,7 +61,8 @@ func (s runStep) Done(ctx context.Context, m *Machine) (bool, error) {
 	return true, nil
 }
 
-// Says is the status that the service reports to systemd; empty if it does not run.
+// ServiceStatus returns the status text that the service reports to systemd, or "" if it is not
+// running.
 func Says(ctx context.Context, m *Machine) string {
 	out, err := m.run(ctx, "systemctl", "show", "-p", "StatusText", Unit)
 	if err != nil {
@@ -71,8 +72,7 @@ func Says(ctx context.Context, m *Machine) string {
 	return text
 }
 
-// runsSince is when the service's process was started; false if it does not
-// run.
+// serviceStartTime returns when the service's process started, or false if it is not running.
 func runsSince(ctx context.Context, m *Machine) (time.Time, bool) {
 	out, err := m.run(ctx, "systemctl", "show", "-p", "ActiveState,ExecMainStartTimestampMonotonic", Unit)
 	if err != nil || !strings.Contains(out, "ActiveState=active") {
@@ -88,7 +88,7 @@ func runsSince(ctx context.Context, m *Machine) (time.Time, bool) {
 	return time.Now().Add(time.Duration(us)*time.Microsecond - time.Duration(now.Nano())), true
 }
 
-// Do implements Step. systemctl comes back when the node serves.
+// Do implements Step. systemctl returns once the node is ready.
 func (s runStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	_, ran := runsSince(ctx, m)
 	m.after = append(m.after, func(ctx context.Context) error { return asBefore(ctx, m, ran) })
@@ -98,22 +98,22 @@ func (s runStep) Do(ctx context.Context, m *Machine) (func(context.Context) erro
 	if _, err := m.run(ctx, "systemctl", "restart", Unit); err != nil {
 		return nil, errors.Join(err, s.lastWords(ctx, m))
 	}
-	return func(context.Context) error { return nil }, nil // asBefore does
+	return func(context.Context) error { return nil }, nil // restoreService does the rollback
 }
 
-// lastWords is what the service said before it failed.
+// journalTail returns the service's last log lines as an error, or nil if there are none.
 func (s runStep) lastWords(ctx context.Context, m *Machine) error {
 	out, err := m.run(ctx, "journalctl", "--no-pager", "-q", "-n", "10", "-o", "cat", "-u", Unit)
 	if err != nil || strings.TrimSpace(out) == "" {
 		return nil
 	}
-	return fmt.Errorf("the end of its log (journalctl -u tocsin):\n%s", strings.TrimRight(out, "\n"))
+	return fmt.Errorf("last log lines (journalctl -u tocsin):\n%s", strings.TrimRight(out, "\n"))
 }
 
-// asBefore has the service run again with the files of before, or not at all.
+// restoreService returns the service to its previous state once the old files are back.
 func asBefore(ctx context.Context, m *Machine, ran bool) error {
 	if !ran {
-		// It may be about to be started again, or not be known any more.
+		// Ignore errors: the unit may no longer exist. Stopping it cancels a pending restart.
 		_, _ = m.run(ctx, "systemctl", "stop", Unit)
 		_, _ = m.run(ctx, "systemctl", "reset-failed", Unit)
 	}
@@ -125,13 +125,13 @@ func asBefore(ctx context.Context, m *Machine, ran bool) error {
 	return err
 }
 
-// accountStep brings the user and the group about that a node runs as.
+// accountStep creates the user and group that the service runs as.
 type accountStep struct {
-	// sysusers is the path of the description for systemd-sysusers.
+	// sysusers is the path of the sysusers.d file.
 	sysusers string
 }
 
-func (s accountStep) String() string { return "user and group " + Account }
+func (s accountStep) String() string { return "create user and group " + Account }
 
 // Done implements Step.
 func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
@@ -142,10 +142,10 @@ func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
 	return err == nil, err
 }
 
-// Do implements Step. Where systemd-sysusers is not there, shadow's programs are.
+// Do implements Step. It falls back to groupadd and useradd without systemd-sysusers.
 func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	if m.has(ctx, "systemd-sysusers") {
-		args := []string{path.Base(s.sysusers)} // it looks in its folders
+		args := []string{path.Base(s.sysusers)} // systemd-sysusers searches its own directories
 		if m.Root != "" {
 			args = append(args, "--root="+m.Root)
 		}
@@ -169,13 +169,13 @@ func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) 
 func (s accountStep) undo(m *Machine) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if _, err := os.Stat(m.at(DataDir)); err == nil {
-			return fmt.Errorf("%w, which belongs to this account: %s", errKept, DataDir)
+			return fmt.Errorf("the account owns %s, and %w", DataDir, errKept)
 		}
 		return removeAccount(ctx, m)
 	}
 }
 
-// removeAccount removes the user, and the group if that is still there.
+// removeAccount removes the user, and the group unless userdel has already done so.
 func removeAccount(ctx context.Context, m *Machine) error {
 	var root []string
 	if m.Root != "" {
@@ -192,14 +192,13 @@ func removeAccount(ctx context.Context, m *Machine) error {
 	return nil
 }
 
-// Removal says what an uninstall takes away besides the program's own files.
+// UninstallOptions configures an uninstall.
 type Removal struct {
-	// Purge also removes what people wrote and what the node remembers, and the
-	// account.
+	// Purge also removes the configuration, data, logs and account.
 	Purge bool
 }
 
-// Unmake plans an uninstall. A package's files are left to the package.
+// PlanUninstall returns the plan for an uninstall. It skips files that a package owns.
 func Unmake(r Removal, f Facts, docs []Doc) Plan {
 	p := Plan{}
 	if f.Live {
@@ -218,21 +217,21 @@ func Unmake(r Removal, f Facts, docs []Doc) Plan {
 	switch {
 	case r.Purge:
 		p.Steps = append(p.Steps,
-			goneStep{What: "configuration folder", Path: ConfigDir, all: true},
-			goneStep{What: "data folder", Path: DataDir, all: true},
-			goneStep{What: "log folder", Path: "/var/log/tocsin", all: true},
+			goneStep{What: "configuration directory", Path: ConfigDir, all: true},
+			goneStep{What: "data directory", Path: DataDir, all: true},
+			goneStep{What: "log directory", Path: "/var/log/tocsin", all: true},
 			noAccountStep{})
 	default:
-		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s stay; --purge removes them, too", ConfigDir, DataDir, Account))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, DataDir, Account))
 	}
 	if f.Layout.Packaged {
-		p.Notes = append(p.Notes, "the program belongs to a package: remove that with `apt-get remove tocsin` or `dnf remove tocsin`")
+		p.Notes = append(p.Notes, "the binary belongs to a package: remove it with `apt-get remove tocsin` or `dnf remove tocsin`")
 	}
 	return p
 }
 
 func (p *Plan) removeFiles(l Layout, docs []Doc) {
-	pages := bundle{text: "no manual pages and shell completion below " + l.share}
+	pages := bundle{text: "remove man pages and shell completion from " + l.share}
 	for _, x := range Files(l, nil, docs) {
 		switch gone := (goneStep{What: x.What, Path: x.Path}); {
 		case x.Theirs:
@@ -245,14 +244,14 @@ func (p *Plan) removeFiles(l Layout, docs []Doc) {
 	p.Steps = append(p.Steps, pages)
 }
 
-// stopStep stops the service for good.
+// stopStep stops and disables the service.
 type stopStep struct{}
 
-func (stopStep) String() string { return Unit + " is stopped, and not started with the machine" }
+func (stopStep) String() string { return "stop and disable " + Unit }
 
 // Done implements Step.
 func (stopStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	active, _ := m.run(ctx, "systemctl", "is-active", Unit) // a "no" is an error, too
+	active, _ := m.run(ctx, "systemctl", "is-active", Unit) // systemctl exits non-zero for "inactive"
 	enabled, _ := m.run(ctx, "systemctl", "is-enabled", Unit)
 	return strings.TrimSpace(active) != "active" && strings.TrimSpace(enabled) != "enabled", nil
 }
@@ -266,10 +265,10 @@ func (stopStep) Do(ctx context.Context, m *Machine) (func(context.Context) error
 	}, err
 }
 
-// forgetStep has systemd know that the unit file is gone.
+// unloadStep reloads systemd after the unit file has been removed.
 type forgetStep struct{}
 
-func (forgetStep) String() string { return "systemd does not know " + Unit }
+func (forgetStep) String() string { return "unload " + Unit + " from systemd" }
 
 // Done implements Step.
 func (forgetStep) Done(ctx context.Context, m *Machine) (bool, error) {
@@ -287,19 +286,18 @@ func (forgetStep) Do(ctx context.Context, m *Machine) (func(context.Context) err
 	return nil, reload(ctx)
 }
 
-// goneStep removes a file, or a folder with all that is in it.
+// removeStep removes a file or directory.
 type goneStep struct {
 	What, Path string
-	// all: it is a folder, and goes with what is in it. That cannot be taken
-	// back.
+	// recursive removes a directory with its contents, which cannot be rolled back.
 	all bool
 }
 
 func (s goneStep) String() string {
 	if s.all {
-		return fmt.Sprintf("no %s %s, nor anything in it", s.What, s.Path)
+		return fmt.Sprintf("remove %s %s and its contents", s.What, s.Path)
 	}
-	return fmt.Sprintf("no %s %s", s.What, s.Path)
+	return fmt.Sprintf("remove %s %s", s.What, s.Path)
 }
 
 // Done implements Step.
@@ -324,10 +322,10 @@ func (s goneStep) Do(_ context.Context, m *Machine) (func(context.Context) error
 	return func(context.Context) error { return before.restore(path) }, os.Remove(path)
 }
 
-// noAccountStep removes the user and the group.
+// removeAccountStep removes the user and group.
 type noAccountStep struct{}
 
-func (noAccountStep) String() string { return "no user and group " + Account }
+func (noAccountStep) String() string { return "remove user and group " + Account }
 
 // Done implements Step.
 func (noAccountStep) Done(_ context.Context, m *Machine) (bool, error) {

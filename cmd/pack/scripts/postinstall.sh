@@ -1,5 +1,5 @@
 #!/bin/sh
-# Debian says "configure OLD-VERSION", RPM how many versions there are now.
+# dpkg passes "configure OLD-VERSION"; rpm passes the number of installed versions.
 set -e
 case "$1:$2" in
 configure:) upgrade= ;;
@@ -10,11 +10,11 @@ esac
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	if [ -n "$upgrade" ]; then
-		systemctl try-restart tocsin.service || echo "tocsin does not run with the new version, see: journalctl -u tocsin" >&2
+		systemctl try-restart tocsin.service || echo "tocsin failed to restart after the upgrade; see: journalctl -u tocsin" >&2
 	fi
 fi
 if [ -z "$upgrade" ]; then
-	echo "Tocsin is not started yet: a node alone would be a cluster of its own. On each machine:"
+	echo "Tocsin was not started, because it would bootstrap a single-node cluster. On each machine, run:"
 	echo "  tocsin install --peers HOST,HOST,HOST"
-	echo "or, on one machine only: tocsin install"
+	echo "For a single node, run: tocsin install"
 fi

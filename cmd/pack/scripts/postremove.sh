@@ -1,5 +1,5 @@
 #!/bin/sh
-# The data and the account stay, also after a purge: they are not the package's.
+# The data and the account are kept, even after a purge.
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The account, before there are files that belong to it.
+# Create the account before unpacking the files that it owns.
 set -e
 if command -v systemd-sysusers >/dev/null; then
 	systemd-sysusers --replace=/usr/lib/sysusers.d/tocsin.conf - <<'END'

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Debian says "remove" or "upgrade VERSION", RPM how many versions are left.
+# dpkg passes "remove" or "upgrade VERSION"; rpm passes the number of remaining versions.
 set -e
 case "$1" in
 remove | 0)

@@ -1,11 +1,3 @@
-// Package docs is what operators read, and what their Prometheus and Grafana load. It knows nothing
-// of the command line.
-//
-// A page is one Markdown file in this folder; its name without .md is the topic of `tocsin help
-// TOPIC`, and its first line is its title, after "# ". Dropping a file here is all that it takes.
-//
-// The alerting rules and the dashboard are part of the program, so that they fit the metrics of this
-// very version. The tests scrape a real node and compare names.
 package docs
 
 import (
@@ -19,27 +11,26 @@ import (
 //go:embed *.md
 var pages embed.FS
 
-// ErrNoTopic says that there is no page of that name.
+// ErrNoTopic is returned by Find for an unknown name.
 var ErrNoTopic = errors.New("no such topic")
 
-// ErrNoTitle says that a page does not begin with its title.
-var ErrNoTitle = errors.New(`a page begins with "# " and its title`)
+var ErrNoTitle = errors.New(`a topic must begin with "# " and its title`)
 
-// Topic is a page for operators.
+// Topic is a help topic.
 type Topic struct {
-	// Name is what people type: the file's name without .md.
+	// Name is the file name without ".md".
 	Name string
-	// Title is the page's first line without its mark.
+	// Title is the first line without "# ".
 	Title string
-	// Text is the whole page, Markdown.
+	// Text is the whole file, in Markdown.
 	Text string
 }
 
-// Topics are all pages, ascending by name.
+// Topics returns all topics, sorted by name.
 func Topics() ([]Topic, error) { return topicsIn(pages) }
 
-// Find is the page of a name, which may be written in any case and with .md.
-// Error: ErrNoTopic, or what is wrong with the pages.
+// Find returns the topic called name, ignoring case and a ".md" suffix. The error wraps ErrNoTopic
+// if there is none.
 func Find(name string) (Topic, error) {
 	topics, err := Topics()
 	if err != nil {
@@ -57,13 +48,13 @@ func Find(name string) (Topic, error) {
 func topicsIn(files fs.FS) ([]Topic, error) {
 	names, err := fs.Glob(files, "*.md")
 	if err != nil {
-		return nil, fmt.Errorf("list the pages: %w", err)
+		return nil, fmt.Errorf("list help topics: %w", err)
 	}
 	var topics []Topic
 	for _, name := range names {
 		text, err := fs.ReadFile(files, name)
 		if err != nil {
-			return nil, fmt.Errorf("read a page: %w", err)
+			return nil, fmt.Errorf("read help topic: %w", err)
 		}
 		first, _, _ := strings.Cut(string(text), "\n")
 		title, ok := strings.CutPrefix(strings.TrimSpace(first), "# ")

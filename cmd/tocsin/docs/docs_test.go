@@ -12,11 +12,10 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// topicName is what can be typed without thinking.
+// topicName matches names that are easy to type.
 var topicName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
-// TestPages holds every file of the folder to the rules: it is a page with a
-// title, can be named, and is found by its name.
+// TestTopics checks that every Markdown file is a well-formed topic that Find returns.
 func TestPages(t *testing.T) {
 	files, err := filepath.Glob("*.md")
 	if err != nil {
@@ -27,7 +26,7 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(files) == 0 || len(topics) != len(files) {
-		t.Errorf("%d pages of %d files", len(topics), len(files))
+		t.Errorf("got %d topics for %d files", len(topics), len(files))
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -40,13 +39,13 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s is not found as %q: %v", file, name, err)
 		}
 		if !topicName.MatchString(name) {
-			t.Errorf("%s: nobody types that name", file)
+			t.Errorf("%s: the name must be lowercase letters, digits and dashes", file)
 		}
 		if len(page.Title) < 3 || len(page.Title) > 72 {
-			t.Errorf("%s: the title %q is no title", file, page.Title)
+			t.Errorf("%s: the title %q must have 3 to 72 characters", file, page.Title)
 		}
 		if strings.ContainsAny(page.Text, "\r\t") {
-			t.Errorf("%s has tabs or carriage returns, which terminals show as they like", file)
+			t.Errorf("%s has tabs or carriage returns, which terminals render inconsistently", file)
 		}
 	}
 }

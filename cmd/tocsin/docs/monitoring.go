@@ -15,18 +15,18 @@ var files embed.FS
 //go:embed dashboard.json
 var dashboard string
 
-// everyJob selects the nodes in the rules as they are kept: the job that people
-// who come from Alertmanager have, and the one that others choose.
+// defaultJobMatcher is the selector in the rule files. It matches both the job name that an
+// Alertmanager deployment already has and the natural name for a new one.
 const everyJob = `job=~"alertmanager|tocsin"`
 
-// plainJob is what a job's name may be made of here.
+// validJobName matches the job names that can be put in a selector without escaping.
 var plainJob = regexp.MustCompile(`^[^"\\\n{}]{1,200}$`)
 
-// Rules are the alerting rules as one file for Prometheus, about the scrape job
-// of that name; "" means alertmanager or tocsin.
+// Rules returns a Prometheus rule file that monitors the given scrape job. An empty job matches
+// both alertmanager and tocsin.
 func Rules(job string) (string, error) {
 	if job != "" && !plainJob.MatchString(job) {
-		return "", fmt.Errorf("the job %q has characters that a name should not have", job)
+		return "", fmt.Errorf("invalid job name %q: it must have at most 200 characters and no quotes, backslashes, braces or newlines", job)
 	}
 	names, err := files.ReadDir("rules")
 	if err != nil {
@@ -50,18 +50,17 @@ func Rules(job string) (string, error) {
 	return out, nil
 }
 
-// Dashboard is a dashboard for Grafana, as JSON.
+// Dashboard returns a Grafana dashboard as JSON.
 func Dashboard() string { return dashboard }
 
-// metric finds the names of our metrics, and those of the process, in an
-// expression.
+// metricName matches the names of Tocsin's and the Go runtime's metrics.
 var metric = regexp.MustCompile(`\b(?:alertmanager|tocsin|process|go|up)(?:_[a-z0-9_]+)?\b`)
 
-// quoted are the strings of an expression, which hold no metrics.
+// stringLiteral matches a PromQL string.
 var quoted = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|`[^`]*`")
 
-// MetricsIn are the names of the metrics that an expression reads, ascending; those
-// of a histogram's parts without their endings.
+// MetricsIn returns the sorted names of the metrics that a PromQL expression reads. Histogram
+// series are reported under their base name.
 func MetricsIn(expr string) []string {
 	var out []string
 	for _, name := range metric.FindAllString(quoted.ReplaceAllString(expr, ""), -1) {
@@ -74,10 +73,10 @@ func MetricsIn(expr string) []string {
 	return slices.Compact(out)
 }
 
-// Panel is an expression of the dashboard, with the title of its panel.
+// Panel is one query of a Grafana dashboard, with the title of its panel.
 type Panel struct{ Title, Expr string }
 
-// Panels are the expressions of a dashboard.
+// Panels returns the queries of a Grafana dashboard, given as JSON.
 func Panels(dashboard string) ([]Panel, error) {
 	var board struct {
 		Panels []struct {
@@ -97,24 +96,24 @@ func Panels(dashboard string) ([]Panel, error) {
 	return out, nil
 }
 
-// MissingMetrics are those of Alertmanager's metrics that have no meaning here, and why:
-// what to look at instead. A name that ends in _ stands for all that begin so.
+// unsupportedMetrics maps the Alertmanager metrics that Tocsin does not export to the reason and
+// the replacement. A name that ends in _ is a prefix.
 func MissingMetrics() map[string]string {
 	return map[string]string{
-		"alertmanager_alerts_subscriber_channel_writes_total": "there are no channels between posted alerts and groups: tocsin_exchange_lag_seconds says how fast alerts spread",
+		"alertmanager_alerts_subscriber_channel_writes_total": "there are no channels between posted alerts and groups: tocsin_exchange_lag_seconds shows how fast alerts spread",
 		"alertmanager_event_":                       "only with --enable-feature=event-recorder, as in Alertmanager",
 		"alertmanager_events_":                      "only with --enable-feature=event-recorder, as in Alertmanager",
 		"alertmanager_nflog_gc_duration_seconds":    "the log is part of the replicated state: tocsin_fsm_apply_duration_seconds",
-		"alertmanager_nflog_gossip_":                "the log is not gossiped: tocsin_fsm_applied_index says how far a node is",
+		"alertmanager_nflog_gossip_":                "the log is not gossiped: tocsin_fsm_applied_index shows a node's progress",
 		"alertmanager_nflog_maintenance_":           "the log is not written out from time to time but with every change: tocsin_raft_storage_failed",
-		"alertmanager_nflog_query_duration_seconds": "a query is a look into memory",
+		"alertmanager_nflog_query_duration_seconds": "a query is a memory lookup",
 		"alertmanager_nflog_snapshot_":              "the log is in the state file: tocsin_store_state_bytes",
-		"alertmanager_oversize":                     "nothing that is gossiped can be too large: tocsin_overlays_dropped_total counts what was too much",
+		"alertmanager_oversize":                     "nothing that is gossiped can be too large: tocsin_overlays_dropped_total counts dropped overlays",
 		"alertmanager_silences_gc_":                 "silences are part of the replicated state: tocsin_fsm_commands_total and tocsin_fsm_apply_duration_seconds",
-		"alertmanager_silences_gossip_":             "silences are not gossiped: tocsin_fsm_applied_index says how far a node is",
+		"alertmanager_silences_gossip_":             "silences are not gossiped: tocsin_fsm_applied_index shows a node's progress",
 		"alertmanager_silences_maintenance_":        "silences are not written out from time to time but with every change: tocsin_raft_storage_failed",
 		"alertmanager_silences_snapshot_":           "silences are in the state file: tocsin_store_state_bytes",
 		"alertmanager_silences_version_index_size":  "the index has no versions: alertmanager_silences_matcher_index_size",
-		"alertmanager_tls_transport_":               "gossip has a keyring, not a transport of its own; what is between nodes is always TLS",
+		"alertmanager_tls_transport_":               "gossip has a keyring, not a transport of its own; other traffic between nodes always uses TLS",
 	}
 }

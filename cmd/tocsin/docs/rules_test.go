@@ -15,7 +15,7 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// rule is one alert of a file of rules.
+// rule is an alerting rule.
 type rule struct {
 	Alert, Expr         string
 	Labels, Annotations map[string]string
@@ -45,7 +45,7 @@ func promtool(t testing.TB, args ...string) string {
 	return string(out)
 }
 
-// write puts text into a file for promtool.
+// writeRuleFile writes text to a temporary file and returns its path.
 func write(t testing.TB, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "rules.yml")
@@ -55,15 +55,13 @@ func write(t testing.TB, text string) string {
 	return file
 }
 
-// scenarios are promtool's tests of the rules.
+// scenarios lists the promtool test files for the rules.
 var scenarios = []string{"testdata/rules_test.yml", "testdata/days_test.yml"}
 
-// TestRulesFire runs the scenarios of testdata.
 func TestRulesFire(t *testing.T) {
 	promtool(t, append([]string{"test", "rules"}, scenarios...)...)
 }
 
-// TestEveryRuleIsTested: an alert that no scenario names has never fired.
 func TestEveryRuleIsTested(t *testing.T) {
 	var tests string
 	for _, file := range scenarios {
@@ -83,7 +81,7 @@ func TestEveryRuleIsTested(t *testing.T) {
 	}
 	for _, r := range list {
 		if !strings.Contains(tests, `alertname="`+r.Alert+`"`) {
-			t.Errorf("no scenario has %s fire", r.Alert)
+			t.Errorf("no scenario tests %s", r.Alert)
 		}
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" || !slices.Contains([]string{"critical", "warning", "info"}, r.Labels["severity"]) {
 			t.Errorf("%s has the labels %v and the annotations %v", r.Alert, r.Labels, r.Annotations)
@@ -91,8 +89,7 @@ func TestEveryRuleIsTested(t *testing.T) {
 	}
 }
 
-// TestMixinNames: whoever routes Alertmanager's own alerts by name goes on
-// getting them.
+// Routes that match the alert names of Alertmanager's mixin must keep working.
 func TestMixinNames(t *testing.T) {
 	text, err := docs.Rules("")
 	if err != nil {
@@ -108,7 +105,6 @@ func TestMixinNames(t *testing.T) {
 	}
 }
 
-// TestRulesForAJob: another job's name stands in every selector.
 func TestRulesForAJob(t *testing.T) {
 	text, err := docs.Rules("pager-eu")
 	if err != nil {
@@ -122,12 +118,11 @@ func TestRulesForAJob(t *testing.T) {
 	}
 	for _, bad := range []string{`a"b`, "a\nb", `a\b`, `a{}`, strings.Repeat("a", 201)} {
 		if _, err := docs.Rules(bad); err == nil {
-			t.Errorf("the job %q is taken", bad)
+			t.Errorf("invalid job name %q was accepted", bad)
 		}
 	}
 }
 
-// TestDashboardParses has promtool read every expression of the dashboard.
 func TestDashboardParses(t *testing.T) {
 	panels, err := docs.Panels(docs.Dashboard())
 	if err != nil {

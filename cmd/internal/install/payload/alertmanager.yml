@@ -1,7 +1,7 @@
-# Alertmanager's configuration format. This file seeds an empty cluster; later, `tocsin config apply
-# /etc/tocsin/alertmanager.yml` or `systemctl reload tocsin` on one node proposes it to all of them.
-# Escalations, heartbeats and teams go into a tocsin.yml beside this file: `tocsin help config`.
-# No one is notified yet: name a receiver.
+# This file uses Alertmanager's configuration format. A new cluster starts with it. To apply later
+# changes to all nodes, run `systemctl reload tocsin` or `tocsin config apply FILE` on one of them.
+# Escalations, heartbeats and teams go in tocsin.yml in the same directory; see `tocsin help config`.
+# No one is notified until you configure a receiver.
 route:
   receiver: nobody
   group_by: [alertname]
