@@ -37,7 +37,7 @@ func main() {
 }
 
 func pack(binary, version, out string) error {
-	arch, err := archOf(binary)
+	arch, err := binaryArch(binary)
 	if err != nil {
 		return err
 	}
@@ -54,8 +54,8 @@ func pack(binary, version, out string) error {
 		return err
 	}
 	defer os.RemoveAll(tmp)
-	d := describe(version, arch)
-	if err := d.addFiles(tmp, install.Files(install.Packaged(), text, docs)); err != nil {
+	d := newNfpmConfig(version, arch)
+	if err := d.addFiles(tmp, install.Files(install.PackageLayout(), text, docs)); err != nil {
 		return err
 	}
 	if err := d.addScripts(tmp); err != nil {
@@ -70,7 +70,7 @@ func pack(binary, version, out string) error {
 		return err
 	}
 	for _, kind := range []string{"deb", "rpm"} {
-		if err := nfpm("package", "--config", config, "--packager", kind, "--target", out); err != nil {
+		if err := runNfpm("package", "--config", config, "--packager", kind, "--target", out); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func pack(binary, version, out string) error {
 }
 
 // binaryArch returns the GOARCH that binary was built for.
-func archOf(binary string) (string, error) {
+func binaryArch(binary string) (string, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return "", err
@@ -92,7 +92,7 @@ func archOf(binary string) (string, error) {
 }
 
 // runNfpm runs nfpm through go tool, using nfpm.mod.
-func nfpm(args ...string) error {
+func runNfpm(args ...string) error {
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
 		return fmt.Errorf("find the module: %w", err)
@@ -107,7 +107,7 @@ func nfpm(args ...string) error {
 }
 
 // nfpmConfig is the format of nfpm.yaml.
-type description struct {
+type nfpmConfig struct {
 	Name        string            `yaml:"name"`
 	Arch        string            `yaml:"arch"`
 	Platform    string            `yaml:"platform"`
@@ -135,8 +135,8 @@ type fileInfo struct {
 	Group string `yaml:"group"`
 }
 
-func describe(version, arch string) *description {
-	return &description{
+func newNfpmConfig(version, arch string) *nfpmConfig {
+	return &nfpmConfig{
 		Name:       "tocsin",
 		Arch:       arch,
 		Platform:   "linux",
@@ -153,13 +153,13 @@ func describe(version, arch string) *description {
 }
 
 // addFiles writes files to dir and adds them to the package.
-func (d *description) addFiles(dir string, files []install.File) error {
+func (d *nfpmConfig) addFiles(dir string, files []install.File) error {
 	for i, f := range files {
 		c := content{Dst: f.Path, Info: fileInfo{uint32(f.Mode.Perm()), cmp.Or(f.Owner, "root"), cmp.Or(f.Group, "root")}}
 		switch {
 		case f.IsDir():
 			c.Type = "dir"
-		case f.Theirs:
+		case f.Preserve:
 			c.Type = "config|noreplace"
 		}
 		if !f.IsDir() {
@@ -175,7 +175,7 @@ func (d *description) addFiles(dir string, files []install.File) error {
 
 // addScripts writes the maintainer scripts to dir and adds them to the package. It substitutes the
 // sysusers declaration, so that preinstall creates the same account as `tocsin install`.
-func (d *description) addScripts(dir string) error {
+func (d *nfpmConfig) addScripts(dir string) error {
 	entries, err := scripts.ReadDir("scripts")
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 // program.
 func reloadOfTheUnit(t *testing.T) []string {
 	t.Helper()
-	l := install.Local()
+	l := install.LocalLayout()
 	files := install.Files(l, nil, nil)
 	unit := files[slices.IndexFunc(files, func(f install.File) bool { return f.Path == l.UnitPath() })]
 	for line := range strings.Lines(string(unit.Text)) {

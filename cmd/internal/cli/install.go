@@ -82,7 +82,7 @@ func newInstallCmd(s Streams) *cobra.Command {
 }
 
 func (i *installer) install(ctx context.Context, o install.Options) error {
-	if err := o.Check(); err != nil {
+	if err := o.Normalize(); err != nil {
 		return usageError{err}
 	}
 	docs, err := Docs()
@@ -101,19 +101,19 @@ func (i *installer) install(ctx context.Context, o install.Options) error {
 		return fmt.Errorf("read the running binary: %w", err)
 	}
 	m := &install.Machine{Root: i.root}
-	facts, err := install.Look(ctx, m, &o, executable)
+	facts, err := install.Inspect(ctx, m, &o, executable)
 	if err != nil {
 		return err
 	}
-	if i.root == "" && !facts.Data {
+	if i.root == "" && !facts.HasData {
 		if err := checkInitialConfig(install.ConfigFile); err != nil {
 			return err
 		}
 	}
-	if err := i.runPlan(ctx, m, install.Make(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.Live {
+	if err := i.runPlan(ctx, m, install.PlanInstall(o, facts, binary, docs)); err != nil || i.dryRun || o.NoStart || !facts.HasSystemd {
 		return err
 	}
-	i.con.printf("\nThe node %s. `tocsin status` shows more.\n", install.Says(ctx, m))
+	i.con.printf("\nThe node %s. `tocsin status` shows more.\n", install.ServiceStatus(ctx, m))
 	return nil
 }
 

@@ -70,17 +70,17 @@ func (r *remote) checkMigration(ctx context.Context, source install.Alertmanager
 	found := install.CheckMigration(&facts)
 	err = r.con.print(found, func(t *table) {
 		for _, f := range found {
-			t.row(strings.ToUpper(f.Level.String()), f.About, f.Text)
-			if f.Do != "" {
-				t.row("", "", "  → "+f.Do)
+			t.row(strings.ToUpper(f.Level.String()), f.Topic, f.Text)
+			if f.Fix != "" {
+				t.row("", "", "  → "+f.Fix)
 			}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	switch install.Worst(found) {
-	case install.Stop:
+	switch install.MaxLevel(found) {
+	case install.Blocker:
 		return exitCodeError(exitFailed)
 	case install.Todo:
 		return exitCodeError(2)

@@ -18,7 +18,7 @@ import (
 
 func newUninstallCmd(s Streams) *cobra.Command {
 	i := &installer{con: newConsole(s)}
-	var r install.Removal
+	var r install.UninstallOptions
 	var confirm string
 	var force bool
 	cmd := &cobra.Command{
@@ -67,17 +67,17 @@ func (i *installer) confirmPurge(typed string) error {
 	return nil
 }
 
-func (i *installer) uninstall(ctx context.Context, r install.Removal, force bool) error {
+func (i *installer) uninstall(ctx context.Context, r install.UninstallOptions, force bool) error {
 	docs, err := Docs()
 	if err != nil {
 		return err
 	}
 	m := &install.Machine{Root: i.root}
-	facts, err := install.Look(ctx, m, &install.Options{}, filepath.Join(i.root, install.Packaged().Binary))
+	facts, err := install.Inspect(ctx, m, &install.Options{}, filepath.Join(i.root, install.PackageLayout().Binary))
 	if err != nil {
 		return err
 	}
-	p := install.Unmake(r, facts, docs)
+	p := install.PlanUninstall(r, facts, docs)
 	if i.root == "" {
 		if err := i.prependLeaveStep(ctx, &p, force); err != nil {
 			return err

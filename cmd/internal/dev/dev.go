@@ -27,16 +27,16 @@ type Options struct {
 	Out, Err io.Writer
 }
 
-const size = 3
+const clusterSize = 3
 
 // startTimeout limits how long the nodes may take to form a cluster.
-const formWithin = 30 * time.Second
+const startTimeout = 30 * time.Second
 
 // demo is a running demo cluster.
-type demonstration struct {
+type demo struct {
 	opts   Options
 	screen *screen
-	folder string
+	dir    string
 	config string
 	nodes  []*node
 	server *http.Server
@@ -46,17 +46,17 @@ type demonstration struct {
 
 // Run runs the demo until ctx is canceled or the user quits.
 func Run(ctx context.Context, o Options) error {
-	folder, err := os.MkdirTemp("", "tocsin-dev-")
+	dir, err := os.MkdirTemp("", "tocsin-dev-")
 	if err != nil {
 		return fmt.Errorf("create temporary data directory: %w", err)
 	}
-	defer os.RemoveAll(folder)
+	defer os.RemoveAll(dir)
 	if o.Binary == "" {
 		if o.Binary, err = os.Executable(); err != nil {
 			return fmt.Errorf("locate the running binary: %w", err)
 		}
 	}
-	d := &demonstration{opts: o, screen: &screen{out: o.Out}, folder: folder, config: filepath.Join(folder, "alertmanager.yml")}
+	d := &demo{opts: o, screen: &screen{out: o.Out}, dir: dir, config: filepath.Join(dir, "alertmanager.yml")}
 	defer d.stop()
 	start := time.Now()
 	if err := d.start(ctx); err != nil {
@@ -65,21 +65,21 @@ func Run(ctx context.Context, o Options) error {
 		}
 		return err
 	}
-	d.screen.print(d.welcome(time.Since(start)))
-	d.play(ctx)
+	d.screen.print(d.welcomeText(time.Since(start)))
+	d.interact(ctx)
 	d.screen.print("\nstopping\n")
 	return nil
 }
 
-func (d *demonstration) start(ctx context.Context) error {
+func (d *demo) start(ctx context.Context) error {
 	address, err := d.startSink()
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(d.config, []byte(demo("http://"+address+"/")), 0o600); err != nil {
+	if err := os.WriteFile(d.config, []byte(demoConfig("http://"+address+"/")), 0o600); err != nil {
 		return fmt.Errorf("write demo configuration: %w", err)
 	}
-	if d.nodes, err = newNodes(d.folder); err != nil {
+	if d.nodes, err = newNodes(d.dir); err != nil {
 		return err
 	}
 	for _, n := range d.nodes {
@@ -87,7 +87,7 @@ func (d *demonstration) start(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, formWithin)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, n := range d.nodes {
 		if err := n.awaitReady(ctx); err != nil {
@@ -98,7 +98,7 @@ func (d *demonstration) start(ctx context.Context) error {
 }
 
 // startSink starts the webhook receiver and returns its host:port.
-func (d *demonstration) startSink() (string, error) {
+func (d *demo) startSink() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", fmt.Errorf("start the receiver: %w", err)
@@ -109,7 +109,7 @@ func (d *demonstration) startSink() (string, error) {
 }
 
 // stop stops the nodes concurrently, then the receiver.
-func (d *demonstration) stop() {
+func (d *demo) stop() {
 	d.incidents.Wait()
 	var wg sync.WaitGroup
 	for _, n := range d.nodes {
@@ -122,27 +122,27 @@ func (d *demonstration) stop() {
 }
 
 // welcomeText returns the nodes' URLs and some commands to try.
-func (d *demonstration) welcome(took time.Duration) string {
+func (d *demo) welcomeText(took time.Duration) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Three Tocsin nodes formed a cluster in %.1f s. Each serves the same web UI:\n\n", took.Seconds())
 	for _, n := range d.nodes {
 		fmt.Fprintf(&b, "  %s   %s\n", n.name, n.url())
 	}
-	command := func(what, args string) {
-		fmt.Fprintf(&b, "\n  # %s\n  %s %s\n", what, d.opts.Program, args+d.address())
+	command := func(comment, args string) {
+		fmt.Fprintf(&b, "\n  # %s\n  %s %s\n", comment, d.opts.Program, args+d.addressFlag())
 	}
 	b.WriteString("\nNotifications are printed here. Try these commands in another terminal:\n")
 	command("add an alert; the three nodes send one notification", `alert add DiskFull instance=db9 severity=critical --annotation summary="Disk of db9 is full"`)
 	command("silence it", `silence add DiskFull -d 10m -c "new disk is coming"`)
 	command("show the leader, and how many nodes may fail", "status")
 	command("edit the configuration, then apply it", "config apply "+d.config)
-	b.WriteString("\n" + keysText + "\n")
+	b.WriteString("\n" + keysHelp + "\n")
 	return b.String()
 }
 
 // addressFlag returns the --address flag for the examples, or "" if the first node has the default
 // port.
-func (d *demonstration) address() string {
+func (d *demo) addressFlag() string {
 	if first := d.nodes[0]; first.web != "127.0.0.1:9093" {
 		return " --address " + strings.TrimSuffix(first.url(), "/")
 	}
@@ -161,14 +161,14 @@ func (s *screen) print(text string) {
 	io.WriteString(s.out, text)
 }
 
-const keysText = "Press 1, 2 or 3 to kill or restart that node, i to simulate an incident, q to quit."
+const keysHelp = "Press 1, 2 or 3 to kill or restart that node, i to simulate an incident, q to quit."
 
 // interact handles key presses until ctx is canceled or the user quits.
-func (d *demonstration) play(ctx context.Context) {
+func (d *demo) interact(ctx context.Context) {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
 	if f, ok := d.opts.Keys.(*os.File); ok {
-		defer singleKeys(f)()
+		defer disableLineBuffering(f)()
 	}
 	keys := make(chan byte)
 	if d.opts.Keys != nil {
@@ -185,7 +185,7 @@ func (d *demonstration) play(ctx context.Context) {
 			if k == 'q' {
 				return
 			}
-			d.press(ctx, k)
+			d.handleKey(ctx, k)
 		}
 	}
 }
@@ -206,18 +206,18 @@ func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
 	}
 }
 
-func (d *demonstration) press(ctx context.Context, key byte) {
+func (d *demo) handleKey(ctx context.Context, key byte) {
 	switch {
 	case key == 'i':
 		d.startIncident(ctx)
-	case key >= '1' && key < '1'+size:
-		d.toggle(d.nodes[key-'1'])
+	case key >= '1' && key < '1'+clusterSize:
+		d.toggleNode(d.nodes[key-'1'])
 	}
 }
 
 // toggleNode kills n if it is running, and starts it otherwise.
-func (d *demonstration) toggle(n *node) {
-	if !n.runs() {
+func (d *demo) toggleNode(n *node) {
+	if !n.isRunning() {
 		if err := d.startNode(n); err != nil {
 			d.screen.print(fmt.Sprintf("\n%v\n", err))
 			return
@@ -228,7 +228,7 @@ func (d *demonstration) toggle(n *node) {
 	n.kill()
 	var left []string
 	for _, o := range d.nodes {
-		if o.runs() {
+		if o.isRunning() {
 			left = append(left, o.name+" "+o.url())
 		}
 	}

@@ -39,7 +39,7 @@ func (s *screen) String() string {
 }
 
 // waitFor waits until the output matches pattern, and returns the submatches.
-func (s *screen) shows(t *testing.T, pattern string) []string {
+func (s *screen) waitFor(t *testing.T, pattern string) []string {
 	t.Helper()
 	re := regexp.MustCompile(pattern)
 	for late := time.After(2 * time.Minute); ; {
@@ -62,7 +62,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestDemonstration(t *testing.T) {
+func TestDemo(t *testing.T) {
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	ctx, stop := context.WithCancel(t.Context())
@@ -75,23 +75,23 @@ func TestDemonstration(t *testing.T) {
 		done <- dev.Run(ctx, dev.Options{Program: "tocsin", LogLevel: "error", Keys: keys, Out: out, Err: io.Discard})
 	}()
 
-	node3 := out.shows(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
-	out.shows(t, `(?s)tocsin alert add DiskFull.*tocsin silence add DiskFull.*tocsin status`)
-	out.shows(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +DiskFillsUp instance=db1 `)
+	node3 := out.waitFor(t, `node3 .* (http://127\.0\.0\.1:\d+)/\n`)[1]
+	out.waitFor(t, `(?s)tocsin alert add DiskFull.*tocsin silence add DiskFull.*tocsin status`)
+	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +DiskFillsUp instance=db1 `)
 	if _, err := io.WriteString(pressed, "1"); err != nil {
 		t.Fatal(err)
 	}
-	out.shows(t, `Killed node1. Still running: node2`)
+	out.waitFor(t, `Killed node1. Still running: node2`)
 	resp, err := http.Post(node3+"/api/v2/alerts", "application/json", strings.NewReader(`[{"labels":{"alertname":"Other","instance":"db1"}}]`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	resp.Body.Close()
-	out.shows(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +Other instance=db1\n`)
+	out.waitFor(t, `NOTIFICATION FIRING to team \(first notification\), delivery [0-9a-f]{12}\n +firing +Other instance=db1\n`)
 	if _, err := io.WriteString(pressed, "1"); err != nil {
 		t.Fatal(err)
 	}
-	out.shows(t, `Restarting node1`)
+	out.waitFor(t, `Restarting node1`)
 	resp, err = http.Get(node3 + "/api/tocsin/v1/status")
 	if err != nil {
 		t.Fatal(err)

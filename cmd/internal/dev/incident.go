@@ -13,7 +13,7 @@ import (
 )
 
 // incidentAlert is an alert that fires between two offsets from the start of the incident.
-type scene struct {
+type incidentAlert struct {
 	from, until time.Duration
 	labels      map[string]string
 	summary     string
@@ -21,7 +21,7 @@ type scene struct {
 
 // incident simulates a full disk that takes down a shop. The critical alert for db1 inhibits its
 // warning.
-var incident = []scene{
+var incident = []incidentAlert{
 	{0, 70 * time.Second, map[string]string{"alertname": "DiskFillsUp", "severity": "warning", "instance": "db1"}, "Disk of db1 is full in 4 hours"},
 	{10 * time.Second, 60 * time.Second, map[string]string{"alertname": "DiskFull", "severity": "critical", "instance": "db1"}, "Disk of db1 is full"},
 	{15 * time.Second, 75 * time.Second, map[string]string{"alertname": "CheckoutSlow", "severity": "warning", "instance": "shop1"}, "A checkout takes 4 s on shop1"},
@@ -31,22 +31,22 @@ var incident = []scene{
 
 const (
 	// As Prometheus does, the demo resends alerts periodically with an end time in the future.
-	resendEvery = 5 * time.Second
-	validFor    = 20 * time.Second
-	postTime    = 2 * time.Second
+	resendInterval = 5 * time.Second
+	alertTTL       = 20 * time.Second
+	postTimeout    = 2 * time.Second
 )
 
 // startIncident posts the incident's alerts in the background until all have resolved.
-func (d *demonstration) startIncident(ctx context.Context) {
-	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).runs))]
+func (d *demo) startIncident(ctx context.Context) {
+	running := d.nodes[max(0, slices.IndexFunc(d.nodes, (*node).isRunning))]
 	d.screen.print("\nSimulating an incident: a disk fills up. Watch it at " + running.url() + "\n")
 	d.incidents.Go(func() {
-		tick := time.NewTicker(resendEvery)
+		tick := time.NewTicker(resendInterval)
 		defer tick.Stop()
 		for began := time.Now(); ; {
 			at := time.Since(began)
 			alerts, more := alertsAt(at, time.Now())
-			d.post(ctx, alerts)
+			d.postAlerts(ctx, alerts)
 			if !more {
 				return
 			}
@@ -60,7 +60,7 @@ func (d *demonstration) startIncident(ctx context.Context) {
 }
 
 // postableAlert is an alert in the format that Prometheus posts.
-type postable struct {
+type postableAlert struct {
 	Labels      map[string]string `json:"labels"`
 	Annotations map[string]string `json:"annotations"`
 	StartsAt    time.Time         `json:"startsAt"`
@@ -69,28 +69,28 @@ type postable struct {
 
 // alertsAt returns the alerts that have started by the offset at, including resolved ones. more is
 // false once all have resolved.
-func alertsAt(at time.Duration, now time.Time) (alerts []postable, more bool) {
+func alertsAt(at time.Duration, now time.Time) (alerts []postableAlert, more bool) {
 	for _, s := range incident {
 		more = more || at < s.until
 		if at < s.from {
 			continue
 		}
-		ends := now.Add(validFor)
+		ends := now.Add(alertTTL)
 		if at >= s.until {
 			ends = now
 		}
-		alerts = append(alerts, postable{s.labels, map[string]string{"summary": s.summary}, now.Add(s.from - at), ends})
+		alerts = append(alerts, postableAlert{s.labels, map[string]string{"summary": s.summary}, now.Add(s.from - at), ends})
 	}
 	return alerts, more
 }
 
 // postAlerts posts alerts to every node.
-func (d *demonstration) post(ctx context.Context, alerts []postable) {
+func (d *demo) postAlerts(ctx context.Context, alerts []postableAlert) {
 	body, err := json.Marshal(alerts)
 	if err != nil {
 		panic(err) // strings and times always encode
 	}
-	ctx, cancel := context.WithTimeout(ctx, postTime)
+	ctx, cancel := context.WithTimeout(ctx, postTimeout)
 	defer cancel()
 	for _, n := range d.nodes {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.url()+"api/v2/alerts", bytes.NewReader(body))
@@ -111,7 +111,7 @@ type sink struct {
 }
 
 // webhookMessage holds the printed fields of a webhook payload.
-type message struct {
+type webhookMessage struct {
 	Status   string `json:"status"`
 	Receiver string `json:"receiver"`
 	Reason   string `json:"notification_reason"`
@@ -122,19 +122,19 @@ type message struct {
 	} `json:"alerts"`
 }
 
-const maxMessage = 4 << 20
+const maxMessageBytes = 4 << 20
 
 func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	var m message
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxMessage)).Decode(&m); err != nil {
+	var m webhookMessage
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxMessageBytes)).Decode(&m); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	s.screen.print(m.text(s.now(), r.Header.Get("Idempotency-Key")))
+	s.screen.print(m.format(s.now(), r.Header.Get("Idempotency-Key")))
 }
 
 // format renders m for the terminal.
-func (m *message) text(now time.Time, id string) string {
+func (m *webhookMessage) format(now time.Time, id string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  NOTIFICATION %s to %s", now.Format(time.TimeOnly), strings.ToUpper(m.Status), m.Receiver)
 	if m.Reason != "" {
@@ -145,7 +145,7 @@ func (m *message) text(now time.Time, id string) string {
 	}
 	b.WriteByte('\n')
 	for _, a := range m.Alerts {
-		fmt.Fprintf(&b, "          %-8s %s", a.Status, pairs(a.Labels))
+		fmt.Fprintf(&b, "          %-8s %s", a.Status, formatLabels(a.Labels))
 		if a.Annotations["summary"] != "" {
 			fmt.Fprintf(&b, ": %s", a.Annotations["summary"])
 		}
@@ -155,7 +155,7 @@ func (m *message) text(now time.Time, id string) string {
 }
 
 // formatLabels returns the alertname followed by the other labels, sorted.
-func pairs(labels map[string]string) string {
+func formatLabels(labels map[string]string) string {
 	var out []string
 	for name, value := range labels {
 		if name != "alertname" {
@@ -167,7 +167,7 @@ func pairs(labels map[string]string) string {
 }
 
 // demoConfig returns a configuration that routes every alert to the sink.
-func demo(sinkURL string) string {
+func demoConfig(sinkURL string) string {
 	return fmt.Sprintf(`# Demo configuration. The intervals are short so that you can watch them pass.
 route:
   receiver: team

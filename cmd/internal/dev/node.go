@@ -24,21 +24,21 @@ type node struct {
 }
 
 // newNodes names the nodes and picks their ports.
-func newNodes(folder string) ([]*node, error) {
+func newNodes(dir string) ([]*node, error) {
 	var nodes []*node
 	var peers []string
-	for i := range size {
+	for i := range clusterSize {
 		web, err := freeAddress(9093 + 100*i)
 		if err != nil {
 			return nil, err
 		}
-		between, err := freeAddress(9094 + 100*i)
+		cluster, err := freeAddress(9094 + 100*i)
 		if err != nil {
 			return nil, err
 		}
 		name := fmt.Sprintf("node%d", i+1)
-		nodes = append(nodes, &node{name: name, web: web, cluster: between, data: filepath.Join(folder, name)})
-		peers = append(peers, between)
+		nodes = append(nodes, &node{name: name, web: web, cluster: cluster, data: filepath.Join(dir, name)})
+		peers = append(peers, cluster)
 	}
 	for _, n := range nodes {
 		n.peers = peers
@@ -62,7 +62,7 @@ func freeAddress(port int) (string, error) {
 func (n *node) url() string { return "http://" + n.web + "/" }
 
 // startNode starts a node's process.
-func (d *demonstration) startNode(n *node) error {
+func (d *demo) startNode(n *node) error {
 	args := []string{
 		"server", "--config.file=" + d.config, "--storage.path=" + n.data, "--log.level=" + d.opts.LogLevel,
 		"--web.listen-address=" + n.web, "--web.external-url=" + n.url(),
@@ -108,7 +108,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 	}
 }
 
-func (n *node) runs() bool {
+func (n *node) isRunning() bool {
 	if n.cmd == nil {
 		return false
 	}
@@ -127,17 +127,17 @@ func (n *node) kill() {
 }
 
 // stopTimeout is how long a node may take to shut down gracefully.
-const stopWithin = 10 * time.Second
+const stopTimeout = 10 * time.Second
 
 // stop sends SIGTERM, and kills the process if it has not exited after stopTimeout.
 func (n *node) stop() {
-	if !n.runs() {
+	if !n.isRunning() {
 		return
 	}
 	_ = n.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-n.done:
-	case <-time.After(stopWithin):
+	case <-time.After(stopTimeout):
 		n.kill()
 	}
 }

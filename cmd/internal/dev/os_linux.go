@@ -15,7 +15,7 @@ func childAttr() *syscall.SysProcAttr {
 
 // disableLineBuffering makes a terminal deliver keys immediately and without echo. It does nothing
 // if f is not a terminal.
-func singleKeys(f *os.File) (undo func()) {
+func disableLineBuffering(f *os.File) (undo func()) {
 	before, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	if err != nil {
 		return func() {}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestSinkPrintsWhatItGets(t *testing.T) {
+func TestSinkPrintsNotifications(t *testing.T) {
 	var out bytes.Buffer
 	s := &sink{screen: &screen{out: &out}, now: func() time.Time { return time.Date(2026, 11, 20, 8, 0, 0, 0, time.UTC) }}
 	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"version":"4","status":"firing","receiver":"team","notification_reason":"first notification",

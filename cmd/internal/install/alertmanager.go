@@ -58,27 +58,27 @@ type AlertmanagerSource struct {
 	Proc string
 }
 
-const maxAnswer = 64 << 20
+const maxResponseBytes = 64 << 20
 
-var ErrNotAlertmanager = errors.New("not an Alertmanager")
+var errNotAlertmanager = errors.New("not an Alertmanager")
 
 // Inspect gathers facts about an Alertmanager. It fails if the status endpoint or the configuration
 // file cannot be read, or if s.Flags is malformed. Other failures go into Missing.
 func InspectAlertmanager(ctx context.Context, s AlertmanagerSource) (Alertmanager, error) {
-	var f Alertmanager
+	var am Alertmanager
 	if s.URL != nil {
-		if err := f.ask(ctx, s); err != nil {
-			return f, err
+		if err := am.readAPI(ctx, s); err != nil {
+			return am, err
 		}
 	}
-	if err := f.flags(ctx, s); err != nil {
-		return f, err
+	if err := am.readFlags(ctx, s); err != nil {
+		return am, err
 	}
-	return f, f.config(s)
+	return am, am.readConfigFile(s)
 }
 
 // readAPI reads the status, silences and metrics endpoints.
-func (f *Alertmanager) ask(ctx context.Context, s AlertmanagerSource) error {
+func (am *Alertmanager) readAPI(ctx context.Context, s AlertmanagerSource) error {
 	var status struct {
 		Cluster struct {
 			Status string
@@ -91,37 +91,37 @@ func (f *Alertmanager) ask(ctx context.Context, s AlertmanagerSource) error {
 		return err
 	}
 	if status.Config.Original == "" {
-		return fmt.Errorf("%s: %w", s.URL.Redacted(), ErrNotAlertmanager)
+		return fmt.Errorf("%s: %w", s.URL.Redacted(), errNotAlertmanager)
 	}
-	f.Version, f.Config, f.Masked = status.VersionInfo.Version, []byte(status.Config.Original), true
-	f.Debian = strings.HasPrefix(status.VersionInfo.Branch, "debian/")
-	f.Members = len(status.Cluster.Peers)
+	am.Version, am.Config, am.Masked = status.VersionInfo.Version, []byte(status.Config.Original), true
+	am.Debian = strings.HasPrefix(status.VersionInfo.Branch, "debian/")
+	am.Members = len(status.Cluster.Peers)
 	var silences []struct{ Status struct{ State string } }
 	if err := s.getJSON(ctx, &silences, "api", "v2", "silences"); err != nil {
-		f.miss("its silences", err)
+		am.addMissing("its silences", err)
 	}
-	for _, one := range silences {
-		if one.Status.State != "expired" {
-			f.Silences++
+	for _, silence := range silences {
+		if silence.Status.State != "expired" {
+			am.Silences++
 		}
 	}
 	text, err := s.get(ctx, "metrics")
 	if err != nil {
-		f.miss("its metrics", err)
+		am.addMissing("its metrics", err)
 	}
-	f.Hash = metric(text, "alertmanager_config_hash")
+	am.Hash = metricValue(text, "alertmanager_config_hash")
 	return nil
 }
 
-func (f *Alertmanager) miss(what string, err error) {
-	f.Missing = append(f.Missing, fmt.Sprintf("%s could not be read: %v", what, err))
+func (am *Alertmanager) addMissing(what string, err error) {
+	am.Missing = append(am.Missing, fmt.Sprintf("%s could not be read: %v", what, err))
 }
 
 // readFlags takes the command line from s.Flags, the pprof endpoint or procfs, in that order.
-func (f *Alertmanager) flags(ctx context.Context, s AlertmanagerSource) error {
+func (am *Alertmanager) readFlags(ctx context.Context, s AlertmanagerSource) error {
 	if s.Flags != "" {
 		args, err := SplitFlags(s.Flags)
-		f.Args, f.ArgsFrom = dropProgram(args), "--flags"
+		am.Args, am.ArgsFrom = dropProgram(args), "--flags"
 		return err
 	}
 	if s.URL == nil {
@@ -129,22 +129,22 @@ func (f *Alertmanager) flags(ctx context.Context, s AlertmanagerSource) error {
 	}
 	text, err := s.get(ctx, "debug", "pprof", "cmdline")
 	if args := strings.Split(strings.TrimRight(string(text), "\x00\n"), "\x00"); err == nil && args[0] != "" {
-		f.Args, f.ArgsFrom = args[1:], "its /debug/pprof/cmdline"
+		am.Args, am.ArgsFrom = args[1:], "its /debug/pprof/cmdline"
 		return nil
 	}
 	if ip := net.ParseIP(s.URL.Hostname()); s.URL.Hostname() == "localhost" || ip != nil && ip.IsLoopback() {
-		if args, ok := running(s.Proc); ok {
-			f.Args, f.ArgsFrom = args, "the process list"
+		if args, ok := findProcessArgs(s.Proc); ok {
+			am.Args, am.ArgsFrom = args, "the process list"
 			return nil
 		}
 	}
-	f.Missing = append(f.Missing, "its flags could not be detected: pass them with --flags")
+	am.Missing = append(am.Missing, "its flags could not be detected: pass them with --flags")
 	return nil
 }
 
 // findProcessArgs returns the flags of the local Alertmanager process. It returns false unless
 // there is exactly one.
-func running(proc string) ([]string, bool) {
+func findProcessArgs(proc string) ([]string, bool) {
 	files, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "cmdline"))
 	if err != nil {
 		return nil, false
@@ -168,7 +168,7 @@ func running(proc string) ([]string, bool) {
 
 // readConfigFile replaces the API's view of the configuration with the file, which also has the
 // secrets and the original keys, and locates the templates.
-func (f *Alertmanager) config(s AlertmanagerSource) error {
+func (am *Alertmanager) readConfigFile(s AlertmanagerSource) error {
 	if s.ConfigFile == "" {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (f *Alertmanager) config(s AlertmanagerSource) error {
 	if err != nil {
 		return fmt.Errorf("read Alertmanager's configuration: %w", err)
 	}
-	f.Config, f.ConfigFile, f.Masked = text, s.ConfigFile, false
+	am.Config, am.ConfigFile, am.Masked = text, s.ConfigFile, false
 	return nil
 }
 
@@ -186,7 +186,7 @@ func (s *AlertmanagerSource) getJSON(ctx context.Context, into any, path ...stri
 		return err
 	}
 	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("%s: %w: %w", s.URL.JoinPath(path...).Redacted(), ErrNotAlertmanager, err)
+		return fmt.Errorf("%s: %w: %w", s.URL.JoinPath(path...).Redacted(), errNotAlertmanager, err)
 	}
 	return nil
 }
@@ -194,8 +194,8 @@ func (s *AlertmanagerSource) getJSON(ctx context.Context, into any, path ...stri
 func (s *AlertmanagerSource) get(ctx context.Context, path ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	at := s.URL.JoinPath(path...)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
+	u := s.URL.JoinPath(path...)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -205,21 +205,21 @@ func (s *AlertmanagerSource) get(ctx context.Context, path ...string) ([]byte, e
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err // drop the URL, which may contain a password
 		}
-		return nil, fmt.Errorf("get %s: %w", at.Redacted(), err)
+		return nil, fmt.Errorf("get %s: %w", u.Redacted(), err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("get %s: unexpected status %s", at.Redacted(), resp.Status)
+		return nil, fmt.Errorf("get %s: unexpected status %s", u.Redacted(), resp.Status)
 	}
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return nil, fmt.Errorf("get %s: %w", at.Redacted(), err)
+		return nil, fmt.Errorf("get %s: %w", u.Redacted(), err)
 	}
 	return text, nil
 }
 
 // metricValue returns the value of an unlabeled metric in text, or 0 if it is absent.
-func metric(text []byte, name string) float64 {
+func metricValue(text []byte, name string) float64 {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -240,7 +240,7 @@ var ErrQuote = errors.New("unterminated quote in flags")
 func SplitFlags(line string) ([]string, error) {
 	var out []string
 	var word strings.Builder
-	begun, quote := false, rune(0)
+	inWord, quote := false, rune(0)
 	escaped := false
 	for _, c := range line {
 		switch {
@@ -248,26 +248,26 @@ func SplitFlags(line string) ([]string, error) {
 			escaped = false
 			if c != '\n' {
 				word.WriteRune(c)
-				begun = true
+				inWord = true
 			}
 		case c == '\\' && quote != '\'':
 			escaped = true
 		case quote != 0 && c == quote:
 			quote = 0
 		case quote == 0 && (c == '"' || c == '\''):
-			quote, begun = c, true
+			quote, inWord = c, true
 		case quote == 0 && (c == ' ' || c == '\t' || c == '\n' || c == '\r'):
-			if begun {
+			if inWord {
 				out = append(out, word.String())
 			}
 			word.Reset()
-			begun = false
+			inWord = false
 		default:
 			word.WriteRune(c)
-			begun = true
+			inWord = true
 		}
 	}
-	if begun {
+	if inWord {
 		out = append(out, word.String())
 	}
 	if quote != 0 {

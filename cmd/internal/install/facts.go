@@ -22,7 +22,7 @@ import (
 )
 
 // resolveTimeout limits the total time spent resolving peer names.
-const resolveTime = 5 * time.Second
+const resolveTimeout = 5 * time.Second
 
 // Firewall identifies a firewall manager.
 type Firewall string
@@ -40,12 +40,12 @@ type Facts struct {
 	// Env is the content of EnvFile, or the default content if the file does not exist.
 	Env string
 	// DefaultConfig is set if ConfigFile is missing or is the default, which notifies no one.
-	Mute bool
+	DefaultConfig bool
 	// HasData is set if DataDir holds a node's data. Files left by Alertmanager do not count.
-	Data bool
+	HasData bool
 	// HasSystemd is set if systemd is running, so the service can be started.
-	Live     bool
-	Firewall Firewall
+	HasSystemd bool
+	Firewall   Firewall
 	// Addresses holds the machine's own IP addresses.
 	Addresses []netip.Addr
 	// Resolved maps peer host names to their addresses. It omits names that did not resolve.
@@ -53,46 +53,46 @@ type Facts struct {
 }
 
 // Inspect gathers the facts about m. executable is the path of the running binary.
-func Look(ctx context.Context, m *Machine, o *Options, program string) (Facts, error) {
-	f := Facts{Layout: Local(), Env: envText}
-	if _, err := os.Stat(m.at("/etc/passwd")); m.Root != "" && errors.Is(err, fs.ErrNotExist) {
+func Inspect(ctx context.Context, m *Machine, o *Options, executable string) (Facts, error) {
+	f := Facts{Layout: LocalLayout(), Env: envText}
+	if _, err := os.Stat(m.hostPath("/etc/passwd")); m.Root != "" && errors.Is(err, fs.ErrNotExist) {
 		return f, fmt.Errorf("--root: %s has no /etc/passwd\nHint: pass the root directory of an unpacked system image", m.Root)
 	}
-	if _, err := os.Stat(m.at(Packaged().UnitPath())); err == nil {
-		f.Layout = Packaged()
-		if program != m.at(f.Layout.Binary) {
+	if _, err := os.Stat(m.hostPath(PackageLayout().UnitPath())); err == nil {
+		f.Layout = PackageLayout()
+		if executable != m.hostPath(f.Layout.Binary) {
 			return f, errors.New("a Tocsin package is installed on this machine\nHint: upgrade the package, and use " + f.Layout.Binary)
 		}
 	}
-	text, err := os.ReadFile(m.at(EnvFile))
+	text, err := os.ReadFile(m.hostPath(EnvFile))
 	switch {
 	case err == nil:
 		f.Env = string(text)
 	case !errors.Is(err, fs.ErrNotExist):
 		return f, err
 	}
-	config, err := os.ReadFile(m.at(ConfigFile))
+	config, err := os.ReadFile(m.hostPath(ConfigFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	f.Mute = err != nil || string(config) == configText
-	entries, err := os.ReadDir(m.at(DataDir))
+	f.DefaultConfig = err != nil || string(config) == configText
+	entries, err := os.ReadDir(m.hostPath(DataDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	f.Data = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "silences" && e.Name() != "nflog" })
+	f.HasData = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "silences" && e.Name() != "nflog" })
 	if m.Root != "" {
 		return f, nil // the remaining facts would describe the host, not the image
 	}
 	_, err = os.Stat("/run/systemd/system")
-	f.Live = err == nil
-	f.Firewall = findFirewall(ctx, m)
-	f.Addresses = ownAddresses()
-	f.Resolved = resolve(ctx, append(hosts(o.Peers), hosts(peersOf(clusterFlags(f.Env)))...))
+	f.HasSystemd = err == nil
+	f.Firewall = detectFirewall(ctx, m)
+	f.Addresses = localAddresses()
+	f.Resolved = resolveHosts(ctx, append(hostsOf(o.Peers), hostsOf(peersOf(clusterFlags(f.Env)))...))
 	return f, nil
 }
 
-func findFirewall(ctx context.Context, m *Machine) Firewall {
+func detectFirewall(ctx context.Context, m *Machine) Firewall {
 	if out, err := m.run(ctx, "ufw", "status"); err == nil && strings.Contains(out, "Status: active") {
 		return UFW
 	}
@@ -102,7 +102,7 @@ func findFirewall(ctx context.Context, m *Machine) Firewall {
 	return NoFirewall
 }
 
-func ownAddresses() []netip.Addr {
+func localAddresses() []netip.Addr {
 	interfaces, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil // no peer will be recognized as this machine
@@ -117,7 +117,7 @@ func ownAddresses() []netip.Addr {
 }
 
 // hostsOf returns the host part of each host:port address.
-func hosts(addresses []string) []string {
+func hostsOf(addresses []string) []string {
 	var out []string
 	for _, a := range addresses {
 		if host, _, err := net.SplitHostPort(a); err == nil {
@@ -127,8 +127,8 @@ func hosts(addresses []string) []string {
 	return out
 }
 
-func resolve(ctx context.Context, names []string) map[string][]netip.Addr {
-	ctx, cancel := context.WithTimeout(ctx, resolveTime)
+func resolveHosts(ctx context.Context, names []string) map[string][]netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	out := map[string][]netip.Addr{}
 	for _, name := range names {
@@ -157,19 +157,19 @@ type Machine struct {
 	// changed holds the paths that this run has written or, in a dry run, would write.
 	changed map[string]bool
 	// afterRollback holds functions to call once all steps have been rolled back.
-	after []func(context.Context) error
+	afterRollback []func(context.Context) error
 }
 
 // errNoAccount means that a user or group does not exist.
 var errNoAccount = errors.New("no such user or group")
 
 // hostPath converts a path on the machine to a path for this process.
-func (m *Machine) at(path string) string { return filepath.Join(m.Root, path) }
+func (m *Machine) hostPath(path string) string { return filepath.Join(m.Root, path) }
 
 // canChown reports whether this process may change the owner of files.
-func (m *Machine) owns() bool { return os.Geteuid() == 0 }
+func (m *Machine) canChown() bool { return os.Geteuid() == 0 }
 
-func (m *Machine) touch(path string) {
+func (m *Machine) markChanged(path string) {
 	if m.changed == nil {
 		m.changed = map[string]bool{}
 	}
@@ -191,27 +191,27 @@ func (m *Machine) run(ctx context.Context, name string, args ...string) (string,
 }
 
 // hasCommand reports whether name is in PATH.
-func (m *Machine) has(ctx context.Context, name string) bool {
+func (m *Machine) hasCommand(ctx context.Context, name string) bool {
 	_, err := m.run(ctx, "sh", "-c", "command -v "+name)
 	return err == nil
 }
 
 // lookupIDs returns the IDs of a user and a group, where an empty name means root. The error wraps
 // errNoAccount if either does not exist.
-func (m *Machine) ids(owner, group string) (uid, gid int, err error) {
-	if uid, err = m.lookUp("/etc/passwd", owner); err != nil {
+func (m *Machine) lookupIDs(owner, group string) (uid, gid int, err error) {
+	if uid, err = m.lookupID("/etc/passwd", owner); err != nil {
 		return 0, 0, err
 	}
-	gid, err = m.lookUp("/etc/group", group)
+	gid, err = m.lookupID("/etc/group", group)
 	return uid, gid, err
 }
 
 // lookupID returns the ID of name in file, which is /etc/passwd or /etc/group.
-func (m *Machine) lookUp(file, name string) (int, error) {
+func (m *Machine) lookupID(file, name string) (int, error) {
 	if name == "" {
 		return 0, nil
 	}
-	text, err := os.ReadFile(m.at(file))
+	text, err := os.ReadFile(m.hostPath(file))
 	if err != nil {
 		return 0, err
 	}
@@ -227,7 +227,7 @@ func (m *Machine) lookUp(file, name string) (int, error) {
 const (
 	// Account is the name of the user and group that the service runs as.
 	Account    = "tocsin"
-	Unit       = "tocsin.service"
+	UnitName   = "tocsin.service"
 	ConfigDir  = "/etc/tocsin"
 	DataDir    = "/var/lib/tocsin"
 	ConfigFile = ConfigDir + "/alertmanager.yml"
@@ -258,7 +258,7 @@ type Layout struct {
 }
 
 // LocalLayout returns the layout of a manual installation, under /usr/local.
-func Local() Layout {
+func LocalLayout() Layout {
 	return Layout{
 		Binary:   "/usr/local/bin/tocsin",
 		unitDir:  "/etc/systemd/system",
@@ -268,7 +268,7 @@ func Local() Layout {
 }
 
 // PackageLayout returns the layout of the Debian and RHEL packages.
-func Packaged() Layout {
+func PackageLayout() Layout {
 	return Layout{
 		Binary:   "/usr/bin/tocsin",
 		unitDir:  "/usr/lib/systemd/system",
@@ -279,7 +279,7 @@ func Packaged() Layout {
 }
 
 // UnitPath returns the path of the systemd unit file.
-func (l Layout) UnitPath() string { return path.Join(l.unitDir, Unit) }
+func (l Layout) UnitPath() string { return path.Join(l.unitDir, UnitName) }
 
 // SysusersPath returns the path of the sysusers.d file that declares the account.
 func (l Layout) SysusersPath() string { return path.Join(l.sysusers, "tocsin.conf") }
@@ -316,7 +316,7 @@ func (l Layout) docDir(k DocKind) string {
 type File struct {
 	Path string
 	// Description names the file in output, such as "unit file".
-	What string
+	Description string
 	// Mode includes fs.ModeDir for a directory.
 	Mode fs.FileMode
 	// Owner and Group are names. Empty means root.
@@ -326,7 +326,7 @@ type File struct {
 	doc bool
 	// Preserve is set if the file belongs to the operator or the node once it exists. It is never
 	// overwritten, and survives an uninstall.
-	Theirs bool
+	Preserve bool
 }
 
 // IsDir reports whether f is a directory.
@@ -339,16 +339,16 @@ func (f File) IsDir() bool { return f.Mode.IsDir() }
 // next `config apply` on this machine.
 func Files(l Layout, binary []byte, docs []Doc) []File {
 	files := []File{
-		{Path: ConfigDir, What: "configuration directory", Mode: fs.ModeDir | 0o750, Group: Account, Theirs: true},
-		{Path: DataDir, What: "data directory", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account, Theirs: true},
-		{Path: ConfigFile, What: "initial configuration", Mode: 0o640, Group: Account, Text: []byte(configText), Theirs: true},
-		{Path: EnvFile, What: "flags", Mode: 0o640, Group: Account, Text: []byte(envText), Theirs: true},
-		{Path: l.Binary, What: "binary", Mode: 0o755, Text: binary},
-		{Path: l.UnitPath(), What: "unit file", Mode: 0o644, Text: []byte(strings.ReplaceAll(unitText, "@BINARY@", l.Binary))},
-		{Path: l.SysusersPath(), What: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
+		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | 0o750, Group: Account, Preserve: true},
+		{Path: DataDir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account, Preserve: true},
+		{Path: ConfigFile, Description: "initial configuration", Mode: 0o640, Group: Account, Text: []byte(configText), Preserve: true},
+		{Path: EnvFile, Description: "flags", Mode: 0o640, Group: Account, Text: []byte(envText), Preserve: true},
+		{Path: l.Binary, Description: "binary", Mode: 0o755, Text: binary},
+		{Path: l.UnitPath(), Description: "unit file", Mode: 0o644, Text: []byte(strings.ReplaceAll(unitText, "@BINARY@", l.Binary))},
+		{Path: l.SysusersPath(), Description: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
 	}
 	for _, d := range docs {
-		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), What: string(d.Kind), Mode: 0o644, Text: d.Text, doc: true})
+		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), Description: string(d.Kind), Mode: 0o644, Text: d.Text, doc: true})
 	}
 	own := len(files) - len(docs)
 	slices.SortFunc(files[own:], func(a, b File) int { return cmp.Compare(a.Path, b.Path) })

@@ -17,78 +17,78 @@ import (
 )
 
 // fileStep creates or updates a file or directory.
-type fileStep struct{ File }
+type fileStep struct{ file File }
 
 func (s fileStep) String() string {
-	return fmt.Sprintf("create %s %s (%04o %s:%s)", s.What, s.Path, s.Mode.Perm(), cmp.Or(s.Owner, "root"), cmp.Or(s.Group, "root"))
+	return fmt.Sprintf("create %s %s (%04o %s:%s)", s.file.Description, s.file.Path, s.file.Mode.Perm(), cmp.Or(s.file.Owner, "root"), cmp.Or(s.file.Group, "root"))
 }
 
 // Done implements Step.
 func (s fileStep) Done(_ context.Context, m *Machine) (bool, error) {
-	info, err := os.Lstat(m.at(s.Path))
+	info, err := os.Lstat(m.hostPath(s.file.Path))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case err != nil:
 		return false, err
-	case info.IsDir() != s.IsDir() || !info.IsDir() && !info.Mode().IsRegular():
-		return false, fmt.Errorf("%s exists but is not a %s", s.Path, kindOf(s.Mode))
-	case s.Theirs && !s.IsDir():
+	case info.IsDir() != s.file.IsDir() || !info.IsDir() && !info.Mode().IsRegular():
+		return false, fmt.Errorf("%s exists but is not a %s", s.file.Path, fileKind(s.file.Mode))
+	case s.file.Preserve && !s.file.IsDir():
 		return true, nil
-	case info.Mode().Perm() != s.Mode.Perm() || !s.ownedIn(m, info):
+	case info.Mode().Perm() != s.file.Mode.Perm() || !s.hasOwner(m, info):
 		return false, nil
-	case s.IsDir():
+	case s.file.IsDir():
 		return true, nil
 	}
-	text, err := os.ReadFile(m.at(s.Path))
-	return bytes.Equal(text, s.Text), err
+	text, err := os.ReadFile(m.hostPath(s.file.Path))
+	return bytes.Equal(text, s.file.Text), err
 }
 
-func kindOf(m fs.FileMode) string {
+func fileKind(m fs.FileMode) string {
 	if m.IsDir() {
 		return "directory"
 	}
 	return "regular file"
 }
 
-func (s fileStep) ownedIn(m *Machine, info fs.FileInfo) bool {
-	if !m.owns() {
+func (s fileStep) hasOwner(m *Machine, info fs.FileInfo) bool {
+	if !m.canChown() {
 		return true
 	}
-	uid, gid, err := m.ids(s.Owner, s.Group)
+	uid, gid, err := m.lookupIDs(s.file.Owner, s.file.Group)
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return err == nil && ok && int(st.Uid) == uid && int(st.Gid) == gid
 }
 
 // Do implements Step.
 func (s fileStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
-	path := m.at(s.Path)
-	made, err := makeFolders(filepath.Dir(path))
-	undoFolders := func() error { return removeFolders(made) }
+	path := m.hostPath(s.file.Path)
+	created, err := makeDirs(filepath.Dir(path))
+	undoDirs := func() error { return removeDirs(created) }
 	if err != nil {
-		return nil, errors.Join(err, undoFolders())
+		return nil, errors.Join(err, undoDirs())
 	}
-	before, err := remember(path)
+	before, err := saveFile(path)
 	if err != nil {
-		return nil, errors.Join(err, undoFolders())
+		return nil, errors.Join(err, undoDirs())
 	}
-	undo := func(context.Context) error { return errors.Join(before.restore(path), undoFolders()) }
+	undo := func(context.Context) error { return errors.Join(before.restore(path), undoDirs()) }
 	return undo, s.write(m, path, before)
 }
 
-func (s fileStep) write(m *Machine, path string, before *remembered) error {
+func (s fileStep) write(m *Machine, path string, before *savedFile) error {
 	switch {
-	case s.IsDir() && before.info == nil:
-		if err := os.Mkdir(path, s.Mode.Perm()); err != nil {
+	case s.file.IsDir() && before.info == nil:
+		if err := os.Mkdir(path, s.file.Mode.Perm()); err != nil {
 			return err
 		}
-	case !s.IsDir():
-		if err := atomicfile.Write(path, s.Text); err != nil {
+	case !s.file.IsDir():
+		if err := atomicfile.Write(path, s.file.Text); err != nil {
 			return err
 		}
 	}
-	if m.owns() {
-		uid, gid, err := m.ids(s.Owner, s.Group)
+	if m.canChown() {
+		uid, gid, err := m.lookupIDs(s.file.Owner, s.file.Group)
 		if err != nil {
 			return err
 		}
@@ -96,32 +96,32 @@ func (s fileStep) write(m *Machine, path string, before *remembered) error {
 			return err
 		}
 	}
-	return os.Chmod(path, s.Mode.Perm())
+	return os.Chmod(path, s.file.Mode.Perm())
 }
 
 // makeDirs creates dir and its parents, and returns those that it created, innermost first.
-func makeFolders(dir string) (made []string, err error) {
+func makeDirs(dir string) (created []string, err error) {
 	for missing := dir; ; missing = filepath.Dir(missing) {
 		if _, err := os.Stat(missing); err == nil {
 			break
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		made = append(made, missing)
+		created = append(created, missing)
 	}
-	if len(made) == 0 {
+	if len(created) == 0 {
 		return nil, nil
 	}
 	if err = os.MkdirAll(dir, 0o755); err != nil {
-		return made, err
+		return created, err
 	}
-	for _, d := range made { // override a restrictive umask
+	for _, d := range created { // override a restrictive umask
 		err = errors.Join(err, os.Chmod(d, 0o755))
 	}
-	return made, err
+	return created, err
 }
 
-func removeFolders(innermostFirst []string) error {
+func removeDirs(innermostFirst []string) error {
 	var errs []error
 	for _, d := range innermostFirst {
 		if err := os.Remove(d); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -132,27 +132,27 @@ func removeFolders(innermostFirst []string) error {
 }
 
 // savedFile is the previous state of a path, kept for rollback.
-type remembered struct {
+type savedFile struct {
 	info fs.FileInfo // nil if the path did not exist
 	text []byte
 }
 
-func remember(path string) (*remembered, error) {
+func saveFile(path string) (*savedFile, error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &remembered{}, nil
+		return &savedFile{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	r := &remembered{info: info}
+	r := &savedFile{info: info}
 	if info.Mode().IsRegular() {
 		r.text, err = os.ReadFile(path)
 	}
 	return r, err
 }
 
-func (r *remembered) restore(path string) error {
+func (r *savedFile) restore(path string) error {
 	if r.info == nil {
 		err := os.Remove(path)
 		switch {
@@ -177,15 +177,15 @@ func (r *remembered) restore(path string) error {
 }
 
 // stepGroup runs several steps and reports them as one.
-type bundle struct {
+type stepGroup struct {
 	text  string
 	steps []Step
 }
 
-func (b bundle) String() string { return b.text }
+func (b stepGroup) String() string { return b.text }
 
 // Done implements Step.
-func (b bundle) Done(ctx context.Context, m *Machine) (bool, error) {
+func (b stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {
 	for _, s := range b.steps {
 		if done, err := s.Done(ctx, m); !done || err != nil {
 			return false, err
@@ -195,19 +195,19 @@ func (b bundle) Done(ctx context.Context, m *Machine) (bool, error) {
 }
 
 // Do implements Step.
-func (b bundle) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	var did []done
+func (b stepGroup) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+	var applied []appliedStep
 	undo := func(ctx context.Context) error {
 		var errs []error
-		for i := len(did) - 1; i >= 0; i-- {
-			errs = append(errs, did[i].undo(ctx))
+		for i := len(applied) - 1; i >= 0; i-- {
+			errs = append(errs, applied[i].undo(ctx))
 		}
 		return errors.Join(errs...)
 	}
 	for _, s := range b.steps {
-		u, err := run(ctx, m, s, func(Step, Outcome, error) {})
+		u, err := applyStep(ctx, m, s, func(Step, Outcome, error) {})
 		if u != nil {
-			did = append(did, done{s, u})
+			applied = append(applied, appliedStep{s, u})
 		}
 		if err != nil {
 			return undo, err
@@ -222,7 +222,7 @@ const clusterVariable = "TOCSIN_CLUSTER"
 var clusterLine = regexp.MustCompile(`(?m)^` + clusterVariable + `=.*$`)
 
 // setClusterFlags returns env with clusterVariable set to flags. Other lines are unchanged.
-func setCluster(env string, flags []string) string {
+func setClusterFlags(env string, flags []string) string {
 	line := fmt.Sprintf("%s=%q", clusterVariable, strings.Join(flags, " "))
 	if !clusterLine.MatchString(env) {
 		if env != "" && !strings.HasSuffix(env, "\n") {

@@ -18,9 +18,9 @@ type rule struct {
 }
 
 // rulesFor returns rules that open the API port to everyone and the cluster port to peers.
-func rules(others []netip.Addr) []rule {
+func rulesFor(peers []netip.Addr) []rule {
 	out := []rule{{port: "9093", protocol: "tcp"}}
-	for _, ip := range others {
+	for _, ip := range peers {
 		out = append(out, rule{"9094", "tcp", ip}, rule{"9094", "udp", ip})
 	}
 	return out
@@ -29,14 +29,14 @@ func rules(others []netip.Addr) []rule {
 // firewallStep adds firewall rules.
 type firewallStep struct {
 	firewall Firewall
-	others   []netip.Addr
+	peers    []netip.Addr
 }
 
 func (s firewallStep) String() string { return "add " + s.describeRules() }
 
 func (s firewallStep) describeRules() string {
 	text := string(s.firewall) + " rules for 9093/tcp"
-	for i, ip := range s.others {
+	for i, ip := range s.peers {
 		text += []string{", and 9094/tcp, 9094/udp from ", ", "}[min(i, 1)] + ip.String()
 	}
 	return text
@@ -44,23 +44,23 @@ func (s firewallStep) describeRules() string {
 
 // Done implements Step.
 func (s firewallStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	missing, err := s.find(ctx, m, false)
+	missing, err := s.findRules(ctx, m, false)
 	return len(missing) == 0, err
 }
 
 // Do implements Step.
 func (s firewallStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	missing, err := s.find(ctx, m, false)
+	missing, err := s.findRules(ctx, m, false)
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context) error { return s.change(ctx, m, missing, false) }, s.change(ctx, m, missing, true)
+	return func(ctx context.Context) error { return s.changeRules(ctx, m, missing, false) }, s.changeRules(ctx, m, missing, true)
 }
 
 // findRules returns the step's rules that are present or, if present is false, missing.
-func (s firewallStep) find(ctx context.Context, m *Machine, there bool) ([]rule, error) {
-	var known []string
-	var word func(rule) string
+func (s firewallStep) findRules(ctx context.Context, m *Machine, present bool) ([]rule, error) {
+	var existing []string
+	var format func(rule) string
 	switch s.firewall {
 	case UFW:
 		out, err := m.run(ctx, "ufw", "show", "added")
@@ -69,24 +69,24 @@ func (s firewallStep) find(ctx context.Context, m *Machine, there bool) ([]rule,
 		}
 		for line := range strings.Lines(out) {
 			line, _, _ = strings.Cut(strings.TrimSpace(line), " comment ")
-			known = append(known, line)
+			existing = append(existing, line)
 		}
-		word = func(r rule) string { return "ufw " + strings.Join(r.ufw(), " ") }
+		format = func(r rule) string { return "ufw " + strings.Join(r.ufw(), " ") }
 	case Firewalld:
 		rich, err := m.run(ctx, "firewall-cmd", "--permanent", "--list-rich-rules")
 		if err != nil {
 			return nil, err
 		}
 		for line := range strings.Lines(rich) {
-			known = append(known, strings.TrimSpace(line))
+			existing = append(existing, strings.TrimSpace(line))
 		}
-		word = rule.firewalld
+		format = rule.firewalld
 	default:
 		return nil, fmt.Errorf("BUG: firewall %q", s.firewall)
 	}
 	var out []rule
-	for _, r := range rules(s.others) {
-		if slices.Contains(known, word(r)) == there {
+	for _, r := range rulesFor(s.peers) {
+		if slices.Contains(existing, format(r)) == present {
 			out = append(out, r)
 		}
 	}
@@ -94,7 +94,7 @@ func (s firewallStep) find(ctx context.Context, m *Machine, there bool) ([]rule,
 }
 
 // changeRules adds or removes rules.
-func (s firewallStep) change(ctx context.Context, m *Machine, rules []rule, add bool) error {
+func (s firewallStep) changeRules(ctx context.Context, m *Machine, rules []rule, add bool) error {
 	if s.firewall == UFW {
 		for _, r := range rules {
 			args := append([]string{"delete"}, r.ufw()...)
@@ -116,9 +116,9 @@ func (s firewallStep) change(ctx context.Context, m *Machine, rules []rule, add 
 		args = append(args, verb+r.firewalld())
 	}
 	// firewalld keeps the permanent and the runtime configuration separately.
-	_, kept := m.run(ctx, "firewall-cmd", append([]string{"--permanent"}, args...)...)
-	_, now := m.run(ctx, "firewall-cmd", args...)
-	return errors.Join(kept, now)
+	_, permanentErr := m.run(ctx, "firewall-cmd", append([]string{"--permanent"}, args...)...)
+	_, runtimeErr := m.run(ctx, "firewall-cmd", args...)
+	return errors.Join(permanentErr, runtimeErr)
 }
 
 // ufw returns the rule as ufw arguments, in the form that `ufw show added` prints.
@@ -143,21 +143,21 @@ func (r rule) firewalld() string {
 }
 
 // removeFirewallStep removes the rules of a firewallStep.
-type noFirewallStep struct{ of firewallStep }
+type removeFirewallStep struct{ rules firewallStep }
 
-func (s noFirewallStep) String() string { return "remove " + s.of.describeRules() }
+func (s removeFirewallStep) String() string { return "remove " + s.rules.describeRules() }
 
 // Done implements Step.
-func (s noFirewallStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	there, err := s.of.find(ctx, m, true)
-	return len(there) == 0, err
+func (s removeFirewallStep) Done(ctx context.Context, m *Machine) (bool, error) {
+	present, err := s.rules.findRules(ctx, m, true)
+	return len(present) == 0, err
 }
 
 // Do implements Step.
-func (s noFirewallStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	there, err := s.of.find(ctx, m, true)
+func (s removeFirewallStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+	present, err := s.rules.findRules(ctx, m, true)
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context) error { return s.of.change(ctx, m, there, true) }, s.of.change(ctx, m, there, false)
+	return func(ctx context.Context) error { return s.rules.changeRules(ctx, m, present, true) }, s.rules.changeRules(ctx, m, present, false)
 }

@@ -29,7 +29,7 @@ templates: ["*.tmpl", "none/*.tmpl"]
 `
 
 // writeConfigDir creates a configuration and the files that it references.
-func folder(t *testing.T) string {
+func writeConfigDir(t *testing.T) string {
 	t.Helper()
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		t.Fatal(err)
@@ -46,10 +46,10 @@ func folder(t *testing.T) string {
 }
 
 // startAlertmanager starts a fake Alertmanager that serves responses by path.
-func alertmanager(t *testing.T, answers map[string]string) *url.URL {
+func startAlertmanager(t *testing.T, responses map[string]string) *url.URL {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, ok := answers[r.URL.Path]
+		text, ok := responses[r.URL.Path]
 		if !ok {
 			http.NotFound(w, r)
 			return
@@ -67,7 +67,7 @@ func alertmanager(t *testing.T, answers map[string]string) *url.URL {
 const status = `{"cluster":{"status":"ready","peers":[{"name":"a"},{"name":"b"}]},"versionInfo":{"version":"0.25.0"},
  "config":{"original":"route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: <secret>}]}]\n"}}`
 
-func find(t *testing.T, s install.AlertmanagerSource) []install.Finding {
+func inspectAndCheck(t *testing.T, s install.AlertmanagerSource) []install.Finding {
 	t.Helper()
 	facts, err := install.InspectAlertmanager(context.Background(), s)
 	if err != nil {
@@ -78,7 +78,7 @@ func find(t *testing.T, s install.AlertmanagerSource) []install.Finding {
 
 // expectFindings checks that got has a finding for each substring and level in want, and no other
 // finding that requires action.
-func expect(t *testing.T, got []install.Finding, want map[string]install.Level) {
+func expectFindings(t *testing.T, got []install.Finding, want map[string]install.Level) {
 	t.Helper()
 	for words, level := range want {
 		if !slices.ContainsFunc(got, func(f install.Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
@@ -100,14 +100,14 @@ func expect(t *testing.T, got []install.Finding, want map[string]install.Level) 
 }
 
 func TestRunningAlertmanager(t *testing.T) {
-	dir := folder(t)
-	u := alertmanager(t, map[string]string{
+	dir := writeConfigDir(t)
+	u := startAlertmanager(t, map[string]string{
 		"/api/v2/status":       status,
 		"/api/v2/silences":     `[{"status":{"state":"active"}},{"status":{"state":"expired"}},{"status":{"state":"pending"}}]`,
 		"/metrics":             "# HELP x\nalertmanager_config_hash 12\n",
 		"/debug/pprof/cmdline": "alertmanager\x00--config.file=x\x00--storage.path=" + dir + "\x00--cluster.peer=b:9094\x00-cluster.settle-timeout\x0010s\x00",
 	})
-	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir()}), map[string]install.Level{
+	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir()}), map[string]install.Level{
 		"found Alertmanager 0.25.0":              install.Same,
 		"active or pending silences: 2":          install.Same,
 		"one of two instances":                   install.Todo,
@@ -121,7 +121,7 @@ func TestRunningAlertmanager(t *testing.T) {
 		filepath.Join(dir, "silences"):           install.Same,
 	})
 	file := filepath.Join(dir, "am.yml")
-	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]install.Level{
+	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]install.Level{
 		"(their hashes differ)":                          install.Todo,
 		`the pattern "none/*.tmpl" matches no file`:      install.Todo,
 		"clustering is off":                              install.Same,
@@ -133,40 +133,40 @@ func TestRunningAlertmanager(t *testing.T) {
 	})
 }
 
-func TestInTheWay(t *testing.T) {
-	dir := folder(t)
+func TestBlockers(t *testing.T) {
+	dir := writeConfigDir(t)
 	bad := filepath.Join(dir, "bad.yml")
 	if err := os.WriteFile(bad, []byte("route: {receiver: a}\nreceivers: [{name: a, webhok_configs: []}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := find(t, install.AlertmanagerSource{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
-	expect(t, got, map[string]install.Level{"unknown flag: --no-such-flag": install.Stop, "bad.yml:2:": install.Stop})
-	if install.Worst(got) != install.Stop {
-		t.Error(install.Worst(got))
+	got := inspectAndCheck(t, install.AlertmanagerSource{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
+	expectFindings(t, got, map[string]install.Level{"unknown flag: --no-such-flag": install.Blocker, "bad.yml:2:": install.Blocker})
+	if install.MaxLevel(got) != install.Blocker {
+		t.Error(install.MaxLevel(got))
 	}
-	got = find(t, install.AlertmanagerSource{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
-	expect(t, got, map[string]install.Level{
-		"is not on this machine": install.Todo, `--cluster.peer "nowhere" is not host:port`: install.Stop,
-		"--data.retention must be greater than 0": install.Stop, "this one has 1": install.Same,
+	got = inspectAndCheck(t, install.AlertmanagerSource{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
+	expectFindings(t, got, map[string]install.Level{
+		"is not on this machine": install.Todo, `--cluster.peer "nowhere" is not host:port`: install.Blocker,
+		"--data.retention must be greater than 0": install.Blocker, "this one has 1": install.Same,
 	})
 }
 
 func TestNothingToDo(t *testing.T) {
-	dir := folder(t)
+	dir := writeConfigDir(t)
 	good := filepath.Join(dir, "good.yml")
 	if err := os.WriteFile(good, []byte("route: {receiver: a}\nreceivers: [{name: a}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := find(t, install.AlertmanagerSource{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
-	expect(t, got, nil)
-	if install.Worst(got) != install.Changes {
-		t.Errorf("%v: %+v", install.Worst(got), got)
+	got := inspectAndCheck(t, install.AlertmanagerSource{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
+	expectFindings(t, got, nil)
+	if install.MaxLevel(got) != install.Changes {
+		t.Errorf("%v: %+v", install.MaxLevel(got), got)
 	}
 }
 
 // Without the pprof endpoint, the flags come from procfs.
-func TestFlagsOfTheProcess(t *testing.T) {
-	folder(t)
+func TestFlagsFromProcessList(t *testing.T) {
+	writeConfigDir(t)
 	proc := t.TempDir()
 	process := func(id string, args ...string) {
 		if err := os.MkdirAll(filepath.Join(proc, id), 0o700); err != nil {
@@ -178,31 +178,31 @@ func TestFlagsOfTheProcess(t *testing.T) {
 	}
 	process("1", "/sbin/init")
 	process("7", "/usr/bin/prometheus-alertmanager", "--cluster.listen-address=")
-	u := alertmanager(t, map[string]string{"/api/v2/status": status, "/api/v2/silences": "[]", "/metrics": ""})
+	u := startAlertmanager(t, map[string]string{"/api/v2/status": status, "/api/v2/silences": "[]", "/metrics": ""})
 	want := map[string]install.Level{"from the process list)": install.Same, "shown by the API": install.Todo, "one of two": install.Todo}
-	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
+	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
 	process("8", "/usr/bin/alertmanager")
 	delete(want, "from the process list)")
 	want["its flags could not be detected"] = install.Todo
-	expect(t, find(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
+	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
 }
 
 // Debian's Alertmanager has built-in paths, which Tocsin needs as flags.
-func TestDebian(t *testing.T) {
-	folder(t)
+func TestDebianDefaults(t *testing.T) {
+	writeConfigDir(t)
 	for flags, want := range map[string]string{
 		"":                        "--config.file=/etc/prometheus/alertmanager.yml --storage.path=/var/lib/prometheus/alertmanager",
 		"--storage.path=/srv\x00": "--config.file=/etc/prometheus/alertmanager.yml",
 		"--storage.path=/srv\x00--config.file=/a.yml\x00": "",
 	} {
-		u := alertmanager(t, map[string]string{
+		u := startAlertmanager(t, map[string]string{
 			"/api/v2/status":   strings.Replace(status, `"version":"0.25.0"`, `"version":"0.25.0","branch":"debian/sid"`, 1),
 			"/api/v2/silences": "[]", "/metrics": "", "/debug/pprof/cmdline": "/usr/bin/prometheus-alertmanager\x00" + flags,
 		})
 		do := ""
-		for _, f := range find(t, install.AlertmanagerSource{URL: u}) {
-			if f.Level == install.Todo && f.About == "flags" {
-				do = f.Do
+		for _, f := range inspectAndCheck(t, install.AlertmanagerSource{URL: u}) {
+			if f.Level == install.Todo && f.Topic == "flags" {
+				do = f.Fix
 			}
 			if strings.Contains(f.Text, "is relative") {
 				t.Errorf("flags %q: %s", flags, f.Text)
@@ -214,13 +214,13 @@ func TestDebian(t *testing.T) {
 	}
 }
 
-func TestNoAlertmanager(t *testing.T) {
-	for _, answers := range []map[string]string{{}, {"/api/v2/status": "<html>"}, {"/api/v2/status": "{}"}} {
-		u := alertmanager(t, answers)
+func TestInspectErrors(t *testing.T) {
+	for _, responses := range []map[string]string{{}, {"/api/v2/status": "<html>"}, {"/api/v2/status": "{}"}} {
+		u := startAlertmanager(t, responses)
 		u.User = url.UserPassword("ada", "hunter22")
 		_, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{URL: u})
 		if err == nil || strings.Contains(err.Error(), "hunter22") {
-			t.Errorf("%v: %v", answers, err)
+			t.Errorf("%v: %v", responses, err)
 		}
 	}
 	if _, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
@@ -228,7 +228,7 @@ func TestNoAlertmanager(t *testing.T) {
 	}
 }
 
-func TestSplit(t *testing.T) {
+func TestSplitCommandLine(t *testing.T) {
 	for line, want := range map[string][]string{
 		"":                    nil,
 		" a  b\t--c=d \n":     {"a", "b", "--c=d"},

@@ -19,35 +19,35 @@ type Plan struct {
 }
 
 // PlanInstall returns the plan for an installation. o must have passed [Options.Normalize].
-func Make(o Options, f Facts, binary []byte, docs []Doc) Plan {
+func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 	p := Plan{}
 	files := Files(f.Layout, binary, docs)
 	if f.Layout.Packaged {
-		files = slices.DeleteFunc(files, func(x File) bool { return !x.Theirs })
+		files = slices.DeleteFunc(files, func(file File) bool { return !file.Preserve })
 	}
 	env := f.Env
 	if len(o.Peers) > 0 {
-		flags, notes := flagsFor(o, f)
-		env = setCluster(env, flags)
+		flags, notes := clusterFlagsFor(o, f)
+		env = setClusterFlags(env, flags)
 		p.Notes = append(p.Notes, notes...)
 	}
 	for i := range files {
 		if files[i].Path == EnvFile {
-			files[i].Text, files[i].Theirs = []byte(env), false
+			files[i].Text, files[i].Preserve = []byte(env), false
 		}
 	}
 	p.addFiles(files, f, o)
 	if f.Firewall != NoFirewall && !o.NoFirewall {
 		p.addFirewall(env, f)
 	}
-	if f.Mute && !f.Data {
+	if f.DefaultConfig && !f.HasData {
 		p.Notes = append(p.Notes, "no one is notified yet: configure a receiver in "+ConfigFile+
 			" on all machines; if the nodes are already running, then run `systemctl reload tocsin` on one of them")
 	}
 	switch {
 	case o.NoStart:
-	case f.Live:
-		p.Steps = append(p.Steps, enableStep{}, runStep{files: []string{f.Layout.Binary, f.Layout.UnitPath(), EnvFile, TokenFile}})
+	case f.HasSystemd:
+		p.Steps = append(p.Steps, enableStep{}, startStep{files: []string{f.Layout.Binary, f.Layout.UnitPath(), EnvFile, TokenFile}})
 	default:
 		p.Notes = append(p.Notes, "systemd is not running: start the node manually with the command in "+f.Layout.UnitPath())
 	}
@@ -57,19 +57,19 @@ func Make(o Options, f Facts, binary []byte, docs []Doc) Plan {
 // addFiles adds the steps that create files and the account. The account comes after its sysusers
 // file and before the files that it owns.
 func (p *Plan) addFiles(files []File, f Facts, o Options) {
-	for _, x := range files {
-		if x.Path == f.Layout.SysusersPath() {
-			p.Steps = append(p.Steps, fileStep{x})
+	for _, file := range files {
+		if file.Path == f.Layout.SysusersPath() {
+			p.Steps = append(p.Steps, fileStep{file})
 		}
 	}
 	p.Steps = append(p.Steps, accountStep{sysusers: f.Layout.SysusersPath()})
-	docs := bundle{text: "create man pages and shell completion in " + f.Layout.share}
-	for _, x := range files {
+	docs := stepGroup{text: "create man pages and shell completion in " + f.Layout.share}
+	for _, file := range files {
 		switch {
-		case x.doc:
-			docs.steps = append(docs.steps, fileStep{x})
-		case x.Path != f.Layout.SysusersPath():
-			p.Steps = append(p.Steps, fileStep{x})
+		case file.doc:
+			docs.steps = append(docs.steps, fileStep{file})
+		case file.Path != f.Layout.SysusersPath():
+			p.Steps = append(p.Steps, fileStep{file})
 		}
 	}
 	if len(docs.steps) > 0 {
@@ -77,14 +77,14 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	}
 	if o.Token != "" {
 		p.Steps = append(p.Steps, fileStep{File{
-			Path: TokenFile, What: "join token", Mode: 0o640, Group: Account, Text: []byte(o.Token),
+			Path: TokenFile, Description: "join token", Mode: 0o640, Group: Account, Text: []byte(o.Token),
 		}})
 	}
 }
 
 // clusterFlagsFor returns the node's cluster flags, and notes for the operator. It sets the
 // advertise address only if one was given, so that by default the machine's address can change.
-func flagsFor(o Options, f Facts) (flags, notes []string) {
+func clusterFlagsFor(o Options, f Facts) (flags, notes []string) {
 	for _, p := range o.Peers {
 		flags = append(flags, "--cluster.peer="+p)
 	}
@@ -94,10 +94,10 @@ func flagsFor(o Options, f Facts) (flags, notes []string) {
 	if o.Token != "" || slices.Contains(clusterFlags(f.Env), tokenFlag) {
 		flags = append(flags, tokenFlag)
 	}
-	if _, unknown := others(o.Peers, f); len(unknown) > 0 && f.Live {
+	if _, unknown := remotePeerIPs(o.Peers, f); len(unknown) > 0 && f.HasSystemd {
 		notes = append(notes, "these names do not resolve yet: "+strings.Join(unknown, ", "))
 	}
-	if f.Data && len(peersOf(clusterFlags(f.Env))) == 0 {
+	if f.HasData && len(peersOf(clusterFlags(f.Env))) == 0 {
 		notes = append(notes, fmt.Sprintf("%s already holds data, so this node stays in its current cluster. "+
 			"If it is that cluster's only member, `tocsin raft join ADDRESS` moves it into another one", DataDir))
 	}
@@ -108,8 +108,8 @@ const tokenFlag = "--cluster.join-token-file=" + TokenFile
 
 // remotePeerIPs returns the addresses of the peers other than this machine, and the host names that
 // did not resolve.
-func others(peers []string, f Facts) (ips []netip.Addr, unknown []string) {
-	for _, host := range hosts(peers) {
+func remotePeerIPs(peers []string, f Facts) (ips []netip.Addr, unknown []string) {
+	for _, host := range hostsOf(peers) {
 		found := f.Resolved[host]
 		if len(found) == 0 {
 			unknown = append(unknown, host)
@@ -125,7 +125,7 @@ func others(peers []string, f Facts) (ips []netip.Addr, unknown []string) {
 
 // addFirewall adds the step that opens the API and cluster ports.
 func (p *Plan) addFirewall(env string, f Facts) {
-	ips, unknown := others(peersOf(clusterFlags(env)), f)
+	ips, unknown := remotePeerIPs(peersOf(clusterFlags(env)), f)
 	p.Steps = append(p.Steps, firewallStep{f.Firewall, ips})
 	if len(unknown) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("%s gets no rule for %s, which does not resolve: allow 9094/tcp and 9094/udp from there, or run this command again later",
@@ -134,12 +134,12 @@ func (p *Plan) addFirewall(env string, f Facts) {
 }
 
 // defaultClusterPort is used for peers given without a port.
-const gossipPort = "9094"
+const defaultClusterPort = "9094"
 
 const maxPeers = 64
 
 // ErrInvalidOptions is wrapped by the errors of [Options.Normalize].
-var ErrOptions = errors.New("invalid options")
+var ErrInvalidOptions = errors.New("invalid options")
 
 // Options configures an installation.
 type Options struct {
@@ -155,38 +155,38 @@ type Options struct {
 }
 
 // Normalize validates o, adds the default port to its addresses, and removes duplicate peers.
-func (o *Options) Check() error {
+func (o *Options) Normalize() error {
 	if len(o.Peers) > maxPeers {
-		return fmt.Errorf("%w: got %d peers, but at most %d are allowed", ErrOptions, len(o.Peers), maxPeers)
+		return fmt.Errorf("%w: got %d peers, but at most %d are allowed", ErrInvalidOptions, len(o.Peers), maxPeers)
 	}
 	peers := make([]string, 0, len(o.Peers))
 	for _, p := range o.Peers {
-		address, err := hostPort(p)
+		address, err := parseHostPort(p)
 		if err != nil {
-			return fmt.Errorf("%w: --peers: %w", ErrOptions, err)
+			return fmt.Errorf("%w: --peers: %w", ErrInvalidOptions, err)
 		}
 		if !slices.Contains(peers, address) {
 			peers = append(peers, address)
 		}
 	}
 	o.Peers = peers
-	return o.checkAdvertise()
+	return o.normalizeAdvertise()
 }
 
-func (o *Options) checkAdvertise() error {
+func (o *Options) normalizeAdvertise() error {
 	if o.Advertise == "" {
 		return nil
 	}
 	if len(o.Peers) == 0 {
-		return fmt.Errorf("%w: --advertise requires --peers", ErrOptions)
+		return fmt.Errorf("%w: --advertise requires --peers", ErrInvalidOptions)
 	}
-	address, err := hostPort(o.Advertise)
+	address, err := parseHostPort(o.Advertise)
 	if err != nil {
-		return fmt.Errorf("%w: --advertise: %w", ErrOptions, err)
+		return fmt.Errorf("%w: --advertise: %w", ErrInvalidOptions, err)
 	}
 	host, _, _ := net.SplitHostPort(address)
 	if _, err := netip.ParseAddr(host); err != nil {
-		return fmt.Errorf("%w: --advertise: %q is not an IP address", ErrOptions, host)
+		return fmt.Errorf("%w: --advertise: %q is not an IP address", ErrInvalidOptions, host)
 	}
 	o.Advertise = address
 	return nil
@@ -194,21 +194,21 @@ func (o *Options) checkAdvertise() error {
 
 // parseHostPort returns text as host:port, adding the default port if needed. It rejects characters
 // that are special to systemd or a shell.
-func hostPort(text string) (string, error) {
+func parseHostPort(text string) (string, error) {
 	address := text
 	if ip, err := netip.ParseAddr(text); err == nil {
-		address = net.JoinHostPort(ip.String(), gossipPort)
+		address = net.JoinHostPort(ip.String(), defaultClusterPort)
 	} else if !strings.Contains(text, ":") {
-		address = net.JoinHostPort(text, gossipPort)
+		address = net.JoinHostPort(text, defaultClusterPort)
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", fmt.Errorf("%q is not host:port", text)
 	}
-	odd := func(r rune) bool {
+	isUnsafe := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(".-_:", r)
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); host == "" || len(host) > 253 || strings.ContainsFunc(host, odd) || err != nil || n == 0 {
+	if n, err := strconv.ParseUint(port, 10, 16); host == "" || len(host) > 253 || strings.ContainsFunc(host, isUnsafe) || err != nil || n == 0 {
 		return "", fmt.Errorf("%q is not host:port", text)
 	}
 	return address, nil
@@ -229,61 +229,61 @@ type Outcome string
 
 // The outcomes of steps.
 const (
-	Already Outcome = "unchanged"
-	Would   Outcome = "to do"
-	Did     Outcome = "done"
-	Failed  Outcome = "FAILED"
-	Undone  Outcome = "rolled back"
-	Kept    Outcome = "kept"
-	Stuck   Outcome = "ROLLBACK FAILED"
+	Unchanged      Outcome = "unchanged"
+	Pending        Outcome = "to do"
+	Applied        Outcome = "done"
+	Failed         Outcome = "FAILED"
+	RolledBack     Outcome = "rolled back"
+	Kept           Outcome = "kept"
+	RollbackFailed Outcome = "ROLLBACK FAILED"
 )
 
 // errKept means that a rollback deliberately left something in place.
 var errKept = errors.New("it may contain data")
 
 // ReportFunc receives the outcome of each step.
-type Report func(s Step, o Outcome, err error)
+type ReportFunc func(s Step, o Outcome, err error)
 
 // DryRun reports each step as Unchanged or Pending without running it.
-func DryRun(ctx context.Context, m *Machine, steps []Step, report Report) error {
+func DryRun(ctx context.Context, m *Machine, steps []Step, report ReportFunc) error {
 	for _, s := range steps {
 		done, err := s.Done(ctx, m)
 		switch {
 		case err != nil:
 			return fmt.Errorf("check step %q: %w", s, err)
 		case done:
-			report(s, Already, nil)
+			report(s, Unchanged, nil)
 		default:
-			report(s, Would, nil)
-			note(m, s)
+			report(s, Pending, nil)
+			recordChange(m, s)
 		}
 	}
 	return nil
 }
 
 // Run runs the steps in order. If one fails, it rolls back the changes so far in reverse order.
-func Run(ctx context.Context, m *Machine, steps []Step, report Report) error {
-	var did []done
+func Run(ctx context.Context, m *Machine, steps []Step, report ReportFunc) error {
+	var applied []appliedStep
 	for _, s := range steps {
-		undo, err := run(ctx, m, s, report)
+		undo, err := applyStep(ctx, m, s, report)
 		if undo != nil {
-			did = append(did, done{s, undo})
+			applied = append(applied, appliedStep{s, undo})
 		}
 		if err != nil {
 			report(s, Failed, err)
-			return errors.Join(fmt.Errorf("%s: %w", s, err), takeBack(context.WithoutCancel(ctx), m, did, report))
+			return errors.Join(fmt.Errorf("%s: %w", s, err), rollBack(context.WithoutCancel(ctx), m, applied, report))
 		}
 	}
 	return nil
 }
 
 // appliedStep is a step that can be rolled back.
-type done struct {
+type appliedStep struct {
 	step Step
 	undo func(context.Context) error
 }
 
-func run(ctx context.Context, m *Machine, s Step, report Report) (func(context.Context) error, error) {
+func applyStep(ctx context.Context, m *Machine, s Step, report ReportFunc) (func(context.Context) error, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -292,40 +292,40 @@ func run(ctx context.Context, m *Machine, s Step, report Report) (func(context.C
 		return nil, err
 	}
 	if already {
-		report(s, Already, nil)
+		report(s, Unchanged, nil)
 		return nil, nil
 	}
 	undo, err := s.Do(ctx, m)
 	if err == nil {
-		note(m, s)
-		report(s, Did, nil)
+		recordChange(m, s)
+		report(s, Applied, nil)
 	}
 	return undo, err
 }
 
 // recordChange records the file that s changes, so that later steps can react to it.
-func note(m *Machine, s Step) {
+func recordChange(m *Machine, s Step) {
 	if f, ok := s.(fileStep); ok {
-		m.touch(f.Path)
+		m.markChanged(f.file.Path)
 	}
 }
 
 // rollBack undoes applied in reverse order. It continues after errors.
-func takeBack(ctx context.Context, m *Machine, did []done, report Report) error {
+func rollBack(ctx context.Context, m *Machine, applied []appliedStep, report ReportFunc) error {
 	var errs []error
-	for i := len(did) - 1; i >= 0; i-- {
-		outcome := Undone
-		err := did[i].undo(ctx)
+	for i := len(applied) - 1; i >= 0; i-- {
+		outcome := RolledBack
+		err := applied[i].undo(ctx)
 		switch {
 		case errors.Is(err, errKept):
 			outcome = Kept
 		case err != nil:
-			outcome = Stuck
-			errs = append(errs, fmt.Errorf("roll back step %q: %w", did[i].step, err))
+			outcome = RollbackFailed
+			errs = append(errs, fmt.Errorf("roll back step %q: %w", applied[i].step, err))
 		}
-		report(did[i].step, outcome, err)
+		report(applied[i].step, outcome, err)
 	}
-	for _, f := range m.after {
+	for _, f := range m.afterRollback {
 		errs = append(errs, f(ctx))
 	}
 	return errors.Join(errs...)

@@ -15,38 +15,38 @@ import (
 )
 
 // fakeMachine is a temporary root directory whose external commands are only recorded.
-type root struct {
-	t *testing.T
-	install.Machine
-	called []string
+type fakeMachine struct {
+	t       *testing.T
+	machine install.Machine
+	called  []string
 	// Commands that contain failOn fail.
-	fails string
+	failOn string
 	// outputs maps command lines to their output.
-	says map[string]string
+	outputs map[string]string
 }
 
 var errExit = errors.New("exit status 1")
 
-func newRoot(t *testing.T) *root {
+func newFakeMachine(t *testing.T) *fakeMachine {
 	t.Helper()
-	r := &root{t: t, says: map[string]string{}}
-	r.Root, r.Exec = t.TempDir(), r.exec
+	r := &fakeMachine{t: t, outputs: map[string]string{}}
+	r.machine.Root, r.machine.Exec = t.TempDir(), r.exec
 	r.write("/etc/passwd", "root:x:0:0::/:\n")
 	r.write("/etc/group", "root:x:0:\n")
 	return r
 }
 
-func (r *root) write(path, text string) {
+func (r *fakeMachine) write(path, text string) {
 	r.t.Helper()
-	to := filepath.Join(r.Root, path)
+	to := filepath.Join(r.machine.Root, path)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, []byte(text), 0o644)); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *root) read(path string) string {
+func (r *fakeMachine) read(path string) string {
 	r.t.Helper()
-	text, err := os.ReadFile(filepath.Join(r.Root, path))
+	text, err := os.ReadFile(filepath.Join(r.machine.Root, path))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -54,10 +54,10 @@ func (r *root) read(path string) string {
 }
 
 // exec fakes the machine's external commands.
-func (r *root) exec(_ context.Context, name string, args ...string) (string, error) {
+func (r *fakeMachine) exec(_ context.Context, name string, args ...string) (string, error) {
 	line := strings.Join(append([]string{name}, args...), " ")
 	r.called = append(r.called, line)
-	if r.fails != "" && strings.Contains(line, r.fails) {
+	if r.failOn != "" && strings.Contains(line, r.failOn) {
 		return "", errExit
 	}
 	switch name {
@@ -68,14 +68,14 @@ func (r *root) exec(_ context.Context, name string, args ...string) (string, err
 		r.write("/etc/passwd", "root:x:0:0::/:\n")
 		r.write("/etc/group", "root:x:0:\n")
 	}
-	return r.says[line], nil
+	return r.outputs[line], nil
 }
 
 // tree returns the mode and contents of every file under the root.
-func (r *root) tree() map[string]string {
+func (r *fakeMachine) tree() map[string]string {
 	r.t.Helper()
 	out := map[string]string{}
-	err := filepath.WalkDir(r.Root, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(r.machine.Root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (r *root) tree() map[string]string {
 			}
 			text = string(b)
 		}
-		out[strings.TrimPrefix(path, r.Root)] = info.Mode().String() + " " + text
+		out[strings.TrimPrefix(path, r.machine.Root)] = info.Mode().String() + " " + text
 		return nil
 	})
 	if err != nil {
@@ -103,10 +103,10 @@ func (r *root) tree() map[string]string {
 // outcomes collects reported outcomes.
 type outcomes []install.Outcome
 
-func (o *outcomes) report(_ install.Step, what install.Outcome, _ error) { *o = append(*o, what) }
+func (o *outcomes) report(_ install.Step, outcome install.Outcome, _ error) { *o = append(*o, outcome) }
 
-func (o outcomes) count(what install.Outcome) int {
-	return len(slices.DeleteFunc(slices.Clone(o), func(x install.Outcome) bool { return x != what }))
+func (o outcomes) count(outcome install.Outcome) int {
+	return len(slices.DeleteFunc(slices.Clone(o), func(x install.Outcome) bool { return x != outcome }))
 }
 
 var docs = []install.Doc{
@@ -115,8 +115,8 @@ var docs = []install.Doc{
 }
 
 // threeNodeFacts returns the facts of the second of three machines.
-func three() install.Facts {
-	facts := install.Facts{Layout: install.Local(), Resolved: map[string][]netip.Addr{}}
+func threeNodeFacts() install.Facts {
+	facts := install.Facts{Layout: install.LocalLayout(), Resolved: map[string][]netip.Addr{}}
 	for name, ip := range map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"} {
 		facts.Resolved[name] = []netip.Addr{netip.MustParseAddr(ip)}
 	}

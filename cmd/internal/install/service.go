@@ -17,44 +17,44 @@ import (
 // enableStep enables the service at boot.
 type enableStep struct{}
 
-func (enableStep) String() string { return "enable " + Unit }
+func (enableStep) String() string { return "enable " + UnitName }
 
 // Done implements Step.
 func (enableStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	out, err := m.run(ctx, "systemctl", "is-enabled", Unit)
+	out, err := m.run(ctx, "systemctl", "is-enabled", UnitName)
 	return err == nil && strings.TrimSpace(out) == "enabled", nil // systemctl exits non-zero for "disabled"
 }
 
 // Do implements Step.
 func (enableStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	_, err := m.run(ctx, "systemctl", "enable", Unit)
+	_, err := m.run(ctx, "systemctl", "enable", UnitName)
 	return func(ctx context.Context) error {
-		_, err := m.run(ctx, "systemctl", "disable", Unit)
+		_, err := m.run(ctx, "systemctl", "disable", UnitName)
 		return err
 	}, err
 }
 
 // startStep starts the service, or restarts it if its files have changed.
-type runStep struct {
+type startStep struct {
 	// files lists the paths whose change requires a restart.
 	files []string
 }
 
-func (s runStep) String() string { return "start or restart " + Unit }
+func (s startStep) String() string { return "start or restart " + UnitName }
 
 // Done implements Step.
-func (s runStep) Done(ctx context.Context, m *Machine) (bool, error) {
+func (s startStep) Done(ctx context.Context, m *Machine) (bool, error) {
 	for _, f := range s.files {
 		if m.changed[f] {
 			return false, nil
 		}
 	}
-	since, ok := runsSince(ctx, m)
+	since, ok := serviceStartTime(ctx, m)
 	if !ok {
 		return false, nil
 	}
 	for _, f := range s.files {
-		if info, err := os.Stat(m.at(f)); err == nil && info.ModTime().After(since) {
+		if info, err := os.Stat(m.hostPath(f)); err == nil && info.ModTime().After(since) {
 			return false, nil
 		}
 	}
@@ -63,8 +63,8 @@ func (s runStep) Done(ctx context.Context, m *Machine) (bool, error) {
 
 // ServiceStatus returns the status text that the service reports to systemd, or "" if it is not
 // running.
-func Says(ctx context.Context, m *Machine) string {
-	out, err := m.run(ctx, "systemctl", "show", "-p", "StatusText", Unit)
+func ServiceStatus(ctx context.Context, m *Machine) string {
+	out, err := m.run(ctx, "systemctl", "show", "-p", "StatusText", UnitName)
 	if err != nil {
 		return ""
 	}
@@ -73,8 +73,8 @@ func Says(ctx context.Context, m *Machine) string {
 }
 
 // serviceStartTime returns when the service's process started, or false if it is not running.
-func runsSince(ctx context.Context, m *Machine) (time.Time, bool) {
-	out, err := m.run(ctx, "systemctl", "show", "-p", "ActiveState,ExecMainStartTimestampMonotonic", Unit)
+func serviceStartTime(ctx context.Context, m *Machine) (time.Time, bool) {
+	out, err := m.run(ctx, "systemctl", "show", "-p", "ActiveState,ExecMainStartTimestampMonotonic", UnitName)
 	if err != nil || !strings.Contains(out, "ActiveState=active") {
 		return time.Time{}, false
 	}
@@ -89,21 +89,21 @@ func runsSince(ctx context.Context, m *Machine) (time.Time, bool) {
 }
 
 // Do implements Step. systemctl returns once the node is ready.
-func (s runStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	_, ran := runsSince(ctx, m)
-	m.after = append(m.after, func(ctx context.Context) error { return asBefore(ctx, m, ran) })
+func (s startStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+	_, wasRunning := serviceStartTime(ctx, m)
+	m.afterRollback = append(m.afterRollback, func(ctx context.Context) error { return restoreService(ctx, m, wasRunning) })
 	if _, err := m.run(ctx, "systemctl", "daemon-reload"); err != nil {
 		return nil, err
 	}
-	if _, err := m.run(ctx, "systemctl", "restart", Unit); err != nil {
-		return nil, errors.Join(err, s.lastWords(ctx, m))
+	if _, err := m.run(ctx, "systemctl", "restart", UnitName); err != nil {
+		return nil, errors.Join(err, s.journalTail(ctx, m))
 	}
 	return func(context.Context) error { return nil }, nil // restoreService does the rollback
 }
 
 // journalTail returns the service's last log lines as an error, or nil if there are none.
-func (s runStep) lastWords(ctx context.Context, m *Machine) error {
-	out, err := m.run(ctx, "journalctl", "--no-pager", "-q", "-n", "10", "-o", "cat", "-u", Unit)
+func (s startStep) journalTail(ctx context.Context, m *Machine) error {
+	out, err := m.run(ctx, "journalctl", "--no-pager", "-q", "-n", "10", "-o", "cat", "-u", UnitName)
 	if err != nil || strings.TrimSpace(out) == "" {
 		return nil
 	}
@@ -111,15 +111,15 @@ func (s runStep) lastWords(ctx context.Context, m *Machine) error {
 }
 
 // restoreService returns the service to its previous state once the old files are back.
-func asBefore(ctx context.Context, m *Machine, ran bool) error {
-	if !ran {
+func restoreService(ctx context.Context, m *Machine, wasRunning bool) error {
+	if !wasRunning {
 		// Ignore errors: the unit may no longer exist. Stopping it cancels a pending restart.
-		_, _ = m.run(ctx, "systemctl", "stop", Unit)
-		_, _ = m.run(ctx, "systemctl", "reset-failed", Unit)
+		_, _ = m.run(ctx, "systemctl", "stop", UnitName)
+		_, _ = m.run(ctx, "systemctl", "reset-failed", UnitName)
 	}
 	_, err := m.run(ctx, "systemctl", "daemon-reload")
-	if ran {
-		_, rerr := m.run(ctx, "systemctl", "restart", Unit)
+	if wasRunning {
+		_, rerr := m.run(ctx, "systemctl", "restart", UnitName)
 		err = errors.Join(err, rerr)
 	}
 	return err
@@ -135,7 +135,7 @@ func (s accountStep) String() string { return "create user and group " + Account
 
 // Done implements Step.
 func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	_, _, err := m.ids(Account, Account)
+	_, _, err := m.lookupIDs(Account, Account)
 	if errors.Is(err, errNoAccount) {
 		return false, nil
 	}
@@ -144,7 +144,7 @@ func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
 
 // Do implements Step. It falls back to groupadd and useradd without systemd-sysusers.
 func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	if m.has(ctx, "systemd-sysusers") {
+	if m.hasCommand(ctx, "systemd-sysusers") {
 		args := []string{path.Base(s.sysusers)} // systemd-sysusers searches its own directories
 		if m.Root != "" {
 			args = append(args, "--root="+m.Root)
@@ -156,7 +156,7 @@ func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) 
 	if m.Root != "" {
 		root = []string{"--root", m.Root}
 	}
-	if _, err := m.lookUp("/etc/group", Account); errors.Is(err, errNoAccount) {
+	if _, err := m.lookupID("/etc/group", Account); errors.Is(err, errNoAccount) {
 		if _, err := m.run(ctx, "groupadd", append(root, "--system", Account)...); err != nil {
 			return nil, err
 		}
@@ -168,7 +168,7 @@ func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) 
 
 func (s accountStep) undo(m *Machine) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if _, err := os.Stat(m.at(DataDir)); err == nil {
+		if _, err := os.Stat(m.hostPath(DataDir)); err == nil {
 			return fmt.Errorf("the account owns %s, and %w", DataDir, errKept)
 		}
 		return removeAccount(ctx, m)
@@ -182,7 +182,7 @@ func removeAccount(ctx context.Context, m *Machine) error {
 		root = []string{"--root", m.Root}
 	}
 	for _, c := range []struct{ file, program string }{{"/etc/passwd", "userdel"}, {"/etc/group", "groupdel"}} {
-		if _, err := m.lookUp(c.file, Account); errors.Is(err, errNoAccount) {
+		if _, err := m.lookupID(c.file, Account); errors.Is(err, errNoAccount) {
 			continue
 		}
 		if _, err := m.run(ctx, c.program, append(root, Account)...); err != nil {
@@ -193,34 +193,34 @@ func removeAccount(ctx context.Context, m *Machine) error {
 }
 
 // UninstallOptions configures an uninstall.
-type Removal struct {
+type UninstallOptions struct {
 	// Purge also removes the configuration, data, logs and account.
 	Purge bool
 }
 
 // PlanUninstall returns the plan for an uninstall. It skips files that a package owns.
-func Unmake(r Removal, f Facts, docs []Doc) Plan {
+func PlanUninstall(r UninstallOptions, f Facts, docs []Doc) Plan {
 	p := Plan{}
-	if f.Live {
+	if f.HasSystemd {
 		p.Steps = append(p.Steps, stopStep{})
 	}
 	if f.Firewall != NoFirewall {
-		ips, _ := others(peersOf(clusterFlags(f.Env)), f)
-		p.Steps = append(p.Steps, noFirewallStep{firewallStep{f.Firewall, ips}})
+		ips, _ := remotePeerIPs(peersOf(clusterFlags(f.Env)), f)
+		p.Steps = append(p.Steps, removeFirewallStep{firewallStep{f.Firewall, ips}})
 	}
 	if !f.Layout.Packaged {
 		p.removeFiles(f.Layout, docs)
 	}
-	if f.Live && !f.Layout.Packaged {
-		p.Steps = append(p.Steps, forgetStep{})
+	if f.HasSystemd && !f.Layout.Packaged {
+		p.Steps = append(p.Steps, unloadStep{})
 	}
 	switch {
 	case r.Purge:
 		p.Steps = append(p.Steps,
-			goneStep{What: "configuration directory", Path: ConfigDir, all: true},
-			goneStep{What: "data directory", Path: DataDir, all: true},
-			goneStep{What: "log directory", Path: "/var/log/tocsin", all: true},
-			noAccountStep{})
+			removeStep{description: "configuration directory", path: ConfigDir, recursive: true},
+			removeStep{description: "data directory", path: DataDir, recursive: true},
+			removeStep{description: "log directory", path: "/var/log/tocsin", recursive: true},
+			removeAccountStep{})
 	default:
 		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, DataDir, Account))
 	}
@@ -231,78 +231,78 @@ func Unmake(r Removal, f Facts, docs []Doc) Plan {
 }
 
 func (p *Plan) removeFiles(l Layout, docs []Doc) {
-	pages := bundle{text: "remove man pages and shell completion from " + l.share}
-	for _, x := range Files(l, nil, docs) {
-		switch gone := (goneStep{What: x.What, Path: x.Path}); {
-		case x.Theirs:
-		case x.doc:
-			pages.steps = append(pages.steps, gone)
+	docSteps := stepGroup{text: "remove man pages and shell completion from " + l.share}
+	for _, file := range Files(l, nil, docs) {
+		switch step := (removeStep{description: file.Description, path: file.Path}); {
+		case file.Preserve:
+		case file.doc:
+			docSteps.steps = append(docSteps.steps, step)
 		default:
-			p.Steps = append(p.Steps, gone)
+			p.Steps = append(p.Steps, step)
 		}
 	}
-	p.Steps = append(p.Steps, pages)
+	p.Steps = append(p.Steps, docSteps)
 }
 
 // stopStep stops and disables the service.
 type stopStep struct{}
 
-func (stopStep) String() string { return "stop and disable " + Unit }
+func (stopStep) String() string { return "stop and disable " + UnitName }
 
 // Done implements Step.
 func (stopStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	active, _ := m.run(ctx, "systemctl", "is-active", Unit) // systemctl exits non-zero for "inactive"
-	enabled, _ := m.run(ctx, "systemctl", "is-enabled", Unit)
+	active, _ := m.run(ctx, "systemctl", "is-active", UnitName) // systemctl exits non-zero for "inactive"
+	enabled, _ := m.run(ctx, "systemctl", "is-enabled", UnitName)
 	return strings.TrimSpace(active) != "active" && strings.TrimSpace(enabled) != "enabled", nil
 }
 
 // Do implements Step.
 func (stopStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	_, err := m.run(ctx, "systemctl", "disable", "--now", Unit)
+	_, err := m.run(ctx, "systemctl", "disable", "--now", UnitName)
 	return func(ctx context.Context) error {
-		_, err := m.run(ctx, "systemctl", "enable", "--now", Unit)
+		_, err := m.run(ctx, "systemctl", "enable", "--now", UnitName)
 		return err
 	}, err
 }
 
 // unloadStep reloads systemd after the unit file has been removed.
-type forgetStep struct{}
+type unloadStep struct{}
 
-func (forgetStep) String() string { return "unload " + Unit + " from systemd" }
+func (unloadStep) String() string { return "unload " + UnitName + " from systemd" }
 
 // Done implements Step.
-func (forgetStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	out, err := m.run(ctx, "systemctl", "show", "-p", "LoadState", Unit)
+func (unloadStep) Done(ctx context.Context, m *Machine) (bool, error) {
+	out, err := m.run(ctx, "systemctl", "show", "-p", "LoadState", UnitName)
 	return strings.Contains(out, "=not-found"), err
 }
 
 // Do implements Step.
-func (forgetStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+func (unloadStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	reload := func(ctx context.Context) error {
 		_, err := m.run(ctx, "systemctl", "daemon-reload")
 		return err
 	}
-	m.after = append(m.after, reload)
+	m.afterRollback = append(m.afterRollback, reload)
 	return nil, reload(ctx)
 }
 
 // removeStep removes a file or directory.
-type goneStep struct {
-	What, Path string
+type removeStep struct {
+	description, path string
 	// recursive removes a directory with its contents, which cannot be rolled back.
-	all bool
+	recursive bool
 }
 
-func (s goneStep) String() string {
-	if s.all {
-		return fmt.Sprintf("remove %s %s and its contents", s.What, s.Path)
+func (s removeStep) String() string {
+	if s.recursive {
+		return fmt.Sprintf("remove %s %s and its contents", s.description, s.path)
 	}
-	return fmt.Sprintf("remove %s %s", s.What, s.Path)
+	return fmt.Sprintf("remove %s %s", s.description, s.path)
 }
 
 // Done implements Step.
-func (s goneStep) Done(_ context.Context, m *Machine) (bool, error) {
-	_, err := os.Lstat(m.at(s.Path))
+func (s removeStep) Done(_ context.Context, m *Machine) (bool, error) {
+	_, err := os.Lstat(m.hostPath(s.path))
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
@@ -310,12 +310,12 @@ func (s goneStep) Done(_ context.Context, m *Machine) (bool, error) {
 }
 
 // Do implements Step.
-func (s goneStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
-	path := m.at(s.Path)
-	if s.all {
+func (s removeStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
+	path := m.hostPath(s.path)
+	if s.recursive {
 		return nil, os.RemoveAll(path)
 	}
-	before, err := remember(path)
+	before, err := saveFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -323,14 +323,14 @@ func (s goneStep) Do(_ context.Context, m *Machine) (func(context.Context) error
 }
 
 // removeAccountStep removes the user and group.
-type noAccountStep struct{}
+type removeAccountStep struct{}
 
-func (noAccountStep) String() string { return "remove user and group " + Account }
+func (removeAccountStep) String() string { return "remove user and group " + Account }
 
 // Done implements Step.
-func (noAccountStep) Done(_ context.Context, m *Machine) (bool, error) {
+func (removeAccountStep) Done(_ context.Context, m *Machine) (bool, error) {
 	for _, file := range []string{"/etc/passwd", "/etc/group"} {
-		if _, err := m.lookUp(file, Account); err == nil {
+		if _, err := m.lookupID(file, Account); err == nil {
 			return false, nil
 		} else if !errors.Is(err, errNoAccount) {
 			return false, err
@@ -340,6 +340,6 @@ func (noAccountStep) Done(_ context.Context, m *Machine) (bool, error) {
 }
 
 // Do implements Step.
-func (noAccountStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+func (removeAccountStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
 	return nil, removeAccount(ctx, m)
 }

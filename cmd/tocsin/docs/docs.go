@@ -9,12 +9,12 @@ import (
 )
 
 //go:embed *.md
-var pages embed.FS
+var topicFiles embed.FS
 
 // ErrNoTopic is returned by Find for an unknown name.
 var ErrNoTopic = errors.New("no such topic")
 
-var ErrNoTitle = errors.New(`a topic must begin with "# " and its title`)
+var errNoTitle = errors.New(`a topic must begin with "# " and its title`)
 
 // Topic is a help topic.
 type Topic struct {
@@ -27,7 +27,7 @@ type Topic struct {
 }
 
 // Topics returns all topics, sorted by name.
-func Topics() ([]Topic, error) { return topicsIn(pages) }
+func Topics() ([]Topic, error) { return readTopics(topicFiles) }
 
 // Find returns the topic called name, ignoring case and a ".md" suffix. The error wraps ErrNoTopic
 // if there is none.
@@ -45,7 +45,7 @@ func Find(name string) (Topic, error) {
 	return Topic{}, fmt.Errorf("%q: %w", name, ErrNoTopic)
 }
 
-func topicsIn(files fs.FS) ([]Topic, error) {
+func readTopics(files fs.FS) ([]Topic, error) {
 	names, err := fs.Glob(files, "*.md")
 	if err != nil {
 		return nil, fmt.Errorf("list help topics: %w", err)
@@ -59,7 +59,7 @@ func topicsIn(files fs.FS) ([]Topic, error) {
 		first, _, _ := strings.Cut(string(text), "\n")
 		title, ok := strings.CutPrefix(strings.TrimSpace(first), "# ")
 		if !ok || title == "" {
-			return nil, fmt.Errorf("%s: %w", name, ErrNoTitle)
+			return nil, fmt.Errorf("%s: %w", name, errNoTitle)
 		}
 		topics = append(topics, Topic{Name: strings.TrimSuffix(name, ".md"), Title: title, Text: string(text)})
 	}

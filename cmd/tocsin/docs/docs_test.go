@@ -16,7 +16,7 @@ import (
 var topicName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
 // TestTopics checks that every Markdown file is a well-formed topic that Find returns.
-func TestPages(t *testing.T) {
+func TestTopics(t *testing.T) {
 	files, err := filepath.Glob("*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -34,17 +34,17 @@ func TestPages(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := strings.TrimSuffix(file, ".md")
-		page, err := docs.Find(name)
-		if err != nil || page.Text != string(text) || page.Name != name {
+		topic, err := docs.Find(name)
+		if err != nil || topic.Text != string(text) || topic.Name != name {
 			t.Errorf("%s is not found as %q: %v", file, name, err)
 		}
 		if !topicName.MatchString(name) {
 			t.Errorf("%s: the name must be lowercase letters, digits and dashes", file)
 		}
-		if len(page.Title) < 3 || len(page.Title) > 72 {
-			t.Errorf("%s: the title %q must have 3 to 72 characters", file, page.Title)
+		if len(topic.Title) < 3 || len(topic.Title) > 72 {
+			t.Errorf("%s: the title %q must have 3 to 72 characters", file, topic.Title)
 		}
-		if strings.ContainsAny(page.Text, "\r\t") {
+		if strings.ContainsAny(topic.Text, "\r\t") {
 			t.Errorf("%s has tabs or carriage returns, which terminals render inconsistently", file)
 		}
 	}
@@ -52,8 +52,8 @@ func TestPages(t *testing.T) {
 
 func TestFind(t *testing.T) {
 	for _, name := range []string{"CONFIG", "config.md", "config"} {
-		if page, err := docs.Find(name); err != nil || page.Name != "config" {
-			t.Errorf("%s: %q, %v", name, page.Name, err)
+		if topic, err := docs.Find(name); err != nil || topic.Name != "config" {
+			t.Errorf("%s: %q, %v", name, topic.Name, err)
 		}
 	}
 	for _, name := range []string{"", "nothing", "../doc", "docs.go"} {
@@ -63,10 +63,10 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestPageWithoutTitle(t *testing.T) {
+func TestTopicWithoutTitle(t *testing.T) {
 	for _, text := range []string{"", "no title\n", "#\n", "#title\n", "\n# late\n"} {
 		files := fstest.MapFS{"a.md": {Data: []byte(text)}}
-		if _, err := docs.TopicsIn(files); !errors.Is(err, docs.ErrNoTitle) {
+		if _, err := docs.TopicsIn(files); !errors.Is(err, docs.errNoTitle) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

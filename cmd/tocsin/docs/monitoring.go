@@ -10,31 +10,31 @@ import (
 )
 
 //go:embed rules/*.yml
-var files embed.FS
+var ruleFiles embed.FS
 
 //go:embed dashboard.json
 var dashboard string
 
 // defaultJobMatcher is the selector in the rule files. It matches both the job name that an
 // Alertmanager deployment already has and the natural name for a new one.
-const everyJob = `job=~"alertmanager|tocsin"`
+const defaultJobMatcher = `job=~"alertmanager|tocsin"`
 
 // validJobName matches the job names that can be put in a selector without escaping.
-var plainJob = regexp.MustCompile(`^[^"\\\n{}]{1,200}$`)
+var validJobName = regexp.MustCompile(`^[^"\\\n{}]{1,200}$`)
 
 // Rules returns a Prometheus rule file that monitors the given scrape job. An empty job matches
 // both alertmanager and tocsin.
 func Rules(job string) (string, error) {
-	if job != "" && !plainJob.MatchString(job) {
+	if job != "" && !validJobName.MatchString(job) {
 		return "", fmt.Errorf("invalid job name %q: it must have at most 200 characters and no quotes, backslashes, braces or newlines", job)
 	}
-	names, err := files.ReadDir("rules")
+	names, err := ruleFiles.ReadDir("rules")
 	if err != nil {
 		return "", err
 	}
 	out := "groups:\n"
 	for _, n := range names {
-		text, err := files.ReadFile("rules/" + n.Name())
+		text, err := ruleFiles.ReadFile("rules/" + n.Name())
 		if err != nil {
 			return "", err
 		}
@@ -45,7 +45,7 @@ func Rules(job string) (string, error) {
 		out += head + groups
 	}
 	if job != "" {
-		out = strings.ReplaceAll(out, everyJob, `job="`+job+`"`)
+		out = strings.ReplaceAll(out, defaultJobMatcher, `job="`+job+`"`)
 	}
 	return out, nil
 }
@@ -54,16 +54,16 @@ func Rules(job string) (string, error) {
 func Dashboard() string { return dashboard }
 
 // metricName matches the names of Tocsin's and the Go runtime's metrics.
-var metric = regexp.MustCompile(`\b(?:alertmanager|tocsin|process|go|up)(?:_[a-z0-9_]+)?\b`)
+var metricName = regexp.MustCompile(`\b(?:alertmanager|tocsin|process|go|up)(?:_[a-z0-9_]+)?\b`)
 
 // stringLiteral matches a PromQL string.
-var quoted = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|`[^`]*`")
+var stringLiteral = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|`[^`]*`")
 
 // MetricsIn returns the sorted names of the metrics that a PromQL expression reads. Histogram
 // series are reported under their base name.
 func MetricsIn(expr string) []string {
 	var out []string
-	for _, name := range metric.FindAllString(quoted.ReplaceAllString(expr, ""), -1) {
+	for _, name := range metricName.FindAllString(stringLiteral.ReplaceAllString(expr, ""), -1) {
 		for _, ending := range []string{"_bucket", "_sum", "_count"} {
 			name = strings.TrimSuffix(name, ending)
 		}

@@ -21,7 +21,7 @@ type rule struct {
 	Labels, Annotations map[string]string
 }
 
-func rules(t testing.TB, text string) []rule {
+func parseRules(t testing.TB, text string) []rule {
 	t.Helper()
 	var file struct {
 		Groups []struct{ Rules []rule }
@@ -46,7 +46,7 @@ func promtool(t testing.TB, args ...string) string {
 }
 
 // writeRuleFile writes text to a temporary file and returns its path.
-func write(t testing.TB, text string) string {
+func writeRuleFile(t testing.TB, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "rules.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -75,7 +75,7 @@ func TestEveryRuleIsTested(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list := rules(t, text)
+	list := parseRules(t, text)
 	if len(list) < 20 {
 		t.Fatalf("there are %d rules", len(list))
 	}
@@ -99,7 +99,7 @@ func TestMixinNames(t *testing.T) {
 		"AlertmanagerFailedReload", "AlertmanagerMembersInconsistent", "AlertmanagerFailedToSendAlerts", "AlertmanagerClusterFailedToSendAlerts",
 		"AlertmanagerConfigInconsistent", "AlertmanagerClusterDown", "AlertmanagerClusterCrashlooping", "AlertmanagerClusterFailedPeers",
 	} {
-		if !slices.ContainsFunc(rules(t, text), func(r rule) bool { return r.Alert == name }) {
+		if !slices.ContainsFunc(parseRules(t, text), func(r rule) bool { return r.Alert == name }) {
 			t.Errorf("there is no %s", name)
 		}
 	}
@@ -110,8 +110,8 @@ func TestRulesForAJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	promtool(t, "check", "rules", write(t, text))
-	for _, r := range rules(t, text) {
+	promtool(t, "check", "rules", writeRuleFile(t, text))
+	for _, r := range parseRules(t, text) {
 		if strings.Contains(r.Expr, "=~") || strings.Count(r.Expr, `{job="pager-eu"}`) == 0 || strings.Count(r.Expr, "{") != strings.Count(r.Expr, `{job="pager-eu"}`) {
 			t.Errorf("%s has %s", r.Alert, r.Expr)
 		}
@@ -142,7 +142,7 @@ func TestDashboardParses(t *testing.T) {
 		}
 		text += fmt.Sprintf("  - record: panel:%d\n    expr: %q\n", i, expr)
 	}
-	promtool(t, "check", "rules", write(t, text))
+	promtool(t, "check", "rules", writeRuleFile(t, text))
 }
 
 func TestMetrics(t *testing.T) {

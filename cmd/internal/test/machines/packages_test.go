@@ -33,7 +33,7 @@ func TestPackagesHoldWhatInstallDoes(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]string{}
-	for _, f := range install.Files(install.Packaged(), nil, docs) {
+	for _, f := range install.Files(install.PackageLayout(), nil, docs) {
 		want[f.Path] = fmt.Sprint(f.Mode, " ", orRoot(f.Owner), "/", orRoot(f.Group))
 	}
 	for name, command := range map[string][]string{
