@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tocsin/cmd/internal/install"
+	"tocsin/cmd/internal/migrate"
 	"tocsin/dispatcher/config"
 	"tocsin/httpapi/client"
 )
@@ -20,7 +20,7 @@ func newMigrateCmd(s Streams) *cobra.Command {
 
 func newMigrateCheckCmd(s Streams) *cobra.Command {
 	r := &remote{con: newConsole(s)}
-	source := install.AlertmanagerSource{Transport: http.DefaultTransport, Proc: "/proc"}
+	source := migrate.Source{Transport: http.DefaultTransport, Proc: "/proc"}
 	var address string
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -59,15 +59,15 @@ func newMigrateCheckCmd(s Streams) *cobra.Command {
 	return cmd
 }
 
-func (r *remote) checkMigration(ctx context.Context, source install.AlertmanagerSource) error {
+func (r *remote) checkMigration(ctx context.Context, source migrate.Source) error {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		return err
 	}
-	facts, err := install.InspectAlertmanager(ctx, source)
+	facts, err := migrate.Inspect(ctx, source)
 	if err != nil {
 		return err
 	}
-	found := install.CheckMigration(&facts)
+	found := migrate.Check(&facts)
 	err = r.con.print(found, func(t *table) {
 		for _, f := range found {
 			t.row(strings.ToUpper(f.Level.String()), f.Topic, f.Text)
@@ -79,10 +79,10 @@ func (r *remote) checkMigration(ctx context.Context, source install.Alertmanager
 	if err != nil {
 		return err
 	}
-	switch install.MaxLevel(found) {
-	case install.Blocker:
+	switch migrate.MaxLevel(found) {
+	case migrate.Blocker:
 		return exitCodeError(exitFailed)
-	case install.Todo:
+	case migrate.Todo:
 		return exitCodeError(2)
 	}
 	return nil

@@ -9,8 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"syscall"
 
 	"tocsin/store/atomicfile"
@@ -176,84 +174,38 @@ func (r *savedFile) restore(path string) error {
 	return os.Chmod(path, r.info.Mode().Perm())
 }
 
-// stepGroup runs several steps and reports them as one.
-type stepGroup struct {
-	text  string
-	steps []Step
+// removeStep removes a file or directory.
+type removeStep struct {
+	description, path string
+	// recursive removes a directory with its contents, which cannot be rolled back.
+	recursive bool
 }
 
-func (b stepGroup) String() string { return b.text }
+func (s removeStep) String() string {
+	if s.recursive {
+		return fmt.Sprintf("remove %s %s and its contents", s.description, s.path)
+	}
+	return fmt.Sprintf("remove %s %s", s.description, s.path)
+}
 
 // Done implements Step.
-func (b stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {
-	for _, s := range b.steps {
-		if done, err := s.Done(ctx, m); !done || err != nil {
-			return false, err
-		}
+func (s removeStep) Done(_ context.Context, m *Machine) (bool, error) {
+	_, err := os.Lstat(m.hostPath(s.path))
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
 	}
-	return true, nil
+	return false, err
 }
 
 // Do implements Step.
-func (b stepGroup) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	var applied []appliedStep
-	undo := func(ctx context.Context) error {
-		var errs []error
-		for i := len(applied) - 1; i >= 0; i-- {
-			errs = append(errs, applied[i].undo(ctx))
-		}
-		return errors.Join(errs...)
+func (s removeStep) Do(_ context.Context, m *Machine) (func(context.Context) error, error) {
+	path := m.hostPath(s.path)
+	if s.recursive {
+		return nil, os.RemoveAll(path)
 	}
-	for _, s := range b.steps {
-		u, err := applyStep(ctx, m, s, func(Step, Outcome, error) {})
-		if u != nil {
-			applied = append(applied, appliedStep{s, u})
-		}
-		if err != nil {
-			return undo, err
-		}
+	before, err := saveFile(path)
+	if err != nil {
+		return nil, err
 	}
-	return undo, nil
-}
-
-// clusterVariable is the variable in EnvFile that `tocsin install` manages.
-const clusterVariable = "TOCSIN_CLUSTER"
-
-var clusterLine = regexp.MustCompile(`(?m)^` + clusterVariable + `=.*$`)
-
-// setClusterFlags returns env with clusterVariable set to flags. Other lines are unchanged.
-func setClusterFlags(env string, flags []string) string {
-	line := fmt.Sprintf("%s=%q", clusterVariable, strings.Join(flags, " "))
-	if !clusterLine.MatchString(env) {
-		if env != "" && !strings.HasSuffix(env, "\n") {
-			env += "\n"
-		}
-		return env + line + "\n"
-	}
-	replaced := false
-	return clusterLine.ReplaceAllStringFunc(env, func(string) string {
-		if replaced {
-			return "# removed: " + clusterVariable + " was set twice"
-		}
-		replaced = true
-		return line
-	})
-}
-
-// clusterFlags returns the flags in env's clusterVariable.
-func clusterFlags(env string) []string {
-	line := clusterLine.FindString(env)
-	_, value, _ := strings.Cut(line, "=")
-	return strings.Fields(strings.Trim(strings.TrimSpace(value), `"'`))
-}
-
-// peersOf returns the values of the --cluster.peer flags.
-func peersOf(flags []string) []string {
-	var peers []string
-	for _, f := range flags {
-		if p, ok := strings.CutPrefix(f, "--cluster.peer="); ok {
-			peers = append(peers, p)
-		}
-	}
-	return peers
+	return func(context.Context) error { return before.restore(path) }, os.Remove(path)
 }

@@ -161,3 +161,23 @@ func (s removeFirewallStep) Do(ctx context.Context, m *Machine) (func(context.Co
 	}
 	return func(ctx context.Context) error { return s.rules.changeRules(ctx, m, present, true) }, s.rules.changeRules(ctx, m, present, false)
 }
+
+// Firewall identifies a firewall manager.
+type Firewall string
+
+// Supported firewall managers.
+const (
+	NoFirewall Firewall = ""
+	UFW        Firewall = "ufw"
+	Firewalld  Firewall = "firewalld"
+)
+
+func detectFirewall(ctx context.Context, m *Machine) Firewall {
+	if out, err := m.run(ctx, "ufw", "status"); err == nil && strings.Contains(out, "Status: active") {
+		return UFW
+	}
+	if out, err := m.run(ctx, "firewall-cmd", "--state"); err == nil && strings.Contains(out, "running") {
+		return Firewalld
+	}
+	return NoFirewall
+}

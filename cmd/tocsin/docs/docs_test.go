@@ -1,4 +1,4 @@
-package docs_test
+package docs
 
 import (
 	"errors"
@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-
-	"tocsin/cmd/tocsin/docs"
 )
 
 // topicName matches names that are easy to type.
@@ -21,7 +19,7 @@ func TestTopics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	topics, err := docs.Topics()
+	topics, err := Topics()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +32,7 @@ func TestTopics(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := strings.TrimSuffix(file, ".md")
-		topic, err := docs.Find(name)
+		topic, err := Find(name)
 		if err != nil || topic.Text != string(text) || topic.Name != name {
 			t.Errorf("%s is not found as %q: %v", file, name, err)
 		}
@@ -52,12 +50,12 @@ func TestTopics(t *testing.T) {
 
 func TestFind(t *testing.T) {
 	for _, name := range []string{"CONFIG", "config.md", "config"} {
-		if topic, err := docs.Find(name); err != nil || topic.Name != "config" {
+		if topic, err := Find(name); err != nil || topic.Name != "config" {
 			t.Errorf("%s: %q, %v", name, topic.Name, err)
 		}
 	}
 	for _, name := range []string{"", "nothing", "../doc", "docs.go"} {
-		if _, err := docs.Find(name); !errors.Is(err, docs.ErrNoTopic) {
+		if _, err := Find(name); !errors.Is(err, ErrNoTopic) {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
@@ -66,7 +64,7 @@ func TestFind(t *testing.T) {
 func TestTopicWithoutTitle(t *testing.T) {
 	for _, text := range []string{"", "no title\n", "#\n", "#title\n", "\n# late\n"} {
 		files := fstest.MapFS{"a.md": {Data: []byte(text)}}
-		if _, err := docs.TopicsIn(files); !errors.Is(err, docs.errNoTitle) {
+		if _, err := readTopics(files); !errors.Is(err, errNoTitle) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -2,10 +2,8 @@ package docs
 
 import (
 	"embed"
-	"encoding/json"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -52,68 +50,3 @@ func Rules(job string) (string, error) {
 
 // Dashboard returns a Grafana dashboard as JSON.
 func Dashboard() string { return dashboard }
-
-// metricName matches the names of Tocsin's and the Go runtime's metrics.
-var metricName = regexp.MustCompile(`\b(?:alertmanager|tocsin|process|go|up)(?:_[a-z0-9_]+)?\b`)
-
-// stringLiteral matches a PromQL string.
-var stringLiteral = regexp.MustCompile("\"(?:[^\"\\\\]|\\\\.)*\"|`[^`]*`")
-
-// MetricsIn returns the sorted names of the metrics that a PromQL expression reads. Histogram
-// series are reported under their base name.
-func MetricsIn(expr string) []string {
-	var out []string
-	for _, name := range metricName.FindAllString(stringLiteral.ReplaceAllString(expr, ""), -1) {
-		for _, ending := range []string{"_bucket", "_sum", "_count"} {
-			name = strings.TrimSuffix(name, ending)
-		}
-		out = append(out, name)
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
-// Panel is one query of a Grafana dashboard, with the title of its panel.
-type Panel struct{ Title, Expr string }
-
-// Panels returns the queries of a Grafana dashboard, given as JSON.
-func Panels(dashboard string) ([]Panel, error) {
-	var board struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ Expr string }
-		}
-	}
-	if err := json.Unmarshal([]byte(dashboard), &board); err != nil {
-		return nil, err
-	}
-	var out []Panel
-	for _, p := range board.Panels {
-		for _, t := range p.Targets {
-			out = append(out, Panel{p.Title, t.Expr})
-		}
-	}
-	return out, nil
-}
-
-// unsupportedMetrics maps the Alertmanager metrics that Tocsin does not export to the reason and
-// the replacement. A name that ends in _ is a prefix.
-func MissingMetrics() map[string]string {
-	return map[string]string{
-		"alertmanager_alerts_subscriber_channel_writes_total": "there are no channels between posted alerts and groups: tocsin_exchange_lag_seconds shows how fast alerts spread",
-		"alertmanager_event_":                       "only with --enable-feature=event-recorder, as in Alertmanager",
-		"alertmanager_events_":                      "only with --enable-feature=event-recorder, as in Alertmanager",
-		"alertmanager_nflog_gc_duration_seconds":    "the log is part of the replicated state: tocsin_fsm_apply_duration_seconds",
-		"alertmanager_nflog_gossip_":                "the log is not gossiped: tocsin_fsm_applied_index shows a node's progress",
-		"alertmanager_nflog_maintenance_":           "the log is not written out from time to time but with every change: tocsin_raft_storage_failed",
-		"alertmanager_nflog_query_duration_seconds": "a query is a memory lookup",
-		"alertmanager_nflog_snapshot_":              "the log is in the state file: tocsin_store_state_bytes",
-		"alertmanager_oversize":                     "nothing that is gossiped can be too large: tocsin_overlays_dropped_total counts dropped overlays",
-		"alertmanager_silences_gc_":                 "silences are part of the replicated state: tocsin_fsm_commands_total and tocsin_fsm_apply_duration_seconds",
-		"alertmanager_silences_gossip_":             "silences are not gossiped: tocsin_fsm_applied_index shows a node's progress",
-		"alertmanager_silences_maintenance_":        "silences are not written out from time to time but with every change: tocsin_raft_storage_failed",
-		"alertmanager_silences_snapshot_":           "silences are in the state file: tocsin_store_state_bytes",
-		"alertmanager_silences_version_index_size":  "the index has no versions: alertmanager_silences_matcher_index_size",
-		"alertmanager_tls_transport_":               "gossip has a keyring, not a transport of its own; other traffic between nodes always uses TLS",
-	}
-}

@@ -83,7 +83,7 @@ func upstreamMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 		t.Fatal(err)
 	}
 	defer list.Close()
-	without, used, count := docs.MissingMetrics(), map[string]bool{}, 0
+	without, used, count := unsupportedMetrics(), map[string]bool{}, 0
 	for lines := bufio.NewScanner(list); lines.Scan(); {
 		if strings.HasPrefix(lines.Text(), "#") {
 			continue
@@ -133,16 +133,16 @@ var fromOthers = map[string]string{"up": "made by the scraping Prometheus", "toc
 func readMetrics(t *testing.T, families map[string]*dto.MetricFamily) {
 	read := map[string]string{}
 	for _, expr := range ruleExpressions(t) {
-		for _, metric := range docs.MetricsIn(expr) {
+		for _, metric := range testkit.MetricsIn(expr) {
 			read[metric] = "a rule"
 		}
 	}
-	panels, err := docs.Panels(docs.Dashboard())
+	panels, err := testkit.Panels(docs.Dashboard())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range panels {
-		for _, metric := range docs.MetricsIn(p.Expr) {
+		for _, metric := range testkit.MetricsIn(p.Expr) {
 			read[metric] = "the panel " + p.Title
 		}
 	}
@@ -177,4 +177,26 @@ func ruleExpressions(t *testing.T) []string {
 		}
 	}
 	return out
+}
+
+// unsupportedMetrics maps the Alertmanager metrics that Tocsin does not export to the reason and
+// the replacement. A name that ends in _ is a prefix.
+func unsupportedMetrics() map[string]string {
+	return map[string]string{
+		"alertmanager_alerts_subscriber_channel_writes_total": "there are no channels between posted alerts and groups: tocsin_exchange_lag_seconds shows how fast alerts spread",
+		"alertmanager_event_":                       "only with --enable-feature=event-recorder, as in Alertmanager",
+		"alertmanager_events_":                      "only with --enable-feature=event-recorder, as in Alertmanager",
+		"alertmanager_nflog_gc_duration_seconds":    "the log is part of the replicated state: tocsin_fsm_apply_duration_seconds",
+		"alertmanager_nflog_gossip_":                "the log is not gossiped: tocsin_fsm_applied_index shows a node's progress",
+		"alertmanager_nflog_maintenance_":           "the log is not written out from time to time but with every change: tocsin_raft_storage_failed",
+		"alertmanager_nflog_query_duration_seconds": "a query is a memory lookup",
+		"alertmanager_nflog_snapshot_":              "the log is in the state file: tocsin_store_state_bytes",
+		"alertmanager_oversize":                     "nothing that is gossiped can be too large: tocsin_overlays_dropped_total counts dropped overlays",
+		"alertmanager_silences_gc_":                 "silences are part of the replicated state: tocsin_fsm_commands_total and tocsin_fsm_apply_duration_seconds",
+		"alertmanager_silences_gossip_":             "silences are not gossiped: tocsin_fsm_applied_index shows a node's progress",
+		"alertmanager_silences_maintenance_":        "silences are not written out from time to time but with every change: tocsin_raft_storage_failed",
+		"alertmanager_silences_snapshot_":           "silences are in the state file: tocsin_store_state_bytes",
+		"alertmanager_silences_version_index_size":  "the index has no versions: alertmanager_silences_matcher_index_size",
+		"alertmanager_tls_transport_":               "gossip has a keyring, not a transport of its own; other traffic between nodes always uses TLS",
+	}
 }

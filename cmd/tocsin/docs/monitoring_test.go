@@ -124,7 +124,7 @@ func TestRulesForAJob(t *testing.T) {
 }
 
 func TestDashboardParses(t *testing.T) {
-	panels, err := docs.Panels(docs.Dashboard())
+	panels, err := testkit.Panels(docs.Dashboard())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,22 +137,10 @@ func TestDashboardParses(t *testing.T) {
 		if strings.Contains(expr, "$") {
 			t.Errorf("%s has a variable that the dashboard does not know: %s", p.Title, p.Expr)
 		}
-		if len(docs.MetricsIn(expr)) == 0 {
+		if len(testkit.MetricsIn(expr)) == 0 {
 			t.Errorf("%s reads no metric: %s", p.Title, p.Expr)
 		}
 		text += fmt.Sprintf("  - record: panel:%d\n    expr: %q\n", i, expr)
 	}
 	promtool(t, "check", "rules", writeRuleFile(t, text))
-}
-
-func TestMetrics(t *testing.T) {
-	for expr, want := range map[string][]string{
-		`sum(rate(alertmanager_notification_latency_seconds_bucket{job="tocsin_x"}[5m])) > up`: {"alertmanager_notification_latency_seconds", "up"},
-		`tocsin_a_count / on (job) group_left () tocsin_a_sum`:                                 {"tocsin_a"},
-		`count_values("up_x", process_start_time_seconds)`:                                     {"process_start_time_seconds"},
-	} {
-		if got := docs.MetricsIn(expr); !slices.Equal(got, want) {
-			t.Errorf("Metrics(%s) are %v, want %v", expr, got, want)
-		}
-	}
 }

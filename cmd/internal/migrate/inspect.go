@@ -1,4 +1,4 @@
-package install
+package migrate
 
 import (
 	"bufio"
@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -45,7 +44,7 @@ type Alertmanager struct {
 }
 
 // Source specifies where to find an Alertmanager.
-type AlertmanagerSource struct {
+type Source struct {
 	// URL is its base URL, including any route prefix. If it is nil, no request is made.
 	URL *url.URL
 	// Transport defaults to http.DefaultTransport.
@@ -64,7 +63,7 @@ var errNotAlertmanager = errors.New("not an Alertmanager")
 
 // Inspect gathers facts about an Alertmanager. It fails if the status endpoint or the configuration
 // file cannot be read, or if s.Flags is malformed. Other failures go into Missing.
-func InspectAlertmanager(ctx context.Context, s AlertmanagerSource) (Alertmanager, error) {
+func Inspect(ctx context.Context, s Source) (Alertmanager, error) {
 	var am Alertmanager
 	if s.URL != nil {
 		if err := am.readAPI(ctx, s); err != nil {
@@ -78,7 +77,7 @@ func InspectAlertmanager(ctx context.Context, s AlertmanagerSource) (Alertmanage
 }
 
 // readAPI reads the status, silences and metrics endpoints.
-func (am *Alertmanager) readAPI(ctx context.Context, s AlertmanagerSource) error {
+func (am *Alertmanager) readAPI(ctx context.Context, s Source) error {
 	var status struct {
 		Cluster struct {
 			Status string
@@ -118,9 +117,9 @@ func (am *Alertmanager) addMissing(what string, err error) {
 }
 
 // readFlags takes the command line from s.Flags, the pprof endpoint or procfs, in that order.
-func (am *Alertmanager) readFlags(ctx context.Context, s AlertmanagerSource) error {
+func (am *Alertmanager) readFlags(ctx context.Context, s Source) error {
 	if s.Flags != "" {
-		args, err := SplitFlags(s.Flags)
+		args, err := splitCommandLine(s.Flags)
 		am.Args, am.ArgsFrom = dropProgram(args), "--flags"
 		return err
 	}
@@ -142,33 +141,9 @@ func (am *Alertmanager) readFlags(ctx context.Context, s AlertmanagerSource) err
 	return nil
 }
 
-// findProcessArgs returns the flags of the local Alertmanager process. It returns false unless
-// there is exactly one.
-func findProcessArgs(proc string) ([]string, bool) {
-	files, err := filepath.Glob(filepath.Join(proc, "[0-9]*", "cmdline"))
-	if err != nil {
-		return nil, false
-	}
-	var found [][]string
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			continue
-		}
-		args := strings.Split(strings.TrimRight(string(text), "\x00"), "\x00")
-		if name := filepath.Base(args[0]); name == "alertmanager" || name == "prometheus-alertmanager" {
-			found = append(found, args[1:])
-		}
-	}
-	if len(found) != 1 {
-		return nil, false
-	}
-	return found[0], true
-}
-
 // readConfigFile replaces the API's view of the configuration with the file, which also has the
 // secrets and the original keys, and locates the templates.
-func (am *Alertmanager) readConfigFile(s AlertmanagerSource) error {
+func (am *Alertmanager) readConfigFile(s Source) error {
 	if s.ConfigFile == "" {
 		return nil
 	}
@@ -180,7 +155,7 @@ func (am *Alertmanager) readConfigFile(s AlertmanagerSource) error {
 	return nil
 }
 
-func (s *AlertmanagerSource) getJSON(ctx context.Context, into any, path ...string) error {
+func (s *Source) getJSON(ctx context.Context, into any, path ...string) error {
 	text, err := s.get(ctx, path...)
 	if err != nil {
 		return err
@@ -191,7 +166,7 @@ func (s *AlertmanagerSource) getJSON(ctx context.Context, into any, path ...stri
 	return nil
 }
 
-func (s *AlertmanagerSource) get(ctx context.Context, path ...string) ([]byte, error) {
+func (s *Source) get(ctx context.Context, path ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	u := s.URL.JoinPath(path...)
@@ -231,57 +206,4 @@ func metricValue(text []byte, name string) float64 {
 		}
 	}
 	return 0
-}
-
-var ErrQuote = errors.New("unterminated quote in flags")
-
-// splitCommandLine splits line into words, honoring quotes and backslashes as a shell does. A
-// backslash before a newline continues the line, as in unit files.
-func SplitFlags(line string) ([]string, error) {
-	var out []string
-	var word strings.Builder
-	inWord, quote := false, rune(0)
-	escaped := false
-	for _, c := range line {
-		switch {
-		case escaped:
-			escaped = false
-			if c != '\n' {
-				word.WriteRune(c)
-				inWord = true
-			}
-		case c == '\\' && quote != '\'':
-			escaped = true
-		case quote != 0 && c == quote:
-			quote = 0
-		case quote == 0 && (c == '"' || c == '\''):
-			quote, inWord = c, true
-		case quote == 0 && (c == ' ' || c == '\t' || c == '\n' || c == '\r'):
-			if inWord {
-				out = append(out, word.String())
-			}
-			word.Reset()
-			inWord = false
-		default:
-			word.WriteRune(c)
-			inWord = true
-		}
-	}
-	if inWord {
-		out = append(out, word.String())
-	}
-	if quote != 0 {
-		return out, ErrQuote
-	}
-	return out, nil
-}
-
-// dropProgram removes everything before the first flag, such as "ExecStart=/usr/bin/alertmanager".
-func dropProgram(args []string) []string {
-	for i, a := range args {
-		if strings.HasPrefix(a, "-") {
-			return args[i:]
-		}
-	}
-	return nil
 }

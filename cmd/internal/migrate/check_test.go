@@ -1,4 +1,4 @@
-package install_test
+package migrate
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"tocsin/cmd/internal/install"
 	"tocsin/dispatcher/config"
 )
 
@@ -67,21 +66,21 @@ func startAlertmanager(t *testing.T, responses map[string]string) *url.URL {
 const status = `{"cluster":{"status":"ready","peers":[{"name":"a"},{"name":"b"}]},"versionInfo":{"version":"0.25.0"},
  "config":{"original":"route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: <secret>}]}]\n"}}`
 
-func inspectAndCheck(t *testing.T, s install.AlertmanagerSource) []install.Finding {
+func inspectAndCheck(t *testing.T, s Source) []Finding {
 	t.Helper()
-	facts, err := install.InspectAlertmanager(context.Background(), s)
+	facts, err := Inspect(context.Background(), s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return install.CheckMigration(&facts)
+	return Check(&facts)
 }
 
 // expectFindings checks that got has a finding for each substring and level in want, and no other
 // finding that requires action.
-func expectFindings(t *testing.T, got []install.Finding, want map[string]install.Level) {
+func expectFindings(t *testing.T, got []Finding, want map[string]Level) {
 	t.Helper()
 	for words, level := range want {
-		if !slices.ContainsFunc(got, func(f install.Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
+		if !slices.ContainsFunc(got, func(f Finding) bool { return f.Level == level && strings.Contains(f.Text, words) }) {
 			t.Errorf("no finding %q at level %v in\n%+v", words, level, got)
 		}
 	}
@@ -90,11 +89,11 @@ func expectFindings(t *testing.T, got []install.Finding, want map[string]install
 		for words := range want {
 			known = known || strings.Contains(f.Text, words)
 		}
-		if f.Level >= install.Todo && !known {
+		if f.Level >= Todo && !known {
 			t.Errorf("not expected: %+v", f)
 		}
 	}
-	if !slices.IsSortedFunc(got, func(a, b install.Finding) int { return int(b.Level) - int(a.Level) }) {
+	if !slices.IsSortedFunc(got, func(a, b Finding) int { return int(b.Level) - int(a.Level) }) {
 		t.Error("findings are not sorted by level")
 	}
 }
@@ -107,29 +106,29 @@ func TestRunningAlertmanager(t *testing.T) {
 		"/metrics":             "# HELP x\nalertmanager_config_hash 12\n",
 		"/debug/pprof/cmdline": "alertmanager\x00--config.file=x\x00--storage.path=" + dir + "\x00--cluster.peer=b:9094\x00-cluster.settle-timeout\x0010s\x00",
 	})
-	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir()}), map[string]install.Level{
-		"found Alertmanager 0.25.0":              install.Same,
-		"active or pending silences: 2":          install.Same,
-		"one of two instances":                   install.Todo,
-		"shown by the API":                       install.Todo,
-		"the configuration is valid":             install.Same,
-		"its flags (4,":                          install.Same,
-		"cross-origin requests":                  install.Changes,
-		"--cluster.settle-timeout has no effect": install.Changes,
-		"the nodes use the same port":            install.Same,
-		"this one has 1":                         install.Same,
-		filepath.Join(dir, "silences"):           install.Same,
+	expectFindings(t, inspectAndCheck(t, Source{URL: u, Proc: t.TempDir()}), map[string]Level{
+		"found Alertmanager 0.25.0":              Same,
+		"active or pending silences: 2":          Same,
+		"one of two instances":                   Todo,
+		"shown by the API":                       Todo,
+		"the configuration is valid":             Same,
+		"its flags (4,":                          Same,
+		"cross-origin requests":                  Changes,
+		"--cluster.settle-timeout has no effect": Changes,
+		"the nodes use the same port":            Same,
+		"this one has 1":                         Same,
+		filepath.Join(dir, "silences"):           Same,
 	})
 	file := filepath.Join(dir, "am.yml")
-	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]install.Level{
-		"(their hashes differ)":                          install.Todo,
-		`the pattern "none/*.tmpl" matches no file`:      install.Todo,
-		"clustering is off":                              install.Same,
-		"one of two instances":                           install.Todo,
-		"template files (1)":                             install.Changes,
-		"is defined more than once":                      install.Changes,
-		filepath.Join(dir, "url") + " is not replicated": install.Changes,
-		"webhooks (2) also get":                          install.Changes,
+	expectFindings(t, inspectAndCheck(t, Source{URL: u, Proc: t.TempDir(), ConfigFile: file, Flags: "ExecStart=/usr/bin/alertmanager --cluster.listen-address= \\\n --storage.path='/var/lib/x y'"}), map[string]Level{
+		"(their hashes differ)":                          Todo,
+		`the pattern "none/*.tmpl" matches no file`:      Todo,
+		"clustering is off":                              Same,
+		"one of two instances":                           Todo,
+		"template files (1)":                             Changes,
+		"is defined more than once":                      Changes,
+		filepath.Join(dir, "url") + " is not replicated": Changes,
+		"webhooks (2) also get":                          Changes,
 	})
 }
 
@@ -139,15 +138,15 @@ func TestBlockers(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("route: {receiver: a}\nreceivers: [{name: a, webhok_configs: []}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := inspectAndCheck(t, install.AlertmanagerSource{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
-	expectFindings(t, got, map[string]install.Level{"unknown flag: --no-such-flag": install.Blocker, "bad.yml:2:": install.Blocker})
-	if install.MaxLevel(got) != install.Blocker {
-		t.Error(install.MaxLevel(got))
+	got := inspectAndCheck(t, Source{ConfigFile: bad, Flags: "--storage.path=/x --no-such-flag"})
+	expectFindings(t, got, map[string]Level{"unknown flag: --no-such-flag": Blocker, "bad.yml:2:": Blocker})
+	if MaxLevel(got) != Blocker {
+		t.Error(MaxLevel(got))
 	}
-	got = inspectAndCheck(t, install.AlertmanagerSource{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
-	expectFindings(t, got, map[string]install.Level{
-		"is not on this machine": install.Todo, `--cluster.peer "nowhere" is not host:port`: install.Blocker,
-		"--data.retention must be greater than 0": install.Blocker, "this one has 1": install.Same,
+	got = inspectAndCheck(t, Source{Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "gone") + " --cluster.peer=nowhere --data.retention=0s"})
+	expectFindings(t, got, map[string]Level{
+		"is not on this machine": Todo, `--cluster.peer "nowhere" is not host:port`: Blocker,
+		"--data.retention must be greater than 0": Blocker, "this one has 1": Same,
 	})
 }
 
@@ -157,10 +156,10 @@ func TestNothingToDo(t *testing.T) {
 	if err := os.WriteFile(good, []byte("route: {receiver: a}\nreceivers: [{name: a}]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := inspectAndCheck(t, install.AlertmanagerSource{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
+	got := inspectAndCheck(t, Source{ConfigFile: good, Flags: "--storage.path=/x --web.config.file=" + filepath.Join(dir, "web.yml")})
 	expectFindings(t, got, nil)
-	if install.MaxLevel(got) != install.Changes {
-		t.Errorf("%v: %+v", install.MaxLevel(got), got)
+	if MaxLevel(got) != Changes {
+		t.Errorf("%v: %+v", MaxLevel(got), got)
 	}
 }
 
@@ -179,12 +178,12 @@ func TestFlagsFromProcessList(t *testing.T) {
 	process("1", "/sbin/init")
 	process("7", "/usr/bin/prometheus-alertmanager", "--cluster.listen-address=")
 	u := startAlertmanager(t, map[string]string{"/api/v2/status": status, "/api/v2/silences": "[]", "/metrics": ""})
-	want := map[string]install.Level{"from the process list)": install.Same, "shown by the API": install.Todo, "one of two": install.Todo}
-	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
+	want := map[string]Level{"from the process list)": Same, "shown by the API": Todo, "one of two": Todo}
+	expectFindings(t, inspectAndCheck(t, Source{URL: u, Proc: proc}), want)
 	process("8", "/usr/bin/alertmanager")
 	delete(want, "from the process list)")
-	want["its flags could not be detected"] = install.Todo
-	expectFindings(t, inspectAndCheck(t, install.AlertmanagerSource{URL: u, Proc: proc}), want)
+	want["its flags could not be detected"] = Todo
+	expectFindings(t, inspectAndCheck(t, Source{URL: u, Proc: proc}), want)
 }
 
 // Debian's Alertmanager has built-in paths, which Tocsin needs as flags.
@@ -200,8 +199,8 @@ func TestDebianDefaults(t *testing.T) {
 			"/api/v2/silences": "[]", "/metrics": "", "/debug/pprof/cmdline": "/usr/bin/prometheus-alertmanager\x00" + flags,
 		})
 		do := ""
-		for _, f := range inspectAndCheck(t, install.AlertmanagerSource{URL: u}) {
-			if f.Level == install.Todo && f.Topic == "flags" {
+		for _, f := range inspectAndCheck(t, Source{URL: u}) {
+			if f.Level == Todo && f.Topic == "flags" {
 				do = f.Fix
 			}
 			if strings.Contains(f.Text, "is relative") {
@@ -218,12 +217,12 @@ func TestInspectErrors(t *testing.T) {
 	for _, responses := range []map[string]string{{}, {"/api/v2/status": "<html>"}, {"/api/v2/status": "{}"}} {
 		u := startAlertmanager(t, responses)
 		u.User = url.UserPassword("ada", "hunter22")
-		_, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{URL: u})
+		_, err := Inspect(context.Background(), Source{URL: u})
 		if err == nil || strings.Contains(err.Error(), "hunter22") {
 			t.Errorf("%v: %v", responses, err)
 		}
 	}
-	if _, err := install.InspectAlertmanager(context.Background(), install.AlertmanagerSource{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
+	if _, err := Inspect(context.Background(), Source{ConfigFile: "/no/such/file"}); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 }
@@ -236,11 +235,11 @@ func TestSplitCommandLine(t *testing.T) {
 		"a \\\n  b":           {"a", "b"},
 		`a\ b '\' "\""`:       {"a b", `\`, `"`},
 	} {
-		if got, err := install.SplitFlags(line); err != nil || !slices.Equal(got, want) {
+		if got, err := splitCommandLine(line); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %q, %v, want %q", line, got, err, want)
 		}
 	}
-	if _, err := install.SplitFlags(`--a="b`); !errors.Is(err, install.ErrQuote) {
+	if _, err := splitCommandLine(`--a="b`); !errors.Is(err, errUnterminatedQuote) {
 		t.Error(err)
 	}
 }

@@ -1,0 +1,90 @@
+package dev
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+)
+
+const keysHelp = "Press 1, 2 or 3 to kill or restart that node, i to simulate an incident, q to quit."
+
+// interact handles key presses until ctx is canceled or the user quits.
+func (d *demo) interact(ctx context.Context) {
+	ctx, quit := context.WithCancel(ctx)
+	defer quit()
+	if f, ok := d.opts.Keys.(*os.File); ok {
+		defer disableLineBuffering(f)()
+	}
+	keys := make(chan byte)
+	if d.opts.Keys != nil {
+		go readKeys(ctx, d.opts.Keys, keys)
+	}
+	if !d.opts.Quiet {
+		d.startIncident(ctx)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case k := <-keys:
+			if k == 'q' {
+				return
+			}
+			d.handleKey(ctx, k)
+		}
+	}
+}
+
+// readKeys sends each byte of in to keys. A terminal read cannot be interrupted, so the goroutine
+// may outlive ctx until the next key or the end of the process.
+func readKeys(ctx context.Context, in io.Reader, keys chan<- byte) {
+	b := make([]byte, 1)
+	for {
+		if _, err := in.Read(b); err != nil {
+			return
+		}
+		select {
+		case keys <- b[0]:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (d *demo) handleKey(ctx context.Context, key byte) {
+	switch {
+	case key == 'i':
+		d.startIncident(ctx)
+	case key >= '1' && key < '1'+clusterSize:
+		d.toggleNode(d.nodes[key-'1'])
+	}
+}
+
+// toggleNode kills n if it is running, and starts it otherwise.
+func (d *demo) toggleNode(n *node) {
+	if !n.isRunning() {
+		if err := d.startNode(n); err != nil {
+			d.screen.print(fmt.Sprintf("\n%v\n", err))
+			return
+		}
+		d.screen.print(fmt.Sprintf("\nRestarting %s.\n", n.name))
+		return
+	}
+	n.kill()
+	var left []string
+	for _, o := range d.nodes {
+		if o.isRunning() {
+			left = append(left, o.name+" "+o.url())
+		}
+	}
+	switch len(left) {
+	case 0:
+		d.screen.print(fmt.Sprintf("\nKilled %s. No nodes are left, so no notifications are sent.\n", n.name))
+	case 1:
+		d.screen.print(fmt.Sprintf("\nKilled %s. One node is left: %s. It notifies without a quorum, up to 20 s later.\n", n.name, left[0]))
+	default:
+		d.screen.print(fmt.Sprintf("\nKilled %s. Still running: %s.\n", n.name, strings.Join(left, ", ")))
+	}
+}

@@ -1,0 +1,73 @@
+package dev
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// sink is a webhook receiver that prints its notifications.
+type sink struct {
+	screen *screen
+	now    func() time.Time
+}
+
+// webhookMessage holds the printed fields of a webhook payload.
+type webhookMessage struct {
+	Status   string `json:"status"`
+	Receiver string `json:"receiver"`
+	Reason   string `json:"notification_reason"`
+	Alerts   []struct {
+		Status      string            `json:"status"`
+		Labels      map[string]string `json:"labels"`
+		Annotations map[string]string `json:"annotations"`
+	} `json:"alerts"`
+}
+
+const maxMessageBytes = 4 << 20
+
+func (s *sink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var m webhookMessage
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxMessageBytes)).Decode(&m); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	s.screen.print(m.format(s.now(), r.Header.Get("Idempotency-Key")))
+}
+
+// format renders m for the terminal.
+func (m *webhookMessage) format(now time.Time, id string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%s  NOTIFICATION %s to %s", now.Format(time.TimeOnly), strings.ToUpper(m.Status), m.Receiver)
+	if m.Reason != "" {
+		fmt.Fprintf(&b, " (%s)", m.Reason)
+	}
+	if id != "" {
+		fmt.Fprintf(&b, ", delivery %s", id[:min(len(id), 12)])
+	}
+	b.WriteByte('\n')
+	for _, a := range m.Alerts {
+		fmt.Fprintf(&b, "          %-8s %s", a.Status, formatLabels(a.Labels))
+		if a.Annotations["summary"] != "" {
+			fmt.Fprintf(&b, ": %s", a.Annotations["summary"])
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// formatLabels returns the alertname followed by the other labels, sorted.
+func formatLabels(labels map[string]string) string {
+	var out []string
+	for name, value := range labels {
+		if name != "alertname" {
+			out = append(out, name+"="+value)
+		}
+	}
+	slices.Sort(out)
+	return strings.Join(append([]string{labels["alertname"]}, out...), " ")
+}

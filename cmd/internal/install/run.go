@@ -1,0 +1,164 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Step is an idempotent change to a machine. Its String method describes it as an imperative.
+type Step interface {
+	fmt.Stringer
+	// Done reports whether the machine is already in the desired state. It changes nothing.
+	Done(context.Context, *Machine) (bool, error)
+	// Do makes the change. undo reverts it, and may be nil. If Do fails midway, it may return both
+	// undo and an error.
+	Do(context.Context, *Machine) (undo func(context.Context) error, err error)
+}
+
+// Outcome is the result of a step.
+type Outcome string
+
+// The outcomes of steps.
+const (
+	Unchanged      Outcome = "unchanged"
+	Pending        Outcome = "to do"
+	Applied        Outcome = "done"
+	Failed         Outcome = "FAILED"
+	RolledBack     Outcome = "rolled back"
+	Kept           Outcome = "kept"
+	RollbackFailed Outcome = "ROLLBACK FAILED"
+)
+
+// errKept means that a rollback deliberately left something in place.
+var errKept = errors.New("it may contain data")
+
+// ReportFunc receives the outcome of each step.
+type ReportFunc func(s Step, o Outcome, err error)
+
+// DryRun reports each step as Unchanged or Pending without running it.
+func DryRun(ctx context.Context, m *Machine, steps []Step, report ReportFunc) error {
+	for _, s := range steps {
+		done, err := s.Done(ctx, m)
+		switch {
+		case err != nil:
+			return fmt.Errorf("check step %q: %w", s, err)
+		case done:
+			report(s, Unchanged, nil)
+		default:
+			report(s, Pending, nil)
+			recordChange(m, s)
+		}
+	}
+	return nil
+}
+
+// Run runs the steps in order. If one fails, it rolls back the changes so far in reverse order.
+func Run(ctx context.Context, m *Machine, steps []Step, report ReportFunc) error {
+	var applied []appliedStep
+	for _, s := range steps {
+		undo, err := applyStep(ctx, m, s, report)
+		if undo != nil {
+			applied = append(applied, appliedStep{s, undo})
+		}
+		if err != nil {
+			report(s, Failed, err)
+			return errors.Join(fmt.Errorf("%s: %w", s, err), rollBack(context.WithoutCancel(ctx), m, applied, report))
+		}
+	}
+	return nil
+}
+
+// appliedStep is a step that can be rolled back.
+type appliedStep struct {
+	step Step
+	undo func(context.Context) error
+}
+
+func applyStep(ctx context.Context, m *Machine, s Step, report ReportFunc) (func(context.Context) error, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	already, err := s.Done(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	if already {
+		report(s, Unchanged, nil)
+		return nil, nil
+	}
+	undo, err := s.Do(ctx, m)
+	if err == nil {
+		recordChange(m, s)
+		report(s, Applied, nil)
+	}
+	return undo, err
+}
+
+// recordChange records the file that s changes, so that later steps can react to it.
+func recordChange(m *Machine, s Step) {
+	if f, ok := s.(fileStep); ok {
+		m.markChanged(f.file.Path)
+	}
+}
+
+// rollBack undoes applied in reverse order. It continues after errors.
+func rollBack(ctx context.Context, m *Machine, applied []appliedStep, report ReportFunc) error {
+	var errs []error
+	for i := len(applied) - 1; i >= 0; i-- {
+		outcome := RolledBack
+		err := applied[i].undo(ctx)
+		switch {
+		case errors.Is(err, errKept):
+			outcome = Kept
+		case err != nil:
+			outcome = RollbackFailed
+			errs = append(errs, fmt.Errorf("roll back step %q: %w", applied[i].step, err))
+		}
+		report(applied[i].step, outcome, err)
+	}
+	for _, f := range m.afterRollback {
+		errs = append(errs, f(ctx))
+	}
+	return errors.Join(errs...)
+}
+
+// stepGroup runs several steps and reports them as one.
+type stepGroup struct {
+	text  string
+	steps []Step
+}
+
+func (b stepGroup) String() string { return b.text }
+
+// Done implements Step.
+func (b stepGroup) Done(ctx context.Context, m *Machine) (bool, error) {
+	for _, s := range b.steps {
+		if done, err := s.Done(ctx, m); !done || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// Do implements Step.
+func (b stepGroup) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
+	var applied []appliedStep
+	undo := func(ctx context.Context) error {
+		var errs []error
+		for i := len(applied) - 1; i >= 0; i-- {
+			errs = append(errs, applied[i].undo(ctx))
+		}
+		return errors.Join(errs...)
+	}
+	for _, s := range b.steps {
+		u, err := applyStep(ctx, m, s, func(Step, Outcome, error) {})
+		if u != nil {
+			applied = append(applied, appliedStep{s, u})
+		}
+		if err != nil {
+			return undo, err
+		}
+	}
+	return undo, nil
+}

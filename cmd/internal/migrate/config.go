@@ -1,0 +1,137 @@
+package migrate
+
+import (
+	"crypto/md5"
+	"encoding/binary"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// checkConfig loads the configuration as a node would.
+func (r *findings) checkConfig(f *Alertmanager) {
+	if len(f.Config) == 0 {
+		return
+	}
+	if f.Masked {
+		r.add(Todo, "config", "pass the file with --config", "only the configuration shown by the API was checked, without secrets, templates or referenced files")
+	}
+	r.checkHash(f)
+	v := &model.ConfigVersion{YAML: f.Config}
+	problems := config.Check(config.MainFile, f.Config)
+	if f.ConfigFile != "" {
+		bundled, err := config.Bundle(f.ConfigFile)
+		if err != nil {
+			r.add(Blocker, "config", "", "%v", err)
+			return
+		}
+		v = bundled
+		problems = config.CheckVersion(f.ConfigFile, v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
+	}
+	bad := false
+	for _, p := range problems {
+		if f.Masked && strings.Contains(p.Message, "<secret>") {
+			continue // the API masks secrets
+		}
+		bad = true
+		r.add(Blocker, "config", "correct it", "%s", p)
+	}
+	if bad {
+		return
+	}
+	r.add(Same, "config", "", "the configuration is valid")
+	r.checkTemplates(f, v)
+	r.checkDuplicateRoutes(v, f.Masked)
+	if f.ConfigFile != "" {
+		r.checkFiles(f, v)
+	}
+}
+
+// checkHash checks that the running Alertmanager has loaded the given file.
+func (r *findings) checkHash(f *Alertmanager) {
+	if f.ConfigFile == "" || f.Hash == 0 {
+		return
+	}
+	sum := md5.Sum(f.Config)
+	var b [8]byte
+	copy(b[:], sum[:6])
+	if float64(binary.LittleEndian.Uint64(b[:])) != f.Hash {
+		r.add(Todo, "config", "find out which file it uses, or reload it first", "%s is not the configuration that Alertmanager is running (their hashes differ)", f.ConfigFile)
+	}
+}
+
+func (r *findings) checkTemplates(f *Alertmanager, v *model.ConfigVersion) {
+	if f.ConfigFile == "" {
+		return
+	}
+	globs, empty := config.TemplateGlobs(f.ConfigFile, v)
+	for _, g := range empty {
+		r.add(Todo, "templates", "correct the path, or make sure that it exists where Tocsin runs", "the pattern %q matches no file", g)
+	}
+	if globs > 0 {
+		r.add(Changes, "templates", "after changing a template, reload or run `tocsin config apply`",
+			"template files (%d) are part of the configuration version and are replicated to all nodes", len(v.Templates))
+	}
+}
+
+// checkDuplicateRoutes reports routes that share one notification log entry in Alertmanager.
+func (r *findings) checkDuplicateRoutes(v *model.ConfigVersion, masked bool) {
+	tree, err := config.Routes(v)
+	if err != nil {
+		if !masked {
+			r.add(Blocker, "config", "", "%v", err)
+		}
+		return
+	}
+	for _, route := range tree.Routes() {
+		if route.LedgerKey(alert.Labels{}) != route.GroupKey(alert.Labels{}) {
+			r.add(Changes, "routes", "", "the route %s to %s is defined more than once: Alertmanager deduplicates their notifications, but Tocsin notifies for each", route.Key, route.Receiver)
+		}
+	}
+}
+
+// checkFiles reports the referenced files, which each node reads from its own disk.
+func (r *findings) checkFiles(f *Alertmanager, v *model.ConfigVersion) {
+	loaded, err := config.Load(v, config.Options{BaseDir: filepath.Dir(f.ConfigFile), Elsewhere: true})
+	if err != nil {
+		r.add(Blocker, "config", "", "%v", err)
+		return
+	}
+	for _, file := range loaded.Files {
+		fix := fmt.Sprintf("make sure that %s is identical on every node and readable by the user that Tocsin runs as", file.Path)
+		switch {
+		case file.Err != nil:
+			r.add(Todo, "files", fix, "the configuration references a file that cannot be read on this machine: %v", file.Err)
+		case !filepath.IsAbs(file.Path):
+			r.add(Todo, "files", "start Tocsin in the same directory, or use an absolute path", "%s is relative to the working directory", file.Path)
+		default:
+			r.add(Changes, "files", fix, "%s is not replicated: each node reads its own copy", file.Path)
+		}
+	}
+	r.checkReceivers(loaded)
+}
+
+// checkReceivers reports the differences that receivers will notice.
+func (r *findings) checkReceivers(c *config.Config) {
+	types := make(map[string]int)
+	for _, receiver := range c.Receivers {
+		for _, i := range receiver.Integrations {
+			types[i.Name()]++
+		}
+	}
+	if n := types["webhook"]; n > 0 {
+		r.add(Changes, "receivers", "", "webhooks (%d) also get an Idempotency-Key header and a deliveryId field", n)
+	}
+	if n := types["email"]; n > 0 {
+		r.add(Changes, "receivers", "", "email integrations (%d) reuse the Message-Id when a message is sent again", n)
+	}
+	total := 0
+	for _, n := range types {
+		total += n
+	}
+	r.add(Same, "receivers", "", "integrations (%d) of receivers (%d) send the same requests as Alertmanager, and incidents keep their keys", total, len(c.Receivers))
+}

@@ -1,0 +1,51 @@
+package migrate
+
+import "fmt"
+
+// Level is the severity of a finding.
+type Level int
+
+// Levels, in increasing severity.
+const (
+	// Same means that Tocsin behaves like Alertmanager.
+	Same Level = iota
+	// Changes means that Tocsin behaves differently, but no action is needed.
+	Changes
+	// Todo means that the operator must act before migrating.
+	Todo
+	// Blocker means that Tocsin would fail to start or to notify.
+	Blocker
+)
+
+// String returns the level's name.
+func (l Level) String() string {
+	return [...]string{"same", "changes", "to do", "blocker"}[l]
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
+
+// Finding is one result of Check.
+type Finding struct {
+	Level Level `json:"level"`
+	// Topic is a short category, such as flags, config or cluster.
+	Topic string `json:"topic"`
+	Text  string `json:"text"`
+	// Fix is the suggested action, if any.
+	Fix string `json:"fix,omitempty"`
+}
+
+type findings []Finding
+
+func (r *findings) add(l Level, topic, fix, format string, args ...any) {
+	*r = append(*r, Finding{Level: l, Topic: topic, Text: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// MaxLevel returns the highest level among all, or Same if there are no findings.
+func MaxLevel(all []Finding) Level {
+	worst := Same
+	for _, f := range all {
+		worst = max(worst, f.Level)
+	}
+	return worst
+}

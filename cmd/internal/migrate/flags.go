@@ -1,0 +1,133 @@
+package migrate
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/prometheus/exporter-toolkit/web"
+	"github.com/spf13/pflag"
+
+	"tocsin/cmd/internal/app"
+)
+
+// checkFlags parses the command line as a node would.
+func (r *findings) checkFlags(f *Alertmanager) {
+	if f.ArgsFrom == "" {
+		return
+	}
+	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	server := app.RegisterFlags(set)
+	if err := set.Parse(withDoubleDashes(f.Args)); err != nil {
+		r.add(Blocker, "flags", "remove or correct it", "tocsin server does not accept this command line (from %s): %v", f.ArgsFrom, err)
+		return
+	}
+	given := 0
+	set.Visit(func(*pflag.Flag) { given++ })
+	r.add(Same, "flags", "", "its flags (%d, from %s) have the same meaning, except as noted", given, f.ArgsFrom)
+	if f.Debian {
+		r.checkDebianDefaults(&server.Settings, set)
+	}
+	for _, w := range server.Warnings() {
+		r.add(Changes, "flags", "", "%s", w)
+	}
+	if err := server.Settings.Validate(); err != nil {
+		for _, line := range strings.Split(err.Error(), "\n") {
+			r.add(Blocker, "flags", "correct it", "%s", strings.TrimPrefix(line, app.ErrSettings.Error()+": "))
+		}
+	}
+	r.checkWeb(&server.Settings)
+	r.checkPorts(&server.Settings)
+	r.checkCluster(&server.Settings, set)
+	r.checkDataDir(&server.Settings)
+}
+
+// checkDebianDefaults reports the paths that Debian's build uses without a flag, and sets them in
+// s.
+func (r *findings) checkDebianDefaults(s *app.Settings, set *pflag.FlagSet) {
+	var add []string
+	if !set.Changed("config.file") {
+		s.ConfigFile = "/etc/prometheus/alertmanager.yml"
+		add = append(add, "--config.file="+s.ConfigFile)
+	}
+	if !set.Changed("storage.path") {
+		s.DataDir = "/var/lib/prometheus/alertmanager"
+		add = append(add, "--storage.path="+s.DataDir)
+	}
+	if len(add) > 0 {
+		r.add(Todo, "flags", "run tocsin server with "+strings.Join(add, " "), "Debian's Alertmanager has built-in default paths; Tocsin needs them as flags")
+	}
+}
+
+// withDoubleDashes rewrites -flag as --flag. Alertmanager accepts both.
+func withDoubleDashes(args []string) []string {
+	out := make([]string, len(args))
+	for i, a := range args {
+		if out[i] = a; len(a) > 2 && a[0] == '-' && a[1] != '-' {
+			out[i] = "-" + a
+		}
+	}
+	return out
+}
+
+func (r *findings) checkWeb(s *app.Settings) {
+	r.add(Changes, "web", "pass --web.enable-pprof if you use it", "/debug/pprof/ is off, and request bodies are limited to %d MiB", s.Web.MaxBodyBytes>>20)
+	if s.Web.CORSOrigin == "" {
+		r.add(Changes, "web", `pass --web.cors.origin='https://karma\.example\.com' (a regular expression) if a browser-based dashboard calls the API, such as Karma without "proxy: true"`,
+			"cross-origin requests to the API are rejected; Alertmanager before 0.34.2 allowed them")
+	}
+	file := s.Web.ConfigFile
+	if file == "" {
+		return
+	}
+	err := web.Validate(file)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		r.add(Todo, "web", "make sure that it is readable by the user that Tocsin runs as", "--web.config.file=%s is not on this machine, so it was not checked", file)
+	case err != nil:
+		r.add(Blocker, "web", "correct it", "--web.config.file: %v", err)
+	default:
+		r.add(Same, "web", "", "--web.config.file (TLS, users) works unchanged; roles decide what its users may do, see `tocsin token --help`")
+	}
+}
+
+func (r *findings) checkPorts(s *app.Settings) {
+	if !s.Clustered() {
+		r.add(Same, "ports", "", "clustering is off (--cluster.listen-address is empty), so only the API port is used")
+		return
+	}
+	r.add(Same, "ports", "", "the nodes use the same port as Alertmanager's (%s, TCP and UDP), and no other", s.Cluster.ListenAddress)
+}
+
+func (r *findings) checkCluster(s *app.Settings, set *pflag.FlagSet) {
+	if !s.Clustered() {
+		return
+	}
+	if n := len(s.Cluster.Peers); n > 0 {
+		r.add(Same, "cluster", "", "nodes that list each other in --cluster.peer (this one has %d) form a cluster automatically if they have the same configuration", n)
+	}
+	if set.Changed("cluster.tls-config") {
+		r.add(Todo, "cluster", "test it on one node first; without the flag, nodes issue their own certificates", "--cluster.tls-config applies to the cluster port, but gossip does not use TLS")
+	}
+	if set.Changed("cluster.peer-timeout") {
+		r.add(Changes, "cluster", "", "--cluster.peer-timeout=%s applies only without a quorum; otherwise the next node takes over within seconds", s.Cluster.PeerTimeout)
+	}
+	if len(s.Cluster.Peers) > 0 {
+		r.add(Changes, "cluster", "", "group_interval and repeat_interval apply to the cluster as a whole, and one node sends each notification")
+	}
+}
+
+func (r *findings) checkDataDir(s *app.Settings) {
+	for _, name := range []string{"silences", "nflog"} {
+		info, err := os.Stat(filepath.Join(s.DataDir, name))
+		if err == nil && info.Mode().IsRegular() {
+			r.add(Same, "data", "", "%s will be imported and left unchanged", filepath.Join(s.DataDir, name))
+		}
+	}
+	if !filepath.IsAbs(s.DataDir) {
+		r.add(Changes, "data", "", "--storage.path=%s is relative: start Tocsin in the same directory", s.DataDir)
+	}
+}

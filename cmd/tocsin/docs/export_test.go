@@ -1,4 +1,0 @@
-package docs
-
-// TopicsIn is Topics of other files.
-var TopicsIn = readTopics
