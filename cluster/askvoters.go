@@ -12,25 +12,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Objection is a voter's refusal in AskVoters.
-type Objection struct {
-	Node model.NodeID
-	Name string
-	Text string
-}
-
 // askTimeout is the timeout of AskVoters.
 const askTimeout = 5 * time.Second
 
 // AskVoters passes body to Options.Question of every other live voter, and returns the objections,
 // ordered by name. A voter that does not answer has none, because a dead node must not block a change.
-func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
+func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	voters := n.Raft.Voters()
 	var (
 		mu  sync.Mutex // guards out
-		out []Objection
+		out []model.Objection
 		wg  sync.WaitGroup
 	)
 	for _, m := range n.Peers.Members() {
@@ -38,30 +31,36 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []Objection {
 			continue
 		}
 		wg.Go(func() {
-			_, err := n.client.Call(ctx, m.Meta.Raft, transport.KindAskVoter, body)
+			reason, err := n.client.Call(ctx, m.Meta.Raft, transport.KindAskVoter, body)
 			var refusal *transport.RemoteError
+			objection := model.Objection{Node: m.Meta.Name, Reason: reason}
 			switch {
 			case errors.As(err, &refusal):
-				mu.Lock()
-				defer mu.Unlock()
-				out = append(out, Objection{Node: m.Meta.ID, Name: m.Meta.Name, Text: refusal.Message})
+				objection.Err = errors.New(refusal.Message)
 			case err != nil:
 				n.log.Warn("a voter could not be asked", "node", m.Meta.Name, "err", err)
+				return
+			case len(reason) == 0:
+				return
 			}
+			mu.Lock()
+			defer mu.Unlock()
+			out = append(out, objection)
 		})
 	}
 	wg.Wait()
-	slices.SortFunc(out, func(a, b Objection) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.Objection) int { return cmp.Compare(a.Node, b.Node) })
 	return out
 }
 
 // handleQuestion answers another node's AskVoters.
-func (n *Node) handleQuestion(ctx context.Context, body []byte) error {
+func (n *Node) handleQuestion(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Question == nil {
-		return nil
+		return nil, nil
 	}
-	if err := n.opts.Question(ctx, body); err != nil {
-		return transport.Refusef("%v", err)
+	objection, err := n.opts.Question(ctx, body)
+	if err != nil {
+		return nil, transport.Refusef("%v", err)
 	}
-	return nil
+	return objection, nil
 }

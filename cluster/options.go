@@ -70,9 +70,9 @@ type Options struct {
 	// delivery history are kept. Default 120 h.
 	Retention time.Duration
 
-	// Question answers another node's AskVoters; an error is an objection. Nil never objects. It must
+	// Question answers another node's AskVoters; a non-empty result or an error is an objection. Nil never objects. It must
 	// return soon after ctx ends.
-	Question func(ctx context.Context, body []byte) error
+	Question func(ctx context.Context, body []byte) (objection []byte, err error)
 
 	// Examine answers another node's Examine. Nil refuses. It must return soon
 	// after ctx ends.

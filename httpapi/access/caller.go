@@ -33,7 +33,7 @@ func (c *caller) isTokenless() bool { return c.anonymous || c.actor.Name == Loca
 // The names of actors without credentials.
 const (
 	// Local is the actor of a request from the node's own machine.
-	Local = "local"
+	Local = model.ActorLocal
 	// Anonymous is the actor of any other request.
 	Anonymous = "anonymous"
 )

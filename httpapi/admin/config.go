@@ -32,7 +32,7 @@ type Versions interface {
 	// Apply makes v the active version, if the active one is baseRev (0: any),
 	// and returns its number once this node runs it. Errors: *config.InvalidError, a
 	// *model.Error, or one that wraps a sentinel of package answer.
-	Apply(ctx context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error)
+	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
 }
 
 // configAPI serves the versions of the configuration.

@@ -9,7 +9,6 @@ import (
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
 )
 
 const (
@@ -130,22 +129,6 @@ func TestPlan(t *testing.T) {
 		`{"base_rev":1,"changes":false,"diff":"","problems":[{"file":"f","message":"m"}],"receivers":{},"alerts":0,"moves":[],"notifications":[],"missed_resolved":[]}`)
 	if n.fake.planned != nil || n.fake.applied != nil {
 		t.Error("what cannot be loaded was planned, or applied")
-	}
-}
-
-// TestAuthor writes down whom the node knows, beside whom the client says he is.
-func TestAuthor(t *testing.T) {
-	for _, c := range []struct{ who, says, want string }{
-		{"local", "ada", "ada"},
-		{"local", "", "local"},
-		{"unix:0", "ada", "ada"},
-		{"token:ci", "", "token:ci"},
-		{"token:ci", "ada", "ada (token:ci)"},
-		{"user:ben", "ada", "ada (user:ben)"},
-	} {
-		if got := admin.AuthorOf(model.Actor{Name: c.who}, c.says); got != c.want {
-			t.Errorf("%s says %q: %q, want %q", c.who, c.says, got, c.want)
-		}
 	}
 }
 

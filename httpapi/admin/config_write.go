@@ -14,6 +14,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
@@ -72,45 +73,26 @@ func (a *configAPI) applyConfig(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	out, err := a.apply(c, &p, base)
-	for i := 1; i < applyTries && base == 0 && errors.Is(err, model.ErrConflict); i++ {
-		out, err = a.apply(c, &p, base)
+	change, err := changeOf(&p)
+	if err != nil {
+		return err
 	}
+	change.BaseRev = base
+	ctx := c.Request().Context()
+	v, changed, err := rollout.Submit(ctx, a.versions, access.Actor(ctx), change)
 	if base != 0 && errors.Is(err, model.ErrConflict) {
 		return a.overtaken(base)
 	}
 	if err != nil {
 		return err
 	}
+	out := a.meta(v)
+	out.Active, out.Unchanged, out.FileWarnings = true, !changed, proposalWarnings(&p, v)
+	if changed {
+		a.logger.Info("Applied configuration", "rev", v.Rev, "author", v.Author, "from", c.RealIP())
+	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
-}
-
-// applyTries is how often a proposal is laid over the active version while others are first.
-const applyTries = 32
-
-// apply makes the version after the active one, and after no other: the files that p does not
-// have are taken from it. Error: model.ErrConflict if another version was first.
-func (a *configAPI) apply(c echo.Context, p *apitypes.ConfigProposal, base uint64) (apitypes.ConfigVersion, error) {
-	ctx, active := c.Request().Context(), a.versions.Active()
-	v, err := a.proposed(p, active)
-	switch {
-	case err != nil:
-		return apitypes.ConfigVersion{}, err
-	case base != 0 && revOf(active) != base:
-		return apitypes.ConfigVersion{}, model.ErrConflict
-	case active != nil && active.Sum() == v.Sum():
-		same := a.meta(active)
-		same.Unchanged, same.FileWarnings = true, proposalWarnings(p, v)
-		return same, nil
-	}
-	v.Author, v.Comment = authorOf(access.Actor(ctx), p.Author), p.Comment
-	rev, err := a.versions.Apply(ctx, v, revOf(active))
-	if err != nil {
-		return apitypes.ConfigVersion{}, err
-	}
-	a.logger.Info("A version of the configuration was applied", "rev", rev, "author", v.Author, "from", c.RealIP())
-	return apitypes.ConfigVersion{Rev: rev, Hash: v.Hash(), Active: true, Author: v.Author, Comment: v.Comment, FileWarnings: proposalWarnings(p, v)}, nil
 }
 
 // proposalWarnings are those of the main files of v. A team gets none: it cannot change these.
@@ -119,20 +101,6 @@ func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config
 		return nil
 	}
 	return config.Warnings(config.MainFile, v)
-}
-
-// authorOf is who a version is by: the name by which the node knows who asks, beside
-// the one that he gives. On the node's own machine there is nothing to know beyond that.
-func authorOf(who model.Actor, says string) string {
-	here := who.Name == "" || who.Name == access.Local || strings.HasPrefix(who.Name, "unix")
-	switch {
-	case says == "":
-		return who.Name
-	case here:
-		return says
-	default:
-		return says + " (" + who.Name + ")"
-	}
 }
 
 // overtakers bounds how many versions an answer about a conflict lists.
@@ -170,26 +138,21 @@ func revOf(v *model.ConfigVersion) uint64 {
 	return v.Rev
 }
 
-// proposed is the texts, with their sum, that the body makes of active, which may be nil.
+// proposed returns the version that results from applying p to active, which may be nil.
 func (a *configAPI) proposed(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
-	if err := validateProposal(p); err != nil {
-		return nil, err
-	}
-	if p.FromRev == 0 {
-		return proposalFiles(p).Over(active), nil
-	}
-	old, err := a.version(p.FromRev)
+	change, err := changeOf(p)
 	if err != nil {
 		return nil, err
 	}
-	if p.Team == "" {
-		return old.Texts(), nil
+	return change.Build(a.versions, active)
+}
+
+// changeOf validates p and converts it to a change.
+func changeOf(p *apitypes.ConfigProposal) (rollout.Change, error) {
+	if err := validateProposal(p); err != nil {
+		return rollout.Change{}, err
 	}
-	files := proposalFiles(p) // without a file then, it has none now
-	if i := slices.IndexFunc(old.Teams, func(f model.ConfigFile) bool { return f.Name == p.Team }); i >= 0 {
-		files.Teams[0] = old.Teams[i]
-	}
-	return files.Over(active), nil
+	return rollout.Change{Files: proposalFiles(p), FromRev: p.FromRev, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
 }
 
 // proposalFiles has the files of the proposal; the others are nil.

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// AuthorOf is who a version is by.
-var AuthorOf = authorOf
-
 // Paced is a writer with another pace than backups have.
 func Paced(w http.ResponseWriter, stall, start time.Duration, rate int64) *paced {
 	return newPaced(w, pace{stall: stall, start: start, rate: rate, limit: snapshotTime})

@@ -211,7 +211,7 @@ func (f *fake) Masked(v *model.ConfigVersion) (string, error) {
 
 func (f *fake) Check(context.Context, *model.ConfigVersion) config.Problems { return f.problems }
 
-func (f *fake) Apply(_ context.Context, v *model.ConfigVersion, base uint64) (uint64, error) {
+func (f *fake) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, base uint64) (uint64, error) {
 	f.applied, f.base = v, base
 	return 3, f.refuse
 }

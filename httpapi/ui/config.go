@@ -277,7 +277,7 @@ func (p *Pages) rollBack(c echo.Context) error {
 	}
 	v, who := textsOf(old), access.Actor(c.Request().Context())
 	v.Author = who.Name
-	if _, err = p.opts.Versions.Apply(c.Request().Context(), v, base); err != nil {
+	if _, err = p.opts.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
 		status, text := p.reason(err)
 		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
 			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."

@@ -53,7 +53,7 @@ type Versions interface {
 	// Check finds what is wrong with a version of which only texts are set, Apply has all
 	// nodes run it if version baseRev is active (0: any).
 	Check(context.Context, *model.ConfigVersion) config.Problems
-	Apply(ctx context.Context, v *model.ConfigVersion, baseRev uint64) (uint64, error)
+	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
 }
 
 // Options are what Pages are made of; all are needed.

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"tocsin/dispatcher/config"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
@@ -157,10 +156,7 @@ func (b backups) restore(ctx context.Context, saved *fsm.Machine, out *admin.Res
 	out.Changes = len(plan.Commands)
 	if plan.Config != nil {
 		out.Changes++
-		if problems := (&versions{machine: b.n.machine, configs: b.n.configs, load: b.n.load}).Check(ctx, &plan.Config.Version); len(problems) > 0 {
-			return &config.InvalidError{Problems: problems}
-		}
-		if err := (ballots{b.n}).ballot(ctx, &plan.Config.Version); err != nil {
+		if err := b.n.rollout.CheckOnAllVoters(ctx, &plan.Config.Version); err != nil {
 			return err
 		}
 	}
@@ -199,7 +195,7 @@ func (b backups) carryOut(ctx context.Context, who model.Actor, plan backup.Plan
 	if out.ConfigRev == 0 {
 		return nil
 	}
-	return b.n.configs.waitLoaded(ctx, out.ConfigRev)
+	return b.n.rollout.WaitLoaded(ctx, out.ConfigRev)
 }
 
 // delivery is a row of the living history.

@@ -69,7 +69,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		Timing:          n.opts.Replace.Timing,
 		LogLimit:        n.opts.Replace.LogLimit,
 		Retention:       s.Retention,
-		Question:        ballots{n}.objectTo,
+		Question:        n.vote,
 		Examine:         examiner{n}.examineForOther,
 		Authorize:       n.authorizeWaiting(),
 		State:           n.state,

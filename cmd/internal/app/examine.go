@@ -168,7 +168,11 @@ func (e examiner) gatherFacts(ctx context.Context) *doctor.Facts {
 	f.Rejected = e.refusedPosts()
 	f.Losses = append(e.losses.Recent(), e.dispatch.Overflows()...)
 	f.OwnAddresses = doctor.OwnAddresses()
-	f.Config = e.configs.examineFile()
+	file := e.rollout.FileStatus()
+	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: e.rollout.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}
+	if file.Err != nil {
+		f.Config.Error = file.Err.Error()
+	}
 	f.Failing = e.failing()
 	for _, s := range e.dispatch.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
@@ -196,7 +200,7 @@ func (e examiner) failing() []doctor.FailingIntegration {
 		e.opts.Logger.Warn("the history of deliveries could not be looked at", "err", err)
 		return nil
 	}
-	running := e.configs.running.Load()
+	running := e.rollout.Running()
 	return slices.DeleteFunc(health.FindFailing(rows, e.opts.Now()), func(f doctor.FailingIntegration) bool {
 		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
 	})
@@ -223,7 +227,7 @@ func (e examiner) standing() *doctor.Facts {
 		f.Node.NoCluster = reporter(e).withoutCluster(s.Node.Waiting)
 	}
 	f.TLSProblem = e.tlsFile.wrong()
-	if c := e.configs.running.Load(); c != nil {
+	if c := e.rollout.Running(); c != nil {
 		f.Node.ConfigRev = c.Rev
 	}
 	for _, p := range s.Peers {
@@ -244,7 +248,7 @@ func reachOf(r *cluster.ProbeResult) doctor.PeerProbe {
 
 // targets connects to where the receivers are.
 func (e examiner) targets(ctx context.Context) []doctor.Target {
-	running := e.configs.running.Load()
+	running := e.rollout.Running()
 	if running == nil {
 		return nil
 	}

@@ -4,13 +4,14 @@ import (
 	"context"
 	"log/slog"
 
+	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
 )
 
 // PutUnchecked makes a version the active one without asking whether it loads.
 func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
-	_, err := n.configs.propose(ctx, command.PutConfig{Token: newToken(), Version: *v.Texts()})
+	_, err := n.propose(ctx, model.Actor{}, command.PutConfig{Token: newToken(), Version: *v.Texts()})
 	return err
 }
 
@@ -22,7 +23,7 @@ func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
 
 // CrashWhileLoading leaves in dir what processes leave that keep crashing while they load v.
 func CrashWhileLoading(dir string, v *model.ConfigVersion) {
-	for range maxLoadCrashes {
-		openLoadGuard(dir, slog.New(slog.DiscardHandler)).begin(v)
+	for range 2 {
+		rollout.OpenCrashGuard(dir, slog.New(slog.DiscardHandler)).Begin(v)
 	}
 }

@@ -68,7 +68,7 @@ func (j *joiner) importAll(ctx context.Context) error {
 		return err
 	}
 	v := n.machine.View()
-	if err := n.configs.waitLoaded(ctx, max(1, revOf(v.Config()))); err != nil && ctx.Err() != nil {
+	if err := n.rollout.WaitLoaded(ctx, max(1, revOf(v.Config()))); err != nil && ctx.Err() != nil {
 		return err
 	}
 	active, old := n.machine.View().Config(), j.previousConfig()
@@ -141,7 +141,7 @@ type importWrite struct {
 // writes imports the selected silences and acknowledgements with the permissions of token.
 func (im *joinImport) writes(ctx context.Context, token string, selected func(id string) bool) error {
 	n := im.n
-	caller, denied := n.keys().Authorize(ctx, token, access.Operator, n.configs.teams())
+	caller, denied := n.keys().Authorize(ctx, token, access.Operator, n.rollout.Teams())
 	v, now := n.machine.View(), model.MillisOf(n.cluster.Now())
 	var allowed []importWrite
 	for _, w := range slices.Concat(im.silences(v, now, selected), im.acks(v, now, selected)) {

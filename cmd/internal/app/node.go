@@ -36,6 +36,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/rollout"
 	"tocsin/dispatcher/tracing"
 	"tocsin/fsm"
 	"tocsin/fsm/model"
@@ -60,10 +61,10 @@ type Node struct {
 	restarting sync.Once
 	join       *joiner
 
-	listeners []net.Listener
-	external  *url.URL
-	load      config.Options
-	loadGuard *loadGuard
+	listeners  []net.Listener
+	external   *url.URL
+	load       config.Options
+	crashGuard *rollout.CrashGuard
 
 	state      *store.State
 	local      *store.Local
@@ -74,7 +75,8 @@ type Node struct {
 	acks       *ack.Index
 	exchange   *exchange.Exchange
 	partner    *partner.Link
-	configs    *configs
+	rollout    *rollout.Manager
+	apiConfig  atomic.Pointer[intake.Config]
 	inherited  atomic.Pointer[model.Inherited] // nil: nothing
 	proofs     *proofs
 	sources    *health.Sources
@@ -182,7 +184,7 @@ func (n *Node) Machine() *fsm.Machine { return n.machine }
 // this node runs it.
 func (n *Node) Reload(ctx context.Context) error {
 	n.proofs.renew() // a node that is refused is let in after this
-	return n.configs.Reload(ctx)
+	return n.rollout.Reload(ctx, access.Actor(ctx))
 }
 
 // background runs f until the closer that it pushes is called. If f ends with

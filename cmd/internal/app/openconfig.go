@@ -1,22 +1,20 @@
 package app
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"tocsin/cluster"
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/notify"
+	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
-	"tocsin/fsm/wire"
+	"tocsin/httpapi/intake"
 )
 
 // checkFirst looks at the configuration file of a node that has no other
@@ -25,12 +23,12 @@ import (
 // that was a member gets the cluster's version back from its log or from the others.
 func (n *Node) checkFirst() error {
 	s := &n.opts.Settings
-	n.loadGuard = openLoadGuard(s.DataDir, n.opts.Logger)
+	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
 	n.load = n.loadOptions()
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.join.previousConfig() != nil {
 		return nil
 	}
-	if _, err := readNewConfig(s.ConfigFile, nil, n.load, n.opts.Logger); err != nil {
+	if _, err := rollout.ReadNew(s.ConfigFile, nil, n.load, n.opts.Logger); err != nil {
 		return fmt.Errorf("--config.file=%s cannot be the first configuration of this node:\n%w", s.ConfigFile, err)
 	}
 	return nil
@@ -61,30 +59,30 @@ func hasLog(dir string) bool {
 
 // openConfigs follows the cluster's configuration.
 func (n *Node) openConfigs() error {
-	n.configs = newConfigs(configOptions{
-		File:     n.opts.Settings.ConfigFile,
-		Machine:  n.machine,
-		Propose:  n.propose,
-		CatchUp:  n.catchUp,
-		Ballot:   ballots{n}.ballot,
-		Ready:    n.cluster.Ready(),
-		First:    n.importer().Start,
-		Compared: func() bool { return n.cluster.Peers.Quorum().Voters > 1 },
-		Now:      n.cluster.Now,
-		Apply:    n.applyConfig,
-		Renumber: n.dispatch.SetConfigRev,
-		Announce: n.cluster.Peers.ConfigLoaded,
-		Previous: n.join.previousConfig(),
-		Said:     n.local,
-		Load:     n.load,
-		Guard:    n.loadGuard,
-		Author:   "file of " + n.cluster.Name(),
-		Logger:   n.opts.Logger,
-	}, newConfigMetrics(n.opts.Registerer))
+	n.rollout = rollout.New(rollout.Options{
+		File:       n.opts.Settings.ConfigFile,
+		Load:       n.load,
+		Previous:   n.join.previousConfig(),
+		Machine:    n.machine,
+		Proposer:   proposer{n},
+		Cluster:    n.cluster,
+		Peers:      n.cluster.Peers,
+		Dispatcher: configTarget{n},
+		Checksums:  n.local,
+		CrashGuard: n.crashGuard,
+		Logger:     n.opts.Logger,
+		Registerer: n.opts.Registerer,
+	})
 	if starts := n.dispatch.StartDelayEnd(); !starts.IsZero() {
 		n.opts.Logger.Info(reporter{n}.delayed(starts))
 	}
-	n.background("configuration", closeFile, n.configs.run)
+	n.background("configuration", closeFile, func(ctx context.Context) error {
+		// Start returns once Alertmanager's silences are in effect here, so no configuration runs without them.
+		imported := n.importer().Start(ctx)
+		n.rollout.Run(ctx, imported)
+		<-imported
+		return nil
+	})
 	n.background("the look at the history", closeFile, func(ctx context.Context) error { return n.unreached.follow(ctx, examiner{n}.failing) })
 	n.background("the word on a missing cluster", closeFile, reporter{n}.sayWithoutCluster)
 	return nil
@@ -105,7 +103,7 @@ func (n *Node) loadOptions() config.Options {
 		BaseDir:     filepath.Dir(n.opts.Settings.ConfigFile),
 		ExternalURL: n.external,
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
-		LeaveOut:    n.loadGuard.leaveOut,
+		LeaveOut:    n.crashGuard.LeaveOut,
 		OwnURL:      ownURL(n.external, n.listeners),
 		Logger:      n.opts.Logger,
 		Dial:        n.opts.Replace.ReceiverDial,
@@ -113,68 +111,40 @@ func (n *Node) loadOptions() config.Options {
 	}
 }
 
-// ballots are what the nodes say of a version of the configuration before it is proposed.
-type ballots struct{ *Node }
-
-// objectTo is this node's answer to another one that is about to propose a
-// version of the configuration: an error if this node could not load it, for
-// want of a file that only others have, say. Nothing is kept of it (I13).
-func (b ballots) objectTo(ctx context.Context, body []byte) error {
-	var v model.ConfigVersion
-	if err := wire.Decode(body, &v); err != nil {
-		return errors.New("the version cannot be read; do the nodes run the same program?")
-	}
-	problems := config.CheckVersionContext(ctx, proposedName, &v, withFiles(b.load))
-	if len(problems) == 0 {
-		return nil
-	}
-	text, err := json.Marshal(problems)
-	return errors.New(cmp.Or(string(text), fmt.Sprint(err)))
+// vote checks a version of the configuration that another node is about to propose.
+func (n *Node) vote(ctx context.Context, request []byte) ([]byte, error) {
+	return rollout.Vote(ctx, n.load, request)
 }
 
-// withFiles are the options for a version that is only proposed: the files that
-// it names must be there.
-func withFiles(load config.Options) config.Options {
-	load.NeedFiles = true
-	return load
-}
+// configTarget implements rollout.Dispatcher. It hands a configuration to every part of the node that uses one.
+type configTarget struct{ n *Node }
 
-// ballot asks the other voters whether they can load a version. Error:
-// *config.InvalidError, naming the first node that cannot and why.
-func (b ballots) ballot(ctx context.Context, v *model.ConfigVersion) error {
-	return invalidFor(b.cluster.AskVoters(ctx, wire.Encode(v)))
-}
-
-func invalidFor(objections []cluster.Objection) error {
-	if len(objections) == 0 {
-		return nil
-	}
-	first := invalidOf(objections[0])
-	return &first
-}
-
-// invalidOf is what another voter said of a version.
-func invalidOf(o cluster.Objection) config.InvalidError {
-	invalid := config.InvalidError{Node: o.Name}
-	if json.Unmarshal([]byte(o.Text), &invalid.Problems) != nil || len(invalid.Problems) == 0 {
-		invalid.Problems = config.Problems{{File: proposedName, Message: o.Text}}
-	}
-	return invalid
-}
-
-// spelledOut is err with its problems in its text, for the log and for
-// POST /-/reload. file is the name of the file that was proposed.
-func spelledOut(err error, file string) error {
-	var invalid *config.InvalidError
-	if !errors.As(err, &invalid) {
+func (t configTarget) Apply(c *config.Config) error {
+	if err := t.n.applyConfig(c); err != nil {
 		return err
 	}
-	text := err.Error()
-	for _, p := range invalid.Problems {
-		if p.File == proposedName {
-			p.File = file
-		}
-		text += fmt.Sprintf("\n%s:%d:%d: %s", p.File, p.Line, p.Column, p.Message)
+	t.n.apiConfig.Store(apiConfigOf(c))
+	return nil
+}
+
+func (t configTarget) Renumber(c *config.Config) {
+	t.n.dispatch.SetConfigRev(c.Rev)
+	t.n.apiConfig.Store(apiConfigOf(c))
+}
+
+// apiConfigOf returns the parts of c that the HTTP API needs.
+func apiConfigOf(c *config.Config) *intake.Config {
+	receivers := make([]intake.Receiver, 0, len(c.ReceiverNames))
+	for _, r := range c.ReceiverNames {
+		receivers = append(receivers, intake.Receiver{Name: r.Name, Labels: r.Labels})
 	}
-	return errors.New(text)
+	return &intake.Config{Rev: c.Rev, Original: c.Masked(), Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams}
+}
+
+// revOf returns the number of v, or 0 if v is nil.
+func revOf(v *model.ConfigVersion) uint64 {
+	if v == nil {
+		return 0
+	}
+	return v.Rev
 }

@@ -63,6 +63,9 @@ func (p *proofs) both() (active, file *enroll.Proof) {
 	return r.active, r.file
 }
 
+// proofRenewInterval is how often the files that hold secrets are read again.
+const proofRenewInterval = time.Minute
+
 // follow renews the proofs with each version, and each minute, because the files that
 // secrets are in change without one.
 func (p *proofs) follow(ctx context.Context) error {
@@ -76,7 +79,7 @@ func (p *proofs) follow(ctx context.Context) error {
 		default:
 		}
 	})()
-	tick := time.NewTicker(compareEvery)
+	tick := time.NewTicker(proofRenewInterval)
 	defer tick.Stop()
 	for {
 		p.renew()

@@ -12,6 +12,7 @@ import (
 
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/command"
+	"tocsin/fsm/fsmtest"
 	"tocsin/fsm/model"
 )
 
@@ -72,8 +73,8 @@ func TestProofsFollow(t *testing.T) {
 		text := func(key string) string {
 			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
 		}
-		b := newLoneBench(t, text(first))
-		p := &proofs{file: b.file, machine: b.machine, log: slog.New(slog.DiscardHandler)}
+		b := newProofFixture(t, text(first))
+		p := &proofs{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- p.follow(ctx) }()
@@ -87,25 +88,51 @@ func TestProofsFollow(t *testing.T) {
 			}
 		}
 		have("without a cluster", "", first)
-		b.found()
+		b.applyFile()
 		have("with a cluster", first, first)
 		b.write(text(second))
-		time.Sleep(compareEvery)
+		time.Sleep(proofRenewInterval)
 		have("a minute after the file was changed", first, second)
-		if err := b.Reload(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		b.applyFile()
 		have("after a reload", second, second)
 	})
 }
 
-// applyElsewhere makes v the active version, as if another node had proposed it.
-func applyElsewhere(t *testing.T, c *configs, v model.ConfigVersion) {
+// proofFixture is a node's configuration file and state.
+type proofFixture struct {
+	t    *testing.T
+	log  *fsmtest.Log
+	file string
+}
+
+func newProofFixture(t *testing.T, yaml string) *proofFixture {
 	t.Helper()
-	v.SHA256 = v.Sum()
-	if _, err := c.put(t.Context(), command.PutConfig{Token: newToken(), Version: v}); err != nil {
-		t.Fatal(err)
+	b := &proofFixture{t: t, log: fsmtest.NewLog(t), file: filepath.Join(t.TempDir(), "alertmanager.yml")}
+	b.write(yaml)
+	return b
+}
+
+func (b *proofFixture) write(yaml string) {
+	b.t.Helper()
+	if err := os.WriteFile(b.file, []byte(yaml), 0o600); err != nil {
+		b.t.Fatal(err)
 	}
+}
+
+// apply makes v the active version.
+func (b *proofFixture) apply(v model.ConfigVersion) {
+	b.t.Helper()
+	b.log.MustApply(command.PutConfig{Token: newToken(), Version: *v.Texts()})
+}
+
+// applyFile makes the file the active version, as a bootstrap or a reload does.
+func (b *proofFixture) applyFile() {
+	b.t.Helper()
+	v, err := config.Bundle(b.file)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.apply(*v)
 }
 
 func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
@@ -114,9 +141,11 @@ func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
 		text := func(key string) string {
 			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
 		}
-		b := newLoneBench(t, text(old))
-		b.found()
-		start := func() *proofs { return &proofs{file: b.file, machine: b.machine, log: slog.New(slog.DiscardHandler)} }
+		b := newProofFixture(t, text(old))
+		b.applyFile()
+		start := func() *proofs {
+			return &proofs{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
+		}
 		want := func(when string, p *proofs, file ...string) {
 			t.Helper()
 			p.renew()
@@ -126,7 +155,7 @@ func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
 		}
 		p := start()
 		want("at first", p, old)
-		applyElsewhere(t, b.configs, model.ConfigVersion{YAML: []byte(text(current))})
+		b.apply(model.ConfigVersion{YAML: []byte(text(current))})
 		if a, f := p.both(); a != nil || f != nil {
 			t.Errorf("the old proofs outlive their version: %v, %v", a, f)
 		}
@@ -162,12 +191,12 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		"tocsin.yml":     {[]model.ConfigVersion{forward}, true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newLoneBench(t, open)
-			b.found()
-			p := &proofs{file: b.file, machine: b.machine, log: slog.New(slog.DiscardHandler)}
+			b := newProofFixture(t, open)
+			b.applyFile()
+			p := &proofs{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
 			p.renew()
 			for _, v := range c.versions {
-				applyElsewhere(t, b.configs, v)
+				b.apply(v)
 			}
 			p.renew()
 			if a, _ := p.both(); a.Guarded != c.guarded || p.unprovable() != c.unprovable {

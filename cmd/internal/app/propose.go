@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"slices"
 	"strings"
@@ -34,6 +33,15 @@ func (n *Node) propose(ctx context.Context, actor model.Actor, cmds ...command.C
 	}
 	return n.cluster.Raft.ProposeAs(ctx, actor, cmds...)
 }
+
+// proposer is the Proposer that the services write through.
+type proposer struct{ n *Node }
+
+func (p proposer) Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
+	return p.n.propose(ctx, actor, cmds...)
+}
+
+func (p proposer) CatchUp(ctx context.Context) error { return p.n.catchUp(ctx) }
 
 // reauthorize checks the request of ctx against the leader's tokens and access policy, so that a
 // node that is behind does not accept a revoked token. It usually costs one request to the leader
@@ -182,10 +190,4 @@ func newToken() model.Token {
 	var t model.Token
 	rand.Read(t[:]) // never fails
 	return t
-}
-
-// seedToken names the proposal of a cluster's first configuration.
-func seedToken(id model.ClusterID) model.Token {
-	sum := sha256.Sum256([]byte("first configuration of " + id))
-	return model.Token(sum[:16])
 }

@@ -56,7 +56,7 @@ const askTargetsTime = 4 * time.Second
 
 // forwards asks all addresses that alerts are forwarded to.
 func (e examiner) forwards(ctx context.Context) []doctor.Forward {
-	running := e.configs.running.Load()
+	running := e.rollout.Running()
 	if running == nil {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (p partnership) status() *model.PartnerStatus {
 // facts compares the two configurations; nil without a partner.
 func (p partnership) facts() *doctor.Partner {
 	s, theirs := p.partner.Status()
-	running := p.configs.running.Load()
+	running := p.rollout.Running()
 	if s == nil || running == nil {
 		return nil
 	}

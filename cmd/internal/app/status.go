@@ -46,7 +46,7 @@ func (r reporter) warnings(s *model.Status) (all []string) {
 	if p := s.Partner; p != nil && p.TakenOver {
 		all = append(all, "partner "+p.Name+" is not heard, so this cluster notifies its alerts, too; if it still runs, they come twice; `tocsin doctor` says why")
 	}
-	all = append(all, r.configs.teams().SkippedFiles()...)
+	all = append(all, r.rollout.Teams().SkippedFiles()...)
 	if problem := r.tlsFile.wrong(); problem != "" {
 		all = append(all, problem)
 	}
@@ -110,7 +110,7 @@ type reporter struct{ *Node }
 // when it reaches no other that has a quorum: then it may be all that is left.
 func (r reporter) readiness() error {
 	s := r.cluster.Status()
-	pages := !r.dispatch.DegradedSince().IsZero() && !r.dispatch.DefersToPeers() && r.configs.running.Load() != nil
+	pages := !r.dispatch.DegradedSince().IsZero() && !r.dispatch.DefersToPeers() && r.rollout.Running() != nil
 	if s.Node.Joining {
 		return fmt.Errorf("%w: it waits for the newest state, and for its vote", errWaiting)
 	}
@@ -143,7 +143,7 @@ func withNext(text, next string) string {
 
 // pagesBy says by what configuration a node without a cluster pages, and since when.
 func (r reporter) pagesBy() string {
-	running := r.configs.running.Load()
+	running := r.rollout.Running()
 	if running == nil {
 		return "It has not loaded its configuration file yet and notifies nobody; its log says if there is something wrong with it"
 	}

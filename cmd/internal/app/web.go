@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/common/version"
 
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
@@ -87,10 +88,10 @@ func (n *Node) webOptions() httpapi.Options {
 		Records:         records{n.propose, n.proposeLater},
 		Notes:           n.notes(),
 		MaxSilenceBytes: n.opts.Settings.Silences.MaxSizeBytes,
-		Config:          n.configs.shown.Load,
+		Config:          n.apiConfig.Load,
 		Status:          reporter{n}.status,
-		Versions:        &versions{machine: n.machine, configs: n.configs, load: n.load},
-		Planner:         &planner{n},
+		Versions:        n.rollout,
+		Planner:         rollout.NewPlanner(n.rollout, n.alerts, n.dispatch, n.acks),
 		Members:         members{n.cluster, n.opts.Logger, n.stopSoon},
 		CatchUp:         n.catchUp,
 		LacksState:      n.cluster.LacksState,
@@ -167,7 +168,7 @@ const firstConfig = 3 * time.Second
 func (n *Node) awaitConfig(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstConfig)
 	defer cancel()
-	if err := n.configs.waitLoaded(ctx, 0); err != nil {
+	if err := n.rollout.WaitLoaded(ctx, 0); err != nil {
 		n.opts.Logger.Warn("there is no configuration yet: alerts are taken, and notifications go out once there is one", "err", err)
 	}
 }

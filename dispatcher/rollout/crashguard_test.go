@@ -1,4 +1,4 @@
-package app
+package rollout
 
 import (
 	"log/slog"
@@ -7,9 +7,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-func TestLoadGuard(t *testing.T) {
+func TestCrashGuard(t *testing.T) {
 	dir := t.TempDir()
-	start := func() *loadGuard { return openLoadGuard(dir, slog.New(slog.DiscardHandler)) }
+	start := func() *CrashGuard { return OpenCrashGuard(dir, slog.New(slog.DiscardHandler)) }
 	web, db := model.ConfigFile{Name: "web", Text: []byte("a")}, model.ConfigFile{Name: "db", Text: []byte("b")}
 	deadly := model.ConfigFile{Name: "db", Text: []byte("c")}
 	version := func(rev uint64, db model.ConfigFile) *model.ConfigVersion {
@@ -18,17 +18,17 @@ func TestLoadGuard(t *testing.T) {
 	for crashes := range maxLoadCrashes + 2 {
 		g := start()
 		// The state on disk may be one version behind the log.
-		g.begin(version(1, db))(true)
-		leftOut := g.leaveOut(deadly) != ""
-		if leftOut != (crashes >= maxLoadCrashes) || g.leaveOut(web) != "" || g.leaveOut(db) != "" {
+		g.Begin(version(1, db))(true)
+		leftOut := g.LeaveOut(deadly) != ""
+		if leftOut != (crashes >= maxLoadCrashes) || g.LeaveOut(web) != "" || g.LeaveOut(db) != "" {
 			t.Fatalf("at start %d the state is %+v", crashes+1, g.state)
 		}
-		if end := g.begin(version(2, deadly)); leftOut {
+		if end := g.Begin(version(2, deadly)); leftOut {
 			end(true)
 		}
 	}
-	start().begin(version(3, db))(true)
-	if why := start().leaveOut(deadly); why != "" {
+	start().Begin(version(3, db))(true)
+	if why := start().LeaveOut(deadly); why != "" {
 		t.Errorf("after a rollback the file cannot be tried again: %s", why)
 	}
 }

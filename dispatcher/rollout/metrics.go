@@ -1,4 +1,4 @@
-package app
+package rollout
 
 import (
 	"sync"
@@ -9,10 +9,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
 )
 
-// configMetrics are Alertmanager's metrics of its configuration, and ours.
-type configMetrics struct {
+// metrics are Alertmanager's metrics of its configuration, and ours.
+type metrics struct {
 	hash         *hashMetric
 	success      prometheus.Gauge
 	successTime  prometheus.Gauge
@@ -24,12 +25,12 @@ type configMetrics struct {
 	differing    atomic.Bool
 }
 
-func newConfigMetrics(r prometheus.Registerer) *configMetrics {
+func newMetrics(r prometheus.Registerer) *metrics {
 	f := promauto.With(r)
 	gauge := func(name, help string) prometheus.Gauge {
 		return f.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
 	}
-	return &configMetrics{
+	return &metrics{
 		hash:         newHashMetric(r),
 		success:      gauge("alertmanager_config_last_reload_successful", "Whether the last configuration reload attempt was successful."),
 		successTime:  gauge("alertmanager_config_last_reload_success_timestamp_seconds", "Timestamp of the last successful configuration reload."),
@@ -43,10 +44,10 @@ func newConfigMetrics(r prometheus.Registerer) *configMetrics {
 	}
 }
 
-// runs notes what this node runs; quiet is how long its hash is not exported, see
+// recordRunning notes what this node runs; delay is how long its hash is not exported, see
 // hashMetric.
-func (m *configMetrics) runs(c *config.Config, quiet time.Duration) {
-	m.hash.set(c.Hash, quiet)
+func (m *metrics) recordRunning(c *config.Config, delay time.Duration) {
+	m.hash.set(c.Hash, delay)
 	m.rev.Set(float64(c.Rev))
 	m.receivers.Set(float64(len(c.Receivers)))
 	integrations := 0
@@ -62,7 +63,7 @@ func (m *configMetrics) runs(c *config.Config, quiet time.Duration) {
 	}
 }
 
-func (m *configMetrics) reloaded(ok bool) {
+func (m *metrics) recordReload(ok bool) {
 	if !ok {
 		m.success.Set(0)
 		return
@@ -71,8 +72,8 @@ func (m *configMetrics) reloaded(ok bool) {
 	m.successTime.SetToCurrentTime()
 }
 
-// differ sets whether the file differs and reports whether that is news.
-func (m *configMetrics) differ(differs bool) bool {
+// recordDrift sets whether the file differs and reports whether that is news.
+func (m *metrics) recordDrift(differs bool) bool {
 	if !differs {
 		m.differs.Set(0)
 		m.differing.Store(false)
@@ -82,10 +83,10 @@ func (m *configMetrics) differ(differs bool) bool {
 	return !m.differing.Swap(true)
 }
 
-// hashQuiet is how long a node of a cluster does not export the hash of a
+// hashHoldDelay is how long a node of a cluster does not export the hash of a
 // configuration that is new: longer than Prometheus is away between two scrapes,
 // in all but odd set-ups.
-const hashQuiet = 90 * time.Second
+const hashHoldDelay = 90 * time.Second
 
 // hashMetric is alertmanager_config_hash.
 //
@@ -115,14 +116,14 @@ func newHashMetric(r prometheus.Registerer) *hashMetric {
 	return m
 }
 
-// set has the hash shown after a quiet time. One that is shown already stays.
-func (m *hashMetric) set(hash float64, quiet time.Duration) {
+// set has the hash shown after a delay time. One that is shown already stays.
+func (m *hashMetric) set(hash float64, delay time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.known && m.hash == hash {
 		return
 	}
-	m.hash, m.known, m.from = hash, true, time.Now().Add(quiet)
+	m.hash, m.known, m.from = hash, true, time.Now().Add(delay)
 }
 
 // Describe implements prometheus.Collector.
@@ -135,4 +136,17 @@ func (m *hashMetric) Collect(ch chan<- prometheus.Metric) {
 	if m.known && !time.Now().Before(m.from) {
 		ch <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, m.hash)
 	}
+}
+
+// hashDelay returns how long to withhold the hash of v, which this node has just loaded. previous is
+// the configuration that ran before, or nil if the node has just started.
+func (m *Manager) hashDelay(previous *config.Config, v *model.ConfigVersion) time.Duration {
+	if m.opts.Peers.Quorum().Voters <= 1 || v.Rev == 1 {
+		return 0 // there is no other node, or no older hash, to differ from
+	}
+	if previous != nil {
+		return hashHoldDelay
+	}
+	age := m.opts.Cluster.Now().Sub(v.Stamp.Time())
+	return max(0, min(hashHoldDelay, hashHoldDelay-age))
 }

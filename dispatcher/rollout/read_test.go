@@ -1,4 +1,4 @@
-package app
+package rollout
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ func TestNewConfigIsWarnedOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
-	if _, err := readNewConfig(file, nil, config.Options{}, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+	if _, err := ReadNew(file, nil, config.Options{}, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(log.String(), "level=WARN") || !strings.Contains(log.String(), file+":4:1") {

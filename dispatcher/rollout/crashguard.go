@@ -1,4 +1,4 @@
-package app
+package rollout
 
 import (
 	"crypto/sha256"
@@ -19,22 +19,22 @@ import (
 )
 
 const (
-	// loadGuardFile is in the data directory. Removing it makes the node try all files again.
-	loadGuardFile = "config-load.json"
+	// crashGuardFile is in the data directory. Removing it makes the node try all files again.
+	crashGuardFile = "config-load.json"
 	// maxLoadCrashes is how many loads in a row must end with the process before files are left
 	// out. A single one is more likely a power cut or a kill than the fault of a file.
 	maxLoadCrashes = 2
-	// loadGuardWait is how long a load waits for the disk.
-	loadGuardWait = time.Second
+	// crashGuardWriteTimeout is how long a load waits for the disk.
+	crashGuardWriteTimeout = time.Second
 )
 
-// loadGuard is the last defence against a team's file that crashes the node while it is loaded.
+// CrashGuard is the last defence against a team's file that crashes the node while it is loaded.
 // It records each load on disk. If loads keep ending with the process, the node leaves out the
 // team files that have changed since the last successful load, until they change again.
 //
 // The file is not synced: it must outlive the process, not the machine. Without a usable disk,
-// the node loads every file. A nil loadGuard guards nothing.
-type loadGuard struct {
+// the node loads every file. A nil CrashGuard guards nothing.
+type CrashGuard struct {
 	path   string
 	logger *slog.Logger
 
@@ -44,7 +44,7 @@ type loadGuard struct {
 	written chan struct{}
 }
 
-// loadState is the content of loadGuardFile. The maps have the checksums of files by team.
+// loadState is the content of crashGuardFile. The maps have the checksums of files by team.
 type loadState struct {
 	// Loaded are the files of the last successful load, Loading those of an unfinished one.
 	Loaded  map[string]string `json:"loaded,omitempty"`
@@ -57,9 +57,9 @@ type loadState struct {
 	LeftOut    map[string]string `json:"left_out,omitempty"`
 }
 
-// openLoadGuard reads what earlier processes recorded in the data directory.
-func openLoadGuard(dir string, logger *slog.Logger) *loadGuard {
-	g := &loadGuard{path: filepath.Join(dir, loadGuardFile), logger: logger, written: make(chan struct{})}
+// OpenCrashGuard reads what earlier processes recorded in the data directory.
+func OpenCrashGuard(dir string, logger *slog.Logger) *CrashGuard {
+	g := &CrashGuard{path: filepath.Join(dir, crashGuardFile), logger: logger, written: make(chan struct{})}
 	close(g.written)
 	text, err := os.ReadFile(g.path)
 	if err == nil {
@@ -85,8 +85,8 @@ func openLoadGuard(dir string, logger *slog.Logger) *loadGuard {
 	return g
 }
 
-// leaveOut implements config.Options.LeaveOut.
-func (g *loadGuard) leaveOut(f model.ConfigFile) string {
+// LeaveOut implements config.Options.LeaveOut.
+func (g *CrashGuard) LeaveOut(f model.ConfigFile) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if sum, ok := g.state.LeftOut[f.Name]; !ok || sum != checksumOf(f) {
@@ -95,10 +95,10 @@ func (g *loadGuard) leaveOut(f model.ConfigFile) string {
 	return fmt.Sprintf("this node crashed while loading it; apply another file or roll it back with `tocsin config rollback REV --team %s`", f.Name)
 }
 
-// begin records that v is being loaded. The caller must call end when the load has ended, but
+// Begin records that v is being loaded. The caller must call end when the load has ended, but
 // not in a deferred call: a panic has to count as a crash.
-func (g *loadGuard) begin(v *model.ConfigVersion) (end func(loaded bool)) {
-	if g == nil || len(v.Teams) == 0 && g.unused() {
+func (g *CrashGuard) Begin(v *model.ConfigVersion) (end func(loaded bool)) {
+	if g == nil || len(v.Teams) == 0 && g.isEmpty() {
 		return func(bool) {}
 	}
 	files := make(map[string]string, len(v.Teams))
@@ -126,15 +126,15 @@ func (g *loadGuard) begin(v *model.ConfigVersion) (end func(loaded bool)) {
 	}
 }
 
-// unused reports whether there is no record of any team's file.
-func (g *loadGuard) unused() bool {
+// isEmpty reports whether there is no record of any team's file.
+func (g *CrashGuard) isEmpty() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return len(g.state.Loaded)+len(g.state.Loading)+len(g.state.LeftOut) == 0
 }
 
 // update changes the state and writes it, unless the previous write still hangs.
-func (g *loadGuard) update(change func(*loadState)) {
+func (g *CrashGuard) update(change func(*loadState)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	change(&g.state)
@@ -158,7 +158,7 @@ func (g *loadGuard) update(change func(*loadState)) {
 			g.logger.Warn("Failed to record a configuration load", "err", err)
 		}
 	}()
-	timeout := time.NewTimer(loadGuardWait)
+	timeout := time.NewTimer(crashGuardWriteTimeout)
 	defer timeout.Stop()
 	select {
 	case <-written:

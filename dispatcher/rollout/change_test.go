@@ -1,0 +1,73 @@
+package rollout
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+func TestSubmit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		submit := func(c Change) (*model.ConfigVersion, bool, error) {
+			return Submit(t.Context(), n.manager, model.Actor{Name: "token:ci"}, c)
+		}
+		second := &model.ConfigVersion{YAML: []byte(secondYAML)}
+		if v, changed, err := submit(Change{Files: second, Author: "ada"}); err != nil || !changed || v.Rev != 2 || v.Author != "ada (token:ci)" {
+			t.Fatalf("a new file: %+v, %v, %v", v, changed, err)
+		}
+		if rev := n.manager.Running().Rev; rev != 2 {
+			t.Errorf("Submit returned while version %d was running", rev)
+		}
+		if v, changed, err := submit(Change{Files: second}); err != nil || changed || v.Rev != 2 {
+			t.Errorf("the same file again: %+v, %v, %v", v, changed, err)
+		}
+		if _, _, err := submit(Change{FromRev: 1, BaseRev: 1}); !errors.Is(err, model.ErrConflict) {
+			t.Errorf("an outdated base: %v", err)
+		}
+		if _, _, err := submit(Change{FromRev: 9}); !errors.Is(err, model.ErrNotFound) {
+			t.Errorf("an unknown version: %v", err)
+		}
+		if _, _, err := submit(Change{Files: &model.ConfigVersion{YAML: []byte("route: {}")}}); !errors.As(err, new(*config.InvalidError)) {
+			t.Errorf("an invalid file: %v", err)
+		}
+		if _, _, err := submit(Change{FromRev: 1, BaseRev: 2}); err != nil {
+			t.Errorf("a rollback: %v", err)
+		}
+		n.wantActive(3, firstYAML)
+	})
+}
+
+// A change to one file keeps a concurrent change to another.
+func TestSubmitRebasesAfterConflict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const teams = "teams: {db: {matchers: [team=db]}}\n"
+		n := newTestNode(t, firstYAML)
+		n.log.BeforeNext(func() { n.applyElsewhere(secondYAML) })
+		if _, _, err := Submit(t.Context(), n.manager, model.Actor{}, Change{Files: &model.ConfigVersion{Tocsin: []byte(teams)}}); err != nil {
+			t.Fatal(err)
+		}
+		n.wantActive(3, secondYAML)
+		if got := string(n.manager.active().Tocsin); got != teams {
+			t.Errorf("tocsin.yml is %q, want %q", got, teams)
+		}
+	})
+}
+
+func TestAuthor(t *testing.T) {
+	for _, c := range []struct{ actor, claimed, want string }{
+		{"local", "ada", "ada"},
+		{"local", "", "local"},
+		{"unix:0", "ada", "ada"},
+		{"token:ci", "", "token:ci"},
+		{"token:ci", "ada", "ada (token:ci)"},
+		{"user:ben", "ada", "ada (user:ben)"},
+	} {
+		if got := authorOf(model.Actor{Name: c.actor}, c.claimed); got != c.want {
+			t.Errorf("%s claims %q: %q, want %q", c.actor, c.claimed, got, c.want)
+		}
+	}
+}

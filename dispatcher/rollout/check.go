@@ -1,0 +1,95 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+	"tocsin/fsm/wire"
+)
+
+// proposedFile is the file name in problems of a version that was not read from this node's disk.
+const proposedFile = config.MainFile
+
+// Check returns the problems that prevent this node from running v, including files that v names
+// but this node lacks.
+func (m *Manager) Check(ctx context.Context, v *model.ConfigVersion) config.Problems {
+	return config.CheckVersionContext(ctx, proposedFile, v, requireFiles(m.opts.Load))
+}
+
+// CheckOnAllVoters returns a *config.InvalidError if this node or another reachable voter cannot
+// load v. It is for callers that propose a version themselves, together with other commands.
+func (m *Manager) CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion) error {
+	if problems := m.Check(ctx, v); len(problems) > 0 {
+		return &config.InvalidError{Problems: problems}
+	}
+	return m.checkOnVoters(ctx, v)
+}
+
+// checkOnVoters returns the objection of the first other voter that cannot load v, if any.
+func (m *Manager) checkOnVoters(ctx context.Context, v *model.ConfigVersion) error {
+	if objections := m.Objections(ctx, v); len(objections) > 0 {
+		return &objections[0]
+	}
+	return nil
+}
+
+// Objections asks the other voters to check v, and returns an error for each that cannot load it.
+// An unreachable voter does not object, because a dead node must not block a change.
+func (m *Manager) Objections(ctx context.Context, v *model.ConfigVersion) []config.InvalidError {
+	var out []config.InvalidError
+	for _, o := range m.opts.Cluster.AskVoters(ctx, wire.Encode(v)) {
+		invalid := config.InvalidError{Node: o.Node}
+		err := o.Err
+		if err == nil {
+			err = json.Unmarshal(o.Reason, &invalid.Problems)
+		}
+		if err != nil {
+			invalid.Problems = config.Problems{{File: proposedFile, Message: err.Error()}}
+		}
+		out = append(out, invalid)
+	}
+	return out
+}
+
+// Vote checks a version that another node is about to propose. It returns the encoded problems that
+// prevent this node from loading it, or nil if there are none. It changes nothing.
+func Vote(ctx context.Context, load config.Options, request []byte) (objection []byte, err error) {
+	var v model.ConfigVersion
+	if err := wire.Decode(request, &v); err != nil {
+		return nil, errors.New("cannot decode the proposed configuration; check that all nodes run the same release")
+	}
+	problems := config.CheckVersionContext(ctx, proposedFile, &v, requireFiles(load))
+	if len(problems) == 0 {
+		return nil, nil
+	}
+	return json.Marshal(problems)
+}
+
+// checkLostTemplates rejects v if a template pattern that matches files in the active version
+// matches none in v. That usually means that the main file was copied without its template
+// directory. A version that has been active before is accepted.
+func (m *Manager) checkLostTemplates(v *model.ConfigVersion) error {
+	lost := config.LostTemplates(proposedFile, m.opts.Load.BaseDir, v, m.active())
+	if len(lost) == 0 {
+		return nil
+	}
+	history, err := m.History(0)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(history, func(old *model.ConfigVersion) bool { return old.Sum() == v.Sum() }) {
+		return nil
+	}
+	return &config.InvalidError{Problems: lost}
+}
+
+// requireFiles returns the options for checking a new version: every file that it names must exist.
+// An active version loads without those files, as in Alertmanager.
+func requireFiles(load config.Options) config.Options {
+	load.NeedFiles = true
+	return load
+}

@@ -1,0 +1,35 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+	"tocsin/fsm/wire"
+)
+
+func TestVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const yaml = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url_file: url.txt}]}]\n"
+		n := newTestNode(t, firstYAML)
+		v := &model.ConfigVersion{YAML: []byte(yaml)}
+		voter := config.Options{BaseDir: t.TempDir()}
+
+		reason, err := Vote(t.Context(), voter, wire.Encode(v))
+		if err != nil || len(reason) == 0 {
+			t.Fatalf("a voter without url.txt returned %q, %v", reason, err)
+		}
+		_, undecodable := Vote(t.Context(), voter, []byte("garbage"))
+		n.objections = []model.Objection{{Node: "b", Reason: reason}, {Node: "c", Err: undecodable}}
+		got := n.manager.Objections(t.Context(), v)
+		if len(got) != 2 || got[0].Node != "b" || got[0].Problems[0].Line != 2 || !strings.Contains(got[1].Problems[0].Message, "same release") {
+			t.Errorf("got objections %+v", got)
+		}
+
+		if reason, err := Vote(t.Context(), voter, wire.Encode(&model.ConfigVersion{YAML: []byte(firstYAML)})); reason != nil || err != nil {
+			t.Errorf("a valid version got %q, %v", reason, err)
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package rollout
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/command"
+	"tocsin/fsm/fsmtest"
+	"tocsin/fsm/model"
+	"tocsin/store"
+)
+
+const (
+	firstYAML  = "route: {receiver: a}\nreceivers: [{name: a}]\n"
+	secondYAML = "route: {receiver: b}\nreceivers: [{name: b}]\n"
+	thirdYAML  = "route: {receiver: c}\nreceivers: [{name: c}]\n"
+)
+
+// testNode runs a Manager on a real state machine, and fakes its Cluster, Peers and Dispatcher.
+// It needs a synctest bubble.
+type testNode struct {
+	t       *testing.T
+	manager *Manager
+	log     *fsmtest.Log
+	local   *store.Local
+	file    string
+	ready   chan struct{}
+	stop    func()
+
+	// objections is the response of the other voters.
+	objections []model.Objection
+
+	applied    []uint64 // versions passed to Apply
+	renumbered uint64   // last version passed to Renumber
+	announced  uint64   // last version passed to ConfigLoaded
+}
+
+// newTestNode starts a member of a cluster, with yaml in its configuration file.
+func newTestNode(t *testing.T, yaml string) *testNode {
+	t.Helper()
+	n := newStandaloneNode(t, yaml)
+	n.bootstrap()
+	return n
+}
+
+// newStandaloneNode starts a node without a cluster.
+func newStandaloneNode(t *testing.T, yaml string) *testNode {
+	t.Helper()
+	dir := t.TempDir()
+	local, err := store.OpenLocal(filepath.Join(dir, "local.db"), store.Options{NoSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &testNode{t: t, log: fsmtest.NewLog(t), local: local, file: filepath.Join(dir, "alertmanager.yml"), ready: make(chan struct{})}
+	n.write(yaml)
+	n.start()
+	t.Cleanup(func() {
+		n.stop()
+		local.Close()
+	})
+	return n
+}
+
+// start runs a new Manager, as after a restart.
+func (n *testNode) start() {
+	n.manager = New(Options{
+		File: n.file, Load: config.Options{BaseDir: filepath.Dir(n.file)},
+		Machine: n.log.Machine, Proposer: n, Cluster: n, Peers: n, Dispatcher: n, Checksums: n.local,
+		Logger: slog.New(slog.NewTextHandler(n.t.Output(), nil)),
+	})
+	ctx, cancel := context.WithCancel(n.t.Context())
+	imported := make(chan struct{})
+	close(imported)
+	var wg sync.WaitGroup
+	wg.Go(func() { n.manager.Run(ctx, imported) })
+	n.stop = func() { cancel(); wg.Wait() }
+	synctest.Wait()
+}
+
+func (n *testNode) bootstrap() {
+	n.t.Helper()
+	n.log.Bootstrap("test")
+	close(n.ready)
+	synctest.Wait()
+}
+
+func (n *testNode) write(yaml string) {
+	n.t.Helper()
+	if err := os.WriteFile(n.file, []byte(yaml), 0o600); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *testNode) reload() error { return n.manager.Reload(n.t.Context(), model.Actor{}) }
+
+// applyElsewhere makes yaml the active version, as if another node had proposed it.
+func (n *testNode) applyElsewhere(yaml string) {
+	n.t.Helper()
+	v := model.ConfigVersion{YAML: []byte(yaml)}
+	n.log.MustApply(command.PutConfig{Token: newToken(), Version: *v.Texts()})
+}
+
+func (n *testNode) wantApplied(revs ...uint64) {
+	n.t.Helper()
+	synctest.Wait()
+	if !slices.Equal(n.applied, revs) {
+		n.t.Fatalf("the dispatcher was given versions %v, want %v", n.applied, revs)
+	}
+}
+
+func (n *testNode) wantActive(rev uint64, yaml string) {
+	n.t.Helper()
+	if got := n.manager.active(); got.Rev != rev || string(got.YAML) != yaml {
+		n.t.Errorf("version %d is active:\n%s\nwant version %d:\n%s", got.Rev, got.YAML, rev, yaml)
+	}
+}
+
+func (n *testNode) wantDiffers(want float64) {
+	n.t.Helper()
+	if got := testutil.ToFloat64(n.manager.metrics.differs); got != want {
+		n.t.Errorf("tocsin_config_file_differs is %v, want %v", got, want)
+	}
+}
+
+func (n *testNode) Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
+	return n.log.ProposeAs(ctx, actor, cmds...)
+}
+
+func (*testNode) CatchUp(context.Context) error                         { return nil }
+func (*testNode) Name() string                                          { return "test" }
+func (*testNode) Now() time.Time                                        { return time.Now() }
+func (n *testNode) Ready() <-chan struct{}                              { return n.ready }
+func (n *testNode) AskVoters(context.Context, []byte) []model.Objection { return n.objections }
+func (*testNode) Quorum() model.Quorum                                  { return model.Quorum{Voters: 1} }
+func (n *testNode) ConfigLoaded(rev uint64)                             { n.announced = rev }
+func (n *testNode) Renumber(c *config.Config)                           { n.renumbered = c.Rev }
+
+func (n *testNode) Apply(c *config.Config) error {
+	n.applied = append(n.applied, c.Rev)
+	return nil
+}

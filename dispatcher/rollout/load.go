@@ -1,0 +1,112 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// Running returns the configuration that this node's dispatcher runs, or nil if there is none yet.
+func (m *Manager) Running() *config.Config { return m.running.Load() }
+
+// Teams returns the teams of the running configuration.
+func (m *Manager) Teams() config.Teams {
+	if running := m.Running(); running != nil {
+		return running.Extensions.Teams
+	}
+	return nil
+}
+
+// loadActive makes the dispatcher run the active version, unless it does already. If the version
+// fails to load, the previous one keeps running.
+func (m *Manager) loadActive() {
+	active, previous := m.active(), m.Running()
+	if active == nil || previous != nil && previous.Rev == active.Rev {
+		return
+	}
+	// This comes first: a user who sees the new version running may edit the files at once, and
+	// that edit must count as newer than the version.
+	m.files.recordArrival(active)
+
+	loaded, err := m.activate(active)
+	if err != nil {
+		m.log.Error("Failed to load the cluster's configuration; keeping the previous one", "rev", active.Rev, "err", err)
+		m.metrics.recordReload(false)
+		m.publishOutcome(active.Rev, err)
+		return
+	}
+	m.opts.Peers.ConfigLoaded(loaded.Rev)
+	m.metrics.recordRunning(loaded, m.hashDelay(previous, active))
+	m.metrics.recordReload(true)
+	m.publishOutcome(loaded.Rev, nil)
+	m.log.Info("Activated configuration", "rev", active.Rev, "hash", active.Hash(), "author", active.Author)
+	for _, problem := range m.Teams().SkippedFiles() {
+		m.log.Error("Skipped a team's configuration file", "problem", problem)
+	}
+	m.reportDrift()
+}
+
+// activate makes the dispatcher run v. If the dispatcher already runs the same files, typically as
+// version 0, only the version number changes.
+func (m *Manager) activate(v *model.ConfigVersion) (*config.Config, error) {
+	m.loadMu.Lock()
+	defer m.loadMu.Unlock()
+	running := m.Running()
+	if running == nil || running.Sum != v.Sum() {
+		return m.loadLocked(v)
+	}
+	renumbered := running.WithRevision(v.Rev)
+	m.opts.Dispatcher.Renumber(renumbered)
+	m.running.Store(renumbered)
+	return renumbered, nil
+}
+
+// loadLocked compiles v and hands it to the dispatcher. The caller must hold m.loadMu.
+func (m *Manager) loadLocked(v *model.ConfigVersion) (*config.Config, error) {
+	end := m.opts.CrashGuard.Begin(v)
+	loaded, err := config.Load(v, m.opts.Load)
+	if err == nil {
+		err = m.opts.Dispatcher.Apply(loaded)
+	}
+	end(err == nil) // not deferred: a panic must count as a crash
+	if err != nil {
+		return nil, err
+	}
+	m.running.Store(loaded)
+	return loaded, nil
+}
+
+// loadOutcome is the result of an attempt to load a version. It is immutable.
+type loadOutcome struct {
+	rev uint64
+	err error
+	// superseded is closed when the next attempt has ended.
+	superseded chan struct{}
+}
+
+// publishOutcome records the result of loading version rev, and wakes the callers of WaitLoaded.
+func (m *Manager) publishOutcome(rev uint64, err error) {
+	previous := m.lastLoad.Swap(&loadOutcome{rev: rev, err: err, superseded: make(chan struct{})})
+	close(previous.superseded)
+}
+
+// WaitLoaded waits until this node runs version rev or a newer one. If such a version fails to
+// load, it returns that error. A rev of 0 waits for any configuration.
+func (m *Manager) WaitLoaded(ctx context.Context, rev uint64) error {
+	for {
+		last := m.lastLoad.Load()
+		if running := m.Running(); running != nil && running.Rev >= rev {
+			return nil
+		}
+		if last.err != nil && last.rev >= rev {
+			return last.err
+		}
+		select {
+		case <-last.superseded:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for configuration %d: %w", rev, ctx.Err())
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package rollout
+
+import (
+	"cmp"
+	"log/slog"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// ChecksumStore remembers, across restarts, the checksum that each local file had when a version
+// arrived. It is implemented by store.Local.
+type ChecksumStore interface {
+	// ConfigFileAt returns the checksum recorded for the named file and version rev. If there is
+	// none, it records and returns current.
+	ConfigFileAt(name string, rev uint64, current [32]byte) ([32]byte, error)
+	// SetConfigFileAt replaces the recorded checksum.
+	SetConfigFileAt(name string, rev uint64, sum [32]byte) error
+}
+
+// localFiles tells this node's edited configuration files from stale ones.
+//
+// A file is edited if it has changed since the active version arrived at this node, or since the
+// two last matched. A file that differs from the active version but is not edited is stale. That
+// happens if a user edits the file on one node and reloads all nodes, if this node was down during
+// a change, or if it is new and has the default file of its package. Reloading a stale file must
+// not bring the old content back for the whole cluster.
+//
+// Only the fact that a file changed matters, not its content, so a revert in Git is an edit like
+// any other. To run a stale file on purpose, use `tocsin config apply`.
+//
+// The main file and tocsin.yml are judged separately. Editing one does not bring back an old copy
+// of the other, and a version makes only those files stale that it changed.
+type localFiles struct {
+	path      string
+	checksums ChecksumStore
+	log       *slog.Logger
+}
+
+// localFile is this node's copy of either the main file with its templates, or tocsin.yml.
+type localFile struct {
+	name, path string
+	// content holds this file only.
+	content *model.ConfigVersion
+	// sum is the checksum of content, or zero if the file does not exist.
+	sum [32]byte
+	// rev is the version in which the cluster's copy of this file last changed.
+	rev uint64
+}
+
+// split separates onDisk into the main file and tocsin.yml.
+func (l localFiles) split(active, onDisk *model.ConfigVersion) []localFile {
+	main := localFile{
+		name: config.MainFile, path: l.path, rev: cmp.Or(active.MainRev, active.Rev),
+		content: &model.ConfigVersion{YAML: onDisk.YAML, Templates: onDisk.Templates},
+	}
+	main.sum = main.content.Sum()
+	extensions := localFile{
+		name: config.ExtensionsFile, path: config.ExtensionsPath(l.path), rev: cmp.Or(active.TocsinRev, active.Rev),
+		content: &model.ConfigVersion{Tocsin: onDisk.Tocsin},
+	}
+	if onDisk.Tocsin != nil {
+		extensions.sum = extensions.content.Sum()
+	}
+	return []localFile{main, extensions}
+}
+
+// mergeEdits returns active with the edited files of onDisk in place of its own, or active itself
+// if no file is edited. It returns model.ErrConflict if a file is stale.
+func (l localFiles) mergeEdits(active, onDisk *model.ConfigVersion) (*model.ConfigVersion, error) {
+	if active == nil {
+		return onDisk, nil
+	}
+	next := active
+	for _, f := range l.split(active, onDisk) {
+		edited, err := l.isEdited(active, f)
+		switch {
+		case err != nil:
+			return nil, err
+		case edited:
+			next = f.content.Over(next)
+		case !l.reconcile(active, f):
+			return nil, staleFileError(active, f.path)
+		}
+	}
+	return next, nil
+}
+
+// isEdited reports whether f differs from active and has changed since active arrived.
+func (l localFiles) isEdited(active *model.ConfigVersion, f localFile) (bool, error) {
+	if f.content.Over(active).SHA256 == active.SHA256 {
+		return false, nil
+	}
+	onArrival, err := l.checksums.ConfigFileAt(f.name, f.rev, f.sum)
+	return onArrival != f.sum, err
+}
+
+// reconcile reports whether f matches active, apart from comments and layout. If so, it marks f as
+// unedited, so that the next change to it counts as an edit.
+func (l localFiles) reconcile(active *model.ConfigVersion, f localFile) bool {
+	if withFile := f.content.Over(active); withFile.SHA256 != active.SHA256 {
+		if diff, err := config.Compare(active, withFile); err != nil || !diff.Empty() {
+			return false
+		}
+	}
+	l.markUnedited(f)
+	return true
+}
+
+// recordArrival records the checksums of the files as v arrives, unless they are recorded already.
+func (l localFiles) recordArrival(v *model.ConfigVersion) {
+	onDisk, err := config.Bundle(l.path)
+	if err != nil {
+		return // reportDrift logs the error
+	}
+	for _, f := range l.split(v, onDisk) {
+		if _, err := l.checksums.ConfigFileAt(f.name, f.rev, f.sum); err != nil {
+			l.warnUnrecorded(err)
+		}
+	}
+}
+
+// markUnedited makes files count as unedited until they change again.
+func (l localFiles) markUnedited(files ...localFile) {
+	for _, f := range files {
+		if err := l.checksums.SetConfigFileAt(f.name, f.rev, f.sum); err != nil {
+			l.warnUnrecorded(err)
+		}
+	}
+}
+
+func (l localFiles) warnUnrecorded(err error) {
+	l.log.Warn("Failed to record the configuration file's checksum; the next reload may misjudge whether it was edited", "err", err)
+}
+
+// staleFileError returns the error for a reload of the stale file at path.
+func staleFileError(active *model.ConfigVersion, path string) error {
+	return model.Errorf(model.ErrConflict,
+		"%[1]s was not applied: this node got version %[2]d (made %[3]s by %[4]s) after the file was last changed, and the cluster keeps running that version. "+
+			"If the file is right, run `tocsin config apply %[1]s`; `tocsin config plan %[1]s` shows the difference. "+
+			"If version %[2]d is right, copy the file from the node where it was changed",
+		path, active.Rev, active.Stamp.Time().Format(time.DateTime+" UTC"), cmp.Or(active.Author, "an unknown author"))
+}

@@ -1,0 +1,177 @@
+package rollout
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+const (
+	// compareInterval is how often the local files are compared with the active version, and a
+	// version that failed to load is retried.
+	compareInterval = time.Minute
+	// retryInterval is the time between attempts to propose the first version or to reload at
+	// startup. It is also how long a new node waits for a version before it runs its own file.
+	retryInterval = 2 * time.Second
+)
+
+// Proposer writes to the Raft log. Both methods fail if the request in ctx is no longer authorized.
+type Proposer interface {
+	// Propose applies cmds on behalf of actor, and returns once this node has applied them.
+	Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
+	// CatchUp waits until this node's state includes every acknowledged write.
+	CatchUp(ctx context.Context) error
+}
+
+// Cluster is this node's membership in the cluster.
+type Cluster interface {
+	// Name returns the name of this node.
+	Name() string
+	// Now returns the cluster's wall-clock time.
+	Now() time.Time
+	// Ready returns a channel that is closed when the node is a member and has caught up.
+	Ready() <-chan struct{}
+	// AskVoters calls [Vote] with request on every other reachable voter, and returns the objections.
+	AskVoters(ctx context.Context, request []byte) []model.Objection
+}
+
+// Peers is what this node knows about the other nodes, and tells them, through gossip.
+type Peers interface {
+	Quorum() model.Quorum
+	// ConfigLoaded announces the version that this node runs.
+	ConfigLoaded(rev uint64)
+}
+
+// Dispatcher runs a configuration. The Manager never calls its methods concurrently.
+type Dispatcher interface {
+	// Apply switches to c and rebuilds all groups. On error, the previous configuration keeps running.
+	Apply(c *config.Config) error
+	// Renumber switches to c, which differs from the running configuration only in its version
+	// number. Groups keep their timers.
+	Renumber(c *config.Config)
+}
+
+// Options configures a [Manager]. All fields are required unless noted otherwise.
+type Options struct {
+	// File is the path of this node's main configuration file.
+	File string
+	Load config.Options
+	// Previous is the configuration of the cluster that this node has left to join another, or nil.
+	// It runs instead of File until the new cluster's version arrives.
+	Previous *model.ConfigVersion
+
+	Machine    *fsm.Machine
+	Proposer   Proposer
+	Cluster    Cluster
+	Peers      Peers
+	Dispatcher Dispatcher
+	Checksums  ChecksumStore
+	// CrashGuard may be nil.
+	CrashGuard *CrashGuard
+
+	Logger *slog.Logger
+	// Registerer may be nil.
+	Registerer prometheus.Registerer
+}
+
+// Manager proposes new versions of the configuration, and keeps this node's dispatcher on the
+// active one. It is safe for concurrent use.
+type Manager struct {
+	opts    Options
+	log     *slog.Logger
+	files   localFiles
+	metrics *metrics
+
+	// running is the configuration that the dispatcher runs.
+	running atomic.Pointer[config.Config]
+	// standalone is the last version that this node ran without a cluster.
+	standalone atomic.Pointer[model.ConfigVersion]
+	// lastLoad is the outcome of the last attempt to load a new version.
+	lastLoad atomic.Pointer[loadOutcome]
+
+	// loadMu is held while the dispatcher is given a configuration, so that a concurrent reload
+	// cannot bring back an older version.
+	loadMu sync.Mutex
+}
+
+// New returns a Manager. It loads no configuration until Run is called.
+func New(o Options) *Manager {
+	m := &Manager{
+		opts:    o,
+		log:     o.Logger,
+		files:   localFiles{path: o.File, checksums: o.Checksums, log: o.Logger},
+		metrics: newMetrics(o.Registerer),
+	}
+	m.lastLoad.Store(&loadOutcome{superseded: make(chan struct{})})
+	return m
+}
+
+// Run loads each version that becomes active, until ctx is canceled.
+//
+// If the cluster has no version yet, Run proposes this node's files as the first. It does so only
+// once the node has caught up and imported is closed, so that the cluster has the silences and
+// notification log of a replaced Alertmanager before it starts to notify.
+func (m *Manager) Run(ctx context.Context, imported <-chan struct{}) {
+	atStart, _ := config.Bundle(m.opts.File) // reloadAtStart reports an unreadable file
+	var reload sync.WaitGroup
+	defer reload.Wait()
+
+	changed := make(chan struct{}, 1)
+	changed <- struct{}{} // the state may have a version already
+	stopObserving := m.opts.Machine.Observe(func(c fsm.Change) {
+		if c.Config {
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	})
+	defer stopObserving()
+
+	compare := time.NewTicker(compareInterval)
+	defer compare.Stop()
+	retry := time.NewTicker(retryInterval)
+	defer retry.Stop()
+
+	var (
+		caughtUp = m.opts.Cluster.Ready()
+		ready    <-chan struct{} // becomes imported once the node has caught up
+		maySeed  bool
+	)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			m.loadActive()
+		case <-compare.C:
+			m.loadActive()
+			m.reportDrift()
+		case <-caughtUp:
+			caughtUp, ready = nil, imported
+		case <-ready:
+			ready, maySeed = nil, true
+			m.seed(ctx)
+			m.loadActive() // before the reload, so that its success cannot hide the reload's failure
+			m.reportDrift()
+			reload.Go(func() { m.reloadAtStart(ctx, atStart) })
+		case <-retry.C:
+			if maySeed {
+				m.seed(ctx)
+			}
+			m.ensureRunning()
+		}
+	}
+}
+
+// active returns the active version in this node's state, or nil if there is none.
+func (m *Manager) active() *model.ConfigVersion { return m.opts.Machine.View().Config() }

@@ -1,0 +1,197 @@
+package rollout
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"tocsin/fsm/model"
+)
+
+func TestFirstConfiguration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.wantApplied(1)
+		n.wantDiffers(0)
+		if got := n.manager.active(); got.Author != "file of test" || string(got.YAML) != firstYAML || n.announced != 1 {
+			t.Errorf("first version %+v, told %d", got, n.announced)
+		}
+		if running := n.manager.Running(); running.Rev != 1 || len(running.ReceiverNames) != 1 || running.ResolveTimeout != 5*time.Minute {
+			t.Errorf("running %+v", running)
+		}
+	})
+}
+
+func TestFirstConfigurationIsTriedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, "route: {}")
+		time.Sleep(10 * time.Second)
+		n.wantApplied()
+		n.write(firstYAML)
+		time.Sleep(10 * time.Second)
+		n.wantApplied(1)
+	})
+}
+
+// TestOwnFileUntilThereIsAVersion: without a cluster the file runs as version 0, and a
+// reload loads it here. Where the cluster says the same only the number changes, so that
+// the groups' timers go on.
+func TestOwnFileUntilThereIsAVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newStandaloneNode(t, firstYAML)
+		time.Sleep(retryInterval - time.Second)
+		if n.manager.Running() != nil {
+			t.Error("the file runs before a version could come")
+		}
+		time.Sleep(time.Minute)
+		n.wantApplied(0)
+		n.write(secondYAML)
+		if err := n.reload(); err != nil {
+			t.Fatal(err)
+		}
+		n.wantApplied(0, 0)
+		if running := n.manager.Running(); running.Rev != 0 || running.ReceiverNames[0].Name != "b" {
+			t.Errorf("running %+v", running)
+		}
+		n.write("route: {}")
+		if err := n.reload(); err == nil {
+			t.Error("a bad file was loaded")
+		}
+		n.write(secondYAML)
+		n.bootstrap()
+		n.wantApplied(0, 0)
+		if n.renumbered != 1 || n.manager.Running().Rev != 1 || n.announced != 1 {
+			t.Errorf("renumbered to %d, runs %d, told %d; want 1", n.renumbered, n.manager.Running().Rev, n.announced)
+		}
+		n.applyElsewhere(firstYAML)
+		n.wantApplied(0, 0, 2)
+	})
+}
+
+func TestFileThatDiffersChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.write(secondYAML)
+		time.Sleep(10 * time.Minute)
+		n.wantApplied(1)
+		n.wantDiffers(1)
+		n.write(firstYAML)
+		time.Sleep(2 * time.Minute)
+		n.wantDiffers(0)
+	})
+}
+
+func TestReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		synctest.Wait()
+		before := n.manager.Running()
+		if err := n.reload(); err != nil {
+			t.Fatal(err)
+		}
+		n.wantApplied(1, 1) // the same once more: timers restart
+		if before == nil || n.manager.Running() == before {
+			t.Error("a reload of an unchanged file has not built the receivers again")
+		}
+		n.write(secondYAML)
+		if err := n.reload(); err != nil {
+			t.Fatal(err)
+		}
+		n.wantApplied(1, 1, 2)
+		if rev := n.manager.active().Rev; rev != 2 {
+			t.Errorf("version %d is active", rev)
+		}
+	})
+}
+
+func TestReloadFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.write("route:\n  receiver: a\n  group_wait: soon\nreceivers: [{nam: a}]\n")
+		err := n.reload()
+		if err == nil || !strings.Contains(err.Error(), n.file+":3:") || !strings.Contains(err.Error(), n.file+":4:") {
+			t.Errorf("a bad file: %v", err)
+		}
+		if got := testutil.ToFloat64(n.manager.metrics.success); got != 0 {
+			t.Errorf("alertmanager_config_last_reload_successful is %v after a failed reload", got)
+		}
+		n.write(secondYAML)
+		down := errors.New("no leader")
+		n.log.Fail(down)
+		if err := n.reload(); !errors.Is(err, down) {
+			t.Errorf("without a cluster: %v", err)
+		}
+		n.wantApplied(1)
+		n.log.Fail(nil)
+		if err := n.reload(); err != nil {
+			t.Error(err)
+		}
+		if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
+			t.Errorf("alertmanager_config_last_reload_successful is %v after a good reload", got)
+		}
+	})
+}
+
+func TestVersionThatThisNodeCannotLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.applyElsewhere("route: {receiver: nobody}\n")
+		n.wantApplied(1)
+		if n.announced != 1 {
+			t.Errorf("told the cluster that it runs %d", n.announced)
+		}
+		if err := n.manager.WaitLoaded(t.Context(), 2); err == nil {
+			t.Error("waiting for a version that cannot be loaded ended well")
+		}
+		n.applyElsewhere(secondYAML)
+		n.wantApplied(1, 3)
+	})
+}
+
+// A node whose own state is behind sees no configuration, and still must not
+// put its old file over the one that the cluster has.
+func TestSeedDoesNotReplaceAVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, "route: {}")
+		synctest.Wait()
+		proposed := false
+		n.log.BeforeNext(func() { proposed = true; n.applyElsewhere(secondYAML) })
+		n.write(firstYAML)
+		// Not at the moment of a try.
+		time.Sleep(time.Minute + retryInterval/2)
+		synctest.Wait()
+		if !proposed {
+			t.Fatal("the node did not try to seed")
+		}
+		n.wantApplied(1)
+		if got := string(n.manager.active().YAML); got != secondYAML {
+			t.Errorf("the active version is\n%s\nwant the one that was there first", got)
+		}
+	})
+}
+
+// TestVersionThatAnotherNodeCannotLoad: a version is refused before it is
+// proposed if another voter objects, with that node's name and reason (I13).
+func TestVersionThatAnotherNodeCannotLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		synctest.Wait()
+		n.objections = []model.Objection{{Node: "node3", Reason: []byte(`[{"file":"alertmanager.yml","line":4,"column":2,"message":"ca.pem is not there"}]`)}}
+		n.write(secondYAML)
+		err := n.reload()
+		if err == nil || !strings.Contains(err.Error(), "node3 cannot load") || !strings.Contains(err.Error(), "alertmanager.yml:4:2: ca.pem is not there") {
+			t.Errorf("reload says %v", err)
+		}
+		if rev := n.manager.active().Rev; rev != 1 {
+			t.Errorf("version %d runs although a voter cannot load it", rev)
+		}
+		n.objections = nil
+		if err := n.reload(); err != nil {
+			t.Error(err)
+		}
+	})
+}

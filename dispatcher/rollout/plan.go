@@ -1,0 +1,75 @@
+package rollout
+
+import (
+	"context"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/plan"
+	"tocsin/fsm/model"
+)
+
+// planHistoryLimit is how many of a receiver's recent deliveries a plan considers to predict rate limits.
+const planHistoryLimit = 1000
+
+// AlertState reports how the running configuration treats an alert.
+type AlertState interface {
+	Status(a *alert.Alert, now time.Time) dispatcher.AlertStatus
+}
+
+// Acks reports until when an alert is acknowledged. The zero time means that it is not.
+type Acks interface {
+	Until(a *alert.Alert, now time.Time) time.Time
+}
+
+// Planner predicts the effect of a version before it is applied. It is safe for concurrent use.
+type Planner struct {
+	manager *Manager
+	alerts  *alert.Store
+	state   AlertState
+	acks    Acks
+}
+
+// NewPlanner returns a Planner that compares versions with the one that m runs.
+func NewPlanner(m *Manager, alerts *alert.Store, state AlertState, acks Acks) *Planner {
+	return &Planner{manager: m, alerts: alerts, state: state, acks: acks}
+}
+
+// Plan returns what would change for this node's current alerts if v became active. v must have
+// passed [Manager.Check].
+func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, error) {
+	opts := &p.manager.opts
+	load := opts.Load
+	load.Metrics = nil // a planned version must not create series
+	next, err := config.Load(v, load)
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	view, now := opts.Machine.View(), opts.Cluster.Now()
+	return plan.Of(plan.Input{
+		Old:      p.manager.Running(),
+		New:      next,
+		Alerts:   p.alerts.All(),
+		Silenced: func(a *alert.Alert, _ time.Time) bool { return len(p.state.Status(a, now).SilencedBy) > 0 },
+		Acked:    func(a *alert.Alert, at time.Time) bool { return !p.acks.Until(a, at).IsZero() },
+		Sent:     p.recentlySent,
+		Entry:    view.Entry,
+		Entries:  view.Entries(),
+		Now:      now,
+	})
+}
+
+// Objections returns an error for each other voter that cannot load v; see [Manager.Objections].
+func (p *Planner) Objections(ctx context.Context, v *model.ConfigVersion) []config.InvalidError {
+	return p.manager.Objections(ctx, v)
+}
+
+func (p *Planner) recentlySent(receiver string) []model.Delivery {
+	sent, err := p.manager.opts.Machine.History(model.HistoryQuery{Receiver: receiver, Outcome: model.OutcomeSent, Limit: planHistoryLimit})
+	if err != nil {
+		p.manager.log.Error("Failed to read the delivery history; the plan ignores rate limits", "err", err)
+	}
+	return sent
+}

@@ -1,0 +1,99 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// Apply makes v the active version, and returns its number once this node runs it. v needs only its
+// files, checksum, author and comment. Unless baseRev is 0, it must be the active version.
+//
+// Apply returns a *config.InvalidError if this node or another voter cannot load v, and
+// model.ErrConflict if baseRev is not active.
+func (m *Manager) Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error) {
+	if problems := m.Check(ctx, v); len(problems) > 0 {
+		return 0, &config.InvalidError{Problems: problems}
+	}
+	if active := m.active(); active != nil && active.Rev == baseRev {
+		v.Follow(active)
+	}
+	rev, err := m.proposeIfAccepted(ctx, actor, command.PutConfig{BaseRev: baseRev, Token: newToken(), Version: *v})
+	if errors.Is(err, model.ErrConflict) {
+		return 0, model.Errorf(model.ErrConflict, "the configuration was changed concurrently")
+	}
+	if err != nil {
+		return 0, err
+	}
+	return rev, m.WaitLoaded(ctx, rev)
+}
+
+// proposeIfAccepted proposes a version that this node has checked, unless another voter cannot load
+// it. Such a voter would be refused all claims while the version is active (I13).
+func (m *Manager) proposeIfAccepted(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
+	if err := m.checkLostTemplates(&put.Version); err != nil {
+		return 0, err
+	}
+	if err := m.checkOnVoters(ctx, &put.Version); err != nil {
+		return 0, err
+	}
+	return m.propose(ctx, actor, put)
+}
+
+// propose appends a version to the Raft log and returns its number.
+func (m *Manager) propose(ctx context.Context, actor model.Actor, put command.PutConfig) (uint64, error) {
+	put.Version.Author = cmp.Or(put.Version.Author, "file of "+m.opts.Cluster.Name())
+	results, err := m.opts.Proposer.Propose(ctx, actor, put)
+	if err != nil {
+		return 0, err
+	}
+	return results[0].Rev, results[0].Err()
+}
+
+// seed proposes this node's files as the first version of a cluster that has none. The other voters
+// are not asked, because there is no running version to protect.
+func (m *Manager) seed(ctx context.Context) {
+	view := m.opts.Machine.View()
+	if view.Config() != nil || view.Cluster() == "" {
+		return
+	}
+	file, err := readFiles(m.opts.File, nil, m.opts.Load)
+	if err != nil {
+		m.log.Error("Failed to load the configuration file as the cluster's first version", "file", m.opts.File, "err", err)
+		return
+	}
+	file.Comment = "the configuration file of the first node"
+	file.Follow(nil)
+	m.files.markUnedited(m.files.split(file, file)...) // so that an immediate edit counts as newer
+
+	// This node's state may be behind. With Seed set, the state machine rejects the proposal if the
+	// cluster has a version already.
+	rev, err := m.propose(ctx, model.Actor{}, command.PutConfig{Seed: true, Token: seedToken(view.Cluster()), Version: *file})
+	switch active := m.active(); {
+	case errors.Is(err, model.ErrConflict):
+	case err != nil:
+		m.log.Warn("Failed to propose the cluster's first configuration; retrying", "err", err)
+	case active != nil && active.Sum() == file.Sum():
+		m.log.Info("Stored the configuration file as the cluster's first version", "file", m.opts.File, "rev", rev)
+	}
+}
+
+// newToken returns a random token, by which the state machine recognizes a repeated proposal.
+func newToken() model.Token {
+	var t model.Token
+	rand.Read(t[:]) // never fails
+	return t
+}
+
+// seedToken returns the token for a cluster's first version. All nodes derive the same token, so
+// only the first of their proposals takes effect.
+func seedToken(id model.ClusterID) model.Token {
+	sum := sha256.Sum256([]byte("first configuration of " + id))
+	return model.Token(sum[:16])
+}

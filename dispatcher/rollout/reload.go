@@ -1,0 +1,134 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// reloadTimeout limits a reload, including the wait for this node to load the new version.
+const reloadTimeout = 30 * time.Second
+
+// errUnconfirmed reports a reload whose outcome depends on a version that may be out of date.
+var errUnconfirmed = errors.New("cannot compare the file with the cluster's configuration")
+
+// Reload proposes this node's files if they have been edited. If they match the active version, it
+// rebuilds the receivers and restarts the group timers of this node, as a reload of Alertmanager does.
+//
+// Reload returns nil only if this node then runs the content of its files, so a script that copies
+// a file and reloads always notices a failure. The error is model.ErrConflict if a file is stale,
+// and temporary (see [model.IsTemporary]) if the cluster has no quorum.
+func (m *Manager) Reload(ctx context.Context, actor model.Actor) error {
+	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
+	defer cancel()
+	m.log.Info("Loading configuration file", "file", m.opts.File)
+	err := m.reload(ctx, actor)
+	// A stale or unconfirmed file is valid, and so is the running version: leave the metric alone.
+	if !errors.Is(err, model.ErrConflict) && !errors.Is(err, errUnconfirmed) {
+		m.metrics.recordReload(err == nil)
+	}
+	if err != nil {
+		m.log.Error("Loading configuration file failed", "file", m.opts.File, "err", err)
+		return err
+	}
+	m.log.Info("Completed loading of configuration file", "file", m.opts.File)
+	return nil
+}
+
+func (m *Manager) reload(ctx context.Context, actor model.Actor) error {
+	checkedAgainst := m.active()
+	onDisk, err := ReadNew(m.opts.File, checkedAgainst, m.opts.Load, m.log)
+	if err != nil {
+		return err
+	}
+	if m.opts.Machine.View().Cluster() == "" {
+		if err := m.runStandalone(onDisk); !errors.Is(err, errHasVersion) {
+			return err
+		}
+	}
+	for { // until no other proposal gets in first
+		catchUpErr := m.opts.Proposer.CatchUp(ctx)
+		active := m.active()
+		next, err := m.files.mergeEdits(active, onDisk)
+
+		// A node that is behind may still propose an edit, because the state machine checks the
+		// base version. But it must not conclude that the files are unchanged or stale (I14).
+		nothingToPropose := next == active || errors.Is(err, model.ErrConflict)
+		if catchUpErr != nil && (nothingToPropose || !model.IsTemporary(catchUpErr)) {
+			return fmt.Errorf("%w: %w", errUnconfirmed, catchUpErr)
+		}
+		if err != nil {
+			return err
+		}
+		if next == active {
+			return m.rebuild(ctx, active.Rev)
+		}
+		if active != checkedAgainst {
+			if err := config.CheckVersion(m.opts.File, next, requireFiles(m.opts.Load)).Err(); err != nil {
+				return err
+			}
+		}
+		if err := m.proposeEdits(ctx, actor, active, next, onDisk); !errors.Is(err, model.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// proposeEdits makes next the successor of active, and waits until this node runs it. onDisk holds
+// the files that next was built from. It returns model.ErrConflict if active has been replaced.
+func (m *Manager) proposeEdits(ctx context.Context, actor model.Actor, active, next, onDisk *model.ConfigVersion) error {
+	next.Follow(active)
+	next.Comment = "reload of " + filepath.Base(m.opts.File)
+	if next.MainRev != next.Rev {
+		next.Comment = "reload of " + config.ExtensionsFile
+	}
+	rev, err := m.proposeIfAccepted(ctx, actor, command.PutConfig{Seed: active == nil, BaseRev: revOf(active), Token: newToken(), Version: *next})
+	if errors.Is(err, model.ErrConflict) {
+		return err
+	}
+	if err != nil {
+		return fmt.Errorf("propose the configuration file to the cluster: %w", withProblems(err, m.opts.File))
+	}
+	// Record the files as they were read: anything written since then is a new edit.
+	m.files.markUnedited(m.files.split(next, onDisk)...)
+	return m.WaitLoaded(ctx, rev)
+}
+
+// rebuild waits for version rev and loads it again, which rebuilds the receivers and restarts the
+// group timers.
+func (m *Manager) rebuild(ctx context.Context, rev uint64) error {
+	if err := m.WaitLoaded(ctx, rev); err != nil {
+		return err
+	}
+	m.loadMu.Lock()
+	defer m.loadMu.Unlock()
+	running, active := m.Running(), m.active()
+	if active == nil || active.Rev != running.Rev {
+		return m.opts.Dispatcher.Apply(running) // Run is about to load the newer version
+	}
+	_, err := m.loadLocked(active)
+	return err
+}
+
+// withProblems appends the problems of a *config.InvalidError to its message, because the log and
+// POST /-/reload show only text. Problems in the main file are attributed to path.
+func withProblems(err error, path string) error {
+	var invalid *config.InvalidError
+	if !errors.As(err, &invalid) {
+		return err
+	}
+	text := err.Error()
+	for _, p := range invalid.Problems {
+		if p.File == proposedFile {
+			p.File = path
+		}
+		text += fmt.Sprintf("\n%s:%d:%d: %s", p.File, p.Line, p.Column, p.Message)
+	}
+	return errors.New(text)
+}

@@ -1,0 +1,61 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// reloadAtStart reloads the files if they were edited before the node started, because containers
+// and configuration management restart a service instead of reloading it. atStart holds the files
+// as they were at startup, and is nil if they could not be read.
+//
+// It waits for a quorum until ctx is canceled. It gives up if the files change in the meantime:
+// that edit may be incomplete, and needs a reload of its own.
+func (m *Manager) reloadAtStart(ctx context.Context, atStart *model.ConfigVersion) {
+	for m.hasPendingEdit(atStart) {
+		if m.tryCatchUp(ctx) {
+			if !m.hasPendingEdit(atStart) {
+				return
+			}
+			if err := m.Reload(ctx, model.Actor{Name: model.ActorLocal}); !model.IsTemporary(err) {
+				return // Reload has logged the outcome
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(retryInterval):
+		}
+	}
+}
+
+// tryCatchUp reports whether this node caught up with the leader within reloadTimeout.
+func (m *Manager) tryCatchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
+	defer cancel()
+	return m.opts.Proposer.CatchUp(ctx) == nil
+}
+
+// hasPendingEdit reports whether the files still equal atStart, and a reload would either propose
+// them or report them as invalid. A member may run without a file, or with a stale one; neither
+// counts as a failed reload.
+func (m *Manager) hasPendingEdit(atStart *model.ConfigVersion) bool {
+	active := m.active()
+	if active == nil {
+		return false
+	}
+	onDisk, err := config.Bundle(m.opts.File)
+	if err != nil {
+		return atStart == nil && !errors.Is(err, fs.ErrNotExist)
+	}
+	if atStart == nil || onDisk.Sum() != atStart.Sum() || m.DifferingFile() == "" {
+		return false
+	}
+	next, err := m.files.mergeEdits(active, onDisk)
+	return err == nil && next != active
+}

@@ -1,0 +1,46 @@
+package rollout
+
+import (
+	"tocsin/dispatcher/config"
+	"tocsin/fsm/model"
+)
+
+// Active returns the active version. Until the cluster has one, it returns the version 0 that this
+// node runs on its own, or nil.
+func (m *Manager) Active() *model.ConfigVersion {
+	if active := m.active(); active != nil {
+		return active
+	}
+	return m.standalone.Load()
+}
+
+// Version returns version rev, or false if it never existed or is no longer retained.
+func (m *Manager) Version(rev uint64) (*model.ConfigVersion, bool, error) {
+	v, err := m.opts.Machine.ConfigVersion(rev)
+	return v, v != nil, err
+}
+
+// History returns up to limit retained versions, newest first. A limit of 0 returns all of them.
+func (m *Manager) History(limit int) ([]*model.ConfigVersion, error) {
+	return m.opts.Machine.ConfigHistory(limit)
+}
+
+// Masked returns the main file of v with its defaults filled in and its secrets masked.
+func (m *Manager) Masked(v *model.ConfigVersion) (string, error) {
+	if running := m.Running(); running != nil && running.Rev == v.Rev {
+		return running.Masked(), nil
+	}
+	loaded, err := config.Load(v, m.opts.Load)
+	if err != nil {
+		return "", err
+	}
+	return loaded.Masked(), nil
+}
+
+// revOf returns the number of v, or 0 if v is nil.
+func revOf(v *model.ConfigVersion) uint64 {
+	if v == nil {
+		return 0
+	}
+	return v.Rev
+}
