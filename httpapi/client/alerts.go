@@ -12,7 +12,7 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// Alert is an alert as a node shows it.
+// Alert is an alert as returned by the v2 API.
 type Alert struct {
 	Labels       map[string]string `json:"labels"`
 	Annotations  map[string]string `json:"annotations"`
@@ -25,12 +25,13 @@ type Alert struct {
 	Status       AlertStatus       `json:"status"`
 }
 
-// Receiver is a receiver's name.
+// Receiver identifies a receiver by name.
 type Receiver struct {
 	Name string `json:"name"`
 }
 
-// AlertStatus says whether an alert is notified, and if not, what mutes it.
+// AlertStatus holds the state of an alert (unprocessed, active or suppressed) and the silences,
+// alerts and time intervals that suppress it.
 type AlertStatus struct {
 	State       string   `json:"state"`
 	SilencedBy  []string `json:"silencedBy"`
@@ -38,7 +39,8 @@ type AlertStatus struct {
 	MutedBy     []string `json:"mutedBy"`
 }
 
-// PostableAlert is an alert as a node takes it. Zero times are left to the node.
+// PostableAlert is an alert to post. A zero StartsAt defaults to now, and a zero EndsAt to now plus
+// the configured resolve_timeout.
 type PostableAlert struct {
 	Labels       map[string]string `json:"labels"`
 	Annotations  map[string]string `json:"annotations,omitempty"`
@@ -47,16 +49,17 @@ type PostableAlert struct {
 	GeneratorURL string            `json:"generatorURL,omitempty"`
 }
 
-// AlertQuery chooses alerts.
+// AlertQuery filters alerts. The boolean fields select the states to include, so at least one
+// should be set.
 type AlertQuery struct {
 	Active, Silenced, Inhibited, Unprocessed bool
 	// Receiver is a regular expression, anchored at both ends.
 	Receiver string
-	// Filter are matchers that must all match.
+	// Filter holds matchers, such as `severity="critical"`, that must all match.
 	Filter []string
 }
 
-// Alerts lists the alerts that the query chooses.
+// Alerts returns the alerts that match q.
 func (c *Client) Alerts(ctx context.Context, q AlertQuery) ([]Alert, error) {
 	query := url.Values{
 		"active":      {strconv.FormatBool(q.Active)},
@@ -68,19 +71,15 @@ func (c *Client) Alerts(ctx context.Context, q AlertQuery) ([]Alert, error) {
 	if q.Receiver != "" {
 		query.Set("receiver", q.Receiver)
 	}
-	var out []Alert
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "alerts"}, query: query}, &out)
-	return out, err
+	return call[[]Alert](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "alerts"}, query: query})
 }
 
-// Receivers lists the receivers of the configuration.
+// Receivers returns the names of all configured receivers.
 func (c *Client) Receivers(ctx context.Context) ([]Receiver, error) {
-	var out []Receiver
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "receivers"}}, &out)
-	return out, err
+	return call[[]Receiver](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "receivers"}})
 }
 
-// ReceiverList lists the receivers that routes lead to, with their integrations.
+// ReceiverList returns the receivers that are in use, with their integrations and routes.
 func (c *Client) ReceiverList(ctx context.Context) ([]apitypes.Receiver, error) {
 	var out struct {
 		Receivers []apitypes.Receiver `json:"receivers"`
@@ -89,7 +88,8 @@ func (c *Client) ReceiverList(ctx context.Context) ([]apitypes.Receiver, error) 
 	return out.Receivers, err
 }
 
-// TestReceiver sends a test message, and returns what each service answered.
+// TestReceiver sends a test notification to a receiver and returns the result for each integration.
+// A failed integration is not an error.
 func (c *Client) TestReceiver(ctx context.Context, name string, test apitypes.TestReceiverRequest) ([]apitypes.TestResult, error) {
 	var out struct {
 		Results []apitypes.TestResult `json:"results"`
@@ -98,57 +98,52 @@ func (c *Client) TestReceiver(ctx context.Context, name string, test apitypes.Te
 	return out.Results, err
 }
 
-// Report counts what happened since a time.
+// Report summarizes the time from since to until. A zero until means now.
 func (c *Client) Report(ctx context.Context, since, until time.Time) (apitypes.Report, error) {
 	query := url.Values{"since": {since.UTC().Format(time.RFC3339)}}
 	if !until.IsZero() {
 		query.Set("until", until.UTC().Format(time.RFC3339))
 	}
-	var out apitypes.Report
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query}, &out)
-	return out, err
+	return call[apitypes.Report](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "report"}, query: query})
 }
 
-// PostAlerts gives alerts to the node.
+// PostAlerts creates or updates alerts.
 func (c *Client) PostAlerts(ctx context.Context, alerts ...PostableAlert) error {
 	return c.do(ctx, request{method: http.MethodPost, path: []string{rootV2, "alerts"}, body: alerts}, nil)
 }
 
-// AlertGroup is a group with those of its alerts that were asked for.
+// AlertGroup is an alert group with the alerts that match a query.
 type AlertGroup struct {
 	Labels   map[string]string `json:"labels"`
 	Receiver Receiver          `json:"receiver"`
 	Alerts   []Alert           `json:"alerts"`
 }
 
-// Groups lists the groups with the alerts that all of filter match. Only here an
-// alert's status has the time intervals that mute it: they belong to routes. The
-// receiver is a regular expression, anchored at both ends; empty for all.
+// Groups returns the alert groups, with the alerts that match all matchers in filter. receiver is
+// an anchored regular expression, or empty for all receivers. Only this method sets
+// AlertStatus.MutedBy, because time intervals belong to routes.
 func (c *Client) Groups(ctx context.Context, receiver string, filter []string) ([]AlertGroup, error) {
 	query := url.Values{"filter": filter}
 	if receiver != "" {
 		query.Set("receiver", receiver)
 	}
-	var out []AlertGroup
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "alerts", "groups"}, query: query}, &out)
-	return out, err
+	return call[[]AlertGroup](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "alerts", "groups"}, query: query})
 }
 
-// Why explains why somebody was notified of the alerts that all of filter match, or why no one was.
+// Why explains why the alerts that match all matchers in filter were or were not notified.
 func (c *Client) Why(ctx context.Context, filter []string) (timeline.Answer, error) {
-	var out timeline.Answer
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "why"}, query: url.Values{"filter": filter}}, &out)
-	return out, err
+	return call[timeline.Answer](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "why"}, query: url.Values{"filter": filter}})
 }
 
-// DeliveryQuery chooses rows; empty fields choose all.
+// DeliveryQuery filters the delivery history. Empty fields match everything. Before continues a
+// listing below that sequence number. Limit is required, and ranges from 1 to [apitypes.MaxLimit].
 type DeliveryQuery struct {
 	Receiver, Group, Integration, Outcome string
 	Before                                uint64
 	Limit                                 int
 }
 
-// Deliveries are rows of the delivery history, newest first.
+// Deliveries returns the entries of the delivery history that match q, newest first.
 func (c *Client) Deliveries(ctx context.Context, q DeliveryQuery) ([]apitypes.Delivery, error) {
 	query := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 	for name, value := range map[string]string{
@@ -168,7 +163,7 @@ func (c *Client) Deliveries(ctx context.Context, q DeliveryQuery) ([]apitypes.De
 	return out.Deliveries, err
 }
 
-// Silence is a silence as a node shows and takes it.
+// Silence is a silence in the format of the v2 API. The node sets Status and UpdatedAt.
 type Silence struct {
 	ID          string            `json:"id,omitempty"`
 	Status      *SilenceStatus    `json:"status,omitempty"`
@@ -181,13 +176,13 @@ type Silence struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// SilenceStatus is pending, active or expired.
+// SilenceStatus holds the state of a silence: pending, active or expired.
 type SilenceStatus struct {
 	State string `json:"state"`
 }
 
-// Matcher is one matcher of a silence. IsEqual is a pointer because older
-// files do not have it, and then it means true.
+// Matcher is a label matcher of a silence. A nil IsEqual means true, as in exports from older
+// versions of Alertmanager.
 type Matcher struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`
@@ -195,30 +190,25 @@ type Matcher struct {
 	IsEqual *bool  `json:"isEqual,omitempty"`
 }
 
-// Silences lists the silences that have all the given matchers.
+// Silences returns the silences that contain all matchers in filter, including expired ones. The
+// result reflects the node's local state, which may be stale.
 func (c *Client) Silences(ctx context.Context, filter []string) ([]Silence, error) {
-	var out []Silence
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "silences"}, query: url.Values{"filter": filter}}, &out)
-	return out, err
+	return call[[]Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silences"}, query: url.Values{"filter": filter}})
 }
 
-// CurrentSilences is Silences after the node has caught up with the leader. Without a
-// quorum the error satisfies IsUnavailable.
+// CurrentSilences returns all silences after the node has caught up with the leader. Without a
+// quorum, the error satisfies [IsUnavailable].
 func (c *Client) CurrentSilences(ctx context.Context) ([]Silence, error) {
-	var out []Silence
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "silences"}, consistent: true}, &out)
-	return out, err
+	return call[[]Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silences"}, consistent: true})
 }
 
-// Silence is the silence of that ID.
+// Silence returns the silence with the given ID.
 func (c *Client) Silence(ctx context.Context, id string) (Silence, error) {
-	var out Silence
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootV2, "silence", url.PathEscape(id)}}, &out)
-	return out, err
+	return call[Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silence", url.PathEscape(id)}})
 }
 
-// PutSilence makes or changes a silence and returns its ID, which may be a new
-// one where the change could not be made in place.
+// PutSilence creates a silence, or updates it if s.ID is set, and returns its ID. An update that
+// cannot be made in place returns a new ID.
 func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
 	s.Status, s.UpdatedAt = nil, time.Time{}
 	var out struct {
@@ -228,7 +218,7 @@ func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
 	return out.SilenceID, err
 }
 
-// ExpireSilence ends a silence now.
+// ExpireSilence expires the silence with the given ID.
 func (c *Client) ExpireSilence(ctx context.Context, id string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootV2, "silence", url.PathEscape(id)}}, nil)
 }
@@ -237,26 +227,24 @@ type acks struct {
 	Acks []apitypes.Ack `json:"acks"`
 }
 
-// Acks lists who works on which alerts, the newest first.
+// Acks returns the acknowledgements, newest first.
 func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) {
 	var out acks
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}}, &out)
 	return out.Acks, err
 }
 
-// AddAck acknowledges alerts.
+// AddAck acknowledges the firing alerts that n selects.
 func (c *Client) AddAck(ctx context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
-	var out apitypes.Ack
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: n}, &out)
-	return out, err
+	return call[apitypes.Ack](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: n})
 }
 
-// EndAck ends an acknowledgement.
+// EndAck ends the acknowledgement with the given ID.
 func (c *Client) EndAck(ctx context.Context, id string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "acks", url.PathEscape(id)}}, nil)
 }
 
-// Notes lists the newest notes, at most admin.MaxLimit.
+// Notes returns up to [apitypes.MaxLimit] notes, newest first.
 func (c *Client) Notes(ctx context.Context) ([]apitypes.Note, error) {
 	var out apitypes.NoteList
 	query := url.Values{"limit": {strconv.Itoa(apitypes.MaxLimit)}}
@@ -264,33 +252,27 @@ func (c *Client) Notes(ctx context.Context) ([]apitypes.Note, error) {
 	return out.Notes, err
 }
 
-// AddNote writes a note.
+// AddNote adds a note to the groups that n selects.
 func (c *Client) AddNote(ctx context.Context, n apitypes.CreateNoteRequest) (apitypes.Note, error) {
-	var out apitypes.Note
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: n}, &out)
-	return out, err
+	return call[apitypes.Note](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "notes"}, body: n})
 }
 
-// RemoveNote removes a note.
+// RemoveNote removes the note with the given ID.
 func (c *Client) RemoveNote(ctx context.Context, id string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "notes", url.PathEscape(id)}}, nil)
 }
 
-// Heartbeats lists the heartbeats and the pings.
+// Heartbeats returns the state of all heartbeats and pings.
 func (c *Client) Heartbeats(ctx context.Context) (model.Heartbeats, error) {
-	var out model.Heartbeats
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "heartbeats"}}, &out)
-	return out, err
+	return call[model.Heartbeats](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "heartbeats"}})
 }
 
-// Beat calls a heartbeat.
+// Beat sends the named heartbeat.
 func (c *Client) Beat(ctx context.Context, name string) error {
 	return c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name)}}, nil)
 }
 
-// ForgetHeartbeat forgets sources of a heartbeat, and returns them.
+// ForgetHeartbeat stops monitoring the selected sources of a heartbeat, and returns them.
 func (c *Client) ForgetHeartbeat(ctx context.Context, name string, f apitypes.ForgetHeartbeatRequest) ([]model.Heartbeat, error) {
-	var out []model.Heartbeat
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name), "forget"}, body: f}, &out)
-	return out, err
+	return call[[]model.Heartbeat](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "heartbeats", url.PathEscape(name), "forget"}, body: f})
 }

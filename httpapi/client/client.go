@@ -1,8 +1,3 @@
-// Package client speaks to a node's HTTP API for the client commands.
-//
-// It owns the connection, the shapes of what the commands read and write, and
-// the sentence that an error ends in: what went wrong and what to do next. It
-// must not know how a command prints what it got.
 package client
 
 import (
@@ -21,35 +16,37 @@ import (
 	"time"
 )
 
-// Client speaks to a node: to the first of its addresses that answers. It is safe
-// for use by several goroutines.
+// Client calls the API of a Tocsin cluster. It is safe for concurrent use.
 type Client struct{ failover failover }
 
-// failover chooses the node that gets a call.
+// failover selects the node for each request.
 type failover struct {
 	nodes []*node
-	// at is the index of the one that answered last.
+	// index is the position in nodes of the node that responded last.
 	at atomic.Int32
 }
 
-// Options of a Client.
+// Options configures a [Client].
 type Options struct {
-	// Transport is http.DefaultTransport if nil. A unix socket has its own.
+	// Transport defaults to http.DefaultTransport. It is not used for Unix sockets.
 	Transport http.RoundTripper
-	// Token is the secret of an API token; empty: none.
+	// Token is the secret of an API token. If it is empty, requests are anonymous.
 	Token string
 }
 
-// The two API roots.
+// Base paths of Alertmanager's API and of Tocsin's own.
 const (
 	rootV2    = "api/v2"
 	rootAdmin = "api/tocsin/v1"
 )
 
-// maxAnswer bounds what is read of one answer.
+// maxResponseBytes limits how much of a JSON response is read.
 const maxAnswer = 256 << 20
 
-// New makes a client of the nodes at address, one or several with commas between them.
+// New returns a client for one or more comma-separated addresses.
+//
+// An address is host:port, an http or https URL, or unix:///PATH for the admin socket. A URL may
+// include a route prefix, and user:password@ for basic authentication.
 func New(address string, o Options) (*Client, error) {
 	c := &Client{}
 	for one := range strings.SplitSeq(address, ",") {
@@ -62,21 +59,28 @@ func New(address string, o Options) (*Client, error) {
 	return c, nil
 }
 
-// request is one call.
+// request describes one API call.
 type request struct {
 	method string
 	path   []string
 	query  url.Values
-	body   any // nil: no body
-	// stream is a body that is sent as it is, instead of body.
+	body   any // encoded as JSON unless nil
+	// stream is a raw body, used instead of body.
 	stream io.Reader
-	// one: the call is about the node that is asked, not about its cluster.
+	// singleNode is set if the call acts on the node itself, so failover would be wrong.
 	one bool
-	// consistent makes the node catch up with the leader before it answers a GET.
+	// consistent makes the node catch up with the leader before it serves a GET.
 	consistent bool
 }
 
-// do makes the call and decodes the answer into out, unless out is nil.
+// call sends r and decodes the response as a T.
+func call[T any](ctx context.Context, c *Client, r request) (T, error) {
+	var out T
+	err := c.do(ctx, r, &out)
+	return out, err
+}
+
+// do sends r and decodes the response into out, unless out is nil.
 func (c *Client) do(ctx context.Context, r request, out any) error {
 	resp, err := c.failover.send(ctx, r)
 	if err != nil {
@@ -94,25 +98,25 @@ func (c *Client) do(ctx context.Context, r request, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return fmt.Errorf("read the answer of %s: %w: is it a Tocsin node?", c.Address(), err)
+		return fmt.Errorf("decode response from %s: %w\nHint: check that the address is a Tocsin node", c.Address(), err)
 	}
 	return nil
 }
 
-// Address is the address of the node that answered last, without a password.
+// Address returns the address of the node that responded last, with any password redacted.
 func (c *Client) Address() string { return c.failover.current().shown }
 
-// patience is how long a node may take to say that it is there, if there are others to ask.
+// pingTimeout limits how long failover waits for one node before it tries the next.
 const patience = time.Second
 
-// ErrOneNode says that a call needs to know which node is meant.
-var ErrOneNode = errors.New("this is about one node, and several are named: name that one alone with --address")
+// ErrSingleAddress is returned by calls that act on one node if the client has several addresses.
+var ErrOneNode = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address")
 
 func (f *failover) current() *node { return f.nodes[f.at.Load()] }
 
-// send makes the call at the node that answered last, or at the next one that answers.
-// Only what reads is asked of a second node when the first breaks off: nobody knows
-// what became of a write, and its repetition could be a second silence.
+// send sends r to the current node, or to the next one that responds. Only reads are retried on
+// another node: the outcome of an interrupted write is unknown, and repeating it could create a
+// second silence.
 func (f *failover) send(ctx context.Context, r request) (*http.Response, error) {
 	if len(f.nodes) == 1 {
 		return f.nodes[0].send(ctx, r)
@@ -133,8 +137,8 @@ func (f *failover) send(ctx context.Context, r request) (*http.Response, error) 
 	return nil, f.silent(nil)
 }
 
-// choose makes the next node that answers the current one, beginning with the one that
-// is. For a write it prefers a node that has a quorum: another one would refuse it.
+// selectNode makes the first responding node current, starting with the current one. For a write,
+// it prefers a node that has a quorum.
 func (f *failover) choose(ctx context.Context, write bool) error {
 	first, found := int(f.at.Load()), -1
 	var why []error
@@ -159,7 +163,7 @@ func (f *failover) choose(ctx context.Context, write bool) error {
 	return nil
 }
 
-// ping asks whether the node answers, and whether it has a quorum.
+// ping reports whether the node has a quorum. It fails if the node does not respond.
 func (n *node) ping(ctx context.Context) (quorum bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -171,11 +175,11 @@ func (n *node) ping(ctx context.Context) (quorum bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("%s (%w)", n.shown, reasonOf(err))
 	}
-	_ = resp.Body.Close() // the status says it all
+	_ = resp.Body.Close()
 	return resp.StatusCode == http.StatusOK, nil
 }
 
-// silent is the error of a call that no node answered.
+// noNodeError returns the error for a request that no node responded to.
 func (f *failover) silent(why []error) error {
 	var tried []string
 	for _, err := range why {
@@ -183,30 +187,26 @@ func (f *failover) silent(why []error) error {
 	}
 	if len(tried) == 0 {
 		for _, n := range f.nodes {
-			tried = append(tried, n.shown+" (broke off)")
+			tried = append(tried, n.shown+" (connection lost)")
 		}
 	}
-	return fmt.Errorf("no node answers, tried %s: start one of them, or name another one with --address or TOCSIN_ADDRESS", strings.Join(tried, ", "))
+	return fmt.Errorf("no node responded; tried %s\nHint: start one of them, or select another node with --address or TOCSIN_ADDRESS", strings.Join(tried, ", "))
 }
 
-// node is one address.
+// node is the endpoint at one address.
 type node struct {
 	base  *url.URL
 	http  *http.Client
 	token string
-	// shown is the address in errors.
+	// displayAddress is the address with any password redacted.
 	shown string
 }
 
-// ErrAddress says that an address is not one of a node.
+// ErrInvalidAddress is wrapped by the errors of [New] and [ParseAddress].
 var ErrAddress = errors.New("not an address such as http://127.0.0.1:9093")
 
-// socketScheme is that of addresses of unix sockets.
 const socketScheme = "unix://"
 
-// newNode reads an address: http or https, with a path where the node has a route
-// prefix, with user:password@ for basic authentication. A bare host:port means http,
-// unix:///path the admin socket.
 func newNode(address string, o Options) (*node, error) {
 	if path, ok := strings.CutPrefix(address, socketScheme); ok && path != "" {
 		return newSocket(address, path, o), nil
@@ -229,7 +229,8 @@ func newSocket(address, path string, o Options) *node {
 	}
 }
 
-// sameHost keeps a token from being sent to where a node leads to.
+// followSameHost follows redirects only within the same host and scheme, so that the token cannot
+// leak.
 func sameHost(r *http.Request, before []*http.Request) error {
 	if r.URL.Host != before[0].URL.Host || r.URL.Scheme != before[0].URL.Scheme || len(before) > 5 {
 		return http.ErrUseLastResponse
@@ -237,7 +238,7 @@ func sameHost(r *http.Request, before []*http.Request) error {
 	return nil
 }
 
-// send makes the call. The caller closes the answer's body.
+// send sends r. The caller must close the response body.
 func (n *node) send(ctx context.Context, r request) (*http.Response, error) {
 	req, err := n.build(ctx, r)
 	if err != nil {
@@ -268,7 +269,7 @@ func (n *node) build(ctx context.Context, r request) (*http.Request, error) {
 	}
 	req, err := http.NewRequestWithContext(ctx, r.method, u.String(), body)
 	if err != nil {
-		return nil, fmt.Errorf("make request: %w", err)
+		return nil, fmt.Errorf("create request: %w", err)
 	}
 	req.Header.Set("Accept", "application/json")
 	if body != nil {
@@ -278,8 +279,8 @@ func (n *node) build(ctx context.Context, r request) (*http.Request, error) {
 	return req, nil
 }
 
-// authorize sends the token: in a header of its own where the other one is taken
-// by the user of the address.
+// authorize adds the API token. If the address has basic authentication, which occupies the
+// Authorization header, the token goes in X-Tocsin-Token.
 func (n *node) authorize(req *http.Request) {
 	switch {
 	case n.token == "":
@@ -290,7 +291,7 @@ func (n *node) authorize(req *http.Request) {
 	}
 }
 
-// ParseAddress reads the address of an HTTP API; the default scheme is http. Its error wraps ErrAddress.
+// ParseAddress parses an http or https URL. The scheme defaults to http.
 func ParseAddress(address string) (*url.URL, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address

@@ -39,52 +39,48 @@ func (c *Client) SetPeerAddress(ctx context.Context, node, address string, force
 	return c.changePeer(ctx, request{method: http.MethodPut, path: raftPath("peers", url.PathEscape(node), "address"), body: body}, force)
 }
 
-func (c *Client) changePeer(ctx context.Context, r request, force bool) (out apitypes.ChangeResult, err error) {
+func (c *Client) changePeer(ctx context.Context, r request, force bool) (apitypes.ChangeResult, error) {
 	if force {
 		r.query = url.Values{"force": {"true"}}
 	}
-	err = c.do(ctx, r, &out)
-	return out, err
+	return call[apitypes.ChangeResult](ctx, c, r)
 }
 
-// TransferLeadership makes another node lead; with an empty id Raft chooses.
-func (c *Client) TransferLeadership(ctx context.Context, id string) (out apitypes.ChangeResult, err error) {
+// TransferLeadership transfers leadership to the node with the given ID or name. If id is empty,
+// Raft chooses the node.
+func (c *Client) TransferLeadership(ctx context.Context, id string) (apitypes.ChangeResult, error) {
 	body := map[string]string{"id": id}
-	err = c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "transfer-leadership"}, body: body}, &out)
-	return out, err
+	return call[apitypes.ChangeResult](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "transfer-leadership"}, body: body})
 }
 
-// Leave takes the node that is asked out of its cluster, and stops it.
-func (c *Client) Leave(ctx context.Context, force bool) (out apitypes.ChangeResult, err error) {
+// Leave removes the node from its cluster and stops it. Unless force is set, it fails if the
+// remaining nodes would have no quorum. The client must have a single address.
+func (c *Client) Leave(ctx context.Context, force bool) (apitypes.ChangeResult, error) {
 	r := request{method: http.MethodPost, path: []string{rootAdmin, "raft", "leave"}, one: true}
 	if force {
 		r.query = url.Values{"force": {"true"}}
 	}
-	err = c.do(ctx, r, &out)
-	return out, err
+	return call[apitypes.ChangeResult](ctx, c, r)
 }
 
 var autopilotPath = []string{rootAdmin, "raft", "autopilot"}
 
-// Autopilot is how the cluster looks after its members.
-func (c *Client) Autopilot(ctx context.Context) (out model.Autopilot, err error) {
-	err = c.do(ctx, request{method: http.MethodGet, path: autopilotPath}, &out)
-	return out, err
+// Autopilot returns the settings for removing dead nodes, from the node's local state.
+func (c *Client) Autopilot(ctx context.Context) (model.Autopilot, error) {
+	return call[model.Autopilot](ctx, c, request{method: http.MethodGet, path: autopilotPath})
 }
 
-// CurrentAutopilot is Autopilot after the node has caught up with the leader.
-func (c *Client) CurrentAutopilot(ctx context.Context) (out model.Autopilot, err error) {
-	err = c.do(ctx, request{method: http.MethodGet, path: autopilotPath, consistent: true}, &out)
-	return out, err
+// CurrentAutopilot is like [Client.Autopilot], but the node first catches up with the leader.
+func (c *Client) CurrentAutopilot(ctx context.Context) (model.Autopilot, error) {
+	return call[model.Autopilot](ctx, c, request{method: http.MethodGet, path: autopilotPath, consistent: true})
 }
 
-// SetAutopilot changes that.
-func (c *Client) SetAutopilot(ctx context.Context, a model.Autopilot) (out model.Autopilot, err error) {
-	err = c.do(ctx, request{method: http.MethodPut, path: autopilotPath, body: a}, &out)
-	return out, err
+// SetAutopilot replaces the autopilot settings.
+func (c *Client) SetAutopilot(ctx context.Context, a model.Autopilot) (model.Autopilot, error) {
+	return call[model.Autopilot](ctx, c, request{method: http.MethodPut, path: autopilotPath, body: a})
 }
 
-// JoinTokens are a cluster's join tokens.
+// JoinTokens holds a cluster's join policy and join tokens.
 type JoinTokens struct {
 	model.JoinPolicy
 	Tokens []model.JoinToken `json:"tokens"`
@@ -92,25 +88,22 @@ type JoinTokens struct {
 
 func raftPath(more ...string) []string { return append([]string{rootAdmin, "raft"}, more...) }
 
-// JoinTokens are the cluster's.
+// JoinTokens returns the join policy and the join tokens, without their secrets.
 func (c *Client) JoinTokens(ctx context.Context) (JoinTokens, error) {
-	var out JoinTokens
-	return out, c.do(ctx, request{method: http.MethodGet, path: raftPath("tokens")}, &out)
+	return call[JoinTokens](ctx, c, request{method: http.MethodGet, path: raftPath("tokens")})
 }
 
-// CreateJoinToken makes one.
+// CreateJoinToken creates a join token. Only this response contains its secret.
 func (c *Client) CreateJoinToken(ctx context.Context, n apitypes.CreateJoinTokenRequest) (model.JoinToken, error) {
-	var out model.JoinToken
-	return out, c.do(ctx, request{method: http.MethodPost, path: raftPath("tokens"), body: n}, &out)
+	return call[model.JoinToken](ctx, c, request{method: http.MethodPost, path: raftPath("tokens"), body: n})
 }
 
-// RevokeJoinToken drops one.
+// RevokeJoinToken revokes a join token and returns the remaining ones.
 func (c *Client) RevokeJoinToken(ctx context.Context, id string) (JoinTokens, error) {
-	var out JoinTokens
-	return out, c.do(ctx, request{method: http.MethodDelete, path: raftPath("tokens", url.PathEscape(id))}, &out)
+	return call[JoinTokens](ctx, c, request{method: http.MethodDelete, path: raftPath("tokens", url.PathEscape(id))})
 }
 
-// Require says what nodes need to join, and reports whether that was a change.
+// Require sets what a node needs in order to join, and reports whether the setting changed.
 func (c *Client) Require(ctx context.Context, what model.Requirement) (changed bool, err error) {
 	var out struct {
 		Changed bool `json:"changed"`
@@ -119,7 +112,8 @@ func (c *Client) Require(ctx context.Context, what model.Requirement) (changed b
 	return out.Changed, err
 }
 
-// Admit lets one node join at an address, and says what it did.
+// Admit allows one node to join from address within the next hour. Given a member's ID or name
+// instead, it marks that member as trusted. It returns a description of the outcome.
 func (c *Client) Admit(ctx context.Context, address string) (did string, err error) {
 	var out struct {
 		Message string `json:"message"`
@@ -128,50 +122,46 @@ func (c *Client) Admit(ctx context.Context, address string) (did string, err err
 	return out.Message, err
 }
 
-// Join asks the node to join a cluster. Repeat the call while the result is pending.
+// Join makes the node join a cluster. Repeat the call while the result is pending. The client must
+// have a single address.
 func (c *Client) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
-	var out model.JoinResult
-	return out, c.do(ctx, request{method: http.MethodPost, path: raftPath("join"), body: r, one: true}, &out)
+	return call[model.JoinResult](ctx, c, request{method: http.MethodPost, path: raftPath("join"), body: r, one: true})
 }
 
-// Security is how the nodes know each other.
+// Security returns the state of the cluster's certificates and keys.
 func (c *Client) Security(ctx context.Context) (model.Security, error) {
-	var out model.Security
-	return out, c.do(ctx, request{method: http.MethodGet, path: raftPath("security")}, &out)
+	return call[model.Security](ctx, c, request{method: http.MethodGet, path: raftPath("security")})
 }
 
-// RotateKeys begins to replace keys: gossip, ca or certs.
+// RotateKeys starts a key rotation. Poll [Client.Security] to see when it has finished.
 func (c *Client) RotateKeys(ctx context.Context, kind model.KeyKind) (model.Security, error) {
-	var out model.Security
-	return out, c.do(ctx, request{method: http.MethodPost, path: raftPath("keys", "rotate"), body: map[string]any{"kind": kind}}, &out)
+	return call[model.Security](ctx, c, request{method: http.MethodPost, path: raftPath("keys", "rotate"), body: map[string]any{"kind": kind}})
 }
 
-// Status is how the node and its cluster are.
+// Status returns the status of the node and its cluster.
 func (c *Client) Status(ctx context.Context) (model.Status, error) {
-	var out model.Status
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "status"}}, &out)
-	return out, err
+	return call[model.Status](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "status"}})
 }
 
 type peers struct {
 	Peers []model.Peer `json:"peers"`
 }
 
-// Peers are the nodes of the cluster.
+// Peers returns the nodes of the cluster, as the responding node sees them.
 func (c *Client) Peers(ctx context.Context) ([]model.Peer, error) {
 	var out peers
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "raft", "peers"}}, &out)
 	return out.Peers, err
 }
 
-// AddPeer makes a node a member.
+// AddPeer adds a node to the cluster and returns all nodes.
 func (c *Client) AddPeer(ctx context.Context, p apitypes.AddPeerRequest) ([]model.Peer, error) {
 	var out peers
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "raft", "peers"}, body: p}, &out)
 	return out.Peers, err
 }
 
-// Doctor is the facts of all nodes of the cluster, as this one gathers them.
+// Doctor returns diagnostic facts from every node of the cluster.
 func (c *Client) Doctor(ctx context.Context) ([]doctor.Response, error) {
 	var out struct {
 		Nodes []doctor.Response `json:"nodes"`
@@ -180,8 +170,8 @@ func (c *Client) Doctor(ctx context.Context) ([]doctor.Response, error) {
 	return out.Nodes, err
 }
 
-// Snapshot streams a backup of the node's state to w; stale: also one that may
-// be behind. What is written is whole only if it can be read back.
+// Snapshot streams a backup to w. If stale is set, the node uses its local state and needs no
+// quorum. The stream can end early without an error, so verify the backup by reading it.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 	r := request{method: http.MethodGet, path: []string{rootAdmin, "snapshot"}}
 	if stale {
@@ -193,7 +183,7 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
-		body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // the status says enough
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // on a read error, the status code suffices
 		return refusal(resp, body)
 	}
 	if _, err := io.Copy(w, resp.Body); err != nil {
@@ -211,63 +201,54 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, o admin.RestoreO
 		}
 	}
 	r := request{method: http.MethodPost, path: []string{rootAdmin, "snapshot", "restore"}, query: query, stream: io.NopCloser(backup)}
-	var out admin.Restored
-	err := c.do(ctx, r, &out)
-	return out, err
+	return call[admin.Restored](ctx, c, r)
 }
 
 var schedulePath = []string{rootAdmin, "snapshot", "schedule"}
 
-// Schedule is how nodes back up by themselves, and how the node did.
-func (c *Client) Schedule(ctx context.Context) (out admin.Scheduled, err error) {
-	err = c.do(ctx, request{method: http.MethodGet, path: schedulePath}, &out)
-	return out, err
+// Schedule returns the backup schedule and the responding node's last scheduled backup.
+func (c *Client) Schedule(ctx context.Context) (admin.Scheduled, error) {
+	return call[admin.Scheduled](ctx, c, request{method: http.MethodGet, path: schedulePath})
 }
 
-// SetSchedule changes it for all nodes.
-func (c *Client) SetSchedule(ctx context.Context, s admin.Schedule) (out admin.Scheduled, err error) {
-	err = c.do(ctx, request{method: http.MethodPut, path: schedulePath, body: s}, &out)
-	return out, err
+// SetSchedule replaces the backup schedule of all nodes.
+func (c *Client) SetSchedule(ctx context.Context, s admin.Schedule) (admin.Scheduled, error) {
+	return call[admin.Scheduled](ctx, c, request{method: http.MethodPut, path: schedulePath, body: s})
 }
 
 type tokens struct {
 	Tokens []apitypes.Token `json:"tokens"`
 }
 
-// Tokens lists the API tokens.
+// Tokens returns the API tokens, without their secrets.
 func (c *Client) Tokens(ctx context.Context) ([]apitypes.Token, error) {
 	var out tokens
 	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "tokens"}}, &out)
 	return out.Tokens, err
 }
 
-// CreateToken makes a token.
+// CreateToken creates an API token. Only this response contains its secret.
 func (c *Client) CreateToken(ctx context.Context, n apitypes.CreateTokenRequest) (apitypes.Token, error) {
-	var out apitypes.Token
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "tokens"}, body: n}, &out)
-	return out, err
+	return call[apitypes.Token](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "tokens"}, body: n})
 }
 
-// RevokeToken ends a token.
+// RevokeToken revokes the named API token.
 func (c *Client) RevokeToken(ctx context.Context, name string) error {
 	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "tokens", url.PathEscape(name)}}, nil)
 }
 
-// Access asks what those without a token may do.
+// Access returns the access policy.
 func (c *Client) Access(ctx context.Context) (apitypes.AccessPolicy, error) {
-	var out apitypes.AccessPolicy
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "access"}}, &out)
-	return out, err
+	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "access"}})
 }
 
-// SetAccess says what those without a token may do.
+// SetAccess changes the access policy and returns the result.
 func (c *Client) SetAccess(ctx context.Context, change apitypes.SetAccessRequest) (apitypes.AccessPolicy, error) {
-	var out apitypes.AccessPolicy
-	err := c.do(ctx, request{method: http.MethodPut, path: []string{rootAdmin, "access"}, body: change}, &out)
-	return out, err
+	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodPut, path: []string{rootAdmin, "access"}, body: change})
 }
 
-// AuditQuery chooses rows; empty fields choose all.
+// AuditQuery filters the audit log. Empty fields match everything. Before continues a listing below
+// that sequence number. Limit is required, and ranges from 1 to [apitypes.MaxLimit].
 type AuditQuery struct {
 	Who, Action, Target string
 	Since, Until        time.Time
@@ -275,7 +256,7 @@ type AuditQuery struct {
 	Limit               int
 }
 
-// Audit are rows of the audit, newest first.
+// Audit returns the audit log entries that match q, newest first.
 func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]apitypes.AuditEntry, error) {
 	query := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 	for name, value := range map[string]string{"who": q.Who, "action": q.Action, "target": q.Target} {

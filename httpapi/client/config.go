@@ -11,18 +11,16 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-// Config is a version of the configuration; 0 is the active one.
+// Config returns version rev of the configuration, or the active version if rev is 0.
 func (c *Client) Config(ctx context.Context, rev uint64) (apitypes.ConfigVersion, error) {
 	path := []string{rootAdmin, "config"}
 	if rev != 0 {
 		path = append(path, strconv.FormatUint(rev, 10))
 	}
-	var out apitypes.ConfigVersion
-	err := c.do(ctx, request{method: http.MethodGet, path: path}, &out)
-	return out, err
+	return call[apitypes.ConfigVersion](ctx, c, request{method: http.MethodGet, path: path})
 }
 
-// ConfigHistory are the newest versions, newest first.
+// ConfigHistory returns up to limit versions without their files, newest first.
 func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.ConfigVersion, error) {
 	var out struct {
 		Versions []apitypes.ConfigVersion `json:"versions"`
@@ -32,32 +30,31 @@ func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.Confi
 	return out.Versions, err
 }
 
-// reloadFailed is how a node begins to say why a reload failed, as Alertmanager does.
+// reloadFailed is the prefix of a reload error, as in Alertmanager.
 const reloadFailed = "failed to reload config: "
 
-// Reload has the node read its configuration file, and returns when it runs what
-// the file says. The error is why it does not.
+// Reload makes the node reload its configuration file. It returns nil once the active configuration
+// matches the file. The client must have a single address.
 func (c *Client) Reload(ctx context.Context) error {
 	err := c.do(ctx, request{method: http.MethodPost, path: []string{"-", "reload"}, one: true}, nil)
 	var refused *Error
 	if errors.As(err, &refused) {
 		refused.Message = strings.TrimPrefix(refused.Message, reloadFailed)
 		if refused.Status == http.StatusConflict {
-			refused.Next = "" // the message has it
+			refused.Next = "" // the message already contains the fix
 		}
 	}
 	return err
 }
 
-// ApplyConfig has the cluster run a configuration.
+// ApplyConfig applies p to all nodes and returns the active version. If p is invalid, the [Error]
+// lists its problems.
 func (c *Client) ApplyConfig(ctx context.Context, p apitypes.ConfigProposal) (apitypes.ConfigVersion, error) {
-	var out apitypes.ConfigVersion
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "config"}, body: p}, &out)
-	return out, err
+	return call[apitypes.ConfigVersion](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "config"}, body: p})
 }
 
-// DiffConfig compares two versions; from 0 is the one before to, to 0 the
-// active one.
+// DiffConfig compares two versions. If to is 0, it is the active version. If from is 0, it is the
+// version before to.
 func (c *Client) DiffConfig(ctx context.Context, from, to uint64) (apitypes.ConfigDiff, error) {
 	query := url.Values{}
 	for name, rev := range map[string]uint64{"from": from, "to": to} {
@@ -65,12 +62,10 @@ func (c *Client) DiffConfig(ctx context.Context, from, to uint64) (apitypes.Conf
 			query.Set(name, strconv.FormatUint(rev, 10))
 		}
 	}
-	var out apitypes.ConfigDiff
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "config", "diff"}, query: query}, &out)
-	return out, err
+	return call[apitypes.ConfigDiff](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "config", "diff"}, query: query})
 }
 
-// Routes is the routing tree of a version; 0 is the active one.
+// Routes returns the routing tree of version rev, or of the active version if rev is 0.
 func (c *Client) Routes(ctx context.Context, rev uint64) (apitypes.Route, error) {
 	var out struct {
 		Route apitypes.Route `json:"route"`
@@ -79,14 +74,12 @@ func (c *Client) Routes(ctx context.Context, rev uint64) (apitypes.Route, error)
 	return out.Route, err
 }
 
-// TestRoutes says where an alert with these labels, each name=value, goes by a
-// version; 0 is the active one.
+// TestRoutes returns the routes that match labels, given as name=value, in version rev, or in the
+// active version if rev is 0.
 func (c *Client) TestRoutes(ctx context.Context, rev uint64, labels []string) (apitypes.RouteTestResult, error) {
 	query := revQuery(rev)
 	query["label"] = labels
-	var out apitypes.RouteTestResult
-	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "config", "routes", "test"}, query: query}, &out)
-	return out, err
+	return call[apitypes.RouteTestResult](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "config", "routes", "test"}, query: query})
 }
 
 func revQuery(rev uint64) url.Values {
@@ -97,9 +90,7 @@ func revQuery(rev uint64) url.Values {
 	return query
 }
 
-// PlanConfig says what a proposal would change, and changes nothing.
+// PlanConfig returns the effect that applying p would have. It changes nothing.
 func (c *Client) PlanConfig(ctx context.Context, p apitypes.ConfigProposal) (apitypes.ConfigPlan, error) {
-	var out apitypes.ConfigPlan
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootAdmin, "config", "plan"}, body: p}, &out)
-	return out, err
+	return call[apitypes.ConfigPlan](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "config", "plan"}, body: p})
 }

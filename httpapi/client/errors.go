@@ -14,43 +14,43 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Error is a node's refusal.
+// Error is an error response from a node.
 type Error struct {
 	// Status is the HTTP status code.
 	Status int
-	// Message is what the node said.
+	// Message is the node's error message.
 	Message string
-	// Next is what to do about it; may be empty.
+	// Hint is the most likely fix. It may be empty.
 	Next string
-	// Problems are what is wrong with a configuration.
+	// Problems lists the errors in a rejected configuration.
 	Problems model.ConfigProblems
 }
 
-// Error is the message and the next step, on one line.
+// Error returns the message, followed by the hint on its own line.
 func (e *Error) Error() string {
 	if e.Next == "" {
 		return e.Message
 	}
-	return e.Message + ": " + e.Next
+	return e.Message + "\nHint: " + e.Next
 }
 
-// IsNotFound reports whether err is a node's word that something is not there.
+// IsNotFound reports whether err is a 404 response.
 func IsNotFound(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
-// noQuorum is how both APIs begin to say that there is no quorum. A node that is busy
-// or stopping answers with the same status, and other words.
+// noQuorumPrefix distinguishes a missing quorum from other 503 responses, such as those of a busy
+// or stopping node.
 const noQuorum = "no quorum"
 
-// IsNoQuorum reports whether the node answered that the cluster takes no writes now.
+// IsNoQuorum reports whether the request failed because the cluster has no quorum.
 func IsNoQuorum(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Status == http.StatusServiceUnavailable && strings.HasPrefix(e.Message, noQuorum)
 }
 
-// reasonOf is err without the method and the address, which may hold a password.
+// transportCause strips the method and URL from err, because the URL may contain a password.
 func reasonOf(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {
@@ -62,36 +62,36 @@ func reasonOf(err error) error {
 	return err
 }
 
-var errLate = errors.New("no answer in time")
+var errLate = errors.New("timed out")
 
-// unreachable explains a call that got no answer.
+// transportError returns the error for a request that got no response.
 func (n *node) unreachable(r request, err error) error {
 	var dial *net.OpError
 	unsent := errors.As(err, &dial) && dial.Op == "dial"
 	err = reasonOf(err)
 	switch {
 	case r.method != http.MethodGet && !unsent:
-		return fmt.Errorf("%s took the request and did not answer it: %w: it may have taken effect, so check before you repeat it", n.shown, err)
+		return fmt.Errorf("no response from %s: %w\nHint: the request may have taken effect, so check before you repeat it", n.shown, err)
 	case errors.Is(err, errLate):
-		return fmt.Errorf("no answer from %s in time: give more with --timeout, or ask another node with --address", n.shown)
+		return fmt.Errorf("no response from %s in time\nHint: increase --timeout, or select another node with --address", n.shown)
 	}
-	return fmt.Errorf("cannot reach %s: %w: check that the node runs, or name another one with --address or TOCSIN_ADDRESS", n.shown, err)
+	return fmt.Errorf("cannot reach %s: %w\nHint: check that the node is running, or select another node with --address or TOCSIN_ADDRESS", n.shown, err)
 }
 
-// refusal reads the error shapes that the APIs use: a JSON string, an object
-// with a message, or plain text.
+// responseError converts an error response to an *Error.
 func refusal(resp *http.Response, body []byte) error {
 	e := refusalText(body)
 	e.Status = resp.StatusCode
-	e.Message = cmp.Or(e.Message, "the node answered "+resp.Status)
+	e.Message = cmp.Or(e.Message, "the node responded with "+resp.Status)
 	e.Next = cmp.Or(e.Next, nextStep(resp))
 	return e
 }
 
-// maxText bounds what is shown of a plain text. A reload lists all that is wrong with
-// a file.
+// maxErrorTextBytes limits a plain-text error. It is generous because a failed reload lists every
+// problem in the file.
 const maxText = 16 << 10
 
+// parseErrorBody parses the error formats of both APIs: a JSON string, a JSON object or plain text.
 func refusalText(body []byte) *Error {
 	var text string
 	if json.Unmarshal(body, &text) == nil {
@@ -113,7 +113,7 @@ func refusalText(body []byte) *Error {
 func nextStep(resp *http.Response) string {
 	switch resp.StatusCode {
 	case http.StatusUnauthorized:
-		return "give a token with --token-file or TOCSIN_TOKEN_FILE, or the user with --address=http://USER:PASSWORD@HOST:PORT"
+		return "pass a token with --token-file or TOCSIN_TOKEN_FILE, or a user with --address=http://USER:PASSWORD@HOST:PORT"
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		if resp.Request != nil && strings.Contains(resp.Request.URL.Path, rootAdmin) && resp.Header.Get("Content-Type") != "application/json" {
 			return "check that --address is a Tocsin node, with its route prefix if it has one"
@@ -121,7 +121,7 @@ func nextStep(resp *http.Response) string {
 	case http.StatusTooManyRequests:
 		return "try again later"
 	case http.StatusServiceUnavailable:
-		return "see what is missing with `tocsin status`, then try again"
+		return "check `tocsin status`, then try again"
 	}
 	return ""
 }

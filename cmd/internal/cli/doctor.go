@@ -102,7 +102,7 @@ func (r *remote) queryDoctor(cmd *cobra.Command, addresses []string) (doctorResp
 			return out, err
 		case err != nil:
 			out.checks = append(out.checks, doctor.Check{
-				Name: doctor.CheckNode, Node: address, Result: doctor.Fail, Finding: err.Error(), Fix: fixForRequestError(err),
+				Name: doctor.CheckNode, Node: address, Result: doctor.Fail, Finding: withoutHint(err), Fix: fixForRequestError(err),
 			})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -56,4 +57,10 @@ func reportError(cmd *cobra.Command, err error, w io.Writer) int {
 		return exitUsage
 	}
 	return exitFailed
+}
+
+// withoutHint returns the message of err without its "Hint:" lines, for use within a line of text.
+func withoutHint(err error) string {
+	message, _, _ := strings.Cut(err.Error(), "\nHint: ")
+	return message
 }

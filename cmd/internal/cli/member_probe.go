@@ -79,7 +79,7 @@ func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (a
 			a.detail = fmt.Sprintf("at %s is running without a quorum", m.API)
 			return a, true
 		case errors.As(err, &apiErr):
-			a.detail = fmt.Sprintf("at %s is running but did not report whether it has a quorum (%v)", m.API, err)
+			a.detail = fmt.Sprintf("at %s is running but did not report whether it has a quorum (%s)", m.API, withoutHint(err))
 			return a, true
 		}
 	}

@@ -229,7 +229,7 @@ func (t *topModel) addSilence(set map[string]string, duration time.Duration, rea
 		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 		defer cancel()
 		if _, err := t.client.PutSilence(ctx, s); err != nil {
-			return noticeMsg{"Not silenced: " + err.Error()}
+			return noticeMsg{"Not silenced: " + withoutHint(err)}
 		}
 		return noticeMsg{"Silenced " + formatLabelArgs(set) + " until " + s.EndsAt.Format("15:04") + " UTC"}
 	}
@@ -294,7 +294,7 @@ func (t *topModel) acknowledge() tea.Cmd {
 		defer cancel()
 		a, err := t.client.AddAck(ctx, n)
 		if err != nil {
-			return noticeMsg{"Not acknowledged: " + err.Error()}
+			return noticeMsg{"Not acknowledged: " + withoutHint(err)}
 		}
 		return noticeMsg{fmt.Sprintf("%s is on it: %s not repeated until %s UTC at the latest", a.By, pluralize(a.Firing, "alert"), a.Until.UTC().Format("15:04"))}
 	}

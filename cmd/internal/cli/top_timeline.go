@@ -25,11 +25,11 @@ func (t *topModel) fetchTimeline() tea.Cmd {
 		defer cancel()
 		answer, err := t.client.Why(ctx, filter)
 		if err != nil {
-			return noticeMsg{"Failed to load timeline: " + err.Error()}
+			return noticeMsg{"Failed to load timeline: " + withoutHint(err)}
 		}
 		var b strings.Builder
 		if err := answer.Write(&b); err != nil {
-			return noticeMsg{"Failed to load timeline: " + err.Error()}
+			return noticeMsg{"Failed to load timeline: " + withoutHint(err)}
 		}
 		return timelineMsg{strings.Split(strings.TrimSpace(b.String()), "\n")}
 	}

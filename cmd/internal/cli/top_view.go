@@ -48,9 +48,9 @@ func (t *topModel) renderLines() []string {
 func (t *topModel) renderHeader() string {
 	switch {
 	case t.refreshErr != nil && t.refreshedAt.IsZero():
-		return t.refreshErr.Error()
+		return withoutHint(t.refreshErr)
 	case t.refreshErr != nil:
-		return "Last updated " + t.r.con.formatRelative(t.refreshedAt) + ": " + t.refreshErr.Error()
+		return "Last updated " + t.r.con.formatRelative(t.refreshedAt) + ": " + withoutHint(t.refreshErr)
 	case t.refreshedAt.IsZero():
 		return "Connecting to " + t.client.Address() + "…"
 	}
