@@ -30,18 +30,18 @@ func (c *Client) ConfigHistory(ctx context.Context, limit int) ([]apitypes.Confi
 	return out.Versions, err
 }
 
-// reloadFailed is the prefix of a reload error, as in Alertmanager.
-const reloadFailed = "failed to reload config: "
+// reloadErrorPrefix is the prefix of a reload error, as in Alertmanager.
+const reloadErrorPrefix = "failed to reload config: "
 
 // Reload makes the node reload its configuration file. It returns nil once the active configuration
 // matches the file. The client must have a single address.
 func (c *Client) Reload(ctx context.Context) error {
-	err := c.do(ctx, request{method: http.MethodPost, path: []string{"-", "reload"}, one: true}, nil)
-	var refused *Error
-	if errors.As(err, &refused) {
-		refused.Message = strings.TrimPrefix(refused.Message, reloadFailed)
-		if refused.Status == http.StatusConflict {
-			refused.Next = "" // the message already contains the fix
+	err := c.do(ctx, request{method: http.MethodPost, path: []string{"-", "reload"}, singleNode: true}, nil)
+	var apiErr *Error
+	if errors.As(err, &apiErr) {
+		apiErr.Message = strings.TrimPrefix(apiErr.Message, reloadErrorPrefix)
+		if apiErr.Status == http.StatusConflict {
+			apiErr.Hint = "" // the message already contains the fix
 		}
 	}
 	return err

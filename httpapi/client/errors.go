@@ -21,17 +21,17 @@ type Error struct {
 	// Message is the node's error message.
 	Message string
 	// Hint is the most likely fix. It may be empty.
-	Next string
+	Hint string
 	// Problems lists the errors in a rejected configuration.
 	Problems model.ConfigProblems
 }
 
 // Error returns the message, followed by the hint on its own line.
 func (e *Error) Error() string {
-	if e.Next == "" {
+	if e.Hint == "" {
 		return e.Message
 	}
-	return e.Message + "\nHint: " + e.Next
+	return e.Message + "\nHint: " + e.Hint
 }
 
 // IsNotFound reports whether err is a 404 response.
@@ -42,57 +42,57 @@ func IsNotFound(err error) bool {
 
 // noQuorumPrefix distinguishes a missing quorum from other 503 responses, such as those of a busy
 // or stopping node.
-const noQuorum = "no quorum"
+const noQuorumPrefix = "no quorum"
 
 // IsNoQuorum reports whether the request failed because the cluster has no quorum.
 func IsNoQuorum(err error) bool {
 	var e *Error
-	return errors.As(err, &e) && e.Status == http.StatusServiceUnavailable && strings.HasPrefix(e.Message, noQuorum)
+	return errors.As(err, &e) && e.Status == http.StatusServiceUnavailable && strings.HasPrefix(e.Message, noQuorumPrefix)
 }
 
 // transportCause strips the method and URL from err, because the URL may contain a password.
-func reasonOf(err error) error {
+func transportCause(err error) error {
 	var wrapped *url.Error
 	if errors.As(err, &wrapped) {
 		err = wrapped.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return errLate
+		return errTimeout
 	}
 	return err
 }
 
-var errLate = errors.New("timed out")
+var errTimeout = errors.New("timed out")
 
 // transportError returns the error for a request that got no response.
-func (n *node) unreachable(r request, err error) error {
+func (n *node) transportError(r request, err error) error {
 	var dial *net.OpError
 	unsent := errors.As(err, &dial) && dial.Op == "dial"
-	err = reasonOf(err)
+	err = transportCause(err)
 	switch {
 	case r.method != http.MethodGet && !unsent:
-		return fmt.Errorf("no response from %s: %w\nHint: the request may have taken effect, so check before you repeat it", n.shown, err)
-	case errors.Is(err, errLate):
-		return fmt.Errorf("no response from %s in time\nHint: increase --timeout, or select another node with --address", n.shown)
+		return fmt.Errorf("no response from %s: %w\nHint: the request may have taken effect, so check before you repeat it", n.displayAddress, err)
+	case errors.Is(err, errTimeout):
+		return fmt.Errorf("no response from %s in time\nHint: increase --timeout, or select another node with --address", n.displayAddress)
 	}
-	return fmt.Errorf("cannot reach %s: %w\nHint: check that the node is running, or select another node with --address or TOCSIN_ADDRESS", n.shown, err)
+	return fmt.Errorf("cannot reach %s: %w\nHint: check that the node is running, or select another node with --address or TOCSIN_ADDRESS", n.displayAddress, err)
 }
 
 // responseError converts an error response to an *Error.
-func refusal(resp *http.Response, body []byte) error {
-	e := refusalText(body)
+func responseError(resp *http.Response, body []byte) error {
+	e := parseErrorBody(body)
 	e.Status = resp.StatusCode
 	e.Message = cmp.Or(e.Message, "the node responded with "+resp.Status)
-	e.Next = cmp.Or(e.Next, nextStep(resp))
+	e.Hint = cmp.Or(e.Hint, defaultHint(resp))
 	return e
 }
 
 // maxErrorTextBytes limits a plain-text error. It is generous because a failed reload lists every
 // problem in the file.
-const maxText = 16 << 10
+const maxErrorTextBytes = 16 << 10
 
 // parseErrorBody parses the error formats of both APIs: a JSON string, a JSON object or plain text.
-func refusalText(body []byte) *Error {
+func parseErrorBody(body []byte) *Error {
 	var text string
 	if json.Unmarshal(body, &text) == nil {
 		return &Error{Message: strings.TrimSpace(text)}
@@ -102,15 +102,15 @@ func refusalText(body []byte) *Error {
 		Problems             model.ConfigProblems
 	}
 	if json.Unmarshal(body, &object) == nil {
-		return &Error{Message: cmp.Or(object.Message, object.Error), Next: object.Hint, Problems: object.Problems}
+		return &Error{Message: cmp.Or(object.Message, object.Error), Hint: object.Hint, Problems: object.Problems}
 	}
 	if len(body) > 0 && body[0] != '<' {
-		return &Error{Message: strings.TrimSpace(string(body[:min(len(body), maxText)]))}
+		return &Error{Message: strings.TrimSpace(string(body[:min(len(body), maxErrorTextBytes)]))}
 	}
 	return &Error{}
 }
 
-func nextStep(resp *http.Response) string {
+func defaultHint(resp *http.Response) string {
 	switch resp.StatusCode {
 	case http.StatusUnauthorized:
 		return "pass a token with --token-file or TOCSIN_TOKEN_FILE, or a user with --address=http://USER:PASSWORD@HOST:PORT"

@@ -200,7 +200,7 @@ func (con *console) printRejection(err error, paths sourcePaths) error {
 	if !errors.As(err, &apiErr) {
 		return err
 	}
-	out := rejectedConfig{Error: apiErr.Message, Hint: apiErr.Next}
+	out := rejectedConfig{Error: apiErr.Message, Hint: apiErr.Hint}
 	for _, p := range apiErr.Problems {
 		p.File = paths.path(p.File)
 		out.Problems = append(out.Problems, config.Problem(p))

@@ -57,7 +57,7 @@ func newHeartbeatCallCmd(r *remote) *cobra.Command {
 		Example: "  ./backup.sh && tocsin heartbeat call nightly-backup",
 		Args:    argsBetween(1, 1, "a heartbeat name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return r.call(cmd, func(ctx context.Context, c *client.Client) error { return c.Beat(ctx, args[0]) })
+			return r.call(cmd, func(ctx context.Context, c *client.Client) error { return c.SendHeartbeat(ctx, args[0]) })
 		},
 	}
 }

@@ -209,7 +209,7 @@ func newJoinTokenRequireCmd(r *remote) *cobra.Command {
 				return usageErrorf("%s requires on, configuration or off, not %q", cmd.CommandPath(), args[0])
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-				changed, err := c.Require(ctx, requirement)
+				changed, err := c.SetJoinRequirement(ctx, requirement)
 				if err != nil {
 					return err
 				}

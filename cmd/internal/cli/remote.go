@@ -113,7 +113,7 @@ func addQuorumHint(ctx context.Context, c *client.Client, err error) error {
 		return err
 	}
 	if next := quorumHint(peers); next != "" {
-		apiErr.Next = next + "; until then, see `tocsin help failures`"
+		apiErr.Hint = next + "; until then, see `tocsin help failures`"
 	}
 	return err
 }

@@ -11,13 +11,13 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// fakeNode counts the calls that it is asked for besides its quorum.
+// fakeNode counts the requests that it receives, except for pings.
 type fakeNode struct {
 	*httptest.Server
 	calls atomic.Int32
 }
 
-func newFakeNode(t *testing.T, quorum int, answer http.HandlerFunc) *fakeNode {
+func newFakeNode(t *testing.T, quorum int, handler http.HandlerFunc) *fakeNode {
 	t.Helper()
 	n := &fakeNode{}
 	n.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -26,14 +26,14 @@ func newFakeNode(t *testing.T, quorum int, answer http.HandlerFunc) *fakeNode {
 			return
 		}
 		n.calls.Add(1)
-		answer(w, r)
+		handler(w, r)
 	}))
 	t.Cleanup(n.Close)
 	return n
 }
 
-// silentAddress takes connections and says nothing, as a stopped process does.
-func silentAddress(t *testing.T) string {
+// hangingAddress accepts connections but never responds, like a suspended process.
+func hangingAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -52,77 +52,75 @@ func newClient(t *testing.T, addresses ...string) *client.Client {
 	return c
 }
 
-func silences(w http.ResponseWriter, _ *http.Request) {
-	_, _ = w.Write([]byte(`[]`)) // a client that is gone fails its own test
+func serveNoSilences(w http.ResponseWriter, _ *http.Request) {
+	_, _ = w.Write([]byte(`[]`))
 }
 
-func created(w http.ResponseWriter, _ *http.Request) {
-	_, _ = w.Write([]byte(`{"silenceID":"abc"}`)) // as above
+func serveSilenceID(w http.ResponseWriter, _ *http.Request) {
+	_, _ = w.Write([]byte(`{"silenceID":"abc"}`))
 }
 
-func breaksOff(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+func abortConnection(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// TestNextNodeIsAsked: after one that refuses connections and one that hangs. The one that
-// answered is asked first from then on.
-func TestNextNodeIsAsked(t *testing.T) {
-	last := newFakeNode(t, http.StatusOK, silences)
-	c := newClient(t, "127.0.0.1:1", silentAddress(t), last.URL)
+// The client skips a node that refuses connections and a node that hangs, then stays with the node
+// that responded.
+func TestFailoverSkipsUnresponsiveNodes(t *testing.T) {
+	last := newFakeNode(t, http.StatusOK, serveNoSilences)
+	c := newClient(t, "127.0.0.1:1", hangingAddress(t), last.URL)
 	for range 2 {
 		if _, err := c.Silences(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if c.Address() != last.URL || last.calls.Load() != 2 {
-		t.Errorf("asked %s, and the last one %d times", c.Address(), last.calls.Load())
+		t.Errorf("current address %s; the last node got %d calls", c.Address(), last.calls.Load())
 	}
 }
 
-// TestReadsGoOnElsewhere and writes do not: a second node could take them twice.
-func TestReadsGoOnElsewhere(t *testing.T) {
-	first := newFakeNode(t, http.StatusOK, breaksOff)
-	second := newFakeNode(t, http.StatusOK, silences)
+// Retrying a write on another node could apply it twice.
+func TestOnlyReadsAreRetried(t *testing.T) {
+	first := newFakeNode(t, http.StatusOK, abortConnection)
+	second := newFakeNode(t, http.StatusOK, serveNoSilences)
 	if _, err := newClient(t, first.URL, second.URL).Silences(t.Context(), nil); err != nil {
 		t.Error(err)
 	}
 	_, err := newClient(t, first.URL, second.URL).PutSilence(t.Context(), client.Silence{})
 	if err == nil || !strings.Contains(err.Error(), "check before you repeat it") || !strings.Contains(err.Error(), first.URL) {
-		t.Errorf("a write that broke off: %v", err)
+		t.Errorf("interrupted write: %v", err)
 	}
 	if n := second.calls.Load(); n != 1 {
-		t.Errorf("the second node got %d calls, want the read alone", n)
+		t.Errorf("the second node got %d calls, want only the read", n)
 	}
 }
 
-// TestWritesGoToTheQuorum: a node that is cut off would refuse them.
-func TestWritesGoToTheQuorum(t *testing.T) {
-	alone := newFakeNode(t, http.StatusServiceUnavailable, created)
-	held := newFakeNode(t, http.StatusOK, created)
+func TestWritesPreferQuorum(t *testing.T) {
+	alone := newFakeNode(t, http.StatusServiceUnavailable, serveSilenceID)
+	held := newFakeNode(t, http.StatusOK, serveSilenceID)
 	if _, err := newClient(t, alone.URL, held.URL).PutSilence(t.Context(), client.Silence{}); err != nil || held.calls.Load() != 1 {
 		t.Errorf("%v, and the node with a quorum got %d calls", err, held.calls.Load())
 	}
 	if _, err := newClient(t, "127.0.0.1:1", alone.URL).PutSilence(t.Context(), client.Silence{}); err != nil || alone.calls.Load() != 1 {
-		t.Errorf("none has a quorum: %v, and the one that answers got %d calls", err, alone.calls.Load())
+		t.Errorf("none has a quorum: %v, and the responding node got %d calls", err, alone.calls.Load())
 	}
 }
 
-func TestNoNodeAnswers(t *testing.T) {
-	_, err := newClient(t, "http://ann:geheim@127.0.0.1:1", "127.0.0.1:2").Silences(t.Context(), nil)
+func TestNoNodeResponds(t *testing.T) {
+	_, err := newClient(t, "http://ann:hunter2@127.0.0.1:1", "127.0.0.1:2").Silences(t.Context(), nil)
 	if err == nil {
-		t.Fatal("somebody answered")
+		t.Fatal("got no error")
 	}
 	for _, part := range []string{"127.0.0.1:1 (", "127.0.0.1:2 (", "connection refused", "start one of them"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%v lacks %q", err, part)
 		}
 	}
-	if strings.Contains(err.Error(), "geheim") {
+	if strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("the error has a password: %v", err)
 	}
 }
 
-// TestOneNodeIsMeant: to leave the cluster is nothing for whichever node answers.
-func TestOneNodeIsMeant(t *testing.T) {
-	n := newFakeNode(t, http.StatusOK, silences)
+func TestSingleNodeCallRejectsSeveralAddresses(t *testing.T) {
+	n := newFakeNode(t, http.StatusOK, serveNoSilences)
 	if _, err := newClient(t, n.URL, n.URL).Leave(t.Context(), false); err == nil || n.calls.Load() != 0 {
 		t.Errorf("%v after %d calls", err, n.calls.Load())
 	}

@@ -1,0 +1,74 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"tocsin/httpapi/apitypes"
+)
+
+type tokenList struct {
+	Tokens []apitypes.Token `json:"tokens"`
+}
+
+// Tokens returns the API tokens, without their secrets.
+func (c *Client) Tokens(ctx context.Context) ([]apitypes.Token, error) {
+	var out tokenList
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "tokens"}}, &out)
+	return out.Tokens, err
+}
+
+// CreateToken creates an API token. Only this response contains its secret.
+func (c *Client) CreateToken(ctx context.Context, n apitypes.CreateTokenRequest) (apitypes.Token, error) {
+	return call[apitypes.Token](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "tokens"}, body: n})
+}
+
+// RevokeToken revokes the named API token.
+func (c *Client) RevokeToken(ctx context.Context, name string) error {
+	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "tokens", url.PathEscape(name)}}, nil)
+}
+
+// Access returns the access policy.
+func (c *Client) Access(ctx context.Context) (apitypes.AccessPolicy, error) {
+	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodGet, path: []string{rootAdmin, "access"}})
+}
+
+// SetAccess changes the access policy and returns the result.
+func (c *Client) SetAccess(ctx context.Context, change apitypes.SetAccessRequest) (apitypes.AccessPolicy, error) {
+	return call[apitypes.AccessPolicy](ctx, c, request{method: http.MethodPut, path: []string{rootAdmin, "access"}, body: change})
+}
+
+// AuditQuery filters the audit log. Empty fields match everything. Before continues a listing below
+// that sequence number. Limit is required, and ranges from 1 to [apitypes.MaxLimit].
+type AuditQuery struct {
+	Who, Action, Target string
+	Since, Until        time.Time
+	Before              uint64
+	Limit               int
+}
+
+// Audit returns the audit log entries that match q, newest first.
+func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]apitypes.AuditEntry, error) {
+	query := url.Values{"limit": {strconv.Itoa(q.Limit)}}
+	for name, value := range map[string]string{"who": q.Who, "action": q.Action, "target": q.Target} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	for name, t := range map[string]time.Time{"since": q.Since, "until": q.Until} {
+		if !t.IsZero() {
+			query.Set(name, t.UTC().Format(time.RFC3339))
+		}
+	}
+	if q.Before != 0 {
+		query.Set("before", strconv.FormatUint(q.Before, 10))
+	}
+	var out struct {
+		Audit []apitypes.AuditEntry `json:"audit"`
+	}
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "audit"}, query: query}, &out)
+	return out.Audit, err
+}

@@ -1,0 +1,30 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"tocsin/httpapi/apitypes"
+)
+
+type ackList struct {
+	Acks []apitypes.Ack `json:"acks"`
+}
+
+// Acks returns the acknowledgements, newest first.
+func (c *Client) Acks(ctx context.Context) ([]apitypes.Ack, error) {
+	var out ackList
+	err := c.do(ctx, request{method: http.MethodGet, path: []string{rootAdmin, "acks"}}, &out)
+	return out.Acks, err
+}
+
+// AddAck acknowledges the firing alerts that n selects.
+func (c *Client) AddAck(ctx context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
+	return call[apitypes.Ack](ctx, c, request{method: http.MethodPost, path: []string{rootAdmin, "acks"}, body: n})
+}
+
+// EndAck ends the acknowledgement with the given ID.
+func (c *Client) EndAck(ctx context.Context, id string) error {
+	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootAdmin, "acks", url.PathEscape(id)}}, nil)
+}

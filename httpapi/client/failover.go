@@ -1,0 +1,105 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// failover selects the node for each request.
+type failover struct {
+	nodes []*node
+	// index is the position in nodes of the node that responded last.
+	index atomic.Int32
+}
+
+// pingTimeout limits how long failover waits for one node before it tries the next.
+const pingTimeout = time.Second
+
+// ErrSingleAddress is returned by calls that act on one node if the client has several addresses.
+var ErrSingleAddress = errors.New("this command acts on one node, but several addresses were given\nHint: pass a single --address")
+
+func (f *failover) current() *node { return f.nodes[f.index.Load()] }
+
+// send sends r to the current node, or to the next one that responds. Only reads are retried on
+// another node: the outcome of an interrupted write is unknown, and repeating it could create a
+// second silence.
+func (f *failover) send(ctx context.Context, r request) (*http.Response, error) {
+	if len(f.nodes) == 1 {
+		return f.nodes[0].send(ctx, r)
+	}
+	if r.singleNode {
+		return nil, ErrSingleAddress
+	}
+	for range f.nodes {
+		if err := f.selectNode(ctx, r.method != http.MethodGet || r.consistent); err != nil {
+			return nil, err
+		}
+		resp, err := f.current().send(ctx, r)
+		if err == nil || r.method != http.MethodGet || ctx.Err() != nil {
+			return resp, err
+		}
+		f.index.Store((f.index.Load() + 1) % int32(len(f.nodes)))
+	}
+	return nil, f.noNodeError(nil)
+}
+
+// selectNode makes the first responding node current, starting with the current one. For a write,
+// it prefers a node that has a quorum.
+func (f *failover) selectNode(ctx context.Context, write bool) error {
+	first, found := int(f.index.Load()), -1
+	var errs []error
+	for i := range f.nodes {
+		index := (first + i) % len(f.nodes)
+		quorum, err := f.nodes[index].ping(ctx)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		if found < 0 || quorum {
+			found = index
+		}
+		if quorum || !write {
+			break
+		}
+	}
+	if found < 0 {
+		return f.noNodeError(errs)
+	}
+	f.index.Store(int32(found))
+	return nil
+}
+
+// ping reports whether the node has a quorum. It fails if the node does not respond.
+func (n *node) ping(ctx context.Context) (quorum bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	req, err := n.newRequest(ctx, request{method: http.MethodGet, path: []string{"-", "quorum"}})
+	if err != nil {
+		return false, err
+	}
+	resp, err := n.http.Do(req)
+	if err != nil {
+		return false, fmt.Errorf("%s (%w)", n.displayAddress, transportCause(err))
+	}
+	_ = resp.Body.Close()
+	return resp.StatusCode == http.StatusOK, nil
+}
+
+// noNodeError returns the error for a request that no node responded to.
+func (f *failover) noNodeError(errs []error) error {
+	var tried []string
+	for _, err := range errs {
+		tried = append(tried, err.Error())
+	}
+	if len(tried) == 0 {
+		for _, n := range f.nodes {
+			tried = append(tried, n.displayAddress+" (connection lost)")
+		}
+	}
+	return fmt.Errorf("no node responded; tried %s\nHint: start one of them, or select another node with --address or TOCSIN_ADDRESS", strings.Join(tried, ", "))
+}

@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// Silence is a silence in the format of the v2 API. The node sets Status and UpdatedAt.
+type Silence struct {
+	ID          string            `json:"id,omitempty"`
+	Status      *SilenceStatus    `json:"status,omitempty"`
+	UpdatedAt   time.Time         `json:"updatedAt,omitzero"`
+	Matchers    []Matcher         `json:"matchers"`
+	StartsAt    time.Time         `json:"startsAt"`
+	EndsAt      time.Time         `json:"endsAt"`
+	CreatedBy   string            `json:"createdBy"`
+	Comment     string            `json:"comment"`
+	Annotations map[string]string `json:"annotations,omitempty"`
+}
+
+// SilenceStatus holds the state of a silence: pending, active or expired.
+type SilenceStatus struct {
+	State string `json:"state"`
+}
+
+// Matcher is a label matcher of a silence. A nil IsEqual means true, as in exports from older
+// versions of Alertmanager.
+type Matcher struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	IsRegex bool   `json:"isRegex"`
+	IsEqual *bool  `json:"isEqual,omitempty"`
+}
+
+// Silences returns the silences that contain all matchers in filter, including expired ones. The
+// result reflects the node's local state, which may be stale.
+func (c *Client) Silences(ctx context.Context, filter []string) ([]Silence, error) {
+	return call[[]Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silences"}, query: url.Values{"filter": filter}})
+}
+
+// CurrentSilences returns all silences after the node has caught up with the leader. Without a
+// quorum, the error satisfies [IsUnavailable].
+func (c *Client) CurrentSilences(ctx context.Context) ([]Silence, error) {
+	return call[[]Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silences"}, consistent: true})
+}
+
+// Silence returns the silence with the given ID.
+func (c *Client) Silence(ctx context.Context, id string) (Silence, error) {
+	return call[Silence](ctx, c, request{method: http.MethodGet, path: []string{rootV2, "silence", url.PathEscape(id)}})
+}
+
+// PutSilence creates a silence, or updates it if s.ID is set, and returns its ID. An update that
+// cannot be made in place returns a new ID.
+func (c *Client) PutSilence(ctx context.Context, s Silence) (string, error) {
+	s.Status, s.UpdatedAt = nil, time.Time{}
+	var out struct {
+		SilenceID string `json:"silenceID"`
+	}
+	err := c.do(ctx, request{method: http.MethodPost, path: []string{rootV2, "silences"}, body: s}, &out)
+	return out.SilenceID, err
+}
+
+// ExpireSilence expires the silence with the given ID.
+func (c *Client) ExpireSilence(ctx context.Context, id string) error {
+	return c.do(ctx, request{method: http.MethodDelete, path: []string{rootV2, "silence", url.PathEscape(id)}}, nil)
+}

@@ -1,0 +1,57 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"tocsin/httpapi/admin"
+)
+
+// Snapshot streams a backup to w. If stale is set, the node uses its local state and needs no
+// quorum. The stream can end early without an error, so verify the backup by reading it.
+func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
+	r := request{method: http.MethodGet, path: []string{rootAdmin, "snapshot"}}
+	if stale {
+		r.query = url.Values{"stale": {"true"}}
+	}
+	resp, err := c.failover.send(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode >= 300 {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // on a read error, the status code suffices
+		return responseError(resp, body)
+	}
+	if _, err := io.Copy(w, resp.Body); err != nil {
+		return fmt.Errorf("copy from %s: %w", c.Address(), err)
+	}
+	return nil
+}
+
+// Restore restores a backup to the running cluster.
+func (c *Client) Restore(ctx context.Context, backup io.Reader, o admin.RestoreOptions) (admin.Restored, error) {
+	query := url.Values{}
+	for name, on := range map[string]bool{"force": o.Force, "dry_run": o.DryRun, "api_tokens": o.Tokens} {
+		if on {
+			query.Set(name, "true")
+		}
+	}
+	r := request{method: http.MethodPost, path: []string{rootAdmin, "snapshot", "restore"}, query: query, stream: io.NopCloser(backup)}
+	return call[admin.Restored](ctx, c, r)
+}
+
+var schedulePath = []string{rootAdmin, "snapshot", "schedule"}
+
+// Schedule returns the backup schedule and the responding node's last scheduled backup.
+func (c *Client) Schedule(ctx context.Context) (admin.Scheduled, error) {
+	return call[admin.Scheduled](ctx, c, request{method: http.MethodGet, path: schedulePath})
+}
+
+// SetSchedule replaces the backup schedule of all nodes.
+func (c *Client) SetSchedule(ctx context.Context, s admin.Schedule) (admin.Scheduled, error) {
+	return call[admin.Scheduled](ctx, c, request{method: http.MethodPut, path: schedulePath, body: s})
+}
