@@ -18,6 +18,7 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
@@ -58,12 +59,14 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	}
 	store := alert.NewStore(alert.Options{})
 	f := &fakes{store: store}
+	catchUp := func(ctx context.Context) error { return n.opts.CatchUp(ctx) }
 	n.opts = httpapi.Options{
 		CatchUp: func(context.Context) error { return nil },
 		Alerts:  store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
-		Notes: &intake.Notes{Records: func() access.Records { return n.records }, Writer: n.records, Now: time.Now},
-		Acks:  ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), Records: n.records,
-		Silences: f, Writer: f, Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
+		Notes:    oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
+		Acks:     oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
+		Silences: oncall.NewSilences(f, catchUp, 0, time.Now),
+		Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
 		Config:     func() *intake.Config { return nil },
 		Status:     func() model.Status { return n.status },
 		Revision:   func() uint64 { return 0 },
@@ -123,32 +126,32 @@ func (f *fakes) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedA
 	}
 }
 
-func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView        { return nil }
-func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook          { return nil }
-func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time) { return nil, until }
-func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool)          { return nil, 0, false }
-func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)                 { return r }
-func (f *fakes) Silence(string) (*model.Silence, bool)                       { return nil, false }
-func (f *fakes) Silences() iter.Seq[*model.Silence]                          { return func(func(*model.Silence) bool) {} }
-func (f *fakes) WriteSilence(context.Context, silence.Change) error          { return nil }
-func (f *fakes) Active() *model.ConfigVersion                                { return nil }
-func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)          { return nil, false, nil }
-func (f *fakes) History(int) ([]*model.ConfigVersion, error)                 { return nil, nil }
-func (f *fakes) DifferingFile() string                                       { return "" }
-func (f *fakes) Masked(*model.ConfigVersion) (string, error)                 { return "", nil }
-func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
-func (f *fakes) AddPeer(context.Context, model.NodeID, string, bool) error   { return nil }
-func (f *fakes) LookAround(context.Context)                                  {}
-func (f *fakes) Autopilot() (a model.Autopilot)                              { return a }
-func (f *fakes) SetAutopilot(context.Context, model.Autopilot) error         { return nil }
-func (f *fakes) Audit(model.AuditQuery) ([]model.AuditRow, error)            { return nil, nil }
-func (f *fakes) Entries() iter.Seq[*model.Entry]                             { return func(func(*model.Entry) bool) {} }
-func (f *fakes) Schedule() (s admin.Schedule, l admin.LastBackup)            { return s, l }
-func (f *fakes) SetSchedule(context.Context, admin.Schedule) error           { return nil }
-func (f *fakes) Write(context.Context, io.Writer, bool) error                { return nil }
-func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)     { return nil, nil }
+func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView                   { return nil }
+func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook                     { return nil }
+func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time)            { return nil, until }
+func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool)                     { return nil, 0, false }
+func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)                            { return r }
+func (f *fakes) Silence(string) (*model.Silence, bool)                                  { return nil, false }
+func (f *fakes) Silences() iter.Seq[*model.Silence]                                     { return func(func(*model.Silence) bool) {} }
+func (f *fakes) WriteSilence(context.Context, model.Actor, silence.Change) error        { return nil }
+func (f *fakes) Active() *model.ConfigVersion                                           { return nil }
+func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)                     { return nil, false, nil }
+func (f *fakes) History(int) ([]*model.ConfigVersion, error)                            { return nil, nil }
+func (f *fakes) DifferingFile() string                                                  { return "" }
+func (f *fakes) Masked(*model.ConfigVersion) (string, error)                            { return "", nil }
+func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems            { return nil }
+func (f *fakes) AddPeer(context.Context, model.Actor, model.NodeID, string, bool) error { return nil }
+func (f *fakes) ProbeAll(context.Context)                                               {}
+func (f *fakes) Autopilot() (a model.Autopilot)                                         { return a }
+func (f *fakes) SetAutopilot(context.Context, model.Actor, model.Autopilot) error       { return nil }
+func (f *fakes) Audit(model.AuditQuery) ([]model.AuditRow, error)                       { return nil, nil }
+func (f *fakes) Entries() iter.Seq[*model.Entry]                                        { return func(func(*model.Entry) bool) {} }
+func (f *fakes) Schedule() (s admin.Schedule, l admin.LastBackup)                       { return s, l }
+func (f *fakes) SetSchedule(context.Context, admin.Schedule) error                      { return nil }
+func (f *fakes) Write(context.Context, io.Writer, bool) error                           { return nil }
+func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)                { return nil, nil }
 
-func (f *fakes) SendTest(context.Context, dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+func (f *fakes) SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	return nil, nil
 }
 
@@ -164,13 +167,15 @@ func (f *fakes) Apply(context.Context, model.Actor, *model.ConfigVersion, uint64
 	return 0, errors.New("not in these tests")
 }
 
-func (f *fakes) ChangePeer(context.Context, string, admin.PeerChange) (string, error) {
+func (f *fakes) ChangePeer(context.Context, model.Actor, string, model.PeerChange) (string, error) {
 	return "", nil
 }
 
-func (f *fakes) Leave(context.Context, bool) (string, error) { return "", nil }
+func (f *fakes) Leave(context.Context, model.Actor, bool) (string, error) { return "", nil }
 
-func (f *fakes) TransferLeadership(context.Context, model.NodeID) (string, error) { return "", nil }
+func (f *fakes) TransferLeadership(context.Context, model.Actor, model.NodeID) (string, error) {
+	return "", nil
+}
 
 func (f *fakes) Restore(context.Context, io.Reader, admin.RestoreOptions) (r admin.Restored, err error) {
 	return r, nil
@@ -184,6 +189,6 @@ type noHeartbeats struct{}
 
 func (noHeartbeats) List() (none model.Heartbeats) { return none }
 func (noHeartbeats) Beat(_, _ string) error        { return nil }
-func (noHeartbeats) Forget(context.Context, string, map[string]string) ([]model.Heartbeat, error) {
+func (noHeartbeats) Forget(context.Context, model.Actor, string, map[string]string) ([]model.Heartbeat, error) {
 	return nil, nil
 }

@@ -16,6 +16,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
@@ -50,18 +51,10 @@ type Options struct {
 	Dispatcher Dispatcher
 	// Decoder reads posted alerts: *alert.Decoder is one. Needed.
 	Decoder intake.Decoder
-	// Silences are this node's view of the silences, Writer changes them. Both
-	// are needed.
-	Silences v2.Silences
-	Writer   intake.SilenceWriter
-	// Acks are the acknowledgements. Needed.
-	Acks intake.KnownAcks
-	// Records changes them. Needed.
-	Records access.Writer
-	// Notes are the notes at groups. Needed.
-	Notes *intake.Notes
-	// MaxSilenceBytes bounds a silence's size; 0 or less: no bound of its own.
-	MaxSilenceBytes int
+	// Silences, Acks and Notes are required.
+	Silences *oncall.Silences
+	Acks     *oncall.Acks
+	Notes    *oncall.Notes
 	// Config is the active configuration, nil before the first; Status is the
 	// node and its cluster as it sees them now. Both are asked at each request, so
 	// they must be cheap. Both are needed.
@@ -150,7 +143,7 @@ var ErrOptions = errors.New("bad options of the HTTP server")
 func (o *Options) validate() error {
 	for name, missing := range map[string]bool{
 		"Alerts": o.Alerts == nil, "Dispatcher": o.Dispatcher == nil, "Decoder": o.Decoder == nil, "Notes": o.Notes == nil,
-		"Silences": o.Silences == nil, "Writer": o.Writer == nil, "Acks": o.Acks == nil, "Records": o.Records == nil, "Config": o.Config == nil,
+		"Silences": o.Silences == nil, "Acks": o.Acks == nil, "Config": o.Config == nil,
 		"Status": o.Status == nil, "Versions": o.Versions == nil, "Planner": o.Planner == nil, "Members": o.Members == nil, "Joining": o.Joining == nil,
 		"Ledger": o.Ledger == nil, "Backups": o.Backups == nil, "Audit": o.Audit == nil, "Receivers": o.Receivers == nil, "Heartbeats": o.Heartbeats == nil, "Keys": o.Keys == nil, "Reload": o.Reload == nil, "Revision": o.Revision == nil, "Ready": o.Ready == nil,
 		"CatchUp": o.CatchUp == nil,
@@ -210,7 +203,7 @@ func (w *Web) origin() (*regexp.Regexp, error) {
 
 func (o *Options) v2(door *intake.Door) v2.Options {
 	return v2.Options{
-		Alerts: o.Alerts, Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.silencer(),
+		Alerts: o.Alerts, Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.Silences,
 		Ingester: door, Status: o.Status, Config: o.Config,
 		Logger: o.Logger, Now: o.Now,
 	}
@@ -223,19 +216,11 @@ func (o *Options) teams() config.Teams {
 	return nil
 }
 
-func (o *Options) silencer() *intake.Silences {
-	return &intake.Silences{Known: o.Silences, Writer: o.Writer, CatchUp: o.CatchUp, MaxBytes: o.MaxSilenceBytes, Now: o.Now}
-}
-
-func (o *Options) acks() *intake.Acks {
-	return &intake.Acks{Known: o.Acks, Writer: o.Records, CatchUp: o.CatchUp, Now: o.Now}
-}
-
 func (o *Options) admin() admin.Options {
 	return admin.Options{
 		Status: o.Status, Doctor: o.Doctor, Members: o.Members, Joining: o.Joining, Backups: o.Backups,
 		Versions: o.Versions, Planner: o.Planner, Teams: o.teams, Receivers: o.Receivers, Heartbeats: o.Heartbeats,
-		Groups: o.Dispatcher.Groups, Acks: o.acks(), Notes: o.Notes, Why: o.why(), Silences: o.Silences.Silences,
+		Groups: o.Dispatcher.Groups, Acks: o.Acks, Notes: o.Notes, Why: o.why(), Silences: o.Silences.Silences,
 		Ledger: o.Ledger, Partner: o.Partner, Audit: o.Audit, Keys: o.Keys, Posts: o.Posts,
 		Now: o.Now, Logger: o.Logger,
 	}
@@ -253,7 +238,7 @@ func (o *Options) ui(gate ui.Sessions) ui.Options {
 	return ui.Options{
 		Notes:      o.Notes,
 		Why:        o.why(),
-		Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.silencer(), Acks: o.acks(), Status: o.Status, Versions: o.Versions, Planner: o.Planner, Receivers: o.Receivers, Sessions: gate,
+		Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.Silences, Acks: o.Acks, Status: o.Status, Versions: o.Versions, Planner: o.Planner, Receivers: o.Receivers, Sessions: gate,
 		History: o.Ledger.Deliveries, Audit: o.Audit.Audit, Heartbeats: o.Heartbeats.List,
 		Entries: o.Ledger.Entries, Prefix: o.Web.prefix(), Revision: o.Revision, Logger: o.Logger, Now: o.Now,
 	}

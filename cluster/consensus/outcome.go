@@ -226,3 +226,6 @@ func (r *Raft) checkVersion(cmds []command.Command) error {
 	}
 	return e
 }
+
+// NoQuorum returns true. It lets packages recognize the error without importing this one.
+func (e *NoQuorumError) NoQuorum() bool { return true }

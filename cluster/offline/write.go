@@ -84,23 +84,12 @@ func (w write) rebase(v *fsm.View) (command.Signed, bool) {
 	}
 }
 
-// Changes are what people changed without a quorum, and the cluster does not have yet.
-// Immutable.
-type Changes struct {
-	// Silences are by ID.
-	Silences map[string]*model.Silence
-	// Acks are the records of acknowledgements by ID. One that was ended has no body.
-	Acks map[string]model.Record
-	// Rev grows with each change.
-	Rev uint64
-}
-
 // revBase sets the revisions of these silences apart from those of the state.
 const revBase = 1 << 62
 
 // changesOf are those of all writes, after those of old.
-func changesOf(all map[string]write, old *Changes) *Changes {
-	next := &Changes{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: old.Rev + 1}
+func changesOf(all map[string]write, old *model.OfflineChanges) *model.OfflineChanges {
+	next := &model.OfflineChanges{Silences: make(map[string]*model.Silence), Acks: make(map[string]model.Record), Rev: old.Rev + 1}
 	for id, w := range all {
 		switch c := w.Command.(type) {
 		case command.PutSilence:

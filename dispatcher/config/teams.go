@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -379,5 +380,15 @@ func (w *walker) staysWithin(t *Team, c *amconfig.Config) {
 		at := entry(w.doc.root, "inhibit_rules", i)
 		within(at, r.SourceMatchers, r.SourceMatch)
 		within(at, r.TargetMatchers, r.TargetMatch)
+	}
+}
+
+// Deny returns the error for a request of the team that reaches beyond the team. detail completes
+// the message.
+func (t *Team) Deny(detail string) *model.Error {
+	return &model.Error{
+		Kind:    model.ErrPermissionDenied,
+		Message: fmt.Sprintf("this token is for the team %s, and %s", t.Name, detail),
+		Hint:    "see `tocsin help teams`",
 	}
 }

@@ -2,11 +2,11 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
 	"tocsin/fsm/model"
 )
 
@@ -48,10 +48,9 @@ func (g *Gate) resolveTeam(who *caller, need requirement) *model.Error {
 // TeamError returns the error for a request that reaches beyond the caller's team. detail completes
 // the message.
 func TeamError(t *config.Team, detail string) *model.Error {
-	return &model.Error{
-		Kind: model.ErrPermissionDenied, Cause: reason(reasonRole),
-		Message: fmt.Sprintf("this token is for the team %s, and %s", t.Name, detail), Hint: "see `tocsin help teams`",
-	}
+	err := t.Deny(detail)
+	err.Cause = reason(reasonRole)
+	return err
 }
 
 type teamKey struct{}
@@ -78,4 +77,9 @@ func CheckReceiverTest(ctx context.Context, receiver string) error {
 		return TeamError(t, "the names of its receivers begin with "+t.Name+"/")
 	}
 	return nil
+}
+
+// Caller returns the actor and the team of a request.
+func Caller(ctx context.Context) oncall.Caller {
+	return oncall.Caller{Actor: Actor(ctx), Team: TeamOf(ctx)}
 }

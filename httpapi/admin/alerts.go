@@ -15,20 +15,20 @@ import (
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/intake"
 	"tocsin/httpapi/respond"
 )
 
 // alertsAPI serves acknowledgements, notes and explanations of alerts.
 type alertsAPI struct {
 	groups func(dispatcher.GroupFilter) []dispatcher.GroupView
-	acks   *intake.Acks
-	notes  *intake.Notes
+	acks   *oncall.Acks
+	notes  *oncall.Notes
 	why    Why
 	now    func() time.Time
 }
@@ -71,7 +71,7 @@ func (a *alertsAPI) currentAcks() []apitypes.Ack {
 				continue
 			}
 			seen[x.Hash] = struct{}{}
-			for _, k := range a.acks.Known.Of(x.Alert, now) {
+			for _, k := range a.acks.Of(x.Alert, now) {
 				i, known := at[k.ID]
 				if !known {
 					i = len(out)
@@ -116,7 +116,7 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 		return badRequest("two different alerts have one of these fingerprints", "choose the alert with matchers")
 	}
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
-	made, err := a.acks.Add(ctx, by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
+	made, err := a.acks.Add(ctx, access.Caller(ctx), by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
 	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
 		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
@@ -162,7 +162,7 @@ func ackFilter(n *apitypes.CreateAckRequest) (func(*dispatcher.GroupView, *alert
 }
 
 func (a *alertsAPI) endAck(c echo.Context) error {
-	err := a.acks.End(c.Request().Context(), c.Param("id"))
+	err := a.acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "there is no acknowledgement " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
 	}
@@ -217,8 +217,8 @@ func (a *alertsAPI) addNote(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	made, err := a.notes.Add(ctx, cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
-	if errors.Is(err, intake.ErrNote) {
+	made, err := a.notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
+	if errors.Is(err, oncall.ErrInvalidNote) {
 		return badRequest(err.Error(), "")
 	}
 	if err != nil {
@@ -252,7 +252,7 @@ func (a *alertsAPI) storiesOf(matchers []string) ([]*timeline.Story, error) {
 }
 
 func (a *alertsAPI) removeNote(c echo.Context) error {
-	err := a.notes.Remove(c.Request().Context(), c.Param("id"))
+	err := a.notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "there is no note " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
 	}

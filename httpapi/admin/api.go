@@ -33,10 +33,10 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
-	"tocsin/httpapi/intake"
 )
 
 // Path is the API's base path below the route prefix.
@@ -53,8 +53,8 @@ type Options struct {
 	Backups  Backups
 	// Groups are the groups of alerts that fire, Acks takes acknowledgements of these.
 	Groups func(dispatcher.GroupFilter) []dispatcher.GroupView
-	Acks   *intake.Acks
-	Notes  *intake.Notes
+	Acks   *oncall.Acks
+	Notes  *oncall.Notes
 	Why    Why
 	// Partner makes the report for a partner cluster that has the parts with these sums; nil:
 	// there is none. Its error says why this node cannot.

@@ -17,12 +17,12 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/plan"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/intake"
 )
 
 var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
@@ -64,11 +64,10 @@ func newNode(t *testing.T) *node {
 		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.trust, Ledger: n.fake, Backups: n.fake,
 		Silences: func() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} },
 		Groups:   func(dispatcher.GroupFilter) []dispatcher.GroupView { return n.groups },
-		Acks: &intake.Acks{
-			CatchUp: func(context.Context) error { return nil },
-			Known:   ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
-			Writer:  &n.records, Now: func() time.Time { return now },
-		},
+		Acks: oncall.NewAcks(
+			ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
+			&n.records, func(context.Context) error { return nil }, func() time.Time { return now },
+		),
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	e := echo.New()
@@ -137,7 +136,7 @@ type fake struct {
 
 func (f *fake) RunningConfig() dispatcher.RunningConfig { return f.running }
 
-func (f *fake) SendTest(_ context.Context, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+func (f *fake) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	f.trial = t
 	return f.tried, f.refuse
 }
@@ -216,7 +215,7 @@ func (f *fake) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, b
 	return 3, f.refuse
 }
 
-func (f *fake) AddPeer(_ context.Context, id model.NodeID, address string, voter bool) error {
+func (f *fake) AddPeer(_ context.Context, _ model.Actor, id model.NodeID, address string, voter bool) error {
 	role := "learner"
 	if voter {
 		role = "voter"
@@ -225,26 +224,26 @@ func (f *fake) AddPeer(_ context.Context, id model.NodeID, address string, voter
 	return f.refuse
 }
 
-func (f *fake) ChangePeer(_ context.Context, id string, c admin.PeerChange) (string, error) {
+func (f *fake) ChangePeer(_ context.Context, _ model.Actor, id string, c model.PeerChange) (string, error) {
 	f.members = append(f.members, fmt.Sprintf("%s %s %s %v", c.Verb, id, c.Address, c.Force))
 	return "did it", f.refuse
 }
 
-func (f *fake) TransferLeadership(_ context.Context, to model.NodeID) (string, error) {
+func (f *fake) TransferLeadership(_ context.Context, _ model.Actor, to model.NodeID) (string, error) {
 	f.members = append(f.members, "transfer "+string(to))
 	return "handed over", f.refuse
 }
 
-func (f *fake) Leave(_ context.Context, force bool) (string, error) {
+func (f *fake) Leave(_ context.Context, _ model.Actor, force bool) (string, error) {
 	f.members = append(f.members, fmt.Sprint("leave ", force))
 	return "left", f.refuse
 }
 
-func (f *fake) LookAround(context.Context) { f.looks++ }
+func (f *fake) ProbeAll(context.Context) { f.looks++ }
 
 func (f *fake) Autopilot() model.Autopilot { return f.pilot }
 
-func (f *fake) SetAutopilot(_ context.Context, a model.Autopilot) error {
+func (f *fake) SetAutopilot(_ context.Context, _ model.Actor, a model.Autopilot) error {
 	f.pilot = a
 	return f.refuse
 }

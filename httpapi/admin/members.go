@@ -13,6 +13,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
@@ -20,28 +21,19 @@ import (
 // Members changes who is in the cluster. Errors are as with Versions.Apply;
 // model.ErrNotFound is for a node that is not there.
 type Members interface {
-	AddPeer(ctx context.Context, id model.NodeID, raftAddress string, voter bool) error
+	AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string, voter bool) error
 	// ChangePeer changes a member, which is named by its ID or name, and says
 	// what was done.
-	ChangePeer(ctx context.Context, idOrName string, change PeerChange) (did string, err error)
+	ChangePeer(ctx context.Context, actor model.Actor, idOrName string, change model.PeerChange) (did string, err error)
 	// TransferLeadership makes another voter lead and says what was done; to =
 	// "" leaves the choice to Raft.
-	TransferLeadership(ctx context.Context, to model.NodeID) (did string, err error)
+	TransferLeadership(ctx context.Context, actor model.Actor, to model.NodeID) (did string, err error)
 	// Leave takes this node out of the cluster, stops it, and says what was done.
-	Leave(ctx context.Context, force bool) (did string, err error)
-	// LookAround asks all nodes how they are, so that the next answer about them is current.
-	LookAround(ctx context.Context)
+	Leave(ctx context.Context, actor model.Actor, force bool) (did string, err error)
+	// ProbeAll asks all nodes how they are, so that the next answer about them is current.
+	ProbeAll(ctx context.Context)
 	Autopilot() model.Autopilot
-	SetAutopilot(context.Context, model.Autopilot) error
-}
-
-// PeerChange is one change of a member.
-type PeerChange struct {
-	// Verb is remove, promote, demote or address.
-	Verb    string
-	Address string
-	// Force does it although there would be no quorum.
-	Force bool
+	SetAutopilot(context.Context, model.Actor, model.Autopilot) error
 }
 
 // membersAPI serves the members of the cluster.
@@ -94,7 +86,7 @@ func (a *membersAPI) addPeer(c echo.Context) error {
 		return badRequest("address is not host:port", "it is the node's Raft address")
 	}
 	voter := p.Voter == nil || *p.Voter
-	if err := a.members.AddPeer(c.Request().Context(), p.ID, p.Address, voter); err != nil {
+	if err := a.members.AddPeer(c.Request().Context(), access.Actor(c.Request().Context()), p.ID, p.Address, voter); err != nil {
 		return err
 	}
 	a.logger.Info("A node was added to the cluster", "id", p.ID, "address", p.Address, "from", c.RealIP())
@@ -107,7 +99,7 @@ const lookWithin = 1500 * time.Millisecond
 func (a *membersAPI) listPeers(c echo.Context) error {
 	ctx, cancel := context.WithTimeout(c.Request().Context(), lookWithin)
 	defer cancel()
-	a.members.LookAround(ctx)
+	a.members.ProbeAll(ctx)
 	return a.getPeers(c)
 }
 
@@ -118,7 +110,7 @@ func (a *membersAPI) changePeer(verb string) echo.HandlerFunc {
 		if err != nil || id == "" || len(id) > maxID {
 			return badRequest("the path names no node", "give its ID or its name")
 		}
-		change := PeerChange{Verb: verb}
+		change := model.PeerChange{Verb: verb}
 		if change.Force, err = flag(c, "force"); err != nil {
 			return err
 		}
@@ -127,7 +119,7 @@ func (a *membersAPI) changePeer(verb string) echo.HandlerFunc {
 				return err
 			}
 		}
-		did, err := a.members.ChangePeer(c.Request().Context(), id, change)
+		did, err := a.members.ChangePeer(c.Request().Context(), access.Actor(c.Request().Context()), id, change)
 		if err != nil {
 			return err
 		}
@@ -168,7 +160,7 @@ func (a *membersAPI) transferLeadership(c echo.Context) error {
 			return err
 		}
 	}
-	did, err := a.members.TransferLeadership(c.Request().Context(), to.ID)
+	did, err := a.members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), to.ID)
 	if err != nil {
 		return err
 	}
@@ -181,7 +173,7 @@ func (a *membersAPI) leave(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	did, err := a.members.Leave(c.Request().Context(), force)
+	did, err := a.members.Leave(c.Request().Context(), access.Actor(c.Request().Context()), force)
 	if err != nil {
 		return err
 	}
@@ -199,7 +191,7 @@ func (a *membersAPI) setAutopilot(c echo.Context) error {
 	if err := readBody(c, &s); err != nil {
 		return err
 	}
-	if err := a.members.SetAutopilot(c.Request().Context(), s); err != nil {
+	if err := a.members.SetAutopilot(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
 		return err
 	}
 	a.logger.Info("The autopilot was set", "cleanup", s.Cleanup, "dead_after_seconds", s.DeadAfterSeconds, "min_quorum", s.MinQuorum, "from", c.RealIP())

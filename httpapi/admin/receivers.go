@@ -34,7 +34,7 @@ type Receivers interface {
 	RunningConfig() dispatcher.RunningConfig
 	// SendTest sends a test message, and has the audit say so. Errors: those of
 	// dispatcher.Dispatcher.Try.
-	SendTest(context.Context, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
+	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
 // ReceiversOf lists the receivers in the order in which routes name them, then those that only
@@ -87,7 +87,7 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
-	tried, err := a.receivers.SendTest(ctx, dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
+	tried, err := a.receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
 		return &fault{http.StatusNotFound, faultBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
@@ -123,7 +123,7 @@ type Heartbeats interface {
 	// Beat records that a heartbeat was called from an address.
 	Beat(name, from string) error
 	// Forget stops watching the sources that have the labels, and has the audit say so.
-	Forget(ctx context.Context, name string, labels map[string]string) ([]model.Heartbeat, error)
+	Forget(ctx context.Context, actor model.Actor, name string, labels map[string]string) ([]model.Heartbeat, error)
 }
 
 // heartbeatsAPI serves the routes below /heartbeats.
@@ -156,7 +156,7 @@ func (h heartbeatsAPI) forget(c echo.Context) error {
 	if err := readBody(c, &body); err != nil {
 		return err
 	}
-	gone, err := h.of.Forget(c.Request().Context(), c.Param("name"), body.Labels)
+	gone, err := h.of.Forget(c.Request().Context(), access.Actor(c.Request().Context()), c.Param("name"), body.Labels)
 	if err != nil {
 		return heartbeatFault(err)
 	}

@@ -29,7 +29,7 @@ func (l *list) unattended(views []dispatcher.GroupView) bool {
 }
 
 func (l *list) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
-	return l.page.opts.Acks.Known.Of(a.Alert, l.now)
+	return l.page.opts.Acks.Of(a.Alert, l.now)
 }
 
 // offerAck says who works on a row's groups, and adds the button to acknowledge them or to
@@ -107,7 +107,7 @@ func (p *Pages) acknowledge(c echo.Context) error {
 		alerts[i] = a.Alert
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-	made, err := p.opts.Acks.Add(ctx, by, q.Get("comment"), alerts, 0)
+	made, err := p.opts.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), alerts, 0)
 	if err != nil {
 		return p.refuseAck(c, err)
 	}
@@ -117,7 +117,7 @@ func (p *Pages) acknowledge(c echo.Context) error {
 
 // endAck ends an acknowledgement.
 func (p *Pages) endAck(c echo.Context) error {
-	if err := p.opts.Acks.End(c.Request().Context(), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
+	if err := p.opts.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return p.refuseAck(c, err)
 	}
 	p.shared.forget()
@@ -137,7 +137,7 @@ func (p *Pages) doneAck(c echo.Context) *toast {
 	if !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	switch a := p.opts.Acks.Known.Get(c.QueryParam("ack")); {
+	switch a := p.opts.Acks.Get(c.QueryParam("ack")); {
 	case c.QueryParam("done") == "stopped":
 		return &toast{"Nobody is on it now: it notifies again.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
@@ -200,7 +200,7 @@ func (p *Pages) postNote(c echo.Context) error {
 		return p.refuseNote(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
-	if _, err := p.opts.Notes.Add(ctx, by, c.FormValue("comment"), &g.story); err != nil {
+	if _, err := p.opts.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
 		return p.refuseNote(c, err)
 	}
 	p.shared.forget()
@@ -210,7 +210,7 @@ func (p *Pages) postNote(c echo.Context) error {
 var errNoGroup = fmt.Errorf("%w: the group is not known any more", errForm)
 
 func (p *Pages) removeNote(c echo.Context) error {
-	if err := p.opts.Notes.Remove(c.Request().Context(), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
+	if err := p.opts.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return p.refuseNote(c, err)
 	}
 	p.shared.forget()

@@ -9,11 +9,11 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/intake"
 	"tocsin/httpapi/respond"
 )
 
@@ -74,7 +74,7 @@ func (p *Pages) reason(err error) (int, string) {
 		return http.StatusNotFound, "Not saved: this silence does not exist any more."
 	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
-	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge), errors.Is(err, intake.ErrNote), errors.Is(err, errForm):
+	case errors.Is(err, silence.ErrInvalid), errors.Is(err, oncall.ErrTooLarge), errors.Is(err, oncall.ErrInvalidNote), errors.Is(err, errForm):
 		return http.StatusBadRequest, "Not saved: " + err.Error() + "."
 	case access.IsDenied(err):
 		return respond.Status(r.Kind), "Not saved: " + r.Message + "."

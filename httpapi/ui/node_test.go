@@ -22,6 +22,7 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
@@ -29,7 +30,6 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
-	"tocsin/httpapi/intake"
 	"tocsin/httpapi/ui"
 )
 
@@ -114,7 +114,7 @@ func (n *node) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, b
 func (n *node) Plan(context.Context, *model.ConfigVersion) (plan.Plan, error) { return n.plan, nil }
 
 // SendTest finds that the first service works, and the others do not.
-func (n *node) SendTest(_ context.Context, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	ids, ok := n.running.Integrations[t.Receiver]
 	if !ok {
 		return nil, dispatcher.ErrNoReceiver
@@ -174,7 +174,7 @@ func (n *node) Silence(id string) (*model.Silence, bool) {
 }
 
 // WriteSilence carries a plan out, unless the node has no quorum.
-func (n *node) WriteSilence(_ context.Context, p silence.Change) error {
+func (n *node) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
 	if n.refused != nil {
 		return n.refused
 	}
@@ -249,16 +249,16 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	tb.Helper()
 	clock := func() time.Time { return now }
 	acks := ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler))
-	notes := &intake.Notes{Records: func() access.Records { return &n.records }, Writer: &n.records, Now: clock}
+	notes := oncall.NewNotes(func() ack.RecordView { return &n.records }, &n.records, clock)
 	teller := why.New(why.Options{
 		Notes: notes.Of,
 		Acks:  acks.Of, Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Dispatcher: n, Silence: n.Silence, History: n.deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
 	p, err := ui.New(ui.Options{
-		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: &intake.Silences{CatchUp: func(context.Context) error { return nil }, Known: n, Writer: n, Now: clock},
+		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
 		Heartbeats: func() (none model.Heartbeats) { return none },
-		Acks:       &intake.Acks{CatchUp: func(context.Context) error { return nil }, Known: acks, Writer: &n.records, Now: clock},
+		Acks:       oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
 		Versions:   n, Planner: n, Receivers: n, Sessions: n, Revision: n.changed.Load, History: n.deliveries, Audit: n.audit,
 		Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,

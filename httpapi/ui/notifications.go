@@ -242,7 +242,7 @@ func (l *list) historyRow(d *model.Delivery) historyRow {
 // Receivers take test messages.
 type Receivers interface {
 	// SendTest has the errors of dispatcher.Dispatcher.Try.
-	SendTest(context.Context, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
+	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
 // testReceiver sends a test message to a receiver, and says what each service answered.
@@ -251,7 +251,7 @@ func (p *Pages) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
 		return p.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
-	tried, err := p.opts.Receivers.SendTest(ctx, dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
+	tried, err := p.opts.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
 		return p.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})

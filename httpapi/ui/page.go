@@ -30,11 +30,11 @@ import (
 	"github.com/labstack/echo/v4/middleware"
 
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/intake"
 )
 
 // Silences are the silences as this node's state has them.
@@ -62,9 +62,9 @@ type Options struct {
 	// Why explains why somebody was notified, or no one.
 	Why        *why.Explainer
 	Silences   Silences
-	Silencer   *intake.Silences
-	Acks       *intake.Acks
-	Notes      *intake.Notes
+	Silencer   *oncall.Silences
+	Acks       *oncall.Acks
+	Notes      *oncall.Notes
 	Versions   Versions
 	Planner    Planner
 	Receivers  Receivers

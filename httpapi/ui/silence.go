@@ -239,7 +239,7 @@ func (p *Pages) create(c echo.Context, q url.Values) (string, error) {
 		return "", err
 	}
 	s.CreatedBy, s.Comment = name, comment
-	return p.opts.Silencer.Put(c.Request().Context(), *s, false)
+	return p.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
 }
 
 // setTimes gives a new silence the times and the rule that its form asks for.

@@ -234,7 +234,7 @@ func (p *Pages) expireSilence(c echo.Context) error {
 	if err != nil {
 		return p.refuse(c, err)
 	}
-	if err := p.opts.Silencer.Expire(c.Request().Context(), id); err != nil {
+	if err := p.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
 		return p.refuse(c, err)
 	}
 	p.shared.forget()
@@ -276,7 +276,7 @@ func (p *Pages) put(c echo.Context, want model.Silence, done ...string) error {
 	if err := silence.ValidateTimes(&want, p.opts.Now()); err != nil {
 		return p.refuse(c, err)
 	}
-	id, err := p.opts.Silencer.Put(c.Request().Context(), want, false)
+	id, err := p.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
 	if err != nil {
 		return p.refuse(c, err)
 	}

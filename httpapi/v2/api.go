@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/oncall"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/intake"
 )
@@ -19,7 +20,7 @@ type Options struct {
 	Alerts     Alerts
 	Dispatcher Dispatcher
 	Silences   Silences
-	Silencer   *intake.Silences
+	Silencer   *oncall.Silences
 	Ingester   Ingester
 	Status     func() model.Status
 	// Config returns the active configuration, or nil if there is none yet.

@@ -22,6 +22,7 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/intake"
@@ -74,7 +75,7 @@ func newNode(tb testing.TB) *node {
 	api := v2.New(v2.Options{
 		Alerts: n.store, Dispatcher: n.disp, Silences: n.silences, Ingester: door,
 		Status: func() model.Status { return n.status }, Config: cfg,
-		Silencer: &intake.Silences{CatchUp: func(context.Context) error { return nil }, Known: n.silences, Writer: n.silences, MaxBytes: 4000, Now: clock},
+		Silencer: oncall.NewSilences(n.silences, func(context.Context) error { return nil }, 4000, clock),
 		Logger:   slog.New(slog.DiscardHandler), Now: clock,
 	})
 	e := echo.New()
@@ -220,7 +221,7 @@ func (f *fakeSilences) Silences() iter.Seq[*model.Silence] {
 	return slices.Values(all)
 }
 
-func (f *fakeSilences) WriteSilence(_ context.Context, p silence.Change) error {
+func (f *fakeSilences) WriteSilence(_ context.Context, _ model.Actor, p silence.Change) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.meddle != nil {

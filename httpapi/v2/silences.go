@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/intake"
 	"tocsin/httpapi/respond"
 )
 
@@ -115,7 +115,7 @@ func (a *API) postSilence(c echo.Context) error {
 	if err := silence.ValidateTimes(&want, a.opts.Now()); err != nil {
 		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	}
-	id, err := a.opts.Silencer.Put(c.Request().Context(), want, body.MatcherSets == nil)
+	id, err := a.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, body.MatcherSets == nil)
 	if err != nil {
 		return a.silenceError(c, err)
 	}
@@ -132,7 +132,7 @@ func (a *API) deleteSilence(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	err = a.opts.Silencer.Expire(c.Request().Context(), id)
+	err = a.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id)
 	switch {
 	case err == nil:
 		return c.NoContent(http.StatusOK)
@@ -154,7 +154,7 @@ func (a *API) silenceError(c echo.Context, err error) error {
 		return handlerErrorf(http.StatusNotFound, "%v", silence.ErrNotFound)
 	case access.IsDenied(err):
 		return err
-	case errors.Is(err, silence.ErrInvalid), errors.Is(err, intake.ErrTooLarge):
+	case errors.Is(err, silence.ErrInvalid), errors.Is(err, oncall.ErrTooLarge):
 		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, model.ErrLimit) && errors.As(err, &e):
 		// The message is Alertmanager's, so leave out any text that was wrapped around it.

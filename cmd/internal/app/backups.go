@@ -29,12 +29,12 @@ type backups struct{ n *Node }
 // Write streams a backup to w.
 func (b backups) Write(ctx context.Context, w io.Writer, stale bool) error {
 	if !stale {
-		if err := b.n.catchUp(ctx); err != nil {
+		if err := b.n.proposer.CatchUp(ctx); err != nil {
 			return err
 		}
 	}
 	// A backup holds all secrets, so the audit records it if there is a quorum.
-	if _, err := b.n.propose(ctx, access.Actor(ctx), command.Note("snapshot.save", "", "")); err != nil && !stale {
+	if _, err := b.n.proposer.Propose(ctx, access.Actor(ctx), command.Note("snapshot.save", "", "")); err != nil && !stale {
 		return err
 	}
 	held, err := b.n.machine.Snapshot()
@@ -62,7 +62,7 @@ func (b backups) Restore(ctx context.Context, r io.Reader, o admin.RestoreOption
 		return admin.Restored{}, badBackup(err)
 	}
 	out := admin.Restored{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
-	if err := b.n.catchUp(ctx); err != nil { // again, because the upload may have taken long
+	if err := b.n.proposer.CatchUp(ctx); err != nil { // again, because the upload may have taken long
 		return out, err
 	}
 	own := b.n.machine.View().Cluster()

@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/audit"
 	"tocsin/cluster/datadir"
+	"tocsin/cluster/proposer"
+	"tocsin/httpapi/access"
 	"tocsin/store"
 )
 
@@ -42,11 +45,11 @@ func (n *Node) openCluster() error {
 	n.background("cluster", leaveCluster, node.Run)
 	// What comes now is judged by the clock: alerts, silences, the first groups.
 	<-node.Peers.ClockSettled()
-	if n.opts.Registerer != nil {
-		if err := n.opts.Registerer.Register(newSilenceCounts(n.silenceView, node.Now)); err != nil {
-			return fmt.Errorf("register metrics: %w", err)
-		}
-	}
+	n.audit = audit.New(n.machine, node.Raft, n.opts.Logger)
+	n.proposer = proposer.New(proposer.Options{
+		Node: node.ID(), Raft: node.Raft, Offline: node.Offline.Writes, Joining: n.join.pending,
+		Revocable: access.Revocable, Reauthorize: access.Reauthorize, Now: node.Now,
+	})
 	return nil
 }
 

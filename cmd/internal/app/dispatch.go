@@ -13,6 +13,7 @@ import (
 
 	"tocsin/cluster/consensus"
 	"tocsin/cluster/exchange"
+	"tocsin/cluster/ledgerview"
 	"tocsin/cluster/transport"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
@@ -49,7 +50,7 @@ func (n *Node) openDispatcher() error {
 		NamesInMetrics:    n.opts.Features.EnableAlertNamesInMetrics(),
 		Now:               n.cluster.Now,
 	})
-	n.acks = ack.NewIndex(n.ackView, n.opts.Logger)
+	n.acks = ack.NewIndex(n.silences.AckView, n.opts.Logger)
 	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
 	n.dispatch = dispatcher.New(n.dispatcherOptions())
 	n.hearSources()
@@ -87,11 +88,11 @@ func (n *Node) openDispatcher() error {
 // dispatcherOptions are what the dispatcher gets of the rest of the node.
 func (n *Node) dispatcherOptions() dispatcher.Options {
 	s := &n.opts.Settings
-	silencer := silence.NewSilencer(n.sharedSilenceView())
+	silencer := silence.NewSilencer(n.silences.SilenceView)
 	return dispatcher.Options{
 		Ledger:            n.cluster.Ledger,
 		Peers:             n.cluster.Peers,
-		Overlay:           overlays{n.cluster.Offline, n},
+		Overlay:           ledgerview.WithExternal(n.cluster.Offline, n.partner, n.inherited.Load, n.machine.View),
 		Silences:          silencer.WithLogger(n.opts.Logger).Register(n.opts.Registerer),
 		Acks:              n.acks,
 		Partner:           n.partner,

@@ -201,15 +201,6 @@ type previousRecords struct{ *fsm.View }
 // RecordRev implements access.Records.
 func (r previousRecords) RecordRev() uint64 { return r.View.RecordRev() | 1<<63 }
 
-// refuseWrites returns an error while a join is pending. A write would reach the new cluster
-// without having passed its access policy.
-func (j *joiner) refuseWrites() error {
-	if !j.pending() {
-		return nil
-	}
-	return model.Errorf(model.ErrUnavailable, "nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
-}
-
 // Join makes this node join the cluster of the node at r.Address. It is idempotent.
 //
 // If the node is the only member of its own cluster, the result is Pending and Restart is closed.

@@ -9,13 +9,13 @@ import (
 
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/oncall"
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	rules "tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/intake"
 )
 
 const (
@@ -102,7 +102,7 @@ func (j *joiner) importRefused(ctx context.Context, last model.JoinImport, token
 	if im.from.err != nil {
 		return im.from.err
 	}
-	if err := j.n.catchUp(ctx); err != nil {
+	if err := j.n.proposer.CatchUp(ctx); err != nil {
 		return err
 	}
 	retry := make(map[string]bool)
@@ -202,13 +202,13 @@ func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id s
 		}
 		writes = append(writes, importWrite{
 			item:    model.RefusedImport{Kind: kindSilence, ID: s.ID, Summary: s.MatcherText()},
-			command: command.As(put, "silence.import", s.ID, silenceText(s)),
+			command: command.As(put, "silence.import", s.ID, oncall.DescribeSilence(s)),
 			count:   count,
 			check: func(ctx context.Context) error {
-				if err := intake.MayWriteSilence(ctx, s); err != nil {
+				if err := access.Caller(ctx).AuthorizeSilence(s); err != nil {
 					return err
 				}
-				return intake.MayWriteSilence(ctx, have)
+				return access.Caller(ctx).AuthorizeSilence(have)
 			},
 		})
 	}

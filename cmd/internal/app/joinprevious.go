@@ -8,6 +8,7 @@ import (
 
 	"tocsin/cluster/offline"
 	"tocsin/cluster/recovery"
+	"tocsin/dispatcher/oncall"
 	"tocsin/fsm"
 	rules "tocsin/fsm/ledger"
 	"tocsin/fsm/model"
@@ -56,8 +57,8 @@ func (p *previousCluster) read(o *Options) (err error) {
 		return err
 	}
 	writes := unmerged.Writes.Changes()
-	p.silences = slices.Collect(silenceView{View: p.state, writes: writes}.Silences())
-	p.acks = slices.Collect(ackView{View: p.state, writes: writes}.Records(model.RecordAck))
+	p.silences = slices.Collect(oncall.View{State: p.state, Offline: writes}.Silences())
+	p.acks = slices.Collect(oncall.View{State: p.state, Offline: writes}.Records(model.RecordAck))
 	sends, err := local.Sends()
 	if err != nil {
 		return err

@@ -29,13 +29,16 @@ import (
 	"time"
 
 	"tocsin/cluster"
+	"tocsin/cluster/audit"
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/partner"
+	"tocsin/cluster/proposer"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/rollout"
 	"tocsin/dispatcher/tracing"
 	"tocsin/fsm"
@@ -70,6 +73,9 @@ type Node struct {
 	local      *store.Local
 	machine    *fsm.Machine
 	cluster    *cluster.Node
+	proposer   *proposer.Proposer
+	audit      *audit.Log
+	silences   *oncall.Store
 	alerts     *alert.Store
 	dispatch   *dispatcher.Dispatcher
 	acks       *ack.Index
@@ -114,12 +120,13 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.openCluster,
 		n.openTracing,
 		n.openEvents,
+		n.openSilences,
 		partnership{n}.open,
 		n.openDispatcher,
 		n.openConfigs,
 		func() error { return n.join.start() },
 		n.openSchedule,
-		n.openSilenceRules,
+		n.startSilenceRules,
 		func() error { return n.openWeb(ctx) },
 	} {
 		err := step()

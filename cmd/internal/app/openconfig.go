@@ -64,7 +64,7 @@ func (n *Node) openConfigs() error {
 		Load:       n.load,
 		Previous:   n.join.previousConfig(),
 		Machine:    n.machine,
-		Proposer:   proposer{n},
+		Proposer:   n.proposer,
 		Cluster:    n.cluster,
 		Peers:      n.cluster.Peers,
 		Dispatcher: configTarget{n},

@@ -286,7 +286,7 @@ func (b backups) SetSchedule(ctx context.Context, plan admin.Schedule) error {
 		detail = fmt.Sprintf("every %v, keep %d, in %s", time.Duration(plan.EverySeconds)*time.Second, plan.Keep, plan.Dir)
 	}
 	put := command.PutRecord{Record: model.RecordBackup, Name: scheduleRecord, BaseRev: model.AnyRev, Body: body}
-	results, err := b.n.propose(ctx, access.Actor(ctx), command.As(put, "backup.schedule", scheduleRecord, detail))
+	results, err := b.n.proposer.Propose(ctx, access.Actor(ctx), command.As(put, "backup.schedule", scheduleRecord, detail))
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,11 @@ import (
 	prommodel "github.com/prometheus/common/model"
 	"github.com/prometheus/common/version"
 
+	"tocsin/cluster/ledgerview"
+	"tocsin/cluster/members"
+	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
@@ -76,44 +80,40 @@ func (n *Node) openWeb(ctx context.Context) error {
 
 // webOptions are what the HTTP API gets of the rest of the node.
 func (n *Node) webOptions() httpapi.Options {
-	silences := n.silences()
 	return httpapi.Options{
-		Web:             n.webSettings(),
-		Alerts:          n.alerts,
-		Dispatcher:      n.dispatch,
-		Decoder:         n.decoder(),
-		Silences:        silences,
-		Writer:          silences,
-		Acks:            n.acks,
-		Records:         records{n.propose, n.proposeLater},
-		Notes:           n.notes(),
-		MaxSilenceBytes: n.opts.Settings.Silences.MaxSizeBytes,
-		Config:          n.apiConfig.Load,
-		Status:          reporter{n}.status,
-		Versions:        n.rollout,
-		Planner:         rollout.NewPlanner(n.rollout, n.alerts, n.dispatch, n.acks),
-		Members:         members{n.cluster, n.opts.Logger, n.stopSoon},
-		CatchUp:         n.catchUp,
-		LacksState:      n.cluster.LacksState,
-		Joining:         joiningAPI{n.cluster.CA, n.join},
-		Ledger:          ledger{n.machine, n.cluster},
-		Revision:        func() uint64 { return n.dispatch.Revision() + n.machine.View().Index() },
-		Partner:         partnership{n}.report,
-		Doctor:          n.Examine,
-		Audit:           audit{n.machine},
-		Receivers:       receivers{n.dispatch, members{n.cluster, n.opts.Logger, n.stopSoon}},
-		Heartbeats:      heartbeats{n.dispatch, members{n.cluster, n.opts.Logger, n.stopSoon}},
-		Keys:            n.keys(),
-		Posts:           n.posts,
-		Losses:          n.losses,
-		Changes:         n.changes,
-		Backups:         backups{n},
-		Reload:          n.Reload,
-		Ready:           reporter{n}.readiness,
-		Gatherer:        n.opts.Gatherer,
-		Registerer:      n.opts.Registerer,
-		Logger:          n.opts.Logger,
-		Now:             n.cluster.Now,
+		Web:        n.webSettings(),
+		Alerts:     n.alerts,
+		Dispatcher: n.dispatch,
+		Decoder:    n.decoder(),
+		Silences:   oncall.NewSilences(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
+		Acks:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
+		Notes:      oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now),
+		Config:     n.apiConfig.Load,
+		Status:     reporter{n}.status,
+		Versions:   n.rollout,
+		Planner:    rollout.NewPlanner(n.rollout, n.alerts, n.dispatch, n.acks),
+		Members:    members.NewAdmin(n.cluster.Members, n.audit, n.stopSoon),
+		CatchUp:    n.proposer.CatchUp,
+		LacksState: n.cluster.LacksState,
+		Joining:    joiningAPI{n.cluster.CA, n.join},
+		Ledger:     ledgerview.NewHistory(n.machine, n.cluster.Offline.All),
+		Revision:   func() uint64 { return n.dispatch.Revision() + n.machine.View().Index() },
+		Partner:    partnership{n}.report,
+		Doctor:     n.Examine,
+		Audit:      n.audit,
+		Receivers:  oncall.NewReceivers(n.dispatch, n.audit),
+		Heartbeats: oncall.NewHeartbeats(n.dispatch, n.audit),
+		Keys:       n.keys(),
+		Posts:      n.posts,
+		Losses:     n.losses,
+		Changes:    n.changes,
+		Backups:    backups{n},
+		Reload:     n.Reload,
+		Ready:      reporter{n}.readiness,
+		Gatherer:   n.opts.Gatherer,
+		Registerer: n.opts.Registerer,
+		Logger:     n.opts.Logger,
+		Now:        n.cluster.Now,
 	}
 }
 
@@ -141,21 +141,6 @@ func maxConnections() int {
 		return httpapi.DefaultMaxConnections
 	}
 	return int(min(uint64(files.Cur)/2, httpapi.DefaultMaxConnections))
-}
-
-func (n *Node) silences() *silences {
-	s := &silences{
-		view: n.silenceView, events: n.events, propose: n.propose, max: uint32(max(0, n.opts.Settings.Silences.Max)),
-		alone: n.proposeLater, now: n.cluster.Now,
-	}
-	if n.opts.Settings.Silences.Log {
-		s.log = n.opts.Logger
-	}
-	return s
-}
-
-func (n *Node) notes() *intake.Notes {
-	return &intake.Notes{Records: func() access.Records { return n.machine.View() }, Writer: records{propose: n.propose}, Now: n.cluster.Now}
 }
 
 // firstConfig bounds how long a starting node waits for a configuration before

@@ -36,7 +36,7 @@ func TestStatusOutside(t *testing.T) {
 	for node, want := range map[string]string{
 		`{"id":"n1","state":"removed"}`:                     "this node was removed",
 		`{"id":"n1","state":"left-behind"}`:                 "recovered without this node",
-		`{"id":"n1","state":"waiting","waiting":"a token"}`: "waits to become a member",
+		`{"id":"n1","state":"waiting","waiting":"a token"}`: "waiting to become a member",
 	} {
 		n := newNode(t, map[string]answer{"GET /api/tocsin/v1/status": {body: `{"node":` + node + `,"cluster":{"id":"c1","enabled":true,
 			"quorum":{"held":false,"reachable":3,"voters":3,"lost_at":"2026-11-20T08:00:00.000Z"}}}`}})

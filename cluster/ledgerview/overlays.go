@@ -1,0 +1,61 @@
+package ledgerview
+
+import (
+	"cmp"
+	"slices"
+
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// OverlayStore holds the overlays of this cluster's nodes. *offline.Deliveries implements it.
+type OverlayStore interface {
+	Keep(model.Overlay) error
+	Announce(model.Overlay)
+	Withdraw(model.Overlay)
+	Overlays(model.DeliveryKey) []model.Overlay
+}
+
+// Partner returns the partner cluster's last notification for a key. *partner.Link implements it.
+type Partner interface {
+	Overlay(model.DeliveryKey) (model.Overlay, bool)
+}
+
+// WithExternal returns an OverlayStore that writes to own, and whose Overlays method also returns
+// the notifications of the partner cluster and the inherited ones. inherited may return nil.
+func WithExternal(own OverlayStore, partner Partner, inherited func() *model.Inherited, state func() *fsm.View) OverlayStore {
+	return &combined{OverlayStore: own, partner: partner, inherited: inherited, state: state}
+}
+
+type combined struct {
+	OverlayStore
+	partner   Partner
+	inherited func() *model.Inherited
+	state     func() *fsm.View
+}
+
+// Overlays returns the overlays of key, sorted by origin.
+func (c *combined) Overlays(key model.DeliveryKey) []model.Overlay {
+	all := c.OverlayStore.Overlays(key)
+	if sent, ok := c.partner.Overlay(key); ok {
+		all = insertSorted(all, sent)
+	}
+	inherited := c.inherited()
+	if inherited == nil {
+		return all
+	}
+	old, ok := inherited.Sent[key]
+	if !ok || old.SupersededBy(all) {
+		return all
+	}
+	if e, ok := c.state().Entry(key); ok && e.Stamp >= old.Stamp {
+		return all
+	}
+	return insertSorted(all, old)
+}
+
+// insertSorted returns a copy of all with o inserted by origin.
+func insertSorted(all []model.Overlay, o model.Overlay) []model.Overlay {
+	i, _ := slices.BinarySearchFunc(all, o.Origin, func(a model.Overlay, n model.NodeID) int { return cmp.Compare(a.Origin, n) })
+	return slices.Insert(slices.Clone(all), i, o)
+}

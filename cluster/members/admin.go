@@ -1,0 +1,148 @@
+package members
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"tocsin/cluster/audit"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+const (
+	// adminChangeTimeout limits a membership change that an operator has requested.
+	adminChangeTimeout = 5 * time.Second
+	// adminLeaveTimeout is longer, because a leaving node first finishes its sends.
+	adminLeaveTimeout = 25 * time.Second
+)
+
+// Admin makes the membership changes that operators request, and records each in the audit log.
+// Methods that return a string return a message for the operator. It is safe for concurrent use.
+type Admin struct {
+	manager *Manager
+	audit   *audit.Log
+	stop    func()
+}
+
+// NewAdmin returns an Admin. It calls stop, which must not block, after this node has left the
+// cluster.
+func NewAdmin(m *Manager, log *audit.Log, stop func()) *Admin {
+	return &Admin{manager: m, audit: log, stop: stop}
+}
+
+// AddPeer makes a node a member. voter must be true.
+func (a *Admin) AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string, voter bool) error {
+	if !voter {
+		return model.Errorf(model.ErrInvalid, "a non-voter cannot be added manually: a new member gets its vote once it has caught up")
+	}
+	return a.runAudited(ctx, actor, command.Note("node.add", string(id), raftAddress), adminChangeTimeout, func(ctx context.Context) error {
+		return a.manager.AddPeer(ctx, id, raftAddress)
+	})
+}
+
+// ChangePeer changes the member with the given ID or name.
+func (a *Admin) ChangePeer(ctx context.Context, actor model.Actor, idOrName string, change model.PeerChange) (message string, err error) {
+	id, err := a.manager.FindPeer(idOrName)
+	if err != nil {
+		return "", err
+	}
+	entry := command.Note("node."+change.Verb, string(id), strings.TrimSpace(change.Address+" "+forceDetail(change.Force)))
+	err = a.runAudited(ctx, actor, entry, adminChangeTimeout, func(ctx context.Context) (err error) {
+		message, err = a.manager.ChangeMember(ctx, Change{Op: Op(change.Verb), Node: id, Address: change.Address, Force: change.Force})
+		return err
+	})
+	return message, err
+}
+
+// TransferLeadership makes the voter with the given ID or name the leader. If to is empty, any
+// other voter may become the leader.
+func (a *Admin) TransferLeadership(ctx context.Context, actor model.Actor, to model.NodeID) (message string, err error) {
+	if to != "" {
+		if to, err = a.manager.FindPeer(string(to)); err != nil {
+			return "", err
+		}
+		if leader, _ := a.manager.raft.Leader(); leader == to {
+			return a.describeNode(to) + " is already the leader", nil
+		}
+	}
+	err = a.runAudited(ctx, actor, command.Note("leadership.transfer", string(to), ""), adminChangeTimeout, func(ctx context.Context) error {
+		return a.manager.TransferLeadership(ctx, to)
+	})
+	leader, _ := a.manager.raft.Leader()
+	return a.describeNode(leader) + " is now the leader", err
+}
+
+// Leave removes this node from the cluster, and then stops it.
+func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (message string, err error) {
+	if err := a.manager.CheckLeave(force); err != nil {
+		return "", err
+	}
+	self := a.manager.self
+	err = a.runAudited(ctx, actor, command.Note("node.leave", string(self), forceDetail(force)), adminLeaveTimeout, func(ctx context.Context) error {
+		_, err := a.manager.Leave(ctx, force)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	a.stop()
+	return a.describeNode(self) + " has left the cluster and is stopping. To let it join again, start it with an empty data directory", nil
+}
+
+// Admit allows the node at address to join the cluster.
+func (a *Admin) Admit(ctx context.Context, actor model.Actor, address string) (message string, err error) {
+	return a.manager.Admit(ctx, actor, address)
+}
+
+// ProbeAll refreshes this node's information about all other nodes.
+func (a *Admin) ProbeAll(ctx context.Context) { a.manager.peers.ProbeAll(ctx) }
+
+// Autopilot returns the autopilot settings.
+func (a *Admin) Autopilot() model.Autopilot { return a.manager.Autopilot() }
+
+// SetAutopilot replaces the autopilot settings.
+func (a *Admin) SetAutopilot(ctx context.Context, actor model.Actor, settings model.Autopilot) error {
+	return a.manager.SetAutopilot(ctx, actor, settings)
+}
+
+// runAudited calls change and records its outcome. The removal of this node is recorded beforehand,
+// because a removed node can no longer propose. It ignores the cancellation of ctx, so that every
+// change gets its audit entry.
+func (a *Admin) runAudited(ctx context.Context, actor model.Actor, entry command.Signed, timeout time.Duration, change func(context.Context) error) error {
+	removesSelf := entry.Target == string(a.manager.self) && (entry.Action == "node.remove" || entry.Action == "node.leave")
+	if removesSelf {
+		if err := a.audit.Record(ctx, actor, entry); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	if err := change(ctx); err != nil {
+		a.audit.RecordFailure(ctx, actor, entry, err)
+		return err
+	}
+	if !removesSelf {
+		a.audit.RecordOrLog(ctx, actor, entry)
+	}
+	return nil
+}
+
+// forceDetail returns the audit detail that marks a forced change.
+func forceDetail(force bool) string {
+	if force {
+		return "by force"
+	}
+	return ""
+}
+
+// describeNode returns the name and ID of a node, for use in a message.
+func (a *Admin) describeNode(id model.NodeID) string {
+	for _, p := range a.manager.peers.ListPeers() {
+		if p.ID == id && p.Name != "" && p.Name != string(id) {
+			return fmt.Sprintf("node %s (%s)", p.Name, id)
+		}
+	}
+	return "node " + string(id)
+}

@@ -1,0 +1,131 @@
+package proposer
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"tocsin/cluster/consensus"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// Raft is the part of *consensus.Raft that a Proposer uses.
+type Raft interface {
+	ProposeAs(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
+	CatchUp(ctx context.Context) error
+	InStep(ctx context.Context) bool
+}
+
+// OfflineWrites holds the writes that wait for a quorum. *offline.Writes implements it.
+type OfflineWrites interface {
+	Put(ctx context.Context, c command.Signed, made model.Millis) error
+	Settle(ctx context.Context, target string)
+}
+
+// Options configures a [Proposer]. All fields are required.
+type Options struct {
+	// Node is the ID of this node.
+	Node    model.NodeID
+	Raft    Raft
+	Offline OfflineWrites
+	// Joining reports whether the node is moving to another cluster.
+	Joining func() bool
+	// Revocable reports whether ctx belongs to a request that a change of the tokens or the
+	// access policy could forbid.
+	Revocable func(ctx context.Context) bool
+	// Reauthorize checks the request of ctx, if there is one, against this node's current state.
+	Reauthorize func(ctx context.Context) error
+	Now         func() time.Time
+}
+
+// Proposer submits commands on behalf of users. It is safe for concurrent use.
+type Proposer struct {
+	opts Options
+}
+
+// New returns a Proposer.
+func New(o Options) *Proposer { return &Proposer{opts: o} }
+
+// errJoining rejects writes during a join, because they would reach the new cluster without having
+// passed its access policy.
+var errJoining = model.Errorf(model.ErrUnavailable, "nothing was written: this node is joining another cluster; retry, or use a member of that cluster")
+
+// Propose applies cmds through the cluster, and returns once this node has applied them. Each
+// command gets an audit entry, unless actor is zero, which stands for Tocsin itself. The errors
+// are those of Options.Reauthorize and of consensus.Raft.Propose.
+func (p *Proposer) Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
+	if actor.Name != "" && p.opts.Joining() {
+		return nil, errJoining
+	}
+	if err := p.reauthorize(ctx); err != nil {
+		return nil, err
+	}
+	for _, c := range cmds {
+		_, target, _ := command.Describe(c)
+		p.opts.Offline.Settle(ctx, target)
+	}
+	return p.opts.Raft.ProposeAs(ctx, actor, cmds...)
+}
+
+// reauthorize checks the request of ctx against the leader's tokens and access policy, so that a
+// node that is behind does not accept a revoked token. It usually costs one request to the leader
+// and no log entry.
+func (p *Proposer) reauthorize(ctx context.Context) error {
+	if !p.opts.Revocable(ctx) {
+		return nil
+	}
+	if !p.opts.Raft.InStep(ctx) {
+		err := p.opts.Raft.CatchUp(ctx)
+		if errors.Is(err, consensus.ErrLagging) {
+			// The cluster has a quorum, so the caller must not fall back to ProposeOffline.
+			return &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is behind the cluster; retry, or use another node", Cause: consensus.ErrLagging}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return p.opts.Reauthorize(ctx)
+}
+
+// ProposeOffline makes c take effect on this node and on the nodes that it reaches, and proposes c
+// to the cluster when the quorum is back.
+func (p *Proposer) ProposeOffline(ctx context.Context, actor model.Actor, c command.Signed) error {
+	if p.opts.Joining() {
+		return errJoining
+	}
+	if err := p.opts.Reauthorize(ctx); err != nil {
+		return err
+	}
+	var token model.Token
+	rand.Read(token[:]) // never fails
+	return p.opts.Offline.Put(ctx, command.SignedBy(actor, p.opts.Node, token, c), model.MillisOf(p.opts.Now()))
+}
+
+// CatchUp waits until this node's state includes every acknowledged write, and then checks that
+// this state still permits the request of ctx.
+func (p *Proposer) CatchUp(ctx context.Context) error {
+	if err := p.opts.Raft.CatchUp(ctx); err != nil {
+		return err
+	}
+	return p.opts.Reauthorize(ctx)
+}
+
+// PutRecord creates r if r.Rev is 0, and otherwise replaces that revision.
+func (p *Proposer) PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
+	return p.proposeOne(ctx, actor, command.NewPutRecord(r, note))
+}
+
+// DropRecord removes revision r.Rev of r.
+func (p *Proposer) DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error {
+	return p.proposeOne(ctx, actor, command.NewDropRecord(r, note))
+}
+
+func (p *Proposer) proposeOne(ctx context.Context, actor model.Actor, c command.Command) error {
+	results, err := p.Propose(ctx, actor, c)
+	if err != nil {
+		return err
+	}
+	return results[0].Err()
+}

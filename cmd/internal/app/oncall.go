@@ -1,0 +1,40 @@
+package app
+
+import (
+	"context"
+	"fmt"
+
+	"tocsin/dispatcher/oncall"
+	"tocsin/fsm/model"
+)
+
+// openSilences creates the store of silences and acknowledgements.
+func (n *Node) openSilences() error {
+	s := &n.opts.Settings.Silences
+	n.silences = oncall.NewStore(oncall.StoreOptions{
+		View: func() oncall.View {
+			return oncall.View{State: n.machine.View(), Offline: n.cluster.Offline.Writes.Changes(), Inherited: n.inherited.Load()}
+		},
+		Proposer:    n.proposer,
+		MaxSilences: uint32(max(0, s.Max)),
+		LogSilences: s.Log,
+		Events:      n.events,
+		Now:         n.cluster.Now,
+		Logger:      n.opts.Logger,
+	})
+	if n.opts.Registerer != nil {
+		if err := n.opts.Registerer.Register(n.silences); err != nil {
+			return fmt.Errorf("register metrics: %w", err)
+		}
+	}
+	return nil
+}
+
+// startSilenceRules starts the leader's loop for silences that repeat or last until resolved.
+func (n *Node) startSilenceRules() error {
+	isLeader := func() bool { return n.cluster.Status().Node.State == model.StateLeader }
+	n.background("silence rules", closeFile, func(ctx context.Context) error {
+		return n.silences.RunSilenceRules(ctx, n.alerts, isLeader)
+	})
+	return nil
+}

@@ -1,0 +1,75 @@
+package oncall
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+)
+
+// RecordWriter changes replicated records. Its methods return once the change is visible on this
+// node. *Store implements it.
+type RecordWriter interface {
+	PutRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
+	DropRecord(ctx context.Context, actor model.Actor, r model.Record, note model.AuditNote) error
+}
+
+// Acks creates and ends acknowledgements. It is safe for concurrent use.
+type Acks struct {
+	index   *ack.Index
+	writer  RecordWriter
+	catchUp CatchUpFunc
+	now     func() time.Time
+}
+
+// NewAcks returns an Acks that reads from index and writes to w.
+func NewAcks(index *ack.Index, w RecordWriter, catchUp CatchUpFunc, now func() time.Time) *Acks {
+	return &Acks{index: index, writer: w, catchUp: catchUp, now: now}
+}
+
+// Of returns the acknowledgements that cover a at the given time, newest first.
+func (s *Acks) Of(a *alert.Alert, now time.Time) []*model.Ack { return s.index.Of(a, now) }
+
+// Get returns the acknowledgement with the given ID, or nil.
+func (s *Acks) Get(id string) *model.Ack { return s.index.Get(id) }
+
+// Add acknowledges firing alerts for ttl; 0 means the maximum. It skips the alerts that do not
+// belong to the caller's team. The errors include those of ack.New.
+func (s *Acks) Add(ctx context.Context, caller Caller, by, comment string, alerts []*alert.Alert, ttl time.Duration) (*model.Ack, error) {
+	alerts, err := caller.filterAlerts(alerts)
+	if err != nil {
+		return nil, err
+	}
+	a, err := ack.New(by, comment, alerts, ttl, s.now())
+	if err != nil {
+		return nil, err
+	}
+	a.Team = caller.teamName()
+	detail := fmt.Sprintf("alerts: %d, until %s, by %s", len(a.Alerts), model.AtMillis(a.Until).UTC().Format(time.RFC3339), by)
+	if comment != "" {
+		detail += ": " + comment
+	}
+	if err := s.writer.PutRecord(ctx, caller.Actor, a.Record(), model.AuditNote{Action: "ack.create", Detail: detail}); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// End removes an acknowledgement, so that its notifications repeat again, or returns
+// model.ErrNotFound. Without a quorum it can only end an acknowledgement that this node knows.
+func (s *Acks) End(ctx context.Context, caller Caller, id string) error {
+	staleErr := s.catchUp(ctx)
+	a := s.index.Get(id)
+	if a == nil {
+		return cmp.Or[error](staleErr, model.ErrNotFound)
+	}
+	if err := caller.authorizeRecord(a.Team); err != nil {
+		return err
+	}
+	r := model.Record{Kind: model.RecordAck, Name: a.ID, Rev: model.AnyRev}
+	return s.writer.DropRecord(ctx, caller.Actor, r, model.AuditNote{Action: "ack.end", Detail: "by " + a.By})
+}

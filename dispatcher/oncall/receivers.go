@@ -1,0 +1,49 @@
+package oncall
+
+import (
+	"context"
+	"strings"
+
+	"tocsin/dispatcher"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// AuditLog records actions that are not commands. *audit.Log implements it.
+type AuditLog interface {
+	// RecordOrLog records entry, or logs it if the cluster has no quorum.
+	RecordOrLog(ctx context.Context, actor model.Actor, entry command.Signed)
+}
+
+// Receivers lists and tests the receivers of the running configuration.
+type Receivers struct {
+	dispatcher *dispatcher.Dispatcher
+	audit      AuditLog
+}
+
+// NewReceivers returns a Receivers.
+func NewReceivers(d *dispatcher.Dispatcher, audit AuditLog) *Receivers {
+	return &Receivers{dispatcher: d, audit: audit}
+}
+
+// RunningConfig returns the configuration that the dispatcher runs.
+func (r *Receivers) RunningConfig() dispatcher.RunningConfig { return r.dispatcher.RunningConfig() }
+
+// SendTest sends a test notification and records it in the audit log. It needs no quorum, because an
+// outage is when it matters most whether a receiver works.
+func (r *Receivers) SendTest(ctx context.Context, actor model.Actor, t dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
+	results, err := r.dispatcher.SendTest(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	var outcomes []string
+	for i := range results {
+		outcome := " ok"
+		if results[i].Result.Err != nil {
+			outcome = " failed"
+		}
+		outcomes = append(outcomes, results[i].Integration+outcome)
+	}
+	r.audit.RecordOrLog(ctx, actor, command.Note("receiver.test", t.Receiver, strings.Join(outcomes, ", ")))
+	return results, nil
+}

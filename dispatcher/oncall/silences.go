@@ -1,0 +1,158 @@
+package oncall
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"tocsin/dispatcher/silence"
+	"tocsin/fsm/model"
+)
+
+// SilenceStore reads and writes silences. *Store implements it.
+type SilenceStore interface {
+	Silence(id string) (*model.Silence, bool)
+	Silences() iter.Seq[*model.Silence]
+	// WriteSilence applies a change, and returns once it is visible on this node (I14).
+	WriteSilence(ctx context.Context, actor model.Actor, change silence.Change) error
+}
+
+// CatchUpFunc waits until this node's state includes every acknowledged write.
+type CatchUpFunc func(context.Context) error
+
+// Silences creates, changes and expires silences. It is safe for concurrent use.
+type Silences struct {
+	store    SilenceStore
+	catchUp  CatchUpFunc
+	maxBytes int
+	now      func() time.Time
+}
+
+// NewSilences returns a Silences that rejects silences larger than maxBytes. If maxBytes is 0 or
+// less, there is no limit.
+func NewSilences(store SilenceStore, catchUp CatchUpFunc, maxBytes int, now func() time.Time) *Silences {
+	return &Silences{store: store, catchUp: catchUp, maxBytes: maxBytes, now: now}
+}
+
+// ErrTooLarge is returned for a silence that exceeds the size limit. The text is Alertmanager's.
+var ErrTooLarge = errors.New("silence exceeded maximum size")
+
+// Silence returns this node's copy of the silence with the given ID.
+func (s *Silences) Silence(id string) (*model.Silence, bool) { return s.store.Silence(id) }
+
+// Silences returns all silences that this node knows.
+func (s *Silences) Silences() iter.Seq[*model.Silence] { return s.store.Silences() }
+
+// Current returns the latest version of a silence that the caller is about to change, or
+// silence.ErrNotFound. Without a quorum it returns this node's copy, which allows an emergency
+// change; if there is no copy, it returns the error of catching up.
+func (s *Silences) Current(ctx context.Context, id string) (*model.Silence, error) {
+	staleErr := s.catchUp(ctx)
+	if known, ok := s.store.Silence(id); ok {
+		return known, nil
+	}
+	return nil, cmp.Or(staleErr, silence.ErrNotFound)
+}
+
+// Put creates want, or changes the silence with its ID, and returns the resulting ID. singleSet
+// is set for a client that knows only one matcher set, so that it does not remove the others by
+// accident.
+func (s *Silences) Put(ctx context.Context, caller Caller, want model.Silence, singleSet bool) (id string, err error) {
+	err = retryOnConflict(func() (err error) {
+		want := want
+		var existing *model.Silence
+		if want.ID != "" {
+			if existing, err = s.Current(ctx, want.ID); err != nil {
+				return err
+			}
+		}
+		if singleSet && existing != nil && len(existing.MatcherSets) > 1 && slices.Equal(existing.MatcherSets[0], want.MatcherSets[0]) {
+			want.MatcherSets = existing.MatcherSets
+		}
+		if err := caller.restrictSilence(&want); err != nil {
+			return err
+		}
+		if err := caller.AuthorizeSilence(existing); err != nil {
+			return err
+		}
+		if n := encodedSize(&want); s.maxBytes > 0 && n > s.maxBytes {
+			return fmt.Errorf("%w: %d bytes (limit: %d bytes)", ErrTooLarge, n, s.maxBytes)
+		}
+		change, err := silence.PlanChange(existing, want, s.now(), uuid.NewString)
+		if err != nil {
+			return err
+		}
+		id = change.ID
+		return s.store.WriteSilence(ctx, caller.Actor, change)
+	})
+	return id, err
+}
+
+// Expire ends a silence, or returns silence.ErrNotFound. It does nothing if the silence has already
+// expired. Without a quorum it can only end a silence that this node knows to be in effect.
+func (s *Silences) Expire(ctx context.Context, caller Caller, id string) error {
+	return retryOnConflict(func() error {
+		staleErr := s.catchUp(ctx)
+		known, ok := s.store.Silence(id)
+		if !ok {
+			return cmp.Or(staleErr, silence.ErrNotFound)
+		}
+		if err := caller.AuthorizeSilence(known); err != nil {
+			return err
+		}
+		now := model.MillisOf(s.now())
+		if known.Over(now) {
+			return staleErr // the cluster may have extended it
+		}
+		return s.store.WriteSilence(ctx, caller.Actor, silence.Change{ID: id, Expire: id, At: now})
+	})
+}
+
+// maxAttempts limits how often a change is planned when others change the same silence concurrently.
+const maxAttempts = 4
+
+func retryOnConflict(attempt func() error) error {
+	var err error
+	for range maxAttempts {
+		if err = attempt(); !errors.Is(err, model.ErrConflict) {
+			return err
+		}
+	}
+	return err
+}
+
+// encodedSize estimates the size of s in Alertmanager's protocol buffer encoding, which is what
+// --silences.max-silence-size-bytes limits. Alertmanager writes the first matcher set twice, for
+// older readers.
+func encodedSize(s *model.Silence) int {
+	const (
+		timestampSize = 14 // seconds and nanoseconds, with their tags
+		timestamps    = 4  // start, end, update, expiry
+		uuidSize      = 36
+	)
+	size := timestamps*timestampSize + fieldSize(max(len(s.ID), uuidSize)) + fieldSize(len(s.CreatedBy)) + fieldSize(len(s.Comment))
+	for _, p := range s.Annotations {
+		size += fieldSize(fieldSize(len(p.Name)) + fieldSize(len(p.Value)))
+	}
+	for i, set := range s.MatcherSets {
+		n := 0
+		for _, m := range set {
+			n += fieldSize(2 + fieldSize(len(m.Name)) + fieldSize(len(m.Value)))
+		}
+		size += fieldSize(n)
+		if i == 0 {
+			size += n
+		}
+	}
+	return fieldSize(size)
+}
+
+// fieldSize returns the encoded size of a field of n bytes, including its tag.
+func fieldSize(n int) int { return 1 + protowire.SizeBytes(n) }

@@ -1,0 +1,100 @@
+package oncall
+
+import (
+	"slices"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/match"
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// Caller is the author of a change.
+type Caller struct {
+	Actor model.Actor
+	// Team is set if the caller's token is bound to a team. Such a caller may only affect the
+	// team's alerts; anything else fails with model.ErrPermissionDenied.
+	Team *config.Team
+}
+
+func (c Caller) teamName() string {
+	if c.Team == nil {
+		return ""
+	}
+	return c.Team.Name
+}
+
+// owns reports whether the caller may act on an alert with the given labels.
+func (c Caller) owns(l alert.Labels) bool { return c.Team == nil || c.Team.Matchers.Match(l) }
+
+func (c Caller) foreignAlertsError() error {
+	return c.Team.Deny("these alerts do not match " + c.Team.Matchers.String())
+}
+
+// filterAlerts returns the alerts that the caller owns. It fails if all of them belong to others.
+func (c Caller) filterAlerts(alerts []*alert.Alert) ([]*alert.Alert, error) {
+	if c.Team == nil || len(alerts) == 0 {
+		return alerts, nil
+	}
+	own := slices.DeleteFunc(slices.Clone(alerts), func(a *alert.Alert) bool { return !c.owns(a.Labels) })
+	if len(own) == 0 {
+		return nil, c.foreignAlertsError()
+	}
+	return own, nil
+}
+
+// authorizeRecord returns an error unless the caller may remove a record that team wrote.
+func (c Caller) authorizeRecord(team string) error {
+	if c.Team != nil && c.Team.Name != team {
+		return c.Team.Deny("somebody outside of it wrote this")
+	}
+	return nil
+}
+
+// AuthorizeSilence returns an error if the caller belongs to a team and s is not limited to that
+// team's alerts. s may be nil.
+func (c Caller) AuthorizeSilence(s *model.Silence) error {
+	if c.Team == nil || s == nil {
+		return nil
+	}
+	for _, set := range s.MatcherSets {
+		if len(missingMatchers(c.Team, set)) > 0 {
+			return c.Team.Deny("this silence does not have the matchers " + c.Team.Matchers.String())
+		}
+	}
+	return nil
+}
+
+// restrictSilence adds the matchers of the caller's team to each matcher set of s.
+func (c Caller) restrictSilence(s *model.Silence) error {
+	if c.Team == nil {
+		return nil
+	}
+	s.MatcherSets = slices.Clone(s.MatcherSets)
+	for i, set := range s.MatcherSets {
+		for _, m := range set {
+			// Regular expressions are skipped, because their cost has not been checked yet.
+			if m.Type == model.MatchEqual && route.Disjoint(labels.Matchers{{Name: m.Name, Value: m.Value}}, c.Team.Matchers.List) {
+				return c.foreignAlertsError()
+			}
+		}
+		if len(set) > 0 { // an empty set must stay invalid
+			s.MatcherSets[i] = slices.Concat(set, missingMatchers(c.Team, set))
+		}
+	}
+	return nil
+}
+
+// missingMatchers returns the matchers of t that are not in set.
+func missingMatchers(t *config.Team, set []model.Matcher) []model.Matcher {
+	var missing []model.Matcher
+	for _, m := range t.Matchers.List {
+		if stored := match.ToModel(m); !slices.Contains(set, stored) {
+			missing = append(missing, stored)
+		}
+	}
+	return missing
+}

@@ -1,0 +1,125 @@
+package oncall
+
+import (
+	"iter"
+
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// View is an immutable snapshot of the silences and acknowledgements that are in effect on this
+// node. If several of its sources have the same silence, the latest change wins.
+type View struct {
+	// State is the replicated state.
+	State *fsm.View
+	// Offline holds the changes that were made without a quorum.
+	Offline *model.OfflineChanges
+	// Inherited holds data that waits to be imported. It may be nil.
+	Inherited *model.Inherited
+}
+
+// Silence returns the silence with the given ID.
+func (v View) Silence(id string) (*model.Silence, bool) {
+	latest, _ := v.State.Silence(id)
+	for _, silences := range v.unreplicated() {
+		if s := silences[id]; s != nil && (latest == nil || latest.UpdatedAt < s.UpdatedAt) {
+			latest = s
+		}
+	}
+	return latest, latest != nil
+}
+
+// unreplicated returns the silences that State may lack, by source and ID.
+func (v View) unreplicated() []map[string]*model.Silence {
+	var sources []map[string]*model.Silence
+	if len(v.Offline.Silences) > 0 {
+		sources = append(sources, v.Offline.Silences)
+	}
+	if v.Inherited != nil {
+		sources = append(sources, v.Inherited.Silences)
+	}
+	return sources
+}
+
+// Silences implements silence.View.
+func (v View) Silences() iter.Seq[*model.Silence] {
+	sources := v.unreplicated()
+	if len(sources) == 0 {
+		return v.State.Silences()
+	}
+	return func(yield func(*model.Silence) bool) {
+		seen := make(map[string]bool)
+		yieldOnce := func(id string) bool {
+			if seen[id] {
+				return true
+			}
+			seen[id] = true
+			s, _ := v.Silence(id)
+			return yield(s)
+		}
+		for s := range v.State.Silences() {
+			if !yieldOnce(s.ID) {
+				return
+			}
+		}
+		for _, silences := range sources {
+			for id := range silences {
+				if !yieldOnce(id) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// SilenceLog implements silence.View. It returns nil while there are unreplicated silences, which
+// the log of State does not cover.
+func (v View) SilenceLog() *model.SilenceLog {
+	if len(v.unreplicated()) > 0 {
+		return nil
+	}
+	return v.State.SilenceLog()
+}
+
+// SilenceRev implements silence.View.
+func (v View) SilenceRev() uint64 { return v.combinedRev(v.State.SilenceRev()) }
+
+// RecordRev implements ack.RecordView.
+func (v View) RecordRev() uint64 { return v.combinedRev(v.State.RecordRev()) }
+
+// combinedRev returns a revision that changes whenever one of the sources does.
+func (v View) combinedRev(stateRev uint64) uint64 {
+	const (
+		offlineBits  = 20
+		inheritedBit = 1 << 63
+	)
+	rev := stateRev<<offlineBits | v.Offline.Rev&(1<<offlineBits-1)
+	if v.Inherited != nil {
+		rev |= inheritedBit
+	}
+	return rev
+}
+
+// Records implements ack.RecordView.
+func (v View) Records(kind model.RecordKind) iter.Seq[model.Record] {
+	return func(yield func(model.Record) bool) {
+		for r := range v.State.Records(kind) {
+			if _, changed := v.Offline.Acks[r.Name]; !changed && !yield(r) {
+				return
+			}
+		}
+		for _, r := range v.Offline.Acks {
+			if r.Kind == kind && r.Body != nil && !yield(r) {
+				return
+			}
+		}
+		if v.Inherited == nil {
+			return
+		}
+		for _, r := range v.Inherited.Acks {
+			if _, imported := v.State.Record(r.Kind, r.Name); r.Kind == kind && !imported && !yield(r) {
+				return
+			}
+		}
+	}
+}
