@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 )
 
-// maxRead is how many bytes a peer may send in a row, or in a whole mail conversation. It
-// covers the responses that the recorder does not see: those of proxies, of token endpoints
-// and to the AWS SDK's own client.
+// maxRead is the number of bytes that a peer may send between two writes, or in a whole SMTP
+// session. It covers the responses that roundTripper does not see: those from proxies, from token
+// endpoints, and to the AWS SDK's own client.
 const maxRead = 1 << 20
 
 var errResponseTooLong = errors.New("the response is too long")
@@ -22,17 +22,20 @@ type limitedConn struct {
 }
 
 // Read implements io.Reader.
-func (c *limitedConn) Read(p []byte) (int, error) {
-	if c.read.Load() >= maxRead {
+func (c *limitedConn) Read(p []byte) (int, error) { return readLimited(c.Conn, &c.read, p) }
+
+// readLimited reads from c and adds the bytes to total. It fails once total has reached maxRead.
+func readLimited(c net.Conn, total *atomic.Int64, p []byte) (int, error) {
+	if total.Load() >= maxRead {
 		return 0, errResponseTooLong
 	}
-	n, err := c.Conn.Read(p)
-	c.read.Add(int64(n))
+	n, err := c.Read(p)
+	total.Add(int64(n))
 	return n, err
 }
 
-// connections are the open connections of one notifier. Closing them ends even those requests
-// that ignore their context.
+// connections tracks the open connections of one notifier. Closing them aborts even requests that
+// ignore their context.
 type connections struct {
 	dialer *dialer
 
@@ -41,11 +44,15 @@ type connections struct {
 	closed bool
 }
 
-// keptConn is a connection that serves many requests. Its read limit restarts with each write.
+// trackedConn is a connection that serves many requests. Each write resets its read limit.
 type keptConn struct {
-	limitedConn
+	net.Conn
+	read  atomic.Int64
 	owner *connections
 }
+
+// Read implements io.Reader.
+func (c *keptConn) Read(p []byte) (int, error) { return readLimited(c.Conn, &c.read, p) }
 
 // Write implements io.Writer.
 func (c *keptConn) Write(p []byte) (int, error) {
@@ -61,7 +68,7 @@ func (c *keptConn) Close() error {
 	return c.Conn.Close()
 }
 
-// dial is a DialFunc. It fails after close.
+// dial is a DialFunc that tracks the connection. It fails after close.
 func (cs *connections) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	raw, err := cs.dialer.dial(ctx, network, address)
 	if err != nil {
@@ -75,23 +82,23 @@ func (cs *connections) dial(ctx context.Context, network, address string) (net.C
 	if cs.open == nil {
 		cs.open = make(map[*keptConn]struct{})
 	}
-	c := &keptConn{limitedConn: limitedConn{Conn: raw}, owner: cs}
+	c := &keptConn{Conn: raw, owner: cs}
 	cs.open[c] = struct{}{}
 	return c, nil
 }
 
-// close closes all connections, and those that are dialed later.
+// close closes all open connections, and makes later dials fail.
 func (cs *connections) close() {
 	cs.mu.Lock()
 	open := cs.open
 	cs.open, cs.closed = nil, true
 	cs.mu.Unlock()
 	for c := range open {
-		// A reset drops requests that were given up. It also skips TIME_WAIT, in which a storm
-		// of failures would use up the local ports.
+		// A reset discards abandoned requests. It also skips TIME_WAIT, in which a burst of
+		// failures would exhaust the local ports.
 		if tcp := tcpOf(c); tcp != nil {
 			_ = tcp.SetLinger(0)
 		}
-		_ = c.Conn.Close() // the transport may have been first
+		_ = c.Conn.Close() // the transport may have closed it already
 	}
 }

@@ -17,12 +17,12 @@ import (
 // DialFunc opens a connection, like net.Dialer.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// dialer opens all connections of an integration, in every protocol: to the receiver, to a
+// dialer opens all connections of an integration, whatever the protocol: to the receiver, to a
 // proxy and to an OAuth 2.0 token endpoint. It is safe for concurrent use.
 type dialer struct {
 	// base has the resolver and, for a team, the address check.
 	base net.Dialer
-	// replace opens the connections instead, if it is not nil.
+	// override, if set, opens the connections instead of base.
 	replace DialFunc
 	known   *knownAddresses
 }
@@ -30,7 +30,7 @@ type dialer struct {
 func newDialer(o Options) *dialer {
 	d := &dialer{replace: o.Dial, known: &nodeAddresses}
 	if o.Team {
-		d.known = &knownAddresses{} // a team must not evict the addresses of others
+		d.known = &knownAddresses{} // a team must not evict other receivers' addresses
 	}
 	if o.Team && !o.LocalAddresses {
 		d.base.Control = checkTeamAddress
@@ -38,10 +38,10 @@ func newDialer(o Options) *dialer {
 	return d
 }
 
-// defaultConnect limits a connection attempt that has no limit from a message.
+// defaultConnectTimeout applies if the message has no ConnectTimeout.
 const defaultConnect = 30 * time.Second
 
-// dial connects to address, and tells the exchange of ctx when the peer has accepted.
+// dial connects to address, and reports the accepted connection to the attempt in ctx.
 func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
 	x, limit := exchangeOf(ctx), defaultConnect
 	if x != nil {
@@ -58,11 +58,11 @@ func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn,
 	return c, err
 }
 
-// dialWithin resolves address and connects. If DNS fails, or takes more than half of limit, it
-// connects to the IP address that last worked. It does not if DNS says that the name is gone.
+// dialWithin resolves address and connects to it. If DNS fails or takes more than half of limit, it
+// falls back to the IP address that last worked, unless DNS reports that the name does not exist.
 func (d *dialer) dialWithin(ctx context.Context, network, address string, limit time.Duration) (net.Conn, error) {
-	// Only a dialer with a timeout moves on from an address that does not respond to the next
-	// one. The extra second lets the exchange end the attempt first.
+	// A net.Dialer moves on from an unresponsive address to the next only if it has a timeout. The
+	// extra second lets the attempt's own timeout fire first.
 	base := d.base
 	base.Timeout = limit + time.Second
 	var resolved atomic.Bool
@@ -97,13 +97,13 @@ func (d *dialer) dialWithin(ctx context.Context, network, address string, limit 
 	return c, nil
 }
 
-// knownAddresses maps host:port to the ip:port that last accepted a connection.
+// addressCache maps host:port to the ip:port that last accepted a connection.
 type knownAddresses struct {
 	mu sync.Mutex
 	of map[string]string
 }
 
-// nodeAddresses serves all receivers of the main file, and outlives reloads.
+// sharedAddresses serves all receivers of the main configuration file, and survives reloads.
 var nodeAddresses knownAddresses
 
 const maxKnownAddresses = 1024
@@ -132,9 +132,10 @@ func (k *knownAddresses) set(name, ip string) {
 	k.of[name] = ip
 }
 
-var errLocal = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; `tocsin help teams` says how to allow it")
+var errLocal = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; see `tocsin help teams` to allow it")
 
-// metadataServices are where clouds hand out credentials outside the link-local ranges.
+// metadataServices are the addresses outside the link-local ranges at which clouds serve
+// credentials.
 var metadataServices = []netip.Prefix{
 	netip.MustParsePrefix("fd00:ec2::/32"),          // AWS
 	netip.MustParsePrefix("fd20:ce::254/128"),       // Google Cloud
@@ -146,11 +147,12 @@ var metadataServices = []netip.Prefix{
 	netip.MustParsePrefix("fd00:a9fe:a9fe::1/128"),  // Akamai
 }
 
-// nat64 addresses end with the IPv4 address that they lead to (RFC 6052).
+// nat64 is the prefix of IPv6 addresses that embed an IPv4 address in their last four bytes (RFC
+// 6052).
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 
-// checkTeamAddress refuses loopback, where the node's API takes every caller for an admin, and
-// the addresses of metadata services. It runs after name resolution, for each address dialed.
+// checkTeamAddress rejects metadata services, and loopback addresses, on which the node's API
+// treats every caller as an admin. It runs after name resolution, for each address that is dialed.
 func checkTeamAddress(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	ip := to.Addr().WithZone("").Unmap()

@@ -13,22 +13,22 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// digest tells of a group in plain words, where the texts of the configuration are
-// too long, fail, or are refused.
+// digest describes a group without using the configured templates. It is the fallback when their
+// output is too long, fails to render, or is rejected.
 type digest struct {
-	// all has all alerts of the message, sorted has them with the worst first.
+	// all has all alerts of the message. sorted has the same alerts, most urgent first.
 	all    *template.Data
 	sorted template.Alerts
 }
 
 func newDigest(data *template.Data) *digest { return &digest{data, worstFirst(data.Alerts)} }
 
-// title is about the group and its worst alert.
+// title returns one line about the group and its most urgent alert.
 func (d *digest) title() string {
 	return d.state() + " " + headline(&d.sorted[0])
 }
 
-// text has the alerts of short.
+// text returns the group's state, followed by a paragraph for each alert in short.
 func (d *digest) text(short *template.Data) string {
 	var b strings.Builder
 	b.WriteString(d.state())
@@ -45,11 +45,11 @@ func (d *digest) text(short *template.Data) string {
 	return b.String()
 }
 
-// maxWorst bounds the alerts that worst names.
+// maxWorst limits the number of alerts that worst lists.
 const maxWorst = 5
 
-// worst names the worst alerts of a group where its title does not say how bad they
-// are, because not all have the same severity. Otherwise it is empty.
+// worst lists the most urgent alerts of a group with mixed severities, whose title therefore shows
+// none. For other groups it returns "".
 func (d *digest) worst() string {
 	alerts := d.sorted.Firing()
 	if len(alerts) < 2 || d.all.CommonLabels[alert.SeverityLabel] != "" {
@@ -78,8 +78,8 @@ func (d *digest) state() string {
 	return state
 }
 
-// more says how many alerts a message about the first n leaves out, and where they
-// are.
+// omittedNote returns the number of alerts after the first n and a link to them, or "" if there are
+// none.
 func (d *digest) more(n int) string {
 	left := d.sorted[n:]
 	if len(left) == 0 {
@@ -101,7 +101,7 @@ func (d *digest) more(n int) string {
 	return text + ": " + d.all.ExternalURL + "/#/alerts?receiver=" + url.QueryEscape(d.all.Receiver)
 }
 
-// headline is one alert in one line.
+// headline describes an alert in one line.
 func headline(a *template.Alert) string {
 	state := cmp.Or(a.Labels[alert.SeverityLabel], a.Status)
 	if a.Status == string(prommodel.AlertResolved) {
@@ -116,7 +116,7 @@ func headline(a *template.Alert) string {
 	return line
 }
 
-// resolved is behind all severities: what is over is the least of a message.
+// severityResolved sorts resolved alerts after all severities.
 const resolved = alert.Info + 1
 
 func rank(a *template.Alert) alert.Severity {

@@ -16,60 +16,62 @@ import (
 	"tocsin/dispatcher/tcptime"
 )
 
-// exchange is one try's HTTP traffic: what its requests carry, and what was
-// answered. Safe for concurrent use.
+// attempt is the state of one attempt to deliver a message: whether anything was written, and which
+// responses arrived. It travels in the context. It is safe for concurrent use.
 type exchange struct {
 	ctx context.Context
 	id  string
-	// began is when the notifier was called.
+	// began is the time at which the notifier was called.
 	began time.Time
-	// check allows a request to be written; nil allows all. watched: it is
-	// asked for all that the integration sends.
+	// check is Message.Check, and may be nil. observed is set if all of the integration's writes go
+	// through mayWrite.
 	check   func() error
 	watched bool
 	// commit is Message.Commit.
 	commit func() error
 	giveUp context.CancelCauseFunc
-	// connect bounds the time to get a connection for a request, and for each
-	// that the transport repeats by itself; 0 is no bound.
+	// connectTimeout limits the time to get a connection, for each request and for each of the
+	// transport's own retries. Zero means no limit.
 	connect time.Duration
-	// proxySecrets are the integration's; only read.
+	// proxySecrets belongs to the integration and is read-only.
 	proxySecrets secrets
-	// only are those of the receiver who are to get it; none are all.
+	// onlyTo restricts the email recipients. If it is empty, all recipients get the message.
 	only []string
-	// rendered ends the message's turn among the Renderers; nil without a message.
+	// releaseRenderSlot releases the message's slot in the RenderLimiter. It is nil for a probe.
 	rendered func()
 	// notifier makes the requests.
 	notifier *notifier
 
-	mu sync.Mutex // guards what follows
-	// connecting ends the try when the time for a connection is over; nil while
-	// none is looked for.
+	mu sync.Mutex // guards the fields below
+	// connectTimer aborts the attempt after connectTimeout. It is nil unless the attempt is waiting
+	// for a connection.
 	connecting *time.Timer
-	// unreached: that is what ended it.
+	// timedOutConnecting is set if connectTimer aborted the attempt.
 	unreached bool
-	// wrote is when the last request was written, by this process; sentAt when
-	// the last byte of an answered one left, as far as is known.
+	// wroteAt is when this process finished writing the last request. sentAt is the best estimate
+	// of when the last byte of a request that got a response left the machine.
 	wrote, sentAt time.Time
-	// written: something of the message has left, or may have.
+	// written is set once any part of the message may have left the machine.
 	written bool
+	// abortErr, once set, is returned by every call of mayWrite.
 	refusal error
-	// conn is the connection of a request that is not answered yet.
+	// conn is the connection of the request that is waiting for a response.
 	conn *net.TCPConn
-	// watchdog checks the connection while the exchange waits for a response.
+	// watchdog checks conn while the attempt waits for a response.
 	watchdog   *time.Timer
 	status     int
 	retryAfter time.Duration
 	answers    []*http.Response
-	// passwords were sent otherwise than by HTTP.
+	// passwords were sent over protocols other than HTTP, and must be masked.
 	passwords []string
-	// lacking are those who do not get the message, although others do.
+	// rejected lists the email recipients that the server rejected while it accepted others.
 	lacking []unreachable
 }
 
 type exchangeKey struct{}
 
-// with is ctx carrying x, so that the round tripper finds it.
+// bind returns a context that carries the attempt, so that the dialer and round tripper can find
+// it.
 func (x *exchange) with(ctx context.Context) context.Context {
 	x.ctx = context.WithValue(ctx, exchangeKey{}, x)
 	return x.ctx
@@ -80,7 +82,7 @@ func exchangeOf(ctx context.Context) *exchange {
 	return x
 }
 
-// note keeps what matters of an answer.
+// recordResponse records a response that arrived at now.
 func (x *exchange) note(resp *http.Response, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -92,16 +94,16 @@ func (x *exchange) note(resp *http.Response, now time.Time) {
 	x.answers = append(x.answers, resp)
 }
 
-// answered is the last status, 0 if there was none, and how long the receiver
-// asked to be left alone.
+// lastResponse returns the status of the last response, or 0 if there was none, and its Retry-After
+// delay.
 func (x *exchange) answered() (status int, after time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.status, x.retryAfter
 }
 
-// mayWrite is asked before something of the message leaves. After an error
-// nothing may.
+// mayWrite must be called right before any part of the message is written. If it returns an error,
+// nothing may be written.
 func (x *exchange) mayWrite() error {
 	if x == nil {
 		return nil
@@ -130,28 +132,28 @@ func (x *exchange) mayWrite() error {
 	return nil
 }
 
-// refused is why something was not written; nil if nothing was kept back.
+// writeError returns the error that prevented a write, or nil.
 func (x *exchange) refused() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.refusal
 }
 
-// unsent reports whether certainly nothing has left.
+// isUnsent reports whether it is certain that nothing was written.
 func (x *exchange) unsent() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.watched && !x.written
 }
 
-// outOfReach reports whether the try ended without a connection.
+// isUnreached reports whether the attempt timed out waiting for a connection.
 func (x *exchange) outOfReach() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.unreached
 }
 
-// left is when the last byte left; now if nobody knows.
+// sentTime returns when the last byte left the machine, or the current time if that is unknown.
 func (x *exchange) left() time.Time {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -161,9 +163,9 @@ func (x *exchange) left() time.Time {
 	return x.sentAt
 }
 
-// guard has the exchange asked for req when there is a connection for it, which is
-// right before it is written. One that may not be written is given up together
-// with its connection: nothing else keeps the transport from writing its head.
+// guard returns a copy of req that calls mayWrite as soon as it has a connection, right before it
+// is written. If the write is not allowed, guard cancels the attempt and closes the connection,
+// because nothing else stops the transport from writing the headers.
 func (x *exchange) guard(req *http.Request) *http.Request {
 	return req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GetConn:      func(string) { x.connects() },
@@ -181,18 +183,17 @@ func (x *exchange) guard(req *http.Request) *http.Request {
 				return
 			}
 			x.giveUp(err)
-			// A connection of HTTP/2 has other messages on it, and heeds the
-			// context before it writes.
+			// An HTTP/2 connection is shared with other messages, and checks the context before it
+			// writes.
 			if !shared {
-				_ = got.Conn.Close() // the error that matters is err
+				_ = got.Conn.Close() // err is the error to report
 			}
 		},
 	}))
 }
 
-// connects bounds the search for a connection. It may be not the first one of a
-// request: the transport sends again by itself what it wrote into a kept
-// connection that turned out to be dead.
+// startConnecting starts the connect timeout. It can be called more than once per request, because
+// the transport retries a request that it wrote to a dead idle connection.
 func (x *exchange) connects() {
 	if x != nil && x.rendered != nil {
 		x.rendered()
@@ -208,11 +209,11 @@ func (x *exchange) connects() {
 	x.connecting = time.AfterFunc(x.connect, x.giveUpConnecting)
 }
 
-// handshakeTime is how much longer than Message.Connect a peer that has accepted the connection
-// may take for the TLS handshake, or a proxy for its tunnel.
+// handshakeTimeout is the time, in addition to Message.ConnectTimeout, that a peer which has
+// accepted the connection gets for the TLS handshake or proxy tunnel.
 const handshakeTime = 10 * time.Second
 
-// accepted extends the search, because the peer is alive.
+// extendConnecting extends the connect timeout, because the peer has accepted the connection.
 func (x *exchange) accepted() {
 	if x == nil {
 		return
@@ -224,7 +225,7 @@ func (x *exchange) accepted() {
 	}
 }
 
-// connected ends the search.
+// stopConnecting stops the connect timeout.
 func (x *exchange) connected() {
 	if x == nil {
 		return
@@ -237,8 +238,8 @@ func (x *exchange) connected() {
 	}
 }
 
-// giveUpConnecting ends a try for which there is no connection. If nothing of it
-// was written before, nothing may be any more.
+// abortConnecting aborts an attempt whose connect timeout has expired. If nothing has been written
+// yet, it also forbids later writes.
 func (x *exchange) giveUpConnecting() {
 	x.mu.Lock()
 	if x.refusal != nil || x.connecting == nil {
@@ -253,17 +254,17 @@ func (x *exchange) giveUpConnecting() {
 	x.giveUp(errNoConnection)
 }
 
-// wroteRequest records that all of a request was written.
+// wroteRequest records that a request was written completely.
 func (x *exchange) wroteRequest() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.wrote = time.Now()
 }
 
-// sent records, when an answer has come, when the last byte of its request
-// left. The kernel knows, also where this process stood still in between. If the
-// connection is closed already, it is now: wrote is noted before the transport flushes, so it
-// may be too early. x.mu is held.
+// updateSentAt records, when a response arrives, when the last byte of its request left. The
+// kernel's time is correct even if this process was suspended in between. If the connection is
+// already closed, updateSentAt uses now, because wroteAt is recorded before the transport flushes
+// and may be too early. The caller must hold the lock.
 func (x *exchange) sent(now time.Time) {
 	at := now
 	if now.Sub(x.began) < quickAnswer {
@@ -280,22 +281,23 @@ func (x *exchange) sent(now time.Time) {
 	}
 }
 
-// quickAnswer is up to how long a try may take for its end to count as the time of sending.
-// That saves a system call, and errs on the safe side: see Result.SentAt.
+// quickResponse is the duration below which the end of an attempt counts as its send time. This
+// saves a system call and errs on the safe side; see Result.SentAt.
 const quickAnswer = 50 * time.Millisecond
 
-// errNoConnection is why a try ended before anything was written.
-var errNoConnection = errors.New("no connection to the receiver in time")
+// errNoConnection indicates that the connect timeout expired.
+var errNoConnection = errors.New("timed out connecting to the receiver")
 
-// A connection is dead if the peer's kernel has acknowledged nothing for unackedTime, and still
-// has not after recheckTime. A kept connection shows only in this way that the path is cut. A
-// receiver that is slow to read or to respond keeps acknowledging, so it is not affected.
+// A connection is dead if the peer's kernel has acknowledged nothing for ackTimeout, and still has
+// not after recheckInterval. This is the only sign of a partition on a reused connection. A
+// receiver that is merely slow keeps acknowledging, so it is not affected.
 const (
 	unackedTime = 4 * time.Second
 	recheckTime = time.Second
 )
 
-// watch closes c if it dies, until watch is called again. c may be nil. The caller must hold x.mu.
+// watch closes c if it dies before the next call of watch. c may be nil. The caller must hold the
+// lock.
 func (x *exchange) watch(c *net.TCPConn) {
 	if x.watchdog != nil {
 		x.watchdog.Stop()
@@ -322,14 +324,14 @@ func (x *exchange) watch(c *net.TCPConn) {
 	x.watchdog = timer
 }
 
-// linger has the connection of a request, nil for none, dropped with all that is
-// in it if it is closed before the answer. Otherwise the kernel would go on
-// trying for minutes to deliver what has been given up, and the receiver get it
-// when somebody else has told it something newer. x.mu is held.
+// resetOnClose makes c, which may be nil, discard its unsent data if it is closed before the
+// response arrives, and restores the previous connection. Otherwise the kernel would keep
+// retransmitting an abandoned request for minutes, and it could arrive after another node has sent
+// a newer one. The caller must hold the lock.
 func (x *exchange) linger(c *net.TCPConn) {
 	const drop, deliver = 0, -1
 	if x.conn != nil && x.conn != c {
-		_ = x.conn.SetLinger(deliver) // one that is closed needs none
+		_ = x.conn.SetLinger(deliver) // fails only if it is already closed
 	}
 	if x.conn = c; c != nil {
 		_ = c.SetLinger(drop)
@@ -341,8 +343,8 @@ func isHTTP2(c net.Conn) bool {
 	return ok && t.ConnectionState().NegotiatedProtocol == "h2"
 }
 
-// tcpOf returns the TCP connection below c, or nil. The library that makes the clients wraps
-// connections to count them, in a type that it does not export.
+// tcpOf returns the TCP connection underlying c, or nil. It uses reflection because Prometheus's
+// HTTP client wraps connections in an unexported type to count them.
 func tcpOf(c net.Conn) *net.TCPConn {
 	for range 6 {
 		switch t := c.(type) {
@@ -367,8 +369,8 @@ func tcpOf(c net.Conn) *net.TCPConn {
 	return nil
 }
 
-// close closes all bodies. Some notifiers forget to, and a connection whose
-// body is open is never used again nor given back. Closing twice is harmless.
+// close closes all response bodies. Some notifiers forget to, which would leak the connection.
+// Closing a body twice is harmless.
 func (x *exchange) close() error {
 	x.mu.Lock()
 	x.watch(nil)
@@ -381,7 +383,7 @@ func (x *exchange) close() error {
 	return errs
 }
 
-// retryAfter reads the header of that name: seconds, or a date.
+// parseRetryAfter parses a Retry-After header, which is a number of seconds or a date.
 func retryAfter(value string, now time.Time) time.Duration {
 	if value == "" {
 		return 0
@@ -395,8 +397,8 @@ func retryAfter(value string, now time.Time) time.Duration {
 	return 0
 }
 
-// bounded is a number of seconds as a wait. Some services say fractions; NaN is
-// no wait.
+// clampRetryAfter converts seconds, which some services give as a fraction, to a delay between 0
+// and MaxRetryAfter. NaN becomes 0.
 func bounded(seconds float64) time.Duration {
 	if !(seconds > 0) {
 		return 0

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	upstream "github.com/prometheus/alertmanager/notify"
 	"gopkg.in/telebot.v3"
@@ -18,8 +17,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// failure is why a message was not taken, in words that may be shown. It wraps
-// nothing but the context's errors: what upstream's errors hold may be secret.
+// maskedError is a delivery error that is safe to show. It wraps only the context's error, because
+// the errors of Alertmanager's notifiers can contain secrets.
 type failure struct {
 	text string
 	ctx  error
@@ -29,12 +28,12 @@ func (f *failure) Error() string { return f.text }
 
 func (f *failure) Unwrap() error { return f.ctx }
 
-// newFailure is err without what x has sent that is secret.
+// maskError returns err with the attempt's secrets masked, truncated to model.MaxErrorBytes.
 func newFailure(err error, x *exchange) *failure {
 	text := err.Error()
 	var broken *templateError
-	if errors.As(err, &broken) { // around it is only how it was rendered
-		text = "a template fails: " + broken.Error()
+	if errors.As(err, &broken) { // the wrapping errors only describe the sandbox
+		text = "template failed: " + broken.Error()
 	}
 	f := &failure{text: shortened(strings.ToValidUTF8(x.masked(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
@@ -46,26 +45,23 @@ func newFailure(err error, x *exchange) *failure {
 	return f
 }
 
-// RetryableFailure returns the result of an attempt that ended outside of Send and may be retried. err
-// must have no secrets. unsent says that nothing of the message has left.
+// RetryableFailure returns the result for a retryable attempt that failed outside of Send. err must
+// not contain secrets. unsent reports that no part of the message was written.
 func RetryableFailure(err error, unsent bool) Result {
 	return Result{Err: err, Retryable: true, Unsent: unsent, Reason: reasonOf(context.Background(), outcome{err: err}, 0)}
 }
 
-// shortened is s cut to at most n bytes, at a character.
+// truncateBytes shortens s to at most n bytes, including an ellipsis, without splitting a
+// character.
 func shortened(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
 	const mark = "…"
-	cut := n - len(mark)
-	for cut > 0 && !utf8.RuneStart(s[cut]) {
-		cut--
-	}
-	return s[:cut] + mark
+	return strings.ToValidUTF8(s[:n-len(mark)], "") + mark
 }
 
-// verdictOf returns the verdict on an attempt that ended with err, which may be nil.
+// verdictOf returns the verdict for an attempt that ended with err, which may be nil.
 func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVerdict {
 	switch {
 	case err == nil:
@@ -78,7 +74,8 @@ func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVer
 }
 
 // withCause returns err with exactly one mention of cause, the reason why its context ended.
-// net/http sometimes returns the cause itself, and some of upstream's notifiers append it anyway.
+// net/http sometimes returns the cause itself, and some of Alertmanager's notifiers append it
+// anyway.
 func withCause(err, cause error) error {
 	if cause == nil {
 		return err
@@ -92,7 +89,7 @@ func withCause(err, cause error) error {
 	return err
 }
 
-// reworded is an error with another text.
+// rewordedError replaces the message of an error.
 type reworded struct {
 	text string
 	err  error
@@ -102,8 +99,8 @@ func (e *reworded) Error() string { return e.text }
 
 func (e *reworded) Unwrap() error { return e.err }
 
-// reasonOf returns the reason label of a failed attempt: the notifier's reason
-// if it gave one, or else one derived from the last response or the context.
+// reasonOf returns the reason label for a failed attempt: the notifier's reason if it gave one, or
+// else one derived from the last response or the context.
 func reasonOf(ctx context.Context, o outcome, status int) string {
 	err := o.err
 	switch {
@@ -122,18 +119,18 @@ func reasonOf(ctx context.Context, o outcome, status int) string {
 	}
 }
 
-// unanswered reports whether a request failed without an answer. That is worth
-// another try, whatever the notifier says: Jira's gives up where nobody answers
-// its first question.
+// gotNoResponse reports whether a request failed without a response. Such a failure is always
+// retried, whatever the notifier's verdict.
 func unanswered(err error, status int) bool {
 	var at *url.Error
 	return status == 0 && errors.As(err, &at)
 }
 
-// retriesAll reports whether a type's notifier calls every failure worth another try.
+// retriesEverything reports whether the notifier of the named type marks every failure as
+// retryable.
 func retriesAll(name string) bool { return name == "telegram" || name == "wechat" }
 
-// final reports whether a status is the answer to every try of the same request.
+// isPermanentStatus reports whether repeating the request would get the same status.
 func final(status int) bool {
 	switch status {
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
@@ -143,9 +140,8 @@ func final(status int) bool {
 	}
 }
 
-// aboutMessage reports whether a refusal may be because of what the message says: then
-// another message may be taken. Services that answer 200 say in the body what they do
-// not like.
+// isContentError reports whether a rejection may be due to the message's content, so that a simpler
+// message could succeed. That includes errors that services report in the body of a 2xx response.
 func aboutMessage(err error, status int) bool {
 	if errors.As(err, new(textRefused)) {
 		return true
@@ -159,8 +155,7 @@ func aboutMessage(err error, status int) bool {
 	}
 }
 
-// floodWait is how long Telegram asked to be left alone; it says so in the body
-// of its answer.
+// telegramRetryAfter returns the retry delay that Telegram gave in the body of its response, or 0.
 func floodWait(err error) time.Duration {
 	var flood telebot.FloodError
 	if errors.As(err, &flood) {
@@ -169,7 +164,7 @@ func floodWait(err error) time.Duration {
 	return 0
 }
 
-// unreachable is an address that a mail server refuses, and its answer.
+// recipientError is an SMTP server's rejection of one recipient.
 type unreachable struct {
 	addr   string
 	answer *textproto.Error
@@ -179,13 +174,14 @@ func (u unreachable) Error() string { return fmt.Sprintf("%s: %v", u.addr, u.ans
 
 func (u unreachable) Unwrap() error { return u.answer }
 
-// permanent reports whether a mail server would answer the same again (RFC 5321, 4.2.1).
+// isPermanentSMTP reports whether err is a permanent SMTP failure (RFC 5321, section 4.2.1).
 func permanent(err error) bool {
 	var answer *textproto.Error
 	return errors.As(err, &answer) && answer.Code/100 == 5
 }
 
-// textRefused is an error about what a message says, not about its sender or receiver.
+// contentError marks an error that was caused by a message's content, not by its sender or
+// recipient.
 type textRefused struct{ error }
 
 func (t textRefused) Unwrap() error { return t.error }
@@ -197,7 +193,7 @@ func refusedText(err error) error {
 	return err
 }
 
-// without takes down who does not get a message that others get.
+// setRejected records the recipients that were rejected while others were accepted.
 func (x *exchange) without(refused []unreachable) {
 	if x == nil {
 		return
@@ -207,7 +203,7 @@ func (x *exchange) without(refused []unreachable) {
 	x.lacking = refused
 }
 
-// logsIn takes down a password.
+// addPassword records a password, so that it is masked in errors.
 func (x *exchange) logsIn(password string) {
 	if x == nil {
 		return
@@ -217,8 +213,8 @@ func (x *exchange) logsIn(password string) {
 	x.passwords = append(x.passwords, password)
 }
 
-// missed says who did not get a message that arrived, and which of them may get it
-// later.
+// rejectedRecipients returns a warning about the recipients that did not get a delivered message,
+// and the addresses of those whose failure is temporary.
 func (x *exchange) missed() (warning string, later []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -230,17 +226,17 @@ func (x *exchange) missed() (warning string, later []string) {
 		}
 	}
 	if len(all) > 0 {
-		warning = "the others got it, but not " + strings.Join(all, "; ")
+		warning = "not delivered to " + strings.Join(all, "; ")
 	}
 	return warning, later
 }
 
-// laterKey is the datum with the addresses that the last message did not reach, and that
-// the mail server said to try later.
+// pendingDatum holds the addresses for which the last message failed temporarily, separated by
+// spaces.
 const laterKey = "tocsin.later"
 
-// HasPendingRecipients reports whether somebody has still to get the last message of an
-// integration that keeps data: see Message.Rest.
+// HasPendingRecipients reports whether an integration's data lists recipients that have yet to get
+// its last message. See Message.PendingOnly.
 func HasPendingRecipients(data model.Data) bool { return len(laterOf(data)) > 0 }
 
 func laterOf(data model.Data) []string {
@@ -252,7 +248,7 @@ func laterOf(data model.Data) []string {
 	return nil
 }
 
-// withLater is data with these addresses in the place of those that it has.
+// withPending returns data with its pending recipients replaced by pending.
 func withLater(data model.Data, later []string) model.Data {
 	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == laterKey })
 	if len(later) == 0 {
@@ -260,12 +256,12 @@ func withLater(data model.Data, later []string) model.Data {
 	}
 	more := append(data, model.Datum{Key: laterKey, Kind: model.DatumStr, Str: strings.Join(later, " ")})
 	if dataSize(more) > model.MaxDataBytes {
-		return data // they get the next message
+		return data // they will get the next message instead
 	}
 	return more
 }
 
-// The back-off between tries, as Alertmanager's.
+// The backoff parameters are the same as Alertmanager's.
 const (
 	backoffFirst  = 500 * time.Millisecond
 	backoffCap    = time.Minute
@@ -273,11 +269,9 @@ const (
 	backoffJitter = 0.5
 )
 
-// Backoff is how long to wait after the given number of failed tries, from 1:
-// half a second, growing by half each time to at most a minute, and then taken
-// anywhere between half and one and a half of it. chance is a number in [0, 1),
-// from the caller, so that the rule itself has no chance in it. Fewer than one
-// failed try needs no wait.
+// Backoff returns the delay after the given number of failed attempts, or 0 if there were none. The
+// delay starts at 500 ms and grows by 50% per failure, up to one minute. It is then scaled by a
+// factor between 0.5 and 1.5, chosen by random, which must be in [0, 1).
 func Backoff(failed int, chance float64) time.Duration {
 	if failed < 1 {
 		return 0

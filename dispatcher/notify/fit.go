@@ -13,24 +13,24 @@ import (
 	"tocsin/dispatcher/sandbox"
 )
 
-// LabelPlain is the route label that templates have, as "true", where a message is
-// sent again, short and plain, because its receiver has refused the whole one.
+// labelPlain is a route label that is "true" when a message is resent in short, plain form because
+// the receiver rejected the full one.
 const LabelPlain = "tocsin_plain"
 
-// fitFunc is the template function by which the bounded texts of a configuration are
-// rendered, so that Alertmanager's notifiers get none that is too long.
+// fitFunc is the template function that renders a length-limited text, so that Alertmanager's
+// notifiers never get one that is too long.
 const fitFunc = "tocsin_fit"
 
-// WorstFunc is the template function that names the worst alerts of a group, in the
-// markup of a service. It is empty where a title tells as much.
+// WorstFunc is the template function that lists the most urgent alerts of a group, escaped for a
+// service. Its output is empty if all alerts have the same severity.
 const WorstFunc = "tocsin_worst"
 
-// plainMax is how long the texts of a plain message are at most: so short that no
-// limit, whether known or not, is likely to be in the way.
+// maxPlainLen limits each text of a plain message. It is short enough to pass even limits that are
+// not documented.
 const plainMax = 1000
 
-// AddFuncs gives a set of templates, by its two halves, what Build needs of it. It returns the
-// sandbox in which the set's templates run.
+// AddFuncs adds the functions that Build requires to the text and HTML halves of a template set. It
+// returns the sandbox in which the set's templates run.
 func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox.Sandbox {
 	box := sandbox.New(text, html, texttemplate.FuncMap{WorstFunc: func(service string, data *template.Data) string {
 		return limits[service]["Text"].escaped(newDigest(data).worst())
@@ -45,7 +45,7 @@ func AddFuncs(text *texttemplate.Template, html *htmltemplate.Template) *sandbox
 	return box
 }
 
-// fit is what render makes of data, if need be of fewer alerts and shorter values.
+// fit renders data within the field's limit, omitting alerts and shortening values if necessary.
 func (f field) fit(data *template.Data, render renderer) (string, error) {
 	plain := data.RouteLabels[LabelPlain] != ""
 	if plain {
@@ -73,12 +73,12 @@ func (f field) fit(data *template.Data, render renderer) (string, error) {
 	return f.inPlain(data), nil
 }
 
-// templateError is why a text of the configuration cannot be rendered.
+// templateError marks an error from rendering a configured template.
 type templateError struct{ error }
 
 func (t *templateError) Unwrap() error { return t.error }
 
-// inPlain is the field without the configuration's text.
+// plainText returns the field's value without using the configured template.
 func (f field) inPlain(data *template.Data) string {
 	if f.aside {
 		return f.tidied("")
@@ -93,20 +93,20 @@ func (f field) inPlain(data *template.Data) string {
 	return f.truncated(f.tidied(d.title()), f.escaped)
 }
 
-// The widths to which values are cut, one after the other, until a text fits.
+// The widths to which values are truncated, in turn, until a text fits.
 const (
 	whole  = 1 << 30
 	wide   = 200
 	narrow = 40
 )
 
-// fewer is what render makes of as many alerts as fit, the worst first, with the
-// number of the others; empty if not even one fits. was is how long the text about all
-// of them is, 0 if nobody knows.
+// withFewerAlerts renders as many alerts as fit, most urgent first, followed by the number of
+// omitted ones. It returns "" if not even one fits. fullLen is the length of the text for all
+// alerts, or 0 if that is unknown.
 func (f field) fewer(data *template.Data, render renderer, was int) string {
 	d := newDigest(data)
 	alerts := d.sorted
-	if was > 0 { // the search is short if it begins near its end
+	if was > 0 { // estimate an upper bound, to shorten the search
 		alerts = alerts[:min(len(alerts), 2+2*len(alerts)*f.max/was)]
 	}
 	for _, width := range []int{whole, wide, narrow} {
@@ -135,8 +135,8 @@ func (f field) fewer(data *template.Data, render renderer, was int) string {
 	return ""
 }
 
-// narrower is a text with shorter values, and cut where even that is too long: one
-// long value must not push out what comes behind it.
+// withShorterValues renders data with truncated values, so that one long value does not push out
+// the text after it. If the result is still too long, it is truncated.
 func (f field) narrower(data *template.Data, render renderer, text string) string {
 	for _, width := range []int{wide, narrow} {
 		short, err := render(shorter(data, data.Alerts, width))
@@ -150,7 +150,8 @@ func (f field) narrower(data *template.Data, render renderer, text string) strin
 	return f.truncated(text, asIs)
 }
 
-// truncated is as much of a text as fits when it is escaped.
+// truncate returns the longest prefix of text that fits after escaping, escaped and marked with an
+// ellipsis if it is incomplete.
 func (f field) truncated(text string, escape func(string) string) string {
 	if f.count(escape(text)) <= f.max {
 		return escape(text)
@@ -163,7 +164,7 @@ func (f field) truncated(text string, escape func(string) string) string {
 
 func asIs(s string) string { return s }
 
-// cutMark ends what was cut. It is ASCII because some services take nothing else.
+// ellipsis ends a truncated text. It is ASCII because some services accept nothing else.
 const cutMark = "..."
 
 func (f field) tidied(s string) string {
@@ -185,7 +186,8 @@ func isJSON(text string) bool {
 	return (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) && json.Valid([]byte(text))
 }
 
-// shorter is data about these alerts only, with its values cut to a width.
+// shortenData returns a copy of data with only the given alerts, and with values truncated to
+// width.
 func shorter(data *template.Data, alerts template.Alerts, width int) *template.Data {
 	short := *data
 	short.Alerts = alerts

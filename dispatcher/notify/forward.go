@@ -22,20 +22,19 @@ import (
 	"tocsin/fsm/model"
 )
 
-// forwardType is the type of an integration that forwards, beside "webhook" and the others.
+// forwardType is the integration type for forwarding, alongside "webhook", "email" and so on.
 const forwardType = "forward"
 
-// IsForward reports whether the integration of that identity forwards alerts to another
-// cluster.
+// IsForward reports whether the integration with this identity forwards alerts to another cluster.
 func IsForward(identity string) bool { return strings.HasPrefix(identity, forwardType+"/") }
 
-// ForwardConfig says how alerts are posted to another cluster.
+// ForwardConfig configures forwarding to another cluster.
 type ForwardConfig struct {
-	// To are the base URLs of its nodes, at least one.
+	// To lists the base URLs of the target's nodes. It must not be empty.
 	To []*url.URL
 	// Labels are added to alerts that lack them.
 	Labels map[string]string
-	// Valid is how long an alert fires there unless it is posted again.
+	// Valid is how long an alert keeps firing at the target unless it is posted again.
 	Valid time.Duration
 	HTTP  commoncfg.HTTPClientConfig
 }
@@ -48,9 +47,9 @@ type forwarder struct {
 // SendResolved implements upstream.ResolvedSender.
 func (*forwarder) SendResolved() bool { return true }
 
-// BuildForward makes the integration by which a receiver forwards. Its identity depends on
-// the labels alone: with other labels the target has other alerts, while a new address gets
-// all of them at the next refresh.
+// BuildForward returns the integration through which a receiver forwards alerts. Its identity
+// depends only on the labels: different labels produce different alerts at the target, whereas a
+// new address receives all alerts with the next refresh.
 func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, error) {
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
@@ -66,7 +65,7 @@ func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, er
 		if n.client, err = commoncfg.NewClientFromConfig(f.HTTP, forwardType, commoncfg.WithDialContextFunc(n.conns.dial)); err != nil {
 			return nil, err
 		}
-		// Only the addresses in the configuration may get the alerts.
+		// Only the configured addresses may receive the alerts.
 		n.record(forwardType, &f.HTTP).redirects = false
 		return n, nil
 	}
@@ -77,8 +76,8 @@ func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, er
 	return i, nil
 }
 
-// ForwardTTL is how long a forwarded alert fires at the target unless it is posted again; 0 if
-// the integration does not forward.
+// ForwardTTL returns how long a forwarded alert keeps firing at the target unless it is posted
+// again. It returns 0 if the integration does not forward.
 func (i *Integration) ForwardTTL() time.Duration {
 	if i.forward == nil {
 		return 0
@@ -87,14 +86,14 @@ func (i *Integration) ForwardTTL() time.Duration {
 }
 
 const (
-	// forwardBatch is how many alerts are in one request.
+	// forwardBatch is the number of alerts per request.
 	forwardBatch = 256
-	// forwardGrace is how long the other addresses may take once one has all alerts.
+	// forwardGrace is how long the remaining addresses may take after one has received all alerts.
 	forwardGrace = 2 * time.Second
 )
 
-// sendForward posts to all addresses at once. It succeeds if one of them takes the alerts;
-// the others are named in the warning.
+// sendForward posts to all addresses concurrently. It succeeds if any of them accepts the alerts,
+// and reports the failures of the others in the warning.
 func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	f := i.forward
 	alerts := f.postable(m)
@@ -123,7 +122,7 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	return r
 }
 
-// joined makes one result of those of all addresses.
+// mergeResults combines the results of all addresses.
 func (f *forwarder) joined(results []Result) Result {
 	failed := results[0]
 	var errs []string
@@ -138,7 +137,7 @@ func (f *forwarder) joined(results []Result) Result {
 		results[n].Warning = text
 		return results[n]
 	}
-	// Alerts expire at the target during a long Retry-After.
+	// Ignore Retry-After: the alerts would expire at the target during a long wait.
 	failed.Err, failed.RetryAfter = &failure{text: text}, 0
 	return failed
 }
@@ -163,7 +162,7 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 		if t.Resolved {
 			p.EndsAt = endOf(alert.Time(a.EndsAt), m.Now)
 		}
-		if p.StartsAt.After(p.EndsAt) { // the target would refuse it
+		if p.StartsAt.After(p.EndsAt) { // the target would reject it
 			p.StartsAt = p.EndsAt
 		}
 		out[n] = p
@@ -171,8 +170,8 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 	return out
 }
 
-// postAll goes on after a batch that is refused: one alert that is not valid there must not
-// hold back the others.
+// postAll posts alerts in batches. It continues after a rejected batch, so that one alert that is
+// invalid at the target does not block the others.
 func (f *forwarder) postAll(ctx context.Context, to *url.URL, alerts []postableAlert) (retry bool, refused error) {
 	for batch := range slices.Chunk(alerts, forwardBatch) {
 		_, retry, err := f.post(ctx, to, batch)
@@ -184,7 +183,7 @@ func (f *forwarder) postAll(ctx context.Context, to *url.URL, alerts []postableA
 	return false, refused
 }
 
-// post makes one request. date is the target's clock; zero if it does not say.
+// post makes one request. date is the target's Date header, or zero if there is none.
 func (f *forwarder) post(ctx context.Context, to *url.URL, alerts []postableAlert) (date time.Time, retry bool, err error) {
 	body, err := json.Marshal(alerts)
 	if err != nil {
@@ -200,18 +199,18 @@ func (f *forwarder) post(ctx context.Context, to *url.URL, alerts []postableAler
 	return date, retry, err
 }
 
-// ProbeResult is what an address of a forwarding integration answers to a post without alerts.
+// ProbeResult is the result of posting an empty list to one address of a forwarding integration.
 type ProbeResult struct {
 	// Host is the address's host and port.
 	Host string
-	// Status is 0 if there was no answer. Err has no secrets.
+	// Status is the HTTP status, or 0 if there was no response. Err contains no secrets.
 	Status int
 	Err    error
-	// Ahead is how far its clock is ahead of this one, to the second.
+	// Ahead is how far the target's clock is ahead of this node's, in whole seconds.
 	Ahead time.Duration
 }
 
-// Probe posts an empty list to all addresses at once, which changes nothing there. It
+// Probe posts an empty list to all addresses concurrently, which has no effect on the target. It
 // returns nil if the integration does not forward.
 func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeResult {
 	if i.forward == nil {
@@ -234,13 +233,13 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 	return out
 }
 
-// probe posts an empty list to one address, and sets p.Status. date is the target's clock.
+// probe posts an empty list to one address and sets p.Status. date is the target's Date header.
 func (i *Integration) probe(ctx context.Context, to *url.URL, p *ProbeResult) (date time.Time, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	x := &exchange{proxySecrets: i.proxySecrets, giveUp: giveUp}
 	ctx = x.with(ctx)
-	// A probe has a notifier of its own, so that its failure costs no send its connection.
+	// Use a separate notifier, so that a failed probe does not close the connections of a send.
 	if x.notifier, err = i.notifiers.build(); err != nil {
 		return date, newFailure(err, x)
 	}

@@ -19,21 +19,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// PagerDuty, Opsgenie and VictorOps file an incident under a key from the configuration, and
-// only a request with that key resolves it. A key that is a template can change while the
-// incident is open, so the keys that were used stay in the ledger until the group resolves.
-// They are secrets, and are encrypted with the template's text.
+// PagerDuty, Opsgenie and VictorOps file an incident under a configured key, and only a request
+// with the same key resolves it. A templated key can change while the incident is open, so the
+// ledger keeps all keys that were used until the group resolves. The keys are secrets, so they are
+// encrypted, with a key derived from the template's text.
 const (
-	// openPrefix begins the data about what is open at the service.
+	// openPrefix begins the keys of all data that describe something still open at the service.
 	openPrefix = "tocsin.open."
-	// keysDatum holds the encrypted keys, one per line, at most maxKeys.
+	// keysDatum holds up to maxKeys encrypted keys, one per line.
 	keysDatum = openPrefix + "keys"
 	maxKeys   = 32
-	// labelKey is the route label that replaces the configured key.
+	// labelKey is the route label that overrides the configured key.
 	labelKey = "tocsin_key"
 )
 
-// PersistentData returns the part of an integration's data that a first notification keeps.
+// PersistentData returns the part of an integration's data that survives a first notification,
+// which discards the rest.
 func PersistentData(data model.Data) model.Data {
 	var out model.Data
 	for _, d := range data {
@@ -50,8 +51,8 @@ type incidentKey struct {
 	options Options
 }
 
-// replaceKeys lets labelKey replace the keys in rc, which must be a copy. It returns the
-// configured keys by their integration's configuration.
+// makeKeysOverridable rewrites the templated keys in rc, which must be a copy, so that labelKey
+// overrides them. It returns the configured keys, indexed by their integration's configuration.
 func replaceKeys(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 	keys := make(map[any]*incidentKey)
 	replace := func(conf any, text string) string {
@@ -76,7 +77,7 @@ func replaceKeys(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 	return keys
 }
 
-// render returns the key for m; empty if the template fails.
+// render returns the key for m, or "" if the template fails.
 func (k *incidentKey) render(ctx context.Context, m *Message) string {
 	key, err := k.options.Template.ExecuteTextString(k.text, k.data(ctx, m))
 	if err != nil {
@@ -85,8 +86,8 @@ func (k *incidentKey) render(ctx context.Context, m *Message) string {
 	return key
 }
 
-// SameIncidentKey reports whether both integrations are configured with the same key for incidents.
-// Keys in files are not compared.
+// SameIncidentKey reports whether i and o are configured with the same incident key. Keys in files
+// are not compared.
 func (i *Integration) SameIncidentKey(o *Integration) bool {
 	return i.key == nil || o.key == nil || i.key.text == o.key.text
 }
@@ -98,12 +99,12 @@ func (k *incidentKey) cipher() cipher.AEAD {
 	return aead
 }
 
-// seal returns the value of keysDatum.
+// seal encrypts keys for keysDatum.
 func (k *incidentKey) seal(keys []string) string {
 	return base64.RawStdEncoding.EncodeToString(k.cipher().Seal(nil, nil, []byte(strings.Join(keys, "\n")), nil))
 }
 
-// open is the reverse of seal. It returns nil if the template was edited since.
+// open is the inverse of seal. It returns nil if the template has changed since.
 func (k *incidentKey) open(sealed string) []string {
 	raw, err := base64.RawStdEncoding.DecodeString(sealed)
 	if err == nil {
@@ -137,7 +138,7 @@ func (i *Integration) sendKeyed(ctx context.Context, m *Message) Result {
 		}
 		return r
 	}
-	// A key that the service refuses was probably revoked, and must not fail the others.
+	// A key that the service rejects was probably revoked, and must not make the others fail.
 	for _, key := range earlier {
 		next := to(key)
 		if r.Err != nil && !r.Retryable || next.Retryable {
@@ -163,8 +164,8 @@ func datum(data model.Data, key string) string {
 	return ""
 }
 
-// withDatum returns data with a new value for key, or without the key if value is empty.
-// A value that does not fit changes nothing.
+// withDatum returns data with a new value for key, or without the key if value is empty. It returns
+// data unchanged if the result would exceed model.MaxDataBytes.
 func withDatum(data model.Data, key, value string) model.Data {
 	out := slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == key })
 	if value != "" {

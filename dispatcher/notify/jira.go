@@ -18,9 +18,10 @@ import (
 	"github.com/prometheus/alertmanager/notify/jira"
 )
 
-// jiraNotifier keeps one Jira issue for each group. It creates the same issues as Alertmanager,
-// but finds them by the key in the ledger, because Jira's search lags behind its writes. The
-// search is for groups without a key, such as those imported from Alertmanager, and for duplicates.
+// jiraNotifier maintains one Jira issue per group. It creates the same issues as Alertmanager, but
+// finds them by the key stored in the ledger, because Jira's search lags behind its writes. It
+// searches only for duplicates, and for groups without a key, such as those imported from
+// Alertmanager.
 type jiraNotifier struct {
 	conf    *jira.JiraConfig
 	client  *http.Client
@@ -28,13 +29,13 @@ type jiraNotifier struct {
 }
 
 const (
-	// issuesDatum holds the keys of the group's issues, separated by spaces, the current one
-	// last. There are several only if Jira refused to edit an open issue.
+	// issuesDatum holds the keys of the group's issues, separated by spaces, with the current one
+	// last. There are several only if Jira rejected an edit of an open issue.
 	issuesDatum = openPrefix + "issues"
 	maxIssues   = 32
-	// maxJiraResponse bounds the part of a response that is read.
+	// maxJiraResponse limits the bytes read from a response.
 	maxJiraResponse = 1 << 20
-	// duplicatesTimeout bounds closeDuplicates.
+	// duplicatesTimeout limits closeDuplicates.
 	duplicatesTimeout = 5 * time.Second
 )
 
@@ -50,7 +51,7 @@ type jiraIssue struct {
 
 func (i *jiraIssue) done() bool { return i.Fields.Status.StatusCategory.Key == "done" }
 
-// jiraError is a response that is not a success.
+// jiraError is a response with a status other than 2xx.
 type jiraError struct {
 	status int
 	body   []byte
@@ -63,23 +64,23 @@ func (e *jiraError) Error() string {
 // errNoTransition means that an issue does not offer the configured transition.
 var errNoTransition = errors.New("the issue does not have this transition")
 
-// jiraRefuses reports whether repeating the request would fail again, while another request
-// may succeed.
+// isJiraRejection reports whether repeating the request would fail again, although a different
+// request may succeed.
 func jiraRefuses(err error) bool {
 	e, ok := errors.AsType[*jiraError](err)
 	return ok && final(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
 }
 
-// jiraSend is one notification.
+// jiraSend is the state of sending one notification.
 type jiraSend struct {
 	*jiraNotifier
 	store  *nflog.Store
 	render func(string) (string, error)
-	// label marks the issues of the group.
+	// label is the Jira label that identifies the group's issues.
 	label string
-	// plain: the whole notification was refused, so optional steps may fail.
+	// plain is set if the full notification was rejected. Optional steps may then fail.
 	plain bool
-	// news: the notification has alerts that the issue does not show yet.
+	// hasNewAlerts is set if the notification has alerts that the issue does not show yet.
 	news bool
 }
 
@@ -105,11 +106,11 @@ func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) ups
 	if jiraRefuses(err) {
 		err = textRefused{err}
 	}
-	// Integration.failed decides by the last response whether to retry.
+	// Integration.failureResult decides from the last response whether to retry.
 	return verdictOf(errors.As(err, new(jiraUnanswered)), err, upstream.DefaultReason)
 }
 
-// jiraUnanswered is a request that got no complete response.
+// jiraTransportError marks a request that got no complete response.
 type jiraUnanswered struct{ error }
 
 func (u jiraUnanswered) Unwrap() error { return u.error }
@@ -145,7 +146,7 @@ func (s *jiraSend) fire(ctx context.Context) error {
 	case s.news:
 		return s.create(ctx, s.issues())
 	default:
-		return nil // the issue is open, and Result.Warning has the refusal
+		return nil // the issue is open, and Result.Warning reports the rejection
 	}
 }
 
@@ -177,8 +178,9 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 	return nil
 }
 
-// closeDuplicates closes the group's other open issues. They exist if the response to a creation
-// was lost, or if both sides of a partition created one. A failure here fails no notification.
+// closeDuplicates closes the group's other open issues. They exist if the response to a create
+// request was lost, or if both sides of a partition created one. A failure here does not fail the
+// notification.
 func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
 	if s.conf.ResolveTransition == "" {
 		return
@@ -192,7 +194,7 @@ func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
 		}
 	}
 	if err != nil {
-		s.options.Logger.Info("Failed to look for and close duplicates of a Jira issue", "issue", closed)
+		s.options.Logger.Info("Failed to close duplicates of a Jira issue", "issue", closed)
 	}
 }
 
@@ -201,7 +203,7 @@ func (s *jiraSend) issues() []string {
 	return strings.Fields(keys)
 }
 
-// find returns the group's current issue; nil if it has none.
+// find returns the group's current issue, or nil.
 func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
 	keys := s.issues()
 	if len(keys) == 0 {
@@ -263,7 +265,8 @@ func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, err
 	return found.Issues, nil
 }
 
-// reopenWindow returns for how long a closed issue is reopened; 0 if it never is.
+// reopenWindow returns how long after closing an issue is still reopened, or 0 if issues are never
+// reopened.
 func (n *jiraNotifier) reopenWindow() time.Duration {
 	if n.conf.ReopenTransition == "" {
 		return 0
@@ -271,7 +274,7 @@ func (n *jiraNotifier) reopenWindow() time.Duration {
 	return time.Duration(n.conf.ReopenDuration).Truncate(time.Minute)
 }
 
-// reopens reports whether a closed issue is to be reopened rather than replaced.
+// shouldReopen reports whether a closed issue should be reopened rather than replaced.
 func (n *jiraNotifier) reopens(issue *jiraIssue) bool {
 	if name := n.conf.WontFixResolution; n.reopenWindow() == 0 || name != "" && strings.EqualFold(name, issue.Fields.Resolution.Name) {
 		return false
@@ -280,7 +283,7 @@ func (n *jiraNotifier) reopens(issue *jiraIssue) bool {
 	return err != nil || time.Since(closed) <= n.reopenWindow()
 }
 
-// create creates an issue, and keeps its key after those of the issues that stay open.
+// create creates an issue, and stores its key after the keys in open.
 func (s *jiraSend) create(ctx context.Context, open []string) error {
 	fields, err := s.fields()
 	if err != nil {
@@ -301,7 +304,7 @@ func (s *jiraSend) create(ctx context.Context, open []string) error {
 	return nil
 }
 
-// edit updates the parts of an issue that are Tocsin's.
+// edit updates the fields of an issue that Tocsin manages.
 func (s *jiraSend) edit(ctx context.Context, key string) error {
 	fields, err := s.fields()
 	if err != nil {

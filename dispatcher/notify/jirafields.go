@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// labelsDatum holds the labels that Tocsin last gave the issue, separated by spaces.
+	// labelsDatum holds the labels that Tocsin last set on the issue, separated by spaces.
 	labelsDatum = openPrefix + "labels"
-	// fieldPrefix begins the data with a hash of the value that Tocsin last gave a field.
+	// fieldPrefix begins the key of a datum that holds a hash of the value that Tocsin last set for
+	// a field.
 	fieldPrefix = openPrefix + "field."
 )
 
@@ -57,8 +58,8 @@ func (s *jiraSend) fields() (map[string]any, error) {
 	return fields, failed
 }
 
-// description returns text in the form that the API takes. Version 3 takes only documents, so
-// text that is not one becomes a document with a paragraph for each line.
+// description returns text in the form that the API accepts. Version 3 accepts only documents, so
+// other text is converted to a document with one paragraph per line.
 func (n *jiraNotifier) description(text string) any {
 	if !strings.HasSuffix(strings.TrimRight(n.conf.APIURL.Path, "/"), "/3") {
 		return text
@@ -76,9 +77,10 @@ func (n *jiraNotifier) description(text string) any {
 	return map[string]any{"type": "doc", "version": 1, "content": paragraphs}
 }
 
-// changes returns the body of an edit. The summary and the description are Tocsin's, unless
-// enable_update is false. People may change all other fields, so the edit has only those whose
-// configured value has changed since the last notification. It adds and removes single labels.
+// editBody returns the body of an edit request. Tocsin overwrites the summary and description
+// unless enable_update is false. Users may change all other fields, so the request includes only
+// those whose rendered value has changed since the last notification. Labels are added and removed
+// individually.
 func (s *jiraSend) changes(fields map[string]any) map[string]any {
 	set := make(map[string]any)
 	for key, value := range fields {
@@ -120,7 +122,7 @@ func (s *jiraSend) changes(fields map[string]any) map[string]any {
 	return body
 }
 
-// remember keeps what changes needs to know of the fields that were written.
+// rememberFields stores the state that editBody needs about the fields that were written.
 func (s *jiraSend) remember(fields map[string]any) {
 	labels, _ := fields["labels"].([]string)
 	s.store.SetStr(labelsDatum, strings.Join(labels, " "))
@@ -136,7 +138,7 @@ func valueHash(value any) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// dropRefused removes the optional fields that Jira's error names, and reports whether there
+// dropRejectedFields removes the optional fields that Jira's error names, and reports whether there
 // were any.
 func dropRefused(fields map[string]any, err error) bool {
 	e, ok := errors.AsType[*jiraError](err)

@@ -10,8 +10,9 @@ import (
 	amconfig "github.com/prometheus/alertmanager/config"
 )
 
-// optional lists, by type, the configuration fields that a message can do without: lists,
-// links, appearance, and options that cause further requests. A service may refuse any of them.
+// optionalFields lists, by integration type, the configuration fields that a message can do
+// without: lists, links, appearance, and options that cause further requests. A service may reject
+// any of them.
 var optional = map[string][]string{
 	"discord": {"Username", "AvatarURL"},
 	"mattermost": {
@@ -29,8 +30,8 @@ var optional = map[string][]string{
 	"webhook":    {"Payload"},
 }
 
-// withoutOptional returns a function that builds the integration without its optional fields,
-// once and on demand. That function returns nil if the integration has no such fields.
+// withoutOptional returns a function that lazily builds the integration without its optional
+// fields. That function returns nil if the integration has no such fields.
 func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) func() *Integration {
 	return sync.OnceValue(func() *Integration {
 		conf := reflect.ValueOf(configOf(rc, name, index)).Elem()
@@ -68,13 +69,14 @@ func hasOptional(conf reflect.Value, name string) bool {
 	return false
 }
 
-// sendOrSimplify sends m. While the service refuses it, it sends simpler forms, each of which
-// depends on less than the one before:
+// sendWithFallback sends m. As long as the service rejects it, it falls back to successively
+// simpler forms:
 //
 //  1. a new message instead of an edit or a reply, or a webhook's default JSON instead of a
 //     payload that cannot be rendered
-//  2. a short and plain message, without the configuration's texts
-//  3. the same without the fields in optional, except for a webhook, which has none but its payload
+//  2. a short, plain message that does not use the configured templates
+//  3. the same without optionalFields, except for a webhook, whose only optional field is its
+//     payload
 func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 	first := i.send(ctx, m, false)
 	r, how := first, ""
@@ -93,7 +95,7 @@ func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 		if retry(i.bare(), m, false, "sent as the default JSON, because the payload failed"); r.refused {
 			retry(i.bare(), m, true, "sent as the default JSON and shortened, because the payload failed")
 		}
-		// A receiver that knows only its own format may respond to another with any error.
+		// A receiver that expects its own format may respond to another with any error.
 		r.refused = r.refused || r.Status == http.StatusInternalServerError || denied(r)
 	}
 	if r.refused {
@@ -110,13 +112,13 @@ func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 		r.Warning = strings.TrimSuffix(how+": "+first.Err.Error()+"; "+r.Warning, "; ")
 	case r.Retryable:
 		r.Data = m.Data
-	default: // the first response says more about the message
+	default: // the first response is the most informative
 		r.Err, r.Reason, r.Status, r.Data = first.Err, first.Reason, first.Status, m.Data
 	}
 	return r
 }
 
-// denied reports whether the service rejected an operation, but not the credentials.
+// isOperationDenied reports whether the service rejected an operation, rather than the credentials.
 func denied(r Result) bool {
 	return r.Err != nil && !r.Retryable && r.Status/100 == 4 && r.Status != http.StatusUnauthorized
 }

@@ -1,38 +1,3 @@
-// # What the services take
-//
-// No text of a message is longer than its service takes it. Where no source is
-// named the number is Alertmanager's own.
-//
-//	discord     title 256, description 4,096, content 2,000 characters, all embeds 6,000
-//	            https://discord.com/developers/docs/resources/message#embed-object-embed-limits
-//	email       lines of 998 bytes (RFC 5322, 2.1.1), and as much as the server likes; a
-//	            subject that somebody can read
-//	incidentio  512 KB
-//	jira        summary 255 characters in one line, description 32,767; labels without spaces
-//	mattermost  text 16,383 characters; attachments 760,000 in all, 7,600 before version 5
-//	            https://developers.mattermost.com/integrate/webhooks/incoming/
-//	msteams     28 KB for all, and in fact 20,800 characters of text
-//	msteamsv2   https://learn.microsoft.com/microsoftteams/limits-specifications-teams
-//	opsgenie    message 130, description 15,000, details 8,000, entity 512, source 100,
-//	            note 25,000 characters; 20 tags and 10 actions of 50; priority P1 to P5
-//	            https://docs.opsgenie.com/docs/alert-api
-//	pagerduty   event 512 KB, summary 1,024 characters; severity critical, error, warning, info
-//	            https://developer.pagerduty.com/docs/events-API-v2/trigger-events
-//	pushover    message 1,024, title 250, URL 512, its title 100 characters
-//	            https://pushover.net/api#limits
-//	rocketchat  message 5,000 characters (the setting Message_MaxAllowedSize), title 1,024
-//	slack       text 40,000 characters, title 1,024
-//	            https://docs.slack.dev/changelog/2018-truncating-really-long-messages
-//	sns         message 256 KB, by SMS 1,600 characters; subject less than 100 characters of
-//	            ASCII in one line; no attribute may be empty
-//	            https://docs.aws.amazon.com/sns/latest/api/API_Publish.html
-//	telegram    4,096 characters, of which an emoji is two
-//	            https://core.telegram.org/bots/api#sendmessage
-//	victorops   state message 20,480 characters
-//	webex       7,439 bytes
-//	webhook     what the receiver likes; many refuse 100 KB (Express) or 1 MB (nginx)
-//	wechat      2,048 bytes
-//	            https://developer.work.weixin.qq.com/document/path/90236
 package notify
 
 import (
@@ -46,40 +11,43 @@ import (
 	"tocsin/dispatcher/alert"
 )
 
-// field is a text of a message that its service bounds.
+// field describes a text of a message whose length the service limits.
 type field struct {
-	// max is how long it may be, as count counts.
+	// max is the maximum length, as measured by count.
 	max   int
 	count func(string) int
-	// list: it tells of alerts one by one. If it is too long, it tells of fewer;
-	// all others are cut.
+	// list is set if the text describes alerts one by one. An overlong list omits alerts; any other
+	// text is truncated.
 	list bool
-	// aside: a plain message does without it. own: it is of the configuration's making
-	// there, too.
+	// optional fields are left empty in a plain message. structured fields use the configured
+	// template even there.
 	aside, own bool
-	// tidy, if not nil, makes of any text one that the service takes.
+	// sanitize, if set, converts any text to one that the service accepts.
 	tidy func(string) string
-	// escape, if not nil, writes plain text in the service's markup.
+	// escape, if set, escapes plain text for the service's markup.
 	escape func(string) string
 }
 
-// text is what a message is there for, title what it is about in one line. A message
-// can do without an aside, which may tell of alerts as well, and without an extra.
+// bodyField returns the field for the main text of a message.
 func text(limit int, count func(string) int) field {
 	return field{max: limit, count: count, list: true}
 }
 
+// titleField returns the field for a one-line summary.
 func title(limit int, count func(string) int) field { return field{max: limit, count: count} }
 
+// optionalListField returns the field for a secondary text that may list alerts.
 func aside(limit int, count func(string) int) field {
 	return field{max: limit, count: count, list: true, aside: true}
 }
 
+// optionalField returns the field for any other optional text.
 func extra(limit int, count func(string) int) field {
 	return field{max: limit, count: count, aside: true}
 }
 
-// data are read by programs, in a form that only the configuration knows.
+// structuredField returns the field for machine-readable data, whose format only the configuration
+// knows.
 func data(limit int, count func(string) int) field {
 	return field{max: limit, count: count, list: true, own: true}
 }
@@ -94,7 +62,7 @@ func (f field) in(escape func(string) string) field {
 	return f
 }
 
-// inHTML is the field as a text of HTML, which some have by their configuration.
+// asHTML returns the field for use in an HTML template.
 func (f field) inHTML() field {
 	if f.escape == nil {
 		f.escape = html.EscapeString
@@ -102,7 +70,39 @@ func (f field) inHTML() field {
 	return f
 }
 
-// limits are the bounded fields of each service, by their path in its configuration.
+// limits has the length-limited fields of each service, by their path in its configuration. Limits
+// without a source below are taken from Alertmanager.
+//
+//	discord     title 256, description 4,096, content 2,000 characters, all embeds 6,000
+//	            https://discord.com/developers/docs/resources/message#embed-object-embed-limits
+//	email       998 bytes per line (RFC 5322, 2.1.1); the total size depends on the server;
+//	            the subject is limited for readability
+//	incidentio  512 KB
+//	jira        summary 255 characters in one line, description 32,767; labels without spaces
+//	mattermost  text 16,383 characters; attachments 760,000 in all, 7,600 before version 5
+//	            https://developers.mattermost.com/integrate/webhooks/incoming/
+//	msteams     28 KB in total, in practice 20,800 characters of text
+//	msteamsv2   https://learn.microsoft.com/microsoftteams/limits-specifications-teams
+//	opsgenie    message 130, description 15,000, details 8,000, entity 512, source 100,
+//	            note 25,000 characters; 20 tags and 10 actions of 50; priority P1 to P5
+//	            https://docs.opsgenie.com/docs/alert-api
+//	pagerduty   event 512 KB, summary 1,024 characters; severity critical, error, warning, info
+//	            https://developer.pagerduty.com/docs/events-API-v2/trigger-events
+//	pushover    message 1,024, title 250, URL 512, URL title 100 characters
+//	            https://pushover.net/api#limits
+//	rocketchat  message 5,000 characters (the setting Message_MaxAllowedSize), title 1,024
+//	slack       text 40,000 characters, title 1,024
+//	            https://docs.slack.dev/changelog/2018-truncating-really-long-messages
+//	sns         message 256 KB, or 1,600 characters by SMS; subject under 100 ASCII
+//	            characters in one line; no empty attributes
+//	            https://docs.aws.amazon.com/sns/latest/api/API_Publish.html
+//	telegram    4,096 characters, with an emoji counting as two
+//	            https://core.telegram.org/bots/api#sendmessage
+//	victorops   state message 20,480 characters
+//	webex       7,439 bytes
+//	webhook     depends on the receiver; 100 KB (Express) and 1 MB (nginx) are common
+//	wechat      2,048 bytes
+//	            https://developer.work.weixin.qq.com/document/path/90236
 var limits = map[string]map[string]field{
 	"discord": {"Title": title(256, runes), "Message": text(4096, runes), "Content": aside(2000, runes)},
 	"email": {
@@ -157,7 +157,7 @@ var limits = map[string]map[string]field{
 	"wechat":              {"Message": text(2048, size)},
 }
 
-// How services count.
+// Length functions, for field.count.
 
 func runes(s string) int { return utf8.RuneCountInString(s) }
 
@@ -171,7 +171,7 @@ func utf16Units(s string) int {
 	return n
 }
 
-// jsonSize is how many bytes s takes as encoding/json writes it, without its quotes.
+// jsonSize returns the length of s as encoded by encoding/json, without the quotes.
 func jsonSize(s string) int {
 	n := 0
 	for _, r := range s {
@@ -187,7 +187,7 @@ func jsonSize(s string) int {
 	return n
 }
 
-// What services take no other way.
+// Sanitizers, for field.sanitize.
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
@@ -200,7 +200,7 @@ func notEmpty(s string) string {
 	return s
 }
 
-// asciiLine has a question mark for each character that is not ASCII.
+// asciiLine returns s as one line, with a question mark for each non-ASCII character.
 func asciiLine(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r > unicode.MaxASCII || r < ' ' {
@@ -221,7 +221,7 @@ func pagerdutySeverity(s string) string {
 	}
 }
 
-// opsgeniePriority is empty for a priority that Opsgenie does not know; that is P3.
+// opsgeniePriority returns "" for an unknown priority, which Opsgenie treats as P3.
 func opsgeniePriority(s string) string {
 	if s = strings.ToUpper(strings.TrimSpace(s)); len(s) == 2 && s[0] == 'P' && '1' <= s[1] && s[1] <= '5' {
 		return s
@@ -229,7 +229,7 @@ func opsgeniePriority(s string) string {
 	return ""
 }
 
-// pushoverPriority is high for a priority that Pushover does not know.
+// pushoverPriority returns high priority for an unknown one.
 func pushoverPriority(s string) string {
 	switch s = strings.TrimSpace(s); s {
 	case "-2", "-1", "0", "1", "2":
@@ -239,7 +239,7 @@ func pushoverPriority(s string) string {
 	}
 }
 
-// How services read plain text as it is.
+// Escapers, for field.escape.
 
 var slackText = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
 

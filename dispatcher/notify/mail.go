@@ -25,10 +25,9 @@ import (
 	"github.com/prometheus/alertmanager/template"
 )
 
-// mail tells by mail. It is ours, because upstream's notifier heeds its context
-// only while it connects: a mail server that falls silent would keep the sender
-// past the end of its claim (I9). What it sends is the same; a test compares the
-// two.
+// emailNotifier sends email. It replaces Alertmanager's notifier, which honors its context only
+// while connecting, so that a hung SMTP server could block the sender past the end of its claim
+// (I9). Both send the same messages; a test compares them.
 type mail struct {
 	conf    *email.EmailConfig
 	tmpl    *template.Template
@@ -38,7 +37,7 @@ type mail struct {
 	host    string
 }
 
-// newMail fills in the headers that the configuration leaves out.
+// newEmailNotifier returns a notifier for conf, with defaults for the headers that conf omits.
 func newMail(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger *slog.Logger) *mail {
 	m := &mail{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
 		"Subject": email.DefaultEmailSubject,
@@ -61,8 +60,8 @@ func newMail(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger
 	return m
 }
 
-// Notify implements upstream's Notifier. The message is made before the first
-// word to the server, so a bad template never leaves half a message there.
+// Notify implements upstream.Notifier. It renders the message before connecting, so a failing
+// template never leaves a partial message on the server.
 func (m *mail) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
 	retry, err := m.send(ctx, alerts)
 	return verdictOf(retry, err, upstream.DefaultReason)
@@ -76,7 +75,7 @@ func (m *mail) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry b
 	}
 	if x := exchangeOf(ctx); x != nil && len(x.only) > 0 {
 		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(x.only, addr) })
-		if len(to) == 0 { // the configuration has changed since
+		if len(to) == 0 { // the pending recipients are no longer configured
 			return false, nil
 		}
 	}
@@ -94,17 +93,17 @@ func (m *mail) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry b
 	return false, nil
 }
 
-// ended is err, and the context's error if that is what broke the conversation.
+// withContextError adds the context's error to err, if that is what ended the session.
 func ended(ctx context.Context, err error) error {
 	why := context.Cause(ctx)
 	if why == nil && errors.Is(err, os.ErrDeadlineExceeded) {
-		// The connection has its deadline from the context, and may notice first.
+		// The connection takes its deadline from the context, and may time out first.
 		why = context.DeadlineExceeded
 	}
 	return withCause(err, why)
 }
 
-// addresses are who sends and who is to receive.
+// addresses renders and parses the sender and the recipients.
 func (m *mail) addresses(data *template.Data) (from string, to []string, err error) {
 	sender, err := m.tmpl.ExecuteTextString(m.conf.From, data)
 	if err != nil {
@@ -116,14 +115,14 @@ func (m *mail) addresses(data *template.Data) (from string, to []string, err err
 	}
 	list, err := netmail.ParseAddressList(sender)
 	if err != nil {
-		return "", nil, fmt.Errorf("read from: %w", err)
+		return "", nil, fmt.Errorf("parse from: %w", err)
 	}
 	if len(list) != 1 {
-		return "", nil, fmt.Errorf("read from: there are %d addresses, not one", len(list))
+		return "", nil, fmt.Errorf("parse from: got %d addresses, want exactly one", len(list))
 	}
 	from = list[0].Address
 	if list, err = netmail.ParseAddressList(receivers); err != nil {
-		return "", nil, fmt.Errorf("read to: %w", err)
+		return "", nil, fmt.Errorf("parse to: %w", err)
 	}
 	for _, a := range list {
 		to = append(to, a.Address)
@@ -131,7 +130,7 @@ func (m *mail) addresses(data *template.Data) (from string, to []string, err err
 	return from, to, nil
 }
 
-// messageID is the delivery ID as a mail's, or chance where there is none.
+// messageID returns a Message-Id based on the delivery ID, or a random one if there is none.
 func (m *mail) messageID(ctx context.Context) string {
 	if x := exchangeOf(ctx); x != nil && x.id != "" {
 		return "<" + x.id + "@" + m.host + ">"
@@ -139,8 +138,8 @@ func (m *mail) messageID(ctx context.Context) string {
 	return "<" + rand.Text() + "@" + m.host + ">"
 }
 
-// thread is the message that a group's mails all claim to answer, so that mail
-// programs keep them together. It was never sent.
+// threadID returns the ID of a fictitious message to which all of a group's emails reply, so that
+// mail clients show them as one thread.
 func (m *mail) thread(ctx context.Context, now time.Time) (string, error) {
 	key, err := upstream.ExtractGroupKey(ctx)
 	if err != nil {
@@ -153,8 +152,8 @@ func (m *mail) thread(ctx context.Context, now time.Time) (string, error) {
 	return fmt.Sprintf("<alert-%.16s-%s@alertmanager>", key.Hash(), day), nil
 }
 
-// text is the whole message: headers, then the text and the HTML, of which mail
-// programs show the last that they can.
+// compose returns the whole message: the headers, the text part and the HTML part. Mail clients
+// show the last part that they support.
 func (m *mail) text(ctx context.Context, data *template.Data) ([]byte, error) {
 	var parts bytes.Buffer
 	w := multipart.NewWriter(&parts)
@@ -234,9 +233,8 @@ func addPart(w *multipart.Writer, contentType, text string) error {
 	return nil
 }
 
-// headerLines is a header as mail servers take it: ASCII, in lines of at most 78
-// characters where it has spaces to break at, and never more than 998 (RFC 5322,
-// 2.1.1).
+// formatHeader encodes a header as ASCII and folds it. Lines have at most 78 characters where there
+// are spaces to break at, and never more than 998 (RFC 5322, section 2.1.1).
 func headerLines(name, value string) string {
 	if isAddresses(name) {
 		value = encodeAddresses(value)
@@ -250,7 +248,7 @@ func headerLines(name, value string) string {
 // longSpace matches white space that would fill a folded line by itself.
 var longSpace = regexp.MustCompile(`[ \t]{78,}`)
 
-// isAddresses reports whether a header has mail addresses.
+// isAddressHeader reports whether the named header contains email addresses.
 func isAddresses(name string) bool {
 	switch strings.TrimPrefix(name, "Resent-") {
 	case "From", "Sender", "Reply-To", "To", "Cc", "Bcc":
@@ -260,9 +258,9 @@ func isAddresses(name string) bool {
 	}
 }
 
-// encodeAddresses encodes the names of addresses that are not ASCII. An address itself
-// must not be part of an encoded word (RFC 2047, section 5). What is no list of
-// addresses is encoded as any text.
+// encodeAddresses encodes the non-ASCII display names in an address list. The addresses themselves
+// must not be part of an encoded word (RFC 2047, section 5). A value that is not an address list is
+// encoded as ordinary text.
 func encodeAddresses(value string) string {
 	encoded := mime.QEncoding.Encode("utf-8", value)
 	if encoded == value {
@@ -284,7 +282,7 @@ const (
 	maxLine = 998
 )
 
-// fold breaks a header into lines. The first has at least its name, which ends at from.
+// fold breaks a header into lines. It does not break before the offset from, where the name ends.
 func fold(line string, from int) string {
 	var b strings.Builder
 	for len(line) > foldAt {
@@ -298,10 +296,9 @@ func fold(line string, from int) string {
 	return b.String() + line
 }
 
-// breakAt returns where a line ends: before the last space that keeps it short, or else
-// before the first one after that, or inside a word that is longer than any line may be.
-// It never breaks in the line's leading white space: RFC 5322, 3.2.2 forbids a line that
-// holds nothing else.
+// breakAt returns the offset at which to break line: the last space that keeps it short, or else
+// the next space, or else maxLine. It never breaks within leading white space, because RFC 5322,
+// section 3.2.2 forbids lines that contain nothing else.
 func breakAt(line string, from int) int {
 	from = max(from, len(line)-len(strings.TrimLeft(line, " \t"))+1)
 	at := strings.LastIndexByte(line[:foldAt+1], ' ')

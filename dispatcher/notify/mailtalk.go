@@ -17,33 +17,32 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 )
 
-// talk is one conversation with a mail server. It ends with its context.
+// smtpSession is one session with an SMTP server. It is aborted when its context ends.
 type talk struct {
 	client   *smtp.Client
 	conn     net.Conn
 	release  func() bool
-	exchange *exchange // nil: nobody is asked
+	exchange *exchange // may be nil
 }
 
-// connect begins a conversation as far as the first address: greeting, TLS,
-// authentication. The bool says whether a later try may do better. The time for a
-// connection begins here, after the message was made, and ends when the server accepts the
-// connection: a server that is alive may take minutes to greet (RFC 5321, 4.5.3.2).
+// connect opens a session, including the greeting, TLS and authentication. The bool reports whether
+// a failure is retryable. The connect timeout covers only the TCP connection, because a live server
+// may take minutes to send its greeting (RFC 5321, section 4.5.3.2).
 func (m *mail) connect(ctx context.Context) (*talk, bool, error) {
 	tlsConfig, err := m.tlsConfig()
 	if err != nil {
-		return nil, false, fmt.Errorf("make TLS settings: %w", err)
+		return nil, false, fmt.Errorf("load TLS configuration: %w", err)
 	}
 	exchangeOf(ctx).connects()
 	conn, err := m.dial(ctx, tlsConfig)
 	if err != nil {
 		return nil, true, fmt.Errorf("connect to mail server: %w", err)
 	}
-	// What is given up must not be delivered later: see exchange.linger.
+	// An abandoned message must not be delivered later. See attempt.resetOnClose.
 	if c := tcpOf(conn); c != nil {
 		_ = c.SetLinger(0)
 	}
-	// A deadline in the past breaks off whatever the conversation waits for.
+	// A deadline in the past interrupts any pending read or write.
 	release := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	client, err := smtp.NewClient(conn, m.conf.Smarthost.Host)
 	if err != nil {
@@ -52,7 +51,7 @@ func (m *mail) connect(ctx context.Context) (*talk, bool, error) {
 	}
 	if err := m.introduce(exchangeOf(ctx), client, tlsConfig); err != nil {
 		release()
-		// The server may have hung up already; the error that matters is err.
+		// The server may have closed the connection already, and err is the error to report.
 		_ = client.Close()
 		return nil, true, err
 	}
@@ -66,13 +65,13 @@ func (m *mail) implicitTLS() bool {
 	return m.conf.Smarthost.Port == "465"
 }
 
-// startTLS reports whether a plain conversation has to change to TLS.
+// needsStartTLS reports whether a plaintext session must be upgraded to TLS.
 func (m *mail) startTLS() bool {
 	return m.conf.RequireTLS != nil && *m.conf.RequireTLS && !m.implicitTLS()
 }
 
-// tlsConfig are the settings for either kind of TLS; nil where none is used, so
-// that files which are then not needed need not be there.
+// tlsConfig returns the configuration for implicit TLS or STARTTLS. It returns nil if neither is
+// used, so that unused certificate files need not exist.
 func (m *mail) tlsConfig() (*tls.Config, error) {
 	if !m.implicitTLS() && !m.startTLS() {
 		return nil, nil
@@ -110,12 +109,11 @@ func (m *mail) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error
 	return conn, nil
 }
 
-// introduce says hello, changes to TLS where that is asked for, and logs in
-// where the server offers to.
+// handshake sends EHLO, starts TLS if required, and authenticates if the server supports it.
 func (m *mail) introduce(x *exchange, client *smtp.Client, tlsConfig *tls.Config) error {
 	if m.conf.Hello != "" {
 		if err := client.Hello(m.conf.Hello); err != nil {
-			return fmt.Errorf("say hello: %w", err)
+			return fmt.Errorf("send EHLO: %w", err)
 		}
 	}
 	if m.startTLS() {
@@ -132,7 +130,7 @@ func (m *mail) introduce(x *exchange, client *smtp.Client, tlsConfig *tls.Config
 	}
 	auth, err := m.auth(x, mechanisms)
 	if err != nil {
-		return fmt.Errorf("choose how to log in: %w", err)
+		return fmt.Errorf("choose an authentication mechanism: %w", err)
 	}
 	if err := client.Auth(auth); err != nil {
 		return fmt.Errorf("log in: %w", err)
@@ -140,8 +138,8 @@ func (m *mail) introduce(x *exchange, client *smtp.Client, tlsConfig *tls.Config
 	return nil
 }
 
-// auth is the first way to log in that the server offers and the configuration
-// has the secret for.
+// auth returns the first authentication mechanism that the server offers and for which a secret is
+// configured.
 func (m *mail) auth(x *exchange, mechanisms string) (smtp.Auth, error) {
 	var errs error
 	for _, mechanism := range strings.Fields(mechanisms) {
@@ -170,13 +168,12 @@ func (m *mail) auth(x *exchange, mechanisms string) (smtp.Auth, error) {
 		}
 	}
 	if errs == nil {
-		errs = errors.New("the server names no mechanism")
+		errs = errors.New("the server offers no mechanism")
 	}
 	return nil, errs
 }
 
-// secretFrom is the secret in the file, or the one in the configuration where
-// there is no file.
+// loadSecret returns the contents of file, or secret if file is "".
 func secretFrom(file, secret string) (string, error) {
 	if file != "" {
 		content, err := os.ReadFile(file)
@@ -191,19 +188,18 @@ func secretFrom(file, secret string) (string, error) {
 	return secret, nil
 }
 
-// quitTime is how long a server that has accepted the message may take to respond to QUIT.
+// quitTimeout is how long a server that has accepted the message may take to respond to QUIT.
 const quitTime = 500 * time.Millisecond
 
-// deliver hands over one message and ends the conversation.
+// deliver sends one message and ends the session.
 func (t *talk) deliver(from string, to []string, text []byte) error {
 	defer t.release()
 	if err := t.send(from, to, text); err != nil {
-		// The server may have hung up already; the error that matters is err.
+		// The server may have closed the connection already, and err is the error to report.
 		_ = t.client.Close()
 		return err
 	}
-	// The message is accepted; how the server takes the farewell changes
-	// nothing about that.
+	// The server has accepted the message, so a failure to quit does not matter.
 	if c := tcpOf(t.conn); c != nil {
 		_ = c.SetLinger(-1)
 	}
@@ -214,8 +210,8 @@ func (t *talk) deliver(from string, to []string, text []byte) error {
 	return nil
 }
 
-// send hands the message over. The server takes it with its last line, so that is
-// what is asked for: a message that breaks off before is none.
+// send transmits the message. The server accepts it only with the terminating line and discards an
+// incomplete message, so mayWrite is called right before that line.
 func (t *talk) send(from string, to []string, text []byte) error {
 	if err := t.client.Mail(from); err != nil {
 		return fmt.Errorf("send from %s: %w", from, err)
@@ -239,8 +235,7 @@ func (t *talk) send(from string, to []string, text []byte) error {
 	return nil
 }
 
-// address names the receivers. Those that the server refuses do not keep the message
-// from the others.
+// addRecipients sends RCPT for each address. It fails only if the server rejects all of them.
 func (t *talk) address(to []string) error {
 	var refused []unreachable
 	for _, addr := range to {
@@ -258,7 +253,7 @@ func (t *talk) address(to []string) error {
 		t.exchange.without(refused)
 		return nil
 	}
-	// All of them: what may change for one is worth another try.
+	// All were rejected. Report the lowest code, so that any temporary failure causes a retry.
 	slices.SortStableFunc(refused, func(a, b unreachable) int { return a.answer.Code - b.answer.Code })
 	return fmt.Errorf("send to %w", refused[0])
 }

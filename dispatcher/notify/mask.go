@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// shortestSecret is the length in bytes from which a secret is masked by itself:
-	// taking out shorter ones would garble more than it hides. They are masked as a
-	// part of what they were sent in: a path, a header, a name with its password.
+	// minSecretLen is the length in bytes of the shortest secret that is masked on its own. Masking
+	// shorter ones would garble more than it hides. They are still masked as part of the path,
+	// header or user:password pair in which they were sent.
 	shortestSecret = 4
-	// shortestPart is that from which one is masked inside of a word, too.
+	// minEmbeddedLen is the length from which a secret is masked even inside a word.
 	shortestPart = 8
-	// mostMasked is how much of an answer is looked at.
+	// maxMaskedBytes is the length to which a text is truncated before masking.
 	mostMasked = 16 << 10
 )
 
-// mask is a text without the secrets, however they are encoded in it. It is cut to
-// mostMasked.
+// mask returns text with the secrets replaced, in whichever encoding they appear. It truncates text
+// to maxMaskedBytes.
 func (s secrets) mask(text string) string {
 	hidden := make([]bool, len(text))
 	hide := func(from, to int) {
@@ -32,7 +32,7 @@ func (s secrets) mask(text string) string {
 	}
 	if len(text) > mostMasked {
 		text = text[:mostMasked]
-		hide(mostMasked-mostMasked/4, mostMasked) // a secret may have been cut
+		hide(mostMasked-mostMasked/4, mostMasked) // the truncation may have split a secret
 	}
 	s.find(text, 2, hide)
 	var out strings.Builder
@@ -47,8 +47,8 @@ func (s secrets) mask(text string) string {
 	return out.String()
 }
 
-// find calls hide for each place of a secret in a text: as it is, and as it is read by who
-// decodes it, up to four times. There may be base64 or hex in it, nested up to layers deep.
+// find calls hide for each occurrence of a secret in text, either verbatim or under up to four
+// layers of escaping. It also searches base64 and hex, nested up to layers deep.
 func (s secrets) find(text string, layers int, hide func(from, to int)) {
 	r := asWritten(text)
 	for range 5 {
@@ -85,9 +85,9 @@ func (s secrets) find(text string, layers int, hide func(from, to int)) {
 	}
 }
 
-// folded is a text as secrets are compared, of the same length: with spaces for all plus
-// signs, as a form has these for those, and with small ASCII letters for capital ones, as a
-// receiver may answer in either.
+// foldText normalizes text for comparison without changing its length. It replaces plus signs with
+// spaces, as form encoding does, and converts ASCII letters to lower case, because a receiver may
+// change their case.
 func folded(text string) string {
 	out := []byte(text)
 	for i, c := range out {
@@ -101,7 +101,7 @@ func folded(text string) string {
 	return string(out)
 }
 
-// isWord reports whether a part of a text is not a part of a word.
+// isWord reports whether text[from:to] has no alphanumeric neighbors.
 func isWord(text string, from, to int) bool {
 	return (from == 0 || !alphanumeric(text[from-1])) && (to == len(text) || !alphanumeric(text[to]))
 }
@@ -110,18 +110,18 @@ func alphanumeric(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c >= 0x80
 }
 
-// base64Run is what base64 of four bytes or more looks like, in either alphabet.
+// base64Run matches the base64 encoding of four or more bytes, in either alphabet.
 var base64Run = regexp.MustCompile(`[0-9A-Za-z+/_-]{6,}={0,2}`)
 
 var standardAlphabet = strings.NewReplacer("-", "+", "_", "/", "=", "")
 
-// inBase64 reports whether there is a secret in a run of base64. It may begin later than
-// the run, behind a part of a path.
+// inBase64 reports whether a run of base64 contains a secret. The encoding may start in the middle
+// of the run, for example after a path segment.
 func (s secrets) inBase64(run string, layers int) (found bool) {
 	run = standardAlphabet.Replace(run)
 	for skip := range 4 {
 		part := run[skip:]
-		if len(part)%4 == 1 { // no length that base64 has
+		if len(part)%4 == 1 { // not a valid base64 length
 			part = part[:len(part)-1]
 		}
 		if plain, err := base64.RawStdEncoding.DecodeString(part); err == nil {
@@ -131,20 +131,20 @@ func (s secrets) inBase64(run string, layers int) (found bool) {
 	return found
 }
 
-// hexRun is what hex of four bytes or more looks like.
+// hexRun matches the hex encoding of four or more bytes.
 var hexRun = regexp.MustCompile(`[0-9A-Fa-f]{8,}`)
 
-// inHex reports whether there is a secret in a run of hex, which may begin a digit later.
+// inHex reports whether a run of hex digits contains a secret, at either alignment.
 func (s secrets) inHex(run string, layers int) (found bool) {
 	for skip := range 2 {
-		plain, _ := hex.DecodeString(run[skip:]) // all but an odd digit at the end
+		plain, _ := hex.DecodeString(run[skip:]) // decodes everything but a trailing odd digit
 		s.find(string(plain), layers, func(int, int) { found = true })
 	}
 	return found
 }
 
-// reading is a text as it is read by who decodes it. Byte i of it is made of those of the
-// original from at[i] to at[i+1].
+// mappedText is a decoded text that maps back to the original. Byte i comes from the original bytes
+// at[i] to at[i+1].
 type reading struct {
 	text []byte
 	at   []int
@@ -158,8 +158,8 @@ func asWritten(text string) reading {
 	return r
 }
 
-// decoded is the text with one layer of escapes taken off, of whatever kind: those of
-// addresses, of HTML, and of strings in JSON and Go. It is shorter if there are any.
+// unescape removes one layer of URL, HTML, JSON and Go escapes. The result is shorter if there were
+// any.
 func (r reading) decoded() reading {
 	out := reading{make([]byte, 0, len(r.text)), make([]int, 0, len(r.at))}
 	for i := 0; i < len(r.text); {
@@ -173,7 +173,7 @@ func (r reading) decoded() reading {
 	return out
 }
 
-// unescaped is what the first n bytes of a text stand for.
+// unescapeFirst decodes the first escape sequence or byte of text, and returns its length n.
 func unescaped(text []byte) (plain string, n int) {
 	switch c := text[0]; {
 	case c == '%' && len(text) >= 3:

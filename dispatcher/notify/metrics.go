@@ -1,14 +1,16 @@
 package notify
 
 import (
+	"slices"
 	"time"
 
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// Metrics are Alertmanager's metrics about notifications. A nil *Metrics counts
-// nothing. Safe for concurrent use.
+// Metrics are the notification metrics, most of them Alertmanager's. A nil *Metrics records
+// nothing. It is safe for concurrent use.
 type Metrics struct {
 	perReceiver    bool
 	notifications  *prometheus.CounterVec
@@ -21,16 +23,16 @@ type Metrics struct {
 	prepared map[seriesKey]bool
 }
 
-// MetricsOptions are what NewMetrics needs.
+// MetricsOptions configures NewMetrics.
 type MetricsOptions struct {
-	// Registerer takes the metrics; nil registers them nowhere.
+	// Registerer registers the metrics. It may be nil.
 	Registerer prometheus.Registerer
-	// ReceiverNames adds the label receiver_name, as Alertmanager's feature
-	// receiver-name-in-metrics does.
+	// ReceiverNames adds the label receiver_name, like Alertmanager's feature flag
+	// receiver-name-in-metrics.
 	ReceiverNames bool
 }
 
-// Types are the names of all integrations, ascending.
+// Types returns the names of all of Alertmanager's integration types, sorted.
 func Types() []string {
 	return []string{
 		"discord", "email", "incidentio", "jira", "mattermost", "msteams", "msteamsv2", "opsgenie", "pagerduty",
@@ -38,8 +40,7 @@ func Types() []string {
 	}
 }
 
-// Reasons are the reasons for which a notification fails, in Alertmanager's
-// words and order.
+// failureReasons returns the values of the reason label, in Alertmanager's order.
 func Reasons() []string {
 	var out []string
 	for _, r := range []upstream.Reason{
@@ -53,37 +54,30 @@ func Reasons() []string {
 	return out
 }
 
-// NewMetrics makes the metrics and registers them. It panics if they are
-// registered already, which is a fault in the wiring.
+// NewMetrics creates and registers the metrics. It panics if they are already registered.
 func NewMetrics(o MetricsOptions) *Metrics {
 	names := []string{"integration"}
 	if o.ReceiverNames {
 		names = append(names, "receiver_name")
 	}
+	factory := promauto.With(o.Registerer)
 	counter := func(name, help string, more ...string) *prometheus.CounterVec {
-		c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "alertmanager", Name: name, Help: help}, append(append([]string{}, names...), more...))
-		if o.Registerer != nil {
-			o.Registerer.MustRegister(c)
-		}
-		return c
+		return factory.NewCounterVec(prometheus.CounterOpts{Namespace: "alertmanager", Name: name, Help: help}, slices.Concat(names, more))
 	}
 	m := &Metrics{
 		perReceiver:    o.ReceiverNames,
-		notifications:  counter("notifications_total", "Notifications that were begun."),
-		failed:         counter("notifications_failed_total", "Notifications that were given up.", "reason"),
-		requests:       counter("notification_requests_total", "Tries to send a notification."),
-		requestsFailed: counter("notification_requests_failed_total", "Tries to send a notification that failed."),
-		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Namespace: "alertmanager", Name: "notification_latency_seconds", Help: "How long tries to send took, in seconds.",
+		notifications:  counter("notifications_total", "Notifications attempted, not counting retries."),
+		failed:         counter("notifications_failed_total", "Notifications that failed and were not retried further.", "reason"),
+		requests:       counter("notification_requests_total", "Attempts to send a notification."),
+		requestsFailed: counter("notification_requests_failed_total", "Failed attempts to send a notification."),
+		latency: factory.NewHistogramVec(prometheus.HistogramOpts{
+			Namespace: "alertmanager", Name: "notification_latency_seconds", Help: "Duration of attempts to send a notification.",
 			Buckets:                     []float64{1, 5, 10, 15, 20},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}, names),
-		forwarded: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		forwarded: factory.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "tocsin_forward_last_success_timestamp_seconds", Help: "When this node last forwarded alerts to the receiver's cluster.",
 		}, []string{"receiver"}),
-	}
-	if o.Registerer != nil {
-		o.Registerer.MustRegister(m.latency, m.forwarded)
 	}
 	if !o.ReceiverNames {
 		for _, t := range Types() {
@@ -93,9 +87,9 @@ func NewMetrics(o MetricsOptions) *Metrics {
 	return m
 }
 
-// Prepare creates the series of these receivers, so that they read 0 before anything is
-// sent, and deletes those of integrations that are gone. Other series keep their values.
-// Without receiver names all series are there from the start. Calls must not overlap.
+// Prepare creates the series for receivers, so that they start at 0, and deletes those of
+// integrations that no longer exist. Other series keep their values. Without ReceiverNames it does
+// nothing, because NewMetrics creates all series. Calls must not overlap.
 func (m *Metrics) Prepare(receivers []*Receiver) {
 	if m == nil || !m.perReceiver {
 		return
@@ -133,22 +127,21 @@ func (m *Metrics) prepare(values ...string) {
 	}
 }
 
-// CountNotification counts a notification, once for all its tries.
+// CountNotification counts a notification. Call it once, regardless of retries.
 func (m *Metrics) CountNotification(i *Integration) {
 	if m != nil {
 		m.notifications.WithLabelValues(m.values(i)...).Inc()
 	}
 }
 
-// CountFailure counts a notification that was given up on this node, for one of
-// Reasons.
+// CountFailure counts a notification that this node has given up on. reason is a Result.Reason.
 func (m *Metrics) CountFailure(i *Integration, reason string) {
 	if m != nil {
 		m.failed.WithLabelValues(append(m.values(i), reason)...).Inc()
 	}
 }
 
-// tried counts one request.
+// observeAttempt records one attempt.
 func (m *Metrics) tried(i *Integration, took time.Duration, err error) {
 	if m == nil {
 		return

@@ -25,32 +25,33 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 )
 
-// notifier holds all state that an integration carries from one attempt to the next:
-// connections, access tokens, and secrets that were read when it was built. Attempts share a
-// notifier until one of them fails. The next attempt builds a new one.
+// notifier holds the state that an integration carries from one attempt to the next: connections,
+// access tokens, and secrets that were read when it was built. Attempts share a notifier until one
+// of them fails. The next attempt then builds a new one.
 type notifier struct {
 	upstream upstream.Integration
-	// client is nil for mail, and for the AWS SDK's own client.
+	// client is nil for email, and if the AWS SDK uses its own client.
 	client *http.Client
-	// hook sends in the place of upstream, if it is not nil.
+	// webhook, if set, sends instead of upstream.
 	hook  *hook
 	conns connections
-	// keepsToken is set if the notifier caches an access token. proven is set once it has
+	// cachesToken is set if the notifier caches an access token. delivered is set once it has
 	// delivered a message.
 	keepsToken bool
 	proven     atomic.Bool
-	// secretFiles were read when the notifier was built, and secretSum is their checksum then.
+	// secretFiles were read when the notifier was built, and secretSum is their checksum at that
+	// time.
 	secretFiles []string
 	secretSum   [sha256.Size]byte
-	// turn is held by the attempt in current. It is nil if attempts may run concurrently.
+	// turn is a lock, held by the attempt in current. It is nil if attempts may run concurrently.
 	turn    chan struct{}
 	current atomic.Pointer[exchange]
 
-	// users counts the attempts in flight. notifiers.mu guards it.
+	// users counts the attempts in flight. It is guarded by notifierCache.mu.
 	users int
 }
 
-// newNotifier builds the notifier of one integration, which is the only one in rc.
+// newNotifier builds the notifier for the only integration in rc.
 func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*notifier, error) {
 	conf := configOf(rc, name, 0)
 	n := &notifier{conns: connections{dialer: d}, secretFiles: filesReadOnce(conf)}
@@ -84,9 +85,9 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 	return n, nil
 }
 
-// adoptAWSClient makes the AWS SDK's own client, if the notifier has one, use n's connections.
-// The SDK requires the client's concrete type, so no recorder can be put before it. Without
-// HTTP/2 and compression, the read limit of the connection also limits the response.
+// adoptAWSClient makes the AWS SDK's own client, if the notifier has one, use n's connections. The
+// SDK requires the client's concrete type, so it cannot be wrapped in a roundTripper. With HTTP/2
+// and compression disabled, the connection's read limit also limits the response.
 func (n *notifier) adoptAWSClient() {
 	inner := readable(reflect.ValueOf(&n.upstream).Elem().FieldByName("notifier")).Elem()
 	field := reflect.Indirect(inner).FieldByName("client")
@@ -97,7 +98,8 @@ func (n *notifier) adoptAWSClient() {
 	if !ok {
 		return
 	}
-	// With AWS_DEFAULTS_MODE set, the SDK goes back to its dialer, so that checks addresses too.
+	// With AWS_DEFAULTS_MODE set, the SDK reverts to its own dialer, which must check addresses
+	// too.
 	client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = n.conns.dialer.base.Control })
 	readable(field).Set(reflect.ValueOf(client.WithTransportOptions(func(t *http.Transport) {
 		t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.dial, maxHeaderBytes, true
@@ -111,8 +113,8 @@ func httpConfigOf(conf any) *commoncfg.HTTPClientConfig {
 	return reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
 }
 
-// filesReadOnce returns the secret files that Alertmanager's notifier reads only when it is
-// built. It reads all others for each message.
+// filesReadOnce returns the secret files that Alertmanager's notifier reads only when it is built.
+// All others are read for each message.
 func filesReadOnce(conf any) []string {
 	switch c := conf.(type) {
 	case *rocketchat.RocketchatConfig:
@@ -123,7 +125,7 @@ func filesReadOnce(conf any) []string {
 	return nil
 }
 
-// checksum hashes the content of files. It skips empty names.
+// checksum hashes the contents of files, skipping empty names.
 func checksum(files []string) (sum [sha256.Size]byte) {
 	for _, name := range files {
 		if name != "" {
@@ -134,7 +136,8 @@ func checksum(files []string) (sum [sha256.Size]byte) {
 	return sum
 }
 
-// notifiers hands out the current notifier of an integration. It is safe for concurrent use.
+// notifierCache provides an integration's current notifier, and rebuilds it when necessary. It is
+// safe for concurrent use.
 type notifiers struct {
 	build func() (*notifier, error)
 
@@ -143,12 +146,11 @@ type notifiers struct {
 	current *notifier
 }
 
-// maxTurnDelay is how long an attempt waits for a notifier that takes turns. After that the
-// attempt ahead may be hung, and the waiting one builds a new notifier.
+// turnTimeout is how long an attempt waits for a notifier that serializes attempts. After that, it
+// assumes that the attempt ahead of it is hung, and builds a new notifier.
 const maxTurnDelay = 5 * time.Second
 
-// acquire returns the notifier for x, or a newly built one if fresh is set. The caller must
-// call release.
+// acquire returns the current notifier, or a new one if fresh is set. The caller must call release.
 func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
 	var waited <-chan time.Time
 	for {
@@ -176,7 +178,7 @@ func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
 		case <-waited:
 			fresh = true
 		case <-x.ctx.Done():
-			err = fmt.Errorf("wait for the send before: %w", context.Cause(x.ctx))
+			err = fmt.Errorf("wait for the previous send: %w", context.Cause(x.ctx))
 		}
 		if ns.leave(n); err != nil {
 			return nil, err
@@ -184,14 +186,15 @@ func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
 	}
 }
 
-// takeTurn makes x the exchange of requests that carry none. The caller must hold n.turn.
+// takeTurn sets the attempt for requests whose context has none. The caller must hold n.turn.
 func (n *notifier) takeTurn(x *exchange) {
 	if n.turn != nil {
 		n.current.Store(x)
 	}
 }
 
-// use counts a user of the current notifier. If it builds one, the caller holds its turn.
+// use registers a user of the current notifier, building one if necessary. If built is true, the
+// caller holds the notifier's turn.
 func (ns *notifiers) use(fresh bool) (n *notifier, built bool, err error) {
 	ns.mu.Lock()
 	if n = ns.current; n != nil && !fresh {
@@ -222,7 +225,7 @@ func (ns *notifiers) isCurrent(n *notifier) bool {
 	return ns.current == n
 }
 
-// retire keeps later attempts from using n. The caller must be one of its users, or have been.
+// retire prevents later attempts from using n. The caller must be, or have been, one of its users.
 func (ns *notifiers) retire(n *notifier) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
@@ -231,7 +234,7 @@ func (ns *notifiers) retire(n *notifier) {
 	}
 }
 
-// release ends the use that acquire began.
+// release undoes acquire, and retires n if the attempt failed.
 func (ns *notifiers) release(n *notifier, failed bool) {
 	if failed {
 		ns.retire(n)
@@ -239,13 +242,13 @@ func (ns *notifiers) release(n *notifier, failed bool) {
 		n.proven.Store(true)
 	}
 	if n.turn != nil {
-		// current stays set: a notifier that is still running must find its ended context.
+		// Leave n.current set, so that a notifier that is still running finds its canceled context.
 		<-n.turn
 	}
 	ns.leave(n)
 }
 
-// leave closes the connections of a retired notifier when its last user leaves.
+// leave unregisters a user. The last user of a retired notifier closes its connections.
 func (ns *notifiers) leave(n *notifier) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()

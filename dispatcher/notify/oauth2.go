@@ -11,12 +11,12 @@ import (
 
 var errTokenRedirect = errors.New("the token endpoint responded with a redirect, and this receiver follows no redirects; check token_url")
 
-// refuseTokenRedirects keeps the OAuth 2.0 token requests of rc from following redirects. It
-// changes the integrations of rc, which must be the copies that withLimits makes.
+// forbidTokenRedirects prevents the OAuth 2.0 token requests of rc from following redirects. It
+// modifies the integrations of rc, which must be the copies made by withLimits.
 //
-// Prometheus builds the token client privately and has no option for redirects. Only the
-// function that selects the proxy sees each request, so that function refuses them. As with
-// clientOf, a test fails if the field changes.
+// Prometheus's HTTP client builds the token client internally and has no option for redirects. Only
+// the proxy function sees each request, so redirects are rejected there. As with clientOf, a test
+// fails if the private field changes.
 func refuseTokenRedirects(rc amconfig.Receiver) {
 	for _, name := range typeOrder {
 		for index := 0; name != "email" && configOf(rc, name, index) != nil; index++ {

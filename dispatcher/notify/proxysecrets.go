@@ -10,8 +10,8 @@ import (
 )
 
 // proxySecrets returns the credentials that an integration sends to proxies. The transport adds
-// them below the recorder, so they are not in the recorded requests. conf points to a struct with
-// the field HTTPConfig; for any other value the result is empty.
+// them below roundTripper, so they are not in the recorded requests. The result is empty unless
+// conf points to a struct with an HTTPConfig field.
 func proxySecrets(conf any) secrets {
 	v := reflect.Indirect(reflect.ValueOf(conf))
 	if v.Kind() != reflect.Struct || !v.FieldByName("HTTPConfig").IsValid() {
@@ -56,7 +56,8 @@ func (s secrets) proxy(c *commoncfg.ProxyConfig) {
 	}
 }
 
-// user adds credentials as basic authentication sends them. The pair hides even a short password.
+// addUser adds credentials as basic authentication sends them. Adding the user:password pair hides
+// even a short password.
 func (s secrets) user(u *url.Userinfo) {
 	if u == nil {
 		return

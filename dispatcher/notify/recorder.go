@@ -20,44 +20,45 @@ import (
 // idempotencyKey is the header that carries the delivery ID.
 const idempotencyKey = "Idempotency-Key"
 
-// recorder is the round tripper before all of an integration's requests. It adds
-// the delivery ID, notes and limits the responses, and refuses redirects that lose the message.
+// roundTripper wraps the transport of an integration. It adds the delivery ID, records and limits
+// responses, and rejects redirects that would lose the message.
 type recorder struct {
-	// traced is next below Alertmanager's layer for tracing. That layer doubles the cost of a
-	// request even if nothing is traced, so it is used only while something is.
+	// traced is Alertmanager's tracing transport, and next is the transport below it. Tracing
+	// doubles the cost of a request even when it is disabled, so traced is used only while it is
+	// enabled.
 	next, traced http.RoundTripper
-	// header adds Idempotency-Key.
+	// addsIdempotencyKey adds the delivery ID as a header.
 	header bool
-	// inBody: an answer may have its true status in its body.
+	// statusInBody is set if a response's real status may be in its body.
 	inBody bool
-	// form sends what is in the query of an address as a form.
+	// queryAsForm moves the query parameters to a form body.
 	form bool
-	// redirects allows those that keep the message.
+	// followsRedirects allows redirects that preserve the message.
 	redirects bool
 	// statusDecides is set if the notifier ignores the body of a 2xx response.
 	statusDecides bool
 	// oauth2 is set if a request may wait for a token, which ignores the request's context.
 	oauth2 bool
-	// current is the exchange of requests that come without one, because their
-	// notifier drops its context. It is set only while sends take turns.
+	// current is the attempt for requests whose notifier drops the context. It is set only for
+	// notifiers with serialized sends.
 	current *atomic.Pointer[exchange]
 }
 
-// record puts a recorder before the requests of n.client. name is the integration's type.
+// wrapTransport installs a roundTripper in n.client and returns it. name is the integration's type.
 func (n *notifier) record(name string, settings *commoncfg.HTTPClientConfig) *recorder {
 	limitHeaders(n.client.Transport)
 	r := &recorder{
 		next: untraced(n.client.Transport), traced: n.client.Transport, current: &n.current,
 		inBody: name == "msteams", form: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
 	}
-	// The client would repeat a request to Pushover without its form.
+	// The client would repeat a Pushover request without its form.
 	r.redirects = settings.FollowRedirects && !r.form
 	n.client.Transport, n.keepsToken = r, r.oauth2 || name == "wechat"
 	return r
 }
 
-// untraced returns what is below the layer for tracing; rt if it finds none. As with clientOf,
-// there is no option for that, and a test fails if the field changes.
+// untraced returns the transport below the tracing layer, or rt if there is none. As with clientOf,
+// this reads a private field, and a test fails if the field changes.
 func untraced(rt http.RoundTripper) http.RoundTripper {
 	if v := reflect.ValueOf(rt); v.Type().String() == "*otelhttp.Transport" {
 		if f := v.Elem().FieldByName("rt"); f.IsValid() {
@@ -80,10 +81,10 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 		if x = r.current.Load(); x == nil {
 			return next.RoundTrip(req)
 		}
-		// With the context of the send the request ends when the send must.
+		// Attach the attempt's context, so that the request is canceled with it.
 		req = req.WithContext(x.ctx)
 	}
-	req = x.guard(req) // a copy: a round tripper must not change the request that it is given
+	req = x.guard(req) // a copy: a round tripper must not modify its argument
 	if r.header && x.id != "" {
 		req.Header = req.Header.Clone()
 		req.Header.Set(idempotencyKey, x.id)
@@ -92,7 +93,7 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 		req = asForm(req)
 	}
 	if ctx := req.Context(); r.oauth2 && x.giveUp != nil {
-		// Giving up closes the connections, which ends the token request at the configured timeout.
+		// Aborting closes the connections, which ends the token request at the configured timeout.
 		defer context.AfterFunc(ctx, func() { x.giveUp(context.Cause(ctx)) })()
 	}
 	resp, err := next.RoundTrip(req)
@@ -102,20 +103,20 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	limitBody(resp, r.statusDecides)
 	if r.inBody {
 		if err := statusInBody(resp); err != nil {
-			_ = resp.Body.Close() // the error that matters is err
+			_ = resp.Body.Close() // err is the error to report
 			return nil, err
 		}
 	}
 	x.note(resp, time.Now())
 	if err := r.checkRedirect(req, resp); err != nil {
-		return nil, err // the exchange closes the body
+		return nil, err // the attempt closes the body
 	}
 	return resp, nil
 }
 
-// asForm has the parameters of a request to Pushover in its body. An address has room for
-// 8,000 bytes at most servers, and is written down on the way. The keys may come from files
-// that end with a line break.
+// asForm moves the query parameters of a Pushover request to its body. Most servers limit URLs to
+// about 8,000 bytes, and URLs get logged. It trims the credentials, which may come from files that
+// end with a newline.
 func asForm(req *http.Request) *http.Request {
 	values := req.URL.Query()
 	for _, key := range []string{"token", "user"} {
@@ -130,11 +131,11 @@ func asForm(req *http.Request) *http.Request {
 	return form
 }
 
-// failedInTeams finds the status in what a webhook of Teams answers, with the status
-// 200, to a message that did not get further than that webhook.
+// teamsErrorStatus matches the status in the body of a 200 response from a Microsoft Teams webhook
+// that failed to pass the message on.
 var failedInTeams = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`)
 
-// statusInBody gives an answer the status that its body tells.
+// applyBodyStatus replaces the status of resp with the one reported in its body, if any.
 func statusInBody(resp *http.Response) error {
 	const most = 4096
 	start, err := io.ReadAll(io.LimitReader(resp.Body, most))

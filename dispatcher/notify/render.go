@@ -14,11 +14,11 @@ import (
 	"tocsin/dispatcher/sandbox"
 )
 
-// renderer writes a text about the alerts of data.
+// renderer renders a text for the alerts in its data.
 type renderer = sandbox.Renderer
 
-// notTemplated reports whether Alertmanager never executes a field of a receiver's
-// configuration, although the field may look like a template.
+// notTemplated reports whether Alertmanager never executes a configuration field as a template,
+// even if it looks like one.
 func notTemplated(f reflect.StructField) bool {
 	t := f.Type
 	if t.Kind() == reflect.Pointer {
@@ -29,8 +29,8 @@ func notTemplated(f reflect.StructField) bool {
 		strings.HasSuffix(key, "_file") || strings.HasPrefix(key, "auth_") || strings.HasSuffix(key, "_token")
 }
 
-// withLimits is a receiver whose templates run in the sandbox, and whose texts fit what their
-// services take.
+// withLimits returns a copy of rc whose templates run in the sandbox, and whose texts are shortened
+// to their services' limits.
 func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 	v := reflect.ValueOf(&rc).Elem()
 	for i := range v.NumField() {
@@ -49,12 +49,12 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 	return rc
 }
 
-// fitted is a template that renders text by its field in limits.
+// fitTemplate returns a template that renders text within limits[service][path].
 func fitted(service, path, text string) string {
 	return fmt.Sprintf("{{ %s %q %q %q . }}", fitFunc, service, path, text)
 }
 
-// variant is the key in limits of a service as it is configured.
+// limitsKey returns the key in limits for a service with the given configuration.
 func variant(service string, conf any) string {
 	switch c := conf.(type) {
 	case *telegram.TelegramConfig:
@@ -69,8 +69,8 @@ func variant(service string, conf any) string {
 	return service
 }
 
-// fitting is a configuration whose texts are rendered by a fitter: those of limits
-// below path. What it changes is a copy.
+// applyLimits returns v with fitTemplate applied to all texts at or below path that have a limit.
+// It copies the parts that it changes.
 func fitting(v reflect.Value, service, path string) reflect.Value {
 	if _, ok := limits[service][path]; ok {
 		return rewritten(v, func(text string) string { return fitted(service, path, text) })
@@ -113,7 +113,7 @@ func hasLimits(service, path string) bool {
 	return false
 }
 
-// rewritten is a copy of v with all texts in it changed, but for keys and empty ones.
+// mapStrings returns a copy of v with by applied to every non-empty string except map keys.
 func rewritten(v reflect.Value, by func(string) string) reflect.Value {
 	c := reflect.New(v.Type()).Elem()
 	c.Set(v)
@@ -136,26 +136,27 @@ func rewritten(v reflect.Value, by func(string) string) reflect.Value {
 	return c
 }
 
-// Renderers lets the messages with many alerts take turns on all processors but one. Without
-// it, the large groups of one tick are all rendered at once, and a page waits behind them
-// each time that it needs a processor. It is safe for concurrent use; nil limits nothing.
+// RenderLimiter limits the concurrent rendering of large messages to all CPUs but one. Without it,
+// all large groups of a tick render at once, and an urgent notification queues behind them whenever
+// it needs a CPU. It is safe for concurrent use. A nil RenderLimiter imposes no limit.
 type Renderers struct{ turns chan struct{} }
 
 const (
-	// manyAlerts take about half a millisecond to render.
+	// manyAlerts is the size from which a message needs a slot. It takes about 0.5 ms to render.
 	manyAlerts = 32
-	// maxTurn ends the turn of a costly message, or of one that waits where that is not seen.
+	// slotTTL releases the slot of a message that is expensive, or is blocked on something else.
 	maxTurn = 50 * time.Millisecond
-	// maxTurnWait is how long a message is delayed at most. Then it goes without a turn.
+	// slotTimeout is how long a message waits for a slot before it proceeds without one.
 	maxTurnWait = 2 * time.Second
 )
 
-// NewRenderers makes the Renderers of a node with so many processors.
+// NewRenderLimiter returns a limiter for a node with the given number of CPUs.
 func NewRenderers(processors int) *Renderers {
 	return &Renderers{make(chan struct{}, max(1, processors-1))}
 }
 
-// enter waits for the turn of a message. The caller must call leave, and may do so repeatedly.
+// acquire waits for a slot if the message is large. The caller must call release, which is
+// idempotent.
 func (r *Renderers) enter(ctx context.Context, alerts int) (leave func()) {
 	if r == nil || alerts < manyAlerts {
 		return func() {}

@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// The limits of an HTTP response.
+// Limits for HTTP responses.
 const (
 	maxHeaderBytes = 64 << 10
-	// maxBodyBytes applies to 2xx responses, some of which repeat the message.
+	// maxBodyBytes applies to 2xx responses, some of which echo the message.
 	maxBodyBytes = 512 << 10
-	// maxErrorBodyBytes applies to the others, which are only quoted in errors.
+	// maxErrorBodyBytes applies to all other responses, which are only quoted in errors.
 	maxErrorBodyBytes = 32 << 10
-	// maxBodyWait is how long a body may take if the status has already decided the outcome.
+	// bodyTimeout limits reading a body when the status has already decided the outcome.
 	maxBodyWait = 2 * time.Second
 )
 
-// limitedBody is a response body that ends with an error after a number of bytes.
+// limitedBody is a response body that returns the error end after a number of bytes.
 type limitedBody struct {
 	io.ReadCloser
 	left int
 	end  error
-	// timer closes the body when it takes too long. It may be nil.
+	// timer closes the body after bodyTimeout. It may be nil.
 	timer *time.Timer
 }
 
-// limitBody limits the size of the body, and its time unless the outcome depends on it.
+// limitBody limits the size of the body, and the time to read it unless the outcome depends on it.
 func limitBody(resp *http.Response, statusDecides bool) {
 	if resp.Body == http.NoBody {
 		return
@@ -61,7 +61,7 @@ func (b *limitedBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// readsBody reports whether a type's notifier needs the body of a 2xx response.
+// readsBody reports whether the notifier of the named type needs the body of a 2xx response.
 func readsBody(name string) bool {
 	switch name {
 	case "jira", "msteams", "rocketchat", "slack", "sns", "telegram", "wechat":
@@ -70,8 +70,9 @@ func readsBody(name string) bool {
 	return false
 }
 
-// limitHeaders sets the header limit of the transport below rt. Prometheus's client has no
-// option for it, so the transport is found by following the fields that hold a round tripper.
+// limitHeaders sets the header size limit of the transport underlying rt. Prometheus's HTTP client
+// has no option for it, so the transport is found by following the fields that hold a round
+// tripper.
 func limitHeaders(rt http.RoundTripper) {
 	if t, ok := rt.(*http.Transport); ok {
 		t.MaxResponseHeaderBytes = maxHeaderBytes
@@ -89,8 +90,8 @@ func limitHeaders(rt http.RoundTripper) {
 	}
 }
 
-// checkRedirect returns an error for a redirect that must not be followed. After 301, 302 and
-// 303 a client repeats a POST as a GET without the message, so a 200 would prove nothing.
+// checkRedirect returns an error for a redirect that must not be followed. After 301, 302 or 303, a
+// client repeats a POST as a GET without the message, so a 200 would not mean delivery.
 func (r *recorder) checkRedirect(req *http.Request, resp *http.Response) error {
 	status := resp.StatusCode
 	if status/100 != 3 {

@@ -15,12 +15,12 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// secrets are texts that no answer may show. They are looked for in what was sent, and
-// only when there is something to show.
+// secrets is a set of strings that must not appear in errors. They are collected from the requests
+// that were sent, and only when there is a text to mask.
 type secrets map[string]struct{}
 
-// masked is a text about the exchange without its secrets, of which some may be known only
-// by err; nil is none.
+// mask returns text with the attempt's secrets masked. err, which may be nil, supplies the secrets
+// of requests that got no response.
 func (x *exchange) masked(text string, err error) string {
 	if text == "" {
 		return ""
@@ -39,8 +39,8 @@ func (x *exchange) masked(text string, err error) string {
 	return found.mask(text)
 }
 
-// openHeaders say nothing that is secret. All others may: their names are up to the
-// configuration.
+// publicHeaders never contain secrets. Any other header may, because the configuration can add
+// arbitrary ones.
 var openHeaders = map[string]bool{
 	"Accept": true, "Accept-Encoding": true, "Connection": true, "Content-Length": true, "Content-Type": true,
 	"Host": true, idempotencyKey: true, "Transfer-Encoding": true, "User-Agent": true,
@@ -48,8 +48,8 @@ var openHeaders = map[string]bool{
 	"Amz-Sdk-Invocation-Id": true, "Amz-Sdk-Request": true, "X-Amz-Date": true,
 }
 
-// openWords are parts of addresses that manuals name, so no secrets. Errors and answers
-// speak of the same things.
+// publicWords are documented parts of the services' URLs. They are not secret, and errors often
+// contain the same words.
 var openWords = func() map[string]bool {
 	words := make(map[string]bool)
 	for _, w := range strings.Fields(`alert alert_events alertmanager alerts cgi-bin chat.postMessage
@@ -62,7 +62,7 @@ var openWords = func() map[string]bool {
 	return words
 }()
 
-// add takes a text as it was sent, and as it is read by who decodes it.
+// add adds text, both as it was sent and unescaped.
 func (s secrets) add(text string) {
 	for _, t := range []string{text, string(asWritten(text).decoded().text)} {
 		if len(t) >= shortestSecret && !openWords[t] {
@@ -71,7 +71,8 @@ func (s secrets) add(text string) {
 	}
 }
 
-// request adds those of a request as it was written, with the headers that transports added.
+// addRequest adds the secrets in a request as it was written, including headers that transports
+// added.
 func (s secrets) request(r *http.Request) {
 	s.address(r.URL)
 	for name, values := range r.Header {
@@ -86,10 +87,10 @@ func (s secrets) request(r *http.Request) {
 	}
 	body, err := r.GetBody()
 	if err != nil {
-		return // it is made of bytes in memory
+		return // cannot happen: the body is in memory
 	}
 	defer body.Close()
-	text, _ := io.ReadAll(body) // the same
+	text, _ := io.ReadAll(body) // cannot fail either
 	if r.Header.Get("Content-Type") == "application/x-www-form-urlencoded" {
 		s.form(text)
 	} else {
@@ -105,9 +106,10 @@ func (s secrets) form(body []byte) {
 	}
 }
 
-// json adds the secret texts of a JSON document. It may be large, so it is not decoded.
+// addJSON adds the string values of secret fields in a JSON document. It scans the document instead
+// of decoding it, because it may be large.
 func (s secrets) json(body []byte) {
-	var before []byte // the last string
+	var before []byte // the previous string
 	for {
 		between, rest, found := bytes.Cut(body, []byte(`"`))
 		if !found {
@@ -128,7 +130,7 @@ func (s secrets) json(body []byte) {
 	}
 }
 
-// isSecretName reports whether a field of that name has a secret.
+// isSecretName reports whether a field with the given name holds a secret.
 func isSecretName(name []byte) bool {
 	name = bytes.ToLower(name)
 	switch string(name) {
@@ -139,8 +141,8 @@ func isSecretName(name []byte) bool {
 		func(part string) bool { return bytes.Contains(name, []byte(part)) })
 }
 
-// address adds the path and the query of an address, their parts, and the password; of
-// a user without one the name, which is a token then.
+// addURL adds the path and query of u, their components, and the password. If there is no password,
+// it adds the user name, which is then a token.
 func (s secrets) address(u *url.URL) {
 	if password, ok := u.User.Password(); ok {
 		s.add(password)
@@ -163,14 +165,14 @@ func (s secrets) address(u *url.URL) {
 	}
 }
 
-// parts adds what is between the marks in an address.
+// addURLParts adds the components of text, split at URL delimiters.
 func (s secrets) parts(text string) {
 	for part := range strings.FieldsFuncSeq(text, func(c rune) bool { return strings.ContainsRune("/:@?&=#", c) }) {
 		s.add(part)
 	}
 }
 
-// header adds the value of a header, and without its scheme if it has one.
+// addHeader adds a header value, with and without its authentication scheme.
 func (s secrets) header(value string) {
 	s.add(value)
 	scheme, credentials, ok := strings.Cut(value, " ")
@@ -193,12 +195,12 @@ func (s secrets) header(value string) {
 	}
 }
 
-// quotation is what net/http quotes of an address or an answer that it cannot read. Which
-// headers that answer repeats is not known then.
+// quotedInput matches the part of a net/http error that quotes an unparsable URL or response. It is
+// masked entirely, because it is unknown which request headers such a response echoes.
 var quotation = regexp.MustCompile(`(?s)(?:"|line: ).+`)
 
-// errors adds those of requests that the exchange has no answer to, which are in the errors
-// below err: they failed, or asked for an OAuth 2.0 token.
+// addErrors adds the secrets of requests that are known only from the errors wrapped by err: those
+// that failed, and OAuth 2.0 token requests.
 func (s secrets) errors(err error) {
 	switch e := err.(type) {
 	case nil:

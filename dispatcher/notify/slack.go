@@ -9,17 +9,17 @@ import (
 	upstream "github.com/prometheus/alertmanager/notify"
 )
 
-// slackNotifier fails when a template does. Alertmanager's notifier for Slack ignores the error,
-// and sends a message in which that field and all later ones are empty.
+// slackNotifier wraps Alertmanager's Slack notifier to fail if a template does. That notifier
+// ignores the error, and sends a message in which the field and all later ones are empty.
 type slackNotifier struct {
 	next upstream.Integration
-	// templates are all wrapped templates of the configuration, in one text.
+	// templates is the concatenation of all templates in the configuration.
 	templates string
 	options   Options
 }
 
-// Notify implements upstream.Notifier. It leaves a plain message to next, because an incomplete
-// last resort is better than none.
+// Notify implements upstream.Notifier. It does not check a plain message, because an incomplete
+// fallback is better than none.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
 	if labels, _ := upstream.RouteLabels(ctx); labels[LabelPlain] == "" {
 		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
@@ -30,7 +30,7 @@ func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) up
 	return n.next.Notify(ctx, alerts...)
 }
 
-// templatesIn joins the templates in a configuration that has gone through withLimits.
+// templatesIn concatenates the templates in a configuration returned by withLimits.
 func templatesIn(v reflect.Value) string {
 	var all strings.Builder
 	switch v = reflect.Indirect(v); v.Kind() {

@@ -20,12 +20,12 @@ import (
 	"github.com/prometheus/alertmanager/notify/sns"
 )
 
-// snsOrder keeps the notifications of a group in order at a FIFO topic.
+// snsOrder keeps a group's notifications in order at an SNS FIFO topic.
 //
 // Alertmanager's notifier derives both the deduplication ID and the message group from the group
-// key, so AWS drops a group's notifications for five minutes after each. withSNSKeys gives it a
-// key for each notification instead. snsOrder then restores the message group in the request,
-// and signs the request again.
+// key, so AWS drops a group's notifications for five minutes after each one. withSNSKeys gives the
+// notifier a different key for each notification. snsOrder then restores the message group in the
+// request and signs it again. This is not possible with the AWS SDK's own HTTP client.
 type snsOrder struct {
 	next http.RoundTripper
 	conf *sns.SNSConfig
@@ -33,7 +33,7 @@ type snsOrder struct {
 
 type snsGroupKey struct{}
 
-// keepSNSOrder adds an snsOrder to the client if conf is that of SNS.
+// keepSNSOrder wraps the client's transport in an snsOrder if conf configures SNS.
 func keepSNSOrder(client *http.Client, conf any) {
 	if c, ok := conf.(*sns.SNSConfig); ok {
 		client.Transport = snsOrder{client.Transport, c}

@@ -1,0 +1,54 @@
+// Package notify delivers one message through one integration of a receiver.
+//
+// [Build] turns a receiver's configuration into [Integration] values, and [Integration.Send]
+// makes one attempt to deliver a [Message]. The [Result] reports whether and when to retry. The
+// caller decides when to send and to retry; this package knows nothing about groups, claims or
+// the ledger.
+//
+// # Compatibility
+//
+// Most messages are rendered by Alertmanager's own notifiers. Email, Jira, incident.io and the
+// default webhook have their own implementations, which send the same content. Tocsin adds the
+// delivery ID: webhooks get an Idempotency-Key header and a deliveryId field, and email gets a
+// Message-Id unless the configuration sets one. A webhook sent without a quorum also has the
+// field degraded.
+//
+// # Long and rejected messages
+//
+// A text that exceeds the service's limit (limits.go) is shortened (shorten.go). Lists omit the
+// least urgent alerts and end with a count and a link; titles are truncated. Webhooks and
+// incident.io omit whole alerts, and count them in truncatedAlerts.
+//
+// If a service rejects a message because of its content, Send falls back to simpler forms, down
+// to a short plain message that uses none of the configured templates (fallback.go).
+// Result.Warning names the fallback that was used.
+//
+// # Differences from Alertmanager
+//
+//   - Status 429 and 5xx are retried for every integration, and 400 for none. Retry-After is
+//     honored.
+//   - A Microsoft Teams response with status 200 and an error in its body is a failure.
+//   - Default Slack and Rocket.Chat messages name the most urgent alerts if severities differ.
+//   - max_alerts omits the least urgent alerts.
+//   - Email is delivered to the recipients that the server accepts. Recipients with a temporary
+//     failure get the message later, unless the group resolves first; see Message.PendingOnly.
+//   - Email honors its context in every phase, and folds and encodes its headers (RFC 2047).
+//   - Telegram sends are serialized and honor their context.
+//   - An SNS FIFO topic gets a deduplication ID per message, not per group (sns.go).
+//   - [BuildForward] adds an integration that posts alerts to another cluster.
+//
+// # Misbehaving receivers
+//
+// All connections go through one dialer, and all responses are limited in size. A redirect is
+// followed only if it preserves the message. Connections, tokens and cached secrets belong to a
+// notifier, which is replaced after any failure or when an attempt's context ends.
+//
+// # Secrets
+//
+// Receivers often echo parts of a request in their errors. Secrets are masked before any text is
+// returned or logged. They are collected from the requests that were actually sent (secrets.go),
+// which covers values from files and templates, and are found in any common encoding (mask.go).
+//
+// Retries and takeovers have the same delivery ID (I3), and a Receiver is built from one
+// configuration and never changes (I13). See "tocsin help invariants".
+package notify
