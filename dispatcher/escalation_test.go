@@ -256,7 +256,7 @@ func TestNoFallbackForOneMissedRecipient(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, fallsBack, func(r *rig) {
 		r.breaks("hook", 0, time.Hour, func(_ context.Context, _ int, m *notify.Message) notify.Result {
-			if m.Rest {
+			if m.PendingOnly {
 				return notify.Result{Err: errRefused, Retryable: true, Unsent: true, Data: m.Data}
 			}
 			return notify.Result{Data: model.Data{{Key: "tocsin.later", Kind: model.DatumStr, Str: "busy@example.org"}}}

@@ -339,7 +339,7 @@ func TestUnsentThenResolvedIsTold(t *testing.T) {
 func TestUnreachableReceiverIsHandedOver(t *testing.T) {
 	inBubble(t, 3, simple("1s", "35s", "4h"), func(r *rig) {
 		r.nodes[0].answer = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
-			<-time.After(m.Connect)
+			<-time.After(m.ConnectTimeout)
 			return notify.Result{Err: errRefused, Retryable: true, Unsent: true}
 		}
 		r.fire("a")
@@ -354,11 +354,11 @@ func TestUnreachableReceiverIsHandedOver(t *testing.T) {
 func TestSlowConnectionIsWaitedFor(t *testing.T) {
 	inBubble(t, 1, simple("1s", "35s", "4h"), func(r *rig) {
 		r.answer = func(ctx context.Context, _ int, m *notify.Message) notify.Result {
-			if m.Connect > 7*sec {
+			if m.ConnectTimeout > 7*sec {
 				<-time.After(7 * sec)
 				return notify.Result{}
 			}
-			<-time.After(m.Connect)
+			<-time.After(m.ConnectTimeout)
 			return notify.Result{Err: errRefused, Retryable: true, Unsent: true}
 		}
 		r.fire("a")

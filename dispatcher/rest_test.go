@@ -23,11 +23,11 @@ func TestRestIsToldLater(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			at := time.Since(r.zero).Round(time.Minute)
-			got = append(got, fmt.Sprintf("%s %d %v", at, len(m.Alerts), m.Rest))
-			if m.Rest && at < 3*time.Minute {
+			got = append(got, fmt.Sprintf("%s %d %v", at, len(m.Alerts), m.PendingOnly))
+			if m.PendingOnly && at < 3*time.Minute {
 				return notify.Result{Err: errRefused, Retryable: true, Unsent: true, Data: m.Data}
 			}
-			if m.Rest {
+			if m.PendingOnly {
 				return notify.Result{}
 			}
 			return notify.Result{Data: busy}

@@ -176,7 +176,7 @@ func TestConnectIsBounded(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m := message()
-	m.Connect = bound
+	m.ConnectTimeout = bound
 	for _, text := range []string{webhookYAML("{url: 'https://hook.example'}"), silentMailYAML(t, "greeting")} {
 		began := time.Now()
 		if r := build(t, text, never)[0].Send(ctx, m); r.Err == nil || !r.Unsent || !r.Retryable || time.Since(began) < bound || ctx.Err() != nil {
@@ -191,11 +191,11 @@ func TestAnswerToAMailIsWaitedFor(t *testing.T) {
 	ctx, end := context.WithCancelCause(t.Context())
 	defer end(nil)
 	m := message()
-	m.Connect = 2 * time.Second // a busy machine gets to the last line in that, too
+	m.ConnectTimeout = 2 * time.Second // a busy machine gets to the last line in that, too
 	asked := 0
 	m.Check = func() error {
 		if asked++; asked == 2 { // right before the last line
-			time.AfterFunc(m.Connect+100*time.Millisecond, func() { end(context.DeadlineExceeded) })
+			time.AfterFunc(m.ConnectTimeout+100*time.Millisecond, func() { end(context.DeadlineExceeded) })
 		}
 		return nil
 	}
@@ -214,8 +214,8 @@ func TestGivenUpIsDropped(t *testing.T) {
 	}
 	defer l.Close()
 	i := build(t, webhookYAML("{url: 'http://"+l.Addr().String()+"'}"), config.Options{})[0]
-	ctx, giveUp := context.WithCancel(t.Context())
-	defer giveUp()
+	ctx, abort := context.WithCancel(t.Context())
+	defer abort()
 	ended := make(chan error, 1)
 	go func() {
 		c, err := l.Accept()
@@ -224,7 +224,7 @@ func TestGivenUpIsDropped(t *testing.T) {
 			return
 		}
 		_, _ = c.Read(make([]byte, 1))
-		giveUp()
+		abort()
 		_, err = io.Copy(io.Discard, c)
 		_ = c.Close()
 		ended <- err
@@ -279,7 +279,7 @@ func TestConnectAgainIsBounded(t *testing.T) {
 	if r := i.Send(t.Context(), m); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	m.Connect, m.DeliveryID = bound, "second"
+	m.ConnectTimeout, m.DeliveryID = bound, "second"
 	began := time.Now()
 	r := i.Send(t.Context(), m)
 	if r.Err == nil || r.Unsent || !r.Unreached || !r.Retryable || dials.Load() != 2 {

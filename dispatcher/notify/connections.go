@@ -40,28 +40,28 @@ type connections struct {
 	dialer *dialer
 
 	mu     sync.Mutex
-	open   map[*keptConn]struct{}
+	open   map[*trackedConn]struct{}
 	closed bool
 }
 
 // trackedConn is a connection that serves many requests. Each write resets its read limit.
-type keptConn struct {
+type trackedConn struct {
 	net.Conn
 	read  atomic.Int64
 	owner *connections
 }
 
 // Read implements io.Reader.
-func (c *keptConn) Read(p []byte) (int, error) { return readLimited(c.Conn, &c.read, p) }
+func (c *trackedConn) Read(p []byte) (int, error) { return readLimited(c.Conn, &c.read, p) }
 
 // Write implements io.Writer.
-func (c *keptConn) Write(p []byte) (int, error) {
+func (c *trackedConn) Write(p []byte) (int, error) {
 	c.read.Store(0)
 	return c.Conn.Write(p)
 }
 
 // Close implements io.Closer.
-func (c *keptConn) Close() error {
+func (c *trackedConn) Close() error {
 	c.owner.mu.Lock()
 	delete(c.owner.open, c)
 	c.owner.mu.Unlock()
@@ -80,9 +80,9 @@ func (cs *connections) dial(ctx context.Context, network, address string) (net.C
 		return nil, errors.Join(net.ErrClosed, raw.Close())
 	}
 	if cs.open == nil {
-		cs.open = make(map[*keptConn]struct{})
+		cs.open = make(map[*trackedConn]struct{})
 	}
-	c := &keptConn{Conn: raw, owner: cs}
+	c := &trackedConn{Conn: raw, owner: cs}
 	cs.open[c] = struct{}{}
 	return c, nil
 }

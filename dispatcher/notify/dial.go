@@ -23,14 +23,14 @@ type dialer struct {
 	// base has the resolver and, for a team, the address check.
 	base net.Dialer
 	// override, if set, opens the connections instead of base.
-	replace DialFunc
-	known   *knownAddresses
+	override DialFunc
+	known    *addressCache
 }
 
 func newDialer(o Options) *dialer {
-	d := &dialer{replace: o.Dial, known: &nodeAddresses}
+	d := &dialer{override: o.Dial, known: &sharedAddresses}
 	if o.Team {
-		d.known = &knownAddresses{} // a team must not evict other receivers' addresses
+		d.known = &addressCache{} // a team must not evict other receivers' addresses
 	}
 	if o.Team && !o.LocalAddresses {
 		d.base.Control = checkTeamAddress
@@ -39,21 +39,21 @@ func newDialer(o Options) *dialer {
 }
 
 // defaultConnectTimeout applies if the message has no ConnectTimeout.
-const defaultConnect = 30 * time.Second
+const defaultConnectTimeout = 30 * time.Second
 
 // dial connects to address, and reports the accepted connection to the attempt in ctx.
 func (d *dialer) dial(ctx context.Context, network, address string) (c net.Conn, err error) {
-	x, limit := exchangeOf(ctx), defaultConnect
-	if x != nil {
-		limit = cmp.Or(x.connect, limit)
+	att, limit := attemptFrom(ctx), defaultConnectTimeout
+	if att != nil {
+		limit = cmp.Or(att.connectTimeout, limit)
 	}
-	if d.replace != nil {
-		c, err = d.replace(ctx, network, address)
+	if d.override != nil {
+		c, err = d.override(ctx, network, address)
 	} else {
 		c, err = d.dialWithin(ctx, network, address, limit)
 	}
 	if err == nil {
-		x.accepted()
+		att.extendConnecting()
 	}
 	return c, err
 }
@@ -98,41 +98,41 @@ func (d *dialer) dialWithin(ctx context.Context, network, address string, limit 
 }
 
 // addressCache maps host:port to the ip:port that last accepted a connection.
-type knownAddresses struct {
-	mu sync.Mutex
-	of map[string]string
+type addressCache struct {
+	mu     sync.Mutex
+	byName map[string]string
 }
 
 // sharedAddresses serves all receivers of the main configuration file, and survives reloads.
-var nodeAddresses knownAddresses
+var sharedAddresses addressCache
 
 const maxKnownAddresses = 1024
 
-func (k *knownAddresses) get(name string) string {
+func (k *addressCache) get(name string) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.of[name]
+	return k.byName[name]
 }
 
-func (k *knownAddresses) set(name, ip string) {
+func (k *addressCache) set(name, ip string) {
 	if name == ip {
 		return
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.of == nil {
-		k.of = make(map[string]string)
+	if k.byName == nil {
+		k.byName = make(map[string]string)
 	}
-	if k.of[name] == "" && len(k.of) >= maxKnownAddresses {
-		for other := range k.of {
-			delete(k.of, other)
+	if k.byName[name] == "" && len(k.byName) >= maxKnownAddresses {
+		for other := range k.byName {
+			delete(k.byName, other)
 			break
 		}
 	}
-	k.of[name] = ip
+	k.byName[name] = ip
 }
 
-var errLocal = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; see `tocsin help teams` to allow it")
+var errForbiddenAddress = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; see `tocsin help teams` to allow it")
 
 // metadataServices are the addresses outside the link-local ranges at which clouds serve
 // credentials.
@@ -160,7 +160,7 @@ func checkTeamAddress(_, address string, _ syscall.RawConn) error {
 		ip = netip.AddrFrom4([4]byte(ip.AsSlice()[12:]))
 	}
 	if err != nil || !ip.IsGlobalUnicast() || slices.ContainsFunc(metadataServices, func(p netip.Prefix) bool { return p.Contains(ip) }) {
-		return errLocal
+		return errForbiddenAddress
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ type digest struct {
 	sorted template.Alerts
 }
 
-func newDigest(data *template.Data) *digest { return &digest{data, worstFirst(data.Alerts)} }
+func newDigest(data *template.Data) *digest { return &digest{data, mostUrgentFirst(data.Alerts)} }
 
 // title returns one line about the group and its most urgent alert.
 func (d *digest) title() string {
@@ -57,7 +57,7 @@ func (d *digest) worst() string {
 	}
 	var lines []string
 	for i := range alerts[:min(len(alerts), maxWorst)] {
-		if rank(&alerts[i]) == rank(&alerts[0]) {
+		if urgency(&alerts[i]) == urgency(&alerts[0]) {
 			lines = append(lines, headline(&alerts[i]))
 		}
 	}
@@ -80,7 +80,7 @@ func (d *digest) state() string {
 
 // omittedNote returns the number of alerts after the first n and a link to them, or "" if there are
 // none.
-func (d *digest) more(n int) string {
+func (d *digest) omittedNote(n int) string {
 	left := d.sorted[n:]
 	if len(left) == 0 {
 		return ""
@@ -88,7 +88,7 @@ func (d *digest) more(n int) string {
 	text := fmt.Sprintf("\n\nand %d more", len(left))
 	critical := 0
 	for i := range left {
-		if rank(&left[i]) == alert.Critical {
+		if urgency(&left[i]) == alert.Critical {
 			critical++
 		}
 	}
@@ -109,25 +109,25 @@ func headline(a *template.Alert) string {
 	}
 	line := strings.ToUpper(state) + " " + a.Labels[prommodel.AlertNameLabel]
 	for _, name := range []string{"summary", "message", "title", "description"} {
-		if said := oneLine(a.Annotations[name]); said != "" {
-			return line + ": " + cutValue(said, wide)
+		if text := oneLine(a.Annotations[name]); text != "" {
+			return line + ": " + truncateValue(text, wideWidth)
 		}
 	}
 	return line
 }
 
 // severityResolved sorts resolved alerts after all severities.
-const resolved = alert.Info + 1
+const severityResolved = alert.Info + 1
 
-func rank(a *template.Alert) alert.Severity {
+func urgency(a *template.Alert) alert.Severity {
 	if a.Status == string(prommodel.AlertResolved) {
-		return resolved
+		return severityResolved
 	}
 	return alert.ParseSeverity(a.Labels[alert.SeverityLabel])
 }
 
-func worstFirst(alerts template.Alerts) template.Alerts {
+func mostUrgentFirst(alerts template.Alerts) template.Alerts {
 	sorted := slices.Clone(alerts)
-	slices.SortStableFunc(sorted, func(a, b template.Alert) int { return cmp.Compare(rank(&a), rank(&b)) })
+	slices.SortStableFunc(sorted, func(a, b template.Alert) int { return cmp.Compare(urgency(&a), urgency(&b)) })
 	return sorted
 }

@@ -19,23 +19,23 @@ import (
 
 // maskedError is a delivery error that is safe to show. It wraps only the context's error, because
 // the errors of Alertmanager's notifiers can contain secrets.
-type failure struct {
+type maskedError struct {
 	text string
 	ctx  error
 }
 
-func (f *failure) Error() string { return f.text }
+func (f *maskedError) Error() string { return f.text }
 
-func (f *failure) Unwrap() error { return f.ctx }
+func (f *maskedError) Unwrap() error { return f.ctx }
 
 // maskError returns err with the attempt's secrets masked, truncated to model.MaxErrorBytes.
-func newFailure(err error, x *exchange) *failure {
+func maskError(err error, att *attempt) *maskedError {
 	text := err.Error()
-	var broken *templateError
-	if errors.As(err, &broken) { // the wrapping errors only describe the sandbox
-		text = "template failed: " + broken.Error()
+	var tmplErr *templateError
+	if errors.As(err, &tmplErr) { // the wrapping errors only describe the sandbox
+		text = "template failed: " + tmplErr.Error()
 	}
-	f := &failure{text: shortened(strings.ToValidUTF8(x.masked(text, err), "\uFFFD"), model.MaxErrorBytes)}
+	f := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		f.ctx = context.DeadlineExceeded
@@ -53,7 +53,7 @@ func RetryableFailure(err error, unsent bool) Result {
 
 // truncateBytes shortens s to at most n bytes, including an ellipsis, without splitting a
 // character.
-func shortened(s string, n int) string {
+func truncateBytes(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
@@ -84,20 +84,20 @@ func withCause(err, cause error) error {
 		return fmt.Errorf("%w: %w", err, cause)
 	}
 	if text, ok := strings.CutSuffix(err.Error(), ": "+cause.Error()); ok && strings.HasSuffix(text, cause.Error()) {
-		return &reworded{text, err}
+		return &rewordedError{text, err}
 	}
 	return err
 }
 
 // rewordedError replaces the message of an error.
-type reworded struct {
+type rewordedError struct {
 	text string
 	err  error
 }
 
-func (e *reworded) Error() string { return e.text }
+func (e *rewordedError) Error() string { return e.text }
 
-func (e *reworded) Unwrap() error { return e.err }
+func (e *rewordedError) Unwrap() error { return e.err }
 
 // reasonOf returns the reason label for a failed attempt: the notifier's reason if it gave one, or
 // else one derived from the last response or the context.
@@ -121,17 +121,17 @@ func reasonOf(ctx context.Context, o outcome, status int) string {
 
 // gotNoResponse reports whether a request failed without a response. Such a failure is always
 // retried, whatever the notifier's verdict.
-func unanswered(err error, status int) bool {
-	var at *url.Error
-	return status == 0 && errors.As(err, &at)
+func gotNoResponse(err error, status int) bool {
+	var urlErr *url.Error
+	return status == 0 && errors.As(err, &urlErr)
 }
 
 // retriesEverything reports whether the notifier of the named type marks every failure as
 // retryable.
-func retriesAll(name string) bool { return name == "telegram" || name == "wechat" }
+func retriesEverything(name string) bool { return name == "telegram" || name == "wechat" }
 
 // isPermanentStatus reports whether repeating the request would get the same status.
-func final(status int) bool {
+func isPermanentStatus(status int) bool {
 	switch status {
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
 		return false
@@ -142,8 +142,8 @@ func final(status int) bool {
 
 // isContentError reports whether a rejection may be due to the message's content, so that a simpler
 // message could succeed. That includes errors that services report in the body of a 2xx response.
-func aboutMessage(err error, status int) bool {
-	if errors.As(err, new(textRefused)) {
+func isContentError(err error, status int) bool {
+	if errors.As(err, new(contentError)) {
 		return true
 	}
 	switch status {
@@ -156,92 +156,92 @@ func aboutMessage(err error, status int) bool {
 }
 
 // telegramRetryAfter returns the retry delay that Telegram gave in the body of its response, or 0.
-func floodWait(err error) time.Duration {
+func telegramRetryAfter(err error) time.Duration {
 	var flood telebot.FloodError
 	if errors.As(err, &flood) {
-		return bounded(float64(flood.RetryAfter))
+		return clampRetryAfter(float64(flood.RetryAfter))
 	}
 	return 0
 }
 
 // recipientError is an SMTP server's rejection of one recipient.
-type unreachable struct {
-	addr   string
-	answer *textproto.Error
+type recipientError struct {
+	addr  string
+	reply *textproto.Error
 }
 
-func (u unreachable) Error() string { return fmt.Sprintf("%s: %v", u.addr, u.answer) }
+func (u recipientError) Error() string { return fmt.Sprintf("%s: %v", u.addr, u.reply) }
 
-func (u unreachable) Unwrap() error { return u.answer }
+func (u recipientError) Unwrap() error { return u.reply }
 
 // isPermanentSMTP reports whether err is a permanent SMTP failure (RFC 5321, section 4.2.1).
-func permanent(err error) bool {
-	var answer *textproto.Error
-	return errors.As(err, &answer) && answer.Code/100 == 5
+func isPermanentSMTP(err error) bool {
+	var reply *textproto.Error
+	return errors.As(err, &reply) && reply.Code/100 == 5
 }
 
 // contentError marks an error that was caused by a message's content, not by its sender or
 // recipient.
-type textRefused struct{ error }
+type contentError struct{ error }
 
-func (t textRefused) Unwrap() error { return t.error }
+func (t contentError) Unwrap() error { return t.error }
 
-func refusedText(err error) error {
-	if permanent(err) {
-		return textRefused{err}
+func asContentError(err error) error {
+	if isPermanentSMTP(err) {
+		return contentError{err}
 	}
 	return err
 }
 
 // setRejected records the recipients that were rejected while others were accepted.
-func (x *exchange) without(refused []unreachable) {
-	if x == nil {
+func (att *attempt) setRejected(rejected []recipientError) {
+	if att == nil {
 		return
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.lacking = refused
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	att.rejected = rejected
 }
 
 // addPassword records a password, so that it is masked in errors.
-func (x *exchange) logsIn(password string) {
-	if x == nil {
+func (att *attempt) addPassword(password string) {
+	if att == nil {
 		return
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.passwords = append(x.passwords, password)
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	att.passwords = append(att.passwords, password)
 }
 
 // rejectedRecipients returns a warning about the recipients that did not get a delivered message,
 // and the addresses of those whose failure is temporary.
-func (x *exchange) missed() (warning string, later []string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (att *attempt) rejectedRecipients() (warning string, pending []string) {
+	att.mu.Lock()
+	defer att.mu.Unlock()
 	var all []string
-	for _, u := range x.lacking {
+	for _, u := range att.rejected {
 		all = append(all, u.Error())
-		if !permanent(u) {
-			later = append(later, u.addr)
+		if !isPermanentSMTP(u) {
+			pending = append(pending, u.addr)
 		}
 	}
 	if len(all) > 0 {
 		warning = "not delivered to " + strings.Join(all, "; ")
 	}
-	return warning, later
+	return warning, pending
 }
 
 // pendingDatum holds the addresses for which the last message failed temporarily, separated by
 // spaces.
-const laterKey = "tocsin.later"
+const pendingDatum = "tocsin.later"
 
 // HasPendingRecipients reports whether an integration's data lists recipients that have yet to get
 // its last message. See Message.PendingOnly.
-func HasPendingRecipients(data model.Data) bool { return len(laterOf(data)) > 0 }
+func HasPendingRecipients(data model.Data) bool { return len(pendingRecipients(data)) > 0 }
 
-func laterOf(data model.Data) []string {
+func pendingRecipients(data model.Data) []string {
 	for _, d := range data {
-		if d.Key == laterKey {
+		if d.Key == pendingDatum {
 			return strings.Split(d.Str, " ")
 		}
 	}
@@ -249,12 +249,12 @@ func laterOf(data model.Data) []string {
 }
 
 // withPending returns data with its pending recipients replaced by pending.
-func withLater(data model.Data, later []string) model.Data {
-	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == laterKey })
-	if len(later) == 0 {
+func withPending(data model.Data, pending []string) model.Data {
+	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == pendingDatum })
+	if len(pending) == 0 {
 		return data
 	}
-	more := append(data, model.Datum{Key: laterKey, Kind: model.DatumStr, Str: strings.Join(later, " ")})
+	more := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
 	if dataSize(more) > model.MaxDataBytes {
 		return data // they will get the next message instead
 	}
@@ -272,7 +272,7 @@ const (
 // Backoff returns the delay after the given number of failed attempts, or 0 if there were none. The
 // delay starts at 500 ms and grows by 50% per failure, up to one minute. It is then scaled by a
 // factor between 0.5 and 1.5, chosen by random, which must be in [0, 1).
-func Backoff(failed int, chance float64) time.Duration {
+func Backoff(failed int, random float64) time.Duration {
 	if failed < 1 {
 		return 0
 	}
@@ -280,5 +280,5 @@ func Backoff(failed int, chance float64) time.Duration {
 	for range min(failed-1, 64) {
 		wait = min(wait*backoffFactor, float64(backoffCap))
 	}
-	return time.Duration(wait * (1 - backoffJitter + 2*backoffJitter*chance))
+	return time.Duration(wait * (1 - backoffJitter + 2*backoffJitter*random))
 }

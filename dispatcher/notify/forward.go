@@ -41,7 +41,7 @@ type ForwardConfig struct {
 
 // forwarder posts alerts as Prometheus does.
 type forwarder struct {
-	ForwardConfig
+	conf ForwardConfig
 }
 
 // SendResolved implements upstream.ResolvedSender.
@@ -53,7 +53,7 @@ func (*forwarder) SendResolved() bool { return true }
 func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, error) {
 	sum := sha256.Sum256([]byte(alert.NewLabels(f.Labels).String()))
 	i := &Integration{
-		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, watched: true,
+		identity: fmt.Sprintf("%s/%x", forwardType, sum[:5]), receiver: receiver, metrics: o.Metrics, observed: true,
 		logger:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("receiver", receiver, "integration", forwardType),
 		forward: &forwarder{f},
 	}
@@ -66,7 +66,7 @@ func BuildForward(receiver string, f ForwardConfig, o Options) (*Integration, er
 			return nil, err
 		}
 		// Only the configured addresses may receive the alerts.
-		n.record(forwardType, &f.HTTP).redirects = false
+		n.wrapTransport(forwardType, &f.HTTP).followsRedirects = false
 		return n, nil
 	}
 	var err error
@@ -82,7 +82,7 @@ func (i *Integration) ForwardTTL() time.Duration {
 	if i.forward == nil {
 		return 0
 	}
-	return i.forward.Valid
+	return i.forward.conf.Valid
 }
 
 const (
@@ -99,10 +99,10 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	alerts := f.postable(m)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make([]Result, len(f.To))
+	results := make([]Result, len(f.conf.To))
 	startGrace := sync.OnceValue(func() *time.Timer { return time.AfterFunc(forwardGrace, cancel) })
 	var posts sync.WaitGroup
-	for n, to := range f.To {
+	for n, to := range f.conf.To {
 		posts.Go(func() {
 			results[n] = i.try(ctx, m, func(ctx context.Context) upstream.NotifyVerdict {
 				retry, err := f.postAll(ctx, to, alerts)
@@ -115,30 +115,30 @@ func (i *Integration) sendForward(ctx context.Context, m *Message) Result {
 	}
 	posts.Wait()
 	startGrace().Stop()
-	r := f.joined(results)
+	r := f.mergeResults(results)
 	if r.Err == nil {
-		i.metrics.forwardedNow(i)
+		i.metrics.observeForward(i)
 	}
 	return r
 }
 
 // mergeResults combines the results of all addresses.
-func (f *forwarder) joined(results []Result) Result {
+func (f *forwarder) mergeResults(results []Result) Result {
 	failed := results[0]
 	var errs []string
 	for n, r := range results {
 		if r.Err != nil {
-			errs = append(errs, f.To[n].Host+": "+r.Err.Error())
+			errs = append(errs, f.conf.To[n].Host+": "+r.Err.Error())
 			failed.Unsent, failed.Retryable = failed.Unsent && r.Unsent, failed.Retryable || r.Retryable
 		}
 	}
-	text := shortened(strings.Join(errs, "; "), model.MaxErrorBytes)
+	text := truncateBytes(strings.Join(errs, "; "), model.MaxErrorBytes)
 	if n := slices.IndexFunc(results, func(r Result) bool { return r.Err == nil }); n >= 0 {
 		results[n].Warning = text
 		return results[n]
 	}
 	// Ignore Retry-After: the alerts would expire at the target during a long wait.
-	failed.Err, failed.RetryAfter = &failure{text: text}, 0
+	failed.Err, failed.RetryAfter = &maskedError{text: text}, 0
 	return failed
 }
 
@@ -155,12 +155,12 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 	out := make([]postableAlert, len(m.Alerts))
 	for n, t := range m.Alerts {
 		a := t.Alert
-		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.Valid), a.GeneratorURL}
-		for name, value := range f.Labels {
+		p := postableAlert{a.Labels.Map(), a.Annotations.Map(), alert.Time(a.StartsAt), m.Now.Add(f.conf.Valid), a.GeneratorURL}
+		for name, value := range f.conf.Labels {
 			p.Labels[name] = cmp.Or(p.Labels[name], value)
 		}
 		if t.Resolved {
-			p.EndsAt = endOf(alert.Time(a.EndsAt), m.Now)
+			p.EndsAt = resolvedEnd(alert.Time(a.EndsAt), m.Now)
 		}
 		if p.StartsAt.After(p.EndsAt) { // the target would reject it
 			p.StartsAt = p.EndsAt
@@ -172,15 +172,15 @@ func (f *forwarder) postable(m *Message) []postableAlert {
 
 // postAll posts alerts in batches. It continues after a rejected batch, so that one alert that is
 // invalid at the target does not block the others.
-func (f *forwarder) postAll(ctx context.Context, to *url.URL, alerts []postableAlert) (retry bool, refused error) {
+func (f *forwarder) postAll(ctx context.Context, to *url.URL, alerts []postableAlert) (retry bool, firstErr error) {
 	for batch := range slices.Chunk(alerts, forwardBatch) {
 		_, retry, err := f.post(ctx, to, batch)
 		if retry {
 			return true, err
 		}
-		refused = cmp.Or(refused, err)
+		firstErr = cmp.Or(firstErr, err)
 	}
-	return false, refused
+	return false, firstErr
 }
 
 // post makes one request. date is the target's Date header, or zero if there is none.
@@ -189,7 +189,7 @@ func (f *forwarder) post(ctx context.Context, to *url.URL, alerts []postableAler
 	if err != nil {
 		return date, false, fmt.Errorf("encode alerts: %w", err)
 	}
-	resp, err := upstream.PostJSON(ctx, exchangeOf(ctx).notifier.client, to.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
+	resp, err := upstream.PostJSON(ctx, attemptFrom(ctx).notifier.client, to.JoinPath("api/v2/alerts").String(), bytes.NewReader(body))
 	if err != nil {
 		return date, true, err
 	}
@@ -216,9 +216,9 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 	if i.forward == nil {
 		return nil
 	}
-	out := make([]ProbeResult, len(i.forward.To))
+	out := make([]ProbeResult, len(i.forward.conf.To))
 	var posts sync.WaitGroup
-	for n, to := range i.forward.To {
+	for n, to := range i.forward.conf.To {
 		posts.Go(func() {
 			p := ProbeResult{Host: to.Host}
 			date, err := i.probe(ctx, to, &p)
@@ -235,19 +235,19 @@ func (i *Integration) Probe(ctx context.Context, now func() time.Time) []ProbeRe
 
 // probe posts an empty list to one address and sets p.Status. date is the target's Date header.
 func (i *Integration) probe(ctx context.Context, to *url.URL, p *ProbeResult) (date time.Time, err error) {
-	ctx, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(nil)
-	x := &exchange{proxySecrets: i.proxySecrets, giveUp: giveUp}
-	ctx = x.with(ctx)
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	att := &attempt{proxySecrets: i.proxySecrets, abort: abort}
+	ctx = att.bind(ctx)
 	// Use a separate notifier, so that a failed probe does not close the connections of a send.
-	if x.notifier, err = i.notifiers.build(); err != nil {
-		return date, newFailure(err, x)
+	if att.notifier, err = i.notifiers.build(); err != nil {
+		return date, maskError(err, att)
 	}
-	context.AfterFunc(ctx, x.notifier.conns.close)
+	context.AfterFunc(ctx, att.notifier.conns.close)
 	date, _, err = i.forward.post(ctx, to, []postableAlert{})
-	_ = x.close() // the connection is closed anyway
-	if p.Status, _ = x.answered(); err != nil {
-		return date, newFailure(err, x)
+	_ = att.close() // the connection is closed anyway
+	if p.Status, _ = att.lastResponse(); err != nil {
+		return date, maskError(err, att)
 	}
 	return date, nil
 }

@@ -53,7 +53,7 @@ type incidentKey struct {
 
 // makeKeysOverridable rewrites the templated keys in rc, which must be a copy, so that labelKey
 // overrides them. It returns the configured keys, indexed by their integration's configuration.
-func replaceKeys(rc amconfig.Receiver, o Options) map[any]*incidentKey {
+func makeKeysOverridable(rc amconfig.Receiver, o Options) map[any]*incidentKey {
 	keys := make(map[any]*incidentKey)
 	replace := func(conf any, text string) string {
 		if text == "" || strings.Contains(text, "define") { // a definition cannot be nested
@@ -126,7 +126,7 @@ func (i *Integration) sendKeyed(ctx context.Context, m *Message) Result {
 	to := func(key string) Result {
 		keyed := *m
 		keyed.key = key
-		return i.sendOrSimplify(ctx, &keyed)
+		return i.sendWithFallback(ctx, &keyed)
 	}
 	current := i.key.render(ctx, m)
 	earlier := slices.DeleteFunc(i.key.open(datum(m.Data, keysDatum)), func(k string) bool { return k == "" || k == current })

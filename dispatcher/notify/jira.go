@@ -66,14 +66,14 @@ var errNoTransition = errors.New("the issue does not have this transition")
 
 // isJiraRejection reports whether repeating the request would fail again, although a different
 // request may succeed.
-func jiraRefuses(err error) bool {
+func isJiraRejection(err error) bool {
 	e, ok := errors.AsType[*jiraError](err)
-	return ok && final(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
+	return ok && isPermanentStatus(e.status) && e.status != http.StatusUnauthorized || errors.Is(err, errNoTransition)
 }
 
 // jiraSend is the state of sending one notification.
 type jiraSend struct {
-	*jiraNotifier
+	jira   *jiraNotifier
 	store  *nflog.Store
 	render func(string) (string, error)
 	// label is the Jira label that identifies the group's issues.
@@ -81,7 +81,7 @@ type jiraSend struct {
 	// plain is set if the full notification was rejected. Optional steps may then fail.
 	plain bool
 	// hasNewAlerts is set if the notification has alerts that the issue does not show yet.
-	news bool
+	hasNewAlerts bool
 }
 
 // Notify implements upstream.Notifier.
@@ -94,39 +94,39 @@ func (n *jiraNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) ups
 	store, _ := upstream.NflogStore(ctx)
 	reason, _ := upstream.NotificationReason(ctx)
 	s := &jiraSend{
-		jiraNotifier: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[LabelPlain] != "",
-		news:   reason == upstream.ReasonFirstNotification || reason == upstream.ReasonNewAlertsInGroup,
-		render: func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
+		jira: n, store: store, label: "ALERT{" + group.Hash() + "}", plain: data.RouteLabels[labelPlain] != "",
+		hasNewAlerts: reason == upstream.ReasonFirstNotification || reason == upstream.ReasonNewAlertsInGroup,
+		render:       func(text string) (string, error) { return n.options.Template.ExecuteTextString(text, data) },
 	}
 	if len(data.Alerts.Firing()) > 0 {
 		err = s.fire(ctx)
 	} else {
 		err = s.resolve(ctx)
 	}
-	if jiraRefuses(err) {
-		err = textRefused{err}
+	if isJiraRejection(err) {
+		err = contentError{err}
 	}
 	// Integration.failureResult decides from the last response whether to retry.
-	return verdictOf(errors.As(err, new(jiraUnanswered)), err, upstream.DefaultReason)
+	return verdictOf(errors.As(err, new(jiraTransportError)), err, upstream.DefaultReason)
 }
 
 // jiraTransportError marks a request that got no complete response.
-type jiraUnanswered struct{ error }
+type jiraTransportError struct{ error }
 
-func (u jiraUnanswered) Unwrap() error { return u.error }
+func (u jiraTransportError) Unwrap() error { return u.error }
 
 // fire updates the group's issue, reopens it, or creates one.
 func (s *jiraSend) fire(ctx context.Context) error {
 	issue, err := s.find(ctx, true)
-	if err != nil && !(s.plain && jiraRefuses(err)) {
+	if err != nil && !(s.plain && isJiraRejection(err)) {
 		return err
 	}
-	if issue == nil || issue.done() && !s.reopens(issue) {
+	if issue == nil || issue.done() && !s.jira.shouldReopen(issue) {
 		return s.create(ctx, nil)
 	}
 	// The transition comes first, because many workflows do not let closed issues be edited.
 	if issue.done() {
-		if err := s.transition(ctx, issue.Key, s.conf.ReopenTransition); jiraRefuses(err) {
+		if err := s.transition(ctx, issue.Key, s.jira.conf.ReopenTransition); isJiraRejection(err) {
 			return s.create(ctx, nil)
 		} else if err != nil {
 			return err
@@ -136,14 +136,14 @@ func (s *jiraSend) fire(ctx context.Context) error {
 		s.store.SetStr(issuesDatum, issue.Key)
 	}
 	switch err := s.edit(ctx, issue.Key); {
-	case !jiraRefuses(err):
+	case !isJiraRejection(err):
 		return err
 	case issue.done():
-		s.options.Logger.Warn("Reopened a Jira issue, but failed to edit it", "issue", issue.Key)
+		s.jira.options.Logger.Warn("Reopened a Jira issue, but failed to edit it", "issue", issue.Key)
 		return nil
 	case !s.plain:
 		return err
-	case s.news:
+	case s.hasNewAlerts:
 		return s.create(ctx, s.issues())
 	default:
 		return nil // the issue is open, and Result.Warning reports the rejection
@@ -154,7 +154,7 @@ func (s *jiraSend) fire(ctx context.Context) error {
 func (s *jiraSend) resolve(ctx context.Context) error {
 	keys := s.issues()
 	for _, key := range keys[:max(0, len(keys)-1)] {
-		if err := s.transition(ctx, key, s.conf.ResolveTransition); err != nil && !jiraRefuses(err) {
+		if err := s.transition(ctx, key, s.jira.conf.ResolveTransition); err != nil && !isJiraRejection(err) {
 			return err
 		}
 	}
@@ -171,7 +171,7 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.transition(ctx, issue.Key, s.conf.ResolveTransition); err != nil {
+	if err := s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition); err != nil {
 		return err
 	}
 	s.closeDuplicates(ctx, issue.Key)
@@ -182,7 +182,7 @@ func (s *jiraSend) resolve(ctx context.Context) error {
 // request was lost, or if both sides of a partition created one. A failure here does not fail the
 // notification.
 func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
-	if s.conf.ResolveTransition == "" {
+	if s.jira.conf.ResolveTransition == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, duplicatesTimeout)
@@ -190,11 +190,11 @@ func (s *jiraSend) closeDuplicates(ctx context.Context, closed string) {
 	issues, err := s.searchAll(ctx, false)
 	for _, issue := range issues {
 		if issue.Key != closed {
-			err = errors.Join(err, s.transition(ctx, issue.Key, s.conf.ResolveTransition))
+			err = errors.Join(err, s.transition(ctx, issue.Key, s.jira.conf.ResolveTransition))
 		}
 	}
 	if err != nil {
-		s.options.Logger.Info("Failed to close duplicates of a Jira issue", "issue", closed)
+		s.jira.options.Logger.Info("Failed to close duplicates of a Jira issue", "issue", closed)
 	}
 }
 
@@ -209,14 +209,14 @@ func (s *jiraSend) find(ctx context.Context, firing bool) (*jiraIssue, error) {
 	if len(keys) == 0 {
 		return s.search(ctx, firing)
 	}
-	url := s.conf.APIURL.JoinPath("issue", keys[len(keys)-1])
+	url := s.jira.conf.APIURL.JoinPath("issue", keys[len(keys)-1])
 	url.RawQuery = "fields=status,resolution,resolutiondate"
 	var issue jiraIssue
-	err := s.call(ctx, http.MethodGet, url.String(), nil, &issue)
+	err := s.jira.call(ctx, http.MethodGet, url.String(), nil, &issue)
 	if err == nil && issue.Key != "" {
 		return &issue, nil
 	}
-	if err != nil && !jiraRefuses(err) {
+	if err != nil && !isJiraRejection(err) {
 		return nil, fmt.Errorf("read issue: %w", err)
 	}
 	// The issue was probably deleted, and the search may still list it.
@@ -237,15 +237,15 @@ func (s *jiraSend) search(ctx context.Context, firing bool) (*jiraIssue, error) 
 }
 
 func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, error) {
-	project, err := s.render(s.conf.Project)
+	project, err := s.render(s.jira.conf.Project)
 	if err != nil {
 		return nil, fmt.Errorf("render project: %w", err)
 	}
 	var terms []string
-	if name := s.conf.WontFixResolution; name != "" {
+	if name := s.jira.conf.WontFixResolution; name != "" {
 		terms = append(terms, fmt.Sprintf("(resolution is EMPTY or resolution != %q)", name))
 	}
-	if window := s.reopenWindow(); firing && window > 0 {
+	if window := s.jira.reopenWindow(); firing && window > 0 {
 		terms = append(terms, fmt.Sprintf("(resolutiondate is EMPTY OR resolutiondate >= -%dm)", window/time.Minute))
 	} else {
 		terms = append(terms, "statusCategory != Done")
@@ -254,12 +254,12 @@ func (s *jiraSend) searchAll(ctx context.Context, firing bool) ([]jiraIssue, err
 	query := map[string]any{
 		"jql": strings.Join(terms, " and ") + " order by status ASC,resolutiondate DESC", "maxResults": 2, "fields": []string{"status"},
 	}
-	url := s.url("search")
-	if s.conf.APIType == "cloud" || s.conf.APIType == "auto" && strings.HasSuffix(s.conf.APIURL.Host, "atlassian.net") {
+	url := s.jira.url("search")
+	if s.jira.conf.APIType == "cloud" || s.jira.conf.APIType == "auto" && strings.HasSuffix(s.jira.conf.APIURL.Host, "atlassian.net") {
 		url = strings.Replace(url, "/rest/api/2/", "/rest/api/3/", 1) + "/jql"
 	}
 	var found struct{ Issues []jiraIssue }
-	if err := s.call(ctx, http.MethodPost, url, query, &found); err != nil {
+	if err := s.jira.call(ctx, http.MethodPost, url, query, &found); err != nil {
 		return nil, fmt.Errorf("search for the issue: %w", err)
 	}
 	return found.Issues, nil
@@ -275,7 +275,7 @@ func (n *jiraNotifier) reopenWindow() time.Duration {
 }
 
 // shouldReopen reports whether a closed issue should be reopened rather than replaced.
-func (n *jiraNotifier) reopens(issue *jiraIssue) bool {
+func (n *jiraNotifier) shouldReopen(issue *jiraIssue) bool {
 	if name := n.conf.WontFixResolution; n.reopenWindow() == 0 || name != "" && strings.EqualFold(name, issue.Fields.Resolution.Name) {
 		return false
 	}
@@ -291,16 +291,16 @@ func (s *jiraSend) create(ctx context.Context, open []string) error {
 	}
 	var created jiraIssue
 	post := func() error {
-		return s.call(ctx, http.MethodPost, s.url("issue"), map[string]any{"fields": fields}, &created)
+		return s.jira.call(ctx, http.MethodPost, s.jira.url("issue"), map[string]any{"fields": fields}, &created)
 	}
-	if err = post(); s.plain && dropRefused(fields, err) {
+	if err = post(); s.plain && dropRejectedFields(fields, err) {
 		err = post()
 	}
 	if err != nil && !errors.Is(err, errNotJSON) {
 		return fmt.Errorf("create issue: %w", err)
 	}
 	s.store.SetStr(issuesDatum, strings.Join(append(open[max(0, len(open)+1-maxIssues):], created.Key), " "))
-	s.remember(fields)
+	s.rememberFields(fields)
 	return nil
 }
 
@@ -310,11 +310,11 @@ func (s *jiraSend) edit(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.call(ctx, http.MethodPut, s.url("issue", key), s.changes(fields), nil); err != nil {
+	if err := s.jira.call(ctx, http.MethodPut, s.jira.url("issue", key), s.editBody(fields), nil); err != nil {
 		return fmt.Errorf("edit issue %s: %w", key, err)
 	}
 	if !s.plain {
-		s.remember(fields)
+		s.rememberFields(fields)
 	}
 	return nil
 }
@@ -324,14 +324,14 @@ func (s *jiraSend) transition(ctx context.Context, key, name string) error {
 	if name == "" {
 		return nil
 	}
-	url := s.url("issue", key, "transitions")
+	url := s.jira.url("issue", key, "transitions")
 	var offered struct{ Transitions []struct{ ID, Name string } }
-	err := s.call(ctx, http.MethodGet, url, nil, &offered)
+	err := s.jira.call(ctx, http.MethodGet, url, nil, &offered)
 	if err == nil {
 		err = errNoTransition
 		for _, t := range offered.Transitions {
 			if t.Name == name {
-				err = s.call(ctx, http.MethodPost, url, map[string]any{"transition": map[string]string{"id": t.ID}}, nil)
+				err = s.jira.call(ctx, http.MethodPost, url, map[string]any{"transition": map[string]string{"id": t.ID}}, nil)
 				break
 			}
 		}
@@ -363,7 +363,7 @@ func (n *jiraNotifier) call(ctx context.Context, method, url string, in, out any
 	req.Header.Set("Accept-Language", "en") // transitions are found by their English names
 	resp, err := n.client.Do(req)
 	if err != nil {
-		return jiraUnanswered{err}
+		return jiraTransportError{err}
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxJiraResponse))
@@ -373,7 +373,7 @@ func (n *jiraNotifier) call(ctx context.Context, method, url string, in, out any
 	case out == nil:
 		return nil
 	case err != nil:
-		return jiraUnanswered{err}
+		return jiraTransportError{err}
 	case json.Unmarshal(text, out) != nil:
 		return errNotJSON
 	default:

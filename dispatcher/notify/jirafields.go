@@ -31,24 +31,24 @@ func (s *jiraSend) fields() (map[string]any, error) {
 	}
 	labels := []string{s.label}
 	if !s.plain {
-		for _, text := range s.conf.Labels {
+		for _, text := range s.jira.conf.Labels {
 			labels = append(labels, render("labels", text))
 		}
 	}
 	slices.Sort(labels)
 	fields := map[string]any{
-		"project":   map[string]string{"key": render("project", s.conf.Project)},
-		"issuetype": map[string]string{"name": render("issue_type", s.conf.IssueType)},
-		"summary":   render("summary", s.conf.Summary.Template),
+		"project":   map[string]string{"key": render("project", s.jira.conf.Project)},
+		"issuetype": map[string]string{"name": render("issue_type", s.jira.conf.IssueType)},
+		"summary":   render("summary", s.jira.conf.Summary.Template),
 		"labels":    labels,
 	}
-	if text := render("description", s.conf.Description.Template); strings.TrimSpace(text) != "" {
-		fields["description"] = s.description(text)
+	if text := render("description", s.jira.conf.Description.Template); strings.TrimSpace(text) != "" {
+		fields["description"] = s.jira.description(text)
 	}
-	if name := render("priority", s.conf.Priority); name != "" {
+	if name := render("priority", s.jira.conf.Priority); name != "" {
 		fields["priority"] = map[string]string{"name": name}
 	}
-	for key, value := range s.conf.Fields {
+	for key, value := range s.jira.conf.Fields {
 		rendered, err := template.DeepCopyWithTemplate(value, s.render)
 		if err != nil {
 			return nil, fmt.Errorf("render field %s: %w", key, err)
@@ -81,15 +81,15 @@ func (n *jiraNotifier) description(text string) any {
 // unless enable_update is false. Users may change all other fields, so the request includes only
 // those whose rendered value has changed since the last notification. Labels are added and removed
 // individually.
-func (s *jiraSend) changes(fields map[string]any) map[string]any {
+func (s *jiraSend) editBody(fields map[string]any) map[string]any {
 	set := make(map[string]any)
 	for key, value := range fields {
 		var write bool
-		switch _, configured := s.conf.Fields[key]; {
+		switch _, configured := s.jira.conf.Fields[key]; {
 		case key == "summary":
-			write = s.conf.Summary.EnableUpdateValue()
+			write = s.jira.conf.Summary.EnableUpdateValue()
 		case key == "description":
-			write = s.conf.Description.EnableUpdateValue()
+			write = s.jira.conf.Description.EnableUpdateValue()
 		case configured || key == "priority":
 			last, _ := s.store.GetStr(fieldPrefix + key)
 			write = !s.plain && last != valueHash(value)
@@ -123,11 +123,11 @@ func (s *jiraSend) changes(fields map[string]any) map[string]any {
 }
 
 // rememberFields stores the state that editBody needs about the fields that were written.
-func (s *jiraSend) remember(fields map[string]any) {
+func (s *jiraSend) rememberFields(fields map[string]any) {
 	labels, _ := fields["labels"].([]string)
 	s.store.SetStr(labelsDatum, strings.Join(labels, " "))
 	s.store.SetStr(fieldPrefix+"priority", valueHash(fields["priority"]))
-	for key := range s.conf.Fields {
+	for key := range s.jira.conf.Fields {
 		s.store.SetStr(fieldPrefix+key, valueHash(fields[key]))
 	}
 }
@@ -140,7 +140,7 @@ func valueHash(value any) string {
 
 // dropRejectedFields removes the optional fields that Jira's error names, and reports whether there
 // were any.
-func dropRefused(fields map[string]any, err error) bool {
+func dropRejectedFields(fields map[string]any, err error) bool {
 	e, ok := errors.AsType[*jiraError](err)
 	var body struct{ Errors map[string]any }
 	if !ok || json.Unmarshal(e.body, &body) != nil {

@@ -13,7 +13,7 @@ import (
 // optionalFields lists, by integration type, the configuration fields that a message can do
 // without: lists, links, appearance, and options that cause further requests. A service may reject
 // any of them.
-var optional = map[string][]string{
+var optionalFields = map[string][]string{
 	"discord": {"Username", "AvatarURL"},
 	"mattermost": {
 		"Fields", "Attachments", "Props", "Priority", "Type", "Username", "Color", "Fallback", "TitleLink", "Footer",
@@ -40,7 +40,7 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 		}
 		bare := reflect.New(conf.Type())
 		bare.Elem().Set(conf)
-		for _, field := range optional[name] {
+		for _, field := range optionalFields[name] {
 			bare.Elem().FieldByName(field).SetZero()
 		}
 		alone := amconfig.Receiver{Name: rc.Name, Labels: rc.Labels}
@@ -50,7 +50,7 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 				v.Field(f).Set(reflect.Append(v.Field(f), bare))
 			}
 		}
-		r, err := buildFitted(alone, o)
+		r, err := buildIntegrations(alone, o)
 		if err != nil {
 			o.Logger.Warn("Failed to build the integration without optional fields", "receiver", rc.Name, "type", name, "err", err)
 			return nil
@@ -60,7 +60,7 @@ func withoutOptional(rc amconfig.Receiver, name string, index int, o Options) fu
 }
 
 func hasOptional(conf reflect.Value, name string) bool {
-	for _, field := range optional[name] {
+	for _, field := range optionalFields[name] {
 		f := conf.FieldByName(field)
 		if k := f.Kind(); !f.IsZero() && (k != reflect.Slice && k != reflect.Map || f.Len() > 0) {
 			return true
@@ -77,7 +77,7 @@ func hasOptional(conf reflect.Value, name string) bool {
 //  2. a short, plain message that does not use the configured templates
 //  3. the same without optionalFields, except for a webhook, whose only optional field is its
 //     payload
-func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
+func (i *Integration) sendWithFallback(ctx context.Context, m *Message) Result {
 	first := i.send(ctx, m, false)
 	r, how := first, ""
 	retry := func(with *Integration, m *Message, plain bool, as string) {
@@ -86,22 +86,22 @@ func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 		r.Took, r.Unsent = r.Took+took, r.Unsent && unsent
 	}
 	fresh := m
-	if i.Name() == "slack" && len(m.kept()) > 0 && (r.refused || denied(r)) {
+	if i.Name() == "slack" && len(m.previousData()) > 0 && (r.contentRejected || isOperationDenied(r)) {
 		fresh = new(*m)
 		fresh.Data = nil
 		retry(i, fresh, false, "sent as a new message, because the earlier one could not be used")
 	}
-	if i.Name() == "webhook" && r.refused && r.Unsent && i.bare() != nil {
-		if retry(i.bare(), m, false, "sent as the default JSON, because the payload failed"); r.refused {
+	if i.Name() == "webhook" && r.contentRejected && r.Unsent && i.bare() != nil {
+		if retry(i.bare(), m, false, "sent as the default JSON, because the payload failed"); r.contentRejected {
 			retry(i.bare(), m, true, "sent as the default JSON and shortened, because the payload failed")
 		}
 		// A receiver that expects its own format may respond to another with any error.
-		r.refused = r.refused || r.Status == http.StatusInternalServerError || denied(r)
+		r.contentRejected = r.contentRejected || r.Status == http.StatusInternalServerError || isOperationDenied(r)
 	}
-	if r.refused {
+	if r.contentRejected {
 		retry(i, fresh, true, "sent short and plain, because the whole message failed")
 	}
-	if r.refused && i.Name() != "webhook" || i.Name() == "opsgenie" && denied(r) {
+	if r.contentRejected && i.Name() != "webhook" || i.Name() == "opsgenie" && isOperationDenied(r) {
 		if bare := i.bare(); bare != nil {
 			retry(bare, fresh, true, "sent short and plain and without optional fields, because the whole message failed")
 		}
@@ -119,6 +119,6 @@ func (i *Integration) sendOrSimplify(ctx context.Context, m *Message) Result {
 }
 
 // isOperationDenied reports whether the service rejected an operation, rather than the credentials.
-func denied(r Result) bool {
+func isOperationDenied(r Result) bool {
 	return r.Err != nil && !r.Retryable && r.Status/100 == 4 && r.Status != http.StatusUnauthorized
 }

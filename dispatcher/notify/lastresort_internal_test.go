@@ -12,7 +12,7 @@ func TestOptionalFieldsExist(t *testing.T) {
 	for f := range reflect.TypeFor[amconfig.Receiver]().Fields() {
 		types[yamlKey(f)] = f.Type
 	}
-	for name, fields := range optional {
+	for name, fields := range optionalFields {
 		for _, field := range fields {
 			if _, ok := types[name+"_configs"].Elem().Elem().FieldByName(field); !ok {
 				t.Errorf("%s has no field %s", name, field)

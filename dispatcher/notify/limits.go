@@ -21,49 +21,49 @@ type field struct {
 	list bool
 	// optional fields are left empty in a plain message. structured fields use the configured
 	// template even there.
-	aside, own bool
+	optional, structured bool
 	// sanitize, if set, converts any text to one that the service accepts.
-	tidy func(string) string
+	sanitize func(string) string
 	// escape, if set, escapes plain text for the service's markup.
 	escape func(string) string
 }
 
 // bodyField returns the field for the main text of a message.
-func text(limit int, count func(string) int) field {
+func bodyField(limit int, count func(string) int) field {
 	return field{max: limit, count: count, list: true}
 }
 
 // titleField returns the field for a one-line summary.
-func title(limit int, count func(string) int) field { return field{max: limit, count: count} }
+func titleField(limit int, count func(string) int) field { return field{max: limit, count: count} }
 
 // optionalListField returns the field for a secondary text that may list alerts.
-func aside(limit int, count func(string) int) field {
-	return field{max: limit, count: count, list: true, aside: true}
+func optionalListField(limit int, count func(string) int) field {
+	return field{max: limit, count: count, list: true, optional: true}
 }
 
 // optionalField returns the field for any other optional text.
-func extra(limit int, count func(string) int) field {
-	return field{max: limit, count: count, aside: true}
+func optionalField(limit int, count func(string) int) field {
+	return field{max: limit, count: count, optional: true}
 }
 
 // structuredField returns the field for machine-readable data, whose format only the configuration
 // knows.
-func data(limit int, count func(string) int) field {
-	return field{max: limit, count: count, list: true, own: true}
+func structuredField(limit int, count func(string) int) field {
+	return field{max: limit, count: count, list: true, structured: true}
 }
 
-func (f field) with(tidy func(string) string) field {
-	f.tidy = tidy
+func (f field) withSanitizer(sanitize func(string) string) field {
+	f.sanitize = sanitize
 	return f
 }
 
-func (f field) in(escape func(string) string) field {
+func (f field) withEscaper(escape func(string) string) field {
 	f.escape = escape
 	return f
 }
 
 // asHTML returns the field for use in an HTML template.
-func (f field) inHTML() field {
+func (f field) asHTML() field {
 	if f.escape == nil {
 		f.escape = html.EscapeString
 	}
@@ -104,64 +104,64 @@ func (f field) inHTML() field {
 //	wechat      2,048 bytes
 //	            https://developer.work.weixin.qq.com/document/path/90236
 var limits = map[string]map[string]field{
-	"discord": {"Title": title(256, runes), "Message": text(4096, runes), "Content": aside(2000, runes)},
+	"discord": {"Title": titleField(256, runes), "Message": bodyField(4096, runes), "Content": optionalListField(2000, runes)},
 	"email": {
-		"HTML": text(2_000_000, size).in(htmlLines), "Text": text(2_000_000, size),
-		"Subject": title(250, runes), "Header": extra(2000, size),
+		"HTML": bodyField(2_000_000, byteLen).withEscaper(escapeHTMLLines), "Text": bodyField(2_000_000, byteLen),
+		"Subject": titleField(250, runes), "Header": optionalField(2000, byteLen),
 	},
 	"jira": {
-		"Summary.Template": title(255, runes).with(oneLine), "Description.Template": text(32767, runes),
-		"Labels": extra(255, runes).with(oneWord), "Priority": extra(255, runes), "Fields": data(32767, runes),
+		"Summary.Template": titleField(255, runes).withSanitizer(oneLine), "Description.Template": bodyField(32767, runes),
+		"Labels": optionalField(255, runes).withSanitizer(oneWord), "Priority": optionalField(255, runes), "Fields": structuredField(32767, runes),
 	},
 	"mattermost": {
-		"Title": title(1024, runes), "Text": text(16383, runes), "Pretext": aside(16383, runes),
-		"Fields.Value": aside(16383, runes), "Attachments.Text": aside(16383, runes), "Props.Card": aside(16383, runes),
+		"Title": titleField(1024, runes), "Text": bodyField(16383, runes), "Pretext": optionalListField(16383, runes),
+		"Fields.Value": optionalListField(16383, runes), "Attachments.Text": optionalListField(16383, runes), "Props.Card": optionalListField(16383, runes),
 	},
-	"msteams":   {"Title": title(1000, jsonSize), "Summary": title(1000, jsonSize), "Text": text(18000, jsonSize)},
-	"msteamsv2": {"Title": title(1000, jsonSize), "Text": text(18000, jsonSize)},
+	"msteams":   {"Title": titleField(1000, jsonSize), "Summary": titleField(1000, jsonSize), "Text": bodyField(18000, jsonSize)},
+	"msteamsv2": {"Title": titleField(1000, jsonSize), "Text": bodyField(18000, jsonSize)},
 	"opsgenie": {
-		"Message": title(130, runes), "Description": text(15000, runes), "Note": aside(25000, runes),
-		"Source": extra(100, runes), "Entity": extra(512, runes), "Tags": extra(1000, runes), "Actions": extra(500, runes),
-		"Responders.Name": data(4000, runes),
-		"Details":         extra(4000, runes), "Priority": extra(2, runes).with(opsgeniePriority),
+		"Message": titleField(130, runes), "Description": bodyField(15000, runes), "Note": optionalListField(25000, runes),
+		"Source": optionalField(100, runes), "Entity": optionalField(512, runes), "Tags": optionalField(1000, runes), "Actions": optionalField(500, runes),
+		"Responders.Name": structuredField(4000, runes),
+		"Details":         optionalField(4000, runes), "Priority": optionalField(2, runes).withSanitizer(opsgeniePriority),
 	},
 	"pagerduty": {
-		"Description": title(1024, runes), "Details": data(100_000, jsonSize), "Source": title(1024, runes),
-		"Severity": extra(8, runes).with(pagerdutySeverity),
-		"Class":    extra(1024, runes), "Component": extra(1024, runes), "Group": extra(1024, runes),
-		"Images.Src": extra(4096, runes), "Links.Href": extra(4096, runes),
+		"Description": titleField(1024, runes), "Details": structuredField(100_000, jsonSize), "Source": titleField(1024, runes),
+		"Severity": optionalField(8, runes).withSanitizer(pagerdutySeverity),
+		"Class":    optionalField(1024, runes), "Component": optionalField(1024, runes), "Group": optionalField(1024, runes),
+		"Images.Src": optionalField(4096, runes), "Links.Href": optionalField(4096, runes),
 	},
 	"pushover": {
-		"Title": title(250, runes), "Message": text(1024, runes), "URL": extra(512, runes), "URLTitle": extra(100, runes),
-		"Priority": extra(2, runes).with(pushoverPriority), "Sound": extra(100, runes), "Device": extra(1000, runes),
+		"Title": titleField(250, runes), "Message": bodyField(1024, runes), "URL": optionalField(512, runes), "URLTitle": optionalField(100, runes),
+		"Priority": optionalField(2, runes).withSanitizer(pushoverPriority), "Sound": optionalField(100, runes), "Device": optionalField(1000, runes),
 	},
 	"rocketchat": {
-		"Title": title(1024, runes), "Text": text(5000, utf16Units), "MessageText": aside(5000, utf16Units),
-		"Fields.Value": aside(5000, utf16Units),
+		"Title": titleField(1024, runes), "Text": bodyField(5000, utf16Units), "MessageText": optionalListField(5000, utf16Units),
+		"Fields.Value": optionalListField(5000, utf16Units),
 	},
 	"slack": {
-		"Title": title(1024, runes).in(slackText), "Text": text(20000, runes).in(slackText),
-		"MessageText": aside(20000, runes), "Pretext": aside(4000, runes), "Fallback": title(4000, runes).in(slackText),
-		"Fields.Value": aside(4000, runes), "ImageURL": extra(4000, runes), "ThumbURL": extra(4000, runes),
+		"Title": titleField(1024, runes).withEscaper(escapeSlack), "Text": bodyField(20000, runes).withEscaper(escapeSlack),
+		"MessageText": optionalListField(20000, runes), "Pretext": optionalListField(4000, runes), "Fallback": titleField(4000, runes).withEscaper(escapeSlack),
+		"Fields.Value": optionalListField(4000, runes), "ImageURL": optionalField(4000, runes), "ThumbURL": optionalField(4000, runes),
 	},
 	"sns": {
-		"Subject": title(99, runes).with(asciiLine), "Message": text(250_000, size), "Attributes": data(1000, size).with(notEmpty),
+		"Subject": titleField(99, runes).withSanitizer(asciiLine), "Message": bodyField(250_000, byteLen), "Attributes": structuredField(1000, byteLen).withSanitizer(notEmpty),
 	},
-	"sns.PhoneNumber":     {"Message": text(1600, size), "Attributes": data(1000, size).with(notEmpty)},
-	"telegram":            {"Message": text(4096, utf16Units)},
-	"telegram.Markdown":   {"Message": text(4096, utf16Units).in(markdown)},
-	"telegram.MarkdownV2": {"Message": text(4096, utf16Units).in(markdownV2)},
-	"victorops":           {"EntityDisplayName": title(1024, runes), "StateMessage": text(20480, runes), "CustomFields": extra(1000, runes)},
-	"webex":               {"Message": text(7439, size)},
-	"webhook":             {"Payload": data(math.MaxInt, size)},
-	"wechat":              {"Message": text(2048, size)},
+	"sns.PhoneNumber":     {"Message": bodyField(1600, byteLen), "Attributes": structuredField(1000, byteLen).withSanitizer(notEmpty)},
+	"telegram":            {"Message": bodyField(4096, utf16Units)},
+	"telegram.Markdown":   {"Message": bodyField(4096, utf16Units).withEscaper(escapeMarkdown)},
+	"telegram.MarkdownV2": {"Message": bodyField(4096, utf16Units).withEscaper(escapeMarkdownV2)},
+	"victorops":           {"EntityDisplayName": titleField(1024, runes), "StateMessage": bodyField(20480, runes), "CustomFields": optionalField(1000, runes)},
+	"webex":               {"Message": bodyField(7439, byteLen)},
+	"webhook":             {"Payload": structuredField(math.MaxInt, byteLen)},
+	"wechat":              {"Message": bodyField(2048, byteLen)},
 }
 
 // Length functions, for field.count.
 
 func runes(s string) int { return utf8.RuneCountInString(s) }
 
-func size(s string) int { return len(s) }
+func byteLen(s string) int { return len(s) }
 
 func utf16Units(s string) int {
 	n := 0
@@ -241,15 +241,17 @@ func pushoverPriority(s string) string {
 
 // Escapers, for field.escape.
 
-var slackText = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
+var escapeSlack = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
 
-func htmlLines(s string) string { return strings.ReplaceAll(html.EscapeString(s), "\n", "<br>\n") }
+func escapeHTMLLines(s string) string {
+	return strings.ReplaceAll(html.EscapeString(s), "\n", "<br>\n")
+}
 
-func markdown(s string) string { return backslashed(s, "_*`[") }
+func escapeMarkdown(s string) string { return escapeWithBackslash(s, "_*`[") }
 
-func markdownV2(s string) string { return backslashed(s, "\\_*[]()~`>#+-=|{}.!") }
+func escapeMarkdownV2(s string) string { return escapeWithBackslash(s, "\\_*[]()~`>#+-=|{}.!") }
 
-func backslashed(s, special string) string {
+func escapeWithBackslash(s, special string) string {
 	var b strings.Builder
 	for _, r := range s {
 		if strings.ContainsRune(special, r) {

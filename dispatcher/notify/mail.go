@@ -28,7 +28,7 @@ import (
 // emailNotifier sends email. It replaces Alertmanager's notifier, which honors its context only
 // while connecting, so that a hung SMTP server could block the sender past the end of its claim
 // (I9). Both send the same messages; a test compares them.
-type mail struct {
+type emailNotifier struct {
 	conf    *email.EmailConfig
 	tmpl    *template.Template
 	dialer  *dialer
@@ -38,8 +38,8 @@ type mail struct {
 }
 
 // newEmailNotifier returns a notifier for conf, with defaults for the headers that conf omits.
-func newMail(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger *slog.Logger) *mail {
-	m := &mail{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
+func newEmailNotifier(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger *slog.Logger) *emailNotifier {
+	m := &emailNotifier{conf: conf, tmpl: tmpl, dialer: d, logger: logger, headers: map[string]string{
 		"Subject": email.DefaultEmailSubject,
 		"To":      conf.To,
 		"From":    conf.From,
@@ -48,9 +48,9 @@ func newMail(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger
 	for name, text := range m.headers {
 		switch {
 		case name == "Subject":
-			m.headers[name] = fitted("email", name, text)
-		case !isAddresses(name):
-			m.headers[name] = fitted("email", "Header", text)
+			m.headers[name] = fitTemplate("email", name, text)
+		case !isAddressHeader(name):
+			m.headers[name] = fitTemplate("email", "Header", text)
 		}
 	}
 	var err error
@@ -62,39 +62,39 @@ func newMail(conf *email.EmailConfig, tmpl *template.Template, d *dialer, logger
 
 // Notify implements upstream.Notifier. It renders the message before connecting, so a failing
 // template never leaves a partial message on the server.
-func (m *mail) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
+func (m *emailNotifier) Notify(ctx context.Context, alerts ...*upstreamalert.Alert) upstream.NotifyVerdict {
 	retry, err := m.send(ctx, alerts)
 	return verdictOf(retry, err, upstream.DefaultReason)
 }
 
-func (m *mail) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
+func (m *emailNotifier) send(ctx context.Context, alerts []*upstreamalert.Alert) (retry bool, err error) {
 	data := upstream.GetTemplateData(ctx, m.tmpl, alerts, m.logger)
 	from, to, err := m.addresses(data)
 	if err != nil {
 		return false, err
 	}
-	if x := exchangeOf(ctx); x != nil && len(x.only) > 0 {
-		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(x.only, addr) })
+	if att := attemptFrom(ctx); att != nil && len(att.onlyTo) > 0 {
+		to = slices.DeleteFunc(to, func(addr string) bool { return !slices.Contains(att.onlyTo, addr) })
 		if len(to) == 0 { // the pending recipients are no longer configured
 			return false, nil
 		}
 	}
-	text, err := m.text(ctx, data)
+	text, err := m.compose(ctx, data)
 	if err != nil {
 		return false, err
 	}
-	talk, retry, err := m.connect(ctx)
+	session, retry, err := m.connect(ctx)
 	if err != nil {
-		return retry, ended(ctx, err)
+		return retry, withContextError(ctx, err)
 	}
-	if err = talk.deliver(from, to, text); err != nil {
-		return !permanent(err), ended(ctx, err)
+	if err = session.deliver(from, to, text); err != nil {
+		return !isPermanentSMTP(err), withContextError(ctx, err)
 	}
 	return false, nil
 }
 
 // withContextError adds the context's error to err, if that is what ended the session.
-func ended(ctx context.Context, err error) error {
+func withContextError(ctx context.Context, err error) error {
 	why := context.Cause(ctx)
 	if why == nil && errors.Is(err, os.ErrDeadlineExceeded) {
 		// The connection takes its deadline from the context, and may time out first.
@@ -104,7 +104,7 @@ func ended(ctx context.Context, err error) error {
 }
 
 // addresses renders and parses the sender and the recipients.
-func (m *mail) addresses(data *template.Data) (from string, to []string, err error) {
+func (m *emailNotifier) addresses(data *template.Data) (from string, to []string, err error) {
 	sender, err := m.tmpl.ExecuteTextString(m.conf.From, data)
 	if err != nil {
 		return "", nil, fmt.Errorf("render from: %w", err)
@@ -131,16 +131,16 @@ func (m *mail) addresses(data *template.Data) (from string, to []string, err err
 }
 
 // messageID returns a Message-Id based on the delivery ID, or a random one if there is none.
-func (m *mail) messageID(ctx context.Context) string {
-	if x := exchangeOf(ctx); x != nil && x.id != "" {
-		return "<" + x.id + "@" + m.host + ">"
+func (m *emailNotifier) messageID(ctx context.Context) string {
+	if att := attemptFrom(ctx); att != nil && att.deliveryID != "" {
+		return "<" + att.deliveryID + "@" + m.host + ">"
 	}
 	return "<" + rand.Text() + "@" + m.host + ">"
 }
 
 // threadID returns the ID of a fictitious message to which all of a group's emails reply, so that
 // mail clients show them as one thread.
-func (m *mail) thread(ctx context.Context, now time.Time) (string, error) {
+func (m *emailNotifier) threadID(ctx context.Context, now time.Time) (string, error) {
 	key, err := upstream.ExtractGroupKey(ctx)
 	if err != nil {
 		return "", err
@@ -154,7 +154,7 @@ func (m *mail) thread(ctx context.Context, now time.Time) (string, error) {
 
 // compose returns the whole message: the headers, the text part and the HTML part. Mail clients
 // show the last part that they support.
-func (m *mail) text(ctx context.Context, data *template.Data) ([]byte, error) {
+func (m *emailNotifier) compose(ctx context.Context, data *template.Data) ([]byte, error) {
 	var parts bytes.Buffer
 	w := multipart.NewWriter(&parts)
 	plain, err := m.tmpl.ExecuteTextString(m.conf.Text, data)
@@ -186,25 +186,25 @@ func (m *mail) text(ctx context.Context, data *template.Data) ([]byte, error) {
 	return message.Bytes(), nil
 }
 
-func (m *mail) writeHeaders(ctx context.Context, b *bytes.Buffer, data *template.Data, boundary string) error {
+func (m *emailNotifier) writeHeaders(ctx context.Context, b *bytes.Buffer, data *template.Data, boundary string) error {
 	hasID := false
 	for _, name := range slices.Sorted(maps.Keys(m.headers)) {
 		value, err := m.tmpl.ExecuteTextString(m.headers[name], data)
 		if err != nil {
 			return fmt.Errorf("render header %s: %w", name, err)
 		}
-		if value == "" && data.RouteLabels[LabelPlain] != "" {
+		if value == "" && data.RouteLabels[labelPlain] != "" {
 			continue
 		}
 		hasID = hasID || name == "Message-Id"
-		b.WriteString(headerLines(name, value))
+		b.WriteString(formatHeader(name, value))
 	}
 	if !hasID {
 		fmt.Fprintf(b, "Message-Id: %s\r\n", m.messageID(ctx))
 	}
 	now := time.Now()
 	if m.conf.Threading.Enabled {
-		root, err := m.thread(ctx, now)
+		root, err := m.threadID(ctx, now)
 		if err != nil {
 			return err
 		}
@@ -235,8 +235,8 @@ func addPart(w *multipart.Writer, contentType, text string) error {
 
 // formatHeader encodes a header as ASCII and folds it. Lines have at most 78 characters where there
 // are spaces to break at, and never more than 998 (RFC 5322, section 2.1.1).
-func headerLines(name, value string) string {
-	if isAddresses(name) {
+func formatHeader(name, value string) string {
+	if isAddressHeader(name) {
 		value = encodeAddresses(value)
 	} else {
 		value = mime.QEncoding.Encode("utf-8", value)
@@ -249,7 +249,7 @@ func headerLines(name, value string) string {
 var longSpace = regexp.MustCompile(`[ \t]{78,}`)
 
 // isAddressHeader reports whether the named header contains email addresses.
-func isAddresses(name string) bool {
+func isAddressHeader(name string) bool {
 	switch strings.TrimPrefix(name, "Resent-") {
 	case "From", "Sender", "Reply-To", "To", "Cc", "Bcc":
 		return true

@@ -315,7 +315,7 @@ func TestDeadMailboxKeepsNobodyElse(t *testing.T) {
 		t.Errorf("it went to %q, with %+v to keep", got.to, r.Data)
 	}
 	rest := message()
-	rest.Rest, rest.Data = true, r.Data
+	rest.PendingOnly, rest.Data = true, r.Data
 	if r := i.Send(t.Context(), rest); r.Err == nil || !r.Retryable || !r.Unsent || !notify.HasPendingRecipients(r.Data) {
 		t.Errorf("while it is busy: %+v", r)
 	}

@@ -18,22 +18,22 @@ import (
 )
 
 // smtpSession is one session with an SMTP server. It is aborted when its context ends.
-type talk struct {
-	client   *smtp.Client
-	conn     net.Conn
-	release  func() bool
-	exchange *exchange // may be nil
+type smtpSession struct {
+	client  *smtp.Client
+	conn    net.Conn
+	release func() bool
+	attempt *attempt // may be nil
 }
 
 // connect opens a session, including the greeting, TLS and authentication. The bool reports whether
 // a failure is retryable. The connect timeout covers only the TCP connection, because a live server
 // may take minutes to send its greeting (RFC 5321, section 4.5.3.2).
-func (m *mail) connect(ctx context.Context) (*talk, bool, error) {
+func (m *emailNotifier) connect(ctx context.Context) (*smtpSession, bool, error) {
 	tlsConfig, err := m.tlsConfig()
 	if err != nil {
 		return nil, false, fmt.Errorf("load TLS configuration: %w", err)
 	}
-	exchangeOf(ctx).connects()
+	attemptFrom(ctx).startConnecting()
 	conn, err := m.dial(ctx, tlsConfig)
 	if err != nil {
 		return nil, true, fmt.Errorf("connect to mail server: %w", err)
@@ -49,16 +49,16 @@ func (m *mail) connect(ctx context.Context) (*talk, bool, error) {
 		release()
 		return nil, true, errors.Join(fmt.Errorf("greet mail server: %w", err), conn.Close())
 	}
-	if err := m.introduce(exchangeOf(ctx), client, tlsConfig); err != nil {
+	if err := m.handshake(attemptFrom(ctx), client, tlsConfig); err != nil {
 		release()
 		// The server may have closed the connection already, and err is the error to report.
 		_ = client.Close()
 		return nil, true, err
 	}
-	return &talk{client: client, conn: conn, release: release, exchange: exchangeOf(ctx)}, true, nil
+	return &smtpSession{client: client, conn: conn, release: release, attempt: attemptFrom(ctx)}, true, nil
 }
 
-func (m *mail) implicitTLS() bool {
+func (m *emailNotifier) implicitTLS() bool {
 	if m.conf.ForceImplicitTLS != nil {
 		return *m.conf.ForceImplicitTLS
 	}
@@ -66,14 +66,14 @@ func (m *mail) implicitTLS() bool {
 }
 
 // needsStartTLS reports whether a plaintext session must be upgraded to TLS.
-func (m *mail) startTLS() bool {
+func (m *emailNotifier) needsStartTLS() bool {
 	return m.conf.RequireTLS != nil && *m.conf.RequireTLS && !m.implicitTLS()
 }
 
 // tlsConfig returns the configuration for implicit TLS or STARTTLS. It returns nil if neither is
 // used, so that unused certificate files need not exist.
-func (m *mail) tlsConfig() (*tls.Config, error) {
-	if !m.implicitTLS() && !m.startTLS() {
+func (m *emailNotifier) tlsConfig() (*tls.Config, error) {
+	if !m.implicitTLS() && !m.needsStartTLS() {
 		return nil, nil
 	}
 	settings := m.conf.TLSConfig
@@ -91,16 +91,16 @@ func (m *mail) tlsConfig() (*tls.Config, error) {
 }
 
 // dial connects to the server. With implicit TLS, the first read performs the handshake.
-func (m *mail) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
+func (m *emailNotifier) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error) {
 	raw, err := m.dialer.dial(ctx, "tcp", m.conf.Smarthost.String())
 	if err != nil {
 		return nil, err
 	}
-	if x := exchangeOf(ctx); x != nil {
-		x.connected()
-		x.mu.Lock()
-		x.watch(tcpOf(raw))
-		x.mu.Unlock()
+	if att := attemptFrom(ctx); att != nil {
+		att.stopConnecting()
+		att.mu.Lock()
+		att.watch(tcpOf(raw))
+		att.mu.Unlock()
 	}
 	conn := &limitedConn{Conn: raw}
 	if m.implicitTLS() {
@@ -110,13 +110,13 @@ func (m *mail) dial(ctx context.Context, tlsConfig *tls.Config) (net.Conn, error
 }
 
 // handshake sends EHLO, starts TLS if required, and authenticates if the server supports it.
-func (m *mail) introduce(x *exchange, client *smtp.Client, tlsConfig *tls.Config) error {
+func (m *emailNotifier) handshake(att *attempt, client *smtp.Client, tlsConfig *tls.Config) error {
 	if m.conf.Hello != "" {
 		if err := client.Hello(m.conf.Hello); err != nil {
 			return fmt.Errorf("send EHLO: %w", err)
 		}
 	}
-	if m.startTLS() {
+	if m.needsStartTLS() {
 		if ok, _ := client.Extension("STARTTLS"); !ok {
 			return fmt.Errorf("start TLS: require_tls is true and %s does not offer STARTTLS", m.conf.Smarthost)
 		}
@@ -128,7 +128,7 @@ func (m *mail) introduce(x *exchange, client *smtp.Client, tlsConfig *tls.Config
 	if !offered || m.conf.AuthUsername == "" {
 		return nil
 	}
-	auth, err := m.auth(x, mechanisms)
+	auth, err := m.auth(att, mechanisms)
 	if err != nil {
 		return fmt.Errorf("choose an authentication mechanism: %w", err)
 	}
@@ -140,7 +140,7 @@ func (m *mail) introduce(x *exchange, client *smtp.Client, tlsConfig *tls.Config
 
 // auth returns the first authentication mechanism that the server offers and for which a secret is
 // configured.
-func (m *mail) auth(x *exchange, mechanisms string) (smtp.Auth, error) {
+func (m *emailNotifier) auth(att *attempt, mechanisms string) (smtp.Auth, error) {
 	var errs error
 	for _, mechanism := range strings.Fields(mechanisms) {
 		file, secret := m.conf.AuthPasswordFile, string(m.conf.AuthPassword)
@@ -152,12 +152,12 @@ func (m *mail) auth(x *exchange, mechanisms string) (smtp.Auth, error) {
 			errs = errors.Join(errs, fmt.Errorf("%s is not supported", mechanism))
 			continue
 		}
-		secret, err := secretFrom(file, secret)
+		secret, err := loadSecret(file, secret)
 		if err != nil {
 			errs = errors.Join(errs, fmt.Errorf("%s: %w", mechanism, err))
 			continue
 		}
-		x.logsIn(secret)
+		att.addPassword(secret)
 		switch mechanism {
 		case "CRAM-MD5":
 			return smtp.CRAMMD5Auth(m.conf.AuthUsername, secret), nil
@@ -174,7 +174,7 @@ func (m *mail) auth(x *exchange, mechanisms string) (smtp.Auth, error) {
 }
 
 // loadSecret returns the contents of file, or secret if file is "".
-func secretFrom(file, secret string) (string, error) {
+func loadSecret(file, secret string) (string, error) {
 	if file != "" {
 		content, err := os.ReadFile(file)
 		if err != nil {
@@ -189,71 +189,71 @@ func secretFrom(file, secret string) (string, error) {
 }
 
 // quitTimeout is how long a server that has accepted the message may take to respond to QUIT.
-const quitTime = 500 * time.Millisecond
+const quitTimeout = 500 * time.Millisecond
 
 // deliver sends one message and ends the session.
-func (t *talk) deliver(from string, to []string, text []byte) error {
-	defer t.release()
-	if err := t.send(from, to, text); err != nil {
+func (s *smtpSession) deliver(from string, to []string, text []byte) error {
+	defer s.release()
+	if err := s.send(from, to, text); err != nil {
 		// The server may have closed the connection already, and err is the error to report.
-		_ = t.client.Close()
+		_ = s.client.Close()
 		return err
 	}
 	// The server has accepted the message, so a failure to quit does not matter.
-	if c := tcpOf(t.conn); c != nil {
+	if c := tcpOf(s.conn); c != nil {
 		_ = c.SetLinger(-1)
 	}
-	_ = t.conn.SetDeadline(time.Now().Add(quitTime))
-	if t.client.Quit() != nil {
-		_ = t.client.Close()
+	_ = s.conn.SetDeadline(time.Now().Add(quitTimeout))
+	if s.client.Quit() != nil {
+		_ = s.client.Close()
 	}
 	return nil
 }
 
 // send transmits the message. The server accepts it only with the terminating line and discards an
 // incomplete message, so mayWrite is called right before that line.
-func (t *talk) send(from string, to []string, text []byte) error {
-	if err := t.client.Mail(from); err != nil {
+func (s *smtpSession) send(from string, to []string, text []byte) error {
+	if err := s.client.Mail(from); err != nil {
 		return fmt.Errorf("send from %s: %w", from, err)
 	}
-	if err := t.address(to); err != nil {
+	if err := s.addRecipients(to); err != nil {
 		return err
 	}
-	w, err := t.client.Data()
+	w, err := s.client.Data()
 	if err != nil {
 		return fmt.Errorf("begin the message: %w", err)
 	}
 	if _, err := w.Write(text); err != nil {
 		return fmt.Errorf("write the message: %w", err)
 	}
-	if err := t.exchange.mayWrite(); err != nil {
+	if err := s.attempt.mayWrite(); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {
-		return refusedText(fmt.Errorf("end the message: %w", err))
+		return asContentError(fmt.Errorf("end the message: %w", err))
 	}
 	return nil
 }
 
 // addRecipients sends RCPT for each address. It fails only if the server rejects all of them.
-func (t *talk) address(to []string) error {
-	var refused []unreachable
+func (s *smtpSession) addRecipients(to []string) error {
+	var rejected []recipientError
 	for _, addr := range to {
-		err := t.client.Rcpt(addr)
+		err := s.client.Rcpt(addr)
 		if err == nil {
 			continue
 		}
-		var answer *textproto.Error
-		if !errors.As(err, &answer) {
+		var reply *textproto.Error
+		if !errors.As(err, &reply) {
 			return fmt.Errorf("send to %s: %w", addr, err)
 		}
-		refused = append(refused, unreachable{addr, answer})
+		rejected = append(rejected, recipientError{addr, reply})
 	}
-	if len(refused) < len(to) {
-		t.exchange.without(refused)
+	if len(rejected) < len(to) {
+		s.attempt.setRejected(rejected)
 		return nil
 	}
 	// All were rejected. Report the lowest code, so that any temporary failure causes a retry.
-	slices.SortStableFunc(refused, func(a, b unreachable) int { return a.answer.Code - b.answer.Code })
-	return fmt.Errorf("send to %w", refused[0])
+	slices.SortStableFunc(rejected, func(a, b recipientError) int { return a.reply.Code - b.reply.Code })
+	return fmt.Errorf("send to %w", rejected[0])
 }

@@ -14,11 +14,11 @@ const (
 	// minSecretLen is the length in bytes of the shortest secret that is masked on its own. Masking
 	// shorter ones would garble more than it hides. They are still masked as part of the path,
 	// header or user:password pair in which they were sent.
-	shortestSecret = 4
+	minSecretLen = 4
 	// minEmbeddedLen is the length from which a secret is masked even inside a word.
-	shortestPart = 8
+	minEmbeddedLen = 8
 	// maxMaskedBytes is the length to which a text is truncated before masking.
-	mostMasked = 16 << 10
+	maxMaskedBytes = 16 << 10
 )
 
 // mask returns text with the secrets replaced, in whichever encoding they appear. It truncates text
@@ -30,9 +30,9 @@ func (s secrets) mask(text string) string {
 			hidden[i] = true
 		}
 	}
-	if len(text) > mostMasked {
-		text = text[:mostMasked]
-		hide(mostMasked-mostMasked/4, mostMasked) // the truncation may have split a secret
+	if len(text) > maxMaskedBytes {
+		text = text[:maxMaskedBytes]
+		hide(maxMaskedBytes-maxMaskedBytes/4, maxMaskedBytes) // the truncation may have split a secret
 	}
 	s.find(text, 2, hide)
 	var out strings.Builder
@@ -50,9 +50,9 @@ func (s secrets) mask(text string) string {
 // find calls hide for each occurrence of a secret in text, either verbatim or under up to four
 // layers of escaping. It also searches base64 and hex, nested up to layers deep.
 func (s secrets) find(text string, layers int, hide func(from, to int)) {
-	r := asWritten(text)
+	r := newMappedText(text)
 	for range 5 {
-		read, folded := string(r.text), folded(string(r.text))
+		read, folded := string(r.text), foldText(string(r.text))
 		for secret := range s {
 			for from := 0; ; {
 				i := strings.Index(folded[from:], secret)
@@ -60,7 +60,7 @@ func (s secrets) find(text string, layers int, hide func(from, to int)) {
 					break
 				}
 				from += i + len(secret)
-				if len(secret) >= shortestPart || isWord(read, from-len(secret), from) {
+				if len(secret) >= minEmbeddedLen || isWord(read, from-len(secret), from) {
 					hide(r.at[from-len(secret)], r.at[from])
 				}
 			}
@@ -77,7 +77,7 @@ func (s secrets) find(text string, layers int, hide func(from, to int)) {
 				}
 			}
 		}
-		next := r.decoded()
+		next := r.unescape()
 		if len(next.text) == len(r.text) {
 			return
 		}
@@ -88,7 +88,7 @@ func (s secrets) find(text string, layers int, hide func(from, to int)) {
 // foldText normalizes text for comparison without changing its length. It replaces plus signs with
 // spaces, as form encoding does, and converts ASCII letters to lower case, because a receiver may
 // change their case.
-func folded(text string) string {
+func foldText(text string) string {
 	out := []byte(text)
 	for i, c := range out {
 		switch {
@@ -103,10 +103,10 @@ func folded(text string) string {
 
 // isWord reports whether text[from:to] has no alphanumeric neighbors.
 func isWord(text string, from, to int) bool {
-	return (from == 0 || !alphanumeric(text[from-1])) && (to == len(text) || !alphanumeric(text[to]))
+	return (from == 0 || !isAlphanumeric(text[from-1])) && (to == len(text) || !isAlphanumeric(text[to]))
 }
 
-func alphanumeric(c byte) bool {
+func isAlphanumeric(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c >= 0x80
 }
 
@@ -145,13 +145,13 @@ func (s secrets) inHex(run string, layers int) (found bool) {
 
 // mappedText is a decoded text that maps back to the original. Byte i comes from the original bytes
 // at[i] to at[i+1].
-type reading struct {
+type mappedText struct {
 	text []byte
 	at   []int
 }
 
-func asWritten(text string) reading {
-	r := reading{[]byte(text), make([]int, len(text)+1)}
+func newMappedText(text string) mappedText {
+	r := mappedText{[]byte(text), make([]int, len(text)+1)}
 	for i := range r.at {
 		r.at[i] = i
 	}
@@ -160,10 +160,10 @@ func asWritten(text string) reading {
 
 // unescape removes one layer of URL, HTML, JSON and Go escapes. The result is shorter if there were
 // any.
-func (r reading) decoded() reading {
-	out := reading{make([]byte, 0, len(r.text)), make([]int, 0, len(r.at))}
+func (r mappedText) unescape() mappedText {
+	out := mappedText{make([]byte, 0, len(r.text)), make([]int, 0, len(r.at))}
 	for i := 0; i < len(r.text); {
-		plain, n := unescaped(r.text[i:])
+		plain, n := unescapeFirst(r.text[i:])
 		for _, c := range []byte(plain) {
 			out.text, out.at = append(out.text, c), append(out.at, r.at[i])
 		}
@@ -174,7 +174,7 @@ func (r reading) decoded() reading {
 }
 
 // unescapeFirst decodes the first escape sequence or byte of text, and returns its length n.
-func unescaped(text []byte) (plain string, n int) {
+func unescapeFirst(text []byte) (plain string, n int) {
 	switch c := text[0]; {
 	case c == '%' && len(text) >= 3:
 		if b, err := strconv.ParseUint(string(text[1:3]), 16, 8); err == nil {
@@ -197,7 +197,7 @@ func unescaped(text []byte) (plain string, n int) {
 			}
 			return string(char), len(escape) - len(rest)
 		}
-		if !alphanumeric(text[1]) {
+		if !isAlphanumeric(text[1]) {
 			return string(text[1:2]), 2
 		}
 	}

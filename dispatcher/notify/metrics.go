@@ -41,7 +41,7 @@ func Types() []string {
 }
 
 // failureReasons returns the values of the reason label, in Alertmanager's order.
-func Reasons() []string {
+func failureReasons() []string {
 	var out []string
 	for _, r := range []upstream.Reason{
 		upstream.DefaultReason, upstream.ClientErrorReason, upstream.ServerErrorReason, upstream.ContextCanceledReason,
@@ -122,7 +122,7 @@ func (m *Metrics) prepare(values ...string) {
 	m.requests.WithLabelValues(values...)
 	m.requestsFailed.WithLabelValues(values...)
 	m.latency.WithLabelValues(values...)
-	for _, reason := range Reasons() {
+	for _, reason := range failureReasons() {
 		m.failed.WithLabelValues(append(values[:len(values):len(values)], reason)...)
 	}
 }
@@ -142,7 +142,7 @@ func (m *Metrics) CountFailure(i *Integration, reason string) {
 }
 
 // observeAttempt records one attempt.
-func (m *Metrics) tried(i *Integration, took time.Duration, err error) {
+func (m *Metrics) observeAttempt(i *Integration, took time.Duration, err error) {
 	if m == nil {
 		return
 	}
@@ -161,7 +161,7 @@ func (m *Metrics) values(i *Integration) []string {
 	return []string{i.Name()}
 }
 
-func (m *Metrics) forwardedNow(i *Integration) {
+func (m *Metrics) observeForward(i *Integration) {
 	if m != nil {
 		m.forwarded.WithLabelValues(i.receiver).SetToCurrentTime()
 	}

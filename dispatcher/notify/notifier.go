@@ -33,19 +33,19 @@ type notifier struct {
 	// client is nil for email, and if the AWS SDK uses its own client.
 	client *http.Client
 	// webhook, if set, sends instead of upstream.
-	hook  *hook
-	conns connections
+	webhook *webhookSender
+	conns   connections
 	// cachesToken is set if the notifier caches an access token. delivered is set once it has
 	// delivered a message.
-	keepsToken bool
-	proven     atomic.Bool
+	cachesToken bool
+	delivered   atomic.Bool
 	// secretFiles were read when the notifier was built, and secretSum is their checksum at that
 	// time.
 	secretFiles []string
 	secretSum   [sha256.Size]byte
 	// turn is a lock, held by the attempt in current. It is nil if attempts may run concurrently.
 	turn    chan struct{}
-	current atomic.Pointer[exchange]
+	current atomic.Pointer[attempt]
 
 	// users counts the attempts in flight. It is guarded by notifierCache.mu.
 	users int
@@ -61,7 +61,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 		return nil, err
 	}
 	n.upstream = built[0]
-	if takesTurns(name) {
+	if needsSerialSends(name) {
 		n.turn = make(chan struct{}, 1)
 	}
 	if n.client = clientOf(n.upstream); n.client == nil {
@@ -69,10 +69,10 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 		return n, nil
 	}
 	settings := httpConfigOf(conf)
-	rec := n.record(name, settings)
-	rec.redirects = rec.redirects && !o.Team
+	rec := n.wrapTransport(name, settings)
+	rec.followsRedirects = rec.followsRedirects && !o.Team
 	if _, ok := conf.(*webhook.WebhookConfig); ok {
-		rec.header = !setsHeader(settings, idempotencyKey)
+		rec.addsIdempotencyKey = !setsHeader(settings, idempotencyKey)
 	}
 	if c, ok := conf.(*jira.JiraConfig); ok {
 		n.upstream = upstream.NewIntegration(&jiraNotifier{c, n.client, o}, c, name, 0, rc.Name)
@@ -81,7 +81,7 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 	if c, ok := conf.(*slack.SlackConfig); ok {
 		n.upstream = upstream.NewIntegration(&slackNotifier{n.upstream, templatesIn(reflect.ValueOf(c)), o}, c, name, 0, rc.Name)
 	}
-	n.hook = newHook(conf, n.client, o)
+	n.webhook = newWebhookSender(conf, n.client, o)
 	return n, nil
 }
 
@@ -89,19 +89,19 @@ func newNotifier(rc amconfig.Receiver, name string, d *dialer, o Options) (*noti
 // SDK requires the client's concrete type, so it cannot be wrapped in a roundTripper. With HTTP/2
 // and compression disabled, the connection's read limit also limits the response.
 func (n *notifier) adoptAWSClient() {
-	inner := readable(reflect.ValueOf(&n.upstream).Elem().FieldByName("notifier")).Elem()
+	inner := accessible(reflect.ValueOf(&n.upstream).Elem().FieldByName("notifier")).Elem()
 	field := reflect.Indirect(inner).FieldByName("client")
 	if !field.IsValid() {
 		return
 	}
-	client, ok := readable(field).Interface().(*awshttp.BuildableClient)
+	client, ok := accessible(field).Interface().(*awshttp.BuildableClient)
 	if !ok {
 		return
 	}
 	// With AWS_DEFAULTS_MODE set, the SDK reverts to its own dialer, which must check addresses
 	// too.
 	client = client.WithDialerOptions(func(d *net.Dialer) { d.Control = n.conns.dialer.base.Control })
-	readable(field).Set(reflect.ValueOf(client.WithTransportOptions(func(t *http.Transport) {
+	accessible(field).Set(reflect.ValueOf(client.WithTransportOptions(func(t *http.Transport) {
 		t.DialContext, t.MaxResponseHeaderBytes, t.DisableCompression = n.conns.dial, maxHeaderBytes, true
 		t.Protocols, t.TLSNextProto, t.ForceAttemptHTTP2 = new(http.Protocols), nil, false
 		t.Protocols.SetHTTP1(true)
@@ -138,7 +138,7 @@ func checksum(files []string) (sum [sha256.Size]byte) {
 
 // notifierCache provides an integration's current notifier, and rebuilds it when necessary. It is
 // safe for concurrent use.
-type notifiers struct {
+type notifierCache struct {
 	build func() (*notifier, error)
 
 	mu sync.Mutex
@@ -148,10 +148,10 @@ type notifiers struct {
 
 // turnTimeout is how long an attempt waits for a notifier that serializes attempts. After that, it
 // assumes that the attempt ahead of it is hung, and builds a new notifier.
-const maxTurnDelay = 5 * time.Second
+const turnTimeout = 5 * time.Second
 
 // acquire returns the current notifier, or a new one if fresh is set. The caller must call release.
-func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
+func (ns *notifierCache) acquire(att *attempt, fresh bool) (*notifier, error) {
 	var waited <-chan time.Time
 	for {
 		n, built, err := ns.use(fresh)
@@ -163,22 +163,22 @@ func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
 			ns.leave(n)
 			continue
 		case built || n.turn == nil:
-			n.takeTurn(x)
+			n.takeTurn(att)
 			return n, nil
 		case waited == nil:
-			waited = time.After(maxTurnDelay)
+			waited = time.After(turnTimeout)
 		}
 		select {
 		case n.turn <- struct{}{}:
 			if ns.isCurrent(n) {
-				n.takeTurn(x)
+				n.takeTurn(att)
 				return n, nil
 			}
 			<-n.turn
 		case <-waited:
 			fresh = true
-		case <-x.ctx.Done():
-			err = fmt.Errorf("wait for the previous send: %w", context.Cause(x.ctx))
+		case <-att.ctx.Done():
+			err = fmt.Errorf("wait for the previous send: %w", context.Cause(att.ctx))
 		}
 		if ns.leave(n); err != nil {
 			return nil, err
@@ -187,15 +187,15 @@ func (ns *notifiers) acquire(x *exchange, fresh bool) (*notifier, error) {
 }
 
 // takeTurn sets the attempt for requests whose context has none. The caller must hold n.turn.
-func (n *notifier) takeTurn(x *exchange) {
+func (n *notifier) takeTurn(att *attempt) {
 	if n.turn != nil {
-		n.current.Store(x)
+		n.current.Store(att)
 	}
 }
 
 // use registers a user of the current notifier, building one if necessary. If built is true, the
 // caller holds the notifier's turn.
-func (ns *notifiers) use(fresh bool) (n *notifier, built bool, err error) {
+func (ns *notifierCache) use(fresh bool) (n *notifier, built bool, err error) {
 	ns.mu.Lock()
 	if n = ns.current; n != nil && !fresh {
 		n.users++
@@ -219,14 +219,14 @@ func (ns *notifiers) use(fresh bool) (n *notifier, built bool, err error) {
 	return n, true, nil
 }
 
-func (ns *notifiers) isCurrent(n *notifier) bool {
+func (ns *notifierCache) isCurrent(n *notifier) bool {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	return ns.current == n
 }
 
 // retire prevents later attempts from using n. The caller must be, or have been, one of its users.
-func (ns *notifiers) retire(n *notifier) {
+func (ns *notifierCache) retire(n *notifier) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	if ns.current == n {
@@ -235,11 +235,11 @@ func (ns *notifiers) retire(n *notifier) {
 }
 
 // release undoes acquire, and retires n if the attempt failed.
-func (ns *notifiers) release(n *notifier, failed bool) {
+func (ns *notifierCache) release(n *notifier, failed bool) {
 	if failed {
 		ns.retire(n)
 	} else {
-		n.proven.Store(true)
+		n.delivered.Store(true)
 	}
 	if n.turn != nil {
 		// Leave n.current set, so that a notifier that is still running finds its canceled context.
@@ -249,7 +249,7 @@ func (ns *notifiers) release(n *notifier, failed bool) {
 }
 
 // leave unregisters a user. The last user of a retired notifier closes its connections.
-func (ns *notifiers) leave(n *notifier) {
+func (ns *notifierCache) leave(n *notifier) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	if n.users--; n.users == 0 && ns.current != n {

@@ -17,7 +17,7 @@ var errTokenRedirect = errors.New("the token endpoint responded with a redirect,
 // Prometheus's HTTP client builds the token client internally and has no option for redirects. Only
 // the proxy function sees each request, so redirects are rejected there. As with clientOf, a test
 // fails if the private field changes.
-func refuseTokenRedirects(rc amconfig.Receiver) {
+func forbidTokenRedirects(rc amconfig.Receiver) {
 	for _, name := range typeOrder {
 		for index := 0; name != "email" && configOf(rc, name, index) != nil; index++ {
 			conf := configOf(rc, name, index)
@@ -29,7 +29,7 @@ func refuseTokenRedirects(rc amconfig.Receiver) {
 			settings.OAuth2 = new(*shared.OAuth2)
 			proxy := settings.OAuth2.Proxy()
 			field := reflect.ValueOf(&settings.OAuth2.ProxyConfig).Elem().FieldByName("proxyFunc")
-			readable(field).Set(reflect.ValueOf(func(req *http.Request) (*url.URL, error) {
+			accessible(field).Set(reflect.ValueOf(func(req *http.Request) (*url.URL, error) {
 				switch {
 				case req.Response != nil:
 					return nil, errTokenRedirect

@@ -26,20 +26,20 @@ func proxySecretsOf(c *commoncfg.HTTPClientConfig) secrets {
 		return nil
 	}
 	s := make(secrets)
-	s.proxy(&c.ProxyConfig)
+	s.addProxy(&c.ProxyConfig)
 	if c.OAuth2 != nil {
-		s.proxy(&c.OAuth2.ProxyConfig)
+		s.addProxy(&c.OAuth2.ProxyConfig)
 	}
 	return s
 }
 
-func (s secrets) proxy(c *commoncfg.ProxyConfig) {
+func (s secrets) addProxy(c *commoncfg.ProxyConfig) {
 	if c.ProxyURL.URL != nil {
-		s.user(c.ProxyURL.User)
+		s.addUser(c.ProxyURL.User)
 	}
 	for _, values := range c.ProxyConnectHeader {
 		for _, v := range values {
-			s.header(string(v))
+			s.addHeader(string(v))
 		}
 	}
 	if !c.ProxyFromEnvironment {
@@ -51,14 +51,14 @@ func (s secrets) proxy(c *commoncfg.ProxyConfig) {
 			address = "http://" + address
 		}
 		if u, err := url.Parse(address); err == nil {
-			s.user(u.User)
+			s.addUser(u.User)
 		}
 	}
 }
 
 // addUser adds credentials as basic authentication sends them. Adding the user:password pair hides
 // even a short password.
-func (s secrets) user(u *url.Userinfo) {
+func (s secrets) addUser(u *url.Userinfo) {
 	if u == nil {
 		return
 	}

@@ -22,38 +22,38 @@ const idempotencyKey = "Idempotency-Key"
 
 // roundTripper wraps the transport of an integration. It adds the delivery ID, records and limits
 // responses, and rejects redirects that would lose the message.
-type recorder struct {
+type roundTripper struct {
 	// traced is Alertmanager's tracing transport, and next is the transport below it. Tracing
 	// doubles the cost of a request even when it is disabled, so traced is used only while it is
 	// enabled.
 	next, traced http.RoundTripper
 	// addsIdempotencyKey adds the delivery ID as a header.
-	header bool
+	addsIdempotencyKey bool
 	// statusInBody is set if a response's real status may be in its body.
-	inBody bool
+	statusInBody bool
 	// queryAsForm moves the query parameters to a form body.
-	form bool
+	queryAsForm bool
 	// followsRedirects allows redirects that preserve the message.
-	redirects bool
+	followsRedirects bool
 	// statusDecides is set if the notifier ignores the body of a 2xx response.
 	statusDecides bool
 	// oauth2 is set if a request may wait for a token, which ignores the request's context.
 	oauth2 bool
 	// current is the attempt for requests whose notifier drops the context. It is set only for
 	// notifiers with serialized sends.
-	current *atomic.Pointer[exchange]
+	current *atomic.Pointer[attempt]
 }
 
 // wrapTransport installs a roundTripper in n.client and returns it. name is the integration's type.
-func (n *notifier) record(name string, settings *commoncfg.HTTPClientConfig) *recorder {
+func (n *notifier) wrapTransport(name string, settings *commoncfg.HTTPClientConfig) *roundTripper {
 	limitHeaders(n.client.Transport)
-	r := &recorder{
+	r := &roundTripper{
 		next: untraced(n.client.Transport), traced: n.client.Transport, current: &n.current,
-		inBody: name == "msteams", form: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
+		statusInBody: name == "msteams", queryAsForm: name == "pushover", statusDecides: !readsBody(name), oauth2: settings.OAuth2 != nil,
 	}
 	// The client would repeat a Pushover request without its form.
-	r.redirects = settings.FollowRedirects && !r.form
-	n.client.Transport, n.keepsToken = r, r.oauth2 || name == "wechat"
+	r.followsRedirects = settings.FollowRedirects && !r.queryAsForm
+	n.client.Transport, n.cachesToken = r, r.oauth2 || name == "wechat"
 	return r
 }
 
@@ -62,7 +62,7 @@ func (n *notifier) record(name string, settings *commoncfg.HTTPClientConfig) *re
 func untraced(rt http.RoundTripper) http.RoundTripper {
 	if v := reflect.ValueOf(rt); v.Type().String() == "*otelhttp.Transport" {
 		if f := v.Elem().FieldByName("rt"); f.IsValid() {
-			if below, ok := readable(f).Interface().(http.RoundTripper); ok {
+			if below, ok := accessible(f).Interface().(http.RoundTripper); ok {
 				return below
 			}
 		}
@@ -71,43 +71,43 @@ func untraced(rt http.RoundTripper) http.RoundTripper {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
+func (r *roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	next := r.next
 	if tracing.Enabled() {
 		next = r.traced
 	}
-	x := exchangeOf(req.Context())
-	if x == nil {
-		if x = r.current.Load(); x == nil {
+	att := attemptFrom(req.Context())
+	if att == nil {
+		if att = r.current.Load(); att == nil {
 			return next.RoundTrip(req)
 		}
 		// Attach the attempt's context, so that the request is canceled with it.
-		req = req.WithContext(x.ctx)
+		req = req.WithContext(att.ctx)
 	}
-	req = x.guard(req) // a copy: a round tripper must not modify its argument
-	if r.header && x.id != "" {
+	req = att.guard(req) // a copy: a round tripper must not modify its argument
+	if r.addsIdempotencyKey && att.deliveryID != "" {
 		req.Header = req.Header.Clone()
-		req.Header.Set(idempotencyKey, x.id)
+		req.Header.Set(idempotencyKey, att.deliveryID)
 	}
-	if r.form {
+	if r.queryAsForm {
 		req = asForm(req)
 	}
-	if ctx := req.Context(); r.oauth2 && x.giveUp != nil {
+	if ctx := req.Context(); r.oauth2 && att.abort != nil {
 		// Aborting closes the connections, which ends the token request at the configured timeout.
-		defer context.AfterFunc(ctx, func() { x.giveUp(context.Cause(ctx)) })()
+		defer context.AfterFunc(ctx, func() { att.abort(context.Cause(ctx)) })()
 	}
 	resp, err := next.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	limitBody(resp, r.statusDecides)
-	if r.inBody {
-		if err := statusInBody(resp); err != nil {
+	if r.statusInBody {
+		if err := applyBodyStatus(resp); err != nil {
 			_ = resp.Body.Close() // err is the error to report
 			return nil, err
 		}
 	}
-	x.note(resp, time.Now())
+	att.recordResponse(resp, time.Now())
 	if err := r.checkRedirect(req, resp); err != nil {
 		return nil, err // the attempt closes the body
 	}
@@ -133,10 +133,10 @@ func asForm(req *http.Request) *http.Request {
 
 // teamsErrorStatus matches the status in the body of a 200 response from a Microsoft Teams webhook
 // that failed to pass the message on.
-var failedInTeams = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`)
+var teamsErrorStatus = regexp.MustCompile(`endpoint returned HTTP error (\d{3})`)
 
 // applyBodyStatus replaces the status of resp with the one reported in its body, if any.
-func statusInBody(resp *http.Response) error {
+func applyBodyStatus(resp *http.Response) error {
 	const most = 4096
 	start, err := io.ReadAll(io.LimitReader(resp.Body, most))
 	if err != nil && resp.StatusCode/100 == 2 {
@@ -146,7 +146,7 @@ func statusInBody(resp *http.Response) error {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(start), resp.Body), resp.Body}
-	if found := failedInTeams.FindSubmatch(start); found != nil {
+	if found := teamsErrorStatus.FindSubmatch(start); found != nil {
 		resp.StatusCode, _ = strconv.Atoi(string(found[1])) // three digits
 	}
 	return nil

@@ -42,7 +42,7 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 		fits := reflect.MakeSlice(list.Type(), list.Len(), list.Len())
 		for at := range list.Len() {
 			c := list.Index(at)
-			fits.Index(at).Set(fitting(c, variant(service, c.Interface()), ""))
+			fits.Index(at).Set(applyLimits(c, limitsKey(service, c.Interface()), ""))
 		}
 		v.Field(i).Set(fits)
 	}
@@ -50,12 +50,12 @@ func withLimits(rc amconfig.Receiver) amconfig.Receiver {
 }
 
 // fitTemplate returns a template that renders text within limits[service][path].
-func fitted(service, path, text string) string {
+func fitTemplate(service, path, text string) string {
 	return fmt.Sprintf("{{ %s %q %q %q . }}", fitFunc, service, path, text)
 }
 
 // limitsKey returns the key in limits for a service with the given configuration.
-func variant(service string, conf any) string {
+func limitsKey(service string, conf any) string {
 	switch c := conf.(type) {
 	case *telegram.TelegramConfig:
 		if name := service + "." + c.ParseMode; limits[name] != nil {
@@ -71,9 +71,9 @@ func variant(service string, conf any) string {
 
 // applyLimits returns v with fitTemplate applied to all texts at or below path that have a limit.
 // It copies the parts that it changes.
-func fitting(v reflect.Value, service, path string) reflect.Value {
+func applyLimits(v reflect.Value, service, path string) reflect.Value {
 	if _, ok := limits[service][path]; ok {
-		return rewritten(v, func(text string) string { return fitted(service, path, text) })
+		return mapStrings(v, func(text string) string { return fitTemplate(service, path, text) })
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -81,12 +81,12 @@ func fitting(v reflect.Value, service, path string) reflect.Value {
 			return v
 		}
 		c := reflect.New(v.Type().Elem())
-		c.Elem().Set(fitting(v.Elem(), service, path))
+		c.Elem().Set(applyLimits(v.Elem(), service, path))
 		return c
 	case reflect.Slice:
 		c := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		for i := range v.Len() {
-			c.Index(i).Set(fitting(v.Index(i), service, path))
+			c.Index(i).Set(applyLimits(v.Index(i), service, path))
 		}
 		return c
 	case reflect.Struct:
@@ -95,7 +95,7 @@ func fitting(v reflect.Value, service, path string) reflect.Value {
 		for i := range v.NumField() {
 			below := strings.TrimPrefix(path+"."+v.Type().Field(i).Name, ".")
 			if hasLimits(service, below) {
-				c.Field(i).Set(fitting(v.Field(i), service, below))
+				c.Field(i).Set(applyLimits(v.Field(i), service, below))
 			}
 		}
 		return c
@@ -114,23 +114,23 @@ func hasLimits(service, path string) bool {
 }
 
 // mapStrings returns a copy of v with by applied to every non-empty string except map keys.
-func rewritten(v reflect.Value, by func(string) string) reflect.Value {
+func mapStrings(v reflect.Value, by func(string) string) reflect.Value {
 	c := reflect.New(v.Type()).Elem()
 	c.Set(v)
 	switch {
 	case v.Kind() == reflect.String && v.Len() > 0:
 		c.SetString(by(v.String()))
 	case v.Kind() == reflect.Interface && !v.IsNil():
-		c.Set(rewritten(v.Elem(), by))
+		c.Set(mapStrings(v.Elem(), by))
 	case v.Kind() == reflect.Slice && !v.IsNil():
 		c.Set(reflect.MakeSlice(v.Type(), v.Len(), v.Len()))
 		for i := range v.Len() {
-			c.Index(i).Set(rewritten(v.Index(i), by))
+			c.Index(i).Set(mapStrings(v.Index(i), by))
 		}
 	case v.Kind() == reflect.Map && !v.IsNil():
 		c.Set(reflect.MakeMapWithSize(v.Type(), v.Len()))
 		for it := v.MapRange(); it.Next(); {
-			c.SetMapIndex(it.Key(), rewritten(it.Value(), by))
+			c.SetMapIndex(it.Key(), mapStrings(it.Value(), by))
 		}
 	}
 	return c
@@ -139,37 +139,37 @@ func rewritten(v reflect.Value, by func(string) string) reflect.Value {
 // RenderLimiter limits the concurrent rendering of large messages to all CPUs but one. Without it,
 // all large groups of a tick render at once, and an urgent notification queues behind them whenever
 // it needs a CPU. It is safe for concurrent use. A nil RenderLimiter imposes no limit.
-type Renderers struct{ turns chan struct{} }
+type RenderLimiter struct{ slots chan struct{} }
 
 const (
 	// manyAlerts is the size from which a message needs a slot. It takes about 0.5 ms to render.
 	manyAlerts = 32
 	// slotTTL releases the slot of a message that is expensive, or is blocked on something else.
-	maxTurn = 50 * time.Millisecond
+	slotTTL = 50 * time.Millisecond
 	// slotTimeout is how long a message waits for a slot before it proceeds without one.
-	maxTurnWait = 2 * time.Second
+	slotTimeout = 2 * time.Second
 )
 
 // NewRenderLimiter returns a limiter for a node with the given number of CPUs.
-func NewRenderers(processors int) *Renderers {
-	return &Renderers{make(chan struct{}, max(1, processors-1))}
+func NewRenderLimiter(processors int) *RenderLimiter {
+	return &RenderLimiter{make(chan struct{}, max(1, processors-1))}
 }
 
 // acquire waits for a slot if the message is large. The caller must call release, which is
 // idempotent.
-func (r *Renderers) enter(ctx context.Context, alerts int) (leave func()) {
+func (r *RenderLimiter) acquire(ctx context.Context, alerts int) (release func()) {
 	if r == nil || alerts < manyAlerts {
 		return func() {}
 	}
 	select {
-	case r.turns <- struct{}{}:
-		limit := time.AfterFunc(maxTurn, func() { <-r.turns })
+	case r.slots <- struct{}{}:
+		limit := time.AfterFunc(slotTTL, func() { <-r.slots })
 		return func() {
 			if limit.Stop() {
-				<-r.turns
+				<-r.slots
 			}
 		}
-	case <-time.After(maxTurnWait):
+	case <-time.After(slotTimeout):
 	case <-ctx.Done():
 	}
 	return func() {}

@@ -16,7 +16,7 @@ const (
 	// maxErrorBodyBytes applies to all other responses, which are only quoted in errors.
 	maxErrorBodyBytes = 32 << 10
 	// bodyTimeout limits reading a body when the status has already decided the outcome.
-	maxBodyWait = 2 * time.Second
+	bodyTimeout = 2 * time.Second
 )
 
 // limitedBody is a response body that returns the error end after a number of bytes.
@@ -38,7 +38,7 @@ func limitBody(resp *http.Response, statusDecides bool) {
 		b.left, b.end, statusDecides = maxErrorBodyBytes, io.EOF, true
 	}
 	if statusDecides {
-		b.timer = time.AfterFunc(maxBodyWait, func() { _ = b.ReadCloser.Close() })
+		b.timer = time.AfterFunc(bodyTimeout, func() { _ = b.ReadCloser.Close() })
 	}
 	resp.Body = b
 }
@@ -84,7 +84,7 @@ func limitHeaders(rt http.RoundTripper) {
 	}
 	for n := range v.Elem().NumField() {
 		if f := v.Elem().Field(n); f.Type().Implements(reflect.TypeFor[http.RoundTripper]()) {
-			next, _ := readable(f).Interface().(http.RoundTripper)
+			next, _ := accessible(f).Interface().(http.RoundTripper)
 			limitHeaders(next)
 		}
 	}
@@ -92,7 +92,7 @@ func limitHeaders(rt http.RoundTripper) {
 
 // checkRedirect returns an error for a redirect that must not be followed. After 301, 302 or 303, a
 // client repeats a POST as a GET without the message, so a 200 would not mean delivery.
-func (r *recorder) checkRedirect(req *http.Request, resp *http.Response) error {
+func (r *roundTripper) checkRedirect(req *http.Request, resp *http.Response) error {
 	status := resp.StatusCode
 	if status/100 != 3 {
 		return nil
@@ -103,7 +103,7 @@ func (r *recorder) checkRedirect(req *http.Request, resp *http.Response) error {
 	}
 	why := "which would drop the message"
 	switch {
-	case !r.redirects:
+	case !r.followsRedirects:
 		why = "and this receiver follows no redirects"
 	case req.Method == http.MethodGet:
 		return nil

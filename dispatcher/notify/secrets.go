@@ -21,27 +21,27 @@ type secrets map[string]struct{}
 
 // mask returns text with the attempt's secrets masked. err, which may be nil, supplies the secrets
 // of requests that got no response.
-func (x *exchange) masked(text string, err error) string {
+func (att *attempt) mask(text string, err error) string {
 	if text == "" {
 		return ""
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	att.mu.Lock()
+	defer att.mu.Unlock()
 	found := make(secrets)
-	maps.Copy(found, x.proxySecrets)
-	for _, a := range x.answers {
-		found.request(a.Request)
+	maps.Copy(found, att.proxySecrets)
+	for _, resp := range att.responses {
+		found.addRequest(resp.Request)
 	}
-	for _, p := range x.passwords {
+	for _, p := range att.passwords {
 		found.add(p)
 	}
-	found.errors(err)
+	found.addErrors(err)
 	return found.mask(text)
 }
 
 // publicHeaders never contain secrets. Any other header may, because the configuration can add
 // arbitrary ones.
-var openHeaders = map[string]bool{
+var publicHeaders = map[string]bool{
 	"Accept": true, "Accept-Encoding": true, "Connection": true, "Content-Length": true, "Content-Type": true,
 	"Host": true, idempotencyKey: true, "Transfer-Encoding": true, "User-Agent": true,
 	"Baggage": true, "Traceparent": true, "Tracestate": true,
@@ -50,7 +50,7 @@ var openHeaders = map[string]bool{
 
 // publicWords are documented parts of the services' URLs. They are not secret, and errors often
 // contain the same words.
-var openWords = func() map[string]bool {
+var publicWords = func() map[string]bool {
 	words := make(map[string]bool)
 	for _, w := range strings.Fields(`alert alert_events alertmanager alerts cgi-bin chat.postMessage
 		chat.update close enqueue events generic gettoken hook hooks http https identifierType incidents
@@ -64,21 +64,21 @@ var openWords = func() map[string]bool {
 
 // add adds text, both as it was sent and unescaped.
 func (s secrets) add(text string) {
-	for _, t := range []string{text, string(asWritten(text).decoded().text)} {
-		if len(t) >= shortestSecret && !openWords[t] {
-			s[folded(t)] = struct{}{}
+	for _, t := range []string{text, string(newMappedText(text).unescape().text)} {
+		if len(t) >= minSecretLen && !publicWords[t] {
+			s[foldText(t)] = struct{}{}
 		}
 	}
 }
 
 // addRequest adds the secrets in a request as it was written, including headers that transports
 // added.
-func (s secrets) request(r *http.Request) {
-	s.address(r.URL)
+func (s secrets) addRequest(r *http.Request) {
+	s.addURL(r.URL)
 	for name, values := range r.Header {
-		if !openHeaders[name] {
+		if !publicHeaders[name] {
 			for _, v := range values {
-				s.header(v)
+				s.addHeader(v)
 			}
 		}
 	}
@@ -92,13 +92,13 @@ func (s secrets) request(r *http.Request) {
 	defer body.Close()
 	text, _ := io.ReadAll(body) // cannot fail either
 	if r.Header.Get("Content-Type") == "application/x-www-form-urlencoded" {
-		s.form(text)
+		s.addForm(text)
 	} else {
-		s.json(text)
+		s.addJSON(text)
 	}
 }
 
-func (s secrets) form(body []byte) {
+func (s secrets) addForm(body []byte) {
 	for pair := range bytes.SplitSeq(body, []byte("&")) {
 		if name, value, _ := bytes.Cut(pair, []byte("=")); isSecretName(name) || string(name) == "user" { // Pushover's
 			s.add(string(value))
@@ -108,7 +108,7 @@ func (s secrets) form(body []byte) {
 
 // addJSON adds the string values of secret fields in a JSON document. It scans the document instead
 // of decoding it, because it may be large.
-func (s secrets) json(body []byte) {
+func (s secrets) addJSON(body []byte) {
 	var before []byte // the previous string
 	for {
 		between, rest, found := bytes.Cut(body, []byte(`"`))
@@ -143,21 +143,21 @@ func isSecretName(name []byte) bool {
 
 // addURL adds the path and query of u, their components, and the password. If there is no password,
 // it adds the user name, which is then a token.
-func (s secrets) address(u *url.URL) {
+func (s secrets) addURL(u *url.URL) {
 	if password, ok := u.User.Password(); ok {
 		s.add(password)
 	} else {
 		s.add(u.User.Username())
 	}
 	before := len(s)
-	s.parts(u.EscapedPath())
+	s.addURLParts(u.EscapedPath())
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		_, value, named := strings.Cut(pair, "=")
 		if !named {
 			value = pair
 		}
 		s.add(value)
-		s.parts(value)
+		s.addURLParts(value)
 	}
 	if len(s) > before {
 		s.add(u.EscapedPath())
@@ -166,14 +166,14 @@ func (s secrets) address(u *url.URL) {
 }
 
 // addURLParts adds the components of text, split at URL delimiters.
-func (s secrets) parts(text string) {
+func (s secrets) addURLParts(text string) {
 	for part := range strings.FieldsFuncSeq(text, func(c rune) bool { return strings.ContainsRune("/:@?&=#", c) }) {
 		s.add(part)
 	}
 }
 
 // addHeader adds a header value, with and without its authentication scheme.
-func (s secrets) header(value string) {
+func (s secrets) addHeader(value string) {
 	s.add(value)
 	scheme, credentials, ok := strings.Cut(value, " ")
 	if !ok {
@@ -197,34 +197,34 @@ func (s secrets) header(value string) {
 
 // quotedInput matches the part of a net/http error that quotes an unparsable URL or response. It is
 // masked entirely, because it is unknown which request headers such a response echoes.
-var quotation = regexp.MustCompile(`(?s)(?:"|line: ).+`)
+var quotedInput = regexp.MustCompile(`(?s)(?:"|line: ).+`)
 
 // addErrors adds the secrets of requests that are known only from the errors wrapped by err: those
 // that failed, and OAuth 2.0 token requests.
-func (s secrets) errors(err error) {
+func (s secrets) addErrors(err error) {
 	switch e := err.(type) {
 	case nil:
 		return
 	case *url.Error:
-		if u, unread := url.Parse(e.URL); unread == nil {
-			s.address(u)
+		if u, parseErr := url.Parse(e.URL); parseErr == nil {
+			s.addURL(u)
 		} else {
 			s.add(e.URL)
 		}
 		if !errors.As(e.Err, new(*url.Error)) && !errors.As(e.Err, new(*oauth2.RetrieveError)) {
-			s.add(quotation.FindString(e.Err.Error()))
+			s.add(quotedInput.FindString(e.Err.Error()))
 		}
 	case *oauth2.RetrieveError:
 		if e.Response != nil && e.Response.Request != nil {
-			s.request(e.Response.Request)
+			s.addRequest(e.Response.Request)
 		}
 	}
 	switch e := err.(type) {
 	case interface{ Unwrap() []error }:
 		for _, inner := range e.Unwrap() {
-			s.errors(inner)
+			s.addErrors(inner)
 		}
 	default:
-		s.errors(errors.Unwrap(err))
+		s.addErrors(errors.Unwrap(err))
 	}
 }

@@ -116,10 +116,10 @@ func TestLargeMessagesTakeTurns(t *testing.T) {
 			<-ctx.Done()
 			return false, nil
 		}, slog.New(slog.DiscardHandler))
-		renderers := notify.NewRenderers(2)
+		renderers := notify.NewRenderLimiter(2)
 		send := func(alerts int) {
 			m := kubernetes(alerts)
-			m.Renderers = renderers
+			m.RenderLimiter = renderers
 			go i.Send(t.Context(), m)
 		}
 		after := func(d time.Duration, want int32) {

@@ -21,7 +21,7 @@ type slackNotifier struct {
 // Notify implements upstream.Notifier. It does not check a plain message, because an incomplete
 // fallback is better than none.
 func (n *slackNotifier) Notify(ctx context.Context, alerts ...*amalert.Alert) upstream.NotifyVerdict {
-	if labels, _ := upstream.RouteLabels(ctx); labels[LabelPlain] == "" {
+	if labels, _ := upstream.RouteLabels(ctx); labels[labelPlain] == "" {
 		data := upstream.GetTemplateData(ctx, n.options.Template, alerts, n.options.Logger)
 		if _, err := n.options.Template.ExecuteTextString(n.templates, data); err != nil {
 			return upstream.Unrecoverable(err, upstream.DefaultReason)
