@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -130,37 +128,4 @@ func (k *addressCache) set(name, ip string) {
 		}
 	}
 	k.byName[name] = ip
-}
-
-var errForbiddenAddress = errors.New("a team's receiver cannot connect to the node's own machine or to a cloud's metadata service; see `tocsin help teams` to allow it")
-
-// metadataServices are the addresses outside the link-local ranges at which clouds serve
-// credentials.
-var metadataServices = []netip.Prefix{
-	netip.MustParsePrefix("fd00:ec2::/32"),          // AWS
-	netip.MustParsePrefix("fd20:ce::254/128"),       // Google Cloud
-	netip.MustParsePrefix("168.63.129.16/32"),       // Azure
-	netip.MustParsePrefix("100.100.100.200/32"),     // Alibaba Cloud
-	netip.MustParsePrefix("192.0.0.192/32"),         // Oracle Cloud
-	netip.MustParsePrefix("fd00:c1::a9fe:a9fe/128"), // Oracle Cloud
-	netip.MustParsePrefix("fd00:42::42/128"),        // Scaleway
-	netip.MustParsePrefix("fd00:a9fe:a9fe::1/128"),  // Akamai
-}
-
-// nat64 is the prefix of IPv6 addresses that embed an IPv4 address in their last four bytes (RFC
-// 6052).
-var nat64 = netip.MustParsePrefix("64:ff9b::/96")
-
-// checkTeamAddress rejects metadata services, and loopback addresses, on which the node's API
-// treats every caller as an admin. It runs after name resolution, for each address that is dialed.
-func checkTeamAddress(_, address string, _ syscall.RawConn) error {
-	to, err := netip.ParseAddrPort(address)
-	ip := to.Addr().WithZone("").Unmap()
-	if nat64.Contains(ip) {
-		ip = netip.AddrFrom4([4]byte(ip.AsSlice()[12:]))
-	}
-	if err != nil || !ip.IsGlobalUnicast() || slices.ContainsFunc(metadataServices, func(p netip.Prefix) bool { return p.Contains(ip) }) {
-		return errForbiddenAddress
-	}
-	return nil
 }

@@ -108,11 +108,6 @@ func (n *notifier) adoptAWSClient() {
 	})))
 }
 
-// httpConfigOf returns the http_config of an integration that uses HTTP.
-func httpConfigOf(conf any) *commoncfg.HTTPClientConfig {
-	return reflect.ValueOf(conf).Elem().FieldByName("HTTPConfig").Interface().(*commoncfg.HTTPClientConfig)
-}
-
 // filesReadOnce returns the secret files that Alertmanager's notifier reads only when it is built.
 // All others are read for each message.
 func filesReadOnce(conf any) []string {

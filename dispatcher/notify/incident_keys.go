@@ -15,8 +15,6 @@ import (
 	upstream "github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/alertmanager/template"
 	commoncfg "github.com/prometheus/common/config"
-
-	"tocsin/fsm/model"
 )
 
 // PagerDuty, Opsgenie and VictorOps file an incident under a configured key, and only a request
@@ -32,18 +30,6 @@ const (
 	// labelKey is the route label that overrides the configured key.
 	labelKey = "tocsin_key"
 )
-
-// PersistentData returns the part of an integration's data that survives a first notification,
-// which discards the rest.
-func PersistentData(data model.Data) model.Data {
-	var out model.Data
-	for _, d := range data {
-		if strings.HasPrefix(d.Key, openPrefix) {
-			out = append(out, d)
-		}
-	}
-	return out
-}
 
 // incidentKey is the configured key of one integration.
 type incidentKey struct {
@@ -153,27 +139,4 @@ func (i *Integration) sendKeyed(ctx context.Context, m *Message) Result {
 		r.Data = withDatum(r.Data, keysDatum, "")
 	}
 	return r
-}
-
-func datum(data model.Data, key string) string {
-	for _, d := range data {
-		if d.Key == key {
-			return d.Str
-		}
-	}
-	return ""
-}
-
-// withDatum returns data with a new value for key, or without the key if value is empty. It returns
-// data unchanged if the result would exceed model.MaxDataBytes.
-func withDatum(data model.Data, key, value string) model.Data {
-	out := slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == key })
-	if value != "" {
-		out = append(out, model.Datum{Key: key, Kind: model.DatumStr, Str: value})
-	}
-	if dataSize(out) > model.MaxDataBytes {
-		return data
-	}
-	slices.SortFunc(out, func(a, b model.Datum) int { return strings.Compare(a.Key, b.Key) })
-	return out
 }

@@ -2,17 +2,12 @@ package notify
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
 	"net/http"
 	"os"
 	"regexp"
-	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -21,9 +16,6 @@ import (
 	"github.com/prometheus/alertmanager/notify/incidentio"
 	"github.com/prometheus/alertmanager/notify/webhook"
 	"github.com/prometheus/alertmanager/template"
-	prommodel "github.com/prometheus/common/model"
-
-	"tocsin/dispatcher/alert"
 )
 
 // webhookSender sends the default JSON payload to a webhook or to incident.io. The payload is byte
@@ -186,115 +178,4 @@ func (h *webhookSender) body(f payloadEncoder, m *Message, alerts []MessageAlert
 	}
 	fits := 1 + sort.Search(len(sent)-1, func(n int) bool { return len(f.encode(m, alerts, sent[:n+2])) > limit })
 	return f.encode(m, alerts, sent[:fits])
-}
-
-// payloadEncoder encodes Alertmanager's default webhook payload.
-type payloadEncoder struct {
-	version, externalURL string
-	extended             bool
-	metadata             map[string]string
-	now                  time.Time
-	// width limits the length of label and annotation values. Zero means no limit.
-	width int
-}
-
-// webhookPayload is Alertmanager's payload, followed by Tocsin's fields.
-type webhookPayload struct {
-	webhook.Message
-	Metadata   map[string]string `json:"metadata,omitempty"`
-	DeliveryID string            `json:"deliveryId,omitempty"`
-	Degraded   bool              `json:"degraded,omitempty"`
-}
-
-// encode returns the payload for alerts. It lists only the subset sent, and counts the rest as
-// truncated.
-func (f payloadEncoder) encode(m *Message, alerts, sent []MessageAlert) []byte {
-	data := &template.Data{
-		Receiver: regexp.QuoteMeta(m.Receiver), Status: "resolved", Alerts: make(template.Alerts, len(sent)),
-		NotificationReason: upstreamReason(m.Reason).String(),
-		GroupLabels:        f.values(m.GroupLabels.All()),
-		CommonLabels:       f.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Labels })),
-		CommonAnnotations:  f.values(commonPairs(alerts, func(a *alert.Alert) pairs { return a.Annotations })),
-		RouteLabels:        f.values(maps.All(m.RouteLabels)),
-		ExternalURL:        f.externalURL,
-	}
-	if slices.ContainsFunc(alerts, func(t MessageAlert) bool { return !t.Resolved }) {
-		data.Status = "firing"
-	}
-	for i, t := range sent {
-		data.Alerts[i] = f.alert(t)
-	}
-	if m.Degraded {
-		data.RouteLabels[LabelDegraded] = "true"
-	}
-	body := webhookPayload{Metadata: f.metadata, Message: webhook.Message{
-		Data: data, Version: f.version, GroupKey: m.GroupKey, TruncatedAlerts: uint64(len(alerts) - len(sent)),
-	}}
-	if f.extended && m.DeliveryID != "" {
-		if body.DeliveryID, body.Degraded = m.DeliveryID, m.Degraded; m.Degraded {
-			data.NotificationReason += " (sent without a quorum)"
-		}
-	}
-	text, _ := json.Marshal(body) // only a year beyond 9999 fails, and an Alert cannot have one
-	return append(text, '\n')
-}
-
-// sortAlerts sorts alerts in Alertmanager's order.
-func sortAlerts(alerts []MessageAlert) {
-	alert.Sort(alerts, func(t MessageAlert) *alert.Alert { return t.Alert })
-}
-
-// sortedByUrgency returns a copy of alerts with the most urgent first.
-func sortedByUrgency(alerts []MessageAlert) []MessageAlert {
-	rank := func(t MessageAlert) alert.Severity {
-		if t.Resolved {
-			return severityResolved
-		}
-		return alert.ParseSeverity(t.Alert.Labels.Get(alert.SeverityLabel))
-	}
-	sorted := slices.Clone(alerts)
-	slices.SortStableFunc(sorted, func(a, b MessageAlert) int { return cmp.Compare(rank(a), rank(b)) })
-	return sorted
-}
-
-func (f payloadEncoder) alert(t MessageAlert) template.Alert {
-	a := template.Alert{
-		Status: "firing", Labels: f.values(t.Alert.Labels.All()), Annotations: f.values(t.Alert.Annotations.All()),
-		StartsAt: alert.Time(t.Alert.StartsAt), GeneratorURL: t.Alert.GeneratorURL,
-		Fingerprint: prommodel.Fingerprint(t.Alert.Fingerprint).String(),
-	}
-	if t.Resolved {
-		a.Status, a.EndsAt = "resolved", resolvedEnd(alert.Time(t.Alert.EndsAt), f.now)
-	}
-	return a
-}
-
-// pairs are labels or annotations.
-type pairs interface {
-	All() iter.Seq2[string, string]
-	Get(name string) string
-}
-
-// commonPairs iterates over the pairs that all alerts share.
-func commonPairs(alerts []MessageAlert, of func(*alert.Alert) pairs) iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
-		for n, v := range of(alerts[0].Alert).All() {
-			other := func(t MessageAlert) bool { return of(t.Alert).Get(n) != v }
-			if !slices.ContainsFunc(alerts[1:], other) && !yield(n, v) {
-				return
-			}
-		}
-	}
-}
-
-// values collects pairs, truncating their values to the encoder's width.
-func (f payloadEncoder) values(all iter.Seq2[string, string]) template.KV {
-	kv := template.KV{}
-	for n, v := range all {
-		if f.width > 0 {
-			v = truncateValue(v, f.width)
-		}
-		kv[n] = v
-	}
-	return kv
 }

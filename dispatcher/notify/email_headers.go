@@ -1,0 +1,84 @@
+package notify
+
+import (
+	"mime"
+	netmail "net/mail"
+	"regexp"
+	"strings"
+)
+
+// formatHeader encodes a header as ASCII and folds it. Lines have at most 78 characters where there
+// are spaces to break at, and never more than 998 (RFC 5322, section 2.1.1).
+func formatHeader(name, value string) string {
+	if isAddressHeader(name) {
+		value = encodeAddresses(value)
+	} else {
+		value = mime.QEncoding.Encode("utf-8", value)
+	}
+	value = longSpace.ReplaceAllString(strings.TrimRight(value, " \t"), " ")
+	return fold(name+": "+value, len(name)+len(": ")) + "\r\n"
+}
+
+// longSpace matches white space that would fill a folded line by itself.
+var longSpace = regexp.MustCompile(`[ \t]{78,}`)
+
+// isAddressHeader reports whether the named header contains email addresses.
+func isAddressHeader(name string) bool {
+	switch strings.TrimPrefix(name, "Resent-") {
+	case "From", "Sender", "Reply-To", "To", "Cc", "Bcc":
+		return true
+	default:
+		return false
+	}
+}
+
+// encodeAddresses encodes the non-ASCII display names in an address list. The addresses themselves
+// must not be part of an encoded word (RFC 2047, section 5). A value that is not an address list is
+// encoded as ordinary text.
+func encodeAddresses(value string) string {
+	encoded := mime.QEncoding.Encode("utf-8", value)
+	if encoded == value {
+		return value
+	}
+	list, err := netmail.ParseAddressList(value)
+	if err != nil {
+		return encoded
+	}
+	all := make([]string, len(list))
+	for i, a := range list {
+		all[i] = a.String()
+	}
+	return strings.Join(all, ", ")
+}
+
+const (
+	foldAt  = 78
+	maxLine = 998
+)
+
+// fold breaks a header into lines. It does not break before the offset from, where the name ends.
+func fold(line string, from int) string {
+	var b strings.Builder
+	for len(line) > foldAt {
+		at := breakAt(line, from)
+		if at == len(line) {
+			break
+		}
+		b.WriteString(line[:at] + "\r\n")
+		line, from = " "+strings.TrimPrefix(line[at:], " "), 1
+	}
+	return b.String() + line
+}
+
+// breakAt returns the offset at which to break line: the last space that keeps it short, or else
+// the next space, or else maxLine. It never breaks within leading white space, because RFC 5322,
+// section 3.2.2 forbids lines that contain nothing else.
+func breakAt(line string, from int) int {
+	from = max(from, len(line)-len(strings.TrimLeft(line, " \t"))+1)
+	at := strings.LastIndexByte(line[:foldAt+1], ' ')
+	if at < from {
+		start := min(max(foldAt, from), len(line))
+		at = start + strings.IndexByte(line[start:]+" ", ' ')
+	}
+	return min(at, maxLine)
+}

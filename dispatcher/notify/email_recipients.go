@@ -1,0 +1,78 @@
+package notify
+
+import (
+	"fmt"
+	"net/textproto"
+	"slices"
+	"strings"
+
+	"tocsin/fsm/model"
+)
+
+// recipientError is an SMTP server's rejection of one recipient.
+type recipientError struct {
+	addr  string
+	reply *textproto.Error
+}
+
+func (u recipientError) Error() string { return fmt.Sprintf("%s: %v", u.addr, u.reply) }
+
+func (u recipientError) Unwrap() error { return u.reply }
+
+// setRejected records the recipients that were rejected while others were accepted.
+func (att *attempt) setRejected(rejected []recipientError) {
+	if att == nil {
+		return
+	}
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	att.rejected = rejected
+}
+
+// rejectedRecipients returns a warning about the recipients that did not get a delivered message,
+// and the addresses of those whose failure is temporary.
+func (att *attempt) rejectedRecipients() (warning string, pending []string) {
+	att.mu.Lock()
+	defer att.mu.Unlock()
+	var all []string
+	for _, u := range att.rejected {
+		all = append(all, u.Error())
+		if !isPermanentSMTP(u) {
+			pending = append(pending, u.addr)
+		}
+	}
+	if len(all) > 0 {
+		warning = "not delivered to " + strings.Join(all, "; ")
+	}
+	return warning, pending
+}
+
+// pendingDatum holds the addresses for which the last message failed temporarily, separated by
+// spaces.
+const pendingDatum = "tocsin.later"
+
+// HasPendingRecipients reports whether an integration's data lists recipients that have yet to get
+// its last message. See Message.PendingOnly.
+func HasPendingRecipients(data model.Data) bool { return len(pendingRecipients(data)) > 0 }
+
+func pendingRecipients(data model.Data) []string {
+	for _, d := range data {
+		if d.Key == pendingDatum {
+			return strings.Split(d.Str, " ")
+		}
+	}
+	return nil
+}
+
+// withPending returns data with its pending recipients replaced by pending.
+func withPending(data model.Data, pending []string) model.Data {
+	data = slices.DeleteFunc(slices.Clone(data), func(d model.Datum) bool { return d.Key == pendingDatum })
+	if len(pending) == 0 {
+		return data
+	}
+	more := append(data, model.Datum{Key: pendingDatum, Kind: model.DatumStr, Str: strings.Join(pending, " ")})
+	if dataSize(more) > model.MaxDataBytes {
+		return data // they will get the next message instead
+	}
+	return more
+}

@@ -1,0 +1,127 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	upstream "github.com/prometheus/alertmanager/notify"
+
+	"tocsin/fsm/model"
+)
+
+// maskedError is a delivery error that is safe to show. It wraps only the context's error, because
+// the errors of Alertmanager's notifiers can contain secrets.
+type maskedError struct {
+	text string
+	ctx  error
+}
+
+func (f *maskedError) Error() string { return f.text }
+
+func (f *maskedError) Unwrap() error { return f.ctx }
+
+// maskError returns err with the attempt's secrets masked, truncated to model.MaxErrorBytes.
+func maskError(err error, att *attempt) *maskedError {
+	text := err.Error()
+	var tmplErr *templateError
+	if errors.As(err, &tmplErr) { // the wrapping errors only describe the sandbox
+		text = "template failed: " + tmplErr.Error()
+	}
+	f := &maskedError{text: truncateBytes(strings.ToValidUTF8(att.mask(text, err), "\uFFFD"), model.MaxErrorBytes)}
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		f.ctx = context.DeadlineExceeded
+	case errors.Is(err, context.Canceled):
+		f.ctx = context.Canceled
+	}
+	return f
+}
+
+// RetryableFailure returns the result for a retryable attempt that failed outside of Send. err must
+// not contain secrets. unsent reports that no part of the message was written.
+func RetryableFailure(err error, unsent bool) Result {
+	return Result{Err: err, Retryable: true, Unsent: unsent, Reason: reasonOf(context.Background(), outcome{err: err}, 0)}
+}
+
+// truncateBytes shortens s to at most n bytes, including an ellipsis, without splitting a
+// character.
+func truncateBytes(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	const mark = "…"
+	return strings.ToValidUTF8(s[:n-len(mark)], "") + mark
+}
+
+// verdictOf returns the verdict for an attempt that ended with err, which may be nil.
+func verdictOf(retry bool, err error, reason upstream.Reason) upstream.NotifyVerdict {
+	switch {
+	case err == nil:
+		return upstream.Success()
+	case retry:
+		return upstream.Retry(0, err, reason)
+	default:
+		return upstream.Unrecoverable(err, reason)
+	}
+}
+
+// withCause returns err with exactly one mention of cause, the reason why its context ended.
+// net/http sometimes returns the cause itself, and some of Alertmanager's notifiers append it
+// anyway.
+func withCause(err, cause error) error {
+	if cause == nil {
+		return err
+	}
+	if !errors.Is(err, cause) {
+		return fmt.Errorf("%w: %w", err, cause)
+	}
+	if text, ok := strings.CutSuffix(err.Error(), ": "+cause.Error()); ok && strings.HasSuffix(text, cause.Error()) {
+		return &rewordedError{text, err}
+	}
+	return err
+}
+
+// rewordedError replaces the message of an error.
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+
+func (e *rewordedError) Unwrap() error { return e.err }
+
+// reasonOf returns the reason label for a failed attempt: the notifier's reason if it gave one, or
+// else one derived from the last response or the context.
+func reasonOf(ctx context.Context, o outcome, status int) string {
+	err := o.err
+	switch {
+	case o.reason == upstream.ContextCanceledReason && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
+		return upstream.ContextDeadlineExceededReason.String() // the caller cancels at its deadline
+	case o.reason != upstream.DefaultReason:
+		return o.reason.String()
+	case status/100 == 4 || status/100 == 5:
+		return upstream.GetFailureReasonFromStatusCode(status).String()
+	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return upstream.ContextDeadlineExceededReason.String()
+	case errors.Is(err, context.Canceled) || ctx.Err() != nil:
+		return upstream.ContextCanceledReason.String()
+	default:
+		return upstream.DefaultReason.String()
+	}
+}
+
+// contentError marks an error that was caused by a message's content, not by its sender or
+// recipient.
+type contentError struct{ error }
+
+func (t contentError) Unwrap() error { return t.error }
+
+func asContentError(err error) error {
+	if isPermanentSMTP(err) {
+		return contentError{err}
+	}
+	return err
+}

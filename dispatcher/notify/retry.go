@@ -1,0 +1,108 @@
+package notify
+
+import (
+	"errors"
+	"net/http"
+	"net/textproto"
+	"net/url"
+	"strconv"
+	"time"
+
+	"gopkg.in/telebot.v3"
+)
+
+// gotNoResponse reports whether a request failed without a response. Such a failure is always
+// retried, whatever the notifier's verdict.
+func gotNoResponse(err error, status int) bool {
+	var urlErr *url.Error
+	return status == 0 && errors.As(err, &urlErr)
+}
+
+// retriesEverything reports whether the notifier of the named type marks every failure as
+// retryable.
+func retriesEverything(name string) bool { return name == "telegram" || name == "wechat" }
+
+// isPermanentStatus reports whether repeating the request would get the same status.
+func isPermanentStatus(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
+		return false
+	default:
+		return status/100 == 4
+	}
+}
+
+// isContentError reports whether a rejection may be due to the message's content, so that a simpler
+// message could succeed. That includes errors that services report in the body of a 2xx response.
+func isContentError(err error, status int) bool {
+	if errors.As(err, new(contentError)) {
+		return true
+	}
+	switch status {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
+		http.StatusUnprocessableEntity, http.StatusRequestHeaderFieldsTooLarge:
+		return true
+	default:
+		return status/100 == 2
+	}
+}
+
+// telegramRetryAfter returns the retry delay that Telegram gave in the body of its response, or 0.
+func telegramRetryAfter(err error) time.Duration {
+	var flood telebot.FloodError
+	if errors.As(err, &flood) {
+		return clampRetryAfter(float64(flood.RetryAfter))
+	}
+	return 0
+}
+
+// isPermanentSMTP reports whether err is a permanent SMTP failure (RFC 5321, section 4.2.1).
+func isPermanentSMTP(err error) bool {
+	var reply *textproto.Error
+	return errors.As(err, &reply) && reply.Code/100 == 5
+}
+
+// The backoff parameters are the same as Alertmanager's.
+const (
+	backoffFirst  = 500 * time.Millisecond
+	backoffCap    = time.Minute
+	backoffFactor = 1.5
+	backoffJitter = 0.5
+)
+
+// Backoff returns the delay after the given number of failed attempts, or 0 if there were none. The
+// delay starts at 500 ms and grows by 50% per failure, up to one minute. It is then scaled by a
+// factor between 0.5 and 1.5, chosen by random, which must be in [0, 1).
+func Backoff(failed int, random float64) time.Duration {
+	if failed < 1 {
+		return 0
+	}
+	wait := float64(backoffFirst)
+	for range min(failed-1, 64) {
+		wait = min(wait*backoffFactor, float64(backoffCap))
+	}
+	return time.Duration(wait * (1 - backoffJitter + 2*backoffJitter*random))
+}
+
+// parseRetryAfter parses a Retry-After header, which is a number of seconds or a date.
+func parseRetryAfter(value string, now time.Time) time.Duration {
+	if value == "" {
+		return 0
+	}
+	if seconds, err := strconv.ParseFloat(value, 64); err == nil {
+		return clampRetryAfter(seconds)
+	}
+	if at, err := http.ParseTime(value); err == nil {
+		return min(max(at.Sub(now), 0), MaxRetryAfter)
+	}
+	return 0
+}
+
+// clampRetryAfter converts seconds, which some services give as a fraction, to a delay between 0
+// and MaxRetryAfter. NaN becomes 0.
+func clampRetryAfter(seconds float64) time.Duration {
+	if !(seconds > 0) {
+		return 0
+	}
+	return time.Duration(min(seconds, MaxRetryAfter.Seconds()) * float64(time.Second))
+}

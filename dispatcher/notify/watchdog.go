@@ -1,0 +1,91 @@
+package notify
+
+import (
+	"crypto/tls"
+	"net"
+	"reflect"
+	"time"
+
+	"tocsin/dispatcher/tcptime"
+)
+
+// A connection is dead if the peer's kernel has acknowledged nothing for ackTimeout, and still has
+// not after recheckInterval. This is the only sign of a partition on a reused connection. A
+// receiver that is merely slow keeps acknowledging, so it is not affected.
+const (
+	ackTimeout      = 4 * time.Second
+	recheckInterval = time.Second
+)
+
+// watch closes c if it dies before the next call of watch. c may be nil. The caller must hold the
+// lock.
+func (att *attempt) watch(c *net.TCPConn) {
+	if att.watchdog != nil {
+		att.watchdog.Stop()
+	}
+	if att.watchdog = nil; c == nil {
+		return
+	}
+	var timer *time.Timer
+	suspect := false
+	timer = time.AfterFunc(ackTimeout, func() {
+		att.mu.Lock()
+		defer att.mu.Unlock()
+		if att.watchdog != timer {
+			return
+		}
+		stalled := tcptime.Stalled(c, ackTimeout)
+		if stalled && suspect {
+			_, _ = c.SetLinger(0), c.Close() // the request reports the error
+			return
+		}
+		suspect = stalled
+		timer.Reset(recheckInterval)
+	})
+	att.watchdog = timer
+}
+
+// resetOnClose makes c, which may be nil, discard its unsent data if it is closed before the
+// response arrives, and restores the previous connection. Otherwise the kernel would keep
+// retransmitting an abandoned request for minutes, and it could arrive after another node has sent
+// a newer one. The caller must hold the lock.
+func (att *attempt) resetOnClose(c *net.TCPConn) {
+	const drop, deliver = 0, -1
+	if att.conn != nil && att.conn != c {
+		_ = att.conn.SetLinger(deliver) // fails only if it is already closed
+	}
+	if att.conn = c; c != nil {
+		_ = c.SetLinger(drop)
+	}
+}
+
+func isHTTP2(c net.Conn) bool {
+	t, ok := c.(*tls.Conn)
+	return ok && t.ConnectionState().NegotiatedProtocol == "h2"
+}
+
+// tcpOf returns the TCP connection underlying c, or nil. It uses reflection because Prometheus's
+// HTTP client wraps connections in an unexported type to count them.
+func tcpOf(c net.Conn) *net.TCPConn {
+	for range 6 {
+		switch t := c.(type) {
+		case *trackedConn:
+			c = t.Conn
+		case *net.TCPConn:
+			return t
+		case *tls.Conn:
+			c = t.NetConn()
+		default:
+			v := reflect.Indirect(reflect.ValueOf(c))
+			if v.Kind() != reflect.Struct {
+				return nil
+			}
+			f := v.FieldByName("Conn")
+			if !f.IsValid() || !f.CanInterface() {
+				return nil
+			}
+			c, _ = f.Interface().(net.Conn)
+		}
+	}
+	return nil
+}
