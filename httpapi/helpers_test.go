@@ -26,7 +26,6 @@ import (
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
-	"tocsin/httpapi/admin"
 	"tocsin/httpapi/intake"
 )
 
@@ -146,9 +145,9 @@ func (f *fakes) Autopilot() (a model.Autopilot)                                 
 func (f *fakes) SetAutopilot(context.Context, model.Actor, model.Autopilot) error       { return nil }
 func (f *fakes) Audit(model.AuditQuery) ([]model.AuditRow, error)                       { return nil, nil }
 func (f *fakes) Entries() iter.Seq[*model.Entry]                                        { return func(func(*model.Entry) bool) {} }
-func (f *fakes) Schedule() (s admin.Schedule, l admin.LastBackup)                       { return s, l }
-func (f *fakes) SetSchedule(context.Context, admin.Schedule) error                      { return nil }
-func (f *fakes) Write(context.Context, io.Writer, bool) error                           { return nil }
+func (f *fakes) Schedule() (s model.BackupSchedule, l model.LastBackup)                 { return s, l }
+func (f *fakes) SetSchedule(context.Context, model.Actor, model.BackupSchedule) error   { return nil }
+func (f *fakes) Write(context.Context, model.Actor, io.Writer, bool) error              { return nil }
 func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)                { return nil, nil }
 
 func (f *fakes) SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
@@ -177,7 +176,7 @@ func (f *fakes) TransferLeadership(context.Context, model.Actor, model.NodeID) (
 	return "", nil
 }
 
-func (f *fakes) Restore(context.Context, io.Reader, admin.RestoreOptions) (r admin.Restored, err error) {
+func (f *fakes) Restore(context.Context, model.Actor, io.Reader, model.RestoreOptions) (r model.RestoreResult, err error) {
 	return r, nil
 }
 

@@ -124,8 +124,8 @@ type fake struct {
 	objects  []config.InvalidError
 	planned  *model.ConfigVersion
 	backup   string
-	restored admin.RestoreOptions
-	schedule admin.Schedule
+	restored model.RestoreOptions
+	schedule model.BackupSchedule
 	pilot    model.Autopilot
 	looks    int
 
@@ -141,7 +141,7 @@ func (f *fake) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestReque
 	return f.tried, f.refuse
 }
 
-func (f *fake) Write(_ context.Context, w io.Writer, stale bool) error {
+func (f *fake) Write(_ context.Context, _ model.Actor, w io.Writer, stale bool) error {
 	if f.backup == "" {
 		return f.refuse
 	}
@@ -151,20 +151,20 @@ func (f *fake) Write(_ context.Context, w io.Writer, stale bool) error {
 	return f.refuse
 }
 
-func (f *fake) Restore(_ context.Context, r io.Reader, o admin.RestoreOptions) (admin.Restored, error) {
+func (f *fake) Restore(_ context.Context, _ model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
 	b, err := io.ReadAll(r)
 	f.backup, f.restored = string(b), o
 	if err == nil {
 		err = f.refuse
 	}
-	return admin.Restored{DryRun: o.DryRun, Cluster: "c1", Index: 7, Created: now, ConfigFrom: 2, ConfigRev: 3, Changes: 1}, err
+	return model.RestoreResult{DryRun: o.DryRun, Cluster: "c1", Index: 7, Created: now, ConfigFrom: 2, ConfigRev: 3, Changes: 1}, err
 }
 
-func (f *fake) Schedule() (admin.Schedule, admin.LastBackup) {
-	return f.schedule, admin.LastBackup{At: "then", File: "f", Bytes: 5}
+func (f *fake) Schedule() (model.BackupSchedule, model.LastBackup) {
+	return f.schedule, model.LastBackup{At: "then", File: "f", Bytes: 5}
 }
 
-func (f *fake) SetSchedule(_ context.Context, s admin.Schedule) error {
+func (f *fake) SetSchedule(_ context.Context, _ model.Actor, s model.BackupSchedule) error {
 	f.schedule = s
 	return f.refuse
 }

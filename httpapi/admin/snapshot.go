@@ -12,6 +12,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
 	"tocsin/httpapi/respond"
 )
 
@@ -35,72 +36,12 @@ type Backups interface {
 	// Write streams a backup to w. It is as new as the leader's state at the time
 	// of the call; stale: as new as this node's. An error before the first byte
 	// can still be reported.
-	Write(ctx context.Context, w io.Writer, stale bool) error
+	Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error
 	// Restore reads a whole backup from r before it changes anything.
-	Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Restored, error)
+	Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error)
 	// Schedule is how nodes back up by themselves, Last how this node did.
-	Schedule() (Schedule, LastBackup)
-	SetSchedule(context.Context, Schedule) error
-}
-
-// RestoreOptions say how to restore.
-type RestoreOptions struct {
-	// Force takes a backup of another cluster.
-	Force bool
-	// DryRun changes nothing.
-	DryRun bool
-	// Tokens brings back API tokens that are not there any more.
-	Tokens bool
-}
-
-// Restored is what a restore changed, or would change.
-type Restored struct {
-	DryRun bool `json:"dry_run,omitempty"`
-	// Cluster, Index, Created are the backup's.
-	Cluster model.ClusterID `json:"cluster_id"`
-	Index   uint64          `json:"index"`
-	Created time.Time       `json:"created"`
-	// Foreign: the backup comes from another cluster. OtherGeneration: it is no earlier state of
-	// this very one, so what it says was sent came in as doubt.
-	Foreign         bool `json:"foreign,omitempty"`
-	OtherGeneration bool `json:"other_generation,omitempty"`
-	// ConfigFrom is the backup's version that became ConfigRev; 0 if the active
-	// version says the same already.
-	ConfigFrom uint64 `json:"config_from,omitempty"`
-	ConfigRev  uint64 `json:"config_rev,omitempty"`
-	// Counts of silences, and of entries of the ledger that came in doubt.
-	SilencesCreated int `json:"silences_created"`
-	SilencesChanged int `json:"silences_changed"`
-	SilencesExpired int `json:"silences_expired"`
-	Doubted         int `json:"doubted"`
-	// Settings say which settings were changed, and how.
-	Settings []string `json:"settings,omitempty"`
-	Tokens   []string `json:"tokens,omitempty"`
-	// Changes are the commands that it took, 0 if there was nothing to do.
-	Changes int `json:"changes"`
-}
-
-// Schedule says how each node backs up its state by itself.
-type Schedule struct {
-	// EverySeconds is the time between two backups; 0 = none are made.
-	EverySeconds int64 `json:"every_seconds"`
-	// Keep is how many files are kept on each node.
-	Keep int `json:"keep"`
-	// Dir is a folder on each node; one that is not absolute is below the data
-	// folder.
-	Dir string `json:"dir"`
-	// Recipients are age's public keys that the files are sealed for; none: they
-	// are not sealed.
-	Recipients []string `json:"recipients,omitempty"`
-}
-
-// LastBackup is the last backup that a node made by its schedule.
-type LastBackup struct {
-	At    string `json:"at,omitempty"`
-	File  string `json:"file,omitempty"`
-	Bytes int64  `json:"bytes,omitempty"`
-	// Error is why the last try failed, empty if it did not.
-	Error string `json:"error,omitempty"`
+	Schedule() (model.BackupSchedule, model.LastBackup)
+	SetSchedule(context.Context, model.Actor, model.BackupSchedule) error
 }
 
 // maxSnapshotBytes bounds a backup that is sent here.
@@ -120,7 +61,7 @@ func (a *snapshotAPI) getSnapshot(c echo.Context) error {
 	w.Header().Set(echo.HeaderContentDisposition, `attachment; filename="tocsin.snapshot"`)
 	giveTime(w)
 	a.logger.Info("A backup is made", "from", c.RealIP())
-	err = a.backups.Write(c.Request().Context(), newPaced(w, backupPace()), stale)
+	err = a.backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPaced(w, backupPace()), stale)
 	if err != nil && w.Committed {
 		// The file ends too early, which who reads it notices.
 		a.logger.Error("A backup was broken off", "from", c.RealIP(), "err", err)
@@ -134,7 +75,7 @@ func (a *snapshotAPI) getSnapshot(c echo.Context) error {
 }
 
 func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
-	var o RestoreOptions
+	var o model.RestoreOptions
 	for name, to := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens} {
 		if *to, err = flag(c, name); err != nil {
 			return err
@@ -142,7 +83,7 @@ func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
 	}
 	giveTime(c.Response())
 	body := http.MaxBytesReader(c.Response(), c.Request().Body, maxSnapshotBytes)
-	done, err := a.backups.Restore(c.Request().Context(), body, o)
+	done, err := a.backups.Restore(c.Request().Context(), access.Actor(c.Request().Context()), body, o)
 	if status, text, ok := respond.BodyError(err); ok {
 		return &fault{status, faultBody{Error: text}}
 	}
@@ -168,8 +109,8 @@ func giveTime(w http.ResponseWriter) {
 
 // Scheduled is a schedule and what came of it.
 type Scheduled struct {
-	Schedule
-	Last LastBackup `json:"last"`
+	model.BackupSchedule
+	Last model.LastBackup `json:"last"`
 }
 
 func (a *snapshotAPI) getSchedule(c echo.Context) error {
@@ -179,11 +120,11 @@ func (a *snapshotAPI) getSchedule(c echo.Context) error {
 }
 
 func (a *snapshotAPI) setSchedule(c echo.Context) error {
-	var s Schedule
+	var s model.BackupSchedule
 	if err := readBody(c, &s); err != nil {
 		return err
 	}
-	if err := a.backups.SetSchedule(c.Request().Context(), s); err != nil {
+	if err := a.backups.SetSchedule(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
 		return err
 	}
 	return a.getSchedule(c)

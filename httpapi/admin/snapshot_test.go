@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
 )
 
 func TestSnapshotIsStreamed(t *testing.T) {
@@ -35,7 +34,7 @@ func TestRestoreSnapshot(t *testing.T) {
 	n.expect(t, "POST", "/snapshot/restore?force=true&dry_run=1", "file", 200,
 		`{"dry_run":true,"cluster_id":"c1","index":7,"created":"2026-11-21T02:03:04.567Z","config_from":2,"config_rev":3,`+
 			`"silences_created":0,"silences_changed":0,"silences_expired":0,"doubted":0,"changes":1}`)
-	if want := (admin.RestoreOptions{Force: true, DryRun: true}); n.fake.backup != "file" || n.fake.restored != want {
+	if want := (model.RestoreOptions{Force: true, DryRun: true}); n.fake.backup != "file" || n.fake.restored != want {
 		t.Errorf("restored %q with %+v", n.fake.backup, n.fake.restored)
 	}
 	n.expect(t, "POST", "/snapshot/restore?force=perhaps", "file", 400,
@@ -50,7 +49,7 @@ func TestSchedule(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "PUT", "/snapshot/schedule", `{"every_seconds":3600,"keep":24,"dir":"backups"}`, 200,
 		`{"every_seconds":3600,"keep":24,"dir":"backups","last":{"at":"then","file":"f","bytes":5}}`)
-	if want := (admin.Schedule{EverySeconds: 3600, Keep: 24, Dir: "backups"}); !reflect.DeepEqual(n.fake.schedule, want) {
+	if want := (model.BackupSchedule{EverySeconds: 3600, Keep: 24, Dir: "backups"}); !reflect.DeepEqual(n.fake.schedule, want) {
 		t.Errorf("set %+v", n.fake.schedule)
 	}
 	n.expect(t, "GET", "/snapshot/schedule", "", 200,

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
 )
 
@@ -33,7 +34,7 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer, stale bool) error {
 }
 
 // Restore restores a backup to the running cluster.
-func (c *Client) Restore(ctx context.Context, backup io.Reader, o admin.RestoreOptions) (admin.Restored, error) {
+func (c *Client) Restore(ctx context.Context, backup io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
 	query := url.Values{}
 	for name, on := range map[string]bool{"force": o.Force, "dry_run": o.DryRun, "api_tokens": o.Tokens} {
 		if on {
@@ -41,7 +42,7 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, o admin.RestoreO
 		}
 	}
 	r := request{method: http.MethodPost, path: []string{rootAdmin, "snapshot", "restore"}, query: query, stream: io.NopCloser(backup)}
-	return call[admin.Restored](ctx, c, r)
+	return call[model.RestoreResult](ctx, c, r)
 }
 
 var schedulePath = []string{rootAdmin, "snapshot", "schedule"}
@@ -52,6 +53,6 @@ func (c *Client) Schedule(ctx context.Context) (admin.Scheduled, error) {
 }
 
 // SetSchedule replaces the backup schedule of all nodes.
-func (c *Client) SetSchedule(ctx context.Context, s admin.Schedule) (admin.Scheduled, error) {
+func (c *Client) SetSchedule(ctx context.Context, s model.BackupSchedule) (admin.Scheduled, error) {
 	return call[admin.Scheduled](ctx, c, request{method: http.MethodPut, path: schedulePath, body: s})
 }

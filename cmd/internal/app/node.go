@@ -33,6 +33,7 @@ import (
 	"tocsin/cluster/exchange"
 	"tocsin/cluster/partner"
 	"tocsin/cluster/proposer"
+	"tocsin/cluster/snapshot"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
@@ -91,7 +92,7 @@ type Node struct {
 	factsCache factsCache
 	tlsFile    tlsFile
 	unreached  unreached
-	schedule   *schedule
+	backups    *snapshot.Service
 	tracing    *tracing.Exporter
 	events     *event.Recorder
 	changes    *event.History
@@ -125,7 +126,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.openDispatcher,
 		n.openConfigs,
 		func() error { return n.join.start() },
-		n.openSchedule,
+		n.openBackups,
 		n.startSilenceRules,
 		func() error { return n.openWeb(ctx) },
 	} {

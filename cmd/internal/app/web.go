@@ -107,7 +107,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Posts:      n.posts,
 		Losses:     n.losses,
 		Changes:    n.changes,
-		Backups:    backups{n},
+		Backups:    n.backups,
 		Reload:     n.Reload,
 		Ready:      reporter{n}.readiness,
 		Gatherer:   n.opts.Gatherer,

@@ -13,13 +13,12 @@ import (
 	"tocsin/cluster/recovery"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
 	"tocsin/httpapi/client"
 )
 
 func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 	var key keyFlags
-	var o admin.RestoreOptions
+	var o model.RestoreOptions
 	var dir string
 	var yes bool
 	cmd := &cobra.Command{
@@ -70,9 +69,9 @@ func newSnapshotRestoreCmd(r *remote) *cobra.Command {
 
 // confirmRestore shows what a restore would change and asks for confirmation. A restore expires
 // newer silences, which can trigger notifications.
-func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o admin.RestoreOptions) error {
+func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o model.RestoreOptions) error {
 	o.DryRun = true
-	var preview admin.Restored
+	var preview model.RestoreResult
 	err := r.call(cmd, func(ctx context.Context, c *client.Client) (err error) {
 		preview, err = r.uploadBackup(ctx, c, path, k, o)
 		return err
@@ -88,15 +87,15 @@ func (r *remote) confirmRestore(cmd *cobra.Command, path string, k backup.Key, o
 }
 
 // uploadBackup decrypts the backup at path and sends it to a node to restore.
-func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string, k backup.Key, o admin.RestoreOptions) (admin.Restored, error) {
+func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string, k backup.Key, o model.RestoreOptions) (model.RestoreResult, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return admin.Restored{}, err
+		return model.RestoreResult{}, err
 	}
 	defer f.Close()
 	in, err := backup.Open(f, k)
 	if err != nil {
-		return admin.Restored{}, withBackupHint(path, err)
+		return model.RestoreResult{}, withBackupHint(path, err)
 	}
 	message := "restoring the backup"
 	if o.DryRun {
@@ -106,7 +105,7 @@ func (r *remote) uploadBackup(ctx context.Context, c *client.Client, path string
 	return c.Restore(ctx, in, o)
 }
 
-func (con *console) printRestored(got *admin.Restored) error {
+func (con *console) printRestored(got *model.RestoreResult) error {
 	if con.output == formatJSON {
 		return printJSON(con.stdout, got)
 	}
@@ -114,7 +113,7 @@ func (con *console) printRestored(got *admin.Restored) error {
 	return nil
 }
 
-func formatRestoreResult(d *admin.Restored) string {
+func formatRestoreResult(d *model.RestoreResult) string {
 	var b strings.Builder
 	verb := "restored"
 	if d.DryRun {

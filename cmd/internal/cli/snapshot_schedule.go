@@ -8,12 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tocsin/fsm/model"
 	"tocsin/httpapi/admin"
 	"tocsin/httpapi/client"
 )
 
 func newSnapshotScheduleCmd(r *remote) *cobra.Command {
-	var s admin.Schedule
+	var s model.BackupSchedule
 	var every time.Duration
 	var off bool
 	cmd := &cobra.Command{

@@ -1,4 +1,4 @@
-package app
+package snapshot
 
 import (
 	"cmp"
@@ -6,23 +6,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/fsm"
 	"tocsin/fsm/backup"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
-	"tocsin/httpapi/admin"
 )
 
 // The record that the schedule is in, and its bounds.
@@ -38,61 +31,21 @@ const (
 	backupTimestamp = "20060102T150405Z"
 )
 
-// schedule has this node back up its state by itself, as the cluster's schedule
-// says. Every node has its own files, so that the loss of a machine is not the
-// loss of the backups.
-type schedule struct {
-	n    *Node
-	wake chan struct{}
-
-	success, size prometheus.Gauge
-	failures      prometheus.Counter
-
-	mu   sync.Mutex // guards the rest
-	last admin.LastBackup
-}
-
-func newSchedule(n *Node, r prometheus.Registerer) *schedule {
-	f := promauto.With(r)
-	return &schedule{
-		n: n, wake: make(chan struct{}, 1),
-		success: f.NewGauge(prometheus.GaugeOpts{
-			Name: "tocsin_backup_last_success_timestamp_seconds",
-			Help: "When this node last made a backup by the cluster's schedule; 0 if never, or if none are to be made.",
-		}),
-		size: f.NewGauge(prometheus.GaugeOpts{
-			Name: "tocsin_backup_last_size_bytes",
-			Help: "Size of the last backup that this node made by the cluster's schedule.",
-		}),
-		failures: f.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_backup_failures_total",
-			Help: "Backups by the cluster's schedule that this node could not make.",
-		}),
-	}
-}
-
-// openSchedule makes backups by the cluster's schedule.
-func (n *Node) openSchedule() error {
-	n.schedule = newSchedule(n, n.opts.Registerer)
-	clearRestores(n.opts.Settings.DataDir, n.opts.Logger)
-	n.background("backups", closeFile, n.schedule.run)
-	return nil
-}
-
 // scheduled is the cluster's schedule; zero if there is none.
-func scheduled(v *fsm.View) (s admin.Schedule) {
+func scheduled(v *fsm.View) (s model.BackupSchedule) {
 	if r, ok := v.Record(model.RecordBackup, scheduleRecord); ok {
 		_ = json.Unmarshal(r.Body, &s) // what cannot be read makes no backups
 	}
 	return s
 }
 
-// run makes backups when they are due, until ctx ends.
-func (s *schedule) run(ctx context.Context) error {
-	cancel := s.n.machine.Observe(func(c fsm.Change) {
+// Run makes backups when they are due, until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	wake := make(chan struct{}, 1)
+	cancel := s.opts.Machine.Observe(func(c fsm.Change) {
 		if c.Records {
 			select {
-			case s.wake <- struct{}{}:
+			case wake <- struct{}{}:
 			default:
 			}
 		}
@@ -103,8 +56,8 @@ func (s *schedule) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			timer.Stop()
-			return nil
-		case <-s.wake:
+			return
+		case <-wake:
 			timer.Stop()
 		case <-timer.C:
 			s.back(ctx)
@@ -116,10 +69,10 @@ func (s *schedule) run(ctx context.Context) error {
 const idle = time.Hour
 
 // due is how long until the next backup.
-func (s *schedule) due() time.Duration {
-	plan := scheduled(s.n.machine.View())
+func (s *Service) due() time.Duration {
+	plan := scheduled(s.opts.Machine.View())
 	if plan.EverySeconds <= 0 {
-		s.success.Set(0)
+		s.metrics.lastSuccess.Set(0)
 		return idle
 	}
 	files := s.files(s.folder(plan))
@@ -130,14 +83,14 @@ func (s *schedule) due() time.Duration {
 	if err != nil {
 		return s.pause(0)
 	}
-	s.success.Set(float64(newest.ModTime().Unix()))
-	s.size.Set(float64(newest.Size()))
+	s.metrics.lastSuccess.Set(float64(newest.ModTime().Unix()))
+	s.metrics.lastSize.Set(float64(newest.Size()))
 	every := time.Duration(plan.EverySeconds) * time.Second
 	return s.pause(min(every, every-time.Since(newest.ModTime())))
 }
 
 // pause is d, and longer after a failure.
-func (s *schedule) pause(d time.Duration) time.Duration {
+func (s *Service) pause(d time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.Error != "" {
@@ -146,27 +99,27 @@ func (s *schedule) pause(d time.Duration) time.Duration {
 	return max(d, time.Second)
 }
 
-func (s *schedule) folder(plan admin.Schedule) string {
+func (s *Service) folder(plan model.BackupSchedule) string {
 	dir := cmp.Or(plan.Dir, defaultFolder)
 	if filepath.IsAbs(dir) {
 		return dir
 	}
-	return filepath.Join(s.n.opts.Settings.DataDir, dir)
+	return filepath.Join(s.opts.DataDir, dir)
 }
 
 // prefix is how this node's files begin, so that nodes may share a folder.
-func (s *schedule) prefix() string {
+func (s *Service) prefix() string {
 	safe := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' {
 			return r
 		}
 		return '_'
-	}, s.n.cluster.Name())
+	}, s.opts.Node.Name())
 	return "tocsin-" + safe + "-"
 }
 
 // files are this node's backups in dir, oldest first.
-func (s *schedule) files(dir string) []string {
+func (s *Service) files(dir string) []string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil
@@ -183,47 +136,39 @@ func (s *schedule) files(dir string) []string {
 }
 
 // back makes a backup if one is due.
-func (s *schedule) back(ctx context.Context) {
-	plan := scheduled(s.n.machine.View())
-	if plan.EverySeconds <= 0 || s.n.machine.View().Cluster() == "" || ctx.Err() != nil {
+func (s *Service) back(ctx context.Context) {
+	plan := scheduled(s.opts.Machine.View())
+	if plan.EverySeconds <= 0 || s.opts.Machine.View().Cluster() == "" || ctx.Err() != nil {
 		return
 	}
 	saved, err := s.save(plan)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		s.failures.Inc()
+		s.metrics.failures.Inc()
 		s.last.Error = err.Error()
-		s.n.opts.Logger.Error("a backup could not be made; it will be tried again in a minute", "err", err)
+		s.opts.Logger.Error("a backup could not be made; it will be tried again in a minute", "err", err)
 		return
 	}
-	now := s.n.cluster.Now()
-	s.last = admin.LastBackup{At: now.UTC().Format(time.RFC3339), File: saved.Path, Bytes: saved.Bytes}
-	s.n.opts.Logger.Info("a backup is made", "file", saved.Path, "bytes", saved.Bytes, "index", saved.Manifest.Index)
+	now := s.opts.Node.Now()
+	s.last = model.LastBackup{At: now.UTC().Format(time.RFC3339), File: saved.Path, Bytes: saved.Bytes}
+	s.opts.Logger.Info("a backup is made", "file", saved.Path, "bytes", saved.Bytes, "index", saved.Manifest.Index)
 }
 
-func (s *schedule) save(plan admin.Schedule) (backup.Saved, error) {
+func (s *Service) save(plan model.BackupSchedule) (backup.Saved, error) {
 	dir := s.folder(plan)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return backup.Saved{}, err
 	}
-	name := s.prefix() + s.n.cluster.Now().UTC().Format(backupTimestamp) + backupSuffix
-	saved, err := backup.Save(filepath.Join(dir, name), backup.Key{Recipients: plan.Recipients}, func(w io.Writer) error {
-		held, err := s.n.machine.Snapshot()
-		if err != nil {
-			return err
-		}
-		defer held.Release()
-		_, err = backup.Write(w, held, backups{s.n}.about())
-		return err
-	})
+	name := s.prefix() + s.opts.Node.Now().UTC().Format(backupTimestamp) + backupSuffix
+	saved, err := backup.Save(filepath.Join(dir, name), backup.Key{Recipients: plan.Recipients}, s.writeState)
 	if err != nil {
 		return saved, err
 	}
 	// Only now, when there is a new one, may old ones go.
 	for _, old := range slices.Concat(surplus(s.files(dir), saved.Path, plan.Keep), s.litter(dir)) {
 		if err := os.Remove(old); err != nil {
-			s.n.opts.Logger.Warn("an old backup could not be removed", "file", old, "err", err)
+			s.opts.Logger.Warn("an old backup could not be removed", "file", old, "err", err)
 		}
 	}
 	return saved, nil
@@ -242,7 +187,7 @@ func surplus(files []string, newest string, keep int) []string {
 const litterAge = 24 * time.Hour
 
 // litter is what crashes in the middle of a backup have left in dir.
-func (s *schedule) litter(dir string) (out []string) {
+func (s *Service) litter(dir string) (out []string) {
 	entries, _ := os.ReadDir(dir) // what cannot be listed is not removed
 	for _, e := range entries {
 		info, err := e.Info()
@@ -254,9 +199,8 @@ func (s *schedule) litter(dir string) (out []string) {
 }
 
 // Schedule is the cluster's schedule and how this node did by it.
-func (b backups) Schedule() (admin.Schedule, admin.LastBackup) {
-	s := b.n.schedule
-	plan := scheduled(b.n.machine.View())
+func (s *Service) Schedule() (model.BackupSchedule, model.LastBackup) {
+	plan := scheduled(s.opts.Machine.View())
 	s.mu.Lock()
 	last := s.last
 	s.mu.Unlock() // the folder may be on a disk that hangs
@@ -270,7 +214,7 @@ func (b backups) Schedule() (admin.Schedule, admin.LastBackup) {
 }
 
 // SetSchedule changes the schedule of all nodes.
-func (b backups) SetSchedule(ctx context.Context, plan admin.Schedule) error {
+func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, plan model.BackupSchedule) error {
 	if plan.EverySeconds > 0 {
 		plan.Keep, plan.Dir = cmp.Or(plan.Keep, defaultKeep), cmp.Or(plan.Dir, defaultFolder)
 	}
@@ -286,14 +230,14 @@ func (b backups) SetSchedule(ctx context.Context, plan admin.Schedule) error {
 		detail = fmt.Sprintf("every %v, keep %d, in %s", time.Duration(plan.EverySeconds)*time.Second, plan.Keep, plan.Dir)
 	}
 	put := command.PutRecord{Record: model.RecordBackup, Name: scheduleRecord, BaseRev: model.AnyRev, Body: body}
-	results, err := b.n.proposer.Propose(ctx, access.Actor(ctx), command.As(put, "backup.schedule", scheduleRecord, detail))
+	results, err := s.opts.Proposer.Propose(ctx, actor, command.As(put, "backup.schedule", scheduleRecord, detail))
 	if err != nil {
 		return err
 	}
 	return command.FirstError(results)
 }
 
-func checkSchedule(plan admin.Schedule) error {
+func checkSchedule(plan model.BackupSchedule) error {
 	switch every := time.Duration(plan.EverySeconds) * time.Second; {
 	case plan.EverySeconds == 0:
 		return nil

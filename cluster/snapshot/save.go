@@ -1,0 +1,37 @@
+package snapshot
+
+import (
+	"context"
+	"io"
+
+	"tocsin/fsm/backup"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// Write streams a backup to w. The backup includes every write that was acknowledged before the
+// call: once a follower has caught up, it has the leader's state, so any node can take it. If stale
+// is set, Write does not need a quorum, and saves whatever state this node has.
+func (s *Service) Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error {
+	if !stale {
+		if err := s.opts.Proposer.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
+	// A backup contains every secret, so the audit log records it if there is a quorum.
+	if _, err := s.opts.Proposer.Propose(ctx, actor, command.Note("snapshot.save", "", "")); err != nil && !stale {
+		return err
+	}
+	return s.writeState(w)
+}
+
+// writeState writes this node's current state to w as a backup.
+func (s *Service) writeState(w io.Writer) error {
+	state, err := s.opts.Machine.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer state.Release()
+	_, err = backup.Write(w, state, backup.About{Version: s.opts.Version, Node: s.opts.Node.Name(), Created: s.opts.Node.Now()})
+	return err
+}

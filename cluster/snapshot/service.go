@@ -1,0 +1,74 @@
+package snapshot
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/fsm"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// Proposer writes to the Raft log. Both methods fail if the request in ctx is no longer authorized.
+type Proposer interface {
+	// Propose applies cmds with an audit entry each, and returns once this node has applied them.
+	Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
+	// CatchUp waits until this node's state includes every acknowledged write.
+	CatchUp(ctx context.Context) error
+}
+
+// Log appends commands to the Raft log as they are, without adding audit entries.
+type Log interface {
+	Propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error)
+}
+
+// Node identifies this node and provides the cluster's wall-clock time.
+type Node interface {
+	ID() model.NodeID
+	Name() string
+	Now() time.Time
+}
+
+// Configs checks and loads the configuration in a backup.
+type Configs interface {
+	// CheckOnAllVoters returns an error if any reachable voter cannot load v.
+	CheckOnAllVoters(ctx context.Context, v *model.ConfigVersion) error
+	// WaitLoaded waits until this node runs version rev or a newer one.
+	WaitLoaded(ctx context.Context, rev uint64) error
+}
+
+// Options configures a [Service]. All fields but Registerer are required.
+type Options struct {
+	// DataDir holds uploads during a restore, and is the base of a relative backup directory.
+	DataDir string
+	// Version is the Tocsin release that is recorded in each backup.
+	Version string
+
+	Machine  *fsm.Machine
+	Proposer Proposer
+	Log      Log
+	Node     Node
+	Configs  Configs
+
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Service saves and restores backups. It is safe for concurrent use.
+type Service struct {
+	opts    Options
+	metrics metrics
+
+	mu   sync.Mutex
+	last model.LastBackup // guarded by mu
+}
+
+// New returns a Service, and removes any upload that a crash has left in the data directory.
+func New(o Options) *Service {
+	clearRestores(o.DataDir, o.Logger)
+	return &Service{opts: o, metrics: newMetrics(o.Registerer)}
+}
