@@ -286,7 +286,7 @@ func TestMailFailures(t *testing.T) {
 		{"{to: '{{ .Status }}'}", "read to: ", false},
 		{"{to: a@example.com, from: 'a@example.com, b@example.com'}", "2 addresses", false},
 		{"{to: a@example.com, tls_config: {server_name: other.example.com}}", "start TLS", true},
-		{"{to: a@example.com, tls_config: {ca_file: /not/there}}", "TLS settings", false},
+		{"{to: a@example.com, tls_config: {ca_file: /not/there}}", "TLS configuration", false},
 	} {
 		text := mailConfig(s, tc.entry)
 		r := build(t, text, config.Options{})[0].Send(t.Context(), message())

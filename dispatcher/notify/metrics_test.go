@@ -75,13 +75,13 @@ func TestMetricsCount(t *testing.T) {
 			label = `,receiver_name="r"`
 		}
 		want := strings.ReplaceAll(`
-# HELP alertmanager_notification_requests_failed_total Tries to send a notification that failed.
+# HELP alertmanager_notification_requests_failed_total Failed attempts to send a notification.
 # TYPE alertmanager_notification_requests_failed_total counter
 alertmanager_notification_requests_failed_total{integration="webhook"LABEL} 1
-# HELP alertmanager_notification_requests_total Tries to send a notification.
+# HELP alertmanager_notification_requests_total Attempts to send a notification.
 # TYPE alertmanager_notification_requests_total counter
 alertmanager_notification_requests_total{integration="webhook"LABEL} 1
-# HELP alertmanager_notifications_total Notifications that were begun.
+# HELP alertmanager_notifications_total Notifications attempted, not counting retries.
 # TYPE alertmanager_notifications_total counter
 alertmanager_notifications_total{integration="webhook"LABEL} 1
 `, "LABEL", label)
