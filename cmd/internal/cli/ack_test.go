@@ -8,44 +8,44 @@ import (
 	"tocsin/httpapi/apitypes"
 )
 
-const anAck = `{"id":"5a1b2c3d4e","by":"ann","comment":"deleting old logs","at":"2026-11-20T08:00:00.000Z","until":"2026-11-20T10:00:00.000Z","firing":2,
+const ackJSON = `{"id":"5a1b2c3d4e","by":"ann","comment":"deleting old logs","at":"2026-11-20T08:00:00.000Z","until":"2026-11-20T10:00:00.000Z","firing":2,
  "alerts":[{"fingerprint":"0000000000000001","labels":{"alertname":"DiskFull","instance":"db1"}},{"fingerprint":"0000000000000002","labels":{"alertname":"DiskFull"}}]}`
 
 func TestAck(t *testing.T) {
-	n := newNode(t, map[string]answer{"POST /api/tocsin/v1/acks": {code: 201, body: anAck}})
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/acks": {code: 201, body: ackJSON}})
 	got := n.run("ack", "DiskFull", "instance=~db.*", "-a", "ann", "-c", "deleting old logs", "-d", "2h")
-	if got.code != 0 || got.out != "5a1b2c3d4e\n" || !strings.Contains(got.err, "ann is on it. Alerts that are not repeated: 2, until 2026-11-20 10:00:00 UTC") {
+	if got.code != 0 || got.out != "5a1b2c3d4e\n" || !strings.Contains(got.err, "ann acknowledged 2 alerts until 2026-11-20 10:00:00 UTC") {
 		t.Fatal(got)
 	}
-	sameJSON(t, n.asked[0].body, `{"matchers":["alertname=\"DiskFull\"","instance=~db.*"],"by":"ann","comment":"deleting old logs","ttl_seconds":7200}`)
+	assertJSON(t, n.requests[0].body, `{"matchers":["alertname=\"DiskFull\"","instance=~db.*"],"by":"ann","comment":"deleting old logs","ttl_seconds":7200}`)
 
 	t.Setenv("SUDO_USER", "ben")
 	if got := n.run("ack", "DiskFull"); got.code != 0 {
 		t.Fatal(got)
 	}
 	var asked apitypes.CreateAckRequest
-	if err := json.Unmarshal([]byte(n.asked[1].body), &asked); err != nil || asked.By != "ben" || asked.TTL != 8*3600 {
+	if err := json.Unmarshal([]byte(n.requests[1].body), &asked); err != nil || asked.By != "ben" || asked.TTL != 8*3600 {
 		t.Errorf("defaults: %+v, %v", asked, err)
 	}
 	for _, args := range [][]string{{"ack"}, {"ack", "DiskFull", "-d", "soon"}, {"ack", "DiskFull", "--nonsense"}, {"ack", "a=b", "c"}} {
-		if got := n.run(args...); got.code != 2 || strings.Contains(got.err, "has no command") {
+		if got := n.run(args...); got.code != 2 || strings.Contains(got.err, "unknown command") {
 			t.Errorf("%v: %+v", args, got)
 		}
 	}
-	n.answers["POST /api/tocsin/v1/acks"] = answer{code: 404, body: `{"error":"not acknowledged: no alert","hint":"look"}`}
+	n.responses["POST /api/tocsin/v1/acks"] = response{code: 404, body: `{"error":"not acknowledged: no alert","hint":"look"}`}
 	if got := n.run("ack", "DiskFull"); got.code != 1 || !strings.Contains(got.err, "not acknowledged: no alert") {
 		t.Error(got)
 	}
 }
 
 func TestAckListAndEnd(t *testing.T) {
-	n := newNode(t, map[string]answer{
-		"GET /api/tocsin/v1/acks":               {body: `{"acks":[` + anAck + `]}`},
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/acks":               {body: `{"acks":[` + ackJSON + `]}`},
 		"DELETE /api/tocsin/v1/acks/5a1b2c3d4e": {body: `{"acks":[]}`},
 		"DELETE /api/tocsin/v1/acks/nope":       {code: 404, body: `{"error":"there is no acknowledgement nope"}`},
 	})
 	golden(t, "ack_list.txt", n.run("ack", "list", "--utc").out)
-	if got := n.run("ack", "end", "nope", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "there is no acknowledgement nope") || len(n.asked) != 3 {
+	if got := n.run("ack", "end", "nope", "5a1b2c3d4e"); got.code != 1 || !strings.Contains(got.err, "there is no acknowledgement nope") || len(n.requests) != 3 {
 		t.Errorf("%+v", got)
 	}
 }

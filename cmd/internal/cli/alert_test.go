@@ -21,72 +21,70 @@ const twoAlerts = `[
 ]`
 
 func TestAlertQuery(t *testing.T) {
-	n := newNode(t, map[string]answer{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": steady})
+	n := newFakeNode(t, map[string]response{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus})
 	got := n.run("alert", "query", "DiskFull", "instance=~db.*", "-s", "-r", "te.*", "--utc")
 	if got.code != 0 {
 		t.Fatal(got)
 	}
 	golden(t, "alert_query.txt", got.out)
 	want := "GET /api/v2/alerts?active=false&filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&inhibited=false&receiver=te.%2A&silenced=true&unprocessed=false"
-	if n.asked[0].what != want {
-		t.Errorf("asked %s, want %s", n.asked[0].what, want)
+	if n.requests[0].line != want {
+		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
-	if want := "GET /api/v2/alerts/groups?filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&receiver=te.%2A"; n.asked[1].what != want {
-		t.Errorf("asked %s, want %s", n.asked[1].what, want)
+	if want := "GET /api/v2/alerts/groups?filter=alertname%3D%22DiskFull%22&filter=instance%3D~db.%2A&receiver=te.%2A"; n.requests[1].line != want {
+		t.Errorf("got request %s, want %s", n.requests[1].line, want)
 	}
-	n.asked = nil
+	n.requests = nil
 	golden(t, "alert_query.json", n.run("alert", "query", "-o", "json").out)
-	if n.asked[0].what != "GET /api/v2/alerts?active=true&inhibited=false&silenced=false&unprocessed=false" || len(n.asked) != 2 {
-		t.Errorf("without a state asked %v", n.asked)
+	if n.requests[0].line != "GET /api/v2/alerts?active=true&inhibited=false&silenced=false&unprocessed=false" || len(n.requests) != 2 {
+		t.Errorf("without a state requested %v", n.requests)
 	}
 }
 
-// TestAlertQuerySaysWhatItLeavesOut: an empty table of a silenced alert is not all
-// that is said of it.
-func TestAlertQuerySaysWhatItLeavesOut(t *testing.T) {
+func TestAlertQueryCountsHiddenAlerts(t *testing.T) {
 	alert := func(silences, alerts string) string {
 		return `{"labels":{"alertname":"A"},"annotations":{},"status":{"state":"suppressed","silencedBy":[` + silences + `],"inhibitedBy":[` + alerts + `],"mutedBy":[]}}`
 	}
-	n := newNode(t, map[string]answer{
+	n := newFakeNode(t, map[string]response{
 		"GET /api/v2/alerts":        {body: "[" + alert(`"7f"`, "") + "," + alert(`"7f"`, `"0a"`) + "," + alert("", `"0a"`) + "]"},
 		"GET /api/v2/alerts/groups": {body: "[]"},
-		"GET /api/tocsin/v1/status": steady,
+		"GET /api/tocsin/v1/status": healthyStatus,
 	})
-	for _, c := range []struct{ flag, says string }{
-		{"-a", "2 inhibited, 1 silenced not shown: -A shows them\n"},
-		{"-s", "2 inhibited not shown: -A shows them\n"},
-		{"-i", "1 inhibited, 1 silenced not shown: -A shows them\n"},
+	for _, c := range []struct{ flag, stderr string }{
+		{"-a", "2 inhibited, 1 silenced not shown (use -A to show them)\n"},
+		{"-s", "2 inhibited not shown (use -A to show them)\n"},
+		{"-i", "1 inhibited, 1 silenced not shown (use -A to show them)\n"},
 		{"-asi", ""},
 		{"-A", ""},
 	} {
-		n.asked = nil
-		if got := n.run("alert", "query", "A", c.flag); got.code != 0 || got.err != c.says {
-			t.Errorf("%s: %+v, want %q", c.flag, got, c.says)
+		n.requests = nil
+		if got := n.run("alert", "query", "A", c.flag); got.code != 0 || got.err != c.stderr {
+			t.Errorf("%s: %+v, want %q", c.flag, got, c.stderr)
 		}
-		if last := n.asked[len(n.asked)-1].what; c.says != "" &&
+		if last := n.requests[len(n.requests)-1].line; c.stderr != "" &&
 			last != "GET /api/v2/alerts?active="+strconv.FormatBool(c.flag != "-a")+"&filter=alertname%3D%22A%22&inhibited=true&silenced=true&unprocessed=false" {
-			t.Errorf("%s: asked %s", c.flag, last)
+			t.Errorf("%s: requested %s", c.flag, last)
 		}
 	}
-	n.answers["GET /api/v2/alerts"] = answer{body: twoAlerts}
-	if got := n.run("alert", "query", "-si"); got.err != "1 active not shown: -A shows them\n" {
-		t.Errorf("an alert fires and nothing holds it back: %+v", got)
+	n.responses["GET /api/v2/alerts"] = response{body: twoAlerts}
+	if got := n.run("alert", "query", "-si"); got.err != "1 active not shown (use -A to show them)\n" {
+		t.Errorf("hidden active alert: %+v", got)
 	}
-	n.answers["GET /api/v2/alerts"] = answer{body: "[]"}
+	n.responses["GET /api/v2/alerts"] = response{body: "[]"}
 	if got := n.run("alert", "query", "A"); got.err != "" {
-		t.Errorf("nothing is left out, and it says %q", got.err)
+		t.Errorf("no hidden alerts, but stderr is %q", got.err)
 	}
 }
 
-// TestAlertQueryFits a terminal, and begins with the worst.
-func TestAlertQueryFits(t *testing.T) {
+// In a terminal, lines are truncated and the most severe alert comes first.
+func TestAlertQueryInTerminal(t *testing.T) {
 	alert := func(name, severity string, age time.Duration) string {
 		return fmt.Sprintf(`{"labels":{"alertname":%q,"severity":%q},"annotations":{"summary":"a summary that is much longer than the line of a terminal"},"startsAt":%q,"status":{"state":"active"}}`,
 			name, severity, time.Now().Add(-age).UTC().Format(time.RFC3339))
 	}
-	n := newNode(t, map[string]answer{
+	n := newFakeNode(t, map[string]response{
 		"GET /api/v2/alerts":        {body: "[" + alert("Old", "warning", 3*time.Hour) + "," + alert("New", "warning", 3*time.Minute) + "," + alert("Bad", "page", 40*time.Hour) + "]"},
-		"GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": steady,
+		"GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus,
 	})
 	var out, errs bytes.Buffer
 	if code := cli.Main([]string{"alert", "query", "--address", n.URL}, cli.Streams{Out: &out, Err: &errs, Width: 60}); code != 0 {
@@ -94,50 +92,47 @@ func TestAlertQueryFits(t *testing.T) {
 	}
 	golden(t, "alert_narrow.txt", out.String())
 	if got := run("", "__complete", "why", "--address", n.URL, ""); !strings.HasPrefix(got.out, "Bad\ta summary") {
-		t.Errorf("the shell is offered %+v", got)
+		t.Errorf("completion: %+v", got)
 	}
 }
 
-// TestAlertQuerySaysThatItIsPaused: an active alert looks as if somebody had been
-// notified.
-func TestAlertQuerySaysThatItIsPaused(t *testing.T) {
-	n := newNode(t, map[string]answer{
+func TestAlertQueryWarnsWhenPaused(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
 		"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"},
 		"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":true,"reachable":3,"voters":3}`, `,"paused":"This node sends no notifications until 12:00:00 UTC."`)},
 	})
 	if got := n.run("alert", "query", "-asi"); got.code != 0 || got.err != "This node sends no notifications until 12:00:00 UTC.\n" {
-		t.Errorf("it says %+v", got)
+		t.Errorf("got %+v", got)
 	}
 }
 
-// TestAlertQuerySaysWhatHoldsBack: time intervals, which only groups know, and other
-// alerts, by their names.
-func TestAlertQuerySaysWhatHoldsBack(t *testing.T) {
+// Time intervals come from the groups, and inhibiting alerts are shown by name.
+func TestAlertQueryShowsSuppressors(t *testing.T) {
 	alert := func(id, labels, state, inhibited, muted string) string {
 		return `{"labels":{` + labels + `},"annotations":{},"fingerprint":"` + id + `","status":{"state":"` + state + `","silencedBy":[],"inhibitedBy":[` + inhibited + `],"mutedBy":[` + muted + `]}}`
 	}
 	const night, part, slow, down = `"alertname":"Night"`, `"alertname":"Part"`, `"alertname":"Slow","path":"/a b"`, `"alertname":"SiteDown","instance":"www"`
-	n := newNode(t, map[string]answer{
-		"GET /api/tocsin/v1/status": steady,
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/status": healthyStatus,
 		"GET /api/v2/alerts": {body: "[" + alert("1", night, "active", "", "") + "," + alert("2", part, "active", "", "") + "," +
 			alert("3", slow, "suppressed", `"4","5"`, "") + "," + alert("4", down, "active", "", "") + "]"},
 		"GET /api/v2/alerts/groups": {body: `[{"alerts":[` + alert("1", night, "suppressed", "", `"nights","holidays"`) + "," + alert("2", part, "suppressed", "", `"nights"`) + `]},
 			{"alerts":[` + alert("1", night, "suppressed", "", `"nights"`) + `]},{"alerts":[` + alert("2", part, "active", "", "") + `]}]`},
 	})
-	n.answers["GET /api/tocsin/v1/acks"] = answer{body: `{"acks":[{"id":"a","by":"ann","alerts":[{"fingerprint":"4"}]}]}`}
+	n.responses["GET /api/tocsin/v1/acks"] = response{body: `{"acks":[{"id":"a","by":"ann","alerts":[{"fingerprint":"4"}]}]}`}
 	golden(t, "alert_held.txt", n.run("alert", "query", "-asi").out)
 }
 
 func TestAlertAdd(t *testing.T) {
-	n := newNode(t, map[string]answer{"POST /api/v2/alerts": {}})
+	n := newFakeNode(t, map[string]response{"POST /api/v2/alerts": {}})
 	got := n.run("alert", "add", "DiskFull", "instance=db1", `path="/var lib"`, "--annotation", "summary=a=b", "--annotation=empty=",
 		"--start", "2026-11-20T08:00:00Z", "--generator-url", "http://prom/graph")
 	if got.code != 0 || got.out != "" {
 		t.Fatal(got)
 	}
-	sameJSON(t, n.asked[0].body, `[{"labels":{"alertname":"DiskFull","instance":"db1","path":"/var lib"},
+	assertJSON(t, n.requests[0].body, `[{"labels":{"alertname":"DiskFull","instance":"db1","path":"/var lib"},
 		"annotations":{"summary":"a=b","empty":""},"startsAt":"2026-11-20T08:00:00Z","generatorURL":"http://prom/graph"}]`)
 	if got := n.run("alert", "add", "a!=b"); got.code != 2 {
-		t.Errorf("a label with != was taken: %+v", got)
+		t.Errorf("a label with != was accepted: %+v", got)
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"tocsin/cmd/internal/install"
 )
 
-// reloadOfTheUnit is the command that `systemctl reload tocsin` runs, without the
-// program.
-func reloadOfTheUnit(t *testing.T) []string {
+// unitReloadArgs returns the arguments of the unit file's ExecReload command.
+func unitReloadArgs(t *testing.T) []string {
 	t.Helper()
 	l := install.LocalLayout()
 	files := install.Files(l, nil, nil)
@@ -20,22 +19,22 @@ func reloadOfTheUnit(t *testing.T) []string {
 			return strings.Fields(args)
 		}
 	}
-	t.Fatal("the unit does not reload by the program, which can say what came of it")
+	t.Fatal("the unit's ExecReload does not run the tocsin binary")
 	return nil
 }
 
-func TestReloadByTheUnit(t *testing.T) {
-	args := reloadOfTheUnit(t)
+func TestConfigReloadFromUnitFile(t *testing.T) {
+	args := unitReloadArgs(t)
 	for _, c := range []struct {
-		answer answer
+		answer response
 		code   int
 		want   string
 	}{
-		{answer{}, 0, "the node runs what its configuration file says\n"},
-		{answer{code: 500, body: "failed to reload config: /etc/a.yml:3:5: no such receiver\n"}, 1, "tocsin: /etc/a.yml:3:5: no such receiver\n"},
-		{answer{code: 409, body: "failed to reload config: /etc/a.yml was not applied\n"}, 1, "tocsin: /etc/a.yml was not applied\n"},
+		{response{}, 0, "the active configuration matches the node's file\n"},
+		{response{code: 500, body: "failed to reload config: /etc/a.yml:3:5: no such receiver\n"}, 1, "tocsin: /etc/a.yml:3:5: no such receiver\n"},
+		{response{code: 409, body: "failed to reload config: /etc/a.yml was not applied\n"}, 1, "tocsin: /etc/a.yml was not applied\n"},
 	} {
-		n := newNode(t, map[string]answer{"POST /-/reload": c.answer})
+		n := newFakeNode(t, map[string]response{"POST /-/reload": c.answer})
 		if got := n.run(args...); got.code != c.code || got.out+got.err != c.want {
 			t.Errorf("%+v, want %d %q", got, c.code, c.want)
 		}

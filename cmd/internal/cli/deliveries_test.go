@@ -9,11 +9,10 @@ import (
 	"testing"
 )
 
-// TestDeliveriesOfAnAlert: rows are chosen by the labels of their groups, over as
-// many pages as it takes; what cannot be found that way is said.
-func TestDeliveriesOfAnAlert(t *testing.T) {
+// Deliveries are filtered by their groups' labels across pages, and undecidable ones are counted.
+func TestDeliveriesByMatcher(t *testing.T) {
 	var groups []string
-	n := newNode(t, nil)
+	n := newFakeNode(t, nil)
 	n.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/api/v2/receivers" {
 			fmt.Fprint(w, `[{"name":"day"},{"name":"night"}]`)
@@ -42,7 +41,7 @@ func TestDeliveriesOfAnAlert(t *testing.T) {
 		for i := before; i > 0 && len(rows) < limit; i-- {
 			if of := r.URL.Query().Get("receiver"); of == "" || of == "day" {
 				rows = append(rows, row{i, "day", groups[i-1]})
-			} else if of == "gone" && i == 1 && r.URL.Query().Get("outcome") == "" { // not in the configuration any more
+			} else if of == "gone" && i == 1 && r.URL.Query().Get("outcome") == "" { // a receiver that was removed from the configuration
 				rows = append(rows, row{i, "gone", groups[0]})
 			}
 		}
@@ -58,31 +57,31 @@ func TestDeliveriesOfAnAlert(t *testing.T) {
 	for len(groups) < 1500 {
 		groups = append(groups, `{}:{alertname="C"}`)
 	}
-	const lacks = "Notifications are per group, and groups without the label alertname may have had this alert: 3 of their notifications are not shown. " +
-		"Ask for their group: `tocsin deliveries team=web`, `tocsin deliveries team=web 'zone=\"a b\"'`\n"
+	const lacks = "Not shown: 3 notifications for groups that lack the label alertname and may have contained this alert.\n" +
+		"Hint: query by group with `tocsin deliveries team=web`, `tocsin deliveries team=web 'zone=\"a b\"'`\n"
 	for _, c := range []struct {
-		args []string
-		rows int
-		says string
+		args   []string
+		rows   int
+		stderr string
 	}{
 		{[]string{"A"}, 1, lacks},
 		{[]string{"A", "-n", "1"}, 1, lacks},
-		{[]string{"Now"}, 1, "groups without the label alertname may have had this alert: 2 of their notifications are not shown. " +
-			"Ask for their group: `tocsin deliveries team=web`, `tocsin deliveries --group '{}:{}'`\n"},
-		{[]string{"team=web", `zone="a b"`}, 1, "without the label team, zone may"},
-		{[]string{"alertname=A", `path=~".*x"`}, 1, "without the label alertname, path may"},
-		{[]string{`"a name"=~"x.*"`}, 1, "without the label a name may"},
+		{[]string{"Now"}, 1, "2 notifications for groups that lack the label alertname and may have contained this alert.\n" +
+			"Hint: query by group with `tocsin deliveries team=web`, `tocsin deliveries --group '{}:{}'`\n"},
+		{[]string{"team=web", `zone="a b"`}, 1, "lack the label team, zone and"},
+		{[]string{"alertname=A", `path=~".*x"`}, 1, "lack the label alertname, path and"},
+		{[]string{`"a name"=~"x.*"`}, 1, "lack the label a name and"},
 		{[]string{"alertname=~A|B"}, 2, lacks},
 		{[]string{"C", "-n", "1200"}, -1, "--limit"},
 		{[]string{"C", "-n", "7"}, 7, ""},
 		{[]string{"D"}, 0, lacks},
-		{[]string{"D", "instance=db1"}, 0, "without the label alertname, instance may have had this alert: 3 of"},
+		{[]string{"D", "instance=db1"}, 0, "3 notifications for groups that lack the label alertname, instance and"},
 		{[]string{"-r", "night"}, 0, ""},
-		{[]string{"-r", "nobody"}, -1, `no receiver is called "nobody", in the configuration or in the history: there are day, night`},
+		{[]string{"-r", "nobody"}, -1, `receiver "nobody" not found in the configuration or the history` + "\nHint: the receivers are day, night"},
 		{[]string{"-r", "gone"}, 1, ""},
 		{[]string{"-r", "gone", "--outcome", "failed"}, 0, ""},
 		{[]string{"-r", "gone", "--before", "1"}, 0, ""},
-		{[]string{"-r", "gone", "D"}, 0, ""}, // its group has an alertname, and another one
+		{[]string{"-r", "gone", "D"}, 0, ""}, // its group has a different alertname
 		{[]string{"a=~("}, -1, "matcher"},
 	} {
 		got := n.run(append([]string{"deliveries", "-o", "json"}, c.args...)...)
@@ -92,10 +91,25 @@ func TestDeliveriesOfAnAlert(t *testing.T) {
 				t.Errorf("%v: %d rows, want %d: %v %s", c.args, len(rows), c.rows, err, got.err)
 			}
 		} else if got.code == 0 {
-			t.Errorf("%v is taken", c.args)
+			t.Errorf("%v was accepted", c.args)
 		}
-		if !strings.Contains(got.err, c.says) || c.says == "" && got.err != "" {
-			t.Errorf("%v says %q, want %q", c.args, got.err, c.says)
+		if !strings.Contains(got.err, c.stderr) || c.stderr == "" && got.err != "" {
+			t.Errorf("%v: stderr %q, want %q", c.args, got.err, c.stderr)
 		}
+	}
+}
+
+func TestDeliveries(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/deliveries": {body: `{"deliveries":[
+		{"seq":2,"id":"ab","receiver":"team","integration":"webhook/1","group":"{}:{alertname=\"A\"}","node":"n1","outcome":"sent","reason":"first notification",
+		 "firing":2,"resolved":0,"tries":1,"at":"2026-11-20T08:00:00.000Z","took_ms":12},
+		{"seq":1,"id":"aa","receiver":"team","integration":"webhook/1","group":"{}:{alertname=\"A\"}","node":"n2","outcome":"failed","reason":"first notification",
+		 "firing":1,"resolved":0,"tries":3,"at":"2026-11-20T07:59:00.000Z","took_ms":10000,"error":"connection refused","degraded":true}]}`}})
+	golden(t, "deliveries.txt", n.run("deliveries", "-r", "team", "--before", "3", "-n", "2", "--utc").out)
+	if want := "GET /api/tocsin/v1/deliveries?before=3&limit=2&receiver=team"; n.requests[0].line != want {
+		t.Errorf("got request %s, want %s", n.requests[0].line, want)
+	}
+	if got := n.run("deliveries", "-n", "0"); got.code != 2 {
+		t.Error(got)
 	}
 }

@@ -7,22 +7,20 @@ import (
 	"tocsin/cmd/tocsin/docs"
 )
 
-// TestHelpShowsEveryTopic reaches each page by the command line, and finds it in
-// the list.
 func TestHelpShowsEveryTopic(t *testing.T) {
 	topics, err := docs.Topics()
 	if err != nil || len(topics) == 0 {
 		t.Fatal(topics, err)
 	}
 	list := run("", "help")
-	for _, page := range topics {
-		if !strings.Contains(list.out, page.Name) || !strings.Contains(list.out, page.Title) {
-			t.Errorf("the list lacks %s", page.Name)
+	for _, topic := range topics {
+		if !strings.Contains(list.out, topic.Name) || !strings.Contains(list.out, topic.Title) {
+			t.Errorf("the list lacks %s", topic.Name)
 		}
-		got := run("", "help", page.Name)
-		// A command of the same name is explained first.
-		if got.code != 0 || !strings.Contains(got.out, page.Text) {
-			t.Errorf("help %s: %d %s%s", page.Name, got.code, got.out, got.err)
+		got := run("", "help", topic.Name)
+		// A command with the same name is printed first.
+		if got.code != 0 || !strings.Contains(got.out, topic.Text) {
+			t.Errorf("help %s: %d %s%s", topic.Name, got.code, got.out, got.err)
 		}
 	}
 }
@@ -32,7 +30,7 @@ func TestHelpOfCommands(t *testing.T) {
 		t.Errorf("%d %s", got.code, got.out)
 	}
 	got := run("", "help", "nonsense")
-	if got.code != 2 || !strings.Contains(got.err, `no command and no topic "nonsense"`) {
+	if got.code != 2 || !strings.Contains(got.err, `unknown command or help topic "nonsense"`) {
 		t.Errorf("%d %s", got.code, got.err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // The command follows a join through the node's restart, and lists the refused imports.
-func TestRaftJoinAwaitsTheOutcome(t *testing.T) {
+func TestRaftJoinAwaitsOutcome(t *testing.T) {
 	var requests atomic.Int32
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var got model.JoinRequest

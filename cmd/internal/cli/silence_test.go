@@ -21,10 +21,10 @@ const twoSilences = `[
 ]`
 
 func TestSilenceQuery(t *testing.T) {
-	n := newNode(t, map[string]answer{"GET /api/v2/silences": {body: twoSilences}})
+	n := newFakeNode(t, map[string]response{"GET /api/v2/silences": {body: twoSilences}})
 	golden(t, "silence_query.txt", n.run("silence", "query", "DiskFull", "--utc").out)
-	if want := "GET /api/v2/silences?filter=alertname%3D%22DiskFull%22"; n.asked[0].what != want {
-		t.Errorf("asked %s, want %s", n.asked[0].what, want)
+	if want := "GET /api/v2/silences?filter=alertname%3D%22DiskFull%22"; n.requests[0].line != want {
+		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
 	for _, c := range []struct {
 		args []string
@@ -47,31 +47,31 @@ func TestSilenceQuery(t *testing.T) {
 }
 
 func TestSilenceAdd(t *testing.T) {
-	n := newNode(t, map[string]answer{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: twoAlerts}})
-	n.answers["GET /api/v2/silence/abc"] = answer{code: 500} // it is stored all the same
+	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}, "GET /api/v2/alerts": {body: twoAlerts}})
+	n.responses["GET /api/v2/silence/abc"] = response{code: 500} // the command must still succeed
 	got := n.run("silence", "add", "DiskFull", "instance!~db.*", "-a", "ada", "-c", "new disk", "-d", "2d", "--annotation", "ticket=7",
 		"--start", "2126-11-20T08:00:00Z")
 	if got.code != 0 || got.out != "abc\n" || got.err != "Active from 2126-11-20 08:00:00 UTC until 2126-11-22 08:00:00 UTC. Matches 2 firing alerts.\n" {
 		t.Fatal(got)
 	}
-	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~db.%2A&inhibited=true&silenced=true&unprocessed=true"; n.asked[2].what != want {
-		t.Errorf("asked %s, want %s", n.asked[2].what, want)
+	if want := "GET /api/v2/alerts?active=true&filter=alertname%3D%22DiskFull%22&filter=instance%21~db.%2A&inhibited=true&silenced=true&unprocessed=true"; n.requests[2].line != want {
+		t.Errorf("got request %s, want %s", n.requests[2].line, want)
 	}
-	sameJSON(t, n.asked[0].body, `{"matchers":[{"name":"alertname","value":"DiskFull","isRegex":false,"isEqual":true},
+	assertJSON(t, n.requests[0].body, `{"matchers":[{"name":"alertname","value":"DiskFull","isRegex":false,"isEqual":true},
 		{"name":"instance","value":"db.*","isRegex":true,"isEqual":false}],"startsAt":"2126-11-20T08:00:00Z","endsAt":"2126-11-22T08:00:00Z",
 		"createdBy":"ada","comment":"new disk","annotations":{"ticket":"7"}}`)
 
 	before := time.Now().Add(-time.Second)
-	n.asked, n.answers["GET /api/v2/alerts"] = nil, answer{body: "[]"}
+	n.requests, n.responses["GET /api/v2/alerts"] = nil, response{body: "[]"}
 	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Warning: no firing alert matches. Check the labels") {
 		t.Fatal(got)
 	}
-	n.answers["GET /api/v2/alerts"] = answer{code: 500}
-	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "is not known") {
-		t.Errorf("the silence is there, and the alerts cannot be counted: %+v", got)
+	n.responses["GET /api/v2/alerts"] = response{code: 500}
+	if got := n.run("silence", "add", "a=b", "-c", "x"); got.code != 0 || got.out != "abc\n" || !strings.Contains(got.err, "Failed to count") {
+		t.Errorf("failing alert query: %+v", got)
 	}
 	var s client.Silence
-	if err := json.Unmarshal([]byte(n.asked[0].body), &s); err != nil {
+	if err := json.Unmarshal([]byte(n.requests[0].body), &s); err != nil {
 		t.Fatal(err)
 	}
 	if s.StartsAt.Before(before) || s.EndsAt.Sub(s.StartsAt) != time.Hour || s.CreatedBy == "" {
@@ -82,17 +82,16 @@ func TestSilenceAdd(t *testing.T) {
 	}
 }
 
-// TestSilenceDryRun lists what a silence would match, and makes none.
 func TestSilenceDryRun(t *testing.T) {
-	n := newNode(t, map[string]answer{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": steady})
+	n := newFakeNode(t, map[string]response{"GET /api/v2/alerts": {body: twoAlerts}, "GET /api/v2/alerts/groups": {body: "[]"}, "GET /api/tocsin/v1/status": healthyStatus})
 	if got := n.run("silence", "add", "DiskFull", "--dry-run"); got.code != 0 || !strings.Contains(got.out, "Disk of db1") {
 		t.Error(got)
 	}
 }
 
-// changing is a node with the two silences, of which one is active.
-func changing(t *testing.T) *node {
-	return newNode(t, map[string]answer{
+// newSilenceNode returns a node that serves twoSilences and accepts changes to the active one.
+func newSilenceNode(t *testing.T) *fakeNode {
+	return newFakeNode(t, map[string]response{
 		"GET /api/v2/silences":  {body: twoSilences},
 		"POST /api/v2/silences": {body: `{"silenceID":"` + activeID + `"}`}, "DELETE /api/v2/silence/" + activeID: {},
 		"GET /api/v2/silence/" + activeID: {code: 500},
@@ -101,35 +100,35 @@ func changing(t *testing.T) *node {
 
 const activeID = "11111111-0000-4000-8000-000000000000"
 
-// put is the silence that the node was sent last.
-func (n *node) put() client.Silence {
+// lastPutSilence returns the silence that the node received last.
+func (n *fakeNode) lastPutSilence() client.Silence {
 	n.t.Helper()
 	var s client.Silence
-	if err := json.Unmarshal([]byte(n.asked[len(n.asked)-2].body), &s); err != nil { // then it was read back
+	if err := json.Unmarshal([]byte(n.requests[len(n.requests)-2].body), &s); err != nil { // the last request reads it back
 		n.t.Fatal(err)
 	}
 	return s
 }
 
-// TestSilenceUpdate: a new duration counts from now, not from a beginning long ago.
+// A new duration counts from now, not from the silence's start.
 func TestSilenceUpdate(t *testing.T) {
-	n := changing(t)
+	n := newSilenceNode(t)
 	if got := n.run("silence", "update", activeID, "-c", "longer", "-d", "3h"); got.code != 0 || got.out != activeID+"\n" {
 		t.Fatal(got)
 	}
-	s := n.put()
+	s := n.lastPutSilence()
 	if left := time.Until(s.EndsAt); left > 3*time.Hour || left < 3*time.Hour-time.Minute || s.Comment != "longer" || s.ID != activeID || s.CreatedBy != "ada" {
 		t.Errorf("sent %+v", s)
 	}
-	if got := n.run("silence", "update", activeID, "--start", "2126-11-20T08:00:00Z", "-d", "3h"); got.code != 0 || n.put().EndsAt.Sub(n.put().StartsAt) != 3*time.Hour {
-		t.Errorf("%+v, sent %+v", got, n.put())
+	if got := n.run("silence", "update", activeID, "--start", "2126-11-20T08:00:00Z", "-d", "3h"); got.code != 0 || n.lastPutSilence().EndsAt.Sub(n.lastPutSilence().StartsAt) != 3*time.Hour {
+		t.Errorf("%+v, sent %+v", got, n.lastPutSilence())
 	}
 }
 
 func TestSilenceExtend(t *testing.T) {
-	n := changing(t)
-	if got := n.run("silence", "extend", "1111", "+2h"); got.code != 0 || n.put().EndsAt.Format(time.RFC3339) != "2126-11-20T11:00:00Z" || !strings.Contains(got.err, "Active until 2126-11-20 11:00:00 UTC") {
-		t.Errorf("%+v, sent %+v", got, n.put())
+	n := newSilenceNode(t)
+	if got := n.run("silence", "extend", "1111", "+2h"); got.code != 0 || n.lastPutSilence().EndsAt.Format(time.RFC3339) != "2126-11-20T11:00:00Z" || !strings.Contains(got.err, "Active until 2126-11-20 11:00:00 UTC") {
+		t.Errorf("%+v, sent %+v", got, n.lastPutSilence())
 	}
 	for _, args := range [][]string{{"+2h"}, {"1111"}, {"1111", "-c"}, {"1111", "soon"}} {
 		if got := n.run(append([]string{"silence", "extend"}, args...)...); got.code != 2 {
@@ -138,54 +137,54 @@ func TestSilenceExtend(t *testing.T) {
 	}
 }
 
-// TestSilenceExpire names silences by the beginning of their ID, and by matchers.
+// Silences can be selected by ID prefix and by matchers.
 func TestSilenceExpire(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		says string // empty: it is expired
+		name   string
+		stderr string // empty if the command should succeed
 	}{
 		{activeID, ""},
 		{"1", ""},
 		{"alertname=DiskFull", ""},
-		{"2222", "no silence has the ID 2222: `tocsin silence query` lists them"},
+		{"2222", "no silence has the ID 2222\nHint: `tocsin silence query`"},
 		{"", "2 silences have IDs that begin with"},
 	} {
-		n := changing(t)
+		n := newSilenceNode(t)
 		if c.name == "" {
-			n.answers["GET /api/v2/silences"] = answer{body: strings.Replace(twoSilences, `"expired"`, `"pending"`, 1)}
+			n.responses["GET /api/v2/silences"] = response{body: strings.Replace(twoSilences, `"expired"`, `"pending"`, 1)}
 		}
 		got := n.run("silence", "expire", c.name)
-		last := n.asked[len(n.asked)-1].what
-		if c.says == "" && (got.code != 0 || last != "DELETE /api/v2/silence/"+activeID) {
+		last := n.requests[len(n.requests)-1].line
+		if c.stderr == "" && (got.code != 0 || last != "DELETE /api/v2/silence/"+activeID) {
 			t.Errorf("expire %s: %+v, then %s", c.name, got, last)
 		}
-		if c.says != "" && (got.code != 1 || !strings.Contains(got.err, c.says) || strings.HasPrefix(last, "DELETE")) {
+		if c.stderr != "" && (got.code != 1 || !strings.Contains(got.err, c.stderr) || strings.HasPrefix(last, "DELETE")) {
 			t.Errorf("expire %s: %+v, then %s", c.name, got, last)
 		}
 	}
-	n := changing(t)
-	if got := n.run("silence", "expire", "nope", "1111"); got.code != 1 || n.asked[len(n.asked)-1].what != "DELETE /api/v2/silence/"+activeID {
-		t.Errorf("after one that is not there, did not go on: %+v", got)
+	n := newSilenceNode(t)
+	if got := n.run("silence", "expire", "nope", "1111"); got.code != 1 || n.requests[len(n.requests)-1].line != "DELETE /api/v2/silence/"+activeID {
+		t.Errorf("stopped at an unknown ID: %+v", got)
 	}
 }
 
 func TestSilenceImport(t *testing.T) {
-	n := newNode(t, map[string]answer{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}})
+	n := newFakeNode(t, map[string]response{"POST /api/v2/silences": {body: `{"silenceID":"abc"}`}})
 	file := filepath.Join(t.TempDir(), "silences.json")
 	if err := os.WriteFile(file, []byte(twoSilences), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	got := n.run("silence", "import", "-w", "1", file)
-	if got.code != 0 || got.out != "imported 2 silences\n" || len(n.asked) != 2 || !strings.Contains(n.asked[0].body, `"id":"11111111`) {
-		t.Errorf("%+v, %+v", got, n.asked)
+	if got.code != 0 || got.out != "imported 2 silences\n" || len(n.requests) != 2 || !strings.Contains(n.requests[0].body, `"id":"11111111`) {
+		t.Errorf("%+v, %+v", got, n.requests)
 	}
-	if got := n.run("silence", "import", "-w", "1", "--force", file); got.code != 0 || strings.Contains(n.asked[2].body, `"id"`) {
-		t.Errorf("%+v, %+v", got, n.asked[2])
+	if got := n.run("silence", "import", "-w", "1", "--force", file); got.code != 0 || strings.Contains(n.requests[2].body, `"id"`) {
+		t.Errorf("%+v, %+v", got, n.requests[2])
 	}
 	if got := run("{", "silence", "import", "--address", n.URL); got.code != 1 || !strings.Contains(got.err, "couldn't unmarshal input data") {
 		t.Error(got)
 	}
-	refusing := newNode(t, map[string]answer{"POST /api/v2/silences": {code: 400, body: `"invalid silence"`}})
+	refusing := newFakeNode(t, map[string]response{"POST /api/v2/silences": {code: 400, body: `"invalid silence"`}})
 	got = run(twoSilences, "silence", "import", "-w", "1", "--address", refusing.URL)
 	if got.code != 1 || !strings.Contains(got.err, "couldn't import 2 out of 2 silences") {
 		t.Error(got)
@@ -193,12 +192,12 @@ func TestSilenceImport(t *testing.T) {
 }
 
 func TestSilenceRuleFlags(t *testing.T) {
-	n := newNode(t, nil)
+	n := newFakeNode(t, nil)
 	for flags, want := range map[string]string{
-		"--every=x --rrule=y": "only one of", "--every=x --until-resolved": "only one of", "--zone=UTC": "--zone needs",
-		"--every=x --end=2126-11-20T08:00:00Z": "give --for", "--rrule=FREQ=DAILY": "time of day",
+		"--every=x --rrule=y": "only one of", "--every=x --until-resolved": "only one of", "--zone=UTC": "--zone requires",
+		"--every=x --end=2126-11-20T08:00:00Z": "use --for", "--rrule=FREQ=DAILY": "time of day",
 	} {
-		if got := n.run(strings.Fields("silence add Disk -c x " + flags)...); got.code != 2 || !strings.Contains(got.err, want) || len(n.asked) > 0 {
+		if got := n.run(strings.Fields("silence add Disk -c x " + flags)...); got.code != 2 || !strings.Contains(got.err, want) || len(n.requests) > 0 {
 			t.Errorf("%s: %+v", flags, got)
 		}
 	}
@@ -207,13 +206,13 @@ func TestSilenceRuleFlags(t *testing.T) {
 // The command reports the silence that the node stored, and warns of a broad one.
 func TestSilenceAddReports(t *testing.T) {
 	const critical = `{"labels":{"severity":"critical"}}`
-	n := newNode(t, map[string]answer{
+	n := newFakeNode(t, map[string]response{
 		"POST /api/v2/silences":   {body: `{"silenceID":"abc"}`},
 		"GET /api/v2/silence/abc": {body: `{"endsAt":"2126-11-20T09:00:00Z"}`},
 		"GET /api/v2/alerts":      {body: "[" + strings.Repeat(critical+",", 11) + "{}]"},
 	})
 	got := n.run("silence", "add", "job=~.+", "-c", "x")
-	for _, want := range []string{"Active until 2126-11-20 09:00:00", "critical alerts: 11", "nearly all alerts, 12 of 12"} {
+	for _, want := range []string{"Active until 2126-11-20 09:00:00", "matches 11 critical alerts", "nearly all alerts (12 of 12)"} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("got %q, want %q", got.err, want)
 		}

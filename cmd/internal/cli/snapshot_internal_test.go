@@ -10,24 +10,22 @@ import (
 	"tocsin/fsm/backup"
 )
 
-// TestNextStepIsAlwaysTheSame: of an error with two reasons that one is explained
-// that may be why the file looks as the other says.
-func TestNextStepIsAlwaysTheSame(t *testing.T) {
-	for range 100 { // by chance two reasons come in the right order now and then
+// For an error with several causes, the hint is for the one that can explain the others.
+func TestBackupHintPriority(t *testing.T) {
+	for range 100 { // a random order would sometimes pass
 		err := withBackupHint("x", errors.Join(backup.ErrDamaged, backup.ErrNotArchive, backup.ErrWrongKey))
-		if !strings.HasSuffix(err.Error(), "give the passphrase or key that it was encrypted with") {
+		if !strings.HasSuffix(err.Error(), "pass the passphrase or key that it was encrypted with") {
 			t.Fatal(err)
 		}
 	}
 }
 
-// TestBrokenOffIsNotDead: who stops the command while it asks the members has not
-// said that they are dead.
-func TestBrokenOffIsNotDead(t *testing.T) {
+// An interrupted probe must not count a member as stopped.
+func TestInterruptedProbeFails(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	members := []recovery.Member{{ID: "n2", API: "127.0.0.1:1", Raft: "127.0.0.1:1"}}
 	if unreachable, err := (&remote{}).checkMembersStopped(ctx, &recovery.NodeState{Members: members}, false, ""); !errors.Is(err, context.Canceled) {
-		t.Errorf("silent are %v, %v", unreachable, err)
+		t.Errorf("got %v, %v", unreachable, err)
 	}
 }

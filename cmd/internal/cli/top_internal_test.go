@@ -17,38 +17,38 @@ import (
 	"tocsin/httpapi/client"
 )
 
-// fakeTop is a node that answers what the test says.
-type fakeTop struct {
-	groups []client.AlertGroup
-	err    error
-	put    client.Silence
-	acks   []apitypes.Ack
-	asked  []string
+// fakeTopClient is a topClient with canned responses.
+type fakeTopClient struct {
+	groups   []client.AlertGroup
+	err      error
+	put      client.Silence
+	acks     []apitypes.Ack
+	matchers []string
 }
 
-func (f *fakeTop) Acks(context.Context) ([]apitypes.Ack, error) { return f.acks, f.err }
+func (f *fakeTopClient) Acks(context.Context) ([]apitypes.Ack, error) { return f.acks, f.err }
 
-func (f *fakeTop) AddAck(_ context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
+func (f *fakeTopClient) AddAck(_ context.Context, n apitypes.CreateAckRequest) (apitypes.Ack, error) {
 	a := apitypes.Ack{By: "ann", Firing: 1, Until: model.At(topNow.Add(time.Hour)), Alerts: []apitypes.AckedAlert{{Fingerprint: "Slow"}}}
-	f.asked, f.acks = n.Matchers, []apitypes.Ack{a}
+	f.matchers, f.acks = n.Matchers, []apitypes.Ack{a}
 	return a, f.err
 }
 
-func (f *fakeTop) Why(_ context.Context, filter []string) (timeline.Answer, error) {
-	f.asked = filter
+func (f *fakeTopClient) Why(_ context.Context, filter []string) (timeline.Answer, error) {
+	f.matchers = filter
 	return timeline.Answer{Nothing: []string{"one", "two", "three", "four", "five", "six", "seven", "eight"}}, f.err
 }
 
-func (f *fakeTop) Groups(context.Context, string, []string) ([]client.AlertGroup, error) {
+func (f *fakeTopClient) Groups(context.Context, string, []string) ([]client.AlertGroup, error) {
 	return f.groups, f.err
 }
 
-func (f *fakeTop) PutSilence(_ context.Context, s client.Silence) (string, error) {
+func (f *fakeTopClient) PutSilence(_ context.Context, s client.Silence) (string, error) {
 	f.put = s
 	return "id", f.err
 }
 
-func (f *fakeTop) Address() string { return "http://node1:9093" }
+func (f *fakeTopClient) Address() string { return "http://node1:9093" }
 
 var topNow = time.Date(2026, 11, 21, 2, 0, 0, 0, time.UTC)
 
@@ -63,10 +63,10 @@ func topGroup(name, severity, state string, age time.Duration) client.AlertGroup
 	}
 }
 
-// screen drives the list as Bubble Tea does, and has what it shows without colours.
+// screen drives a topModel as Bubble Tea would.
 type screen struct {
-	t    *testing.T
-	list *topModel
+	t     *testing.T
+	model *topModel
 }
 
 func newScreen(t *testing.T, node topClient) *screen {
@@ -74,22 +74,22 @@ func newScreen(t *testing.T, node topClient) *screen {
 	r := &remote{con: &console{now: func() time.Time { return topNow }}}
 	r.con.width = 100
 	s := &screen{t, newTopModel(t.Context(), node, r)}
-	s.list.height = 8
-	s.do(s.list.Init())
+	s.model.height = 8
+	s.do(s.model.Init())
 	return s
 }
 
-// do runs what the list asks for, but waits for no tick.
+// do runs cmd and delivers its message, without following up on ticks.
 func (s *screen) do(cmd tea.Cmd) {
 	if cmd == nil {
 		return
 	}
 	if msg := cmd(); msg != nil {
-		s.list.Update(msg)
+		s.model.Update(msg)
 	}
 }
 
-func (s *screen) keys(keys ...string) {
+func (s *screen) press(keys ...string) {
 	for _, k := range keys {
 		key := tea.KeyPressMsg{Text: k}
 		switch k {
@@ -102,27 +102,27 @@ func (s *screen) keys(keys ...string) {
 		default:
 			key.Code = []rune(k)[0]
 		}
-		_, cmd := s.list.Update(key)
+		_, cmd := s.model.Update(key)
 		s.do(cmd)
 	}
 }
 
 func (s *screen) lines() []string {
 	s.t.Helper()
-	lines := strings.Split(s.list.View().Content, "\n")
-	if len(lines) != s.list.height {
-		s.t.Errorf("%d lines on a screen of %d", len(lines), s.list.height)
+	lines := strings.Split(s.model.View().Content, "\n")
+	if len(lines) != s.model.height {
+		s.t.Errorf("%d lines on a screen of %d", len(lines), s.model.height)
 	}
 	for i := range lines {
 		lines[i] = strings.TrimRight(ansi.Strip(lines[i]), " ")
-		if ansi.StringWidth(lines[i]) > s.list.width {
+		if ansi.StringWidth(lines[i]) > s.model.width {
 			s.t.Errorf("a line is too long: %s", lines[i])
 		}
 	}
 	return lines
 }
 
-func (s *screen) shows(line int, part string) {
+func (s *screen) expectLine(line int, part string) {
 	s.t.Helper()
 	if got := s.lines()[line]; !strings.Contains(got, part) {
 		s.t.Errorf("line %d is %q, want %q in it", line, got, part)
@@ -137,100 +137,99 @@ func someGroups() []client.AlertGroup {
 	}
 }
 
-func TestTopShowsTheWorstFirst(t *testing.T) {
-	s := newScreen(t, &fakeTop{groups: someGroups()})
-	s.shows(0, "1 critical · 1 warning · 1 silenced · http://node1:9093")
-	s.shows(1, "critical   2h  DiskFull is [2J wrong → shop  alertname=DiskFull")
-	s.shows(2, "warning    3m  Slow")
-	s.shows(3, "Quiet is [2J wrong [silenced]")
-	s.shows(7, "q quit")
+func TestTopOrdersByUrgency(t *testing.T) {
+	s := newScreen(t, &fakeTopClient{groups: someGroups()})
+	s.expectLine(0, "1 critical · 1 warning · 1 silenced · http://node1:9093")
+	s.expectLine(1, "critical   2h  DiskFull is [2J wrong → shop  alertname=DiskFull")
+	s.expectLine(2, "warning    3m  Slow")
+	s.expectLine(3, "Quiet is [2J wrong [silenced]")
+	s.expectLine(7, "q quit")
 }
 
 func TestTopFilters(t *testing.T) {
-	s := newScreen(t, &fakeTop{groups: someGroups()})
-	s.keys("/", "s", "L", "o", "x")
-	s.shows(1, "")
-	s.keys("backspace", "enter")
-	s.shows(0, `1 of 3 groups match "sLo"`)
-	s.shows(1, "Slow")
-	s.keys("esc")
-	s.shows(1, "DiskFull")
-	if s.list.shown[s.list.selected].lead.Labels["alertname"] != "Slow" {
-		t.Error("the chosen group is another one after the filter")
+	s := newScreen(t, &fakeTopClient{groups: someGroups()})
+	s.press("/", "s", "L", "o", "x")
+	s.expectLine(1, "")
+	s.press("backspace", "enter")
+	s.expectLine(0, `1 of 3 groups match "sLo"`)
+	s.expectLine(1, "Slow")
+	s.press("esc")
+	s.expectLine(1, "DiskFull")
+	if s.model.shown[s.model.selected].lead.Labels["alertname"] != "Slow" {
+		t.Error("filtering changed the selection")
 	}
 }
 
 func TestTopSilences(t *testing.T) {
-	node := &fakeTop{groups: someGroups()}
+	node := &fakeTopClient{groups: someGroups()}
 	s := newScreen(t, node)
-	s.keys("j", "s")
-	s.shows(7, "Silence alertname=Slow for: 2h")
-	s.keys("backspace", "backspace", "3", "0", "m", "enter")
-	s.shows(7, "for 30m. Reason:")
-	s.keys("o", "k", "enter")
-	s.shows(7, "Silenced alertname=Slow until 02:30 UTC")
+	s.press("j", "s")
+	s.expectLine(7, "Silence alertname=Slow for: 2h")
+	s.press("backspace", "backspace", "3", "0", "m", "enter")
+	s.expectLine(7, "for 30m. Reason:")
+	s.press("o", "k", "enter")
+	s.expectLine(7, "Silenced alertname=Slow until 02:30 UTC")
 	if got := formatMatchers(node.put.Matchers); got != `alertname="Slow"` || node.put.Comment != "ok" || node.put.EndsAt.Sub(node.put.StartsAt) != 30*time.Minute {
 		t.Errorf("sent %+v", node.put)
 	}
 	node.put = client.Silence{}
-	s.keys("s", "enter", "enter")
-	s.shows(7, "a reason is needed")
-	s.keys("s", "x", "enter")
-	s.shows(7, "not a duration")
-	s.keys("s", "esc")
-	s.shows(7, "q quit")
+	s.press("s", "enter", "enter")
+	s.expectLine(7, "a reason is required")
+	s.press("s", "x", "enter")
+	s.expectLine(7, "not a duration")
+	s.press("s", "esc")
+	s.expectLine(7, "q quit")
 	if node.put.Comment != "" {
 		t.Errorf("a silence without a reason was sent: %+v", node.put)
 	}
 }
 
 func TestTopAcknowledges(t *testing.T) {
-	node := &fakeTop{groups: someGroups()}
+	node := &fakeTopClient{groups: someGroups()}
 	s := newScreen(t, node)
-	s.keys("j", "a")
-	s.shows(7, "ann is on it: 1 alert not repeated until 03:00 UTC")
-	s.do(s.list.refresh)
-	s.shows(2, "[ann is on it]")
-	if len(node.asked) != 1 || node.asked[0] != `alertname="Slow"` {
-		t.Errorf("acknowledged %v", node.asked)
+	s.press("j", "a")
+	s.expectLine(7, "ann is on it: 1 alert not repeated until 03:00 UTC")
+	s.do(s.model.refresh)
+	s.expectLine(2, "[ann is on it]")
+	if len(node.matchers) != 1 || node.matchers[0] != `alertname="Slow"` {
+		t.Errorf("acknowledged %v", node.matchers)
 	}
 }
 
-func TestTopTellsWhy(t *testing.T) {
-	node := &fakeTop{groups: someGroups()}
+func TestTopShowsTimeline(t *testing.T) {
+	node := &fakeTopClient{groups: someGroups()}
 	s := newScreen(t, node)
-	s.keys("w")
-	s.shows(0, "one")
-	s.shows(7, "back to the list")
-	s.keys("j", "j", "j")
-	s.shows(0, "two")
-	s.shows(6, "eight")
-	s.keys("q")
-	s.shows(1, "DiskFull")
-	if len(node.asked) != 1 || node.asked[0] != `alertname="DiskFull"` {
-		t.Errorf("asked why of %v", node.asked)
+	s.press("w")
+	s.expectLine(0, "one")
+	s.expectLine(7, "back to the list")
+	s.press("j", "j", "j")
+	s.expectLine(0, "two")
+	s.expectLine(6, "eight")
+	s.press("q")
+	s.expectLine(1, "DiskFull")
+	if len(node.matchers) != 1 || node.matchers[0] != `alertname="DiskFull"` {
+		t.Errorf("asked why of %v", node.matchers)
 	}
 }
 
-// TestTopKeepsTheLastList while no node answers.
-func TestTopKeepsTheLastList(t *testing.T) {
-	node := &fakeTop{groups: someGroups()}
+func TestTopKeepsListOnError(t *testing.T) {
+	node := &fakeTopClient{groups: someGroups()}
 	s := newScreen(t, node)
-	node.err = errors.New("no node answers")
-	s.do(s.list.refresh)
-	s.shows(0, "As it was 0s ago: no node answers")
-	s.shows(1, "DiskFull")
+	node.err = errors.New("no node responded")
+	s.do(s.model.refresh)
+	s.expectLine(0, "Last updated 0s ago: no node responded")
+	s.expectLine(1, "DiskFull")
 	node.err, node.groups = nil, nil
-	s.do(s.list.refresh)
-	s.shows(0, "nothing fires")
+	s.do(s.model.refresh)
+	s.expectLine(0, "no alerts")
 }
 
-// TestTopRuns as a program, without a terminal.
+// The model runs under the real Bubble Tea runtime.
 func TestTopRuns(t *testing.T) {
 	r := &remote{con: &console{now: time.Now}}
 	r.con.width = 80
 	var out bytes.Buffer
-	program := tea.NewProgram(newTopModel(t.Context(), &fakeTop{groups: someGroups()}, r),
+	program := tea.NewProgram(newTopModel(t.Context(), &fakeTopClient{groups: someGroups()}, r),
 		tea.WithContext(t.Context()), tea.WithInput(strings.NewReader("q")), tea.WithOutput(&out), tea.WithWindowSize(80, 10), tea.WithoutSignalHandler())
 	if _, err := program.Run(); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,7 @@ package cli_test
 import "testing"
 
 func TestWhy(t *testing.T) {
-	n := newNode(t, map[string]answer{"GET /api/tocsin/v1/why": {body: `{"now":"2026-11-21T02:03:04.567Z","more_groups":3,"stories":[{
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/why": {body: `{"now":"2026-11-21T02:03:04.567Z","more_groups":3,"stories":[{
 		"verdict":{"first":"Silenced by ann","then":"for another","at":"2026-11-21T05:03:04.567Z","note":"new disks"},
 		"labels":{"alertname":"DiskFull","instance":"db1","team":"db"},"more_alerts":2,"state":"silenced","receiver":"db","group":"{}","notified":false,
 		"steps":[
@@ -12,8 +12,8 @@ func TestWhy(t *testing.T) {
 			{"at":"2026-11-21T01:00:00.000Z","kind":"held","text":"Silenced by ann","until":"2026-11-21T05:03:04.567Z","note":"new disks","silence":"s1"},
 			{"at":"2026-11-21T05:03:34.567Z","kind":"next","text":"PagerDuty is notified","note":"If it still fires, and nothing else mutes it."}]}]}`}})
 	golden(t, "why.txt", n.run("why", "DiskFull", "team=db").out)
-	if want := "GET /api/tocsin/v1/why?filter=alertname%3D%22DiskFull%22&filter=team%3Ddb"; n.asked[0].what != want {
-		t.Errorf("asked %s, want %s", n.asked[0].what, want)
+	if want := "GET /api/tocsin/v1/why?filter=alertname%3D%22DiskFull%22&filter=team%3Ddb"; n.requests[0].line != want {
+		t.Errorf("got request %s, want %s", n.requests[0].line, want)
 	}
 	if got := n.run("why"); got.code != 2 {
 		t.Errorf("without an alert: %+v", got)

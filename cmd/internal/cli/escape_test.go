@@ -7,12 +7,12 @@ import (
 	"unicode"
 )
 
-// TestNoControlCharactersInATerminal: anybody may post alerts, and with ESC, CSI or CR in them
-// they could write on the screen of whoever looks. In JSON the texts are as they were.
-func TestNoControlCharactersInATerminal(t *testing.T) {
+// Anyone who can post alerts could otherwise control the reader's terminal. The JSON output must
+// still decode to the original text.
+func TestOutputEscapesControlCharacters(t *testing.T) {
 	const wire, text = `a\u001b[2J\u001b]0;t\u0007\u009b2J\u007f\u202e\rü`, "a\x1b[2J\x1b]0;t\a\u009b2J\x7f\u202e\rü"
 	hostile := strings.NewReplacer("db1", wire, "is full", wire, "ada", wire, "new disk", wire)
-	n := newNode(t, map[string]answer{
+	n := newFakeNode(t, map[string]response{
 		"GET /api/v2/alerts":        {body: hostile.Replace(twoAlerts)},
 		"GET /api/v2/alerts/groups": {body: "[]"},
 		"GET /api/v2/silences":      {body: hostile.Replace(twoSilences)},

@@ -1,0 +1,108 @@
+package cli_test
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tocsin/cmd/internal/cli"
+)
+
+func TestConfigApply(t *testing.T) {
+	dir := writeFiles(t, "a.yml", goodConfig, "team.tmpl", `{{ define "x" }}y{{ end }}`)
+	file := filepath.Join(dir, "a.yml")
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":4,"hash":"0123456789ab","active":true}`}})
+	got := n.run("config", "apply", file, "-a", "ada", "-c", "why", "--if-rev", "3")
+	if got.code != 0 || got.out != "version 4 is active\n" {
+		t.Fatal(got)
+	}
+	for _, want := range []string{`"yaml":"route:`, `"name":"team.tmpl"`, `"author":"ada"`, `"comment":"why"`, `"base_rev":3`} {
+		if !strings.Contains(n.requests[0].body, want) {
+			t.Errorf("sent %s, without %s", n.requests[0].body, want)
+		}
+	}
+	if got := n.run("config", "apply", "--from-rev", "2", "-a", "ada"); got.code != 0 {
+		t.Error(got)
+	}
+	assertJSON(t, n.requests[1].body, `{"author":"ada","from_rev":2}`)
+	if got := n.run("config", "apply"); got.code != 2 {
+		t.Error(got)
+	}
+	refusing := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {code: 422, body: `{"error":"the configuration has problems",
+		"hint":"correct the problems that are listed, and try again","problems":[{"file":"alertmanager.yml","line":2,"column":3,"message":"no such receiver"},
+		{"file":"team.tmpl","line":1,"message":"unclosed action"}]}`}})
+	got = refusing.run("config", "apply", file)
+	if got.code != 1 || !strings.Contains(got.err, "correct the problems that are listed") {
+		t.Error(got)
+	}
+	inJSON := refusing.run("config", "apply", file, "-o", "json")
+	if inJSON.code != 1 || inJSON.err != got.err {
+		t.Errorf("as JSON: %+v", inJSON)
+	}
+	assertJSON(t, inJSON.out, `{"error":"the configuration has problems","hint":"correct the problems that are listed, and try again","problems":[`+
+		`{"file":"`+file+`","line":2,"column":3,"message":"no such receiver"},{"file":"`+filepath.Join(dir, "team.tmpl")+`","line":1,"message":"unclosed action"}]}`)
+	// Problems use the paths that the user passed, not the node's file names.
+	for _, want := range []string{file + ":2:3: no such receiver\n", filepath.Join(dir, "team.tmpl") + ":1: unclosed action\n"} {
+		if !strings.Contains(got.err, want) || strings.Contains(got.err, "alertmanager.yml") {
+			t.Errorf("%q is not in %s", want, got.err)
+		}
+	}
+}
+
+func TestConfigRollback(t *testing.T) {
+	const warning = "the next edit and reload will undo this"
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":5,"hash":"0123456789ab","active":true}`}})
+	if got := n.run("config", "rollback", "3", "-a", "ada", "--if-version", "4"); got.code != 0 || got.out != "version 5 is active\n" || !strings.Contains(got.err, warning) {
+		t.Error(got)
+	}
+	assertJSON(t, n.requests[0].body, `{"author":"ada","comment":"rollback to version 3","from_rev":3,"base_rev":4}`)
+	n.run("config", "rollback", "3", "-a", "ada", "-m", "it paged everybody")
+	assertJSON(t, n.requests[1].body, `{"author":"ada","comment":"it paged everybody","from_rev":3}`)
+	for _, bad := range [][]string{{"config", "rollback"}, {"config", "rollback", "0"}, {"config", "rollback", "x"}, {"config", "show", "x"}, {"config", "diff", "1", "2", "3"}} {
+		if got := n.run(bad...); got.code != 2 {
+			t.Error(bad, got)
+		}
+	}
+}
+
+func TestConfigApplyUnchanged(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config": {body: `{"rev":4,"hash":"0123456789ab","active":true,"unchanged":true}`}})
+	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")
+	for _, args := range [][]string{{"apply", file}, {"rollback", "3"}} {
+		if got := n.run(append([]string{"config"}, args...)...); got.code != 0 || got.out != "nothing to change: version 4 is identical\n" || got.err != "" {
+			t.Error(got)
+		}
+	}
+}
+
+// notifyingBuffer calls a function after each write.
+type notifyingBuffer struct {
+	bytes.Buffer
+	call func()
+}
+
+func (w *notifyingBuffer) Write(b []byte) (int, error) {
+	defer w.call()
+	return w.Buffer.Write(b)
+}
+
+// The node does not respond until the progress message has been printed.
+func TestConfigApplyShowsProgress(t *testing.T) {
+	printed, markPrinted := context.WithTimeout(t.Context(), time.Minute)
+	defer markPrinted()
+	n := newFakeNode(t, nil)
+	n.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		<-printed.Done()
+		w.Write([]byte(`{"rev":4}`))
+	})
+	var out bytes.Buffer
+	errs := notifyingBuffer{call: markPrinted}
+	code := cli.Main([]string{"config", "rollback", "3", "--address", n.URL}, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
+	if code != 0 || out.String() != "version 4 is active\n" || !strings.HasPrefix(errs.String(), "validating the configuration on all nodes (1 s)\n") {
+		t.Error(code, out.String(), errs.String())
+	}
+}

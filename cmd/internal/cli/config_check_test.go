@@ -1,0 +1,105 @@
+package cli_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const goodConfig = `route:
+  receiver: team
+receivers:
+  - name: team
+    webhook_configs:
+      - url: http://127.0.0.1:1/
+templates: [team.tmpl]
+`
+
+func TestConfigCheck(t *testing.T) {
+	dir := writeFiles(t, "good.yml", goodConfig, "team.tmpl", `{{ define "x" }}y{{ end }}`,
+		"bad.yml", "route:\n  receiver: nobody\n  group_wait: soon\nreceivers:\n  - name: team\n    webhok_configs: []\n")
+	good, bad := filepath.Join(dir, "good.yml"), filepath.Join(dir, "bad.yml")
+	if got := run("", "config", "check", good); got.code != 0 || got.out != good+": valid: 1 receiver, 0 inhibit rules, 1 template\n" {
+		t.Error(got)
+	}
+	got := run("", "config", "check", good, bad, filepath.Join(dir, "none.yml"))
+	if got.code != 1 || !strings.Contains(got.err, "validation failed for 2 of 3 files") {
+		t.Error(got)
+	}
+	for _, want := range []string{bad + ":3:", bad + ":6:", "none.yml"} {
+		if !strings.Contains(got.err, want) {
+			t.Errorf("does not name %s:\n%s", want, got.err)
+		}
+	}
+	// The JSON output has one object per file.
+	got = run("", "config", "check", good, bad, filepath.Join(dir, "none.yml"), "-o", "json")
+	type problem struct {
+		File    string
+		Line    int
+		Message string
+	}
+	var files []struct {
+		File      string
+		Receivers int
+		Problems  []problem
+	}
+	for dec := json.NewDecoder(strings.NewReader(got.out)); dec.More(); {
+		files = append(files, struct {
+			File      string
+			Receivers int
+			Problems  []problem
+		}{})
+		if err := dec.Decode(&files[len(files)-1]); err != nil {
+			t.Fatalf("%v in %s", err, got.out)
+		}
+	}
+	if got.code != 1 || len(files) != 3 || files[0].Receivers != 1 || len(files[0].Problems) != 0 || files[1].File != bad ||
+		len(files[1].Problems) < 2 || files[1].Problems[0].File != bad || files[1].Problems[0].Line == 0 ||
+		len(files[2].Problems) != 1 || !strings.Contains(files[2].Problems[0].Message, "no such file") {
+		t.Errorf("code %d, %+v", got.code, files)
+	}
+}
+
+// A referenced file may exist only on the nodes, so a missing one is a warning, not an error.
+func TestConfigCheckWarnsOfMissingFiles(t *testing.T) {
+	dir := writeFiles(t, "hook", "http://127.0.0.1:1/", "c.yml", "")
+	file, gone := filepath.Join(dir, "c.yml"), filepath.Join(dir, "gone")
+	write := func(path string) {
+		t.Helper()
+		text := "route: {receiver: team}\nreceivers:\n  - name: team\n    webhook_configs:\n      - url_file: " + path + "\n"
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(gone)
+	got := run("", "config", "check", file)
+	if got.code != 0 || !strings.Contains(got.out, ": valid") || !strings.HasPrefix(got.err, file+":5:19: warning: ") || !strings.Contains(got.err, gone) {
+		t.Error(got)
+	}
+	if got := run("", "config", "check", file, "-o", "json"); got.err != "" || !strings.Contains(got.out, `"missing_files"`) || !strings.Contains(got.out, gone) {
+		t.Error(got)
+	}
+	write(filepath.Join(dir, "hook"))
+	if got := run("", "config", "check", file); got.code != 0 || got.err != "" {
+		t.Errorf("existing file: %+v", got)
+	}
+	// A missing CA file is also only a warning, although a node could not build the receiver
+	// without it.
+	write(filepath.Join(dir, "hook") + "\n        http_config: {tls_config: {ca_file: " + gone + "}}")
+	if got := run("", "config", "check", file); got.code != 0 || !strings.HasPrefix(got.err, file+":6:45: warning: on this machine: ") {
+		t.Error(got)
+	}
+}
+
+func TestConfigCheckWarnsOfInvalidEmail(t *testing.T) {
+	text := "global: {smtp_smarthost: 'localhost:25', smtp_from: a@example.org}\nroute: {receiver: team}\nreceivers: [{name: team, email_configs: [{to: oncall}]}]\n"
+	file := filepath.Join(writeFiles(t, "c.yml", text), "c.yml")
+	if got := run("", "config", "check", file); got.code != 0 || !strings.HasPrefix(got.err, file+":3:") || !strings.Contains(got.err, `: warning: no mail can be sent to "oncall"`) {
+		t.Error(got)
+	}
+	if got := run("", "config", "check", file, "-o", "json"); got.code != 0 || got.err != "" || !strings.Contains(got.out, `"warnings"`) {
+		t.Error(got)
+	}
+}

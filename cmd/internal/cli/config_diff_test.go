@@ -1,0 +1,21 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestConfigDiff(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/config/diff": {body: `{"from":2,"to":3,"diff":"--- version 2/a\n+++ version 3/a\n","secrets":["global.smtp_auth_password"]}`},
+	})
+	want := "--- version 2/a\n+++ version 3/a\nsecrets that differ: global.smtp_auth_password\n"
+	for i, c := range []struct{ args, query string }{{"", ""}, {"2", "?from=2"}, {"2 3", "?from=2&to=3"}} {
+		if got := n.run(append([]string{"config", "diff"}, strings.Fields(c.args)...)...); got.code != 0 || got.out != want {
+			t.Error(got)
+		}
+		if asked := n.requests[i].line; asked != "GET /api/tocsin/v1/config/diff"+c.query {
+			t.Errorf("diff %s requested %s", c.args, asked)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package cli_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const routedConfig = `route:
+  receiver: all
+  group_by: [alertname]
+  routes:
+    - matchers: [team=db]
+      receiver: db
+      continue: true
+      routes:
+        - matchers: [severity=page, env!=dev]
+          receiver: pager
+    - matchers: [severity=page]
+      receiver: pager
+receivers: [{name: all}, {name: db}, {name: pager}]
+`
+
+// A file and a node must produce the same output.
+func TestConfigRoutes(t *testing.T) {
+	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")
+	shown := run("", "config", "routes", "show", "--config.file", file)
+	golden(t, "config_routes.txt", shown.out)
+	if got := run("", "config", "routes", "--config.file", file); got != shown {
+		t.Error(got)
+	}
+	tree := run("", "config", "routes", "show", "--config.file", file, "-o", "json")
+	tried := run("", "config", "routes", "test", "--config.file", file, "-o", "json", "team=db", "severity=page")
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/config/routes":      {body: `{"rev":3,"route":` + tree.out + `}`},
+		"GET /api/tocsin/v1/config/routes/test": {body: tried.out},
+	})
+	if got := n.run("config", "routes"); got != shown {
+		t.Errorf("%+v\nwant %+v", got, shown)
+	}
+	if got := n.run("config", "routes", "test", "team=db", "severity=page", "--rev", "3"); got.code != 0 || got.out != "pager,pager\n" {
+		t.Error(got)
+	}
+	if asked := n.requests[1].line; asked != "GET /api/tocsin/v1/config/routes/test?label=team%3Ddb&label=severity%3Dpage&rev=3" {
+		t.Error(asked)
+	}
+}
+
+func TestConfigRoutesTest(t *testing.T) {
+	file := filepath.Join(writeFiles(t, "a.yml", routedConfig, "bad.yml", "route: {}\n"), "a.yml")
+	for _, c := range []struct {
+		args []string
+		code int
+		want string
+	}{
+		{nil, 0, "all\n"},
+		{[]string{"team=db"}, 0, "db\n"},
+		{[]string{"team=db", "severity=page"}, 0, "pager,pager\n"},
+		{[]string{"team=db", "severity=page", "env=dev"}, 0, "db,pager\n"},
+		{[]string{"x=y"}, 0, "all\n"},
+		{[]string{"x=y", "--verify.receivers=all"}, 0, "all\n"},
+		{[]string{"x=y", "--verify.receivers=db,all"}, 1, "the alert is not routed to the expected receivers: expected db,all, got all"},
+		{[]string{"team=db", "severity=page", "--tree"}, 0, `{}/{team="db"}/0/{env!="dev",severity="page"}/0  {}/{team="db"}/{env!="dev",severity="page"}:{}`},
+		{[]string{"nonsense"}, 2, `"nonsense" is not LABEL=VALUE`},
+	} {
+		got := run("", append([]string{"config", "routes", "test", "--config.file", file}, c.args...)...)
+		if got.code != c.code || !strings.Contains(got.out+got.err, c.want) {
+			t.Errorf("%v: %+v, want %q", c.args, got, c.want)
+		}
+	}
+	bad := filepath.Join(filepath.Dir(file), "bad.yml")
+	if got := run("", "config", "routes", "--config.file", bad); got.code != 1 || !strings.Contains(got.err, bad+":1:") {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,69 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+)
+
+const peersJSON = `[
+ {"id":"n1","name":"node1","role":"leader","self":true,"alive":true,"gossip_address":"10.0.0.1:9094","raft_address":"10.0.0.1:9094",
+  "api_address":"10.0.0.1:9093","version":"0.1.0","config_rev":3,"voter":true,"applied_index":40,"lag":0},
+ {"id":"n2","name":"node2","role":"voter","self":false,"alive":true,"gossip_address":"10.0.0.2:9094","raft_address":"10.0.0.2:9094",
+  "api_address":"10.0.0.2:9093","version":"0.1.0","config_rev":2,"degraded":true,"voter":true,"applied_index":30,"lag":10},
+ {"id":"n3","name":"","role":"learner","self":false,"alive":false,"gossip_address":"","raft_address":"10.0.0.3:9094","last_seen":"2026-11-20T08:00:00.000Z"}]`
+
+func TestRaft(t *testing.T) {
+	all := response{body: `{"message":"did it","peers":` + peersJSON + `}`}
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/raft/peers":                all,
+		"POST /api/tocsin/v1/raft/peers":               all,
+		"DELETE /api/tocsin/v1/raft/peers/n3":          all,
+		"DELETE /api/tocsin/v1/raft/peers/node 3":      all,
+		"POST /api/tocsin/v1/raft/peers/n3/promote":    all,
+		"POST /api/tocsin/v1/raft/peers/n3/demote":     all,
+		"PUT /api/tocsin/v1/raft/peers/n3/address":     all,
+		"GET /api/tocsin/v1/raft/autopilot":            {body: `{"cleanup_dead_servers":false,"dead_after_seconds":86400,"min_quorum":3}`},
+		"PUT /api/tocsin/v1/raft/autopilot":            {body: `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`},
+		"POST /api/tocsin/v1/raft/transfer-leadership": all,
+		"POST /api/tocsin/v1/raft/leave":               all,
+	})
+	golden(t, "list_peers.txt", n.run("raft", "list-peers").out)
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"raft", "add-peer", "n4", "10.0.0.4:9094"}, `{"id":"n4","address":"10.0.0.4:9094"}`},
+		{[]string{"raft", "transfer-leadership"}, `{"id":""}`},
+		{[]string{"raft", "transfer-leadership", "n2"}, `{"id":"n2"}`},
+		{[]string{"raft", "set-address", "n3", "h:1"}, `{"address":"h:1"}`},
+		{[]string{"raft", "autopilot", "set", "--cleanup-dead-servers"}, `{"cleanup_dead_servers":true,"dead_after_seconds":86400,"min_quorum":3}`},
+	} {
+		if got := n.run(c.args...); got.code != 0 {
+			t.Errorf("%v: %+v", c.args, got)
+		}
+		assertJSON(t, n.requests[len(n.requests)-1].body, c.want)
+	}
+	for _, args := range [][]string{
+		{"remove-peer", "n3"}, {"remove-peer", "node 3", "--force"}, {"promote", "n3"}, {"demote", "n3"}, {"transfer-leadership"},
+	} {
+		if got := n.run(append([]string{"raft"}, args...)...); got.code != 0 || got.out != "did it\n" {
+			t.Errorf("%v: %+v", args, got)
+		}
+	}
+	if got := n.run("leave"); got.code != 0 || got.out != "did it\n" {
+		t.Errorf("leave: %+v", got)
+	}
+	if got := n.run("raft", "autopilot", "get"); got.code != 0 || !strings.Contains(got.out, "Dead after           24h0m0s") {
+		t.Error(got)
+	}
+	if got := n.run("raft", "autopilot", "set"); got.code != 2 {
+		t.Error(got)
+	}
+	lost := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/raft/peers": {body: strings.Replace(all.body, `"leader"`, `"voter"`, 1)}})
+	if got := lost.run("raft", "list-peers"); got.code != 0 || !strings.Contains(got.err, "no leader, so this is the local view of node node1") {
+		t.Error(got)
+	}
+	if got := n.run("raft", "remove-peer"); got.code != 2 || !strings.Contains(got.err, "list-peers") {
+		t.Error(got)
+	}
+}

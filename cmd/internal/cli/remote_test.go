@@ -1,0 +1,129 @@
+package cli_test
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestNoQuorumHintNamesVoters(t *testing.T) {
+	for alive, want := range map[string]string{
+		"1":    "start 2 of these nodes: node2, node3, node4, node5; until then, see `tocsin help failures`",
+		"12":   "start node3 or node4 or node5; until then, see `tocsin help failures`",
+		"123":  "check `tocsin status`",
+		"1234": "check `tocsin status`",
+	} {
+		var peers []string
+		for _, i := range "12345" {
+			peers = append(peers, fmt.Sprintf(`{"id":"n%c","name":"node%c","voter":true,"alive":%t}`, i, i, strings.ContainsRune(alive, i)))
+		}
+		n := newFakeNode(t, map[string]response{
+			"POST /api/v2/silences":         {code: 503, body: `"no quorum: the cluster has no leader"`},
+			"GET /api/tocsin/v1/raft/peers": {body: `{"peers":[` + strings.Join(peers, ",") + `]}`},
+		})
+		if got := n.run("silence", "add", "DiskFull", "-c", "x"); got.code != 1 || !strings.Contains(got.err, "no quorum: the cluster has no leader\nHint: "+want) {
+			t.Errorf("alive %s: %+v, want %q", alive, got, want)
+		}
+	}
+}
+
+// The token is sent in whichever header is free, and never to the target of a redirect.
+func TestTokenFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("  tocsin_x_y\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var got []http.Header
+	redirectTo := ""
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		got = append(got, r.Header)
+		if redirectTo != "" {
+			http.Redirect(w, r, redirectTo, http.StatusFound)
+			return
+		}
+		w.Write([]byte(`{"anonymous":"none","loopback":true,"tokens":1}`))
+	})
+	one, two := httptest.NewServer(handler), httptest.NewServer(handler)
+	defer one.Close()
+	defer two.Close()
+	withUser := strings.Replace(one.URL, "http://", "http://u:p@", 1)
+	for _, address := range []string{one.URL, withUser} {
+		if r := run("", "access", "show", "--address", address, "--token-file", file); r.code != 0 {
+			t.Fatalf("%+v", r)
+		}
+	}
+	if got[0].Get("Authorization") != "Bearer tocsin_x_y" || got[0].Get("X-Tocsin-Token") != "" {
+		t.Errorf("without basic authentication: headers %v", got[0])
+	}
+	if !strings.HasPrefix(got[1].Get("Authorization"), "Basic ") || got[1].Get("X-Tocsin-Token") != "tocsin_x_y" {
+		t.Errorf("with basic authentication: headers %v", got[1])
+	}
+	t.Setenv("TOCSIN_TOKEN_FILE", file)
+	if r := run("", "access", "show", "--address", one.URL); r.code != 0 || got[2].Get("Authorization") != "Bearer tocsin_x_y" {
+		t.Errorf("with TOCSIN_TOKEN_FILE: %+v %v", r, got[2])
+	}
+	redirectTo = two.URL
+	if r := run("", "access", "show", "--address", withUser); r.code == 0 || len(got) != 4 {
+		t.Errorf("followed a redirect to another host: %+v, %d requests", r, len(got))
+	}
+	for _, bad := range []string{"", "two words", "a\nb"} {
+		if err := os.WriteFile(file, []byte(bad), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if r := run("", "access", "show", "--address", one.URL); r.code != 1 || !strings.Contains(r.err, "token create") || len(got) != 4 {
+			t.Errorf("%q: %+v", bad, r)
+		}
+	}
+}
+
+// The admin socket in the data directory is used unless an address is given.
+func TestAdminSocketIsDefault(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("TOCSIN_ADDRESS", "")
+	if err := os.Mkdir("data", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("unix", "data/admin.sock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Host != "localhost" {
+			t.Errorf("got host %s, want localhost", r.Host)
+		}
+		w.Write([]byte(`{"anonymous":"viewer","loopback":true,"tokens":7}`))
+	})}
+	done := make(chan struct{})
+	go func() { defer close(done); srv.Serve(l) }()
+	const want = "Anonymous role: viewer. Tokens: 7.\n"
+	if r := run("", "access", "show"); r.code != 0 || r.out != want {
+		t.Errorf("%+v", r)
+	}
+	path, err := filepath.Abs("data/admin.sock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 0 || r.out != want {
+		t.Errorf("explicit socket address: %+v", r)
+	}
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/access": {body: `{"anonymous":"none","loopback":true,"tokens":1}`}})
+	if r := n.run("access", "show"); r.out != "Anonymous role: none. Tokens: 1.\n" {
+		t.Errorf("another address was given: %+v", r)
+	}
+	t.Setenv("TOCSIN_ADDRESS", n.URL)
+	if r := run("", "access", "show"); r.out != "Anonymous role: none. Tokens: 1.\n" {
+		t.Errorf("another address is in the environment: %+v", r)
+	}
+	if err := srv.Close(); err != nil {
+		t.Error(err)
+	}
+	<-done
+	if r := run("", "access", "show", "--address", "unix://"+path); r.code != 1 || !strings.Contains(r.err, path) {
+		t.Errorf("a dead socket: %+v", r)
+	}
+}

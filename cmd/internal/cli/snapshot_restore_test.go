@@ -1,0 +1,109 @@
+package cli_test
+
+import (
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+// A backup must not bootstrap a second cluster while a member of the original is running.
+func TestRestoreRejectsRunningCluster(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"GET /api/tocsin/v1/status": {body: `{"cluster":{"id":"c1","quorum":{"held":true,"reachable":2,"voters":3}}}`},
+	})
+	dir := t.TempDir()
+	file := filepath.Join(dir, "backup")
+	living := command.PutNode{Node: model.Node{ID: "n2", Name: "node2", API: strings.TrimPrefix(n.URL, "http://")}}
+	if err := os.WriteFile(file, newBackup(t, living), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data")
+	if got.code != 1 || !strings.Contains(got.err, "the cluster has a quorum: node node2") || !strings.Contains(got.err, "--cluster.peer") {
+		t.Error(got)
+	}
+	if left, err := os.ReadDir(dir + "/data"); err != nil || len(left) > 0 {
+		t.Errorf("the directory holds %v, %v", left, err)
+	}
+	n.responses["GET /api/tocsin/v1/status"] = response{body: `{"cluster":{"id":"c1","quorum":{"held":false,"reachable":1,"voters":3}}}`}
+	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 1 || !strings.Contains(got.err, "node2") || !strings.Contains(got.err, "is running without a quorum\nHint: stop it first") {
+		t.Error(got)
+	}
+	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data", "--force"); got.code != 0 || !strings.Contains(got.err, "is running without a quorum") {
+		t.Error(got)
+	}
+}
+
+// A member whose API hangs but whose cluster port is open counts as running.
+func TestRestoreProbesClusterPort(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	api, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	file := filepath.Join(dir, "backup")
+	living := command.PutNode{Node: model.Node{ID: "n2", Name: "node2", Raft: l.Addr().String(), API: api.Addr().String()}}
+	if err := os.WriteFile(file, newBackup(t, living), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data")
+	if got.code != 1 || !strings.Contains(got.err, "node2") || !strings.Contains(got.err, "its cluster port "+l.Addr().String()) {
+		t.Error(got)
+	}
+	if err := errors.Join(l.Close(), api.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got := run("", "snapshot", "restore", file, "--storage.path", dir+"/data"); got.code != 0 || !strings.Contains(got.err, "no response from node1, node2. Make sure that they are stopped") {
+		t.Error(got)
+	}
+}
+
+// A restore shows its changes and waits for confirmation.
+func TestRestoreConfirmation(t *testing.T) {
+	n := newFakeNode(t, map[string]response{
+		"POST /api/tocsin/v1/snapshot/restore": {body: `{"dry_run":true,"cluster_id":"c1","index":7,"created":"2027-01-15T08:00:00Z","silences_expired":2,"changes":2}`},
+	})
+	file := filepath.Join(t.TempDir(), "b")
+	if err := os.WriteFile(file, newBackup(t), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const dry, real = "POST /api/tocsin/v1/snapshot/restore?dry_run=true", "POST /api/tocsin/v1/snapshot/restore"
+	restore := func(in string, flags ...string) (result, []string) {
+		before := len(n.requests)
+		got := run(in, append([]string{"snapshot", "restore", file, "--address", n.URL}, flags...)...)
+		var asked []string
+		for _, a := range n.requests[before:] {
+			asked = append(asked, a.line)
+		}
+		return got, asked
+	}
+	for in, want := range map[string]string{"": "pass --yes", "no\n": `expected yes, got "no"`, "\n": "nothing was changed"} {
+		got, asked := restore(in)
+		if got.code != 1 || !strings.Contains(got.err, want) || !strings.Contains(got.err, "would be restored") || !strings.Contains(got.err, "expires 2 silences created after the backup") || !slices.Equal(asked, []string{dry}) {
+			t.Errorf("typed %q: %+v, requests %v", in, got, asked)
+		}
+	}
+	if got, asked := restore("yes\n"); got.code != 0 || !slices.Equal(asked, []string{dry, real}) {
+		t.Errorf("%+v, requests %v", got, asked)
+	}
+	if got, asked := restore("", "--yes"); got.code != 0 || !slices.Equal(asked, []string{real}) {
+		t.Errorf("%+v, requests %v", got, asked)
+	}
+	if got, asked := restore("", "--dry-run"); got.code != 0 || !slices.Equal(asked, []string{dry}) {
+		t.Errorf("%+v, requests %v", got, asked)
+	}
+	n.responses[real] = response{body: `{"cluster_id":"c1","created":"2027-01-15T08:00:00Z","changes":0}`}
+	if got, _ := restore(""); got.code != 0 || !strings.Contains(got.out, "nothing to do") {
+		t.Errorf("nothing to change: %+v", got)
+	}
+}

@@ -1,0 +1,73 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func statusJSON(quorum, node string) string {
+	return `{"node":{"id":"n1","name":"node1","state":"leader","ready":true,"started":"2026-11-20T07:00:00.000Z","term":2,"committed_index":40,
+	"applied_index":40,"state_hash":"00000000deadbeef","config_rev":3,"pending_deliveries":1,"pending_overlays":0` + node + `},
+	"cluster":{"id":"c1","enabled":true,"status":"ready","leader":{"id":"n1","name":"node1"},"quorum":` + quorum + `},
+	"peers":` + peersJSON + `,"build":{"version":"0.1.0"}}`
+}
+
+// healthyStatus is the status response of a healthy node.
+var healthyStatus = response{body: statusJSON(`{"held":true,"reachable":3,"voters":3}`, "")}
+
+func TestStatus(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":true,"reachable":3,"voters":3}`, "")}})
+	golden(t, "status.txt", n.run("status").out)
+	golden(t, "status.json", n.run("status", "-o", "json").out)
+
+	lost := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
+		`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":1,"voters":3}`,
+		`,"degraded_since":"2026-11-20T08:00:15.000Z","storage_error":"disk full"`)}})
+	golden(t, "status_lost.txt", lost.run("status").out)
+
+	held := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
+		`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":1,"voters":3}`, `,"paused":"This node sends no notifications until 08:00:17 UTC."`)}})
+	if got := held.run("status"); !strings.Contains(got.out, "PAUSED     This node sends no notifications until 08:00:17 UTC.\n") {
+		t.Errorf("paused node:\n%s", got.out)
+	}
+
+	alone := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":false,"reachable":0,"voters":0}`,
+		`,"waiting":"the others","degraded_since":"2026-11-20T08:00:15.000Z","no_cluster":"This node has no cluster. It pages by its own file."`), `"config_rev":3`, `"config_rev":0`, 1)}})
+	if got := alone.run("status"); !strings.Contains(got.out, "Waiting    This node has no cluster. It pages by its own file.\n") ||
+		!strings.Contains(got.out, "Config     this node's own file\n") || strings.Contains(got.out, "Degraded") {
+		t.Errorf("a node without a cluster:\n%s", got.out)
+	}
+
+	electing := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(
+		`{"held":false,"lost_at":"`+time.Now().UTC().Format(time.RFC3339Nano)+`","reachable":2,"voters":3}`, "")}})
+	if got := electing.run("status"); !strings.Contains(got.out, "an election is in progress") {
+		t.Errorf("right after losing the leader:\n%s", got.out)
+	}
+
+	cut := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: statusJSON(`{"held":false,"lost_at":"2026-11-20T08:00:00.000Z","reachable":3,"voters":3}`, "")}})
+	if got := cut.run("status"); !strings.Contains(got.out, "enough voters are up, but this node cannot reach a leader: `tocsin doctor`") {
+		t.Errorf("Raft blocked, gossip open:\n%s", got.out)
+	}
+
+	apart := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: strings.Replace(statusJSON(`{"held":true,"reachable":1,"voters":1}`, ""),
+		`"peers":`, `"other_cluster_nodes":[{"id":"n9","name":"am9","cluster":"c9","address":"10.0.0.9:9094","peer":true}],"peers":`, 1)}})
+	if got, want := apart.run("status"), "Foreign    peer 10.0.0.9:9094 (am9) belongs to another cluster (c9): to join it, start this node with an empty data directory"; !strings.Contains(got.out, want) {
+		t.Errorf("want %q in\n%s", want, got.out)
+	}
+}
+
+// A node that is not a member must not report a lost quorum.
+func TestStatusOfNonMember(t *testing.T) {
+	for node, want := range map[string]string{
+		`{"id":"n1","state":"removed"}`:                     "this node was removed",
+		`{"id":"n1","state":"left-behind"}`:                 "recovered without this node",
+		`{"id":"n1","state":"waiting","waiting":"a token"}`: "is waiting to become a member",
+	} {
+		n := newFakeNode(t, map[string]response{"GET /api/tocsin/v1/status": {body: `{"node":` + node + `,"cluster":{"id":"c1","enabled":true,
+			"quorum":{"held":false,"reachable":3,"voters":3,"lost_at":"2026-11-20T08:00:00.000Z"}}}`}})
+		if got := n.run("status"); got.code != 0 || !strings.Contains(got.out, want) || strings.Contains(got.out, "LOST") || strings.Contains(got.out, "ports") {
+			t.Errorf("%s: %+v", node, got)
+		}
+	}
+}
