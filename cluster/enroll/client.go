@@ -263,7 +263,7 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 	}
 	grant, _, err := cl.requestGrant(e, cmp.Or(token, cl.token), pki.Name{Node: node})
 	if errors.Is(err, errUnprovenPeer) {
-		err = pki.WithAdvice(err, "if it is, run `tocsin raft token create` on a member and pass the token with --token-file")
+		err = pki.WithAdvice(err, "if it is, run `tocsin raft token create` on a member and pass the token with --join-token-file")
 	}
 	if err != nil {
 		return nil, nil, err

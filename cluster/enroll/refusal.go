@@ -52,7 +52,7 @@ func (e *unprovenError) Next() string {
 	case reasonUnreachable:
 		return "let members reach it there, or start it with --cluster.advertise-address=IP:PORT"
 	default:
-		return "copy the file from a member; or run `tocsin raft token create` on a member, and `tocsin raft join ADDRESS --token-file FILE` on the node"
+		return "copy the file from a member; or run `tocsin raft token create` on a member, and `tocsin raft join ADDRESS --join-token-file FILE` on the node"
 	}
 }
 

@@ -60,12 +60,12 @@ var next = []struct {
 	text string
 }{
 	{ErrRemoved, "to bring it back, stop it and start it with an empty data folder"},
-	{ErrExpired, "look at the clocks of both machines; if they are right, give the node a new certificate with `tocsin raft join ADDRESS --token-file FILE` on it"},
+	{ErrExpired, "look at the clocks of both machines; if they are right, give the node a new certificate with `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrOtherCluster, "give each cluster its own peers; a node that is to change the cluster starts with an empty data folder"},
-	{ErrUnknownAuthority, "if the node was away while the authority was replaced, run `tocsin raft join ADDRESS --token-file FILE` on it; if not, somebody may be in between"},
-	{ErrProvisional, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --token-file FILE` on it"},
+	{ErrUnknownAuthority, "if the node was away while the authority was replaced, run `tocsin raft join ADDRESS --join-token-file FILE` on it; if not, somebody may be in between"},
+	{ErrProvisional, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrForeign, "nodes with --cluster.tls-config and nodes without it cannot be mixed"},
-	{ErrNoCertificate, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --token-file FILE` on it"},
+	{ErrNoCertificate, "a node gets its certificate when it joins: `tocsin raft join ADDRESS --join-token-file FILE` on it"},
 	{ErrMistyped, "copy the file that `tocsin raft token create` wrote"},
 	{ErrNotToken, "a token begins with " + prefix + " and is made with `tocsin raft token create`"},
 	{ErrNewerToken, "make the token with this version, or upgrade this node"},
@@ -73,7 +73,7 @@ var next = []struct {
 	{ErrTokenExpired, "make a new one with `tocsin raft token create` on a member"},
 	{ErrTokenVoid, "make a new one with `tocsin raft token create` on a member"},
 	{ErrTokenUsed, "make a new one with `tocsin raft token create` on a member, with --uses if it is for several nodes"},
-	{ErrTokenNeeded, "start the node with --cluster.join-token-file, or run `tocsin raft join ADDRESS --token-file FILE` on it; `tocsin raft token create` on a member makes a token"},
+	{ErrTokenNeeded, "start the node with --cluster.join-token-file, or run `tocsin raft join ADDRESS --join-token-file FILE` on it; `tocsin raft token create` on a member makes a token"},
 }
 
 // advised is an error that brings its own next step.

@@ -51,7 +51,7 @@ func newJoinCmd(r *remote) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&tokenFile, "token-file", "", "File containing a join token from 'tocsin raft token create', or - for standard input.")
+	cmd.Flags().StringVar(&tokenFile, "join-token-file", "", "File containing a join token from 'tocsin raft token create', or - for standard input.")
 	cmd.Flags().StringVar(&importFile, "import-token-file", "", "File containing an operator API token of the cluster, for importing silences and acknowledgements.")
 	return cmd
 }
@@ -81,7 +81,7 @@ func awaitJoin(ctx context.Context, c *client.Client, request model.JoinRequest)
 			}
 		case responded && (apiErr.Status == http.StatusUnauthorized || apiErr.Status == http.StatusForbidden):
 			return last, errors.New("the node has joined, and the cluster's access policy denies this request\n" +
-				"Hint: to see what was imported, repeat this command with an admin token of the cluster in TOCSIN_TOKEN_FILE")
+				"Hint: to see what was imported, repeat this command with --token-file and an admin token of the cluster")
 		case responded && apiErr.Status < http.StatusInternalServerError:
 			return last, err
 		}

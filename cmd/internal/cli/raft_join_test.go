@@ -9,7 +9,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"tocsin/cluster/pki"
 	"tocsin/cmd/internal/cli"
 	"tocsin/fsm/model"
 )
@@ -46,5 +48,27 @@ func TestRaftJoinAwaitsOutcome(t *testing.T) {
 		if code != 0 || !strings.Contains(out.String(), want) {
 			t.Fatalf("exit code %d, want %q in:\n%s%s", code, want, &out, &errOut)
 		}
+	}
+}
+
+// --token-file is the API token for every command, including the one that also takes a join token.
+func TestRaftJoinTokenFlags(t *testing.T) {
+	joinToken := pki.NewToken(pki.Fingerprint{}, time.Time{}).Text()
+	dir := writeFiles(t, "api", "api-secret\n", "join", joinToken+"\n")
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var got model.JoinRequest
+		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || got.Token != joinToken {
+			t.Errorf("request: %+v, %v", got, err)
+		}
+		if got := r.Header.Get("Authorization"); got != "Bearer api-secret" {
+			t.Errorf("Authorization = %q", got)
+		}
+		_ = json.NewEncoder(w).Encode(model.JoinResult{Message: "joined"})
+	}))
+	defer node.Close()
+	got := run("", "raft", "join", "node1", "--address", node.URL,
+		"--token-file", filepath.Join(dir, "api"), "--join-token-file", filepath.Join(dir, "join"))
+	if got.code != 0 || got.out != "joined\n" {
+		t.Errorf("%+v", got)
 	}
 }

@@ -77,7 +77,7 @@ func TestRestoreConfirmation(t *testing.T) {
 	if err := os.WriteFile(file, newBackup(t), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const dry, real = "POST /api/tocsin/v1/snapshot/restore?dry_run=true", "POST /api/tocsin/v1/snapshot/restore"
+	const dry, apply = "POST /api/tocsin/v1/snapshot/restore?dry_run=true", "POST /api/tocsin/v1/snapshot/restore"
 	restore := func(in string, flags ...string) (result, []string) {
 		before := len(n.requests)
 		got := run(in, append([]string{"snapshot", "restore", file, "--address", n.URL}, flags...)...)
@@ -93,16 +93,16 @@ func TestRestoreConfirmation(t *testing.T) {
 			t.Errorf("typed %q: %+v, requests %v", in, got, asked)
 		}
 	}
-	if got, asked := restore("yes\n"); got.code != 0 || !slices.Equal(asked, []string{dry, real}) {
+	if got, asked := restore("yes\n"); got.code != 0 || !slices.Equal(asked, []string{dry, apply}) {
 		t.Errorf("%+v, requests %v", got, asked)
 	}
-	if got, asked := restore("", "--yes"); got.code != 0 || !slices.Equal(asked, []string{real}) {
+	if got, asked := restore("", "--yes"); got.code != 0 || !slices.Equal(asked, []string{apply}) {
 		t.Errorf("%+v, requests %v", got, asked)
 	}
 	if got, asked := restore("", "--dry-run"); got.code != 0 || !slices.Equal(asked, []string{dry}) {
 		t.Errorf("%+v, requests %v", got, asked)
 	}
-	n.responses[real] = response{body: `{"cluster_id":"c1","created":"2027-01-15T08:00:00Z","changes":0}`}
+	n.responses[apply] = response{body: `{"cluster_id":"c1","created":"2027-01-15T08:00:00Z","changes":0}`}
 	if got, _ := restore(""); got.code != 0 || !strings.Contains(got.out, "nothing to do") {
 		t.Errorf("nothing to change: %+v", got)
 	}

@@ -79,7 +79,7 @@ func TestClosedCluster(t *testing.T) {
 	once := filepath.Join(dir, "once")
 	mustTool(t, "raft", "token", "create", "--out", once, "--address", api)
 	for range 2 {
-		if out := mustTool(t, "raft", "join", hosts[1], "--token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, "is a member of cluster") {
+		if out := mustTool(t, "raft", "join", hosts[1], "--join-token-file", once, "--address", "http://"+host+":9093"); !strings.Contains(out, "is a member of cluster") {
 			t.Errorf("join: %s", out)
 		}
 	}

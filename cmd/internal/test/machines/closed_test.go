@@ -45,7 +45,7 @@ func (w *world) closed() {
 	}
 	first.do("tocsin raft token create --out /root/once")
 	first.handOver("/root/once", last)
-	last.do("tocsin raft join node1 --token-file /root/once")
+	last.do("tocsin raft join node1 --join-token-file /root/once")
 	w.awaitQuorum(w.machines...)
 
 	w.endAll()
