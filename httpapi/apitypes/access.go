@@ -70,6 +70,9 @@ type AlertSender struct {
 	Local bool `json:"local,omitempty"`
 }
 
+// ReasonWrongRole is the [AlertSender.Reason] for a valid token or user that may not post alerts.
+const ReasonWrongRole = "role"
+
 // SetAccessRequest is the body of PUT /access. A nil field leaves that setting unchanged.
 type SetAccessRequest struct {
 	Anonymous *string `json:"anonymous,omitempty"`

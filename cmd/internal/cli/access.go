@@ -136,11 +136,14 @@ func (con *console) printRejectedSenders(a *apitypes.AccessPolicy) {
 	for _, p := range a.CutOff {
 		reasons = append(reasons, p.Reason)
 		con.printf("CUT OFF: %s posted alerts to this node without a token %s in the last 5 minutes, most recently at %s. Its alerts are now rejected, and no one is notified of them.\n",
-			p.Address, pluralize(int(p.Posts), "time"), formatTime(p.Last))
+			p.Address, pluralize(p.Posts, "time"), formatTime(p.Last))
 	}
 	for _, p := range a.Refused {
+		if !rejectsAnonymousAlerts(a) && p.Reason != apitypes.ReasonWrongRole {
+			continue // rejected under an earlier policy; the current one accepts its alerts
+		}
 		reasons = append(reasons, p.Reason)
-		con.printf("REFUSED: %s posted alerts to this node %s in the last 5 minutes, most recently at %s.\n", p.Address, pluralize(int(p.Posts), "time"), formatTime(p.Last))
+		con.printf("REFUSED: %s posted alerts to this node %s in the last 5 minutes, most recently at %s.\n", p.Address, pluralize(p.Posts, "time"), formatTime(p.Last))
 	}
 	if len(reasons) > 0 {
 		con.printf("Hint: %s. `tocsin doctor` lists rejected senders.\n", doctor.IngestFix(reasons...))

@@ -58,3 +58,13 @@ func TestAccessListsRejectedSenders(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// Once anonymous requests may post alerts, only senders with the wrong role are still rejected.
+func TestAccessOmitsSendersThatAreAcceptedNow(t *testing.T) {
+	n := newFakeNode(t, map[string]response{"PUT /api/tocsin/v1/access": {body: `{"anonymous":"operator","loopback":true,"tokens":1,
+		"posts_refused":[{"address":"10.0.0.7","posts":5,"reason":"no_token"},{"address":"10.0.0.8","posts":2,"reason":"role"}]}`}})
+	got := n.run("access", "set", "--anonymous", "operator")
+	if got.code != 0 || strings.Contains(got.out, "--anonymous") || strings.Contains(got.out, "10.0.0.7") || !strings.Contains(got.out, "REFUSED: 10.0.0.8") {
+		t.Errorf("%+v", got)
+	}
+}
