@@ -176,16 +176,27 @@ func NewSetup(c *config.Config, metrics *notify.Metrics) Setup {
 
 // meteredIntegration adapts a notify.Integration to Integration, and counts its notifications.
 type meteredIntegration struct {
-	*notify.Integration
-	metrics *notify.Metrics
+	integration *notify.Integration
+	metrics     *notify.Metrics
+}
+
+// Identity implements Integration.
+func (i meteredIntegration) Identity() string { return i.integration.Identity() }
+
+// SendResolved implements Integration.
+func (i meteredIntegration) SendResolved() bool { return i.integration.SendResolved() }
+
+// Send implements Integration.
+func (i meteredIntegration) Send(ctx context.Context, m *notify.Message) notify.Result {
+	return i.integration.Send(ctx, m)
 }
 
 // CountNotification implements Integration.
-func (i meteredIntegration) CountNotification() { i.metrics.CountNotification(i.Integration) }
+func (i meteredIntegration) CountNotification() { i.metrics.CountNotification(i.integration) }
 
 // CountFailure implements Integration.
 func (i meteredIntegration) CountFailure(reason string) {
-	i.metrics.CountFailure(i.Integration, reason)
+	i.metrics.CountFailure(i.integration, reason)
 }
 
 // Ledger is the replicated record of what each receiver knows, and of which node is about to send.

@@ -191,8 +191,8 @@ func (d *delivery) forwards() bool { return notify.IsForward(d.key.Integration) 
 // forwardTTL returns how long forwarded alerts fire at the target, or 0 if the delivery does not
 // forward.
 func (d *delivery) forwardTTL() time.Duration {
-	if f, ok := d.integration.(interface{ Valid() time.Duration }); ok {
-		return f.Valid()
+	if f, ok := d.integration.(meteredIntegration); ok {
+		return f.integration.ForwardTTL()
 	}
 	return 0
 }
