@@ -128,7 +128,7 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			{name: "expired", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now().Add(-91*24*time.Hour))}, as: "n7", want: "that of node n7 ended on "},
 			{name: "another cluster's", shown: []tls.Certificate{certificateOf(t, theirs, "n7", time.Now())}, as: "n7", want: "belongs to cluster " + string(theirs.Cluster()) + ", this is cluster " + string(ours.Cluster())},
 			{name: "an impostor's", shown: []tls.Certificate{certificateOf(t, impostor, "n7", time.Now())}, as: "n7", want: "no authority of the cluster has signed"},
-			{name: "for another node", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, as: "n8", want: "node n7 says that it is n8"},
+			{name: "for another node", shown: []tls.Certificate{certificateOf(t, ours, "n7", time.Now())}, as: "n8", want: "node n7 claims to be n8"},
 			{name: "the authority's own", shown: []tls.Certificate{pairOf(impostor.Certificate, key)}, as: "n7", want: "is not one of a Tocsin node"},
 			{name: "a newcomer's", shown: []tls.Certificate{pairOf(provisional, key)}, as: "n7", want: "not a member of a cluster yet", quiet: true},
 		} {
@@ -146,7 +146,7 @@ func TestStrangersAreRefusedAndToldWhy(t *testing.T) {
 			if c.quiet {
 				want = 0
 			}
-			if lines := linesOf(r.log(1), "refused a connection", ip(from)); len(lines) != want ||
+			if lines := linesOf(r.log(1), "Refused incoming cluster connection", ip(from)); len(lines) != want ||
 				want == 1 && !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want[:20]) {
 				r.Errorf("%s: the log has %q", c.name, lines)
 			}
@@ -184,13 +184,13 @@ func TestPlainTCPIsToldThatThisIsTLS(t *testing.T) {
 			}
 			b, _ := io.ReadAll(c)
 			_ = c.Close()
-			if !strings.Contains(string(b), "speaks TLS") {
+			if !strings.Contains(string(b), "requires TLS") {
 				r.Errorf("%q was told %q", text, b)
 			}
 			if strings.HasPrefix(text, "GET") != strings.HasPrefix(string(b), "HTTP/1.0 400 ") {
 				r.Errorf("%q was told %q", text, b)
 			}
-			if lines := linesOf(r.log(1), "speaks no TLS", ip(20+i)); len(lines) != 1 {
+			if lines := linesOf(r.log(1), "does not use TLS", ip(20+i)); len(lines) != 1 {
 				r.Errorf("%q: the log has %q", text, lines)
 			}
 		}
@@ -216,7 +216,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		}
 		r.until(time.Minute, "the removed node knows", func() bool { return gone.Status().Node.State == model.StateRemoved })
 		r.until(time.Minute, "the removed node is told", func() bool {
-			return len(linesOf(r.log(gone.i), "another node refuses this one", "was removed")) > 0
+			return len(linesOf(r.log(gone.i), "Peer refused this node", "was removed")) > 0
 		})
 		// It comes back by itself neither with its folder nor with a token's help,
 		// but whoever has removed it may let it in again.

@@ -89,7 +89,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 		if said := strings.Count(r.log(1), "refused a node that wants to join"); said < 1 || said > 2 {
 			r.Errorf("the cluster said %d times that it refused two nodes:\n%s", said, r.log(1))
 		}
-		if strings.Contains(r.log(1), "refused gossip") {
+		if strings.Contains(r.log(1), "Refused gossip") {
 			r.Error("a node without a key speaks gossip")
 		}
 		if s := other.Status(); !strings.Contains(s.Node.Waiting, "join token is wrong") {

@@ -226,7 +226,7 @@ func TestAnotherClusterIsNamed(t *testing.T) {
 		if said := linesOf(r.log(2), "refused a node of another cluster", "empty data folder", string(red.Status().Cluster.ID)); len(said) != 1 {
 			r.Errorf("blue said %d times that its peer is of another cluster, want once:\n%s", len(said), r.log(2))
 		}
-		if said := linesOf(r.log(1), "refused a connection", "another cluster", string(blue.ID())); len(said) != 1 {
+		if said := linesOf(r.log(1), "Refused connection", "another cluster", string(blue.ID())); len(said) != 1 {
 			r.Errorf("red said %d times that it refused a node, want once:\n%s", len(said), r.log(1))
 		}
 		met := blue.Status().OtherClusterNodes

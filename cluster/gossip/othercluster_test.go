@@ -66,7 +66,7 @@ func TestPeerWithAnotherKeyIsNamed(t *testing.T) {
 		if fs := b.OtherClusterNodes(); len(fs) != 1 || fs[0].Address != "10.0.0.1:9094" || fs[0].Cluster != "" || !fs[0].Peer {
 			t.Errorf("blue has met %+v", fs)
 		}
-		if got := strings.Count(b.log.String(), "a peer encrypts its gossip with another key"); got != 1 {
+		if got := strings.Count(b.log.String(), "Peer encrypts its gossip with an unknown key"); got != 1 {
 			t.Errorf("blue said it %d times, want once:\n%s", got, b.log)
 		}
 		if fs := c.OtherClusterNodes(); len(fs) != 0 || strings.Contains(c.log.String(), "level=ERROR") {

@@ -410,7 +410,7 @@ func TestGossipSharesThePort(t *testing.T) {
 	echo(&wg, m.Protocol(transport.ProtocolRaft), "raft ")
 	stop := start(t, m)
 	for first, want := range map[string]string{
-		"\x00": "gossip \x00ello", "\x0a": "gossip \x0aello", "\xf4": "gossip \xf4ello", "h": "This is the port between Tocsin's nodes",
+		"\x00": "gossip \x00ello", "\x0a": "gossip \x0aello", "\xf4": "gossip \xf4ello", "h": "This is Tocsin's cluster port",
 	} {
 		c, err := net.Dial("tcp", m.Addr().String())
 		if err != nil {

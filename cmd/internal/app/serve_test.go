@@ -78,7 +78,7 @@ func TestPeersWithoutAValue(t *testing.T) {
 		t.Fatalf("a member with an empty peer: %v", err)
 	}
 	<-n.Ready()
-	if !strings.Contains(log.String(), "without a value") || strings.Contains(log.String(), "peer is left out") {
+	if !strings.Contains(log.String(), "without a value") || strings.Contains(log.String(), "Ignoring invalid peer address") {
 		t.Errorf("it says:\n%s", log.String())
 	}
 }
