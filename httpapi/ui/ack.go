@@ -19,7 +19,7 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// unattended reports whether a critical alert fires on which nobody works.
+// hasUnattended reports whether a critical alert is firing and not acknowledged.
 func (l *list) unattended(views []dispatcher.GroupView) bool {
 	return slices.ContainsFunc(views, func(g dispatcher.GroupView) bool {
 		return slices.ContainsFunc(g.Alerts, func(a dispatcher.GroupedAlert) bool {
@@ -32,8 +32,8 @@ func (l *list) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
 	return l.page.opts.Acks.Of(a.Alert, l.now)
 }
 
-// offerAck says who works on a row's groups, and adds the button to acknowledge them or to
-// stop. choice finds them again.
+// offerAck shows who has acknowledged a row's groups, and adds the button to acknowledge or
+// unacknowledge them. params are the query parameters that select those groups.
 func (l *list) offerAck(r *row, groups []*why.Group, choice ...string) {
 	var first *model.Ack
 	one := true
@@ -56,8 +56,8 @@ func (l *list) offerAck(r *row, groups []*why.Group, choice ...string) {
 	}
 }
 
-// getAck shows what would be acknowledged, and asks for a reason. Links in messages lead
-// here. It changes nothing, because mail scanners open links.
+// getAck shows the alerts to acknowledge, and asks for a reason. Links in notifications lead here.
+// It changes nothing, because mail scanners follow links.
 func (p *Pages) getAck(c echo.Context) error {
 	ctx, q := c.Request().Context(), c.Request().URL.Query()
 	l, a := p.newList(ctx), askedOf(q)
@@ -65,7 +65,7 @@ func (p *Pages) getAck(c echo.Context) error {
 	if a.Problem != "" {
 		return p.show(c, "comment", frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b})
 	}
-	// Only the choice is passed on: a link must not put words into somebody's mouth.
+	// Pass on only the selection, so that a link cannot prefill a comment or a name.
 	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Query}, "receiver": {a.Receiver}, "severity": {a.Severity}}
 	chosen, _ := l.picked(ctx, q)
 	b.Preview = previewOf(chosen, false, l)
@@ -81,7 +81,7 @@ func (p *Pages) getAck(c echo.Context) error {
 	return p.show(c, "comment", frame{Title: "Acknowledge", Body: b})
 }
 
-// ackOfAll is an acknowledgement of one of the alerts; nil unless each of them has one.
+// ackOfAll returns an acknowledgement of one of the alerts, or nil unless all are acknowledged.
 func (l *list) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
 	for _, a := range alerts {
 		acks := l.acksOf(a)
@@ -93,13 +93,13 @@ func (l *list) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
 	return one
 }
 
-// acknowledge is for the alerts of the groups that were chosen, or that a search finds. It
-// leads to the page of the one group, or back to the list.
+// postAck acknowledges the alerts of the selected groups or of a search. It redirects to the group
+// if there is only one, and otherwise to the list.
 func (p *Pages) acknowledge(c echo.Context) error {
 	ctx := c.Request().Context()
 	q, err := c.FormParams()
 	if err != nil || askedOf(q).Problem != "" {
-		return p.refuseAck(c, fmt.Errorf("%w: choose alerts", errForm))
+		return p.refuseAck(c, fmt.Errorf("%w: select at least one alert", errForm))
 	}
 	chosen, _ := p.newList(ctx).picked(ctx, q)
 	alerts := make([]*alert.Alert, len(chosen))
@@ -124,7 +124,7 @@ func (p *Pages) endAck(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, afterAck(c.QueryParams(), "done", "stopped"))
 }
 
-// afterAck is the page to see after a change: that of the group, or the list.
+// afterAckURL returns the view to show after a change: the group or the list.
 func afterAck(q url.Values, done ...string) string {
 	if len(q["group"]) != 1 || q.Get("group") == "" {
 		return address("./", done...)
@@ -132,14 +132,14 @@ func afterAck(q url.Values, done ...string) string {
 	return address("group", append(done, "id", q.Get("group"))...)
 }
 
-// doneAck says what the request before has done.
+// ackToast returns the toast for the previous acknowledgement action, from the query parameters.
 func (p *Pages) doneAck(c echo.Context) *toast {
 	if !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
 	switch a := p.opts.Acks.Get(c.QueryParam("ack")); {
 	case c.QueryParam("done") == "stopped":
-		return &toast{"Nobody is on it now: it notifies again.", ""}
+		return &toast{"Acknowledgement ended. Notifications resume.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
 		return &toast{
 			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(p.opts.Now())) + ".",
@@ -160,18 +160,19 @@ func (p *Pages) refuseAck(c echo.Context, err error) error {
 	return p.show(c, "alerts", f)
 }
 
-// commentBody is a form that asks for some words and a name: a note, or an acknowledgement.
+// commentBody holds the data for comment.html, the form for a note or an acknowledgement.
 type commentBody struct {
-	// Action is where it is posted; empty if there is nothing to do. Back leads away from it.
+	// Action is the form's target, or empty if there is nothing to submit. Back is the URL for
+	// closing it.
 	Action, Back string
-	// Lead says what it is about, Preview lists those alerts, and Hint says what follows.
+	// Lead is the subject, Preview lists the affected alerts, and Hint explains the effect.
 	Lead, Hint string
 	Preview    preview
-	// Label is that of the words, Required: they may not be left out.
+	// Label is the caption of the comment field.
 	Label    string
 	Required bool
 	Button   string
-	// Comment and Name are what was typed before.
+	// Comment and Name hold the previous input.
 	Comment, Name string
 }
 
@@ -183,16 +184,16 @@ func (p *Pages) noteForm(c echo.Context) frame {
 	id := c.QueryParam("group")
 	g, ok := p.newList(c.Request().Context()).group(id)
 	if !ok {
-		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group is not known any more.", Back: "./"}}
+		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
 	}
 	return frame{Title: "New note", Body: commentBody{
 		Action: address("note", "group", id), Back: address("group", "id", id),
-		Lead: g.Title, Hint: "The note stays with this group for 30 days, also when it fires again.",
+		Lead: g.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again.",
 		Label: "Note", Required: true, Button: "Add note", Comment: c.FormValue("comment"), Name: c.FormValue("name"),
 	}}
 }
 
-// postNote adds a note. If that fails, the form keeps what was typed.
+// postNote adds a note. On failure, the form keeps its input.
 func (p *Pages) postNote(c echo.Context) error {
 	ctx, id := c.Request().Context(), c.QueryParam("group")
 	g, ok := p.newList(ctx).group(id)
@@ -207,7 +208,7 @@ func (p *Pages) postNote(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, address("group", "id", id))
 }
 
-var errNoGroup = fmt.Errorf("%w: the group is not known any more", errForm)
+var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
 
 func (p *Pages) removeNote(c echo.Context) error {
 	if err := p.opts.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {

@@ -18,21 +18,21 @@ import (
 	"tocsin/dispatcher/why"
 )
 
-// asked is what the address asks of the list of alerts. The zero value asks for all.
+// alertQuery holds the query parameters of the alerts view. The zero value selects all alerts.
 type asked struct {
-	// Query is words and matchers, as they were typed.
+	// Text is the search text as typed: words and matchers.
 	Query string
-	// Receiver is a name, or a regular expression for all of it, as the API takes it:
-	// messages hold names, bookmarks the latter.
+	// Receiver is a name, as in links from notifications, or an anchored regular expression, as in
+	// Alertmanager's API.
 	Receiver string
-	// Severity is critical, warning or info, State a reason why no one is notified.
+	// Severity is critical, warning or info. State is inhibited, silenced or muted.
 	Severity, State string
-	// By is the label that the list is grouped by; empty: by severity.
+	// By is the label that sections are grouped by. If it is empty, they are grouped by severity.
 	By   string
 	Page int
-	// Problem says what could not be read, and does not count.
+	// Problem describes matchers that could not be parsed, and are ignored.
 	Problem string
-	// Matchers is the query, if it is nothing but matchers: it can be silenced.
+	// Matchers is set if the text consists only of matchers, so that a silence can use them.
 	Matchers string
 
 	pattern  *regexp.Regexp
@@ -50,7 +50,7 @@ func askedOf(q url.Values) *asked {
 	words, texts := split(a.Query)
 	ms, err := match.Parse(texts)
 	if err != nil {
-		a.Problem = fmt.Sprintf("This cannot be read: %v", err)
+		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
 	}
 	a.words, a.matchers = words, match.NewFilter(ms)
 	if len(words) == 0 && len(ms) > 0 {
@@ -59,11 +59,11 @@ func askedOf(q url.Values) *asked {
 	return a
 }
 
-// matcherPattern finds matchers among words: a name, an operator, and a value with or
-// without quotes.
+// matcherPattern finds matchers in a search text: a name, an operator, and an optionally quoted
+// value.
 var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:"(?:[^"\\]|\\.)*"|[^\s,{}]*)`)
 
-// split parts words to search for from matchers.
+// splitSearch splits a search text into lowercase words and matchers.
 func split(query string) (words, matchers []string) {
 	matchers = matcherPattern.FindAllString(query, -1)
 	rest := matcherPattern.ReplaceAllString(query, " ")
@@ -73,18 +73,17 @@ func split(query string) (words, matchers []string) {
 	return words, matchers
 }
 
-// Any reports whether the address asks for less than everything.
+// IsFiltered reports whether the query restricts the list.
 func (a *asked) Any() bool {
 	return a.Query != "" || a.Receiver != "" || a.Severity != "" || a.State != ""
 }
 
-// params are what the address says, but for the page.
+// params returns the query parameters, except the page number.
 func (a *asked) params() map[string]string {
 	return map[string]string{"q": a.Query, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
 }
 
-// With is the address of the same question with another parameter: an empty value takes
-// it away.
+// With returns the URL of the same query with one parameter replaced. An empty value removes it.
 func (a *asked) With(name, value string) string {
 	params := a.params()
 	params[name] = value
@@ -97,11 +96,11 @@ func (a *asked) With(name, value string) string {
 	return "./" + strings.TrimSuffix("?"+q.Encode(), "?")
 }
 
-// At is the address of another page of the same list.
+// PageURL returns the URL of another page of the same list.
 func (a *asked) At(page int) string { return a.With("page", strconv.Itoa(page)) }
 
-// silence is the address of a silence of what is asked for: by the matchers that were
-// typed, if there is nothing else.
+// silenceURL returns the URL of the form for a silence of the selected alerts. If only matchers
+// were typed, the form uses those.
 func (a *asked) silence() string {
 	if a.Matchers != "" && a.Receiver == "" && a.Severity == "" {
 		return address("silence-new", "filter", a.Matchers)
@@ -109,7 +108,7 @@ func (a *asked) silence() string {
 	return "silence-new" + strings.TrimPrefix(a.With("page", ""), "./")
 }
 
-// Kept are the parameters that a new search keeps.
+// HiddenParams returns the parameters that the search form carries as hidden fields.
 func (a *asked) Kept() map[string]string {
 	kept := a.params()
 	delete(kept, "q")
@@ -118,8 +117,8 @@ func (a *asked) Kept() map[string]string {
 	return kept
 }
 
-// choose is the alerts that the query and the receiver ask for. Groups without any are
-// left out. It ends early if the reader leaves: matchers may be costly.
+// search returns the groups with only the alerts that match the text and the receiver. Groups
+// without a match are left out. It stops early if ctx ends, because matchers can be expensive.
 func (a *asked) choose(ctx context.Context, views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Query == "" && a.Receiver == "" {
 		return views
@@ -129,7 +128,7 @@ func (a *asked) choose(ctx context.Context, views []dispatcher.GroupView) []disp
 	})
 }
 
-// kind is the alerts of the severity and state that are asked for.
+// filterByState returns the groups with only the alerts of the selected severity and state.
 func (a *asked) kind(views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Severity == "" && a.State == "" {
 		return views
@@ -163,7 +162,7 @@ func (a *asked) takes(receiver string) bool {
 	return a.Receiver == "" || receiver == a.Receiver || a.pattern != nil && a.pattern.MatchString(receiver)
 }
 
-// finds reports whether each word is somewhere in the alert.
+// containsWords reports whether each word occurs in a label value, the summary or the description.
 func (a *asked) finds(x *dispatcher.GroupedAlert) bool {
 	return !slices.ContainsFunc(a.words, func(word string) bool {
 		for _, v := range x.Labels.All() {

@@ -16,16 +16,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// health is how the cluster stands, as every page shows it.
+// health is the summary of the cluster that every view shows.
 type health struct {
 	// Node is this node's name.
 	Node string
-	// State is "live" or "degraded", Text a few words.
+	// State is "live" or "degraded". Text is a short caption.
 	State, Text string
 	Notices     []notice
 }
 
-// notice is a sentence that people have to know. Kind is "warn" or "crit".
+// notice is a banner message. Kind is "warn" or "crit".
 type notice struct{ Kind, Lead, Text string }
 
 func healthOf(s *model.Status) health {
@@ -61,40 +61,40 @@ func healthOf(s *model.Status) health {
 	return h
 }
 
-// sentence capitalises text, which must not be empty, and adds a full stop.
+// sentence capitalizes text, which must not be empty, and adds a period.
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
-// noticeOf is the worst that is wrong with the cluster.
+// worstNotice returns the notice for the cluster's most serious problem, or the zero notice.
 func noticeOf(s *model.Status, up, all int, down []string) notice {
 	missing := strings.Join(down, " and ")
 	few := fmt.Sprintf("Only %d of %d nodes %s up.", up, all, map[bool]string{true: "is", false: "are"}[up == 1])
 	switch {
 	case s.Node.Storage != "":
-		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still notifies, on its own."}
+		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still sends notifications, on its own."}
 	case len(s.Cluster.SplitClusterNodes) > 0:
-		return notice{"crit", "There are two clusters with the same ID.", cmp.Or(s.Cluster.SplitClusterNodes[0].Name, string(s.Cluster.SplitClusterNodes[0].ID)) + " belongs to the other one. Run `tocsin doctor`: it says what to do."}
+		return notice{"crit", "There are two clusters with the same ID.", cmp.Or(s.Cluster.SplitClusterNodes[0].Name, string(s.Cluster.SplitClusterNodes[0].ID)) + " belongs to the other one. Run `tocsin doctor` for the fix."}
 	case s.Node.NoCluster != "":
 		return notice{"crit", "This node has no cluster.", s.Node.NoCluster}
 	case s.Node.Waiting != "":
 		return notice{"warn", "This node is not a member of a cluster yet.", s.Node.Waiting}
 	case !s.Node.DegradedSince.IsZero() && missing != "":
-		return notice{"crit", few, "Down: " + missing + ". Pages still go out, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."}
+		return notice{"crit", few, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held && missing != "":
-		return notice{"crit", few, "Down: " + missing + ". Notifications wait a few seconds for the others, then go out. Silences last an hour at most, and the configuration cannot be changed."}
+		return notice{"crit", few, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. Silences last an hour at most, and the configuration cannot be changed."}
 	case !s.Cluster.Quorum.Held:
-		return notice{"warn", "The nodes are choosing a leader.", "The configuration cannot be changed for a moment. Pages still go out."}
+		return notice{"warn", "The nodes are electing a leader.", "The configuration cannot be changed for a moment. Notifications are still sent."}
 	case missing != "":
-		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, all), "Down: " + missing + ". Pages go out as usual."}
+		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, all), "Down: " + missing + ". Notifications are sent as usual."}
 	default:
 		return notice{}
 	}
 }
 
-// clusterBody is what the template of the cluster shows.
+// clusterBody holds the data for cluster.html.
 type clusterBody struct {
 	Title, Effect string
 	Nodes         []nodeRow
-	// Steps say what to do; empty if nothing is to be done.
+	// Steps lists what the operator should do, if anything.
 	Steps   []string
 	Pending int
 	Watched model.Heartbeats
@@ -131,28 +131,28 @@ func (p *Pages) getCluster(c echo.Context) error {
 	}
 	b.Title, b.Effect = spare(up, voters)
 	if len(down) > 0 {
-		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is lost for good: tocsin help recover"}
+		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is permanently lost: tocsin help recover"}
 	}
 	b.Facts = [][2]string{{"Cluster", string(st.Cluster.ID)}, {"Leader", cmp.Or(st.Cluster.LeaderName(), "none")}}
 	if st.Partner != nil {
 		b.Facts = append(b.Facts, [2]string{"Partner", st.Partner.String()})
 	}
 	if n := st.Node.PendingOverlays; n > 0 {
-		b.Facts = append(b.Facts, [2]string{"Sent without a majority", count(n, "notification") + ", not in the history yet"})
+		b.Facts = append(b.Facts, [2]string{"Sent without a quorum", count(n, "notification") + ", not in the history yet"})
 	}
 	return p.show(c, "cluster", frame{Title: b.Title, Tab: "Cluster", Live: true, Body: b})
 }
 
-// spare says how many nodes are up, and what may still fail.
+// describeTolerance returns how many nodes are up, and how many more may fail.
 func spare(up, voters int) (title, effect string) {
 	title = fmt.Sprintf("%d of %d nodes are up", up, voters)
 	switch left := up - voters/2 - 1; {
 	case voters <= 1:
 		return "Single node", "If it fails, no one is notified. Add two nodes."
 	case left < 0:
-		return title, "Pages still go out, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."
+		return title, "Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."
 	case left == 0:
-		return title, "If one more fails, pages may be delayed or duplicated."
+		return title, "If one more fails, notifications may be delayed or duplicated."
 	case left == 1:
 		return title, "Any one may fail without effect."
 	default:
@@ -166,11 +166,11 @@ func nodeOf(peer *model.Peer) nodeRow {
 	case !peer.Alive:
 		n.State, n.Since = "Down", peer.LastSeen.Time
 	case peer.Unanswering:
-		n.State = "Does not answer the leader"
+		n.State = "Not responding to the leader"
 	case peer.StorageFailed:
-		n.State, n.Down = "Its disk failed", true
+		n.State, n.Down = "Disk failed", true
 	case peer.Degraded:
-		n.State = "Up, without a majority"
+		n.State = "Up, without a quorum"
 	case peer.Draining:
 		n.State = "Stopping"
 	}
@@ -198,14 +198,15 @@ func roleOf(peer *model.Peer) string {
 	}
 }
 
-// maxNodes bounds the other nodes that a page knows of.
+// maxNodes limits the other nodes that a page lists for failover.
 const maxNodes = 8
 
-// hostPattern is a name or an IPv4 address: a policy has no room for more.
+// hostPattern matches a host name or an IPv4 address. A content security policy allows no other
+// form.
 var hostPattern = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 
-// otherNodes are the members whose pages a browser may go on at if this node dies, as
-// host:port, by what they say of themselves.
+// otherNodes returns the advertised API addresses, as host:port, of the members that a browser can
+// fail over to.
 func otherNodes(s *model.Status) []string {
 	var out []string
 	for i := range s.Peers {
@@ -218,8 +219,7 @@ func otherNodes(s *model.Status) []string {
 	return out
 }
 
-// policyFor allows the pages what they need: their own style, script and addresses, and to
-// ask whether another node answers.
+// contentSecurityPolicy restricts a page to its own origin, plus health checks of the given nodes.
 func policyFor(nodes []string) string {
 	return "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src " +
 		strings.Join(append([]string{"'self'"}, nodes...), " ") + "; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"

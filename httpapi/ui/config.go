@@ -19,18 +19,17 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// configBody is what the template of the configuration shows.
+// configBody holds the data for config.html.
 type configBody struct {
 	Active   uint64
 	Versions []versionRow
-	// From and To are the versions that are compared; From is 0 before the first.
+	// From and To are the compared versions. From is 0 if To is the first.
 	From, To uint64
 	Lines    []diffLine
 	Secrets  []string
-	// Same: the two say the same.
+	// Same is set if the two versions are equivalent.
 	Same bool
-	// Rollback is set if another version than the one in use is shown, and who asks may
-	// go back to it.
+	// Rollback is set if To is not the active version and the caller may roll back to it.
 	Rollback *rollback
 }
 
@@ -41,10 +40,10 @@ type versionRow struct {
 	On, Active      bool
 }
 
-// diffLine is a line of a comparison. Class is "add", "del", "gap" or empty.
+// diffLine is a line of a diff. Class is "add", "del", "gap" or empty.
 type diffLine struct{ Class, Text string }
 
-// Bounds of the page.
+// Limits of the configuration view.
 const (
 	maxVersions = 50
 	maxDiff     = 2000
@@ -86,7 +85,7 @@ func (p *Pages) showConfig(c echo.Context, status int, said *toast) error {
 	return p.show(c, "config", frame{Status: status, Title: "Configuration", Tab: "Configuration", Live: b.Rollback == nil, Toast: said, Body: b})
 }
 
-// compare shows what a version changed. Secrets are not in it.
+// addDiff fills in the diff between b.From and b.To. Secrets are masked.
 func (p *Pages) compare(b *configBody) error {
 	to, err := p.version(b.To)
 	if to == nil || err != nil {
@@ -103,7 +102,7 @@ func (p *Pages) compare(b *configBody) error {
 	b.Secrets, b.Same = d.Secrets, d.Empty()
 	for line := range strings.Lines(d.Text) {
 		if len(b.Lines) == maxDiff {
-			b.Lines = append(b.Lines, diffLine{"gap", "There is more: `tocsin config diff` shows all."})
+			b.Lines = append(b.Lines, diffLine{"gap", "Truncated. Run `tocsin config diff` for the rest."})
 			break
 		}
 		if strings.HasSuffix(line, "/dev/null\n") {
@@ -127,7 +126,7 @@ func diffLineOf(line string) diffLine {
 	}
 }
 
-// version finds one; nil if there is none.
+// version returns the given version, or nil if it is not retained.
 func (p *Pages) version(rev uint64) (*model.ConfigVersion, error) {
 	if rev == 0 {
 		return nil, nil
@@ -139,33 +138,33 @@ func (p *Pages) version(rev uint64) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-// Planner says what would change if the cluster ran another version.
+// Planner predicts the effects of activating a version.
 type Planner interface {
 	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
 }
 
-// rollback says what it would do to go back to a version.
+// rollback describes the effects of rolling back to a version.
 type rollback struct {
-	// Effect is a sentence that counts, Lines are what it means for which receiver.
+	// Effect is a one-sentence summary. Lines gives the details by receiver.
 	Effect string
 	Lines  []string
-	// Address does it; empty if it cannot be done.
+	// URL performs the rollback. It is empty if the rollback is not possible.
 	Address string
 }
 
-// maxEffects bounds the lines of each kind.
+// maxEffects limits the lines of each kind.
 const maxEffects = 5
 
-// planRollback looks at the alerts of this moment.
+// planRollback evaluates a rollback to v against the current alerts.
 func (p *Pages) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
 	again := textsOf(v)
 	if problems := p.opts.Versions.Check(ctx, again); len(problems) > 0 {
-		return rollback{Effect: "It cannot be used any more: " + clip(fmt.Sprint(problems[0]))}
+		return rollback{Effect: "This version is no longer valid: " + clip(fmt.Sprint(problems[0]))}
 	}
 	found, err := p.opts.Planner.Plan(ctx, again)
 	if err != nil {
-		p.opts.Logger.Error("A rollback could not be planned", "rev", v.Rev, "err", err)
-		return rollback{Effect: "What it would change cannot be said: the reason is in the log of this node."}
+		p.opts.Logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
+		return rollback{Effect: "The effects could not be computed. See the node's log."}
 	}
 	r := rollback{
 		Effect: effectOf(&found), Lines: effects(&found),
@@ -174,7 +173,7 @@ func (p *Pages) planRollback(ctx context.Context, v *model.ConfigVersion, active
 	return r
 }
 
-// textsOf is a new version with the texts of an old one.
+// rollbackVersion returns a new version with the texts of old.
 func textsOf(old *model.ConfigVersion) *model.ConfigVersion {
 	v := old.Texts()
 	v.Comment = fmt.Sprintf("rollback to version %d", old.Rev)
@@ -196,7 +195,7 @@ func effectOf(p *plan.Plan) string {
 	}
 }
 
-// effects are what would change, in numbers of alerts.
+// describeEffects returns one line for each effect of a plan.
 func effects(p *plan.Plan) []string {
 	var moved, missed tally
 	for i := range p.Moves {
@@ -220,7 +219,7 @@ func effects(p *plan.Plan) []string {
 	for _, l := range []struct {
 		what  string
 		names []string
-	}{{"New receivers: ", p.Added}, {"Receivers that go: ", p.Removed}, {"Receivers with other integrations: ", p.Changed}} {
+	}{{"New receivers: ", p.Added}, {"Removed receivers: ", p.Removed}, {"Receivers with changed integrations: ", p.Changed}} {
 		if len(l.names) > 0 {
 			out = append(out, l.what+clip(strings.Join(l.names, ", ")))
 		}
@@ -228,7 +227,7 @@ func effects(p *plan.Plan) []string {
 	return out
 }
 
-// tally counts by text, and remembers the order in which they came.
+// tally sums numbers by text, and keeps the texts in insertion order.
 type tally struct {
 	texts []string
 	n     map[string]int
@@ -246,7 +245,7 @@ func (t *tally) add(text string, n int) {
 
 func (t *tally) first() []string { return t.texts[:min(len(t.texts), maxEffects)] }
 
-// receiversOf are those that would be notified.
+// notifiedReceivers lists the receivers of the places that are not muted.
 func receiversOf(places []plan.Place) string {
 	var names []string
 	for _, p := range places {
@@ -260,20 +259,20 @@ func receiversOf(places []plan.Place) string {
 	return strings.Join(names, " and ")
 }
 
-// rollBack has all nodes run an old version again, unless another one than the page showed
-// is in use by now.
+// rollBack activates an old version again, unless the active version has changed since the view was
+// shown.
 func (p *Pages) rollBack(c echo.Context) error {
 	rev, err := strconv.ParseUint(c.QueryParam("version"), 10, 64)
 	if err != nil {
 		return p.showConfig(c, http.StatusBadRequest, &toast{Text: "Not rolled back: choose a version."})
 	}
-	base, _ := strconv.ParseUint(c.QueryParam("base"), 10, 64) // 0: any
+	base, _ := strconv.ParseUint(c.QueryParam("base"), 10, 64) // 0 matches any version
 	old, err := p.version(rev)
 	if err != nil {
 		return err
 	}
 	if old == nil {
-		return p.showConfig(c, http.StatusNotFound, &toast{Text: fmt.Sprintf("Not rolled back: version %d is not kept any more.", rev)})
+		return p.showConfig(c, http.StatusNotFound, &toast{Text: fmt.Sprintf("Not rolled back: version %d is no longer retained.", rev)})
 	}
 	v, who := textsOf(old), access.Actor(c.Request().Context())
 	v.Author = who.Name
@@ -287,7 +286,7 @@ func (p *Pages) rollBack(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, address("config", "done", strconv.FormatUint(rev, 10), "undo", strconv.FormatUint(base, 10)))
 }
 
-// rolledBack reads from the address what was done.
+// rollbackToast returns the toast for the previous rollback, from the query parameters.
 func (p *Pages) rolledBack(c echo.Context) *toast {
 	done, err := strconv.ParseUint(c.QueryParam("done"), 10, 64)
 	if err != nil {

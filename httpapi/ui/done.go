@@ -17,11 +17,10 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// toast says what was done, or why it was not. Undo is the address that takes it back; empty
-// if nothing does.
+// toast reports the result of an action. Undo is the URL that reverts it, or empty.
 type toast struct{ Text, Undo string }
 
-// done reads from the address what the request before has done.
+// silenceToast returns the toast for the previous silence action, from the query parameters.
 func (p *Pages) done(c echo.Context) *toast {
 	id, end := c.QueryParam("id"), c.QueryParam("end")
 	s := p.silence(id)
@@ -51,7 +50,7 @@ func (p *Pages) done(c echo.Context) *toast {
 	}
 }
 
-// refuse answers a change that was not made with the list and the reason.
+// showSilenceError responds to a failed change with the silences view and the reason.
 func (p *Pages) refuse(c echo.Context, err error) error {
 	status, text := p.reason(err)
 	return p.show(c, "silences", frame{
@@ -63,15 +62,15 @@ func (p *Pages) refuse(c echo.Context, err error) error {
 // Alerts view and the reason.
 func (p *Pages) Unavailable(c echo.Context, err error) error { return p.refuseAck(c, err) }
 
-// reason is an error of a change for people, and its status.
+// describeError returns the status and the message for a failed change.
 func (p *Pages) reason(err error) (int, string) {
 	r, public := model.AsError(err)
 	switch {
 	case public && r.Temporary():
-		p.opts.Logger.Warn("A change was not written", "err", err, "cause", r.Cause)
+		p.opts.Logger.Warn("Failed to save change from web UI", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
-		return http.StatusNotFound, "Not saved: this silence does not exist any more."
+		return http.StatusNotFound, "Not saved: this silence no longer exists."
 	case errors.Is(err, silence.ErrEndInPast), errors.Is(err, silence.ErrEndBeforeStart):
 		return http.StatusBadRequest, "Not saved: the silence would end in the past."
 	case errors.Is(err, silence.ErrInvalid), errors.Is(err, oncall.ErrTooLarge), errors.Is(err, oncall.ErrInvalidNote), errors.Is(err, errForm):
@@ -81,14 +80,14 @@ func (p *Pages) reason(err error) (int, string) {
 	case public && err != model.ErrConflict:
 		return http.StatusBadRequest, "Not saved: " + r.Message + "."
 	case errors.Is(err, model.ErrConflict):
-		return http.StatusServiceUnavailable, "Not saved: others are changing this silence. Try again."
+		return http.StatusServiceUnavailable, "Not saved: the silence was changed concurrently. Try again."
 	default:
-		p.opts.Logger.Error("A change was not written", "err", err)
-		return http.StatusInternalServerError, "Not saved: the reason is in the log of this node."
+		p.opts.Logger.Error("Failed to save change from web UI", "err", err)
+		return http.StatusInternalServerError, "Not saved: see the node's log."
 	}
 }
 
-// address is a page with parameters, given as name, value.
+// buildURL returns the relative URL of a view. params holds pairs of name and value.
 func address(page string, params ...string) string {
 	q := url.Values{}
 	for i := 0; i+1 < len(params); i += 2 {
@@ -99,7 +98,7 @@ func address(page string, params ...string) string {
 
 func millisText(m model.Millis) string { return strconv.FormatInt(int64(m), 10) }
 
-// millisOf reads what millisText writes; 0 for anything else.
+// parseMillis is the inverse of formatMillis. It returns 0 for invalid text.
 func millisOf(text string) model.Millis {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"tocsin/dispatcher/why/timeline"
 )
 
-// groupBody is what the template of one group shows.
+// groupBody holds the data for group.html.
 type groupBody struct {
 	row
 	Description string
@@ -23,20 +23,20 @@ type groupBody struct {
 	Notified    []notified
 	Alerts      []alertFacts
 	MoreAlerts  int
-	// Why is the title of the story.
+	// Why is the heading of the timeline.
 	Why   string
 	story timeline.Story
-	// May: the caller may write notes.
+	// CanWrite is set if the caller may write notes.
 	May bool
-	// Gone: nothing of the group fires any more. Then there is a story at most.
+	// Gone is set if no alert of the group is firing. Only the timeline is shown then.
 	Gone bool
 }
 
-// notified is what became of one integration's notifications.
+// integrationStatus is the notification state of one integration.
 type notified struct {
-	// To is the receiver, and for a further one when it is notified.
+	// To is the receiver. For an escalation, it also says when the receiver is notified.
 	Name, To string
-	dispatcher.Outlook
+	Outlook  dispatcher.Outlook
 }
 
 func notifiedOf(to string, out []dispatcher.Outlook) (all []notified) {
@@ -46,7 +46,7 @@ func notifiedOf(to string, out []dispatcher.Outlook) (all []notified) {
 	return all
 }
 
-// alertFacts is one alert with its labels.
+// alertDetail is one alert with its labels.
 type alertFacts struct {
 	Title, State string
 	Since        time.Time
@@ -54,11 +54,10 @@ type alertFacts struct {
 	Links        []link
 }
 
-// labelFact is a label; Query finds the alerts that have it, and is empty if it is too
-// long for an address.
+// labelDetail is one label. Query is a matcher for it, or empty if that is too long for a URL.
 type labelFact struct{ Name, Value, Query string }
 
-// maxAlerts bounds the alerts of a group that are shown.
+// maxAlerts limits the alerts shown for a group.
 const maxAlerts = 50
 
 func (p *Pages) getGroup(c echo.Context) error {
@@ -69,7 +68,7 @@ func (p *Pages) getGroup(c echo.Context) error {
 	return p.show(c, "group", frame{Title: b.Title, Live: true, Toast: p.doneAck(c), Body: b})
 }
 
-// group is the group of an ID, whether it fires or is over.
+// group returns the view of the group with the given ID, whether it is firing or resolved.
 func (l *list) group(id string) (groupBody, bool) {
 	for i := range l.all {
 		if v := &l.all[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
@@ -80,8 +79,8 @@ func (l *list) group(id string) (groupBody, bool) {
 	return l.pastBody(id)
 }
 
-// pastBody is a group of which nothing fires any more: as this node remembers it, or else as
-// far as somebody was notified of it.
+// resolvedGroupBody returns the view of a resolved group: from this node's history if possible, and
+// otherwise from the ledger.
 func (l *list) pastBody(id string) (groupBody, bool) {
 	b := groupBody{row: row{ID: id}, May: l.may, Gone: true, Why: "What happened"}
 	for _, e := range l.page.opts.Why.Ended(func(alert.Labels) bool { return true }) {
@@ -100,13 +99,13 @@ func (l *list) pastBody(id string) (groupBody, bool) {
 	return b, false
 }
 
-// storyLine is a step of a story, with a link to more.
+// storyLine is a step of the timeline, with an optional link.
 type storyLine struct {
 	timeline.Step
 	Link, LinkText string
 }
 
-// Story is the lines of the story.
+// Story returns the lines of the timeline.
 func (b groupBody) Story() []storyLine {
 	s := &b.story
 	out := make([]storyLine, len(s.Steps))
@@ -127,7 +126,7 @@ func (b groupBody) Story() []storyLine {
 	return out
 }
 
-// matchersOfLabels finds the alert with these labels.
+// labelMatchers returns equality matchers for the given labels, joined by separator.
 func matchersOfLabels(of map[string]string, separator string) string {
 	var parts []string
 	for _, n := range slices.Sorted(maps.Keys(of)) {

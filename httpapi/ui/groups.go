@@ -10,14 +10,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// minFold is how many groups of one alert name become one entry.
+// minFold is the number of groups with the same alert name from which they are folded.
 const minFold = 3
 
-// entry is one place on the list: a group, or all groups that differ only in where their
-// alert fires.
+// entry is an item of the list: one group, or a fold of groups with the same alert name, severity
+// and state.
 type entry []*why.Group
 
-// entriesOf orders groups and folds repeats, those of one place if by names a label. A fold is where its first group would be.
+// foldGroups sorts groups by urgency and folds similar ones. If by is set, only groups with the
+// same value of that label are folded. A fold takes the position of its first group.
 func entriesOf(groups []why.Group, by string) []entry {
 	type kind struct {
 		name     string
@@ -50,11 +51,11 @@ func entriesOf(groups []why.Group, by string) []entry {
 	return out
 }
 
-// counts are numbers of alerts; one in several groups counts once.
+// counts holds the numbers of alerts by state. An alert in several groups counts once.
 type counts struct {
 	Critical, Warning, Info    int
 	Inhibited, Silenced, Muted int
-	// Unattended: nobody works on one of the critical ones.
+	// Unattended is set if a critical alert is firing and not acknowledged.
 	Unattended bool
 }
 
@@ -95,7 +96,7 @@ func (c *counts) of(a *dispatcher.GroupedAlert) *int {
 	}
 }
 
-// severity counts the firing alerts of a severity, or of all.
+// severity returns the number of firing alerts with the named severity, or of all if name is empty.
 func (c counts) severity(name string) int {
 	switch name {
 	case "":
@@ -109,17 +110,17 @@ func (c counts) severity(name string) int {
 	}
 }
 
-// Firing counts the alerts that somebody is notified of.
+// Firing returns the number of alerts that are not suppressed.
 func (c counts) Firing() int { return c.Critical + c.Warning + c.Info }
 
-// Held counts the others.
+// Held returns the number of suppressed alerts.
 func (c counts) Held() int { return c.Inhibited + c.Silenced + c.Muted }
 
-// maxBy bounds the labels that the list can be grouped by.
+// maxGroupByLabels limits the labels offered for grouping.
 const maxBy = 8
 
-// labelsToGroupBy are the names of labels by which groups differ, those of most groups
-// first. The one that is chosen is always among them.
+// labelsToGroupBy returns the labels in which groups differ, most common first. It always includes
+// the chosen label.
 func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 	groups, values := make(map[string]int), make(map[string]string)
 	several := make(map[string]bool)
@@ -150,7 +151,7 @@ func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 	return out
 }
 
-// placeOf is the value of the label that the list is grouped by; empty if it is not.
+// sectionValue returns the value of the label that the list is grouped by, or "".
 func placeOf(g *why.Group, by string) string {
 	if by == "" {
 		return ""
@@ -158,7 +159,8 @@ func placeOf(g *why.Group, by string) string {
 	return g.Lead.Labels.Get(by)
 }
 
-// together moves entries of the same place behind the first of them.
+// sortBySection makes the entries of each section adjacent. Sections keep the order of their first
+// entries.
 func together(entries []entry, by string) {
 	if by == "" {
 		return
@@ -174,7 +176,7 @@ func together(entries []entry, by string) {
 	})
 }
 
-// sectionOf is the section that an entry belongs to, without its rows.
+// newSection returns the empty section that e belongs in.
 func sectionOf(e entry, by string) section {
 	if by == "" {
 		return section{ID: "sec-" + classOf(e[0].Severity), Word: wordOf(e[0].Severity)}

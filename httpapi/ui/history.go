@@ -25,10 +25,10 @@ import (
 // History returns notifications, newest first.
 type History func(model.HistoryQuery) ([]model.Delivery, error)
 
-// Entries are what the cluster knows of each receiver.
+// Entries yields the entries of the ledger.
 type Entries func() iter.Seq[*model.Entry]
 
-// groupText is a group's labels for people, from its key in the ledger.
+// groupTitle returns a title for a group from the labels in its ledger key.
 func groupText(ledgerKey string) string {
 	of := route.ParseKeyLabels(ledgerKey)
 	if of == nil {
@@ -43,18 +43,18 @@ func groupText(ledgerKey string) string {
 	return clip(cmp.Or(strings.TrimSpace(strings.Join(words, " ")), "all alerts of the route"))
 }
 
-// past is a group that has nothing firing any more.
+// resolvedGroup is a group that has no firing alerts left.
 type past struct {
 	ID, Title, Receiver string
 	At                  time.Time
 	key                 model.DeliveryKey
 }
 
-// maxPast bounds the resolved groups that are shown.
+// maxResolved limits the resolved groups shown.
 const maxPast = 40
 
-// resolved are the groups whose last notification, in the last 24 hours, said that all was
-// over, newest first.
+// resolvedGroups returns the groups whose last notification resolved all their alerts within the
+// last 24 hours, newest first.
 func (l *list) resolved() []past {
 	since := model.MillisOf(l.now.Add(-24 * time.Hour))
 	var newest []past
@@ -74,7 +74,7 @@ func (l *list) resolved() []past {
 	return newestFirst(newest)
 }
 
-// newestFirst sorts groups, and gives texts to those that are shown.
+// newestFirst sorts and truncates groups, and fills in their texts.
 func newestFirst(all []past) []past {
 	slices.SortFunc(all, func(a, b past) int { return b.At.Compare(a.At) })
 	all = all[:min(len(all), maxPast)]
@@ -84,8 +84,8 @@ func newestFirst(all []past) []past {
 	return all
 }
 
-// endOf is when a silence is to expire: after the time that was chosen, or at what was
-// typed. The script adds how far the browser's clock is ahead of UTC, in minutes.
+// silenceEnd returns the end of the silence in a form. The script sets the parameter "zone" to the
+// browser's offset from UTC, in minutes.
 func endOf(q url.Values, now time.Time) (time.Time, error) {
 	minutes, err := strconv.Atoi(q.Get("zone"))
 	if err != nil || minutes < -14*60 || minutes > 14*60 {
@@ -94,7 +94,7 @@ func endOf(q url.Values, now time.Time) (time.Time, error) {
 	return parseUntil(lengthText(q), now.In(time.FixedZone("", minutes*60)))
 }
 
-// lengthText is the time that was chosen or typed.
+// lengthText returns the selected or typed length of a silence.
 func lengthText(q url.Values) string {
 	if text := q.Get("for"); text != "other" && text != "" {
 		return text
@@ -102,7 +102,8 @@ func lengthText(q url.Values) string {
 	return q.Get("until")
 }
 
-// parseUntil reads "2h", "3d", "09:00" or "Fri 18:00", the next one after now.
+// parseUntil parses a duration such as "2h" or "3d", or a time such as "09:00" or "Fri 18:00". It
+// returns the first such time after now.
 func parseUntil(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if d, err := parseDuration(text); err == nil && d > 0 {
@@ -114,7 +115,7 @@ func parseUntil(text string, now time.Time) (time.Time, error) {
 	}
 	at, err := time.Parse("15:04", strings.TrimSpace(clock))
 	if err != nil {
-		return time.Time{}, fmt.Errorf("%w: write how long as 2h or 3d, or until when as 18:00 or Fri 18:00", errForm)
+		return time.Time{}, fmt.Errorf("%w: enter a duration such as 2h or 3d, or a time such as 18:00 or Fri 18:00", errForm)
 	}
 	for i := range 8 {
 		end := time.Date(now.Year(), now.Month(), now.Day()+i, at.Hour(), at.Minute(), 0, 0, now.Location())
@@ -125,7 +126,7 @@ func parseUntil(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%w: %q is not a day of the week", errForm, day)
 }
 
-// parseDuration reads durations as the configuration has them, such as 1h30m or 2d.
+// parseDuration parses a duration in the configuration's syntax, such as 1h30m or 2d.
 func parseDuration(text string) (time.Duration, error) {
 	d, err := prommodel.ParseDuration(strings.ReplaceAll(text, " ", ""))
 	if err != nil {
@@ -134,24 +135,24 @@ func parseDuration(text string) (time.Duration, error) {
 	return time.Duration(d), nil
 }
 
-// reportBody is what happened on a shift.
+// reportBody holds the data for report.html.
 type reportBody struct {
 	apitypes.Report
-	// Hours is how long the shift was, Choices the others.
+	// Hours is the length of the reported period. Choices are the lengths on offer.
 	Hours   int
 	Choices []int
 	Noisy   []noisy
 	Broken  []broken
 }
 
-// noisy is a group that notified often.
+// noisyGroup is a group with many notifications.
 type noisy struct {
 	ID, Title, Receiver string
 	Times               int
 	Last                time.Time
 }
 
-// broken is an integration that did not take all notifications.
+// failedIntegration is an integration with failed notifications.
 type broken struct {
 	Name, Receiver, Error string
 	Times                 int
@@ -159,7 +160,7 @@ type broken struct {
 	Works                 bool
 }
 
-// maxShift is the longest time that a page reports, in hours.
+// maxReportHours limits the reported period.
 const maxShift = 7 * 24
 
 func (p *Pages) getReport(c echo.Context) error {

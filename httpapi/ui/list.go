@@ -18,63 +18,65 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// list makes the page of alerts of one moment.
+// viewBuilder builds the data of views from one snapshot of the groups, for one caller.
 type list struct {
 	page *Pages
 	now  time.Time
 	all  []dispatcher.GroupView
-	// may: the caller may silence.
+	// canWrite is set if the caller may silence and acknowledge alerts.
 	may bool
-	// mayTest: the caller may test receivers.
+	// canTest is set if the caller may test receivers.
 	mayTest bool
-	// foldLines is how many groups each fold shows.
+	// foldLines is the number of groups that each fold shows.
 	foldLines int
-	// recent is read when the first row needs it.
+	// recent is evaluated when the first row needs it.
 	recent func() *why.Recent
 }
 
 func (p *Pages) listOf(ctx context.Context, of *snapshot) *list {
-	return &list{page: p, now: p.opts.Now(), all: of.groups, recent: sync.OnceValue(p.opts.Why.Recent), may: access.May(ctx, access.Operator), mayTest: access.MayCall(ctx, access.TestReceiver)}
+	return &list{
+		page: p, now: p.opts.Now(), all: of.groups, recent: sync.OnceValue(p.opts.Why.Recent),
+		may: access.May(ctx, access.Operator), mayTest: access.MayCall(ctx, access.TestReceiver),
+	}
 }
 
 func (p *Pages) newList(ctx context.Context) *list {
 	return p.listOf(ctx, p.look())
 }
 
-// pageSize is how many entries a page of the list has. The first one has every critical
-// entry, up to maxFirst.
+// pageSize is the number of entries per page. The first page is extended to hold every critical
+// entry, up to maxFirstPage.
 const (
 	pageSize = 40
 	maxFirst = 200
 )
 
-// alertsBody is what the template of the list shows.
+// alertsBody holds the data for alerts.html.
 type alertsBody struct {
 	Asked  *asked
 	Counts counts
 	Chips  []countChip
-	// Firing counts all firing alerts, whatever is asked for.
+	// Firing counts all firing alerts, regardless of the query.
 	Firing int
-	// By are the labels that the list can be grouped by.
+	// By lists the labels that the view can be grouped by.
 	By       []choice
 	Sections []section
 	Held     []row
-	// MoreHeld counts the entries that did not fit.
+	// MoreHeld counts the suppressed entries that are not shown.
 	MoreHeld int
-	// Resolved are groups that were over in the last 24 hours.
+	// Resolved lists the groups that resolved in the last 24 hours.
 	Resolved []past
 	Silences int
 	Unready  bool
-	// Silence leads to a silence of what is found; empty if who asks may not, or asks for
-	// all. Silencing is how many alerts it is for.
+	// Silence is the URL for silencing the Silencing alerts that the query selects. It is empty if
+	// the query selects everything, or if the caller may not write.
 	Silence   string
 	Silencing int
-	// From, To and Of are the places of the entries on this page; Next is the number of
-	// the next page, 0 if there is none.
+	// This page shows the entries From to To, out of Of. Next is the number of the next page, or 0.
 	From, To, Of, Next int
 }
 
-// section is the rows of one severity, or of one value of a label.
+// section holds the rows of one severity, or of one value of a label.
 type section struct {
 	ID, Word string
 	Rows     []row
@@ -119,7 +121,7 @@ func (l *list) alerts(ctx context.Context, a *asked) alertsBody {
 	return b
 }
 
-// fill takes the entries of a page, in sections.
+// addPage adds the entries of the given page to b, in sections.
 func (b *alertsBody) fill(l *list, entries []entry, page int) {
 	first := pageSize
 	for i := range min(len(entries), maxFirst) {
@@ -152,7 +154,7 @@ func (l *list) row(e entry) row {
 	return l.rowOf(e[0])
 }
 
-// countChip is a number that filters the list, or shows all of it again.
+// countChip is a count that toggles a filter of the list.
 type countChip struct {
 	Class, Sign, Word, Address string
 	N                          int
@@ -189,7 +191,7 @@ func chipsFor(a *asked, c counts) []countChip {
 	return out
 }
 
-// filter makes the chip lead to the alerts of a kind, or back if they are shown.
+// setToggle makes the chip select value, or clear the parameter if value is already selected.
 func (c *countChip) filter(a *asked, param, now, value string) {
 	if c.On = now == value; c.On {
 		value = ""
@@ -217,14 +219,15 @@ func (p *Pages) getAlerts(c echo.Context) error {
 	return p.showShared(c, "alerts", a)
 }
 
-// showShared answers with a page that is made once for all who ask for it at a time.
+// showCached responds with a page that is rendered once for all callers with the same query and
+// role.
 func (p *Pages) showShared(c echo.Context, name string, a *asked) error {
 	ctx := c.Request().Context()
 	who := access.Actor(ctx)
 	key := fmt.Sprint(name, a.At(a.Page), access.May(ctx, access.Operator), hasToken(who), access.SignedIn(who) == "")
 	status := p.opts.Status()
 	page, err := p.shared.page(key, fmt.Sprint(healthOf(&status), otherNodes(&status)), p.look, func(now *snapshot) ([]byte, error) {
-		ctx := context.WithoutCancel(ctx) // others may wait for the same page
+		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page
 		f := p.listOf(ctx, now).frame(ctx, a)
 		f.User = anyUser
 		if f.Wall = name == "wall"; f.Wall {
@@ -238,7 +241,7 @@ func (p *Pages) showShared(c echo.Context, name string, a *asked) error {
 	return p.answer(c, 0, page.seenBy(userOf(who)))
 }
 
-// frame is the page of alerts.
+// alertsFrame returns the alerts view.
 func (l *list) frame(ctx context.Context, a *asked) frame {
 	b := l.alerts(ctx, a)
 	f := frame{Title: "Nothing is firing", Tab: "Alerts", Live: true, Pane: true, Critical: b.Counts.Unattended, Body: b}
@@ -251,16 +254,15 @@ func (l *list) frame(ctx context.Context, a *asked) frame {
 	return f
 }
 
-// maxWall is how many entries a wall has room for, on a large screen.
+// maxWallEntries is the number of entries that fit on a large screen.
 const maxWall = 20
 
-// getWall answers with the page for a screen on the wall: what nobody handles, large, and
-// nothing to click. It is made once for all that look.
+// getWall serves the wall board, a read-only view of unacknowledged alerts for a large screen.
 func (p *Pages) getWall(c echo.Context) error {
 	return p.showShared(c, "wall", &asked{})
 }
 
-// wallBody is the first rows of the list that nobody works on.
+// wallBody reduces b to its first unacknowledged rows, without buttons.
 func wallBody(b alertsBody) alertsBody {
 	left := maxWall
 	for i := range b.Sections {
@@ -269,7 +271,7 @@ func wallBody(b alertsBody) alertsBody {
 		s.Rows = s.Rows[:min(len(s.Rows), left)]
 		left -= len(s.Rows)
 		for j := range s.Rows {
-			r := &s.Rows[j] // a fold is a row like others here, of its first group
+			r := &s.Rows[j] // a fold is shown as a plain row for its first group
 			r.ID, r.Lines = strings.TrimPrefix(r.ID, "f"), nil
 			r.Silence, r.Ack, r.Stop = "", "", ""
 		}

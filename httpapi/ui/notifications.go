@@ -20,21 +20,21 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// notificationsBody is what the template of the notifications shows.
+// notificationsBody holds the data for notifications.html.
 type notificationsBody struct {
 	Failing      []failure
 	Integrations []integrationRow
 	Rows         []historyRow
 	Outcome      string
-	// Counted is of how many notifications the table of integrations is made; Full: there
-	// were more.
+	// Counted is the number of notifications behind the integrations table. Full is set if older
+	// ones were left out.
 	Counted int
 	Full    bool
-	// Older leads to the notifications before these; empty if there are none.
+	// Older is the URL of the next page of the history, or empty.
 	Older string
 }
 
-// failure is an integration that does not take notifications.
+// failure describes an integration whose notifications are failing.
 type failure struct {
 	Name, Error string
 	Groups      []failedGroup
@@ -42,7 +42,8 @@ type failure struct {
 	Next        time.Time
 }
 
-// failedGroup is a group that waits. Known says who was notified of it; empty if no one was.
+// failedGroup is a group whose notification is waiting for a retry. Reached lists the integrations
+// that were notified.
 type failedGroup struct{ ID, Title, Known string }
 
 type integrationRow struct {
@@ -51,12 +52,12 @@ type integrationRow struct {
 	Sent, Failed   int
 	Last           time.Time
 	Hours          []hour
-	// Test sends a test message to the receiver; empty if who asks may not, or the row
-	// before it offers the same.
+	// Test is the URL that tests the receiver. It is empty if the caller may not test, or if an
+	// earlier row has the same button.
 	Test string
 }
 
-// hour is one bar of the last day: "ok", "no" or empty.
+// hour is one bar in the chart of the last day. Class is "ok", "no" or empty.
 type hour struct {
 	X     int
 	Class string
@@ -69,10 +70,10 @@ type historyRow struct {
 	Bad                         bool
 }
 
-// Bounds of the page.
+// Limits of the notifications view.
 const (
 	historyRows = 50
-	// countedRows bounds the notifications that are counted.
+	// countedRows limits the notifications that are counted.
 	countedRows = 1000
 	maxGroups   = 5
 )
@@ -106,7 +107,7 @@ func (p *Pages) showNotifications(c echo.Context, status int, said *toast) error
 	return p.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: true, Toast: said, Body: b})
 }
 
-// failing are the integrations for which notifications wait after a failure.
+// failing returns the integrations that have notifications waiting for a retry.
 func (l *list) failing() []failure {
 	waits := make(map[string]bool)
 	for e := range l.page.opts.Entries() {
@@ -135,7 +136,7 @@ func (l *list) failing() []failure {
 	return out
 }
 
-// fail adds a group to the failure of its integration number i.
+// addFailure adds a group to the failure of its i-th integration.
 func (l *list) fail(by map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
 	o := &all[i]
 	key := v.Receiver + "\xff" + o.Integration
@@ -164,10 +165,10 @@ func (l *list) fail(by map[string]*failure, v *dispatcher.GroupView, all []dispa
 	f.Groups = append(f.Groups, failedGroup{g.ID(), titleOf(g.Lead), strings.Join(known, ", ")})
 }
 
-// Waiting counts the notifications that did not get through.
+// Waiting returns the number of notifications that are waiting for a retry.
 func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
-// count makes the table of integrations from notifications of the last day.
+// countIntegrations fills the integrations table from the notifications of the last day.
 func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 	type place struct{ receiver, integration string }
 	at := make(map[place]*integrationRow)
@@ -234,18 +235,17 @@ func (l *list) historyRow(d *model.Delivery) historyRow {
 	case model.OutcomeFailed:
 		r.Result = clip(d.Error)
 	case model.OutcomeExpired:
-		r.Result = "not known: the node that was sending stopped"
+		r.Result = "unknown: the sending node stopped"
 	}
 	return r
 }
 
-// Receivers take test messages.
+// Receivers sends test notifications.
 type Receivers interface {
-	// SendTest has the errors of dispatcher.Dispatcher.Try.
 	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
-// testReceiver sends a test message to a receiver, and says what each service answered.
+// testReceiver sends a test notification to a receiver, and shows the result for each integration.
 func (p *Pages) testReceiver(c echo.Context) error {
 	ctx := c.Request().Context()
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
@@ -256,8 +256,8 @@ func (p *Pages) testReceiver(c echo.Context) error {
 	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
 		return p.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
 	case err != nil:
-		p.opts.Logger.Error("A receiver could not be tested", "err", err)
-		return p.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: the reason is in the log of this node."})
+		p.opts.Logger.Error("Failed to test receiver", "err", err)
+		return p.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
 	}
 	return p.showNotifications(c, 0, &toast{Text: answersOf(tried)})
 }
@@ -269,7 +269,7 @@ func answersOf(tried []dispatcher.TestResult) string {
 	parts := make([]string, len(tried))
 	for i := range tried {
 		t := &tried[i]
-		parts[i] = fmt.Sprintf("%s took the test message in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
+		parts[i] = fmt.Sprintf("%s accepted the test notification in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
 		if t.Result.Err != nil {
 			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
 		}

@@ -1,12 +1,3 @@
-// Package ui is the pages that people on call look at first: what is wrong, how bad it
-// is, who was notified, and why or why not. They are made on the server and read well
-// without a script, on a telephone at night. The one script asks again every second or two
-// and changes what differs.
-//
-// It owns its templates, its style and its script, which are in the program (folder web).
-// It knows the rest of the node through the interfaces in page.go. What was sent, what will
-// be and why is explained by package why, never worked out here. Each list is
-// bounded, and says how to see the rest. No secret of the configuration is on a page.
 package ui
 
 import (
@@ -37,29 +28,29 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// Silences are the silences as this node's state has them.
+// Silences provides the silences in this node's state.
 type Silences interface {
 	Silences() iter.Seq[*model.Silence]
 }
 
-// Versions knows the version of the configuration in force; nil before the
-// first.
+// Versions provides the versions of the configuration.
 type Versions interface {
+	// Active returns the active version, or nil if there is none yet.
 	Active() *model.ConfigVersion
-	// Version finds any version that is kept, History is at most limit of them, newest
-	// first.
+	// Version returns a retained version.
 	Version(rev uint64) (*model.ConfigVersion, bool, error)
+	// History returns at most limit versions, newest first.
 	History(limit int) ([]*model.ConfigVersion, error)
-	// Check finds what is wrong with a version of which only texts are set, Apply has all
-	// nodes run it if version baseRev is active (0: any).
+	// Check validates a version of which only the texts are set.
 	Check(context.Context, *model.ConfigVersion) config.Problems
+	// Apply makes v the active version if baseRev is the active one. A baseRev of 0 matches any.
 	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
 }
 
-// Options are what Pages are made of; all are needed.
+// Options configures the web UI. All fields are required.
 type Options struct {
 	Dispatcher why.Dispatcher
-	// Why explains why somebody was notified, or no one.
+	// Why explains why a notification was or was not sent.
 	Why        *why.Explainer
 	Silences   Silences
 	Silencer   *oncall.Silences
@@ -71,14 +62,14 @@ type Options struct {
 	History    History
 	Entries    Entries
 	Heartbeats func() model.Heartbeats
-	// Audit returns what people did, newest first.
+	// Audit returns audit entries, newest first.
 	Audit    func(model.AuditQuery) ([]model.AuditRow, error)
 	Status   func() model.Status
 	Sessions Sessions
-	// Prefix is the route prefix, without a slash at its end.
+	// Prefix is the route prefix, without a trailing slash.
 	Prefix string
-	// Revision grows whenever alerts, silences, the configuration or what receivers know
-	// change. What time alone changes is not counted.
+	// Revision increases whenever alerts, silences, the configuration or the ledger change. It does
+	// not change merely because time passes.
 	Revision func() uint64
 	Logger   *slog.Logger
 	Now      func() time.Time
@@ -87,24 +78,24 @@ type Options struct {
 //go:embed web
 var embedded embed.FS
 
-// web is the folder of templates, style and script. It is only read.
+// web holds the templates, the style sheet and the script.
 var web fs.FS = embedded
 
-// Pages are the pages of a node. Their links are relative, because a proxy may serve them
-// under a path that the node does not know. It is safe for concurrent use.
+// UI serves the web UI. Its links are relative, because a proxy may serve it under a path that the
+// node does not know. It is safe for concurrent use.
 type Pages struct {
 	opts Options
-	// templates are by the name of their file.
+	// templates is keyed by file name, without the extension.
 	templates map[string]func() *template.Template
-	// assets changes with the style and the script, so that browsers may keep them.
+	// assetHash changes with the style sheet and the script, so that browsers can cache them.
 	assets string
 	shared shared
 }
 
-// tab is a page that the navigation leads to.
+// tab is an entry of the navigation bar.
 type tab struct{ Name, Address string }
 
-var tabs = []tab{ // only read
+var tabs = []tab{
 	{"Alerts", "./"},
 	{"Silences", "silences"},
 	{"Notifications", "notifications"},
@@ -113,15 +104,16 @@ var tabs = []tab{ // only read
 	{"Cluster", "cluster"},
 }
 
-// New makes the pages.
+// New returns a UI.
 func New(opts Options) (*Pages, error) {
 	p := &Pages{opts: opts, templates: make(map[string]func() *template.Template)}
 	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
-			files = slices.Insert(files, 1, "web/alerts.html") // it has the same rows
+			files = slices.Insert(files, 1, "web/alerts.html") // the wall board uses its row templates
 		}
-		// Parsed at first use, to keep the start short. The files are embedded, and tests show every page.
+		// Parse on first use, to keep startup fast. Must is safe: the files are embedded, and the
+		// tests render every view.
 		p.templates[name] = sync.OnceValue(func() *template.Template {
 			return template.Must(template.New(name).Funcs(p.funcs()).ParseFS(web, files...))
 		})
@@ -144,7 +136,7 @@ func (p *Pages) funcs() template.FuncMap {
 	}
 }
 
-// Register adds the pages' routes to g, the group of the route prefix.
+// Register adds the routes to g, the group of the route prefix.
 func (p *Pages) Register(g *echo.Group) {
 	zip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
 	g.GET("/", p.getAlerts, zip)
@@ -180,7 +172,7 @@ func (p *Pages) Register(g *echo.Group) {
 	g.GET("/favicon-critical.svg", asset("favicon-critical.svg", "image/svg+xml"))
 }
 
-// asset answers with a file of the program.
+// asset returns a handler that serves an embedded file.
 func asset(name, kind string) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		b, err := fs.ReadFile(web, "web/"+name)
@@ -193,32 +185,33 @@ func asset(name, kind string) echo.HandlerFunc {
 	}
 }
 
-// frame is what is around each page.
+// frame holds the data for frame.html, the layout around every view.
 type frame struct {
 	Title, Tab string
 	Tabs       []tab
 	Now        time.Time
 	Health     health
-	// Critical: the tab's icon is red. Live: the page asks again by itself. Pane: there is
-	// room for one alert beside the list.
+	// Critical turns the favicon red. Live makes the view refresh itself. Pane adds a side pane for
+	// one group.
 	Critical, Live, Pane bool
-	// Wall: it hangs on a wall, and has nothing around its content.
+	// Wall selects the wall board layout, which has no navigation.
 	Wall bool
-	// Nodes are where other nodes have these pages.
+	// Nodes are the base URLs of the web UI on the other nodes, without a scheme.
 	Nodes []string
-	// Status is that of the answer; 0 means 200. Toast says what was done before.
+	// Status is the HTTP status; 0 means 200. Toast reports the result of the previous action.
 	Status int
 	Toast  *toast
-	// User says who asks. Signed: he can sign out. May: he may change silences.
+	// User describes the caller. HasToken is set if the caller can sign out, and CanWrite if the
+	// caller may change silences.
 	User        string
 	Signed, May bool
-	// Nameless: the script has to ask for a name, because no token or user gives one.
+	// NeedsName makes the script ask for a name, because no token or user provides one.
 	Nameless        bool
 	Version, Assets string
 	Body            any
 }
 
-// show makes a page and answers with it.
+// show renders a view and writes it as the response.
 func (p *Pages) show(c echo.Context, name string, f frame) error {
 	body, err := p.render(c.Request().Context(), name, f)
 	if err != nil {
@@ -231,7 +224,7 @@ func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error
 	status, who := p.opts.Status(), access.Actor(ctx)
 	f.Now, f.Assets, f.User, f.Signed = p.opts.Now().UTC(), p.assets, cmp.Or(f.User, userOf(who)), hasToken(who)
 	f.Nameless = access.SignedIn(who) == ""
-	if f.May = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // others see nothing of the cluster
+	if f.May = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs, f.Health, f.Version = tabs, healthOf(&status), status.Build.Version
 		for _, n := range otherNodes(&status) {
 			f.Nodes = append(f.Nodes, n+p.opts.Prefix+"/")
@@ -239,13 +232,13 @@ func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error
 	}
 	var out bytes.Buffer
 	if err := p.templates[name]().ExecuteTemplate(&out, "frame", f); err != nil {
-		return nil, fmt.Errorf("make the page %s: %w", name, err)
+		return nil, fmt.Errorf("render view %s: %w", name, err)
 	}
 	return out.Bytes(), nil
 }
 
-// answer answers with a page; status 0 means 200. A browser that has it already gets 304:
-// times that only went on do not count.
+// writePage writes a rendered page. A status of 0 means 200, or 304 if the browser's copy is
+// current.
 func (p *Pages) answer(c echo.Context, status int, page *made) error {
 	h, now := c.Response().Header(), p.opts.Status()
 	h.Set("Cache-Control", "no-store")
@@ -264,13 +257,14 @@ func (p *Pages) answer(c echo.Context, status int, page *made) error {
 	return c.HTMLBlob(http.StatusOK, page.body)
 }
 
-// made is a page with its tag.
+// renderedPage is an HTML document with its ETag.
 type made struct {
 	body []byte
 	tag  string
 }
 
-// tagOf is a hash of a page without the time at its top and the texts of times.
+// computeETag hashes a page, leaving out the current time and the text of <time> elements. The
+// script updates those, so they must not force a reload.
 func tagOf(page []byte) string {
 	h := fnv.New64a()
 	if i := bytes.Index(page, []byte("<head>")); i > 0 {
@@ -295,7 +289,7 @@ func tagOf(page []byte) string {
 
 func hasToken(a model.Actor) bool { return strings.HasPrefix(a.Name, "token:") }
 
-// userOf says who is signed in.
+// describeUser returns the footer's description of the caller.
 func userOf(a model.Actor) string {
 	switch {
 	case access.SignedIn(a) != "":
@@ -303,6 +297,6 @@ func userOf(a model.Actor) string {
 	case a.Name == "" || a.Name == access.Anonymous:
 		return "not signed in"
 	default:
-		return "this machine's administrator"
+		return "local administrator"
 	}
 }

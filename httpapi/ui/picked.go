@@ -18,8 +18,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// picked are the firing alerts of the groups that were ticked, or that a search finds, and
-// the other ones that fire; none if the address asks for neither.
+// selectAlerts splits the firing alerts into those that q selects, by group, alert name or search,
+// and the rest.
 func (l *list) picked(ctx context.Context, q url.Values) (picked, others []*dispatcher.GroupedAlert) {
 	found := make(map[model.AlertHash]bool)
 	take := func(v *dispatcher.GroupView) {
@@ -50,17 +50,17 @@ func (l *list) picked(ctx context.Context, q url.Values) (picked, others []*disp
 	return picked, others
 }
 
-// Bounds of the search for matchers.
+// Limits on the search for matchers.
 const (
-	// maxTried is how many labels are tried together.
+	// maxCandidates limits the labels whose combinations are tried.
 	maxTried = 8
-	// maxValues is how many values of a label one matcher may name.
+	// maxValues limits the values that one matcher may list.
 	maxValues = 50
 )
 
-// shortest are matchers that match what was picked: as few of the others as can be, and then
-// as few matchers as do it. The alert's name is always among them, so that nothing new is
-// silenced that only happens to be in the same place.
+// minimalMatchers returns matchers that match all selected alerts and as few of the others as
+// possible, preferring fewer matchers. They always include the alert name, so that a different
+// alert on the same host is not silenced by accident.
 func shortest(picked, others []*dispatcher.GroupedAlert) []*labels.Matcher {
 	t := newTrial(common(picked), others)
 	var best uint
@@ -76,11 +76,11 @@ func shortest(picked, others []*dispatcher.GroupedAlert) []*labels.Matcher {
 	return t.choose(best)
 }
 
-// trial holds matchers against the alerts that they should not match. Sets of them are
-// numbers with a bit for each.
+// matcherSearch evaluates combinations of matchers against the alerts that should not match. A
+// combination is a bit set with one bit per matcher.
 type trial struct {
 	matchers []*labels.Matcher
-	// matched has a bit for each alert that a matcher matches.
+	// matched holds, for each matcher, a bit set of the alerts that it matches.
 	matched [][]uint64
 }
 
@@ -97,7 +97,8 @@ func newTrial(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAlert) *tr
 	return t
 }
 
-// cost is how many alerts a set matches, how many matchers it has, and their length.
+// cost returns the number of alerts that a combination matches, its number of matchers, and their
+// total length.
 func (t *trial) cost(set uint) [3]int {
 	cost := [3]int{0, bits.OnesCount(set)}
 	for _, m := range t.choose(set) {
@@ -125,8 +126,8 @@ func (t *trial) choose(set uint) []*labels.Matcher {
 	return out
 }
 
-// common are matchers of the labels that all of these alerts have, the name first, then
-// those with few values.
+// commonMatchers returns a matcher for each label that all alerts have: the alert name first, then
+// the labels with the fewest values.
 func common(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	values := make(map[string]map[string]bool)
 	has := make(map[string]int)
@@ -152,7 +153,7 @@ func common(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	return out[:min(len(out), maxTried)]
 }
 
-// matcherOf matches a label that has one of these values.
+// matcherForValues returns a matcher for any of the values.
 func matcherOf(name string, values map[string]bool) *labels.Matcher {
 	var texts []string
 	for v := range values {
@@ -167,7 +168,7 @@ func matcherOf(name string, values map[string]bool) *labels.Matcher {
 	}
 	m, err := labels.NewMatcher(labels.MatchRegexp, name, strings.Join(texts, "|"))
 	if err != nil {
-		panic("BUG: quoted texts are no regular expression: " + err.Error())
+		panic("BUG: compile quoted label values: " + err.Error())
 	}
 	return m
 }

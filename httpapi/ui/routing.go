@@ -16,16 +16,16 @@ import (
 	"tocsin/dispatcher/why/timeline"
 )
 
-// routingBody is what the template of the routes shows.
+// routingBody holds the data for routing.html.
 type routingBody struct {
-	// Labels are those that were asked for, Problem says why they cannot be read.
+	// Labels is the text to test. Problem is set if it cannot be parsed.
 	Labels, Problem string
 	Answer          []routeAnswer
 	Root            *routeNode
 	Rules           []ruleRow
 }
 
-// routeAnswer says what happens to an alert on one route.
+// routeMatch describes what happens to an alert on one matching route.
 type routeAnswer struct {
 	Receiver string
 	To       string
@@ -35,7 +35,8 @@ type routeAnswer struct {
 	Until    time.Time
 }
 
-// routeNode is a route with those below it. On: the alert comes by. Hit: it ends here.
+// routeNode is a node of the routing tree. OnPath is set if the tested alert passes through the
+// route, and Hit if it ends there.
 type routeNode struct {
 	Matchers     []string
 	Receiver, To string
@@ -44,13 +45,13 @@ type routeNode struct {
 	Routes       []*routeNode
 }
 
-// ruleRow is an inhibition rule. Now counts the alerts that it holds back.
+// ruleRow is an inhibition rule. Now counts the alerts that it inhibits.
 type ruleRow struct {
 	Source, Target, Equal string
 	Now                   int
 }
 
-// maxRoutes bounds the routes that are shown.
+// maxRoutes limits the routes shown.
 const maxRoutes = 500
 
 func (p *Pages) getRouting(c echo.Context) error {
@@ -77,7 +78,7 @@ func (p *Pages) getRouting(c echo.Context) error {
 	return p.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
 }
 
-// labelsOf reads labels as people paste them: a="b" c=d, with commas or braces or without.
+// parseLabels parses labels as users paste them, such as a="b" c=d. Commas and braces are optional.
 func labelsOf(text string) (alert.Labels, error) {
 	words, texts := split(text)
 	if len(words) > 0 {
@@ -152,7 +153,7 @@ func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Ru
 	return n
 }
 
-// rules are the inhibition rules with what they hold back now.
+// ruleRows returns the inhibition rules, each with the number of alerts that it inhibits now.
 func (l *list) rules(running *dispatcher.RunningConfig) []ruleRow {
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {

@@ -14,47 +14,48 @@ import (
 	"tocsin/dispatcher/why/timeline"
 )
 
-// row is a group, or a fold of groups, as the list shows it.
+// row is a line of the alerts view. It shows one group, or a fold of similar groups.
 type row struct {
-	// ID is empty for a fold.
+	// ID is the group's ID or, for a fold, "f" followed by the ID of its first group.
 	ID string
-	// Kind is the severity's class, Word its name.
+	// Kind is the CSS class of the severity, and Label its name.
 	Kind, Word string
 	Held       bool
 	Title      string
-	// More counts the other alerts.
+	// More counts the alerts besides the one in Title.
 	More  int
 	Name  string
 	Chips []chip
 	Links []link
 	Who   timeline.Verdict
 	Since time.Time
-	// Again says how often it has fired, Notes counts its notes. Unsilenced is when its silence
-	// expired, if that was a short time ago.
+	// Again describes how often the alert has fired. Unsilenced is when its silence expired, if
+	// that was within the last hour.
 	Again      string
 	Notes      int
 	Unsilenced time.Time
-	// Where is what a line of a fold differs in, Spread what a fold is spread over.
+	// Where distinguishes a line within its fold. Spread summarizes a fold, such as "3 alerts in 3
+	// clusters".
 	Where, Spread string
 	Lines         []row
-	// MoreLines counts the groups of a fold that did not fit; Filter finds them all.
+	// MoreLines counts the groups of a fold that are not shown. Filter matches all of them.
 	MoreLines int
 	Filter    string
-	// Silence leads to a silence of these alerts; empty if who asks may not.
+	// Silence is the URL of the silence form, or empty if that is not offered.
 	Silence string
-	// Acked: somebody works on all of these. Ack and Stop are the addresses that say so and
-	// take it back; empty if who asks may not.
+	// Acked is set if all alerts of the row are acknowledged. Ack and Unack are the URLs of those
+	// actions, or empty if they are not offered.
 	Acked     bool
 	Ack, Stop string
 }
 
-// chip is a label as a link that filters by it.
+// chip is a label value that links to a filter for it.
 type chip struct{ Text, Query string }
 
-// link leads to what somebody wrote into an annotation.
+// link is a link from an annotation. Key is its keyboard shortcut.
 type link struct{ Text, Address, Key string }
 
-// rowOf is the row of one group.
+// groupRow returns the row of one group.
 func (l *list) rowOf(g *why.Group) row {
 	r := l.lineOf(g)
 	r.Name = clip(g.Name())
@@ -62,7 +63,7 @@ func (l *list) rowOf(g *why.Group) row {
 	return r
 }
 
-// lineOf has what a line of a fold shows, too.
+// groupLine returns the reduced row that a group has inside a fold.
 func (l *list) lineOf(g *why.Group) row {
 	r := row{
 		ID: g.ID(), Kind: classOf(g.Severity), Word: wordOf(g.Severity), Held: g.Held,
@@ -79,14 +80,14 @@ func (l *list) lineOf(g *why.Group) row {
 	return r
 }
 
-// offerSilence adds the way to a silence, unless the alerts are held back already.
+// offerSilence sets r.Silence, unless the alerts are already suppressed.
 func (l *list) offerSilence(r *row) {
 	if l.may && !r.Held && r.Filter != "" {
 		r.Silence = address("silence-new", "filter", r.Filter)
 	}
 }
 
-// Alerts counts those of the row.
+// Alerts returns the number of alerts in the row.
 func (r row) Alerts() int { return r.More + 1 }
 
 func classOf(s alert.Severity) string {
@@ -97,10 +98,10 @@ func wordOf(s alert.Severity) string {
 	return [...]string{alert.Critical: "Critical", alert.Warning: "Warning", alert.Info: "Info"}[s]
 }
 
-// titleOf says what is wrong.
+// alertTitle returns the headline of an alert.
 func titleOf(a *dispatcher.GroupedAlert) string { return clip(alert.Title(a.Labels, a.Annotations)) }
 
-// maxChips bounds the labels of a row.
+// maxChips limits the labels in a row.
 const maxChips = 3
 
 func chipsOf(ls alert.Labels) []chip {
@@ -117,8 +118,7 @@ func matcherText(name, value string) string {
 	return (&labels.Matcher{Type: labels.MatchEqual, Name: name, Value: value}).String()
 }
 
-// filterOf is what matches the alerts of a group, and those of others with all of its
-// labels; empty if there are none, or if it is too long for an address.
+// groupFilter returns matchers for all labels of a group, or "" if they are too long for a URL.
 func filterOf(ls alert.Labels) string {
 	var parts []string
 	for n, v := range ls.All() {
@@ -130,10 +130,11 @@ func filterOf(ls alert.Labels) string {
 	return ""
 }
 
-// maxLinks bounds the links of an alert.
+// maxLinks limits the annotation links of an alert.
 const maxLinks = 4
 
-// linksOf are the annotations that are addresses, the runbook first, and the graph.
+// alertLinks returns the annotations that are URLs, with the runbook first, and then the generator
+// URL.
 func linksOf(a *dispatcher.GroupedAlert) []link {
 	var out []link
 	for n, v := range a.Annotations.All() {
@@ -155,7 +156,7 @@ func linksOf(a *dispatcher.GroupedAlert) []link {
 	return out
 }
 
-// linkText makes "Runbook" of "runbook_url".
+// linkText derives a caption from an annotation's name: "Runbook" from "runbook_url".
 func linkText(annotation string) string {
 	text := strings.ToLower(strings.ReplaceAll(clip(annotation), "_", " "))
 	for _, end := range []string{" url", " link", " uri"} {
@@ -169,7 +170,7 @@ func linkText(annotation string) string {
 	return string(first)
 }
 
-// safeAddress is the address if a click on it leads to a page, and runs nothing.
+// safeURL returns its argument if that is an HTTP or HTTPS URL, and otherwise "".
 func safeAddress(address string) string {
 	if len(address) > maxAddress || !strings.HasPrefix(address, "http") {
 		return ""
@@ -181,8 +182,8 @@ func safeAddress(address string) string {
 	return address
 }
 
-// A fold shows from minLines to maxLines of its groups. The folds of a page share pageLines,
-// because lines that nobody opens are most of what a page costs.
+// A fold shows between minLines and maxLines of its groups. The folds of a page share pageLines,
+// because lines that nobody expands account for most of the cost of a page.
 const (
 	minLines  = 5
 	maxLines  = 40
@@ -197,7 +198,7 @@ func linesPerFold(entries []entry) int {
 	return min(maxLines, max(minLines, pageLines/max(1, folds)))
 }
 
-// foldOf is the row of an entry of several groups.
+// foldRow returns the row of an entry with several groups.
 func (l *list) foldOf(e entry) row {
 	first := e[0]
 	r := row{
@@ -230,7 +231,8 @@ func (l *list) foldOf(e entry) row {
 	return r
 }
 
-// spreadOf counts what the groups of a fold differ in: "24 clusters".
+// describeSpread counts the values of the first label in which the groups of a fold differ, such as
+// "24 clusters".
 func spreadOf(e entry) string {
 	for n, v := range e[0].Labels.All() {
 		if !alert.IsGenericLabel(n) && e[1].Labels.Get(n) != v {

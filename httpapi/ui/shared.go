@@ -11,50 +11,51 @@ import (
 	"tocsin/dispatcher"
 )
 
-// shared is what many browsers look at, made once for all of them. Every open page asks
-// again and again. So the groups are looked at when something has changed, and never so
-// often that it takes more than a fifth of one processor from the notifications.
+// pageCache shares groups and rendered pages between browsers, since every open page polls. The
+// groups are read again only after a change, and never so often that it takes more than a fifth of
+// one CPU.
 type shared struct {
-	looking sync.Mutex // guards last, and is held while groups are looked at
-	// last is nil at first, and after a change that somebody made on a page here.
+	looking sync.Mutex // guards last, and is held while the groups are read
+	// last is nil at first, and after a change made through this UI.
 	last *snapshot
 
 	mu sync.Mutex // guards pages
-	// pages are by what was asked and what who asks may do; at most maxShared.
+	// pages is keyed by query and role, and has at most maxCachedPages entries.
 	pages map[string]*madePage
 }
 
-// snapshot is the groups at one moment. It is only read.
+// snapshot holds the groups at one moment. It is immutable.
 type snapshot struct {
 	groups []dispatcher.GroupView
-	// rev is Options.Revision before, took how long it took.
+	// rev is Options.Revision before the groups were read, and took is the duration of the read.
 	rev  uint64
 	at   time.Time
 	took time.Duration
 }
 
-// madePage is the newest page of a key.
+// cacheEntry holds the latest page for one key.
 type madePage struct {
-	making sync.Mutex // held by who checks it, and makes the next
+	making sync.Mutex // held while last is checked and replaced
 	last   atomic.Pointer[edition]
 }
 
-// edition is a page of the groups as they were at a time. It is only read.
+// cachedPage is a page rendered from the snapshot taken at the given time. It is immutable.
 type edition struct {
-	made
+	page made
 	at   time.Time
+	// clusterState is the other input of the page: the cluster's health and nodes.
 	rest string
 }
 
 const (
 	maxShared = 16
-	// minAge is how old the groups may be whatever has changed, maxAge if nothing has:
-	// silences and alerts expire by time alone.
+	// A snapshot is reused for minAge even after a change, and for maxAge without one. maxAge is
+	// needed because silences and alerts also expire with time.
 	minAge = 500 * time.Millisecond
 	maxAge = 5 * time.Second
 )
 
-// look returns the groups, not older than they may be.
+// currentSnapshot returns the cached groups, and reads them again if they are too old.
 func (p *Pages) look() *snapshot {
 	s := &p.shared
 	s.looking.Lock()
@@ -71,10 +72,10 @@ func (p *Pages) look() *snapshot {
 	return s.last
 }
 
-// page returns the page of a key as of now, and makes it if the last one is of other
-// groups, or differs in rest. Meanwhile others get the last one if it is recent: waiting,
-// they would fill --web.get-concurrency.
-func (s *shared) page(key, rest string, look func() *snapshot, make func(*snapshot) ([]byte, error)) (*made, error) {
+// page returns the page for key, and renders it again if the snapshot or clusterState has changed.
+// While it is being rendered, other callers get the previous page if that is recent. If they
+// waited, they would use up --web.get-concurrency.
+func (s *shared) page(key, rest string, look func() *snapshot, render func(*snapshot) ([]byte, error)) (*made, error) {
 	s.mu.Lock()
 	p := s.pages[key]
 	if p == nil {
@@ -87,28 +88,29 @@ func (s *shared) page(key, rest string, look func() *snapshot, make func(*snapsh
 	s.mu.Unlock()
 	if !p.making.TryLock() {
 		if e := p.last.Load(); e != nil && time.Since(e.at) < 2*maxAge {
-			return &e.made, nil
+			return &e.page, nil
 		}
 		p.making.Lock()
 	}
 	defer p.making.Unlock()
 	now := look()
 	if e := p.last.Load(); e != nil && e.at.Equal(now.at) && e.rest == rest {
-		return &e.made, nil
+		return &e.page, nil
 	}
-	body, err := make(now)
+	body, err := render(now)
 	if err != nil {
 		return nil, err
 	}
 	e := &edition{made{body, tagOf(body)}, now.at, rest}
 	p.last.Store(e)
-	return &e.made, nil
+	return &e.page, nil
 }
 
-// anyUser stands in the footer of a shared page, so that people who are signed in share it, too.
+// userPlaceholder stands for the user in the footer of a cached page, so that signed-in users can
+// share it.
 const anyUser = "(user)"
 
-// seenBy is a shared page with its reader in the footer.
+// withUser returns a copy of a cached page with user in its footer.
 func (m *made) seenBy(user string) *made {
 	footer := bytes.LastIndex(m.body, []byte("<footer>"))
 	if footer < 0 {
@@ -118,7 +120,7 @@ func (m *made) seenBy(user string) *made {
 	return &made{slices.Concat(m.body[:footer], named), m.tag}
 }
 
-// forget is called after a change, so that who made it sees it at once.
+// invalidate empties the cache, so that a user sees their own change at once.
 func (s *shared) forget() {
 	s.looking.Lock()
 	defer s.looking.Unlock()

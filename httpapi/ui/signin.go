@@ -12,19 +12,19 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Sessions sign browsers in and out. *access.Gate is one.
+// Sessions signs browsers in and out. *access.Gate implements it.
 type Sessions interface {
 	SignIn(r *http.Request, secret string) (*http.Cookie, error)
 	SignOut(r *http.Request) *http.Cookie
 }
 
-// signInBody is what the form to sign in shows.
+// signInBody holds the data for sign-in.html.
 type signInBody struct {
-	// Why says what needs it, or why it failed.
+	// Why explains why signing in is needed, or why it failed.
 	Why string
-	// Next is the page to go on to.
+	// Next is the view to show after signing in.
 	Next string
-	// Form: a token would help.
+	// Form is set if a token would grant access.
 	Form bool
 }
 
@@ -54,8 +54,8 @@ func (p *Pages) signOut(c echo.Context) error {
 	return c.Redirect(http.StatusSeeOther, "./")
 }
 
-// pageOf is the address of a page of ours, whatever was asked for: it starts from the
-// folder of the pages.
+// safeRedirect returns next as a URL relative to the UI's directory, so that it cannot lead to
+// another site.
 func pageOf(next string) string {
 	u, err := url.Parse(next)
 	if err != nil || strings.ContainsAny(u.Path, `/\`) {
@@ -64,7 +64,7 @@ func pageOf(next string) string {
 	return "./" + strings.TrimSuffix(u.EscapedPath()+"?"+u.RawQuery, "?")
 }
 
-// Refuse answers who may not see a page, or not do what is on it, and offers to sign in.
+// Deny responds to a request that the gate has rejected, and offers to sign in.
 func (p *Pages) Refuse(c echo.Context, no *model.Error) error {
 	r := c.Request()
 	b := signInBody{Why: no.Message + ".", Form: respond.Status(no.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}

@@ -22,37 +22,37 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// silenceBody is what the form of a new silence shows.
+// silenceBody holds the data for silence.html, the form for a new silence.
 type silenceBody struct {
-	// Matchers are those chosen, Narrow the labels that the alerts have as well.
+	// Matchers are the selected matchers. Narrow are further labels of the matching alerts.
 	Matchers, Narrow []choice
-	// Typed is a matcher that cannot be read.
+	// Typed is a matcher that could not be parsed.
 	Typed   string
 	For     []choice
 	Until   string
 	Repeat  repetition
 	Comment string
-	// Name is who is signed in, or what was typed. Signed: it cannot be changed.
+	// Name is the author. It cannot be edited if SignedIn is set.
 	Name    string
 	Signed  bool
 	Preview preview
-	// May: the caller may silence.
+	// CanWrite is set if the caller may create silences.
 	May bool
 }
 
-// choice is a box or a button that may be chosen. N counts the alerts that have it.
+// choice is a checkbox, radio button or option. N counts the alerts that it applies to.
 type choice struct {
 	Value, Text string
 	N           int
 	On          bool
 }
 
-// preview says what a silence would mute now.
+// preview describes the alerts that a silence would mute now.
 type preview struct {
 	Problem     string
 	N, Critical int
-	// Firing counts those that nothing holds back yet, Extra those of them that were not
-	// picked.
+	// Firing counts the alerts that are not suppressed yet, and Extra those among them that the
+	// user did not select.
 	Firing    int
 	Extra     int
 	Rows      []previewRow
@@ -63,7 +63,7 @@ type preview struct {
 
 type previewRow struct{ Kind, Title string }
 
-// Bounds of a form.
+// Limits of the silence form.
 const (
 	maxPreview  = 5
 	maxNarrow   = 8
@@ -71,14 +71,14 @@ const (
 	maxComment  = 2000
 )
 
-// errForm says what of a form cannot be used.
-var errForm = errors.New("this cannot be used")
+// errForm is returned for invalid form input.
+var errForm = errors.New("invalid input")
 
 func (p *Pages) getSilence(c echo.Context) error {
 	return p.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Body: p.silenceForm(c, c.QueryParams())})
 }
 
-// silenceForm fills the form from an address or from what was posted.
+// silenceForm fills in the form from query parameters or posted values.
 func (p *Pages) silenceForm(c echo.Context, q url.Values) silenceBody {
 	l := p.newList(c.Request().Context())
 	who := access.SignedIn(access.Actor(c.Request().Context()))
@@ -109,7 +109,7 @@ func (p *Pages) silenceForm(c echo.Context, q url.Values) silenceBody {
 	return b
 }
 
-// counted are matchers with the number of alerts that each matches.
+// matcherChoices returns each matcher with the number of alerts that it matches.
 func (l *list) counted(ms []*labels.Matcher) []choice {
 	out := make([]choice, len(ms))
 	for i, m := range ms {
@@ -123,7 +123,8 @@ func (l *list) counted(ms []*labels.Matcher) []choice {
 	return out
 }
 
-// chosen are the matchers of a form: those that are ticked, or else those of the address.
+// formMatchers returns the matchers that are checked in the form. On first display, it returns
+// those of the parameter "filter".
 func chosen(q url.Values) []string {
 	texts := slices.DeleteFunc(slices.Clone(q["matcher"]), func(s string) bool { return strings.TrimSpace(s) == "" })
 	if len(texts) == 0 && !q.Has("for") {
@@ -148,7 +149,7 @@ func choices(on string) []choice {
 	return all
 }
 
-// silenceOf is a silence with these matchers and nothing else.
+// newSilence returns a silence with only its matchers set.
 func silenceOf(ms []*labels.Matcher) *model.Silence {
 	var set []model.Matcher
 	for _, m := range ms {
@@ -160,7 +161,7 @@ func silenceOf(ms []*labels.Matcher) *model.Silence {
 	return &model.Silence{MatcherSets: [][]model.Matcher{set}}
 }
 
-// narrow are labels that would silence fewer of the alerts, the most common first.
+// narrowingChoices returns labels that would narrow the silence, most common first.
 func narrow(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
 	have := make(map[string]int)
 	for _, a := range found {
@@ -197,7 +198,7 @@ func previewOf(found []*dispatcher.GroupedAlert, empty bool, l *list) preview {
 	return pr
 }
 
-// What names the alerts that would be silenced: "3 critical alerts".
+// Summary describes the affected alerts, such as "3 critical alerts".
 func (p preview) What() string {
 	if p.Critical == p.N {
 		return count(p.N, "critical alert")
@@ -205,7 +206,7 @@ func (p preview) What() string {
 	return count(p.N, "alert")
 }
 
-// postSilence makes a silence. Errors are shown on the form, which keeps what was typed.
+// postSilence creates a silence. On failure, the form shows the error and keeps its input.
 func (p *Pages) postSilence(c echo.Context) error {
 	q, err := c.FormParams()
 	if err != nil {
@@ -230,9 +231,9 @@ func (p *Pages) create(c echo.Context, q url.Values) (string, error) {
 	case len(ms) == 0:
 		return "", fmt.Errorf("%w: choose at least one label", errForm)
 	case comment == "" || len(comment) > maxComment:
-		return "", fmt.Errorf("%w: give a reason, of %d characters at most", errForm, maxComment)
+		return "", fmt.Errorf("%w: enter a reason of at most %d characters", errForm, maxComment)
 	case name == "" || len(name) > maxText:
-		return "", fmt.Errorf("%w: say who you are", errForm)
+		return "", fmt.Errorf("%w: enter your name", errForm)
 	}
 	s := silenceOf(ms)
 	if err := setTimes(s, q, p.opts.Now()); err != nil {
@@ -242,13 +243,13 @@ func (p *Pages) create(c echo.Context, q url.Values) (string, error) {
 	return p.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
 }
 
-// setTimes gives a new silence the times and the rule that its form asks for.
+// setTimes sets the times and the rule of a new silence from its form.
 func setTimes(s *model.Silence, q url.Values, now time.Time) error {
 	end, err := endOf(q, now)
 	switch every := strings.TrimSpace(q.Get("every")); {
 	case every != "":
 		if _, err := parseDuration(lengthText(q)); err != nil {
-			return fmt.Errorf("%w: say how long each window lasts, such as 2h", errForm)
+			return fmt.Errorf("%w: enter the length of each window, such as 2h", errForm)
 		}
 		s.Annotations = []model.Pair{{Name: model.SilenceRepeat, Value: every}, {Name: model.SilenceZone, Value: cmp.Or(strings.TrimSpace(q.Get("tz")), "UTC")}}
 	case q.Get("for") == model.UntilResolved:
@@ -259,15 +260,15 @@ func setTimes(s *model.Silence, q url.Values, now time.Time) error {
 	return err
 }
 
-// repetition is the part of the form that makes a silence repeat.
+// repetition is the part of the form for a repeating silence.
 type repetition struct {
 	Every, Zone string
-	// Windows are the first ones, or Problem says why there are none.
+	// Windows are the first few windows. If there are none, Problem explains why.
 	Windows []silence.Window
 	Problem string
 }
 
-// repetitionOf finds the windows that this form would get.
+// previewRepetition computes the first windows of the silence in the form.
 func repetitionOf(q url.Values, now time.Time) repetition {
 	r := repetition{Every: strings.TrimSpace(q.Get("every")), Zone: q.Get("tz")}
 	if r.Every == "" {
@@ -285,7 +286,7 @@ func repetitionOf(q url.Values, now time.Time) repetition {
 	return r
 }
 
-// skipWindow leaves out the window that a silence holds.
+// skipWindow skips the current or next window of a repeating silence.
 func (p *Pages) skipWindow(c echo.Context) error {
 	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
@@ -298,7 +299,7 @@ func (p *Pages) skipWindow(c echo.Context) error {
 	return p.put(c, want, "done", "skipped", "start", millisText(s.StartsAt), "end", millisText(s.EndsAt))
 }
 
-// actionsOf are the buttons of a silence that is not over.
+// silenceActions returns the buttons of a silence that has not expired.
 func actionsOf(s *model.Silence) []action {
 	extend := func(text, by string) action {
 		return action{text, address("silence-extend", "id", s.ID, "by", by), "opt"}

@@ -17,16 +17,16 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// silencesBody is what the template of the silences shows.
+// silencesBody holds the data for silences.html.
 type silencesBody struct {
 	Sections []silenceSection
 	Filters  []countChip
-	// May: the caller may change silences.
+	// CanWrite is set if the caller may change silences.
 	May   bool
 	Total int
 }
 
-// silenceSection is the silences of one kind. Closed: it is shown only when opened.
+// silenceSection holds the silences in one state. If Closed is set, it starts collapsed.
 type silenceSection struct {
 	Title, Note string
 	Closed      bool
@@ -36,28 +36,29 @@ type silenceSection struct {
 
 type silenceRow struct {
 	ID, Comment, Matchers, By string
-	// Rule says when it repeats, or that it lasts until resolved.
+	// Rule describes when the silence repeats, or that it lasts until resolved.
 	Rule string
-	// Alerts says how many it matches now; Unused: none.
+	// Alerts describes how many alerts the silence matches now. Unused is set if there are none.
 	Alerts string
 	Unused bool
-	// At is when it expires, expired or starts; Then stands behind the time that is left.
+	// At is when the silence starts, expires or expired. Suffix follows the time until or since
+	// then.
 	At      time.Time
 	Then    string
 	Actions []action
-	// Again leads to a new silence like it; empty if there cannot be one.
+	// Again is the URL of the form for a similar silence, or empty.
 	Again string
 }
 
-// action is a button of a row.
+// action is a button in a row.
 type action struct{ Text, Address, Class string }
 
-// Bounds of the lists of silences.
+// Limits of the silences view.
 const (
 	maxSilences = 100
-	// soon is how long before its end a silence is worth a look.
+	// expiryWarning is how long before its end a silence is listed as expiring soon.
 	soon = 30 * time.Minute
-	// expiredFor is how long an expired silence is shown.
+	// expiredTTL is how long an expired silence is listed.
 	expiredFor = 24 * time.Hour
 )
 
@@ -71,22 +72,22 @@ func (p *Pages) silences(ctx context.Context, by string, unused bool) silencesBo
 	hidden := l.hidden()
 	b := silencesBody{May: l.may}
 	now := model.MillisOf(l.now)
-	parts := []silenceSection{{Title: "Expire soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
+	parts := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
 	critical, mine, idle := 0, 0, 0
 	user := access.SignedIn(access.Actor(ctx))
 	for _, s := range l.sorted() {
 		part := partOf(s, now)
 		h := hidden[s.ID]
 		row := l.silenceRow(s, part, h)
-		if part < 3 {
+		if part != sectionExpired {
 			b.Total++
 			mine += btoi(user != "" && s.CreatedBy == user)
 			idle += btoi(row.Unused)
 		}
-		if by != "" && s.CreatedBy != by || unused && (!row.Unused || part == 3) {
+		if by != "" && s.CreatedBy != by || unused && (!row.Unused || part == sectionExpired) {
 			continue
 		}
-		if part == 0 {
+		if part == sectionExpiring {
 			critical += h.critical
 		}
 		sec := &parts[part]
@@ -117,20 +118,30 @@ func btoi(b bool) int {
 	return 0
 }
 
-// partOf is the section that a silence belongs to.
+// The sections of the silences view, in order.
+const (
+	sectionExpiring = iota
+	sectionActive
+	sectionPending
+	sectionExpired
+)
+
+// silenceSectionOf returns the section that lists s. A repeating silence between two windows is pending.
 func partOf(s *model.Silence, now model.Millis) int {
-	switch s.State(now) {
-	case model.SilencePending:
-		return 2
-	case model.SilenceExpired:
-		return 2 + btoi(s.Over(now))
+	switch state := s.State(now); {
+	case state == model.SilenceExpired && s.Over(now):
+		return sectionExpired
+	case state != model.SilenceActive:
+		return sectionPending
+	case s.EndsAt-now > model.Millis(soon.Milliseconds()):
+		return sectionActive
 	default:
-		return btoi(s.EndsAt-now > model.Millis(soon.Milliseconds()))
+		return sectionExpiring
 	}
 }
 
-// sorted are the silences that are shown: the next to expire first, then what expired
-// last.
+// sortedSilences returns the silences to list: unexpired ones by earliest end, then expired ones by
+// latest end.
 func (l *list) sorted() []*model.Silence {
 	now := model.MillisOf(l.now)
 	var all []*model.Silence
@@ -153,8 +164,8 @@ func (l *list) sorted() []*model.Silence {
 	return all
 }
 
-// hides is what a silence mutes now. critical counts the critical alerts that nothing else
-// holds back.
+// muteCount counts the alerts that a silence mutes now. critical counts the critical alerts that
+// nothing else suppresses.
 type hides struct{ alerts, critical int }
 
 func (l *list) hidden() map[string]hides {
@@ -172,7 +183,7 @@ func (l *list) hidden() map[string]hides {
 	return out
 }
 
-// each calls do for each alert once.
+// eachAlert calls do once for each alert.
 func (l *list) each(do func(*dispatcher.GroupedAlert)) {
 	seen := make(map[model.AlertHash]struct{})
 	for i := range l.all {
@@ -192,12 +203,12 @@ func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Then: "left", Rule: clip(silence.RuleText(s)),
 	}
 	switch part {
-	case 2:
+	case sectionPending:
 		r.At, r.Then = s.StartsAt.Time(), "to go"
 		if !r.At.After(l.now) {
 			r.Alerts, r.At, r.Then = "next window not set yet", s.EndsAt.Time(), "ago"
 		}
-	case 3:
+	case sectionExpired:
 		r.Then = "ago"
 		if len(s.MatcherSets) == 1 && l.may {
 			r.Again = address("silence-new", "filter", s.MatcherText())
@@ -212,7 +223,7 @@ func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
 	return r
 }
 
-// matching are the alerts that a silence matches, whatever its times are.
+// matchingAlerts returns the alerts that s matches, regardless of its times.
 func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
 	matches, err := silence.Matcher(s)
 	if err != nil {
@@ -227,7 +238,7 @@ func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
 	return out, nil
 }
 
-// expireSilence ends a silence at once; its page then offers to take that back.
+// expireSilence expires a silence. The next view offers to undo that.
 func (p *Pages) expireSilence(c echo.Context) error {
 	id := c.QueryParam("id")
 	s, err := p.opts.Silencer.Current(c.Request().Context(), id)
@@ -256,7 +267,7 @@ func (p *Pages) extendSilence(c echo.Context) error {
 	return p.put(c, want, "done", "extended", "end", millisText(s.EndsAt))
 }
 
-// renewSilence sets the times of a silence, and makes it again if it has expired.
+// renewSilence sets the times of a silence, and recreates it if it has expired.
 func (p *Pages) renewSilence(c echo.Context) error {
 	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
@@ -271,7 +282,7 @@ func (p *Pages) renewSilence(c echo.Context) error {
 	return p.put(c, want, "done", "renewed")
 }
 
-// put writes a silence and leads to the list, which says what was done.
+// putSilence writes a silence and redirects to the list. done holds the parameters for its toast.
 func (p *Pages) put(c echo.Context, want model.Silence, done ...string) error {
 	if err := silence.ValidateTimes(&want, p.opts.Now()); err != nil {
 		return p.refuse(c, err)

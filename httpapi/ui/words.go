@@ -12,18 +12,18 @@ import (
 	"tocsin/dispatcher/why/timeline"
 )
 
-// Bounds of what others may make as long as they like, in bytes.
+// Limits on untrusted text, in bytes.
 const (
-	// maxText bounds each text that comes with an alert or a silence.
+	// maxText limits each text from an alert or a silence.
 	maxText = 500
-	// maxAddress bounds each address made of such texts: it leads nowhere unless it
-	// is whole, so a longer one is left out. Prometheus writes an alert's expression
-	// into its own.
+	// maxURLBytes limits each URL built from such text. A truncated URL is useless, so a longer one
+	// is left out. It is generous because Prometheus puts an alert's expression into the generator
+	// URL.
 	maxAddress = 2000
 )
 
-// clip is a text of others as people may read it: without characters that only change how
-// others look, and cut between two characters if it is too long.
+// clip prepares untrusted text for display. It truncates the text to maxText at a character
+// boundary, and removes control characters.
 func clip(text string) string {
 	if len(text) > maxText {
 		end := maxText
@@ -47,12 +47,12 @@ func readable(text string) string {
 	}, text)
 }
 
-// age is how long a moment is from now. The script keeps it up to date.
+// age returns a <time> element with the distance between t and now. The script keeps it up to date.
 func (p *Pages) age(t time.Time) template.HTML {
 	return timeTag("", t, timeline.Span(p.opts.Now().Sub(t)))
 }
 
-// clock is a moment as people say it: the script shows it in local time.
+// clock returns a <time> element with t as a time of day. The script converts it to local time.
 func (p *Pages) clock(t time.Time) template.HTML {
 	text := t.UTC().Format("15:04")
 	if p.opts.Now().Sub(t).Abs() > 20*time.Hour {
@@ -65,7 +65,7 @@ func timeTag(class string, t time.Time, text string) template.HTML {
 	return template.HTML("<time" + class + ` datetime="` + t.UTC().Format("2006-01-02T15:04:05Z") + `">` + text + "</time>")
 }
 
-// count is a number with its noun.
+// count formats n with a noun in the singular or plural.
 func count(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -85,7 +85,7 @@ func plural(noun string) string {
 	}
 }
 
-// thousands writes a number with commas.
+// thousands formats n with thousands separators.
 func thousands(n int) string {
 	s := fmt.Sprint(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
@@ -101,7 +101,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// marked is a text in which matchers and commands stand in backticks.
+// marked escapes text, and turns the parts in backticks into <code> elements.
 func marked(text string) template.HTML {
 	var b strings.Builder
 	for i, part := range strings.Split(clip(text), "`") {
@@ -113,10 +113,10 @@ func marked(text string) template.HTML {
 	return template.HTML(b.String())
 }
 
-// addressPattern finds addresses in a text, without the punctuation that follows them.
+// urlPattern finds URLs in text, without trailing punctuation.
 var addressPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 
-// linked is a short text of somebody, with its addresses as links.
+// linked escapes text, and turns its URLs into links.
 func linked(text string) template.HTML {
 	var b strings.Builder
 	text, done := readable(text), 0
