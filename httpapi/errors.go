@@ -33,12 +33,12 @@ func (s *Server) handleError(err error, c echo.Context) {
 		}
 	}
 	if no, ok := model.AsError(err); ok && access.OffersSignIn(c) {
-		if err = s.pages.Refuse(c, no); err == nil {
+		if err = s.ui.Deny(c, no); err == nil {
 			return
 		}
 	}
 	if model.IsTemporary(err) {
-		if err = s.pages.Unavailable(c, err); err == nil {
+		if err = s.ui.Unavailable(c, err); err == nil {
 			return
 		}
 	}

@@ -27,7 +27,7 @@ type Server struct {
 	errorHandlers []errorHandler
 	gate          *access.Gate
 	door          *intake.Door
-	pages         *ui.Pages
+	ui            *ui.UI
 	servers       serverSet
 }
 
@@ -115,7 +115,7 @@ func (s *Server) routeAPIs(root *echo.Group) error {
 	one.register(root.Group("/api/v1"))
 	own.Register(root.Group(admin.Path))
 	page.Register(root)
-	s.pages = page
+	s.ui = page
 	s.errorHandlers = []errorHandler{
 		{"/api/v2", two.HandleError}, {admin.Path, own.HandleError},
 	}

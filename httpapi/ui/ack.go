@@ -20,7 +20,7 @@ import (
 )
 
 // hasUnattended reports whether a critical alert is firing and not acknowledged.
-func (l *list) unattended(views []dispatcher.GroupView) bool {
+func (l *viewBuilder) hasUnattended(views []dispatcher.GroupView) bool {
 	return slices.ContainsFunc(views, func(g dispatcher.GroupView) bool {
 		return slices.ContainsFunc(g.Alerts, func(a dispatcher.GroupedAlert) bool {
 			return why.SeverityOf(&a) == alert.Critical && why.StateOf(&a) == why.Firing && len(l.acksOf(&a)) == 0
@@ -28,20 +28,20 @@ func (l *list) unattended(views []dispatcher.GroupView) bool {
 	})
 }
 
-func (l *list) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
-	return l.page.opts.Acks.Of(a.Alert, l.now)
+func (l *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
+	return l.ui.opts.Acks.Of(a.Alert, l.now)
 }
 
 // offerAck shows who has acknowledged a row's groups, and adds the button to acknowledge or
 // unacknowledge them. params are the query parameters that select those groups.
-func (l *list) offerAck(r *row, groups []*why.Group, choice ...string) {
+func (l *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 	var first *model.Ack
 	one := true
 	for _, g := range groups {
-		a := l.page.opts.Why.Ack(g)
+		a := l.ui.opts.Why.Ack(g)
 		if a == nil {
-			if l.may && !r.Held {
-				r.Ack = address("ack", choice...)
+			if l.canWrite && !r.Held {
+				r.Ack = buildURL("ack", params...)
 			}
 			return
 		}
@@ -50,39 +50,39 @@ func (l *list) offerAck(r *row, groups []*why.Group, choice ...string) {
 		}
 		one = one && a.ID == first.ID
 	}
-	r.Acked, r.Who = true, why.Acked(first)
-	if l.may && one {
-		r.Stop = address("ack-end", append([]string{"ack", first.ID}, choice...)...)
+	r.Acked, r.Verdict = true, why.Acked(first)
+	if l.canWrite && one {
+		r.Unack = buildURL("ack-end", append([]string{"ack", first.ID}, params...)...)
 	}
 }
 
 // getAck shows the alerts to acknowledge, and asks for a reason. Links in notifications lead here.
 // It changes nothing, because mail scanners follow links.
-func (p *Pages) getAck(c echo.Context) error {
+func (u *UI) getAck(c echo.Context) error {
 	ctx, q := c.Request().Context(), c.Request().URL.Query()
-	l, a := p.newList(ctx), askedOf(q)
+	l, a := u.newBuilder(ctx), parseAlertQuery(q)
 	b := commentBody{Back: a.With("page", ""), Label: "Reason (optional)", Lead: a.Problem}
 	if a.Problem != "" {
-		return p.show(c, "comment", frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b})
+		return u.show(c, "comment", frame{Status: http.StatusBadRequest, Title: "Acknowledge", Body: b})
 	}
 	// Pass on only the selection, so that a link cannot prefill a comment or a name.
-	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Query}, "receiver": {a.Receiver}, "severity": {a.Severity}}
-	chosen, _ := l.picked(ctx, q)
-	b.Preview = previewOf(chosen, false, l)
+	q = url.Values{"group": q["group"], "alertname": q["alertname"], "q": {a.Text}, "receiver": {a.Receiver}, "severity": {a.Severity}}
+	chosen, _ := l.selectAlerts(ctx, q)
+	b.Preview = newPreview(chosen, false, l)
 	switch on := l.ackOfAll(chosen); {
 	case len(chosen) == 0:
 		b.Lead, b.Hint = "Nothing to acknowledge", "These alerts are resolved, silenced, inhibited or muted."
 	case on != nil:
 		b.Lead, b.Hint = on.By+" is on it already", on.Comment
 	default:
-		b.Lead, b.Hint = b.Preview.What()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
-		b.Action, b.Button = "ack?"+q.Encode(), "Acknowledge "+b.Preview.What()
+		b.Lead, b.Hint = b.Preview.Summary()+" firing", "Others see that you are on it, and repeats stop. New alerts still notify."
+		b.Action, b.Button = "ack?"+q.Encode(), "Acknowledge "+b.Preview.Summary()
 	}
-	return p.show(c, "comment", frame{Title: "Acknowledge", Body: b})
+	return u.show(c, "comment", frame{Title: "Acknowledge", Body: b})
 }
 
 // ackOfAll returns an acknowledgement of one of the alerts, or nil unless all are acknowledged.
-func (l *list) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
+func (l *viewBuilder) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
 	for _, a := range alerts {
 		acks := l.acksOf(a)
 		if len(acks) == 0 {
@@ -95,69 +95,69 @@ func (l *list) ackOfAll(alerts []*dispatcher.GroupedAlert) (one *model.Ack) {
 
 // postAck acknowledges the alerts of the selected groups or of a search. It redirects to the group
 // if there is only one, and otherwise to the list.
-func (p *Pages) acknowledge(c echo.Context) error {
+func (u *UI) postAck(c echo.Context) error {
 	ctx := c.Request().Context()
 	q, err := c.FormParams()
-	if err != nil || askedOf(q).Problem != "" {
-		return p.refuseAck(c, fmt.Errorf("%w: select at least one alert", errForm))
+	if err != nil || parseAlertQuery(q).Problem != "" {
+		return u.showAlertsError(c, fmt.Errorf("%w: select at least one alert", errForm))
 	}
-	chosen, _ := p.newList(ctx).picked(ctx, q)
+	chosen, _ := u.newBuilder(ctx).selectAlerts(ctx, q)
 	alerts := make([]*alert.Alert, len(chosen))
 	for i, a := range chosen {
 		alerts[i] = a.Alert
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-	made, err := p.opts.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), alerts, 0)
+	created, err := u.opts.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), alerts, 0)
 	if err != nil {
-		return p.refuseAck(c, err)
+		return u.showAlertsError(c, err)
 	}
-	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, afterAck(q, "done", "acked", "ack", made.ID))
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, afterAckURL(q, "done", "acked", "ack", created.ID))
 }
 
 // endAck ends an acknowledgement.
-func (p *Pages) endAck(c echo.Context) error {
-	if err := p.opts.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
-		return p.refuseAck(c, err)
+func (u *UI) endAck(c echo.Context) error {
+	if err := u.opts.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
+		return u.showAlertsError(c, err)
 	}
-	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, afterAck(c.QueryParams(), "done", "stopped"))
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, afterAckURL(c.QueryParams(), "done", "stopped"))
 }
 
 // afterAckURL returns the view to show after a change: the group or the list.
-func afterAck(q url.Values, done ...string) string {
+func afterAckURL(q url.Values, done ...string) string {
 	if len(q["group"]) != 1 || q.Get("group") == "" {
-		return address("./", done...)
+		return buildURL("./", done...)
 	}
-	return address("group", append(done, "id", q.Get("group"))...)
+	return buildURL("group", append(done, "id", q.Get("group"))...)
 }
 
 // ackToast returns the toast for the previous acknowledgement action, from the query parameters.
-func (p *Pages) doneAck(c echo.Context) *toast {
+func (u *UI) ackToast(c echo.Context) *toast {
 	if !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	switch a := p.opts.Acks.Get(c.QueryParam("ack")); {
+	switch a := u.opts.Acks.Get(c.QueryParam("ack")); {
 	case c.QueryParam("done") == "stopped":
 		return &toast{"Acknowledgement ended. Notifications resume.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(p.opts.Now())) + ".",
-			address("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
+			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(u.opts.Now())) + ".",
+			buildURL("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:
 		return nil
 	}
 }
 
-func (p *Pages) refuseAck(c echo.Context, err error) error {
-	status, text := p.reason(err)
+func (u *UI) showAlertsError(c echo.Context, err error) error {
+	status, text := u.describeError(err)
 	if errors.Is(err, ack.ErrInvalid) {
 		status, text = http.StatusBadRequest, "Sorry, "+err.Error()+"."
 	}
-	f := p.newList(c.Request().Context()).frame(c.Request().Context(), &asked{})
+	f := u.newBuilder(c.Request().Context()).alertsFrame(c.Request().Context(), &alertQuery{})
 	f.Status, f.Toast = status, &toast{Text: text}
-	return p.show(c, "alerts", f)
+	return u.show(c, "alerts", f)
 }
 
 // commentBody holds the data for comment.html, the form for a note or an acknowledgement.
@@ -176,51 +176,51 @@ type commentBody struct {
 	Comment, Name string
 }
 
-func (p *Pages) getNote(c echo.Context) error {
-	return p.show(c, "comment", p.noteForm(c))
+func (u *UI) getNote(c echo.Context) error {
+	return u.show(c, "comment", u.noteForm(c))
 }
 
-func (p *Pages) noteForm(c echo.Context) frame {
+func (u *UI) noteForm(c echo.Context) frame {
 	id := c.QueryParam("group")
-	g, ok := p.newList(c.Request().Context()).group(id)
+	g, ok := u.newBuilder(c.Request().Context()).group(id)
 	if !ok {
 		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
 	}
 	return frame{Title: "New note", Body: commentBody{
-		Action: address("note", "group", id), Back: address("group", "id", id),
-		Lead: g.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again.",
+		Action: buildURL("note", "group", id), Back: buildURL("group", "id", id),
+		Lead: g.Row.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again.",
 		Label: "Note", Required: true, Button: "Add note", Comment: c.FormValue("comment"), Name: c.FormValue("name"),
 	}}
 }
 
 // postNote adds a note. On failure, the form keeps its input.
-func (p *Pages) postNote(c echo.Context) error {
+func (u *UI) postNote(c echo.Context) error {
 	ctx, id := c.Request().Context(), c.QueryParam("group")
-	g, ok := p.newList(ctx).group(id)
+	g, ok := u.newBuilder(ctx).group(id)
 	if !ok {
-		return p.refuseNote(c, errNoGroup)
+		return u.showNoteError(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
-	if _, err := p.opts.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
-		return p.refuseNote(c, err)
+	if _, err := u.opts.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
+		return u.showNoteError(c, err)
 	}
-	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, address("group", "id", id))
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("group", "id", id))
 }
 
 var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
 
-func (p *Pages) removeNote(c echo.Context) error {
-	if err := p.opts.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
-		return p.refuseNote(c, err)
+func (u *UI) removeNote(c echo.Context) error {
+	if err := u.opts.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
+		return u.showNoteError(c, err)
 	}
-	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, address("group", "id", c.QueryParam("group")))
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("group", "id", c.QueryParam("group")))
 }
 
-func (p *Pages) refuseNote(c echo.Context, err error) error {
-	f := p.noteForm(c)
+func (u *UI) showNoteError(c echo.Context, err error) error {
+	f := u.noteForm(c)
 	f.Toast = &toast{}
-	f.Status, f.Toast.Text = p.reason(err)
-	return p.show(c, "comment", f)
+	f.Status, f.Toast.Text = u.describeError(err)
+	return u.show(c, "comment", f)
 }

@@ -19,9 +19,9 @@ import (
 )
 
 // alertQuery holds the query parameters of the alerts view. The zero value selects all alerts.
-type asked struct {
+type alertQuery struct {
 	// Text is the search text as typed: words and matchers.
-	Query string
+	Text string
 	// Receiver is a name, as in links from notifications, or an anchored regular expression, as in
 	// Alertmanager's API.
 	Receiver string
@@ -40,14 +40,14 @@ type asked struct {
 	matchers alert.Filter
 }
 
-func askedOf(q url.Values) *asked {
-	a := &asked{Receiver: q.Get("receiver"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
+func parseAlertQuery(q url.Values) *alertQuery {
+	a := &alertQuery{Receiver: q.Get("receiver"), Severity: q.Get("severity"), State: q.Get("state"), By: q.Get("by")}
 	a.Page, _ = strconv.Atoi(q.Get("page"))
-	a.Query = strings.TrimSpace(strings.Join(append([]string{q.Get("q")}, q["filter"]...), " "))
+	a.Text = strings.TrimSpace(strings.Join(append([]string{q.Get("q")}, q["filter"]...), " "))
 	if re, err := match.CompileRegexp(a.Receiver); err == nil {
 		a.pattern = re
 	}
-	words, texts := split(a.Query)
+	words, texts := splitSearch(a.Text)
 	ms, err := match.Parse(texts)
 	if err != nil {
 		a.Problem = fmt.Sprintf("Invalid matcher: %v", err)
@@ -64,7 +64,7 @@ func askedOf(q url.Values) *asked {
 var matcherPattern = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^\s"=!~,{}]+)\s*(?:=~|!~|!=|=)\s*(?:"(?:[^"\\]|\\.)*"|[^\s,{}]*)`)
 
 // splitSearch splits a search text into lowercase words and matchers.
-func split(query string) (words, matchers []string) {
+func splitSearch(query string) (words, matchers []string) {
 	matchers = matcherPattern.FindAllString(query, -1)
 	rest := matcherPattern.ReplaceAllString(query, " ")
 	for _, w := range strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune(" \t\n,{}\"", r) }) {
@@ -74,17 +74,17 @@ func split(query string) (words, matchers []string) {
 }
 
 // IsFiltered reports whether the query restricts the list.
-func (a *asked) Any() bool {
-	return a.Query != "" || a.Receiver != "" || a.Severity != "" || a.State != ""
+func (a *alertQuery) IsFiltered() bool {
+	return a.Text != "" || a.Receiver != "" || a.Severity != "" || a.State != ""
 }
 
 // params returns the query parameters, except the page number.
-func (a *asked) params() map[string]string {
-	return map[string]string{"q": a.Query, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
+func (a *alertQuery) params() map[string]string {
+	return map[string]string{"q": a.Text, "receiver": a.Receiver, "severity": a.Severity, "state": a.State, "by": a.By}
 }
 
 // With returns the URL of the same query with one parameter replaced. An empty value removes it.
-func (a *asked) With(name, value string) string {
+func (a *alertQuery) With(name, value string) string {
 	params := a.params()
 	params[name] = value
 	q := url.Values{}
@@ -97,19 +97,19 @@ func (a *asked) With(name, value string) string {
 }
 
 // PageURL returns the URL of another page of the same list.
-func (a *asked) At(page int) string { return a.With("page", strconv.Itoa(page)) }
+func (a *alertQuery) PageURL(page int) string { return a.With("page", strconv.Itoa(page)) }
 
 // silenceURL returns the URL of the form for a silence of the selected alerts. If only matchers
 // were typed, the form uses those.
-func (a *asked) silence() string {
+func (a *alertQuery) silenceURL() string {
 	if a.Matchers != "" && a.Receiver == "" && a.Severity == "" {
-		return address("silence-new", "filter", a.Matchers)
+		return buildURL("silence-new", "filter", a.Matchers)
 	}
 	return "silence-new" + strings.TrimPrefix(a.With("page", ""), "./")
 }
 
 // HiddenParams returns the parameters that the search form carries as hidden fields.
-func (a *asked) Kept() map[string]string {
+func (a *alertQuery) HiddenParams() map[string]string {
 	kept := a.params()
 	delete(kept, "q")
 	delete(kept, "by") // the form has fields for both
@@ -119,21 +119,21 @@ func (a *asked) Kept() map[string]string {
 
 // search returns the groups with only the alerts that match the text and the receiver. Groups
 // without a match are left out. It stops early if ctx ends, because matchers can be expensive.
-func (a *asked) choose(ctx context.Context, views []dispatcher.GroupView) []dispatcher.GroupView {
-	if a.Query == "" && a.Receiver == "" {
+func (a *alertQuery) search(ctx context.Context, views []dispatcher.GroupView) []dispatcher.GroupView {
+	if a.Text == "" && a.Receiver == "" {
 		return views
 	}
-	return filter(views, func(g *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
-		return ctx.Err() == nil && a.takes(g.Receiver) && a.matchers.Match(x.Labels) && a.finds(x)
+	return filterAlerts(views, func(g *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
+		return ctx.Err() == nil && a.matchesReceiver(g.Receiver) && a.matchers.Match(x.Labels) && a.containsWords(x)
 	})
 }
 
 // filterByState returns the groups with only the alerts of the selected severity and state.
-func (a *asked) kind(views []dispatcher.GroupView) []dispatcher.GroupView {
+func (a *alertQuery) filterByState(views []dispatcher.GroupView) []dispatcher.GroupView {
 	if a.Severity == "" && a.State == "" {
 		return views
 	}
-	return filter(views, func(_ *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
+	return filterAlerts(views, func(_ *dispatcher.GroupView, x *dispatcher.GroupedAlert) bool {
 		state := why.StateOf(x)
 		if a.State != "" {
 			return state == a.State && (a.Severity == "" || why.SeverityOf(x).String() == a.Severity)
@@ -142,12 +142,12 @@ func (a *asked) kind(views []dispatcher.GroupView) []dispatcher.GroupView {
 	})
 }
 
-func filter(views []dispatcher.GroupView, takes func(*dispatcher.GroupView, *dispatcher.GroupedAlert) bool) []dispatcher.GroupView {
+func filterAlerts(views []dispatcher.GroupView, keep func(*dispatcher.GroupView, *dispatcher.GroupedAlert) bool) []dispatcher.GroupView {
 	var out []dispatcher.GroupView
 	for _, g := range views {
 		var left []dispatcher.GroupedAlert
 		for i := range g.Alerts {
-			if takes(&g, &g.Alerts[i]) {
+			if keep(&g, &g.Alerts[i]) {
 				left = append(left, g.Alerts[i])
 			}
 		}
@@ -158,12 +158,12 @@ func filter(views []dispatcher.GroupView, takes func(*dispatcher.GroupView, *dis
 	return out
 }
 
-func (a *asked) takes(receiver string) bool {
+func (a *alertQuery) matchesReceiver(receiver string) bool {
 	return a.Receiver == "" || receiver == a.Receiver || a.pattern != nil && a.pattern.MatchString(receiver)
 }
 
 // containsWords reports whether each word occurs in a label value, the summary or the description.
-func (a *asked) finds(x *dispatcher.GroupedAlert) bool {
+func (a *alertQuery) containsWords(x *dispatcher.GroupedAlert) bool {
 	return !slices.ContainsFunc(a.words, func(word string) bool {
 		for _, v := range x.Labels.All() {
 			if strings.Contains(strings.ToLower(v), word) {

@@ -28,7 +28,7 @@ type health struct {
 // notice is a banner message. Kind is "warn" or "crit".
 type notice struct{ Kind, Lead, Text string }
 
-func healthOf(s *model.Status) health {
+func clusterHealth(s *model.Status) health {
 	up, all := 0, 0
 	var down []string
 	for _, p := range s.Peers {
@@ -46,7 +46,7 @@ func healthOf(s *model.Status) health {
 	if all <= 1 {
 		h.State, h.Text = "degraded", "Single node"
 	}
-	if n := noticeOf(s, up, all, down); n.Lead != "" {
+	if n := worstNotice(s, up, all, down); n.Lead != "" {
 		h.State, h.Notices = "degraded", []notice{n}
 	}
 	if d := s.Cluster.Divergence; d != nil {
@@ -65,7 +65,7 @@ func healthOf(s *model.Status) health {
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
 // worstNotice returns the notice for the cluster's most serious problem, or the zero notice.
-func noticeOf(s *model.Status, up, all int, down []string) notice {
+func worstNotice(s *model.Status, up, all int, down []string) notice {
 	missing := strings.Join(down, " and ")
 	few := fmt.Sprintf("Only %d of %d nodes %s up.", up, all, map[bool]string{true: "is", false: "are"}[up == 1])
 	switch {
@@ -109,14 +109,14 @@ type nodeRow struct {
 	Facts       [][2]string
 }
 
-func (p *Pages) getCluster(c echo.Context) error {
-	st := p.opts.Status()
-	b := clusterBody{Pending: st.Node.PendingDeliveries, Watched: p.opts.Heartbeats()}
+func (u *UI) getCluster(c echo.Context) error {
+	st := u.opts.Status()
+	b := clusterBody{Pending: st.Node.PendingDeliveries, Watched: u.opts.Heartbeats()}
 	voters, up := 0, 0
 	var down []string
 	for i := range st.Peers {
 		peer := &st.Peers[i]
-		n := nodeOf(peer)
+		n := newNodeRow(peer)
 		if st.Cluster.Divergence.Includes(peer.ID) && !n.Down {
 			n.State, n.Diverged = "Up, but its state differs", true
 		}
@@ -129,7 +129,7 @@ func (p *Pages) getCluster(c echo.Context) error {
 			voters, up = voters+1, up+1
 		}
 	}
-	b.Title, b.Effect = spare(up, voters)
+	b.Title, b.Effect = describeTolerance(up, voters)
 	if len(down) > 0 {
 		b.Steps = []string{"Start " + strings.Join(down, " or ") + ": sudo systemctl start tocsin", "If a machine is permanently lost: tocsin help recover"}
 	}
@@ -140,11 +140,11 @@ func (p *Pages) getCluster(c echo.Context) error {
 	if n := st.Node.PendingOverlays; n > 0 {
 		b.Facts = append(b.Facts, [2]string{"Sent without a quorum", count(n, "notification") + ", not in the history yet"})
 	}
-	return p.show(c, "cluster", frame{Title: b.Title, Tab: "Cluster", Live: true, Body: b})
+	return u.show(c, "cluster", frame{Title: b.Title, Tab: "Cluster", Live: true, Body: b})
 }
 
 // describeTolerance returns how many nodes are up, and how many more may fail.
-func spare(up, voters int) (title, effect string) {
+func describeTolerance(up, voters int) (title, effect string) {
 	title = fmt.Sprintf("%d of %d nodes are up", up, voters)
 	switch left := up - voters/2 - 1; {
 	case voters <= 1:
@@ -160,7 +160,7 @@ func spare(up, voters int) (title, effect string) {
 	}
 }
 
-func nodeOf(peer *model.Peer) nodeRow {
+func newNodeRow(peer *model.Peer) nodeRow {
 	n := nodeRow{Name: clip(peer.DisplayName()), Self: peer.Self, Down: !peer.Alive || peer.Unanswering, State: "Up"}
 	switch {
 	case !peer.Alive:
@@ -174,7 +174,7 @@ func nodeOf(peer *model.Peer) nodeRow {
 	case peer.Draining:
 		n.State = "Stopping"
 	}
-	n.Facts = [][2]string{{"Role", roleOf(peer)}}
+	n.Facts = [][2]string{{"Role", describeRole(peer)}}
 	if peer.ConfigRev > 0 {
 		n.Facts = append(n.Facts, [2]string{"Configuration", fmt.Sprintf("version %d", peer.ConfigRev)})
 	}
@@ -185,7 +185,7 @@ func nodeOf(peer *model.Peer) nodeRow {
 	return n
 }
 
-func roleOf(peer *model.Peer) string {
+func describeRole(peer *model.Peer) string {
 	switch {
 	case !peer.Member():
 		return "not a member"
@@ -220,7 +220,7 @@ func otherNodes(s *model.Status) []string {
 }
 
 // contentSecurityPolicy restricts a page to its own origin, plus health checks of the given nodes.
-func policyFor(nodes []string) string {
+func contentSecurityPolicy(nodes []string) string {
 	return "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src " +
 		strings.Join(append([]string{"'self'"}, nodes...), " ") + "; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 }

@@ -34,10 +34,10 @@ type configBody struct {
 }
 
 type versionRow struct {
-	Rev             uint64
-	Comment, Author string
-	At              time.Time
-	On, Active      bool
+	Rev              uint64
+	Comment, Author  string
+	At               time.Time
+	Selected, Active bool
 }
 
 // diffLine is a line of a diff. Class is "add", "del", "gap" or empty.
@@ -49,15 +49,15 @@ const (
 	maxDiff     = 2000
 )
 
-func (p *Pages) getConfig(c echo.Context) error { return p.showConfig(c, 0, p.rolledBack(c)) }
+func (u *UI) getConfig(c echo.Context) error { return u.showConfig(c, 0, u.rollbackToast(c)) }
 
-func (p *Pages) showConfig(c echo.Context, status int, said *toast) error {
-	versions, err := p.opts.Versions.History(maxVersions)
+func (u *UI) showConfig(c echo.Context, status int, t *toast) error {
+	versions, err := u.opts.Versions.History(maxVersions)
 	if err != nil {
 		return fmt.Errorf("read the versions of the configuration: %w", err)
 	}
 	b := configBody{}
-	if active := p.opts.Versions.Active(); active != nil {
+	if active := u.opts.Versions.Active(); active != nil {
 		b.Active = active.Rev
 	}
 	b.To = b.Active
@@ -66,7 +66,7 @@ func (p *Pages) showConfig(c echo.Context, status int, said *toast) error {
 	}
 	for i, v := range versions {
 		b.Versions = append(b.Versions, versionRow{
-			Rev: v.Rev, Comment: clip(v.Comment), Author: clip(v.Author), At: v.Stamp.Time(), On: v.Rev == b.To, Active: v.Rev == b.Active,
+			Rev: v.Rev, Comment: clip(v.Comment), Author: clip(v.Author), At: v.Stamp.Time(), Selected: v.Rev == b.To, Active: v.Rev == b.Active,
 		})
 		if v.Rev == b.To && i+1 < len(versions) {
 			b.From = versions[i+1].Rev
@@ -75,23 +75,23 @@ func (p *Pages) showConfig(c echo.Context, status int, said *toast) error {
 	if rev, err := strconv.ParseUint(c.QueryParam("from"), 10, 64); err == nil {
 		b.From = rev
 	}
-	if err := p.compare(&b); err != nil {
+	if err := u.addDiff(&b); err != nil {
 		return err
 	}
-	if v, err := p.version(b.To); err == nil && v != nil && b.To != b.Active && access.May(c.Request().Context(), access.Admin) {
-		r := p.planRollback(c.Request().Context(), v, b.Active)
+	if v, err := u.version(b.To); err == nil && v != nil && b.To != b.Active && access.May(c.Request().Context(), access.Admin) {
+		r := u.planRollback(c.Request().Context(), v, b.Active)
 		b.Rollback = &r
 	}
-	return p.show(c, "config", frame{Status: status, Title: "Configuration", Tab: "Configuration", Live: b.Rollback == nil, Toast: said, Body: b})
+	return u.show(c, "config", frame{Status: status, Title: "Configuration", Tab: "Configuration", Live: b.Rollback == nil, Toast: t, Body: b})
 }
 
 // addDiff fills in the diff between b.From and b.To. Secrets are masked.
-func (p *Pages) compare(b *configBody) error {
-	to, err := p.version(b.To)
+func (u *UI) addDiff(b *configBody) error {
+	to, err := u.version(b.To)
 	if to == nil || err != nil {
 		return err
 	}
-	from, err := p.version(b.From)
+	from, err := u.version(b.From)
 	if err != nil {
 		return err
 	}
@@ -108,12 +108,12 @@ func (p *Pages) compare(b *configBody) error {
 		if strings.HasSuffix(line, "/dev/null\n") {
 			continue
 		}
-		b.Lines = append(b.Lines, diffLineOf(strings.TrimRight(line, "\n")))
+		b.Lines = append(b.Lines, parseDiffLine(strings.TrimRight(line, "\n")))
 	}
 	return nil
 }
 
-func diffLineOf(line string) diffLine {
+func parseDiffLine(line string) diffLine {
 	switch {
 	case strings.HasPrefix(line, "+++"), strings.HasPrefix(line, "---"), strings.HasPrefix(line, "@@"):
 		return diffLine{"gap", clip(line)}
@@ -127,11 +127,11 @@ func diffLineOf(line string) diffLine {
 }
 
 // version returns the given version, or nil if it is not retained.
-func (p *Pages) version(rev uint64) (*model.ConfigVersion, error) {
+func (u *UI) version(rev uint64) (*model.ConfigVersion, error) {
 	if rev == 0 {
 		return nil, nil
 	}
-	v, _, err := p.opts.Versions.Version(rev)
+	v, _, err := u.opts.Versions.Version(rev)
 	if err != nil {
 		return nil, fmt.Errorf("read version %d of the configuration: %w", rev, err)
 	}
@@ -149,38 +149,38 @@ type rollback struct {
 	Effect string
 	Lines  []string
 	// URL performs the rollback. It is empty if the rollback is not possible.
-	Address string
+	URL string
 }
 
 // maxEffects limits the lines of each kind.
 const maxEffects = 5
 
 // planRollback evaluates a rollback to v against the current alerts.
-func (p *Pages) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
-	again := textsOf(v)
-	if problems := p.opts.Versions.Check(ctx, again); len(problems) > 0 {
+func (u *UI) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
+	again := rollbackVersion(v)
+	if problems := u.opts.Versions.Check(ctx, again); len(problems) > 0 {
 		return rollback{Effect: "This version is no longer valid: " + clip(fmt.Sprint(problems[0]))}
 	}
-	found, err := p.opts.Planner.Plan(ctx, again)
+	found, err := u.opts.Planner.Plan(ctx, again)
 	if err != nil {
-		p.opts.Logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
+		u.opts.Logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
 		return rollback{Effect: "The effects could not be computed. See the node's log."}
 	}
 	r := rollback{
-		Effect: effectOf(&found), Lines: effects(&found),
-		Address: address("config-rollback", "version", strconv.FormatUint(v.Rev, 10), "base", strconv.FormatUint(active, 10)),
+		Effect: summarizeEffects(&found), Lines: describeEffects(&found),
+		URL: buildURL("config-rollback", "version", strconv.FormatUint(v.Rev, 10), "base", strconv.FormatUint(active, 10)),
 	}
 	return r
 }
 
 // rollbackVersion returns a new version with the texts of old.
-func textsOf(old *model.ConfigVersion) *model.ConfigVersion {
+func rollbackVersion(old *model.ConfigVersion) *model.ConfigVersion {
 	v := old.Texts()
 	v.Comment = fmt.Sprintf("rollback to version %d", old.Rev)
 	return v
 }
 
-func effectOf(p *plan.Plan) string {
+func summarizeEffects(p *plan.Plan) string {
 	moved := 0
 	for i := range p.Moves {
 		moved += p.Moves[i].Alerts
@@ -196,11 +196,11 @@ func effectOf(p *plan.Plan) string {
 }
 
 // describeEffects returns one line for each effect of a plan.
-func effects(p *plan.Plan) []string {
+func describeEffects(p *plan.Plan) []string {
 	var moved, missed tally
 	for i := range p.Moves {
 		m := &p.Moves[i]
-		if from, to := receiversOf(m.From), receiversOf(m.To); from != to {
+		if from, to := notifiedReceivers(m.From), notifiedReceivers(m.To); from != to {
 			moved.add(to+" instead of "+from, m.Alerts)
 		} else {
 			moved.add(to+" in other groups", m.Alerts)
@@ -246,7 +246,7 @@ func (t *tally) add(text string, n int) {
 func (t *tally) first() []string { return t.texts[:min(len(t.texts), maxEffects)] }
 
 // notifiedReceivers lists the receivers of the places that are not muted.
-func receiversOf(places []plan.Place) string {
+func notifiedReceivers(places []plan.Place) string {
 	var names []string
 	for _, p := range places {
 		if name := clip(p.Receiver); p.Muted == "" && !slices.Contains(names, name) {
@@ -261,40 +261,40 @@ func receiversOf(places []plan.Place) string {
 
 // rollBack activates an old version again, unless the active version has changed since the view was
 // shown.
-func (p *Pages) rollBack(c echo.Context) error {
+func (u *UI) rollBack(c echo.Context) error {
 	rev, err := strconv.ParseUint(c.QueryParam("version"), 10, 64)
 	if err != nil {
-		return p.showConfig(c, http.StatusBadRequest, &toast{Text: "Not rolled back: choose a version."})
+		return u.showConfig(c, http.StatusBadRequest, &toast{Text: "Not rolled back: choose a version."})
 	}
 	base, _ := strconv.ParseUint(c.QueryParam("base"), 10, 64) // 0 matches any version
-	old, err := p.version(rev)
+	old, err := u.version(rev)
 	if err != nil {
 		return err
 	}
 	if old == nil {
-		return p.showConfig(c, http.StatusNotFound, &toast{Text: fmt.Sprintf("Not rolled back: version %d is no longer retained.", rev)})
+		return u.showConfig(c, http.StatusNotFound, &toast{Text: fmt.Sprintf("Not rolled back: version %d is no longer retained.", rev)})
 	}
-	v, who := textsOf(old), access.Actor(c.Request().Context())
+	v, who := rollbackVersion(old), access.Actor(c.Request().Context())
 	v.Author = who.Name
-	if _, err = p.opts.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
-		status, text := p.reason(err)
+	if _, err = u.opts.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
+		status, text := u.describeError(err)
 		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
 			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."
 		}
-		return p.showConfig(c, status, &toast{Text: text})
+		return u.showConfig(c, status, &toast{Text: text})
 	}
-	return c.Redirect(http.StatusSeeOther, address("config", "done", strconv.FormatUint(rev, 10), "undo", strconv.FormatUint(base, 10)))
+	return c.Redirect(http.StatusSeeOther, buildURL("config", "done", strconv.FormatUint(rev, 10), "undo", strconv.FormatUint(base, 10)))
 }
 
 // rollbackToast returns the toast for the previous rollback, from the query parameters.
-func (p *Pages) rolledBack(c echo.Context) *toast {
+func (u *UI) rollbackToast(c echo.Context) *toast {
 	done, err := strconv.ParseUint(c.QueryParam("done"), 10, 64)
 	if err != nil {
 		return nil
 	}
 	t := &toast{Text: fmt.Sprintf("Version %d is in use again.", done)}
 	if undo := c.QueryParam("undo"); undo != "0" && access.May(c.Request().Context(), access.Admin) {
-		t.Undo = address("config-rollback", "version", undo)
+		t.Undo = buildURL("config-rollback", "version", undo)
 	}
 	return t
 }

@@ -21,24 +21,24 @@ import (
 type toast struct{ Text, Undo string }
 
 // silenceToast returns the toast for the previous silence action, from the query parameters.
-func (p *Pages) done(c echo.Context) *toast {
+func (u *UI) silenceToast(c echo.Context) *toast {
 	id, end := c.QueryParam("id"), c.QueryParam("end")
-	s := p.silence(id)
+	s := u.findSilence(id)
 	if c.QueryParam("done") == "" || s == nil || !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	left := timeline.Span(s.EndsAt.Time().Sub(p.opts.Now()))
+	left := timeline.Span(s.EndsAt.Time().Sub(u.opts.Now()))
 	when := "for " + left
-	if start := s.StartsAt.Time(); start.After(p.opts.Now()) {
-		when = "in " + timeline.Span(start.Sub(p.opts.Now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
+	if start := s.StartsAt.Time(); start.After(u.opts.Now()) {
+		when = "in " + timeline.Span(start.Sub(u.opts.Now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
 	}
-	undo := address("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
+	undo := buildURL("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {
 	case "created":
 		if silence.IsUntilResolved(s) {
 			when = "until resolved, " + when + " at most"
 		}
-		return &toast{"Silenced " + when + ".", address("silence-expire", "id", id)}
+		return &toast{"Silenced " + when + ".", buildURL("silence-expire", "id", id)}
 	case "extended":
 		return &toast{"This silence expires in " + left + ".", undo}
 	case "skipped":
@@ -51,23 +51,23 @@ func (p *Pages) done(c echo.Context) *toast {
 }
 
 // showSilenceError responds to a failed change with the silences view and the reason.
-func (p *Pages) refuse(c echo.Context, err error) error {
-	status, text := p.reason(err)
-	return p.show(c, "silences", frame{
-		Status: status, Title: "Silences", Tab: "Silences", Toast: &toast{Text: text}, Body: p.silences(c.Request().Context(), "", false),
+func (u *UI) showSilenceError(c echo.Context, err error) error {
+	status, text := u.describeError(err)
+	return u.show(c, "silences", frame{
+		Status: status, Title: "Silences", Tab: "Silences", Toast: &toast{Text: text}, Body: u.buildSilencesBody(c.Request().Context(), "", false),
 	})
 }
 
 // Unavailable responds to a change that was rejected before its handler ran, with the
 // Alerts view and the reason.
-func (p *Pages) Unavailable(c echo.Context, err error) error { return p.refuseAck(c, err) }
+func (u *UI) Unavailable(c echo.Context, err error) error { return u.showAlertsError(c, err) }
 
 // describeError returns the status and the message for a failed change.
-func (p *Pages) reason(err error) (int, string) {
+func (u *UI) describeError(err error) (int, string) {
 	r, public := model.AsError(err)
 	switch {
 	case public && r.Temporary():
-		p.opts.Logger.Warn("Failed to save change from web UI", "err", err, "cause", r.Cause)
+		u.opts.Logger.Warn("Failed to save change from web UI", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence no longer exists."
@@ -82,13 +82,13 @@ func (p *Pages) reason(err error) (int, string) {
 	case errors.Is(err, model.ErrConflict):
 		return http.StatusServiceUnavailable, "Not saved: the silence was changed concurrently. Try again."
 	default:
-		p.opts.Logger.Error("Failed to save change from web UI", "err", err)
+		u.opts.Logger.Error("Failed to save change from web UI", "err", err)
 		return http.StatusInternalServerError, "Not saved: see the node's log."
 	}
 }
 
 // buildURL returns the relative URL of a view. params holds pairs of name and value.
-func address(page string, params ...string) string {
+func buildURL(page string, params ...string) string {
 	q := url.Values{}
 	for i := 0; i+1 < len(params); i += 2 {
 		q.Set(params[i], params[i+1])
@@ -96,10 +96,10 @@ func address(page string, params ...string) string {
 	return strings.TrimSuffix(page+"?"+q.Encode(), "?")
 }
 
-func millisText(m model.Millis) string { return strconv.FormatInt(int64(m), 10) }
+func formatMillis(m model.Millis) string { return strconv.FormatInt(int64(m), 10) }
 
 // parseMillis is the inverse of formatMillis. It returns 0 for invalid text.
-func millisOf(text string) model.Millis {
+func parseMillis(text string) model.Millis {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return 0

@@ -17,82 +17,82 @@ import (
 
 // groupBody holds the data for group.html.
 type groupBody struct {
-	row
+	Row         row
 	Description string
 	Receiver    string
-	Notified    []notified
-	Alerts      []alertFacts
+	Notified    []integrationStatus
+	Alerts      []alertDetail
 	MoreAlerts  int
 	// Why is the heading of the timeline.
 	Why   string
 	story timeline.Story
 	// CanWrite is set if the caller may write notes.
-	May bool
+	CanWrite bool
 	// Gone is set if no alert of the group is firing. Only the timeline is shown then.
 	Gone bool
 }
 
 // integrationStatus is the notification state of one integration.
-type notified struct {
+type integrationStatus struct {
 	// To is the receiver. For an escalation, it also says when the receiver is notified.
 	Name, To string
 	Outlook  dispatcher.Outlook
 }
 
-func notifiedOf(to string, out []dispatcher.Outlook) (all []notified) {
+func integrationStatuses(to string, out []dispatcher.Outlook) (all []integrationStatus) {
 	for i, name := range why.IntegrationNames(out) {
-		all = append(all, notified{name, to, out[i]})
+		all = append(all, integrationStatus{name, to, out[i]})
 	}
 	return all
 }
 
 // alertDetail is one alert with its labels.
-type alertFacts struct {
+type alertDetail struct {
 	Title, State string
 	Since        time.Time
-	Labels       []labelFact
+	Labels       []labelDetail
 	Links        []link
 }
 
 // labelDetail is one label. Query is a matcher for it, or empty if that is too long for a URL.
-type labelFact struct{ Name, Value, Query string }
+type labelDetail struct{ Name, Value, Query string }
 
 // maxAlerts limits the alerts shown for a group.
 const maxAlerts = 50
 
-func (p *Pages) getGroup(c echo.Context) error {
-	b, ok := p.newList(c.Request().Context()).group(c.QueryParam("id"))
+func (u *UI) getGroup(c echo.Context) error {
+	b, ok := u.newBuilder(c.Request().Context()).group(c.QueryParam("id"))
 	if !ok {
-		return p.show(c, "group", frame{Status: http.StatusNotFound, Title: "Not firing", Live: true, Toast: p.doneAck(c), Body: groupBody{Gone: true}})
+		return u.show(c, "group", frame{Status: http.StatusNotFound, Title: "Not firing", Live: true, Toast: u.ackToast(c), Body: groupBody{Gone: true}})
 	}
-	return p.show(c, "group", frame{Title: b.Title, Live: true, Toast: p.doneAck(c), Body: b})
+	return u.show(c, "group", frame{Title: b.Row.Title, Live: true, Toast: u.ackToast(c), Body: b})
 }
 
 // group returns the view of the group with the given ID, whether it is firing or resolved.
-func (l *list) group(id string) (groupBody, bool) {
-	for i := range l.all {
-		if v := &l.all[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
+func (l *viewBuilder) group(id string) (groupBody, bool) {
+	for i := range l.groups {
+		if v := &l.groups[i]; why.GroupID(v.Receiver, v.LedgerKey) == id {
 			g := why.NewGroup(v)
-			return l.groupBodyOf(&g), true
+			return l.firingGroupBody(&g), true
 		}
 	}
-	return l.pastBody(id)
+	return l.resolvedGroupBody(id)
 }
 
 // resolvedGroupBody returns the view of a resolved group: from this node's history if possible, and
 // otherwise from the ledger.
-func (l *list) pastBody(id string) (groupBody, bool) {
-	b := groupBody{row: row{ID: id}, May: l.may, Gone: true, Why: "What happened"}
-	for _, e := range l.page.opts.Why.Ended(func(alert.Labels) bool { return true }) {
+func (l *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
+	b := groupBody{Row: row{ID: id}, CanWrite: l.canWrite, Gone: true, Why: "What happened"}
+	for _, e := range l.ui.opts.Why.Ended(func(alert.Labels) bool { return true }) {
 		if why.GroupID(e.Receiver, e.Group) == id {
-			b.Receiver, b.Title, b.story = clip(e.Receiver), groupText(e.Group), l.page.opts.Why.OverStory(&e)
+			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), l.ui.opts.Why.OverStory(&e)
 			return b, true
 		}
 	}
-	for e := range l.page.opts.Entries() {
+	for e := range l.ui.opts.Entries() {
 		if why.GroupID(e.Key.Receiver, e.Key.Group) == id {
-			recorded := l.page.opts.Why.Recorded(e.Key.Receiver, e.Key.Group)
-			b.Receiver, b.Title, b.story = clip(e.Key.Receiver), groupText(e.Key.Group), recorded.Story
+			recorded := l.ui.opts.Why.Recorded(e.Key.Receiver, e.Key.Group)
+			b.Receiver, b.Row.Title, b.story = clip(e.Key.Receiver), groupTitle(e.Key.Group), recorded.Story
 			return b, true
 		}
 	}
@@ -101,7 +101,7 @@ func (l *list) pastBody(id string) (groupBody, bool) {
 
 // storyLine is a step of the timeline, with an optional link.
 type storyLine struct {
-	timeline.Step
+	Step           timeline.Step
 	Link, LinkText string
 }
 
@@ -113,13 +113,13 @@ func (b groupBody) Story() []storyLine {
 		out[i].Step = step
 		switch {
 		case step.Kind == timeline.Routed:
-			out[i].Link, out[i].LinkText = address("routing", "labels", matchersOfLabels(s.Labels, " ")), "Show the route"
+			out[i].Link, out[i].LinkText = buildURL("routing", "labels", labelMatchers(s.Labels, " ")), "Show the route"
 		case step.Silence != "":
 			out[i].Link, out[i].LinkText = "silences", "Show the silences"
 		case step.By != nil:
-			out[i].Link, out[i].LinkText = address("./", "q", matchersOfLabels(step.By, ",")), "Show that alert"
+			out[i].Link, out[i].LinkText = buildURL("./", "q", labelMatchers(step.By, ",")), "Show that alert"
 		}
-		if len(out[i].Link) > maxAddress {
+		if len(out[i].Link) > maxURLBytes {
 			out[i].Link = ""
 		}
 	}
@@ -127,33 +127,33 @@ func (b groupBody) Story() []storyLine {
 }
 
 // labelMatchers returns equality matchers for the given labels, joined by separator.
-func matchersOfLabels(of map[string]string, separator string) string {
+func labelMatchers(labelSet map[string]string, separator string) string {
 	var parts []string
-	for _, n := range slices.Sorted(maps.Keys(of)) {
-		parts = append(parts, matcherText(n, of[n]))
+	for _, n := range slices.Sorted(maps.Keys(labelSet)) {
+		parts = append(parts, matcherText(n, labelSet[n]))
 	}
 	return strings.Join(parts, separator)
 }
 
-func (l *list) groupBodyOf(g *why.Group) groupBody {
-	b := groupBody{row: l.rowOf(g), May: l.may, Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
-	out := l.page.opts.Dispatcher.Outlook(g.GroupView)
-	b.Notified = notifiedOf(b.Receiver, out)
-	for _, e := range l.page.opts.Dispatcher.Escalations(g.GroupView) {
+func (l *viewBuilder) firingGroupBody(g *why.Group) groupBody {
+	b := groupBody{Row: l.groupRow(g), CanWrite: l.canWrite, Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
+	out := l.ui.opts.Dispatcher.Outlook(g.GroupView)
+	b.Notified = integrationStatuses(b.Receiver, out)
+	for _, e := range l.ui.opts.Dispatcher.Escalations(g.GroupView) {
 		when := ", after " + timeline.Span(e.Stage.Triggers[0].After) + " without an ack"
 		if e.Stage.Triggers[0].Fallback {
 			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
 		}
-		b.Notified = append(b.Notified, notifiedOf(clip(e.Stage.Receiver)+when, e.Outlooks)...)
+		b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
 	}
-	b.story, b.Why = l.page.opts.Why.Story(g), "Why no one was notified"
+	b.story, b.Why = l.ui.opts.Why.Story(g), "Why no one was notified"
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
 		b.Why = "Why you were notified"
 	}
 	for _, wanted := range []bool{true, false} {
 		for i := range g.Alerts {
 			if a := &g.Alerts[i]; (why.StateOf(a) == why.Firing) == wanted && len(b.Alerts) < maxAlerts {
-				b.Alerts = append(b.Alerts, l.factsOf(a))
+				b.Alerts = append(b.Alerts, l.alertDetail(a))
 			}
 		}
 	}
@@ -161,17 +161,17 @@ func (l *list) groupBodyOf(g *why.Group) groupBody {
 	return b
 }
 
-func (l *list) factsOf(a *dispatcher.GroupedAlert) alertFacts {
-	f := alertFacts{Title: titleOf(a), State: why.StateOf(a), Since: alert.Time(a.StartsAt), Links: linksOf(a)}
+func (l *viewBuilder) alertDetail(a *dispatcher.GroupedAlert) alertDetail {
+	f := alertDetail{Title: alertTitle(a), State: why.StateOf(a), Since: alert.Time(a.StartsAt), Links: alertLinks(a)}
 	if acks := l.acksOf(a); len(acks) > 0 {
 		f.State += ", " + clip(acks[0].By) + " is on it"
 	}
 	for n, v := range a.Labels.All() {
 		q := matcherText(n, v)
-		if len(q) > maxAddress {
+		if len(q) > maxURLBytes {
 			q = ""
 		}
-		f.Labels = append(f.Labels, labelFact{clip(n), clip(v), q})
+		f.Labels = append(f.Labels, labelDetail{clip(n), clip(v), q})
 	}
 	return f
 }

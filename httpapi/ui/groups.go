@@ -19,7 +19,7 @@ type entry []*why.Group
 
 // foldGroups sorts groups by urgency and folds similar ones. If by is set, only groups with the
 // same value of that label are folded. A fold takes the position of its first group.
-func entriesOf(groups []why.Group, by string) []entry {
+func foldGroups(groups []why.Group, by string) []entry {
 	type kind struct {
 		name     string
 		place    string
@@ -31,7 +31,7 @@ func entriesOf(groups []why.Group, by string) []entry {
 		order[i] = &groups[i]
 	}
 	slices.SortFunc(order, why.ByUrgency)
-	kindOf := func(g *why.Group) kind { return kind{g.Name(), placeOf(g, by), g.Severity, g.Held} }
+	kindOf := func(g *why.Group) kind { return kind{g.Name(), sectionValue(g, by), g.Severity, g.Held} }
 	size := make(map[kind]int)
 	for _, g := range order {
 		size[kindOf(g)]++
@@ -71,13 +71,13 @@ func countAlerts(views []dispatcher.GroupView) counts {
 				}
 				seen[a.Hash] = struct{}{}
 			}
-			*c.of(a)++
+			*c.counterFor(a)++
 		}
 	}
 	return c
 }
 
-func (c *counts) of(a *dispatcher.GroupedAlert) *int {
+func (c *counts) counterFor(a *dispatcher.GroupedAlert) *int {
 	switch why.StateOf(a) {
 	case why.Inhibited:
 		return &c.Inhibited
@@ -117,7 +117,7 @@ func (c counts) Firing() int { return c.Critical + c.Warning + c.Info }
 func (c counts) Held() int { return c.Inhibited + c.Silenced + c.Muted }
 
 // maxGroupByLabels limits the labels offered for grouping.
-const maxBy = 8
+const maxGroupByLabels = 8
 
 // labelsToGroupBy returns the labels in which groups differ, most common first. It always includes
 // the chosen label.
@@ -144,15 +144,15 @@ func labelsToGroupBy(views []dispatcher.GroupView, chosen string) []choice {
 		}
 	}
 	slices.SortFunc(out, func(a, b choice) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Value, b.Value)) })
-	out = out[:min(len(out), maxBy)]
+	out = out[:min(len(out), maxGroupByLabels)]
 	if chosen != "" {
-		out = append(out, choice{Value: chosen, Text: "by " + clip(chosen), On: true})
+		out = append(out, choice{Value: chosen, Text: "by " + clip(chosen), Selected: true})
 	}
 	return out
 }
 
 // sectionValue returns the value of the label that the list is grouped by, or "".
-func placeOf(g *why.Group, by string) string {
+func sectionValue(g *why.Group, by string) string {
 	if by == "" {
 		return ""
 	}
@@ -161,26 +161,26 @@ func placeOf(g *why.Group, by string) string {
 
 // sortBySection makes the entries of each section adjacent. Sections keep the order of their first
 // entries.
-func together(entries []entry, by string) {
+func sortBySection(entries []entry, by string) {
 	if by == "" {
 		return
 	}
 	first := make(map[string]int)
 	for _, e := range entries {
-		if v := placeOf(e[0], by); first[v] == 0 {
+		if v := sectionValue(e[0], by); first[v] == 0 {
 			first[v] = len(first) + 1
 		}
 	}
 	slices.SortStableFunc(entries, func(a, b entry) int {
-		return cmp.Compare(first[placeOf(a[0], by)], first[placeOf(b[0], by)])
+		return cmp.Compare(first[sectionValue(a[0], by)], first[sectionValue(b[0], by)])
 	})
 }
 
 // newSection returns the empty section that e belongs in.
-func sectionOf(e entry, by string) section {
+func newSection(e entry, by string) section {
 	if by == "" {
-		return section{ID: "sec-" + classOf(e[0].Severity), Word: wordOf(e[0].Severity)}
+		return section{ID: "sec-" + severityClass(e[0].Severity), Label: severityLabel(e[0].Severity)}
 	}
-	v := placeOf(e[0], by)
-	return section{ID: "by-" + why.GroupID(by, v), Word: cmp.Or(clip(v), "no "+clip(by))}
+	v := sectionValue(e[0], by)
+	return section{ID: "by-" + why.GroupID(by, v), Label: cmp.Or(clip(v), "no "+clip(by))}
 }

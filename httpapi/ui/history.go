@@ -29,37 +29,37 @@ type History func(model.HistoryQuery) ([]model.Delivery, error)
 type Entries func() iter.Seq[*model.Entry]
 
 // groupTitle returns a title for a group from the labels in its ledger key.
-func groupText(ledgerKey string) string {
-	of := route.ParseKeyLabels(ledgerKey)
-	if of == nil {
+func groupTitle(ledgerKey string) string {
+	labelSet := route.ParseKeyLabels(ledgerKey)
+	if labelSet == nil {
 		return clip(ledgerKey)
 	}
-	words := []string{of["alertname"]}
-	for _, n := range slices.Sorted(maps.Keys(of)) {
+	words := []string{labelSet["alertname"]}
+	for _, n := range slices.Sorted(maps.Keys(labelSet)) {
 		if n != "alertname" {
-			words = append(words, of[n])
+			words = append(words, labelSet[n])
 		}
 	}
 	return clip(cmp.Or(strings.TrimSpace(strings.Join(words, " ")), "all alerts of the route"))
 }
 
 // resolvedGroup is a group that has no firing alerts left.
-type past struct {
+type resolvedGroup struct {
 	ID, Title, Receiver string
 	At                  time.Time
 	key                 model.DeliveryKey
 }
 
 // maxResolved limits the resolved groups shown.
-const maxPast = 40
+const maxResolved = 40
 
 // resolvedGroups returns the groups whose last notification resolved all their alerts within the
 // last 24 hours, newest first.
-func (l *list) resolved() []past {
+func (l *viewBuilder) resolvedGroups() []resolvedGroup {
 	since := model.MillisOf(l.now.Add(-24 * time.Hour))
-	var newest []past
+	var newest []resolvedGroup
 	at := make(map[string]int)
-	for e := range l.page.opts.Entries() {
+	for e := range l.ui.opts.Entries() {
 		if e.Open() || len(e.Resolved) == 0 || e.Stamp < since {
 			continue
 		}
@@ -69,24 +69,24 @@ func (l *list) resolved() []past {
 			continue
 		}
 		at[id] = len(newest)
-		newest = append(newest, past{ID: id, At: e.Stamp.Time(), key: e.Key})
+		newest = append(newest, resolvedGroup{ID: id, At: e.Stamp.Time(), key: e.Key})
 	}
 	return newestFirst(newest)
 }
 
 // newestFirst sorts and truncates groups, and fills in their texts.
-func newestFirst(all []past) []past {
-	slices.SortFunc(all, func(a, b past) int { return b.At.Compare(a.At) })
-	all = all[:min(len(all), maxPast)]
+func newestFirst(all []resolvedGroup) []resolvedGroup {
+	slices.SortFunc(all, func(a, b resolvedGroup) int { return b.At.Compare(a.At) })
+	all = all[:min(len(all), maxResolved)]
 	for i := range all {
-		all[i].Title, all[i].Receiver = groupText(all[i].key.Group), clip(all[i].key.Receiver)
+		all[i].Title, all[i].Receiver = groupTitle(all[i].key.Group), clip(all[i].key.Receiver)
 	}
 	return all
 }
 
 // silenceEnd returns the end of the silence in a form. The script sets the parameter "zone" to the
 // browser's offset from UTC, in minutes.
-func endOf(q url.Values, now time.Time) (time.Time, error) {
+func silenceEnd(q url.Values, now time.Time) (time.Time, error) {
 	minutes, err := strconv.Atoi(q.Get("zone"))
 	if err != nil || minutes < -14*60 || minutes > 14*60 {
 		minutes = 0
@@ -137,23 +137,23 @@ func parseDuration(text string) (time.Duration, error) {
 
 // reportBody holds the data for report.html.
 type reportBody struct {
-	apitypes.Report
+	Report apitypes.Report
 	// Hours is the length of the reported period. Choices are the lengths on offer.
 	Hours   int
 	Choices []int
-	Noisy   []noisy
-	Broken  []broken
+	Noisy   []noisyGroup
+	Broken  []failedIntegration
 }
 
 // noisyGroup is a group with many notifications.
-type noisy struct {
+type noisyGroup struct {
 	ID, Title, Receiver string
 	Times               int
 	Last                time.Time
 }
 
 // failedIntegration is an integration with failed notifications.
-type broken struct {
+type failedIntegration struct {
 	Name, Receiver, Error string
 	Times                 int
 	Last                  time.Time
@@ -161,27 +161,27 @@ type broken struct {
 }
 
 // maxReportHours limits the reported period.
-const maxShift = 7 * 24
+const maxReportHours = 7 * 24
 
-func (p *Pages) getReport(c echo.Context) error {
-	b := reportBody{Hours: 12, Choices: []int{8, 12, 24, maxShift}}
-	if n, err := strconv.Atoi(c.QueryParam("hours")); err == nil && n > 0 && n <= maxShift {
+func (u *UI) getReport(c echo.Context) error {
+	b := reportBody{Hours: 12, Choices: []int{8, 12, 24, maxReportHours}}
+	if n, err := strconv.Atoi(c.QueryParam("hours")); err == nil && n > 0 && n <= maxReportHours {
 		b.Hours = n
 	}
-	from := admin.ReportSources{Deliveries: p.opts.History, Silences: p.opts.Silences.Silences()}
+	from := admin.ReportSources{Deliveries: u.opts.History, Silences: u.opts.Silences.Silences()}
 	if access.MayCall(c.Request().Context(), access.ReadAudit) {
-		from.Audit = p.opts.Audit
+		from.Audit = u.opts.Audit
 	}
-	now := p.opts.Now()
+	now := u.opts.Now()
 	var err error
 	if b.Report, err = admin.NewReport(from, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
 		return err
 	}
-	for _, g := range b.Noisiest {
-		b.Noisy = append(b.Noisy, noisy{why.GroupID(g.Receiver, g.Group), groupText(g.Group), clip(g.Receiver), g.Times, g.Last.Time})
+	for _, g := range b.Report.Noisiest {
+		b.Noisy = append(b.Noisy, noisyGroup{why.GroupID(g.Receiver, g.Group), groupTitle(g.Group), clip(g.Receiver), g.Times, g.Last.Time})
 	}
-	for _, f := range b.Failed {
-		b.Broken = append(b.Broken, broken{why.IntegrationName(f.Integration), clip(f.Receiver), clip(f.Error), f.Times, f.Last.Time, f.Works})
+	for _, f := range b.Report.Failed {
+		b.Broken = append(b.Broken, failedIntegration{why.IntegrationName(f.Integration), clip(f.Receiver), clip(f.Error), f.Times, f.Last.Time, f.Works})
 	}
-	return p.show(c, "report", frame{Title: "Report", Tab: "Notifications", Body: b})
+	return u.show(c, "report", frame{Title: "Report", Tab: "Notifications", Body: b})
 }

@@ -19,41 +19,41 @@ import (
 )
 
 // viewBuilder builds the data of views from one snapshot of the groups, for one caller.
-type list struct {
-	page *Pages
-	now  time.Time
-	all  []dispatcher.GroupView
+type viewBuilder struct {
+	ui     *UI
+	now    time.Time
+	groups []dispatcher.GroupView
 	// canWrite is set if the caller may silence and acknowledge alerts.
-	may bool
+	canWrite bool
 	// canTest is set if the caller may test receivers.
-	mayTest bool
+	canTest bool
 	// foldLines is the number of groups that each fold shows.
 	foldLines int
 	// recent is evaluated when the first row needs it.
 	recent func() *why.Recent
 }
 
-func (p *Pages) listOf(ctx context.Context, of *snapshot) *list {
-	return &list{
-		page: p, now: p.opts.Now(), all: of.groups, recent: sync.OnceValue(p.opts.Why.Recent),
-		may: access.May(ctx, access.Operator), mayTest: access.MayCall(ctx, access.TestReceiver),
+func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
+	return &viewBuilder{
+		ui: u, now: u.opts.Now(), groups: snap.groups, recent: sync.OnceValue(u.opts.Why.Recent),
+		canWrite: access.May(ctx, access.Operator), canTest: access.MayCall(ctx, access.TestReceiver),
 	}
 }
 
-func (p *Pages) newList(ctx context.Context) *list {
-	return p.listOf(ctx, p.look())
+func (u *UI) newBuilder(ctx context.Context) *viewBuilder {
+	return u.builderFor(ctx, u.currentSnapshot())
 }
 
 // pageSize is the number of entries per page. The first page is extended to hold every critical
 // entry, up to maxFirstPage.
 const (
-	pageSize = 40
-	maxFirst = 200
+	pageSize     = 40
+	maxFirstPage = 200
 )
 
 // alertsBody holds the data for alerts.html.
 type alertsBody struct {
-	Asked  *asked
+	Query  *alertQuery
 	Counts counts
 	Chips  []countChip
 	// Firing counts all firing alerts, regardless of the query.
@@ -65,7 +65,7 @@ type alertsBody struct {
 	// MoreHeld counts the suppressed entries that are not shown.
 	MoreHeld int
 	// Resolved lists the groups that resolved in the last 24 hours.
-	Resolved []past
+	Resolved []resolvedGroup
 	Silences int
 	Unready  bool
 	// Silence is the URL for silencing the Silencing alerts that the query selects. It is empty if
@@ -78,25 +78,25 @@ type alertsBody struct {
 
 // section holds the rows of one severity, or of one value of a label.
 type section struct {
-	ID, Word string
-	Rows     []row
+	ID, Label string
+	Rows      []row
 }
 
-func (l *list) alerts(ctx context.Context, a *asked) alertsBody {
-	chosen := a.choose(ctx, l.all)
-	b := alertsBody{Asked: a, Counts: countAlerts(chosen), Silences: l.activeSilences(), Unready: l.page.opts.Versions.Active() == nil}
-	b.Counts.Unattended = l.unattended(chosen)
+func (l *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
+	chosen := a.search(ctx, l.groups)
+	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: l.activeSilences(), Unready: l.ui.opts.Versions.Active() == nil}
+	b.Counts.Unattended = l.hasUnattended(chosen)
 	b.Silencing = b.Counts.severity(a.Severity)
-	if l.may && a.Any() && a.State == "" && b.Silencing > 0 {
-		b.Silence = a.silence()
+	if l.canWrite && a.IsFiltered() && a.State == "" && b.Silencing > 0 {
+		b.Silence = a.silenceURL()
 	}
-	b.Chips = chipsFor(a, b.Counts)
-	b.Firing = countAlerts(l.all).Firing()
+	b.Chips = countChips(a, b.Counts)
+	b.Firing = countAlerts(l.groups).Firing()
 	var groups []why.Group
-	for _, v := range a.kind(chosen) {
+	for _, v := range a.filterByState(chosen) {
 		groups = append(groups, why.NewGroup(&v))
 	}
-	entries := entriesOf(groups, a.By)
+	entries := foldGroups(groups, a.By)
 	l.foldLines = linesPerFold(entries)
 	at := len(entries)
 	for i, e := range entries {
@@ -105,26 +105,26 @@ func (l *list) alerts(ctx context.Context, a *asked) alertsBody {
 			break
 		}
 	}
-	b.By = labelsToGroupBy(l.all, a.By)
-	together(entries[:at], a.By)
-	b.fill(l, entries[:at], a.Page)
+	b.By = labelsToGroupBy(l.groups, a.By)
+	sortBySection(entries[:at], a.By)
+	b.addPage(l, entries[:at], a.Page)
 	held := entries[at:]
 	if b.From <= 1 {
 		for _, e := range held[:min(len(held), pageSize)] {
 			b.Held = append(b.Held, l.row(e))
 		}
 		b.MoreHeld = len(held) - len(b.Held)
-		if !a.Any() {
-			b.Resolved = l.resolved()
+		if !a.IsFiltered() {
+			b.Resolved = l.resolvedGroups()
 		}
 	}
 	return b
 }
 
 // addPage adds the entries of the given page to b, in sections.
-func (b *alertsBody) fill(l *list, entries []entry, page int) {
+func (b *alertsBody) addPage(l *viewBuilder, entries []entry, page int) {
 	first := pageSize
-	for i := range min(len(entries), maxFirst) {
+	for i := range min(len(entries), maxFirstPage) {
 		if entries[i][0].Severity == alert.Critical {
 			first = max(first, i+1)
 		}
@@ -139,7 +139,7 @@ func (b *alertsBody) fill(l *list, entries []entry, page int) {
 		b.Next = max(page, 1) + 1
 	}
 	for _, e := range entries[from:to] {
-		if s := sectionOf(e, b.Asked.By); len(b.Sections) == 0 || b.Sections[len(b.Sections)-1].ID != s.ID {
+		if s := newSection(e, b.Query.By); len(b.Sections) == 0 || b.Sections[len(b.Sections)-1].ID != s.ID {
 			b.Sections = append(b.Sections, s)
 		}
 		s := &b.Sections[len(b.Sections)-1]
@@ -147,35 +147,35 @@ func (b *alertsBody) fill(l *list, entries []entry, page int) {
 	}
 }
 
-func (l *list) row(e entry) row {
+func (l *viewBuilder) row(e entry) row {
 	if len(e) > 1 {
-		return l.foldOf(e)
+		return l.foldRow(e)
 	}
-	return l.rowOf(e[0])
+	return l.groupRow(e[0])
 }
 
 // countChip is a count that toggles a filter of the list.
 type countChip struct {
-	Class, Sign, Word, Address string
-	N                          int
-	On                         bool
+	Class, Sign, Label, URL string
+	N                       int
+	Selected                bool
 }
 
-func chipsFor(a *asked, c counts) []countChip {
+func countChips(a *alertQuery, c counts) []countChip {
 	var out []countChip
 	for _, s := range []struct {
 		value string
 		sign  string
 		n     int
 	}{{"critical", "crit", c.Critical}, {"warning", "warn", c.Warning}, {"info", "info", c.Info}} {
-		chip := countChip{Class: s.sign, Sign: s.sign, Word: s.value, N: s.n}
+		chip := countChip{Class: s.sign, Sign: s.sign, Label: s.value, N: s.n}
 		switch {
 		case s.n == 0:
 			chip.Class += " none"
 		case s.sign == "crit" && c.Unattended:
 			chip.Class += " hot"
 		}
-		chip.filter(a, "severity", a.Severity, s.value)
+		chip.setToggle(a, "severity", a.Severity, s.value)
 		out = append(out, chip)
 	}
 	for _, s := range []struct {
@@ -183,8 +183,8 @@ func chipsFor(a *asked, c counts) []countChip {
 		n     int
 	}{{why.Inhibited, c.Inhibited}, {why.Silenced, c.Silenced}, {why.Muted, c.Muted}} {
 		if s.n > 0 || a.State == s.value {
-			chip := countChip{Class: "soft", Word: s.value, N: s.n}
-			chip.filter(a, "state", a.State, s.value)
+			chip := countChip{Class: "soft", Label: s.value, N: s.n}
+			chip.setToggle(a, "state", a.State, s.value)
 			out = append(out, chip)
 		}
 	}
@@ -192,16 +192,16 @@ func chipsFor(a *asked, c counts) []countChip {
 }
 
 // setToggle makes the chip select value, or clear the parameter if value is already selected.
-func (c *countChip) filter(a *asked, param, now, value string) {
-	if c.On = now == value; c.On {
+func (c *countChip) setToggle(a *alertQuery, param, now, value string) {
+	if c.Selected = now == value; c.Selected {
 		value = ""
 	}
-	c.Address = a.With(param, value)
+	c.URL = a.With(param, value)
 }
 
-func (l *list) activeSilences() int {
+func (l *viewBuilder) activeSilences() int {
 	n, at := 0, model.MillisOf(l.now)
-	for s := range l.page.opts.Silences.Silences() {
+	for s := range l.ui.opts.Silences.Silences() {
 		if s.State(at) == model.SilenceActive {
 			n++
 		}
@@ -209,40 +209,40 @@ func (l *list) activeSilences() int {
 	return n
 }
 
-func (p *Pages) getAlerts(c echo.Context) error {
-	ctx, a := c.Request().Context(), askedOf(c.QueryParams())
-	if toast := p.doneAck(c); toast != nil || a.Query != "" {
-		f := p.newList(ctx).frame(ctx, a)
+func (u *UI) getAlerts(c echo.Context) error {
+	ctx, a := c.Request().Context(), parseAlertQuery(c.QueryParams())
+	if toast := u.ackToast(c); toast != nil || a.Text != "" {
+		f := u.newBuilder(ctx).alertsFrame(ctx, a)
 		f.Toast = toast
-		return p.show(c, "alerts", f)
+		return u.show(c, "alerts", f)
 	}
-	return p.showShared(c, "alerts", a)
+	return u.showCached(c, "alerts", a)
 }
 
 // showCached responds with a page that is rendered once for all callers with the same query and
 // role.
-func (p *Pages) showShared(c echo.Context, name string, a *asked) error {
+func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	ctx := c.Request().Context()
 	who := access.Actor(ctx)
-	key := fmt.Sprint(name, a.At(a.Page), access.May(ctx, access.Operator), hasToken(who), access.SignedIn(who) == "")
-	status := p.opts.Status()
-	page, err := p.shared.page(key, fmt.Sprint(healthOf(&status), otherNodes(&status)), p.look, func(now *snapshot) ([]byte, error) {
+	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), hasToken(who), access.SignedIn(who) == "")
+	status := u.opts.Status()
+	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), otherNodes(&status)), u.currentSnapshot, func(now *snapshot) ([]byte, error) {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page
-		f := p.listOf(ctx, now).frame(ctx, a)
-		f.User = anyUser
+		f := u.builderFor(ctx, now).alertsFrame(ctx, a)
+		f.User = userPlaceholder
 		if f.Wall = name == "wall"; f.Wall {
 			f.Pane, f.Body = false, wallBody(f.Body.(alertsBody))
 		}
-		return p.render(ctx, name, f)
+		return u.render(ctx, name, f)
 	})
 	if err != nil {
 		return err
 	}
-	return p.answer(c, 0, page.seenBy(userOf(who)))
+	return u.writePage(c, 0, page.withUser(describeUser(who)))
 }
 
 // alertsFrame returns the alerts view.
-func (l *list) frame(ctx context.Context, a *asked) frame {
+func (l *viewBuilder) alertsFrame(ctx context.Context, a *alertQuery) frame {
 	b := l.alerts(ctx, a)
 	f := frame{Title: "Nothing is firing", Tab: "Alerts", Live: true, Pane: true, Critical: b.Counts.Unattended, Body: b}
 	if len(b.Sections) > 0 {
@@ -255,16 +255,16 @@ func (l *list) frame(ctx context.Context, a *asked) frame {
 }
 
 // maxWallEntries is the number of entries that fit on a large screen.
-const maxWall = 20
+const maxWallEntries = 20
 
 // getWall serves the wall board, a read-only view of unacknowledged alerts for a large screen.
-func (p *Pages) getWall(c echo.Context) error {
-	return p.showShared(c, "wall", &asked{})
+func (u *UI) getWall(c echo.Context) error {
+	return u.showCached(c, "wall", &alertQuery{})
 }
 
 // wallBody reduces b to its first unacknowledged rows, without buttons.
 func wallBody(b alertsBody) alertsBody {
-	left := maxWall
+	left := maxWallEntries
 	for i := range b.Sections {
 		s := &b.Sections[i]
 		s.Rows = slices.DeleteFunc(s.Rows, func(r row) bool { return r.Acked })
@@ -273,7 +273,7 @@ func wallBody(b alertsBody) alertsBody {
 		for j := range s.Rows {
 			r := &s.Rows[j] // a fold is shown as a plain row for its first group
 			r.ID, r.Lines = strings.TrimPrefix(r.ID, "f"), nil
-			r.Silence, r.Ack, r.Stop = "", "", ""
+			r.Silence, r.Ack, r.Unack = "", "", ""
 		}
 	}
 	b.Sections = slices.DeleteFunc(b.Sections, func(s section) bool { return len(s.Rows) == 0 })

@@ -44,7 +44,7 @@ type failure struct {
 
 // failedGroup is a group whose notification is waiting for a retry. Reached lists the integrations
 // that were notified.
-type failedGroup struct{ ID, Title, Known string }
+type failedGroup struct{ ID, Title, Reached string }
 
 type integrationRow struct {
 	Name, Receiver string
@@ -78,54 +78,54 @@ const (
 	maxGroups   = 5
 )
 
-func (p *Pages) getNotifications(c echo.Context) error { return p.showNotifications(c, 0, nil) }
+func (u *UI) getNotifications(c echo.Context) error { return u.showNotifications(c, 0, nil) }
 
-func (p *Pages) showNotifications(c echo.Context, status int, said *toast) error {
-	l := p.newList(c.Request().Context())
+func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
+	l := u.newBuilder(c.Request().Context())
 	b := notificationsBody{Outcome: c.QueryParam("outcome")}
 	q := model.HistoryQuery{NoPings: true, Limit: historyRows, Receiver: c.QueryParam("receiver")}
 	q.Before, _ = strconv.ParseUint(c.QueryParam("before"), 10, 64)
 	if b.Outcome == "failed" {
 		q.Outcome = model.OutcomeFailed
 	}
-	rows, err := p.opts.History(q)
+	rows, err := u.opts.History(q)
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
-	counted, err := p.opts.History(model.HistoryQuery{NoPings: true, Limit: countedRows})
+	counted, err := u.opts.History(model.HistoryQuery{NoPings: true, Limit: countedRows})
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
 	b.Failing = l.failing()
-	b.count(l, counted)
+	b.countIntegrations(l, counted)
 	for i := range rows {
 		b.Rows = append(b.Rows, l.historyRow(&rows[i]))
 	}
 	if len(rows) == historyRows && rows[len(rows)-1].Seq > 1 {
-		b.Older = address("notifications", "outcome", b.Outcome, "receiver", q.Receiver, "before", strconv.FormatUint(rows[len(rows)-1].Seq, 10))
+		b.Older = buildURL("notifications", "outcome", b.Outcome, "receiver", q.Receiver, "before", strconv.FormatUint(rows[len(rows)-1].Seq, 10))
 	}
-	return p.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: true, Toast: said, Body: b})
+	return u.show(c, "notifications", frame{Status: status, Title: "Notifications", Tab: "Notifications", Live: true, Toast: t, Body: b})
 }
 
 // failing returns the integrations that have notifications waiting for a retry.
-func (l *list) failing() []failure {
+func (l *viewBuilder) failing() []failure {
 	waits := make(map[string]bool)
-	for e := range l.page.opts.Entries() {
+	for e := range l.ui.opts.Entries() {
 		if e.Attempt > 0 {
 			waits[why.GroupID(e.Key.Receiver, e.Key.Group)] = true
 		}
 	}
 	by := make(map[string]*failure)
-	for i := range l.all {
-		v := &l.all[i]
+	for i := range l.groups {
+		v := &l.groups[i]
 		if !waits[why.GroupID(v.Receiver, v.LedgerKey)] {
 			continue
 		}
-		all := l.page.opts.Dispatcher.Outlook(v)
+		all := l.ui.opts.Dispatcher.Outlook(v)
 		names := why.IntegrationNames(all)
 		for j := range all {
 			if all[j].Failures > 0 && !all[j].Next.IsZero() {
-				l.fail(by, v, all, names, j)
+				l.addFailure(by, v, all, names, j)
 			}
 		}
 	}
@@ -137,13 +137,13 @@ func (l *list) failing() []failure {
 }
 
 // addFailure adds a group to the failure of its i-th integration.
-func (l *list) fail(by map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
+func (l *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupView, all []dispatcher.Outlook, names []string, i int) {
 	o := &all[i]
 	key := v.Receiver + "\xff" + o.Integration
 	f := by[key]
 	if f == nil {
 		f = &failure{Name: names[i] + " of " + clip(v.Receiver), Next: o.Next}
-		if rows, err := l.page.opts.History(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
+		if rows, err := l.ui.opts.History(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
 			f.Error = clip(rows[0].Error)
 		}
 		by[key] = f
@@ -162,17 +162,17 @@ func (l *list) fail(by map[string]*failure, v *dispatcher.GroupView, all []dispa
 		}
 	}
 	g := why.NewGroup(v)
-	f.Groups = append(f.Groups, failedGroup{g.ID(), titleOf(g.Lead), strings.Join(known, ", ")})
+	f.Groups = append(f.Groups, failedGroup{g.ID(), alertTitle(g.Lead), strings.Join(known, ", ")})
 }
 
 // Waiting returns the number of notifications that are waiting for a retry.
 func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 
 // countIntegrations fills the integrations table from the notifications of the last day.
-func (b *notificationsBody) count(l *list, rows []model.Delivery) {
+func (b *notificationsBody) countIntegrations(l *viewBuilder, rows []model.Delivery) {
 	type place struct{ receiver, integration string }
 	at := make(map[place]*integrationRow)
-	running := l.page.opts.Dispatcher.RunningConfig().Integrations
+	running := l.ui.opts.Dispatcher.RunningConfig().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
 		for _, id := range running[receiver] {
 			at[place{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)
@@ -210,7 +210,7 @@ func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 	offered := make(map[string]bool)
 	for i := range b.Integrations {
 		r := &b.Integrations[i]
-		if !l.mayTest || offered[r.Test] {
+		if !l.canTest || offered[r.Test] {
 			r.Test = ""
 		}
 		offered[r.Test] = true
@@ -218,17 +218,17 @@ func (b *notificationsBody) count(l *list, rows []model.Delivery) {
 }
 
 func newIntegrationRow(name, receiver string) *integrationRow {
-	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hour, 24), Test: address("receiver-test", "receiver", receiver)}
+	r := &integrationRow{Name: name, Receiver: clip(receiver), Hours: make([]hour, 24), Test: buildURL("receiver-test", "receiver", receiver)}
 	for i := range r.Hours {
 		r.Hours[i].X = 6 * i
 	}
 	return r
 }
 
-func (l *list) historyRow(d *model.Delivery) historyRow {
+func (l *viewBuilder) historyRow(d *model.Delivery) historyRow {
 	r := historyRow{
 		At: d.At.Time(), Name: why.IntegrationName(d.Key.Integration), Receiver: clip(d.Key.Receiver),
-		ID: why.GroupID(d.Key.Routed()), Title: groupText(d.Key.Group), Message: why.MessageText(d),
+		ID: why.GroupID(d.Key.Routed()), Title: groupTitle(d.Key.Group), Message: why.MessageText(d),
 		Result: "delivered", Took: fmt.Sprintf("%d ms", d.Took), Bad: d.Outcome != model.OutcomeSent,
 	}
 	switch d.Outcome {
@@ -246,29 +246,29 @@ type Receivers interface {
 }
 
 // testReceiver sends a test notification to a receiver, and shows the result for each integration.
-func (p *Pages) testReceiver(c echo.Context) error {
+func (u *UI) testReceiver(c echo.Context) error {
 	ctx := c.Request().Context()
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
-		return p.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
+		return u.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
-	tried, err := p.opts.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
+	results, err := u.opts.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
-		return p.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
+		return u.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
 	case err != nil:
-		p.opts.Logger.Error("Failed to test receiver", "err", err)
-		return p.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
+		u.opts.Logger.Error("Failed to test receiver", "err", err)
+		return u.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
 	}
-	return p.showNotifications(c, 0, &toast{Text: answersOf(tried)})
+	return u.showNotifications(c, 0, &toast{Text: describeTestResults(results)})
 }
 
-func answersOf(tried []dispatcher.TestResult) string {
-	if len(tried) == 0 {
+func describeTestResults(results []dispatcher.TestResult) string {
+	if len(results) == 0 {
 		return "This receiver has no integrations: no one is notified."
 	}
-	parts := make([]string, len(tried))
-	for i := range tried {
-		t := &tried[i]
+	parts := make([]string, len(results))
+	for i := range results {
+		t := &results[i]
 		parts[i] = fmt.Sprintf("%s accepted the test notification in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
 		if t.Result.Err != nil {
 			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Result.Err.Error()), "."))

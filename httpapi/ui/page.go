@@ -83,17 +83,17 @@ var web fs.FS = embedded
 
 // UI serves the web UI. Its links are relative, because a proxy may serve it under a path that the
 // node does not know. It is safe for concurrent use.
-type Pages struct {
+type UI struct {
 	opts Options
 	// templates is keyed by file name, without the extension.
 	templates map[string]func() *template.Template
 	// assetHash changes with the style sheet and the script, so that browsers can cache them.
-	assets string
-	shared shared
+	assetHash string
+	cache     pageCache
 }
 
 // tab is an entry of the navigation bar.
-type tab struct{ Name, Address string }
+type tab struct{ Name, URL string }
 
 var tabs = []tab{
 	{"Alerts", "./"},
@@ -105,8 +105,8 @@ var tabs = []tab{
 }
 
 // New returns a UI.
-func New(opts Options) (*Pages, error) {
-	p := &Pages{opts: opts, templates: make(map[string]func() *template.Template)}
+func New(opts Options) (*UI, error) {
+	u := &UI{opts: opts, templates: make(map[string]func() *template.Template)}
 	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
@@ -114,8 +114,8 @@ func New(opts Options) (*Pages, error) {
 		}
 		// Parse on first use, to keep startup fast. Must is safe: the files are embedded, and the
 		// tests render every view.
-		p.templates[name] = sync.OnceValue(func() *template.Template {
-			return template.Must(template.New(name).Funcs(p.funcs()).ParseFS(web, files...))
+		u.templates[name] = sync.OnceValue(func() *template.Template {
+			return template.Must(template.New(name).Funcs(u.funcs()).ParseFS(web, files...))
 		})
 	}
 	sum := fnv.New64a()
@@ -126,54 +126,54 @@ func New(opts Options) (*Pages, error) {
 		}
 		sum.Write(b)
 	}
-	p.assets = fmt.Sprintf("%x", sum.Sum64())
-	return p, nil
+	u.assetHash = fmt.Sprintf("%x", sum.Sum64())
+	return u, nil
 }
 
-func (p *Pages) funcs() template.FuncMap {
+func (u *UI) funcs() template.FuncMap {
 	return template.FuncMap{
-		"age": p.age, "clock": p.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "marked": marked, "linked": linked,
+		"age": u.age, "clock": u.clock, "clip": clip, "count": count, "thousands": thousands, "span": timeline.Span, "marked": marked, "linked": linked,
 	}
 }
 
 // Register adds the routes to g, the group of the route prefix.
-func (p *Pages) Register(g *echo.Group) {
-	zip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
-	g.GET("/", p.getAlerts, zip)
-	g.GET("/group", p.getGroup, zip)
-	g.GET("/ack", p.getAck, zip)
-	g.POST("/ack", p.acknowledge)
-	g.POST("/ack-end", p.endAck)
-	g.GET("/note", p.getNote, zip)
-	g.POST("/note", p.postNote)
-	g.POST("/note-remove", p.removeNote)
-	g.GET("/silences", p.getSilences, zip)
-	g.POST("/silences", p.postSilence)
-	g.GET("/silence-new", p.getSilence, zip)
-	g.POST("/silence-expire", p.expireSilence)
-	g.POST("/silence-extend", p.extendSilence)
-	g.POST("/silence-skip", p.skipWindow)
-	g.POST("/silence-renew", p.renewSilence)
-	g.GET("/notifications", p.getNotifications, zip)
-	g.GET("/report", p.getReport, zip)
-	g.POST("/receiver-test", p.testReceiver)
-	g.GET("/routing", p.getRouting, zip)
-	g.GET("/config", p.getConfig, zip)
-	g.POST("/config-rollback", p.rollBack)
-	g.GET("/cluster", p.getCluster, zip)
-	g.GET("/wall", p.getWall, zip)
-	g.GET("/sign-in", p.getSignIn, zip)
-	g.POST("/sign-in", p.postSignIn)
-	g.POST("/sign-out", p.signOut)
-	g.GET("/app.css", asset("app.css", "text/css; charset=utf-8"), zip)
-	g.GET("/app.js", asset("app.js", "text/javascript; charset=utf-8"), zip)
+func (u *UI) Register(g *echo.Group) {
+	gzip := middleware.GzipWithConfig(middleware.GzipConfig{Level: 4, MinLength: 1000})
+	g.GET("/", u.getAlerts, gzip)
+	g.GET("/group", u.getGroup, gzip)
+	g.GET("/ack", u.getAck, gzip)
+	g.POST("/ack", u.postAck)
+	g.POST("/ack-end", u.endAck)
+	g.GET("/note", u.getNote, gzip)
+	g.POST("/note", u.postNote)
+	g.POST("/note-remove", u.removeNote)
+	g.GET("/silences", u.getSilences, gzip)
+	g.POST("/silences", u.postSilence)
+	g.GET("/silence-new", u.getSilence, gzip)
+	g.POST("/silence-expire", u.expireSilence)
+	g.POST("/silence-extend", u.extendSilence)
+	g.POST("/silence-skip", u.skipWindow)
+	g.POST("/silence-renew", u.renewSilence)
+	g.GET("/notifications", u.getNotifications, gzip)
+	g.GET("/report", u.getReport, gzip)
+	g.POST("/receiver-test", u.testReceiver)
+	g.GET("/routing", u.getRouting, gzip)
+	g.GET("/config", u.getConfig, gzip)
+	g.POST("/config-rollback", u.rollBack)
+	g.GET("/cluster", u.getCluster, gzip)
+	g.GET("/wall", u.getWall, gzip)
+	g.GET("/sign-in", u.getSignIn, gzip)
+	g.POST("/sign-in", u.postSignIn)
+	g.POST("/sign-out", u.signOut)
+	g.GET("/app.css", asset("app.css", "text/css; charset=utf-8"), gzip)
+	g.GET("/app.js", asset("app.js", "text/javascript; charset=utf-8"), gzip)
 	g.GET("/favicon.ico", asset("favicon.svg", "image/svg+xml"))
 	g.GET("/favicon.svg", asset("favicon.svg", "image/svg+xml"))
 	g.GET("/favicon-critical.svg", asset("favicon-critical.svg", "image/svg+xml"))
 }
 
 // asset returns a handler that serves an embedded file.
-func asset(name, kind string) echo.HandlerFunc {
+func asset(name, contentType string) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		b, err := fs.ReadFile(web, "web/"+name)
 		if err != nil {
@@ -181,7 +181,7 @@ func asset(name, kind string) echo.HandlerFunc {
 		}
 		c.Response().Header().Set("Cache-Control", "public, max-age=86400")
 		c.Response().Header().Set("X-Content-Type-Options", "nosniff")
-		return c.Blob(http.StatusOK, kind, b)
+		return c.Blob(http.StatusOK, contentType, b)
 	}
 }
 
@@ -203,35 +203,35 @@ type frame struct {
 	Toast  *toast
 	// User describes the caller. HasToken is set if the caller can sign out, and CanWrite if the
 	// caller may change silences.
-	User        string
-	Signed, May bool
+	User               string
+	HasToken, CanWrite bool
 	// NeedsName makes the script ask for a name, because no token or user provides one.
-	Nameless        bool
+	NeedsName       bool
 	Version, Assets string
 	Body            any
 }
 
 // show renders a view and writes it as the response.
-func (p *Pages) show(c echo.Context, name string, f frame) error {
-	body, err := p.render(c.Request().Context(), name, f)
+func (u *UI) show(c echo.Context, name string, f frame) error {
+	body, err := u.render(c.Request().Context(), name, f)
 	if err != nil {
 		return err
 	}
-	return p.answer(c, f.Status, &made{body, tagOf(body)})
+	return u.writePage(c, f.Status, &renderedPage{body, computeETag(body)})
 }
 
-func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error) {
-	status, who := p.opts.Status(), access.Actor(ctx)
-	f.Now, f.Assets, f.User, f.Signed = p.opts.Now().UTC(), p.assets, cmp.Or(f.User, userOf(who)), hasToken(who)
-	f.Nameless = access.SignedIn(who) == ""
-	if f.May = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
-		f.Tabs, f.Health, f.Version = tabs, healthOf(&status), status.Build.Version
+func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
+	status, who := u.opts.Status(), access.Actor(ctx)
+	f.Now, f.Assets, f.User, f.HasToken = u.opts.Now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(who)), hasToken(who)
+	f.NeedsName = access.SignedIn(who) == ""
+	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
+		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
 		for _, n := range otherNodes(&status) {
-			f.Nodes = append(f.Nodes, n+p.opts.Prefix+"/")
+			f.Nodes = append(f.Nodes, n+u.opts.Prefix+"/")
 		}
 	}
 	var out bytes.Buffer
-	if err := p.templates[name]().ExecuteTemplate(&out, "frame", f); err != nil {
+	if err := u.templates[name]().ExecuteTemplate(&out, "frame", f); err != nil {
 		return nil, fmt.Errorf("render view %s: %w", name, err)
 	}
 	return out.Bytes(), nil
@@ -239,10 +239,10 @@ func (p *Pages) render(ctx context.Context, name string, f frame) ([]byte, error
 
 // writePage writes a rendered page. A status of 0 means 200, or 304 if the browser's copy is
 // current.
-func (p *Pages) answer(c echo.Context, status int, page *made) error {
-	h, now := c.Response().Header(), p.opts.Status()
+func (u *UI) writePage(c echo.Context, status int, page *renderedPage) error {
+	h, now := c.Response().Header(), u.opts.Status()
 	h.Set("Cache-Control", "no-store")
-	h.Set("Content-Security-Policy", policyFor(otherNodes(&now)))
+	h.Set("Content-Security-Policy", contentSecurityPolicy(otherNodes(&now)))
 	h.Set("X-Content-Type-Options", "nosniff")
 	// With no-referrer, browsers send "Origin: null" with a form. Over plain HTTP that header is
 	// the only sign that the form is from this page.
@@ -250,22 +250,22 @@ func (p *Pages) answer(c echo.Context, status int, page *made) error {
 	if status != 0 {
 		return c.HTMLBlob(status, page.body)
 	}
-	h.Set("ETag", page.tag)
-	if c.Request().Header.Get("If-None-Match") == page.tag {
+	h.Set("ETag", page.etag)
+	if c.Request().Header.Get("If-None-Match") == page.etag {
 		return c.NoContent(http.StatusNotModified)
 	}
 	return c.HTMLBlob(http.StatusOK, page.body)
 }
 
 // renderedPage is an HTML document with its ETag.
-type made struct {
+type renderedPage struct {
 	body []byte
-	tag  string
+	etag string
 }
 
 // computeETag hashes a page, leaving out the current time and the text of <time> elements. The
 // script updates those, so they must not force a reload.
-func tagOf(page []byte) string {
+func computeETag(page []byte) string {
 	h := fnv.New64a()
 	if i := bytes.Index(page, []byte("<head>")); i > 0 {
 		page = page[i:]
@@ -290,7 +290,7 @@ func tagOf(page []byte) string {
 func hasToken(a model.Actor) bool { return strings.HasPrefix(a.Name, "token:") }
 
 // describeUser returns the footer's description of the caller.
-func userOf(a model.Actor) string {
+func describeUser(a model.Actor) string {
 	switch {
 	case access.SignedIn(a) != "":
 		return "signed in as " + clip(access.SignedIn(a))

@@ -20,40 +20,40 @@ import (
 
 // selectAlerts splits the firing alerts into those that q selects, by group, alert name or search,
 // and the rest.
-func (l *list) picked(ctx context.Context, q url.Values) (picked, others []*dispatcher.GroupedAlert) {
+func (l *viewBuilder) selectAlerts(ctx context.Context, q url.Values) (selected, others []*dispatcher.GroupedAlert) {
 	found := make(map[model.AlertHash]bool)
 	take := func(v *dispatcher.GroupView) {
 		for i := range v.Alerts {
 			found[v.Alerts[i].Hash] = true
 		}
 	}
-	for i := range l.all {
-		v := &l.all[i]
+	for i := range l.groups {
+		v := &l.groups[i]
 		if slices.Contains(q["group"], why.GroupID(v.Receiver, v.LedgerKey)) || slices.Contains(q["alertname"], v.Labels.Get("alertname")) {
 			take(v)
 		}
 	}
-	if a := askedOf(q); a.Any() && !q.Has("filter") {
-		for _, v := range a.kind(a.choose(ctx, l.all)) {
+	if a := parseAlertQuery(q); a.IsFiltered() && !q.Has("filter") {
+		for _, v := range a.filterByState(a.search(ctx, l.groups)) {
 			take(&v)
 		}
 	}
-	l.each(func(a *dispatcher.GroupedAlert) {
+	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		switch {
 		case why.StateOf(a) != why.Firing:
 		case found[a.Hash]:
-			picked = append(picked, a)
+			selected = append(selected, a)
 		default:
 			others = append(others, a)
 		}
 	})
-	return picked, others
+	return selected, others
 }
 
 // Limits on the search for matchers.
 const (
 	// maxCandidates limits the labels whose combinations are tried.
-	maxTried = 8
+	maxCandidates = 8
 	// maxValues limits the values that one matcher may list.
 	maxValues = 50
 )
@@ -61,8 +61,8 @@ const (
 // minimalMatchers returns matchers that match all selected alerts and as few of the others as
 // possible, preferring fewer matchers. They always include the alert name, so that a different
 // alert on the same host is not silenced by accident.
-func shortest(picked, others []*dispatcher.GroupedAlert) []*labels.Matcher {
-	t := newTrial(common(picked), others)
+func minimalMatchers(selected, others []*dispatcher.GroupedAlert) []*labels.Matcher {
+	t := newMatcherSearch(commonMatchers(selected), others)
 	var best uint
 	least := [3]int{len(others) + 1}
 	for set := uint(1); set < 1<<len(t.matchers); set++ {
@@ -73,19 +73,19 @@ func shortest(picked, others []*dispatcher.GroupedAlert) []*labels.Matcher {
 			best, least = set, cost
 		}
 	}
-	return t.choose(best)
+	return t.subset(best)
 }
 
 // matcherSearch evaluates combinations of matchers against the alerts that should not match. A
 // combination is a bit set with one bit per matcher.
-type trial struct {
+type matcherSearch struct {
 	matchers []*labels.Matcher
 	// matched holds, for each matcher, a bit set of the alerts that it matches.
 	matched [][]uint64
 }
 
-func newTrial(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAlert) *trial {
-	t := &trial{matchers: matchers, matched: make([][]uint64, len(matchers))}
+func newMatcherSearch(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAlert) *matcherSearch {
+	t := &matcherSearch{matchers: matchers, matched: make([][]uint64, len(matchers))}
 	for i, m := range matchers {
 		t.matched[i] = make([]uint64, len(alerts)/64+1)
 		for j, a := range alerts {
@@ -99,9 +99,9 @@ func newTrial(matchers []*labels.Matcher, alerts []*dispatcher.GroupedAlert) *tr
 
 // cost returns the number of alerts that a combination matches, its number of matchers, and their
 // total length.
-func (t *trial) cost(set uint) [3]int {
+func (t *matcherSearch) cost(set uint) [3]int {
 	cost := [3]int{0, bits.OnesCount(set)}
-	for _, m := range t.choose(set) {
+	for _, m := range t.subset(set) {
 		cost[2] += len(m.Value)
 	}
 	for word := range t.matched[0] {
@@ -116,7 +116,7 @@ func (t *trial) cost(set uint) [3]int {
 	return cost
 }
 
-func (t *trial) choose(set uint) []*labels.Matcher {
+func (t *matcherSearch) subset(set uint) []*labels.Matcher {
 	var out []*labels.Matcher
 	for i, m := range t.matchers {
 		if set&(1<<i) != 0 {
@@ -128,7 +128,7 @@ func (t *trial) choose(set uint) []*labels.Matcher {
 
 // commonMatchers returns a matcher for each label that all alerts have: the alert name first, then
 // the labels with the fewest values.
-func common(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
+func commonMatchers(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	values := make(map[string]map[string]bool)
 	has := make(map[string]int)
 	for _, a := range alerts {
@@ -143,18 +143,18 @@ func common(alerts []*dispatcher.GroupedAlert) []*labels.Matcher {
 	}
 	var out []*labels.Matcher
 	for n, vs := range values {
-		if m := matcherOf(n, vs); has[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxAddress {
+		if m := matcherForValues(n, vs); has[n] == len(alerts) && len(vs) <= maxValues && n != alert.SeverityLabel && len(m.Value) <= maxURLBytes {
 			out = append(out, m)
 		}
 	}
 	slices.SortFunc(out, func(a, b *labels.Matcher) int {
 		return cmp.Or(btoi(b.Name == "alertname")-btoi(a.Name == "alertname"), cmp.Compare(len(values[a.Name]), len(values[b.Name])), cmp.Compare(a.Name, b.Name))
 	})
-	return out[:min(len(out), maxTried)]
+	return out[:min(len(out), maxCandidates)]
 }
 
 // matcherForValues returns a matcher for any of the values.
-func matcherOf(name string, values map[string]bool) *labels.Matcher {
+func matcherForValues(name string, values map[string]bool) *labels.Matcher {
 	var texts []string
 	for v := range values {
 		texts = append(texts, v)

@@ -20,13 +20,13 @@ import (
 type routingBody struct {
 	// Labels is the text to test. Problem is set if it cannot be parsed.
 	Labels, Problem string
-	Answer          []routeAnswer
+	Matches         []routeMatch
 	Root            *routeNode
 	Rules           []ruleRow
 }
 
 // routeMatch describes what happens to an alert on one matching route.
-type routeAnswer struct {
+type routeMatch struct {
 	Receiver string
 	To       string
 	Wait     time.Duration
@@ -41,7 +41,7 @@ type routeNode struct {
 	Matchers     []string
 	Receiver, To string
 	Notes        []string
-	On, Hit      bool
+	OnPath, Hit  bool
 	Routes       []*routeNode
 }
 
@@ -54,13 +54,13 @@ type ruleRow struct {
 // maxRoutes limits the routes shown.
 const maxRoutes = 500
 
-func (p *Pages) getRouting(c echo.Context) error {
-	l := p.newList(c.Request().Context())
-	running := p.opts.Dispatcher.RunningConfig()
+func (u *UI) getRouting(c echo.Context) error {
+	l := u.newBuilder(c.Request().Context())
+	running := u.opts.Dispatcher.RunningConfig()
 	b := routingBody{Labels: strings.TrimSpace(c.QueryParam("labels"))}
 	var taken []*route.Route
 	if b.Labels != "" && running.Routes != nil {
-		ls, err := labelsOf(b.Labels)
+		ls, err := parseLabels(b.Labels)
 		if err != nil {
 			b.Problem = err.Error()
 		} else {
@@ -68,19 +68,19 @@ func (p *Pages) getRouting(c echo.Context) error {
 		}
 	}
 	for _, r := range taken {
-		b.Answer = append(b.Answer, l.answerOf(r, &running))
+		b.Matches = append(b.Matches, l.routeMatch(r, &running))
 	}
 	if running.Routes != nil {
 		left := maxRoutes
-		b.Root = l.node(running.Routes.Root(), taken, &running, &left)
+		b.Root = l.routeNode(running.Routes.Root(), taken, &running, &left)
 	}
-	b.Rules = l.rules(&running)
-	return p.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
+	b.Rules = l.ruleRows(&running)
+	return u.show(c, "routing", frame{Title: "Routing", Tab: "Routing", Body: b})
 }
 
 // parseLabels parses labels as users paste them, such as a="b" c=d. Commas and braces are optional.
-func labelsOf(text string) (alert.Labels, error) {
-	words, texts := split(text)
+func parseLabels(text string) (alert.Labels, error) {
+	words, texts := splitSearch(text)
 	if len(words) > 0 {
 		return alert.Labels{}, fmt.Errorf("%q is not a label such as team=\"db\"", clip(words[0]))
 	}
@@ -108,7 +108,7 @@ func receiverText(receiver string, running *dispatcher.RunningConfig) string {
 	return strings.Join(names, ", ")
 }
 
-func codeOf(r *route.Route) []string {
+func routeMatchers(r *route.Route) []string {
 	var out []string
 	for _, m := range r.Matchers {
 		out = append(out, clip(m.String()))
@@ -116,16 +116,16 @@ func codeOf(r *route.Route) []string {
 	return out
 }
 
-func (l *list) answerOf(r *route.Route, running *dispatcher.RunningConfig) routeAnswer {
-	a := routeAnswer{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
-	by, until := l.page.opts.Dispatcher.MutingIntervals(r)
+func (l *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
+	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
+	by, until := l.ui.opts.Dispatcher.MutingIntervals(r)
 	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
 	return a
 }
 
-func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.RunningConfig, left *int) *routeNode {
+func (l *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *dispatcher.RunningConfig, left *int) *routeNode {
 	*left--
-	n := &routeNode{Matchers: codeOf(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
+	n := &routeNode{Matchers: routeMatchers(r), Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running)}
 	n.Notes = append(n.Notes, "repeats every "+timeline.Span(r.RepeatInterval))
 	if names := strings.Join(r.MuteTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "muted by "+clip(names))
@@ -133,7 +133,7 @@ func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Ru
 	if names := strings.Join(r.ActiveTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "active only in "+clip(names))
 	}
-	if by, _ := l.page.opts.Dispatcher.MutingIntervals(r); len(by) > 0 {
+	if by, _ := l.ui.opts.Dispatcher.MutingIntervals(r); len(by) > 0 {
 		n.Notes = append(n.Notes, "muted now")
 	}
 	if r.Continue {
@@ -142,11 +142,11 @@ func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Ru
 	for _, t := range taken {
 		n.Hit = n.Hit || t == r
 	}
-	n.On = n.Hit
+	n.OnPath = n.Hit
 	for _, child := range r.Routes {
 		if *left > 0 {
-			below := l.node(child, taken, running, left)
-			n.On = n.On || below.On
+			below := l.routeNode(child, taken, running, left)
+			n.OnPath = n.OnPath || below.OnPath
 			n.Routes = append(n.Routes, below)
 		}
 	}
@@ -154,7 +154,7 @@ func (l *list) node(r *route.Route, taken []*route.Route, running *dispatcher.Ru
 }
 
 // ruleRows returns the inhibition rules, each with the number of alerts that it inhibits now.
-func (l *list) rules(running *dispatcher.RunningConfig) []ruleRow {
+func (l *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 	out := make([]ruleRow, len(running.InhibitRules))
 	for i, r := range running.InhibitRules {
 		source, target := matchersText(r.SourceMatchers), matchersText(r.TargetMatchers)
@@ -166,11 +166,11 @@ func (l *list) rules(running *dispatcher.RunningConfig) []ruleRow {
 		}
 		out[i] = ruleRow{Source: clip(source), Target: clip(target), Equal: clip(strings.Join(r.Equal, ", "))}
 	}
-	l.each(func(a *dispatcher.GroupedAlert) {
+	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		if len(a.Status.InhibitedBy) == 0 {
 			return
 		}
-		if _, rule, ok := l.page.opts.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
+		if _, rule, ok := l.ui.opts.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
 			out[rule].Now++
 		}
 	})

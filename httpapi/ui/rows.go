@@ -19,16 +19,16 @@ type row struct {
 	// ID is the group's ID or, for a fold, "f" followed by the ID of its first group.
 	ID string
 	// Kind is the CSS class of the severity, and Label its name.
-	Kind, Word string
-	Held       bool
-	Title      string
+	Kind, Label string
+	Held        bool
+	Title       string
 	// More counts the alerts besides the one in Title.
-	More  int
-	Name  string
-	Chips []chip
-	Links []link
-	Who   timeline.Verdict
-	Since time.Time
+	More    int
+	Name    string
+	Chips   []chip
+	Links   []link
+	Verdict timeline.Verdict
+	Since   time.Time
 	// Again describes how often the alert has fired. Unsilenced is when its silence expired, if
 	// that was within the last hour.
 	Again      string
@@ -45,33 +45,33 @@ type row struct {
 	Silence string
 	// Acked is set if all alerts of the row are acknowledged. Ack and Unack are the URLs of those
 	// actions, or empty if they are not offered.
-	Acked     bool
-	Ack, Stop string
+	Acked      bool
+	Ack, Unack string
 }
 
 // chip is a label value that links to a filter for it.
 type chip struct{ Text, Query string }
 
 // link is a link from an annotation. Key is its keyboard shortcut.
-type link struct{ Text, Address, Key string }
+type link struct{ Text, URL, Key string }
 
 // groupRow returns the row of one group.
-func (l *list) rowOf(g *why.Group) row {
-	r := l.lineOf(g)
+func (l *viewBuilder) groupRow(g *why.Group) row {
+	r := l.groupLine(g)
 	r.Name = clip(g.Name())
-	r.Chips, r.Links = chipsOf(g.Labels), linksOf(g.Lead)
+	r.Chips, r.Links = labelChips(g.Labels), alertLinks(g.Lead)
 	return r
 }
 
 // groupLine returns the reduced row that a group has inside a fold.
-func (l *list) lineOf(g *why.Group) row {
+func (l *viewBuilder) groupLine(g *why.Group) row {
 	r := row{
-		ID: g.ID(), Kind: classOf(g.Severity), Word: wordOf(g.Severity), Held: g.Held,
-		Title: titleOf(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.Labels)),
-		Since: alert.Time(g.Lead.StartsAt), Who: l.page.opts.Why.Verdict(g),
-		Filter: filterOf(g.Labels),
+		ID: g.ID(), Kind: severityClass(g.Severity), Label: severityLabel(g.Severity), Held: g.Held,
+		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.Labels)),
+		Since: alert.Time(g.Lead.StartsAt), Verdict: l.ui.opts.Why.Verdict(g),
+		Filter: groupFilter(g.Labels),
 	}
-	r.Again, r.Notes = l.recent().Again(g.Lead.Hash, r.Since), len(l.page.opts.Notes.Of(r.ID))
+	r.Again, r.Notes = l.recent().Again(g.Lead.Hash, r.Since), len(l.ui.opts.Notes.Of(r.ID))
 	if at := l.recent().SilenceExpired(g.Lead.Hash); !g.Held && l.now.Sub(at) < time.Hour {
 		r.Unsilenced = at
 	}
@@ -81,33 +81,33 @@ func (l *list) lineOf(g *why.Group) row {
 }
 
 // offerSilence sets r.Silence, unless the alerts are already suppressed.
-func (l *list) offerSilence(r *row) {
-	if l.may && !r.Held && r.Filter != "" {
-		r.Silence = address("silence-new", "filter", r.Filter)
+func (l *viewBuilder) offerSilence(r *row) {
+	if l.canWrite && !r.Held && r.Filter != "" {
+		r.Silence = buildURL("silence-new", "filter", r.Filter)
 	}
 }
 
 // Alerts returns the number of alerts in the row.
 func (r row) Alerts() int { return r.More + 1 }
 
-func classOf(s alert.Severity) string {
+func severityClass(s alert.Severity) string {
 	return [...]string{alert.Critical: "crit", alert.Warning: "warn", alert.Info: "info"}[s]
 }
 
-func wordOf(s alert.Severity) string {
+func severityLabel(s alert.Severity) string {
 	return [...]string{alert.Critical: "Critical", alert.Warning: "Warning", alert.Info: "Info"}[s]
 }
 
 // alertTitle returns the headline of an alert.
-func titleOf(a *dispatcher.GroupedAlert) string { return clip(alert.Title(a.Labels, a.Annotations)) }
+func alertTitle(a *dispatcher.GroupedAlert) string { return clip(alert.Title(a.Labels, a.Annotations)) }
 
 // maxChips limits the labels in a row.
 const maxChips = 3
 
-func chipsOf(ls alert.Labels) []chip {
+func labelChips(ls alert.Labels) []chip {
 	var out []chip
 	for n, v := range ls.All() {
-		if q := matcherText(n, v); !alert.IsGenericLabel(n) && len(out) < maxChips && len(q) <= maxAddress {
+		if q := matcherText(n, v); !alert.IsGenericLabel(n) && len(out) < maxChips && len(q) <= maxURLBytes {
 			out = append(out, chip{clip(v), q})
 		}
 	}
@@ -119,12 +119,12 @@ func matcherText(name, value string) string {
 }
 
 // groupFilter returns matchers for all labels of a group, or "" if they are too long for a URL.
-func filterOf(ls alert.Labels) string {
+func groupFilter(ls alert.Labels) string {
 	var parts []string
 	for n, v := range ls.All() {
 		parts = append(parts, matcherText(n, v))
 	}
-	if text := strings.Join(parts, ","); len(text) <= maxAddress {
+	if text := strings.Join(parts, ","); len(text) <= maxURLBytes {
 		return text
 	}
 	return ""
@@ -135,14 +135,14 @@ const maxLinks = 4
 
 // alertLinks returns the annotations that are URLs, with the runbook first, and then the generator
 // URL.
-func linksOf(a *dispatcher.GroupedAlert) []link {
+func alertLinks(a *dispatcher.GroupedAlert) []link {
 	var out []link
 	for n, v := range a.Annotations.All() {
-		address := safeAddress(strings.TrimSpace(v))
-		if address == "" || len(out) == maxLinks {
+		target := safeURL(strings.TrimSpace(v))
+		if target == "" || len(out) == maxLinks {
 			continue
 		}
-		l := link{Text: linkText(n), Address: address}
+		l := link{Text: linkText(n), URL: target}
 		if l.Text == "Runbook" {
 			l.Key = "r"
 			out = append([]link{l}, out...)
@@ -150,8 +150,8 @@ func linksOf(a *dispatcher.GroupedAlert) []link {
 		}
 		out = append(out, l)
 	}
-	if address := safeAddress(a.GeneratorURL); address != "" {
-		out = append(out, link{Text: "Graph", Address: address})
+	if target := safeURL(a.GeneratorURL); target != "" {
+		out = append(out, link{Text: "Graph", URL: target})
 	}
 	return out
 }
@@ -171,15 +171,15 @@ func linkText(annotation string) string {
 }
 
 // safeURL returns its argument if that is an HTTP or HTTPS URL, and otherwise "".
-func safeAddress(address string) string {
-	if len(address) > maxAddress || !strings.HasPrefix(address, "http") {
+func safeURL(target string) string {
+	if len(target) > maxURLBytes || !strings.HasPrefix(target, "http") {
 		return ""
 	}
-	u, err := url.Parse(address)
+	u, err := url.Parse(target)
 	if err != nil || u.Host == "" || strings.ContainsAny(u.Host, `<>"'%`) || u.Scheme != "http" && u.Scheme != "https" {
 		return ""
 	}
-	return address
+	return target
 }
 
 // A fold shows between minLines and maxLines of its groups. The folds of a page share pageLines,
@@ -199,11 +199,11 @@ func linesPerFold(entries []entry) int {
 }
 
 // foldRow returns the row of an entry with several groups.
-func (l *list) foldOf(e entry) row {
+func (l *viewBuilder) foldRow(e entry) row {
 	first := e[0]
 	r := row{
-		Kind: classOf(first.Severity), Word: wordOf(first.Severity), Held: first.Held,
-		Title: titleOf(first.Lead), Name: clip(first.Name()), Links: linksOf(first.Lead)[:min(1, len(linksOf(first.Lead)))],
+		Kind: severityClass(first.Severity), Label: severityLabel(first.Severity), Held: first.Held,
+		Title: alertTitle(first.Lead), Name: clip(first.Name()), Links: alertLinks(first.Lead)[:min(1, len(alertLinks(first.Lead)))],
 		Since: alert.Time(first.Lead.StartsAt), Filter: matcherText("alertname", first.Name()), ID: "f" + first.ID(),
 	}
 	r.More = -1
@@ -211,20 +211,20 @@ func (l *list) foldOf(e entry) row {
 		r.More += g.Shown
 	}
 	for _, g := range e[:min(len(e), l.foldLines)] {
-		r.Lines = append(r.Lines, l.lineOf(g))
+		r.Lines = append(r.Lines, l.groupLine(g))
 	}
 	r.MoreLines = len(e) - len(r.Lines)
 	l.offerSilence(&r)
-	r.Spread = count(r.More+1, "alert") + " in " + spreadOf(e)
-	r.Who = r.Lines[0].Who
+	r.Spread = count(r.More+1, "alert") + " in " + describeSpread(e)
+	r.Verdict = r.Lines[0].Verdict
 	for i := range r.Lines {
-		if r.Lines[i].Who.Failed {
-			r.Who = r.Lines[i].Who
+		if r.Lines[i].Verdict.Failed {
+			r.Verdict = r.Lines[i].Verdict
 		}
 	}
 	for _, g := range e[len(r.Lines):min(len(e), maxLines)] {
-		if who := l.page.opts.Why.Verdict(g); who.Failed {
-			r.Who = who
+		if verdict := l.ui.opts.Why.Verdict(g); verdict.Failed {
+			r.Verdict = verdict
 		}
 	}
 	l.offerAck(&r, e, "q", r.Filter, "severity", first.Severity.String())
@@ -233,7 +233,7 @@ func (l *list) foldOf(e entry) row {
 
 // describeSpread counts the values of the first label in which the groups of a fold differ, such as
 // "24 clusters".
-func spreadOf(e entry) string {
+func describeSpread(e entry) string {
 	for n, v := range e[0].Labels.All() {
 		if !alert.IsGenericLabel(n) && e[1].Labels.Get(n) != v {
 			values := make(map[string]struct{})

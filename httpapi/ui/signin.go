@@ -28,35 +28,35 @@ type signInBody struct {
 	Form bool
 }
 
-func (p *Pages) getSignIn(c echo.Context) error {
-	return p.show(c, "sign-in", frame{Title: "Sign in", Body: signInBody{Form: true}})
+func (u *UI) getSignIn(c echo.Context) error {
+	return u.show(c, "sign-in", frame{Title: "Sign in", Body: signInBody{Form: true}})
 }
 
-func (p *Pages) postSignIn(c echo.Context) error {
+func (u *UI) postSignIn(c echo.Context) error {
 	next, secret := c.FormValue("next"), c.FormValue("token")
 	if secret == "" {
-		return p.show(c, "sign-in", frame{Status: http.StatusBadRequest, Title: "Sign in", Body: signInBody{Next: next, Form: true}})
+		return u.show(c, "sign-in", frame{Status: http.StatusBadRequest, Title: "Sign in", Body: signInBody{Next: next, Form: true}})
 	}
-	cookie, err := p.opts.Sessions.SignIn(c.Request(), secret)
+	cookie, err := u.opts.Sessions.SignIn(c.Request(), secret)
 	if err == nil {
 		c.SetCookie(cookie)
-		return c.Redirect(http.StatusSeeOther, pageOf(next))
+		return c.Redirect(http.StatusSeeOther, safeRedirect(next))
 	}
 	status, why := http.StatusUnauthorized, err.Error()
 	if r, ok := model.AsError(err); ok {
 		status, why = respond.Status(r.Kind), r.Message
 	}
-	return p.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + why + ".", Next: next, Form: true}})
+	return u.show(c, "sign-in", frame{Status: status, Title: "Sign in", Body: signInBody{Why: "Not signed in: " + why + ".", Next: next, Form: true}})
 }
 
-func (p *Pages) signOut(c echo.Context) error {
-	c.SetCookie(p.opts.Sessions.SignOut(c.Request()))
+func (u *UI) signOut(c echo.Context) error {
+	c.SetCookie(u.opts.Sessions.SignOut(c.Request()))
 	return c.Redirect(http.StatusSeeOther, "./")
 }
 
 // safeRedirect returns next as a URL relative to the UI's directory, so that it cannot lead to
 // another site.
-func pageOf(next string) string {
+func safeRedirect(next string) string {
 	u, err := url.Parse(next)
 	if err != nil || strings.ContainsAny(u.Path, `/\`) {
 		return "./"
@@ -65,18 +65,18 @@ func pageOf(next string) string {
 }
 
 // Deny responds to a request that the gate has rejected, and offers to sign in.
-func (p *Pages) Refuse(c echo.Context, no *model.Error) error {
+func (u *UI) Deny(c echo.Context, denied *model.Error) error {
 	r := c.Request()
-	b := signInBody{Why: no.Message + ".", Form: respond.Status(no.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
+	b := signInBody{Why: denied.Message + ".", Form: respond.Status(denied.Kind) != http.StatusForbidden || access.SignedIn(access.Actor(r.Context())) != ""}
 	if !b.Form {
-		b.Why += " " + strings.ToUpper(no.Hint[:1]) + no.Hint[1:] + "."
+		b.Why += " " + strings.ToUpper(denied.Hint[:1]) + denied.Hint[1:] + "."
 	}
-	f := frame{Status: respond.Status(no.Kind), Title: "Sign in"}
+	f := frame{Status: respond.Status(denied.Kind), Title: "Sign in"}
 	if r.Method == http.MethodGet {
 		b.Next = r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:] + "?" + r.URL.RawQuery
 	} else {
-		f.Toast = &toast{Text: "Not saved: " + no.Message + "."}
+		f.Toast = &toast{Text: "Not saved: " + denied.Message + "."}
 	}
 	f.Body = b
-	return p.show(c, "sign-in", f)
+	return u.show(c, "sign-in", f)
 }

@@ -33,18 +33,18 @@ type silenceBody struct {
 	Repeat  repetition
 	Comment string
 	// Name is the author. It cannot be edited if SignedIn is set.
-	Name    string
-	Signed  bool
-	Preview preview
+	Name     string
+	SignedIn bool
+	Preview  preview
 	// CanWrite is set if the caller may create silences.
-	May bool
+	CanWrite bool
 }
 
 // choice is a checkbox, radio button or option. N counts the alerts that it applies to.
 type choice struct {
 	Value, Text string
 	N           int
-	On          bool
+	Selected    bool
 }
 
 // preview describes the alerts that a silence would mute now.
@@ -74,35 +74,35 @@ const (
 // errForm is returned for invalid form input.
 var errForm = errors.New("invalid input")
 
-func (p *Pages) getSilence(c echo.Context) error {
-	return p.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Body: p.silenceForm(c, c.QueryParams())})
+func (u *UI) getSilence(c echo.Context) error {
+	return u.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Body: u.silenceForm(c, c.QueryParams())})
 }
 
 // silenceForm fills in the form from query parameters or posted values.
-func (p *Pages) silenceForm(c echo.Context, q url.Values) silenceBody {
-	l := p.newList(c.Request().Context())
+func (u *UI) silenceForm(c echo.Context, q url.Values) silenceBody {
+	l := u.newBuilder(c.Request().Context())
 	who := access.SignedIn(access.Actor(c.Request().Context()))
 	b := silenceBody{
-		May: l.may, Comment: q.Get("comment"), Name: cmp.Or(who, q.Get("name")), Signed: who != "", Until: q.Get("until"),
-		For: choices(cmp.Or(q.Get("for"), "4h")), Repeat: repetitionOf(q, l.now),
+		CanWrite: l.canWrite, Comment: q.Get("comment"), Name: cmp.Or(who, q.Get("name")), SignedIn: who != "", Until: q.Get("until"),
+		For: durationChoices(cmp.Or(q.Get("for"), "4h")), Repeat: previewRepetition(q, l.now),
 	}
-	texts := chosen(q)
+	texts := formMatchers(q)
 	ms, err := match.Parse(texts)
 	if err != nil {
 		b.Preview.Problem, b.Typed = err.Error(), texts[len(texts)-1]
 		return b
 	}
-	picked, others := l.picked(c.Request().Context(), q)
+	picked, others := l.selectAlerts(c.Request().Context(), q)
 	if len(picked) > 0 {
-		ms = shortest(picked, others)
+		ms = minimalMatchers(picked, others)
 	}
-	found, err := l.matching(silenceOf(ms))
+	found, err := l.matchingAlerts(newSilence(ms))
 	if err != nil {
 		b.Preview.Problem = err.Error()
 		return b
 	}
-	b.Matchers, b.Narrow = l.counted(ms), narrow(ms, found)
-	b.Preview = previewOf(found, len(ms) == 0, l)
+	b.Matchers, b.Narrow = l.matcherChoices(ms), narrowingChoices(ms, found)
+	b.Preview = newPreview(found, len(ms) == 0, l)
 	if len(picked) > 0 {
 		b.Preview.Extra = b.Preview.Firing - len(picked)
 	}
@@ -110,12 +110,12 @@ func (p *Pages) silenceForm(c echo.Context, q url.Values) silenceBody {
 }
 
 // matcherChoices returns each matcher with the number of alerts that it matches.
-func (l *list) counted(ms []*labels.Matcher) []choice {
+func (l *viewBuilder) matcherChoices(ms []*labels.Matcher) []choice {
 	out := make([]choice, len(ms))
 	for i, m := range ms {
-		out[i] = choice{Value: m.String(), Text: clip(m.String()), On: true}
+		out[i] = choice{Value: m.String(), Text: clip(m.String()), Selected: true}
 	}
-	l.each(func(a *dispatcher.GroupedAlert) {
+	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		for i, m := range ms {
 			out[i].N += btoi(match.MatchesValue(m, a.Labels.Get(m.Name)))
 		}
@@ -125,7 +125,7 @@ func (l *list) counted(ms []*labels.Matcher) []choice {
 
 // formMatchers returns the matchers that are checked in the form. On first display, it returns
 // those of the parameter "filter".
-func chosen(q url.Values) []string {
+func formMatchers(q url.Values) []string {
 	texts := slices.DeleteFunc(slices.Clone(q["matcher"]), func(s string) bool { return strings.TrimSpace(s) == "" })
 	if len(texts) == 0 && !q.Has("for") {
 		texts = slices.Clone(q["filter"])
@@ -133,7 +133,7 @@ func chosen(q url.Values) []string {
 	return texts[:min(len(texts), maxMatchers)]
 }
 
-func choices(on string) []choice {
+func durationChoices(on string) []choice {
 	all := []choice{
 		{Value: "30m", Text: "30 min"},
 		{Value: "1h", Text: "1 h"},
@@ -144,13 +144,13 @@ func choices(on string) []choice {
 		{Value: "other", Text: "other"},
 	}
 	for i := range all {
-		all[i].On = all[i].Value == on
+		all[i].Selected = all[i].Value == on
 	}
 	return all
 }
 
 // newSilence returns a silence with only its matchers set.
-func silenceOf(ms []*labels.Matcher) *model.Silence {
+func newSilence(ms []*labels.Matcher) *model.Silence {
 	var set []model.Matcher
 	for _, m := range ms {
 		set = append(set, match.ToModel(m))
@@ -162,7 +162,7 @@ func silenceOf(ms []*labels.Matcher) *model.Silence {
 }
 
 // narrowingChoices returns labels that would narrow the silence, most common first.
-func narrow(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
+func narrowingChoices(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
 	have := make(map[string]int)
 	for _, a := range found {
 		for n, v := range a.Labels.All() {
@@ -179,7 +179,7 @@ func narrow(ms []*labels.Matcher, found []*dispatcher.GroupedAlert) []choice {
 	return out[:min(len(out), maxNarrow)]
 }
 
-func previewOf(found []*dispatcher.GroupedAlert, empty bool, l *list) preview {
+func newPreview(found []*dispatcher.GroupedAlert, empty bool, l *viewBuilder) preview {
 	pr := preview{N: len(found), Empty: empty}
 	slices.SortStableFunc(found, func(a, b *dispatcher.GroupedAlert) int {
 		return cmp.Or(cmp.Compare(why.SeverityOf(a), why.SeverityOf(b)), cmp.Compare(b.StartsAt, a.StartsAt))
@@ -188,18 +188,18 @@ func previewOf(found []*dispatcher.GroupedAlert, empty bool, l *list) preview {
 		pr.Critical += btoi(why.SeverityOf(a) == alert.Critical)
 		pr.Firing += btoi(why.StateOf(a) == why.Firing)
 		if i < maxPreview {
-			pr.Rows = append(pr.Rows, previewRow{classOf(why.SeverityOf(a)), titleOf(a)})
+			pr.Rows = append(pr.Rows, previewRow{severityClass(why.SeverityOf(a)), alertTitle(a)})
 		}
 	}
 	pr.More = pr.N - len(pr.Rows)
 	all := 0
-	l.each(func(*dispatcher.GroupedAlert) { all++ })
+	l.eachAlert(func(*dispatcher.GroupedAlert) { all++ })
 	pr.NearlyAll = silence.MatchesNearlyAll(pr.N, all)
 	return pr
 }
 
 // Summary describes the affected alerts, such as "3 critical alerts".
-func (p preview) What() string {
+func (p preview) Summary() string {
 	if p.Critical == p.N {
 		return count(p.N, "critical alert")
 	}
@@ -207,22 +207,22 @@ func (p preview) What() string {
 }
 
 // postSilence creates a silence. On failure, the form shows the error and keeps its input.
-func (p *Pages) postSilence(c echo.Context) error {
+func (u *UI) postSilence(c echo.Context) error {
 	q, err := c.FormParams()
 	if err != nil {
-		return p.refuse(c, fmt.Errorf("%w: %w", errForm, err))
+		return u.showSilenceError(c, fmt.Errorf("%w: %w", errForm, err))
 	}
-	id, err := p.create(c, q)
+	id, err := u.createSilence(c, q)
 	if err == nil {
-		p.shared.forget()
-		return c.Redirect(http.StatusSeeOther, address("silences", "done", "created", "id", id))
+		u.cache.invalidate()
+		return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "created", "id", id))
 	}
-	status, text := p.reason(err)
-	return p.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Status: status, Toast: &toast{Text: text}, Body: p.silenceForm(c, q)})
+	status, text := u.describeError(err)
+	return u.show(c, "silence", frame{Title: "New silence", Tab: "Silences", Status: status, Toast: &toast{Text: text}, Body: u.silenceForm(c, q)})
 }
 
-func (p *Pages) create(c echo.Context, q url.Values) (string, error) {
-	ms, err := match.Parse(chosen(q))
+func (u *UI) createSilence(c echo.Context, q url.Values) (string, error) {
+	ms, err := match.Parse(formMatchers(q))
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", errForm, err)
 	}
@@ -235,17 +235,17 @@ func (p *Pages) create(c echo.Context, q url.Values) (string, error) {
 	case name == "" || len(name) > maxText:
 		return "", fmt.Errorf("%w: enter your name", errForm)
 	}
-	s := silenceOf(ms)
-	if err := setTimes(s, q, p.opts.Now()); err != nil {
+	s := newSilence(ms)
+	if err := setTimes(s, q, u.opts.Now()); err != nil {
 		return "", err
 	}
 	s.CreatedBy, s.Comment = name, comment
-	return p.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
+	return u.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
 }
 
 // setTimes sets the times and the rule of a new silence from its form.
 func setTimes(s *model.Silence, q url.Values, now time.Time) error {
-	end, err := endOf(q, now)
+	end, err := silenceEnd(q, now)
 	switch every := strings.TrimSpace(q.Get("every")); {
 	case every != "":
 		if _, err := parseDuration(lengthText(q)); err != nil {
@@ -269,7 +269,7 @@ type repetition struct {
 }
 
 // previewRepetition computes the first windows of the silence in the form.
-func repetitionOf(q url.Values, now time.Time) repetition {
+func previewRepetition(q url.Values, now time.Time) repetition {
 	r := repetition{Every: strings.TrimSpace(q.Get("every")), Zone: q.Get("tz")}
 	if r.Every == "" {
 		return r
@@ -287,27 +287,27 @@ func repetitionOf(q url.Values, now time.Time) repetition {
 }
 
 // skipWindow skips the current or next window of a repeating silence.
-func (p *Pages) skipWindow(c echo.Context) error {
-	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+func (u *UI) skipWindow(c echo.Context) error {
+	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
-	want, err := silence.Skip(*s, p.opts.Now())
+	want, err := silence.Skip(*s, u.opts.Now())
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
-	return p.put(c, want, "done", "skipped", "start", millisText(s.StartsAt), "end", millisText(s.EndsAt))
+	return u.putSilence(c, want, "done", "skipped", "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt))
 }
 
 // silenceActions returns the buttons of a silence that has not expired.
-func actionsOf(s *model.Silence) []action {
+func silenceActions(s *model.Silence) []action {
 	extend := func(text, by string) action {
-		return action{text, address("silence-extend", "id", s.ID, "by", by), "opt"}
+		return action{text, buildURL("silence-extend", "id", s.ID, "by", by), "opt"}
 	}
-	expire := address("silence-expire", "id", s.ID)
+	expire := buildURL("silence-expire", "id", s.ID)
 	switch {
 	case s.Repeats():
-		return []action{{"Skip once", address("silence-skip", "id", s.ID), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
+		return []action{{"Skip once", buildURL("silence-skip", "id", s.ID), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
 	case silence.IsUntilResolved(s):
 		return []action{{"Expire", expire, ""}}
 	default:

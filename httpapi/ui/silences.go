@@ -22,8 +22,8 @@ type silencesBody struct {
 	Sections []silenceSection
 	Filters  []countChip
 	// CanWrite is set if the caller may change silences.
-	May   bool
-	Total int
+	CanWrite bool
+	Total    int
 }
 
 // silenceSection holds the silences in one state. If Closed is set, it starts collapsed.
@@ -44,39 +44,39 @@ type silenceRow struct {
 	// At is when the silence starts, expires or expired. Suffix follows the time until or since
 	// then.
 	At      time.Time
-	Then    string
+	Suffix  string
 	Actions []action
 	// Again is the URL of the form for a similar silence, or empty.
 	Again string
 }
 
 // action is a button in a row.
-type action struct{ Text, Address, Class string }
+type action struct{ Text, URL, Class string }
 
 // Limits of the silences view.
 const (
 	maxSilences = 100
 	// expiryWarning is how long before its end a silence is listed as expiring soon.
-	soon = 30 * time.Minute
+	expiryWarning = 30 * time.Minute
 	// expiredTTL is how long an expired silence is listed.
-	expiredFor = 24 * time.Hour
+	expiredTTL = 24 * time.Hour
 )
 
-func (p *Pages) getSilences(c echo.Context) error {
-	body := p.silences(c.Request().Context(), c.QueryParam("by"), c.QueryParams().Has("unused"))
-	return p.show(c, "silences", frame{Title: "Silences", Tab: "Silences", Live: true, Toast: p.done(c), Body: body})
+func (u *UI) getSilences(c echo.Context) error {
+	body := u.buildSilencesBody(c.Request().Context(), c.QueryParam("by"), c.QueryParams().Has("unused"))
+	return u.show(c, "silences", frame{Title: "Silences", Tab: "Silences", Live: true, Toast: u.silenceToast(c), Body: body})
 }
 
-func (p *Pages) silences(ctx context.Context, by string, unused bool) silencesBody {
-	l := p.newList(ctx)
-	hidden := l.hidden()
-	b := silencesBody{May: l.may}
+func (u *UI) buildSilencesBody(ctx context.Context, by string, unused bool) silencesBody {
+	l := u.newBuilder(ctx)
+	hidden := l.muteCounts()
+	b := silencesBody{CanWrite: l.canWrite}
 	now := model.MillisOf(l.now)
 	parts := []silenceSection{{Title: "Expiring soon"}, {Title: "Active"}, {Title: "Start later"}, {Title: "Expired in the last 24 hours", Closed: true}}
 	critical, mine, idle := 0, 0, 0
 	user := access.SignedIn(access.Actor(ctx))
-	for _, s := range l.sorted() {
-		part := partOf(s, now)
+	for _, s := range l.sortedSilences() {
+		part := silenceSectionOf(s, now)
 		h := hidden[s.ID]
 		row := l.silenceRow(s, part, h)
 		if part != sectionExpired {
@@ -101,12 +101,12 @@ func (p *Pages) silences(ctx context.Context, by string, unused bool) silencesBo
 		parts[0].Note = "Then " + count(critical, "critical alert") + " will notify again"
 	}
 	b.Sections = slices.DeleteFunc(parts, func(s silenceSection) bool { return len(s.Rows) == 0 })
-	b.Filters = []countChip{{Word: "All", N: b.Total, Address: "silences", On: by == "" && !unused}}
+	b.Filters = []countChip{{Label: "All", N: b.Total, URL: "silences", Selected: by == "" && !unused}}
 	if mine > 0 {
-		b.Filters = append(b.Filters, countChip{Word: "Mine", N: mine, Address: address("silences", "by", user), On: by == user})
+		b.Filters = append(b.Filters, countChip{Label: "Mine", N: mine, URL: buildURL("silences", "by", user), Selected: by == user})
 	}
 	if idle > 0 {
-		b.Filters = append(b.Filters, countChip{Word: "Matching nothing", N: idle, Address: "silences?unused", On: unused})
+		b.Filters = append(b.Filters, countChip{Label: "Matching nothing", N: idle, URL: "silences?unused", Selected: unused})
 	}
 	return b
 }
@@ -127,13 +127,13 @@ const (
 )
 
 // silenceSectionOf returns the section that lists s. A repeating silence between two windows is pending.
-func partOf(s *model.Silence, now model.Millis) int {
+func silenceSectionOf(s *model.Silence, now model.Millis) int {
 	switch state := s.State(now); {
 	case state == model.SilenceExpired && s.Over(now):
 		return sectionExpired
 	case state != model.SilenceActive:
 		return sectionPending
-	case s.EndsAt-now > model.Millis(soon.Milliseconds()):
+	case s.EndsAt-now > model.Millis(expiryWarning.Milliseconds()):
 		return sectionActive
 	default:
 		return sectionExpiring
@@ -142,11 +142,11 @@ func partOf(s *model.Silence, now model.Millis) int {
 
 // sortedSilences returns the silences to list: unexpired ones by earliest end, then expired ones by
 // latest end.
-func (l *list) sorted() []*model.Silence {
+func (l *viewBuilder) sortedSilences() []*model.Silence {
 	now := model.MillisOf(l.now)
 	var all []*model.Silence
-	for s := range l.page.opts.Silences.Silences() {
-		if s.Repeats() || now-s.EndsAt < model.Millis(expiredFor.Milliseconds()) {
+	for s := range l.ui.opts.Silences.Silences() {
+		if s.Repeats() || now-s.EndsAt < model.Millis(expiredTTL.Milliseconds()) {
 			all = append(all, s)
 		}
 	}
@@ -166,11 +166,11 @@ func (l *list) sorted() []*model.Silence {
 
 // muteCount counts the alerts that a silence mutes now. critical counts the critical alerts that
 // nothing else suppresses.
-type hides struct{ alerts, critical int }
+type muteCount struct{ alerts, critical int }
 
-func (l *list) hidden() map[string]hides {
-	out := make(map[string]hides)
-	l.each(func(a *dispatcher.GroupedAlert) {
+func (l *viewBuilder) muteCounts() map[string]muteCount {
+	out := make(map[string]muteCount)
+	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		for _, id := range a.Status.SilencedBy {
 			h := out[id]
 			h.alerts++
@@ -184,11 +184,11 @@ func (l *list) hidden() map[string]hides {
 }
 
 // eachAlert calls do once for each alert.
-func (l *list) each(do func(*dispatcher.GroupedAlert)) {
+func (l *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
 	seen := make(map[model.AlertHash]struct{})
-	for i := range l.all {
-		for j := range l.all[i].Alerts {
-			a := &l.all[i].Alerts[j]
+	for i := range l.groups {
+		for j := range l.groups[i].Alerts {
+			a := &l.groups[i].Alerts[j]
 			if _, twice := seen[a.Hash]; !twice {
 				seen[a.Hash] = struct{}{}
 				do(a)
@@ -197,40 +197,40 @@ func (l *list) each(do func(*dispatcher.GroupedAlert)) {
 	}
 }
 
-func (l *list) silenceRow(s *model.Silence, part int, h hides) silenceRow {
+func (l *viewBuilder) silenceRow(s *model.Silence, part int, h muteCount) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
-		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Then: "left", Rule: clip(silence.RuleText(s)),
+		By: cmp.Or(clip(s.CreatedBy), "somebody"), At: s.EndsAt.Time(), Suffix: "left", Rule: clip(silence.RuleText(s)),
 	}
 	switch part {
 	case sectionPending:
-		r.At, r.Then = s.StartsAt.Time(), "to go"
+		r.At, r.Suffix = s.StartsAt.Time(), "to go"
 		if !r.At.After(l.now) {
-			r.Alerts, r.At, r.Then = "next window not set yet", s.EndsAt.Time(), "ago"
+			r.Alerts, r.At, r.Suffix = "next window not set yet", s.EndsAt.Time(), "ago"
 		}
 	case sectionExpired:
-		r.Then = "ago"
-		if len(s.MatcherSets) == 1 && l.may {
-			r.Again = address("silence-new", "filter", s.MatcherText())
+		r.Suffix = "ago"
+		if len(s.MatcherSets) == 1 && l.canWrite {
+			r.Again = buildURL("silence-new", "filter", s.MatcherText())
 		}
 		return r
 	default:
 		r.Alerts, r.Unused = count(h.alerts, "alert")+" now", h.alerts == 0
 	}
-	if l.may {
-		r.Actions = actionsOf(s)
+	if l.canWrite {
+		r.Actions = silenceActions(s)
 	}
 	return r
 }
 
 // matchingAlerts returns the alerts that s matches, regardless of its times.
-func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
+func (l *viewBuilder) matchingAlerts(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
 	matches, err := silence.Matcher(s)
 	if err != nil {
 		return nil, err
 	}
 	var out []*dispatcher.GroupedAlert
-	l.each(func(a *dispatcher.GroupedAlert) {
+	l.eachAlert(func(a *dispatcher.GroupedAlert) {
 		if matches(a.Labels) {
 			out = append(out, a)
 		}
@@ -239,64 +239,64 @@ func (l *list) matching(s *model.Silence) ([]*dispatcher.GroupedAlert, error) {
 }
 
 // expireSilence expires a silence. The next view offers to undo that.
-func (p *Pages) expireSilence(c echo.Context) error {
+func (u *UI) expireSilence(c echo.Context) error {
 	id := c.QueryParam("id")
-	s, err := p.opts.Silencer.Current(c.Request().Context(), id)
+	s, err := u.opts.Silencer.Current(c.Request().Context(), id)
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
-	if err := p.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
-		return p.refuse(c, err)
+	if err := u.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
+		return u.showSilenceError(c, err)
 	}
-	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, address("silences", "done", "expired", "id", id, "start", millisText(s.StartsAt), "end", millisText(s.EndsAt)))
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "expired", "id", id, "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt)))
 }
 
 // extendSilence moves the end of a silence.
-func (p *Pages) extendSilence(c echo.Context) error {
-	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+func (u *UI) extendSilence(c echo.Context) error {
+	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
 	by, err := parseDuration(c.QueryParam("by"))
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
 	want := *s
 	want.EndsAt += model.Millis(by.Milliseconds())
-	return p.put(c, want, "done", "extended", "end", millisText(s.EndsAt))
+	return u.putSilence(c, want, "done", "extended", "end", formatMillis(s.EndsAt))
 }
 
 // renewSilence sets the times of a silence, and recreates it if it has expired.
-func (p *Pages) renewSilence(c echo.Context) error {
-	s, err := p.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+func (u *UI) renewSilence(c echo.Context) error {
+	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
 	want := *s
-	want.EndsAt = millisOf(c.QueryParam("end"))
-	if now := model.MillisOf(p.opts.Now()); s.Over(now) {
+	want.EndsAt = parseMillis(c.QueryParam("end"))
+	if now := model.MillisOf(u.opts.Now()); s.Over(now) {
 		want.ID, want.StartsAt = "", now
 	}
-	want.StartsAt = cmp.Or(millisOf(c.QueryParam("start")), want.StartsAt)
-	return p.put(c, want, "done", "renewed")
+	want.StartsAt = cmp.Or(parseMillis(c.QueryParam("start")), want.StartsAt)
+	return u.putSilence(c, want, "done", "renewed")
 }
 
 // putSilence writes a silence and redirects to the list. done holds the parameters for its toast.
-func (p *Pages) put(c echo.Context, want model.Silence, done ...string) error {
-	if err := silence.ValidateTimes(&want, p.opts.Now()); err != nil {
-		return p.refuse(c, err)
+func (u *UI) putSilence(c echo.Context, want model.Silence, done ...string) error {
+	if err := silence.ValidateTimes(&want, u.opts.Now()); err != nil {
+		return u.showSilenceError(c, err)
 	}
-	id, err := p.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
+	id, err := u.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
 	if err != nil {
-		return p.refuse(c, err)
+		return u.showSilenceError(c, err)
 	}
-	p.shared.forget()
-	return c.Redirect(http.StatusSeeOther, address("silences", append(done, "id", id)...))
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("silences", append(done, "id", id)...))
 }
 
-func (p *Pages) silence(id string) *model.Silence {
-	for s := range p.opts.Silences.Silences() {
+func (u *UI) findSilence(id string) *model.Silence {
+	for s := range u.opts.Silences.Silences() {
 		if s.ID == id {
 			return s
 		}

@@ -19,7 +19,7 @@ const (
 	// maxURLBytes limits each URL built from such text. A truncated URL is useless, so a longer one
 	// is left out. It is generous because Prometheus puts an alert's expression into the generator
 	// URL.
-	maxAddress = 2000
+	maxURLBytes = 2000
 )
 
 // clip prepares untrusted text for display. It truncates the text to maxText at a character
@@ -32,10 +32,10 @@ func clip(text string) string {
 		}
 		text = text[:end] + "…"
 	}
-	return readable(text)
+	return stripControls(text)
 }
 
-func readable(text string) string {
+func stripControls(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return ' '
@@ -48,14 +48,14 @@ func readable(text string) string {
 }
 
 // age returns a <time> element with the distance between t and now. The script keeps it up to date.
-func (p *Pages) age(t time.Time) template.HTML {
-	return timeTag("", t, timeline.Span(p.opts.Now().Sub(t)))
+func (u *UI) age(t time.Time) template.HTML {
+	return timeTag("", t, timeline.Span(u.opts.Now().Sub(t)))
 }
 
 // clock returns a <time> element with t as a time of day. The script converts it to local time.
-func (p *Pages) clock(t time.Time) template.HTML {
+func (u *UI) clock(t time.Time) template.HTML {
 	text := t.UTC().Format("15:04")
-	if p.opts.Now().Sub(t).Abs() > 20*time.Hour {
+	if u.opts.Now().Sub(t).Abs() > 20*time.Hour {
 		text = t.UTC().Format("Jan 2 15:04")
 	}
 	return timeTag(` class="at"`, t, text+" UTC")
@@ -114,15 +114,15 @@ func marked(text string) template.HTML {
 }
 
 // urlPattern finds URLs in text, without trailing punctuation.
-var addressPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
+var urlPattern = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 
 // linked escapes text, and turns its URLs into links.
 func linked(text string) template.HTML {
 	var b strings.Builder
-	text, done := readable(text), 0
-	for _, at := range addressPattern.FindAllStringIndex(text, -1) {
-		if address := template.HTMLEscapeString(safeAddress(text[at[0]:at[1]])); address != "" {
-			fmt.Fprintf(&b, `%s<a href="%s" rel="noreferrer">%[2]s</a>`, template.HTMLEscapeString(text[done:at[0]]), address)
+	text, done := stripControls(text), 0
+	for _, at := range urlPattern.FindAllStringIndex(text, -1) {
+		if target := template.HTMLEscapeString(safeURL(text[at[0]:at[1]])); target != "" {
+			fmt.Fprintf(&b, `%s<a href="%s" rel="noreferrer">%[2]s</a>`, template.HTMLEscapeString(text[done:at[0]]), target)
 			done = at[1]
 		}
 	}
