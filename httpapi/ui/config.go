@@ -1,11 +1,7 @@
 package ui
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,8 +9,6 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/plan"
-	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
@@ -136,165 +130,4 @@ func (u *UI) version(rev uint64) (*model.ConfigVersion, error) {
 		return nil, fmt.Errorf("read version %d of the configuration: %w", rev, err)
 	}
 	return v, nil
-}
-
-// Planner predicts the effects of activating a version.
-type Planner interface {
-	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
-}
-
-// rollback describes the effects of rolling back to a version.
-type rollback struct {
-	// Effect is a one-sentence summary. Lines gives the details by receiver.
-	Effect string
-	Lines  []string
-	// URL performs the rollback. It is empty if the rollback is not possible.
-	URL string
-}
-
-// maxEffects limits the lines of each kind.
-const maxEffects = 5
-
-// planRollback evaluates a rollback to v against the current alerts.
-func (u *UI) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
-	again := rollbackVersion(v)
-	if problems := u.opts.Versions.Check(ctx, again); len(problems) > 0 {
-		return rollback{Effect: "This version is no longer valid: " + clip(fmt.Sprint(problems[0]))}
-	}
-	found, err := u.opts.Planner.Plan(ctx, again)
-	if err != nil {
-		u.opts.Logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
-		return rollback{Effect: "The effects could not be computed. See the node's log."}
-	}
-	r := rollback{
-		Effect: summarizeEffects(&found), Lines: describeEffects(&found),
-		URL: buildURL("config-rollback", "version", strconv.FormatUint(v.Rev, 10), "base", strconv.FormatUint(active, 10)),
-	}
-	return r
-}
-
-// rollbackVersion returns a new version with the texts of old.
-func rollbackVersion(old *model.ConfigVersion) *model.ConfigVersion {
-	v := old.Texts()
-	v.Comment = fmt.Sprintf("rollback to version %d", old.Rev)
-	return v
-}
-
-func summarizeEffects(p *plan.Plan) string {
-	moved := 0
-	for i := range p.Moves {
-		moved += p.Moves[i].Alerts
-	}
-	switch n := len(p.Notifications); {
-	case n > 0:
-		return count(n, "notification") + " would be sent because of it."
-	case moved > 0:
-		return count(moved, "alert") + " would go to other receivers. No notification would be sent because of it."
-	default:
-		return "No change for the " + count(p.Alerts, "alert") + " firing now."
-	}
-}
-
-// describeEffects returns one line for each effect of a plan.
-func describeEffects(p *plan.Plan) []string {
-	var moved, missed tally
-	for i := range p.Moves {
-		m := &p.Moves[i]
-		if from, to := notifiedReceivers(m.From), notifiedReceivers(m.To); from != to {
-			moved.add(to+" instead of "+from, m.Alerts)
-		} else {
-			moved.add(to+" in other groups", m.Alerts)
-		}
-	}
-	for _, o := range p.MissedResolved {
-		missed.add(why.IntegrationName(o.Key.Integration)+" of "+clip(o.Key.Receiver), o.Alerts)
-	}
-	out := slices.Clone(p.Warnings)
-	for _, way := range moved.first() {
-		out = append(out, count(moved.n[way], "alert")+" would notify "+way)
-	}
-	for _, who := range missed.first() {
-		out = append(out, who+" would never get the resolved notification for "+count(missed.n[who], "alert"))
-	}
-	for _, l := range []struct {
-		what  string
-		names []string
-	}{{"New receivers: ", p.Added}, {"Removed receivers: ", p.Removed}, {"Receivers with changed integrations: ", p.Changed}} {
-		if len(l.names) > 0 {
-			out = append(out, l.what+clip(strings.Join(l.names, ", ")))
-		}
-	}
-	return out
-}
-
-// tally sums numbers by text, and keeps the texts in insertion order.
-type tally struct {
-	texts []string
-	n     map[string]int
-}
-
-func (t *tally) add(text string, n int) {
-	if t.n == nil {
-		t.n = make(map[string]int)
-	}
-	if _, known := t.n[text]; !known {
-		t.texts = append(t.texts, text)
-	}
-	t.n[text] += n
-}
-
-func (t *tally) first() []string { return t.texts[:min(len(t.texts), maxEffects)] }
-
-// notifiedReceivers lists the receivers of the places that are not muted.
-func notifiedReceivers(places []plan.Place) string {
-	var names []string
-	for _, p := range places {
-		if name := clip(p.Receiver); p.Muted == "" && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return "no one"
-	}
-	return strings.Join(names, " and ")
-}
-
-// rollBack activates an old version again, unless the active version has changed since the view was
-// shown.
-func (u *UI) rollBack(c echo.Context) error {
-	rev, err := strconv.ParseUint(c.QueryParam("version"), 10, 64)
-	if err != nil {
-		return u.showConfig(c, http.StatusBadRequest, &toast{Text: "Not rolled back: choose a version."})
-	}
-	base, _ := strconv.ParseUint(c.QueryParam("base"), 10, 64) // 0 matches any version
-	old, err := u.version(rev)
-	if err != nil {
-		return err
-	}
-	if old == nil {
-		return u.showConfig(c, http.StatusNotFound, &toast{Text: fmt.Sprintf("Not rolled back: version %d is no longer retained.", rev)})
-	}
-	v, who := rollbackVersion(old), access.Actor(c.Request().Context())
-	v.Author = who.Name
-	if _, err = u.opts.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
-		status, text := u.describeError(err)
-		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
-			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."
-		}
-		return u.showConfig(c, status, &toast{Text: text})
-	}
-	return c.Redirect(http.StatusSeeOther, buildURL("config", "done", strconv.FormatUint(rev, 10), "undo", strconv.FormatUint(base, 10)))
-}
-
-// rollbackToast returns the toast for the previous rollback, from the query parameters.
-func (u *UI) rollbackToast(c echo.Context) *toast {
-	done, err := strconv.ParseUint(c.QueryParam("done"), 10, 64)
-	if err != nil {
-		return nil
-	}
-	t := &toast{Text: fmt.Sprintf("Version %d is in use again.", done)}
-	if undo := c.QueryParam("undo"); undo != "0" && access.May(c.Request().Context(), access.Admin) {
-		t.Undo = buildURL("config-rollback", "version", undo)
-	}
-	return t
 }

@@ -2,11 +2,8 @@ package ui
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +14,6 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 )
 
 // notificationsBody holds the data for notifications.html.
@@ -238,41 +234,4 @@ func (l *viewBuilder) historyRow(d *model.Delivery) historyRow {
 		r.Result = "unknown: the sending node stopped"
 	}
 	return r
-}
-
-// Receivers sends test notifications.
-type Receivers interface {
-	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
-}
-
-// testReceiver sends a test notification to a receiver, and shows the result for each integration.
-func (u *UI) testReceiver(c echo.Context) error {
-	ctx := c.Request().Context()
-	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
-		return u.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
-	}
-	results, err := u.opts.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
-	switch {
-	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
-		return u.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
-	case err != nil:
-		u.opts.Logger.Error("Failed to test receiver", "err", err)
-		return u.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
-	}
-	return u.showNotifications(c, 0, &toast{Text: describeTestResults(results)})
-}
-
-func describeTestResults(results []dispatcher.TestResult) string {
-	if len(results) == 0 {
-		return "This receiver has no integrations: no one is notified."
-	}
-	parts := make([]string, len(results))
-	for i := range results {
-		t := &results[i]
-		parts[i] = fmt.Sprintf("%s accepted the test notification in %d ms.", why.IntegrationName(t.Integration), t.Result.Took.Milliseconds())
-		if t.Result.Err != nil {
-			parts[i] = fmt.Sprintf("%s failed: %s.", why.IntegrationName(t.Integration), strings.TrimSuffix(clip(t.Result.Err.Error()), "."))
-		}
-	}
-	return strings.Join(parts, " ")
 }

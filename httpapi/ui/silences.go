@@ -3,7 +3,6 @@ package ui
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -183,20 +182,6 @@ func (l *viewBuilder) muteCounts() map[string]muteCount {
 	return out
 }
 
-// eachAlert calls do once for each alert.
-func (l *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
-	seen := make(map[model.AlertHash]struct{})
-	for i := range l.groups {
-		for j := range l.groups[i].Alerts {
-			a := &l.groups[i].Alerts[j]
-			if _, twice := seen[a.Hash]; !twice {
-				seen[a.Hash] = struct{}{}
-				do(a)
-			}
-		}
-	}
-}
-
 func (l *viewBuilder) silenceRow(s *model.Silence, part int, h muteCount) silenceRow {
 	r := silenceRow{
 		ID: s.ID, Comment: cmp.Or(clip(s.Comment), "No reason given"), Matchers: clip(s.MatcherText()),
@@ -236,70 +221,4 @@ func (l *viewBuilder) matchingAlerts(s *model.Silence) ([]*dispatcher.GroupedAle
 		}
 	})
 	return out, nil
-}
-
-// expireSilence expires a silence. The next view offers to undo that.
-func (u *UI) expireSilence(c echo.Context) error {
-	id := c.QueryParam("id")
-	s, err := u.opts.Silencer.Current(c.Request().Context(), id)
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	if err := u.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
-		return u.showSilenceError(c, err)
-	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("silences", "done", "expired", "id", id, "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt)))
-}
-
-// extendSilence moves the end of a silence.
-func (u *UI) extendSilence(c echo.Context) error {
-	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	by, err := parseDuration(c.QueryParam("by"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	want := *s
-	want.EndsAt += model.Millis(by.Milliseconds())
-	return u.putSilence(c, want, "done", "extended", "end", formatMillis(s.EndsAt))
-}
-
-// renewSilence sets the times of a silence, and recreates it if it has expired.
-func (u *UI) renewSilence(c echo.Context) error {
-	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	want := *s
-	want.EndsAt = parseMillis(c.QueryParam("end"))
-	if now := model.MillisOf(u.opts.Now()); s.Over(now) {
-		want.ID, want.StartsAt = "", now
-	}
-	want.StartsAt = cmp.Or(parseMillis(c.QueryParam("start")), want.StartsAt)
-	return u.putSilence(c, want, "done", "renewed")
-}
-
-// putSilence writes a silence and redirects to the list. done holds the parameters for its toast.
-func (u *UI) putSilence(c echo.Context, want model.Silence, done ...string) error {
-	if err := silence.ValidateTimes(&want, u.opts.Now()); err != nil {
-		return u.showSilenceError(c, err)
-	}
-	id, err := u.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	u.cache.invalidate()
-	return c.Redirect(http.StatusSeeOther, buildURL("silences", append(done, "id", id)...))
-}
-
-func (u *UI) findSilence(id string) *model.Silence {
-	for s := range u.opts.Silences.Silences() {
-		if s.ID == id {
-			return s
-		}
-	}
-	return nil
 }

@@ -259,3 +259,10 @@ func (f *fakeSilences) keep(s model.Silence) {
 }
 
 func millis(d time.Duration) model.Millis { return model.Millis(now.Add(d).UnixMilli()) }
+
+func sorted(words []string) string {
+	slices.Sort(words)
+	return strings.Join(words, " ")
+}
+
+func fp(labels string) string { return fmt.Sprintf("%016x", labelsOf(labels).Fingerprint()) }

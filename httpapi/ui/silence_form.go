@@ -285,32 +285,3 @@ func previewRepetition(q url.Values, now time.Time) repetition {
 	r.Windows = r.Windows[:min(len(r.Windows), 3)]
 	return r
 }
-
-// skipWindow skips the current or next window of a repeating silence.
-func (u *UI) skipWindow(c echo.Context) error {
-	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	want, err := silence.Skip(*s, u.opts.Now())
-	if err != nil {
-		return u.showSilenceError(c, err)
-	}
-	return u.putSilence(c, want, "done", "skipped", "start", formatMillis(s.StartsAt), "end", formatMillis(s.EndsAt))
-}
-
-// silenceActions returns the buttons of a silence that has not expired.
-func silenceActions(s *model.Silence) []action {
-	extend := func(text, by string) action {
-		return action{text, buildURL("silence-extend", "id", s.ID, "by", by), "opt"}
-	}
-	expire := buildURL("silence-expire", "id", s.ID)
-	switch {
-	case s.Repeats():
-		return []action{{"Skip once", buildURL("silence-skip", "id", s.ID), ""}, extend("+1 h", "1h"), {"End series", expire, ""}}
-	case silence.IsUntilResolved(s):
-		return []action{{"Expire", expire, ""}}
-	default:
-		return []action{extend("+1 h", "1h"), extend("+4 h", "4h"), extend("+1 d", "1d"), {"Expire", expire, ""}}
-	}
-}

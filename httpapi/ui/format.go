@@ -1,14 +1,18 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/why/timeline"
 )
 
@@ -127,4 +131,19 @@ func linked(text string) template.HTML {
 		}
 	}
 	return template.HTML(b.String() + template.HTMLEscapeString(text[done:]))
+}
+
+// groupTitle returns a title for a group from the labels in its ledger key.
+func groupTitle(ledgerKey string) string {
+	labelSet := route.ParseKeyLabels(ledgerKey)
+	if labelSet == nil {
+		return clip(ledgerKey)
+	}
+	words := []string{labelSet["alertname"]}
+	for _, n := range slices.Sorted(maps.Keys(labelSet)) {
+		if n != "alertname" {
+			words = append(words, labelSet[n])
+		}
+	}
+	return clip(cmp.Or(strings.TrimSpace(strings.Join(words, " ")), "all alerts of the route"))
 }

@@ -7,7 +7,6 @@ import (
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
-	"tocsin/fsm/model"
 )
 
 // minFold is the number of groups with the same alert name from which they are folded.
@@ -50,71 +49,6 @@ func foldGroups(groups []why.Group, by string) []entry {
 	}
 	return out
 }
-
-// counts holds the numbers of alerts by state. An alert in several groups counts once.
-type counts struct {
-	Critical, Warning, Info    int
-	Inhibited, Silenced, Muted int
-	// Unattended is set if a critical alert is firing and not acknowledged.
-	Unattended bool
-}
-
-func countAlerts(views []dispatcher.GroupView) counts {
-	var c counts
-	seen := make(map[model.AlertHash]struct{})
-	for i := range views {
-		for j := range views[i].Alerts {
-			a := &views[i].Alerts[j]
-			if len(a.Receivers) != 1 {
-				if _, twice := seen[a.Hash]; twice {
-					continue
-				}
-				seen[a.Hash] = struct{}{}
-			}
-			*c.counterFor(a)++
-		}
-	}
-	return c
-}
-
-func (c *counts) counterFor(a *dispatcher.GroupedAlert) *int {
-	switch why.StateOf(a) {
-	case why.Inhibited:
-		return &c.Inhibited
-	case why.Muted:
-		return &c.Muted
-	case why.Silenced:
-		return &c.Silenced
-	}
-	switch why.SeverityOf(a) {
-	case alert.Critical:
-		return &c.Critical
-	case alert.Warning:
-		return &c.Warning
-	default:
-		return &c.Info
-	}
-}
-
-// severity returns the number of firing alerts with the named severity, or of all if name is empty.
-func (c counts) severity(name string) int {
-	switch name {
-	case "":
-		return c.Firing()
-	case alert.Critical.String():
-		return c.Critical
-	case alert.Warning.String():
-		return c.Warning
-	default:
-		return c.Info
-	}
-}
-
-// Firing returns the number of alerts that are not suppressed.
-func (c counts) Firing() int { return c.Critical + c.Warning + c.Info }
-
-// Held returns the number of suppressed alerts.
-func (c counts) Held() int { return c.Inhibited + c.Silenced + c.Muted }
 
 // maxGroupByLabels limits the labels offered for grouping.
 const maxGroupByLabels = 8

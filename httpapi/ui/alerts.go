@@ -3,46 +3,15 @@ package ui
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
-	"sync"
-	"time"
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher"
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
-
-// viewBuilder builds the data of views from one snapshot of the groups, for one caller.
-type viewBuilder struct {
-	ui     *UI
-	now    time.Time
-	groups []dispatcher.GroupView
-	// canWrite is set if the caller may silence and acknowledge alerts.
-	canWrite bool
-	// canTest is set if the caller may test receivers.
-	canTest bool
-	// foldLines is the number of groups that each fold shows.
-	foldLines int
-	// recent is evaluated when the first row needs it.
-	recent func() *why.Recent
-}
-
-func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
-	return &viewBuilder{
-		ui: u, now: u.opts.Now(), groups: snap.groups, recent: sync.OnceValue(u.opts.Why.Recent),
-		canWrite: access.May(ctx, access.Operator), canTest: access.MayCall(ctx, access.TestReceiver),
-	}
-}
-
-func (u *UI) newBuilder(ctx context.Context) *viewBuilder {
-	return u.builderFor(ctx, u.currentSnapshot())
-}
 
 // pageSize is the number of entries per page. The first page is extended to hold every critical
 // entry, up to maxFirstPage.
@@ -154,51 +123,6 @@ func (l *viewBuilder) row(e entry) row {
 	return l.groupRow(e[0])
 }
 
-// countChip is a count that toggles a filter of the list.
-type countChip struct {
-	Class, Sign, Label, URL string
-	N                       int
-	Selected                bool
-}
-
-func countChips(a *alertQuery, c counts) []countChip {
-	var out []countChip
-	for _, s := range []struct {
-		value string
-		sign  string
-		n     int
-	}{{"critical", "crit", c.Critical}, {"warning", "warn", c.Warning}, {"info", "info", c.Info}} {
-		chip := countChip{Class: s.sign, Sign: s.sign, Label: s.value, N: s.n}
-		switch {
-		case s.n == 0:
-			chip.Class += " none"
-		case s.sign == "crit" && c.Unattended:
-			chip.Class += " hot"
-		}
-		chip.setToggle(a, "severity", a.Severity, s.value)
-		out = append(out, chip)
-	}
-	for _, s := range []struct {
-		value string
-		n     int
-	}{{why.Inhibited, c.Inhibited}, {why.Silenced, c.Silenced}, {why.Muted, c.Muted}} {
-		if s.n > 0 || a.State == s.value {
-			chip := countChip{Class: "soft", Label: s.value, N: s.n}
-			chip.setToggle(a, "state", a.State, s.value)
-			out = append(out, chip)
-		}
-	}
-	return out
-}
-
-// setToggle makes the chip select value, or clear the parameter if value is already selected.
-func (c *countChip) setToggle(a *alertQuery, param, now, value string) {
-	if c.Selected = now == value; c.Selected {
-		value = ""
-	}
-	c.URL = a.With(param, value)
-}
-
 func (l *viewBuilder) activeSilences() int {
 	n, at := 0, model.MillisOf(l.now)
 	for s := range l.ui.opts.Silences.Silences() {
@@ -252,30 +176,4 @@ func (l *viewBuilder) alertsFrame(ctx context.Context, a *alertQuery) frame {
 		f.Title = "(" + strconv.Itoa(n) + ") " + f.Title
 	}
 	return f
-}
-
-// maxWallEntries is the number of entries that fit on a large screen.
-const maxWallEntries = 20
-
-// getWall serves the wall board, a read-only view of unacknowledged alerts for a large screen.
-func (u *UI) getWall(c echo.Context) error {
-	return u.showCached(c, "wall", &alertQuery{})
-}
-
-// wallBody reduces b to its first unacknowledged rows, without buttons.
-func wallBody(b alertsBody) alertsBody {
-	left := maxWallEntries
-	for i := range b.Sections {
-		s := &b.Sections[i]
-		s.Rows = slices.DeleteFunc(s.Rows, func(r row) bool { return r.Acked })
-		s.Rows = s.Rows[:min(len(s.Rows), left)]
-		left -= len(s.Rows)
-		for j := range s.Rows {
-			r := &s.Rows[j] // a fold is shown as a plain row for its first group
-			r.ID, r.Lines = strings.TrimPrefix(r.ID, "f"), nil
-			r.Silence, r.Ack, r.Unack = "", "", ""
-		}
-	}
-	b.Sections = slices.DeleteFunc(b.Sections, func(s section) bool { return len(s.Rows) == 0 })
-	return b
 }

@@ -1,0 +1,52 @@
+package ui
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+)
+
+// viewBuilder builds the data of views from one snapshot of the groups, for one caller.
+type viewBuilder struct {
+	ui     *UI
+	now    time.Time
+	groups []dispatcher.GroupView
+	// canWrite is set if the caller may silence and acknowledge alerts.
+	canWrite bool
+	// canTest is set if the caller may test receivers.
+	canTest bool
+	// foldLines is the number of groups that each fold shows.
+	foldLines int
+	// recent is evaluated when the first row needs it.
+	recent func() *why.Recent
+}
+
+func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
+	return &viewBuilder{
+		ui: u, now: u.opts.Now(), groups: snap.groups, recent: sync.OnceValue(u.opts.Why.Recent),
+		canWrite: access.May(ctx, access.Operator), canTest: access.MayCall(ctx, access.TestReceiver),
+	}
+}
+
+func (u *UI) newBuilder(ctx context.Context) *viewBuilder {
+	return u.builderFor(ctx, u.currentSnapshot())
+}
+
+// eachAlert calls do once for each alert.
+func (l *viewBuilder) eachAlert(do func(*dispatcher.GroupedAlert)) {
+	seen := make(map[model.AlertHash]struct{})
+	for i := range l.groups {
+		for j := range l.groups[i].Alerts {
+			a := &l.groups[i].Alerts[j]
+			if _, twice := seen[a.Hash]; !twice {
+				seen[a.Hash] = struct{}{}
+				do(a)
+			}
+		}
+	}
+}

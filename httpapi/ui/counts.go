@@ -1,0 +1,118 @@
+package ui
+
+import (
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+)
+
+// countChip is a count that toggles a filter of the list.
+type countChip struct {
+	Class, Sign, Label, URL string
+	N                       int
+	Selected                bool
+}
+
+func countChips(a *alertQuery, c counts) []countChip {
+	var out []countChip
+	for _, s := range []struct {
+		value string
+		sign  string
+		n     int
+	}{{"critical", "crit", c.Critical}, {"warning", "warn", c.Warning}, {"info", "info", c.Info}} {
+		chip := countChip{Class: s.sign, Sign: s.sign, Label: s.value, N: s.n}
+		switch {
+		case s.n == 0:
+			chip.Class += " none"
+		case s.sign == "crit" && c.Unattended:
+			chip.Class += " hot"
+		}
+		chip.setToggle(a, "severity", a.Severity, s.value)
+		out = append(out, chip)
+	}
+	for _, s := range []struct {
+		value string
+		n     int
+	}{{why.Inhibited, c.Inhibited}, {why.Silenced, c.Silenced}, {why.Muted, c.Muted}} {
+		if s.n > 0 || a.State == s.value {
+			chip := countChip{Class: "soft", Label: s.value, N: s.n}
+			chip.setToggle(a, "state", a.State, s.value)
+			out = append(out, chip)
+		}
+	}
+	return out
+}
+
+// setToggle makes the chip select value, or clear the parameter if value is already selected.
+func (c *countChip) setToggle(a *alertQuery, param, now, value string) {
+	if c.Selected = now == value; c.Selected {
+		value = ""
+	}
+	c.URL = a.With(param, value)
+}
+
+// counts holds the numbers of alerts by state. An alert in several groups counts once.
+type counts struct {
+	Critical, Warning, Info    int
+	Inhibited, Silenced, Muted int
+	// Unattended is set if a critical alert is firing and not acknowledged.
+	Unattended bool
+}
+
+func countAlerts(views []dispatcher.GroupView) counts {
+	var c counts
+	seen := make(map[model.AlertHash]struct{})
+	for i := range views {
+		for j := range views[i].Alerts {
+			a := &views[i].Alerts[j]
+			if len(a.Receivers) != 1 {
+				if _, twice := seen[a.Hash]; twice {
+					continue
+				}
+				seen[a.Hash] = struct{}{}
+			}
+			*c.counterFor(a)++
+		}
+	}
+	return c
+}
+
+func (c *counts) counterFor(a *dispatcher.GroupedAlert) *int {
+	switch why.StateOf(a) {
+	case why.Inhibited:
+		return &c.Inhibited
+	case why.Muted:
+		return &c.Muted
+	case why.Silenced:
+		return &c.Silenced
+	}
+	switch why.SeverityOf(a) {
+	case alert.Critical:
+		return &c.Critical
+	case alert.Warning:
+		return &c.Warning
+	default:
+		return &c.Info
+	}
+}
+
+// severity returns the number of firing alerts with the named severity, or of all if name is empty.
+func (c counts) severity(name string) int {
+	switch name {
+	case "":
+		return c.Firing()
+	case alert.Critical.String():
+		return c.Critical
+	case alert.Warning.String():
+		return c.Warning
+	default:
+		return c.Info
+	}
+}
+
+// Firing returns the number of alerts that are not suppressed.
+func (c counts) Firing() int { return c.Critical + c.Warning + c.Info }
+
+// Held returns the number of suppressed alerts.
+func (c counts) Held() int { return c.Inhibited + c.Silenced + c.Muted }

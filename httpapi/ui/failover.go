@@ -1,0 +1,37 @@
+package ui
+
+import (
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"tocsin/fsm/model"
+)
+
+// maxNodes limits the other nodes that a page lists for failover.
+const maxNodes = 8
+
+// hostPattern matches a host name or an IPv4 address. A content security policy allows no other
+// form.
+var hostPattern = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
+
+// otherNodes returns the advertised API addresses, as host:port, of the members that a browser can
+// fail over to.
+func otherNodes(s *model.Status) []string {
+	var out []string
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		host, port, _ := net.SplitHostPort(p.API)
+		if _, err := strconv.ParseUint(port, 10, 16); !p.Self && p.Member() && err == nil && hostPattern.MatchString(host) && len(out) < maxNodes {
+			out = append(out, p.API)
+		}
+	}
+	return out
+}
+
+// contentSecurityPolicy restricts a page to its own origin, plus health checks of the given nodes.
+func contentSecurityPolicy(nodes []string) string {
+	return "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src " +
+		strings.Join(append([]string{"'self'"}, nodes...), " ") + "; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+}

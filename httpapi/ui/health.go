@@ -1,0 +1,83 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"tocsin/fsm/model"
+)
+
+// health is the summary of the cluster that every view shows.
+type health struct {
+	// Node is this node's name.
+	Node string
+	// State is "live" or "degraded". Text is a short caption.
+	State, Text string
+	Notices     []notice
+}
+
+// notice is a banner message. Kind is "warn" or "crit".
+type notice struct{ Kind, Lead, Text string }
+
+func clusterHealth(s *model.Status) health {
+	up, all := 0, 0
+	var down []string
+	for _, p := range s.Peers {
+		if !p.Member() && !p.Self {
+			continue
+		}
+		all++
+		if p.Alive && !p.Unanswering {
+			up++
+		} else {
+			down = append(down, p.DisplayName())
+		}
+	}
+	h := health{Node: s.Node.Name, State: "live", Text: fmt.Sprintf("%d of %d nodes up", up, all)}
+	if all <= 1 {
+		h.State, h.Text = "degraded", "Single node"
+	}
+	if n := worstNotice(s, up, all, down); n.Lead != "" {
+		h.State, h.Notices = "degraded", []notice{n}
+	}
+	if d := s.Cluster.Divergence; d != nil {
+		h.State, h.Notices = "degraded", append(h.Notices, notice{"crit", sentence(d.Problem), sentence(d.Repair)})
+	}
+	if s.Node.Paused != "" {
+		h.State, h.Notices = "degraded", append(h.Notices, notice{Kind: "crit", Lead: s.Node.Paused})
+	}
+	for _, w := range s.Node.Warnings {
+		h.Notices = append(h.Notices, notice{Kind: "warn", Text: sentence(w)})
+	}
+	return h
+}
+
+// sentence capitalizes text, which must not be empty, and adds a period.
+func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
+
+// worstNotice returns the notice for the cluster's most serious problem, or the zero notice.
+func worstNotice(s *model.Status, up, all int, down []string) notice {
+	missing := strings.Join(down, " and ")
+	few := fmt.Sprintf("Only %d of %d nodes %s up.", up, all, map[bool]string{true: "is", false: "are"}[up == 1])
+	switch {
+	case s.Node.Storage != "":
+		return notice{"crit", "The disk of this node failed.", s.Node.Storage + ". It still sends notifications, on its own."}
+	case len(s.Cluster.SplitClusterNodes) > 0:
+		return notice{"crit", "There are two clusters with the same ID.", cmp.Or(s.Cluster.SplitClusterNodes[0].Name, string(s.Cluster.SplitClusterNodes[0].ID)) + " belongs to the other one. Run `tocsin doctor` for the fix."}
+	case s.Node.NoCluster != "":
+		return notice{"crit", "This node has no cluster.", s.Node.NoCluster}
+	case s.Node.Waiting != "":
+		return notice{"warn", "This node is not a member of a cluster yet.", s.Node.Waiting}
+	case !s.Node.DegradedSince.IsZero() && missing != "":
+		return notice{"crit", few, "Down: " + missing + ". Notifications are still sent, but may be delayed or duplicated. Silences last an hour at most, and the configuration cannot be changed."}
+	case !s.Cluster.Quorum.Held && missing != "":
+		return notice{"crit", few, "Down: " + missing + ". Notifications wait a few seconds for the other nodes, and are then sent. Silences last an hour at most, and the configuration cannot be changed."}
+	case !s.Cluster.Quorum.Held:
+		return notice{"warn", "The nodes are electing a leader.", "The configuration cannot be changed for a moment. Notifications are still sent."}
+	case missing != "":
+		return notice{"warn", fmt.Sprintf("%d of %d nodes are up.", up, all), "Down: " + missing + ". Notifications are sent as usual."}
+	default:
+		return notice{}
+	}
+}

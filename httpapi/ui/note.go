@@ -1,0 +1,62 @@
+package ui
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+)
+
+func (u *UI) getNote(c echo.Context) error {
+	return u.show(c, "comment", u.noteForm(c))
+}
+
+func (u *UI) noteForm(c echo.Context) frame {
+	id := c.QueryParam("group")
+	g, ok := u.newBuilder(c.Request().Context()).group(id)
+	if !ok {
+		return frame{Status: http.StatusNotFound, Title: "New note", Body: commentBody{Lead: "This group no longer exists.", Back: "./"}}
+	}
+	return frame{Title: "New note", Body: commentBody{
+		Action: buildURL("note", "group", id), Back: buildURL("group", "id", id),
+		Lead: g.Row.Title, Hint: "The note stays with this group for 30 days, even if it resolves and fires again.",
+		Label: "Note", Required: true, Button: "Add note", Comment: c.FormValue("comment"), Name: c.FormValue("name"),
+	}}
+}
+
+// postNote adds a note. On failure, the form keeps its input.
+func (u *UI) postNote(c echo.Context) error {
+	ctx, id := c.Request().Context(), c.QueryParam("group")
+	g, ok := u.newBuilder(ctx).group(id)
+	if !ok {
+		return u.showNoteError(c, errNoGroup)
+	}
+	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
+	if _, err := u.opts.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
+		return u.showNoteError(c, err)
+	}
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("group", "id", id))
+}
+
+var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
+
+func (u *UI) removeNote(c echo.Context) error {
+	if err := u.opts.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
+		return u.showNoteError(c, err)
+	}
+	u.cache.invalidate()
+	return c.Redirect(http.StatusSeeOther, buildURL("group", "id", c.QueryParam("group")))
+}
+
+func (u *UI) showNoteError(c echo.Context, err error) error {
+	f := u.noteForm(c)
+	f.Toast = &toast{}
+	f.Status, f.Toast.Text = u.describeError(err)
+	return u.show(c, "comment", f)
+}

@@ -1,0 +1,146 @@
+package ui
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+)
+
+// frame holds the data for frame.html, the layout around every view.
+type frame struct {
+	Title, Tab string
+	Tabs       []tab
+	Now        time.Time
+	Health     health
+	// Critical turns the favicon red. Live makes the view refresh itself. Pane adds a side pane for
+	// one group.
+	Critical, Live, Pane bool
+	// Wall selects the wall board layout, which has no navigation.
+	Wall bool
+	// Nodes are the base URLs of the web UI on the other nodes, without a scheme.
+	Nodes []string
+	// Status is the HTTP status; 0 means 200. Toast reports the result of the previous action.
+	Status int
+	Toast  *toast
+	// User describes the caller. HasToken is set if the caller can sign out, and CanWrite if the
+	// caller may change silences.
+	User               string
+	HasToken, CanWrite bool
+	// NeedsName makes the script ask for a name, because no token or user provides one.
+	NeedsName       bool
+	Version, Assets string
+	Body            any
+}
+
+// show renders a view and writes it as the response.
+func (u *UI) show(c echo.Context, name string, f frame) error {
+	body, err := u.render(c.Request().Context(), name, f)
+	if err != nil {
+		return err
+	}
+	return u.writePage(c, f.Status, &renderedPage{body, computeETag(body)})
+}
+
+func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
+	status, who := u.opts.Status(), access.Actor(ctx)
+	f.Now, f.Assets, f.User, f.HasToken = u.opts.Now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(who)), hasToken(who)
+	f.NeedsName = access.SignedIn(who) == ""
+	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
+		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
+		for _, n := range otherNodes(&status) {
+			f.Nodes = append(f.Nodes, n+u.opts.Prefix+"/")
+		}
+	}
+	var out bytes.Buffer
+	if err := u.templates[name]().ExecuteTemplate(&out, "frame", f); err != nil {
+		return nil, fmt.Errorf("render view %s: %w", name, err)
+	}
+	return out.Bytes(), nil
+}
+
+// writePage writes a rendered page. A status of 0 means 200, or 304 if the browser's copy is
+// current.
+func (u *UI) writePage(c echo.Context, status int, page *renderedPage) error {
+	h, now := c.Response().Header(), u.opts.Status()
+	h.Set("Cache-Control", "no-store")
+	h.Set("Content-Security-Policy", contentSecurityPolicy(otherNodes(&now)))
+	h.Set("X-Content-Type-Options", "nosniff")
+	// With no-referrer, browsers send "Origin: null" with a form. Over plain HTTP that header is
+	// the only sign that the form is from this page.
+	h.Set("Referrer-Policy", "same-origin")
+	if status != 0 {
+		return c.HTMLBlob(status, page.body)
+	}
+	h.Set("ETag", page.etag)
+	if c.Request().Header.Get("If-None-Match") == page.etag {
+		return c.NoContent(http.StatusNotModified)
+	}
+	return c.HTMLBlob(http.StatusOK, page.body)
+}
+
+// renderedPage is an HTML document with its ETag.
+type renderedPage struct {
+	body []byte
+	etag string
+}
+
+// computeETag hashes a page, leaving out the current time and the text of <time> elements. The
+// script updates those, so they must not force a reload.
+func computeETag(page []byte) string {
+	h := fnv.New64a()
+	if i := bytes.Index(page, []byte("<head>")); i > 0 {
+		page = page[i:]
+	}
+	for {
+		i := bytes.Index(page, []byte("<time"))
+		if i < 0 {
+			break
+		}
+		text := bytes.IndexByte(page[i:], '>')
+		end := bytes.Index(page[i:], []byte("</time>"))
+		if text < 0 || end < text {
+			break
+		}
+		h.Write(page[:i+text])
+		page = page[i+end:]
+	}
+	h.Write(page)
+	return fmt.Sprintf(`W/"%x"`, h.Sum64())
+}
+
+func hasToken(a model.Actor) bool { return strings.HasPrefix(a.Name, "token:") }
+
+// describeUser returns the footer's description of the caller.
+func describeUser(a model.Actor) string {
+	switch {
+	case access.SignedIn(a) != "":
+		return "signed in as " + clip(access.SignedIn(a))
+	case a.Name == "" || a.Name == access.Anonymous:
+		return "not signed in"
+	default:
+		return "local administrator"
+	}
+}
+
+// toast reports the result of an action. Undo is the URL that reverts it, or empty.
+type toast struct{ Text, Undo string }
+
+// buildURL returns the relative URL of a view. params holds pairs of name and value.
+func buildURL(page string, params ...string) string {
+	q := url.Values{}
+	for i := 0; i+1 < len(params); i += 2 {
+		q.Set(params[i], params[i+1])
+	}
+	return strings.TrimSuffix(page+"?"+q.Encode(), "?")
+}

@@ -1,0 +1,34 @@
+package ui
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+)
+
+// maxWallEntries is the number of entries that fit on a large screen.
+const maxWallEntries = 20
+
+// getWall serves the wall board, a read-only view of unacknowledged alerts for a large screen.
+func (u *UI) getWall(c echo.Context) error {
+	return u.showCached(c, "wall", &alertQuery{})
+}
+
+// wallBody reduces b to its first unacknowledged rows, without buttons.
+func wallBody(b alertsBody) alertsBody {
+	left := maxWallEntries
+	for i := range b.Sections {
+		s := &b.Sections[i]
+		s.Rows = slices.DeleteFunc(s.Rows, func(r row) bool { return r.Acked })
+		s.Rows = s.Rows[:min(len(s.Rows), left)]
+		left -= len(s.Rows)
+		for j := range s.Rows {
+			r := &s.Rows[j] // a fold is shown as a plain row for its first group
+			r.ID, r.Lines = strings.TrimPrefix(r.ID, "f"), nil
+			r.Silence, r.Ack, r.Unack = "", "", ""
+		}
+	}
+	b.Sections = slices.DeleteFunc(b.Sections, func(s section) bool { return len(s.Rows) == 0 })
+	return b
+}
