@@ -41,7 +41,7 @@ func TestReady(t *testing.T) {
 
 func TestQuorum(t *testing.T) {
 	n := newNode(t, nil)
-	if w := get(n, "/-/quorum"); w.Code != http.StatusOK || w.Body.String() != "OK: a leads, 3 of 3 voters answer it.\n" {
+	if w := get(n, "/-/quorum"); w.Code != http.StatusOK || w.Body.String() != "OK: a is the leader, 3 of 3 voters are reachable.\n" {
 		t.Errorf("got %d %q", w.Code, w.Body)
 	}
 	n.status.Cluster.Quorum.Held = false

@@ -158,7 +158,7 @@ func TestTokens(t *testing.T) {
 	secret := d.token("ci", access.Viewer, time.Hour)
 	d.token("boss", access.Admin, 0)
 	want := `
-		# HELP tocsin_api_token_expiry_timestamp_seconds When an API token expires, in seconds since the epoch.
+		# HELP tocsin_api_token_expiry_timestamp_seconds Expiry time of an API token, in seconds since the Unix epoch.
 		# TYPE tocsin_api_token_expiry_timestamp_seconds gauge
 		tocsin_api_token_expiry_timestamp_seconds{name="ci",role="viewer"} 1.767326645e+09
 	`
@@ -343,7 +343,7 @@ func TestAnonymous(t *testing.T) {
 	d.records.Insert(model.RecordAPIToken, "z", `{"id":"000000000000","hash":"","role":"admin"}`)
 	secret := d.token("y", access.Viewer, 0)
 	d.expect(200, "token:y", reads, "Authorization", "Bearer "+secret)
-	if said := d.records.Audit(); len(said) != 6 || said[0] != "unix:0 access.set access anonymous may do what none does" {
+	if said := d.records.Audit(); len(said) != 6 || said[0] != "unix:0 access.set access anonymous requests have the none role" {
 		t.Errorf("the audit has %q", said)
 	}
 	for _, body := range []string{"{", "", `{"anonymous":"admin"}`, `{"anonymous":"root"}`} {
@@ -374,7 +374,7 @@ func TestLoopbackOff(t *testing.T) {
 	d.expect(401, "", applies, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
 	d.expect(401, "", silences, "from", "[::1]:1", "host", "localhost")
 	d.expect(200, "anonymous", reads, "from", "127.0.0.1:1", "host", "127.0.0.1:9093")
-	if said := d.records.Audit(); !strings.HasSuffix(said[len(said)-1], "anonymous may do what viewer does, so may who comes by loopback") {
+	if said := d.records.Audit(); !strings.HasSuffix(said[len(said)-1], "anonymous requests have the viewer role, including those over loopback") {
 		t.Errorf("the audit has %q", said)
 	}
 	secret := d.token("boss", access.Admin, 0)

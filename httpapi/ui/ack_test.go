@@ -50,7 +50,7 @@ func TestAcknowledge(t *testing.T) {
 	if len(list.all("hot")) != 0 || len(list.all("calm")) != 1 {
 		t.Error("the alert still needs somebody")
 	}
-	list.press(h, "Unack").says("#toast", "Nobody is on it now")
+	list.press(h, "Unack").says("#toast", "Acknowledgement ended")
 	if len(read(t, get(h, "/")).all("calm")) != 0 {
 		t.Error("somebody is still on it")
 	}
@@ -129,7 +129,7 @@ func TestRefusedAcknowledgement(t *testing.T) {
 	h := n.handler(t)
 	for target, want := range map[string]string{
 		"/ack":                                "no alert",
-		"/ack?q=" + url.QueryEscape(`a=~"("`): "choose alerts",
+		"/ack?q=" + url.QueryEscape(`a=~"("`): "select at least one alert",
 		"/ack?group=none":                     "no alert",
 	} {
 		if w := post(h, target, ""); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) {
@@ -159,5 +159,5 @@ func TestAckLink(t *testing.T) {
 	read(t, get(h, link)).says("form", "ann is on it already", "calling the bank")
 	read(t, get(h, "/ack?filter=cluster%3Dus")).says("form", "Acknowledge 1 critical alert")
 	read(t, get(h, "/ack?filter=cluster%3Dap")).says("form", "Nothing to acknowledge")
-	read(t, get(h, "/ack?filter=a%3D~%22(%22")).says("form", "cannot be read")
+	read(t, get(h, "/ack?filter=a%3D~%22(%22")).says("form", "Invalid matcher")
 }

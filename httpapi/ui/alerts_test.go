@@ -146,7 +146,7 @@ func TestSearch(t *testing.T) {
 			p.says("quiet", "No alerts match", "3 alerts firing")
 		}
 	}
-	n.page(t, "/?q="+url.QueryEscape(`a=~"("`)).says("notice", "This cannot be read")
+	n.page(t, "/?q="+url.QueryEscape(`a=~"("`)).says("notice", "Invalid matcher")
 }
 
 // Whatever others write is text, and bounded.

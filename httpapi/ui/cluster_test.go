@@ -23,9 +23,9 @@ func TestHealth(t *testing.T) {
 		change       func(*model.Status)
 	}{
 		{"3 of 3 nodes up", "", func(*model.Status) {}},
-		{"2 of 3 nodes up", "Down: c. Pages go out as usual.", down("c")},
+		{"2 of 3 nodes up", "Down: c. Notifications are sent as usual.", down("c")},
 		{"1 of 3 nodes up", "Only 1 of 3 nodes is up. Down: b and c. Notifications wait a few seconds", down("b", "c")},
-		{"1 of 3 nodes up", "Pages still go out, but may be delayed or duplicated.", func(s *model.Status) {
+		{"1 of 3 nodes up", "Notifications are still sent, but may be delayed or duplicated.", func(s *model.Status) {
 			down("b", "c")(s)
 			s.Node.DegradedSince = model.At(now.Add(-time.Second))
 		}},

@@ -17,5 +17,5 @@ func TestGroup(t *testing.T) {
 	p.says("badge", "Critical")
 	p.says("facts", "instance db1")
 	n.groups = nil
-	n.page(t, "/"+link).says("#what", "This alert is over")
+	n.page(t, "/"+link).says("#what", "This alert has resolved")
 }

@@ -131,7 +131,7 @@ func (n *node) SendTest(_ context.Context, _ model.Actor, t dispatcher.TestReque
 // SignIn takes the token "right".
 func (n *node) SignIn(_ *http.Request, secret string) (*http.Cookie, error) {
 	if secret != "right" {
-		return nil, &model.Error{Kind: model.ErrUnauthenticated, Message: "this token is not known here"}
+		return nil, &model.Error{Kind: model.ErrUnauthenticated, Message: "unknown token"}
 	}
 	return &http.Cookie{Name: "session", Value: "x"}, nil
 }

@@ -34,7 +34,7 @@ func TestSilenceOfSeveral(t *testing.T) {
 	} {
 		n.page(t, "/silence-new?"+query).says("chips", want)
 	}
-	n.page(t, "/silence-new?group="+ids[2]+"&group="+ids[3]).says("#preview", "3 of them you did not choose")
+	n.page(t, "/silence-new?group="+ids[2]+"&group="+ids[3]).says("#preview", "3 of them were not selected")
 	p := n.page(t, "/?q=disk")
 	p.says("push", "Silence 3 alerts")
 }

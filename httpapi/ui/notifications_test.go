@@ -21,7 +21,7 @@ func TestNotifications(t *testing.T) {
 	n.entries = []*model.Entry{{Key: row(0, 0, "").Key, Attempt: 3}}
 	n.history = []model.Delivery{row(model.OutcomeFailed, time.Minute, "503 <b>down</b>"), row(model.OutcomeSent, 5*time.Hour, ""), row(model.OutcomeSent, 30*time.Hour, "")}
 	p := n.page(t, "/notifications")
-	p.says("crit", "Slack of team does not take notifications: 503 <b>down</b> 1 notification waiting, next try in 20 s. Nobody can pay reached PagerDuty")
+	p.says("crit", "Slack of team is not accepting notifications: 503 <b>down</b> 1 notification waiting, next attempt in 20 s. Nobody can pay reached PagerDuty")
 	p.says("stack", "Slack team 1 1 5 h ago", "PagerDuty team 0 0 none", "none: no one is notified quiet")
 	p.says("#history", "Slack team", "503 <b>down</b>", "delivered 64 ms")
 	safe(t, p.body)
@@ -29,7 +29,7 @@ func TestNotifications(t *testing.T) {
 		t.Error("what was delivered is among what failed")
 	}
 	h := n.handler(t)
-	read(t, post(h, "/receiver-test?receiver=team", "")).says("#toast", "Slack took the test message in 0 ms. PagerDuty failed: 401 no such key.")
+	read(t, post(h, "/receiver-test?receiver=team", "")).says("#toast", "Slack accepted the test notification in 0 ms. PagerDuty failed: 401 no such key.")
 	if w := post(h, "/receiver-test?receiver=nobody", ""); w.Code != http.StatusConflict {
 		t.Errorf("a receiver that is not there: %d", w.Code)
 	}

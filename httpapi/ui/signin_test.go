@@ -24,7 +24,7 @@ func TestSignInLeadsToAPageOfOurs(t *testing.T) {
 	}
 	w := post(h, "/sign-in", "token=wrong&next=silences")
 	p := read(t, w)
-	if p.says("form", "Not signed in: this token is not known here."); w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
+	if p.says("form", "Not signed in: unknown token."); w.Code != http.StatusUnauthorized || !strings.Contains(p.body, `value="silences"`) {
 		t.Errorf("%d, and the page to go on to is lost", w.Code)
 	}
 	if w := post(h, "/sign-out", ""); !strings.Contains(w.Header().Get("Set-Cookie"), "Max-Age=0") {

@@ -28,7 +28,7 @@ func TestSilences(t *testing.T) {
 	suppress(n.add("Down severity=critical instance=db4", "db4 is down", time.Minute), dispatcher.AlertStatus{SilencedBy: []string{"s1"}})
 	p := n.page(t, "/silences")
 	p.says("chips", "All 3", "Mine 2", "Matching nothing 1")
-	p.says("sec", "Expire soon Then 1 critical alert will notify again", "db4 is being rebuilt", `instance="db4"`, "1 alert now by ben", "9 min left")
+	p.says("sec", "Expiring soon Then 1 critical alert will notify again", "db4 is being rebuilt", `instance="db4"`, "1 alert now by ben", "9 min left")
 	p.says("#s-s2", "matches nothing by ann", "9 h left")
 	p.says("#s-s3", "60 min to go")
 	p.says("#expired", "load test", "60 min ago", "Renew")
@@ -55,8 +55,8 @@ func TestPreviewOfASilence(t *testing.T) {
 		`matcher=team="db"`:                 "4 alerts would be silenced now , 1 critical No database answers",
 		`filter=alertname="Down",team="db"`: "1 critical alert would be silenced now",
 		`matcher=instance=~"db[12]"`:        "2 alerts would be silenced now",
-		`matcher=instance="db9"`:            "No alert that fires now matches. Future ones will be silenced.",
-		`matcher=instance=~"("`:             "This cannot be read",
+		`matcher=instance="db9"`:            "No firing alert matches. Future ones will be silenced.",
+		`matcher=instance=~"("`:             "Invalid matcher",
 		`for=1h`:                            "Choose at least one label.",
 	} {
 		name, value, _ := strings.Cut(query, "=")
@@ -106,9 +106,9 @@ func TestRefusedSilence(t *testing.T) {
 	n := newNode()
 	h := n.handler(t)
 	for form, want := range map[string]string{
-		"matcher=a%3Db&for=4h":                             "give a reason",
+		"matcher=a%3Db&for=4h":                             "enter a reason",
 		"matcher=&for=4h&comment=x":                        "choose at least one label",
-		"matcher=a%3Db&for=other&until=tomorrow&comment=x": "write how long as 2h or 3d",
+		"matcher=a%3Db&for=other&until=tomorrow&comment=x": "enter a duration such as 2h or 3d",
 		"matcher=a%3D~%22%28%22&for=4h&comment=x":          "Not saved",
 	} {
 		w := post(h, "/silences", form)
@@ -133,7 +133,7 @@ func TestSilencesWithRules(t *testing.T) {
 	const form = "matcher=cluster%3Ddb&comment=patches&tz=Europe/Berlin&every=tue+22:00&for="
 	read(t, get(h, "/silence-new?"+form+"4h")).says("#windows", "Tue Nov 24 22:00 to Wed Nov 25 02:00 CET", "Tue Dec 8")
 	read(t, post(h, "/silences", form+"1w")).says("#toast", "Not saved", "until the next begins")
-	read(t, post(h, "/silences", form+"resolved")).says("#toast", "how long each window lasts")
+	read(t, post(h, "/silences", form+"resolved")).says("#toast", "the length of each window")
 	post(h, "/silences", form+"4h")
 	p := read(t, get(h, "/silences"))
 	p.says("sil", "every tue 22:00 for 4h, Europe/Berlin", "4 d to go")

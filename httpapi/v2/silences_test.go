@@ -295,7 +295,7 @@ func TestWritesThatTheClusterRefuses(t *testing.T) {
 		{&model.Error{Kind: model.ErrUnknownOutcome, Cause: errors.New("secret internals")}, 503, `"the outcome is unknown: the cluster did not confirm the write in time, and it may still take effect; check before you repeat it"`, "2"},
 		{model.Errorf(model.ErrLimit, "exceeded maximum number of silences: 5 (limit: 5)"), 400, `"exceeded maximum number of silences: 5 (limit: 5)"`, ""},
 		{&model.Error{Kind: model.ErrNotFound}, 404, `"silence not found"`, ""},
-		{errors.New("secret internals"), 500, `"the silence could not be written; the reason is in the log"`, ""},
+		{errors.New("secret internals"), 500, `"failed to write the silence; see the node's log"`, ""},
 	} {
 		n := newNode(t)
 		n.silences.refuse = []error{fmt.Errorf("propose: %w", tc.err)}

@@ -348,7 +348,7 @@ func TestImportPassesTheAccessPolicy(t *testing.T) {
 			silences, acks, refused int
 		}{
 			{"", "anonymous requests have the viewer role", 0, 0, 3},
-			{oldAdmin, "not known here", 0, 0, 3},
+			{oldAdmin, "unknown token", 0, 0, 3},
 			{target.createToken(t, "tokens", `{"name":"v","role":"viewer"}`), "the token has the viewer role", 0, 0, 3},
 			{target.createToken(t, "tokens", `{"name":"db","role":"operator","team":"db"}`), "does not have the matchers", 1, 0, 2},
 			{target.createToken(t, "tokens", `{"name":"op","role":"operator"}`), "", 2, 1, 0},

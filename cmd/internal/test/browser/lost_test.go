@@ -42,7 +42,7 @@ func TestNodeDies(t *testing.T) {
 
 	shown.Kill()
 	p.await("it says that nobody answers", `document.querySelector("html.stale #live")`)
-	if said := p.says("#live"); !strings.Contains(said, "does not answer since") || !strings.Contains(p.says("#groups"), "The disk of db1") {
+	if said := p.says("#live"); !strings.Contains(said, "has been unreachable since") || !strings.Contains(p.says("#groups"), "The disk of db1") {
 		t.Errorf("it says %q, and of alerts %q", said, p.says("#groups"))
 	}
 }

@@ -116,7 +116,7 @@ func TestOtherActions(t *testing.T) {
 
 	p.click(`.tabs a[href="notifications"]`)
 	p.click(`[formaction^="receiver-test"]`)
-	p.awaitText("#toast", "Webhook took the test message")
+	p.awaitText("#toast", "Webhook accepted the test notification")
 
 	p.do(chromedp.Navigate(site(t, n) + "/config?version=1"))
 	p.click(`[action^="config-rollback"] button`)
