@@ -143,7 +143,7 @@ func newAdmitCmd(r *remote) *cobra.Command {
 			"this for a node at a new address if the configuration has too few secrets to\n" +
 			"authenticate it. On a node that has no cluster yet, the command bootstraps one.\n\n" +
 			"Given a member's ID or name, it clears the warning that the member joined without\n" +
-			"credentials.",
+			"a proof.",
 		Args: argsBetween(1, 1, "a new node's IP:port, or a member's ID or name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {

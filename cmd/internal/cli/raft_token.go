@@ -254,7 +254,7 @@ func formatJoinPolicy(p model.JoinPolicy) string {
 		}
 	}
 	for _, u := range p.Unproven {
-		text += fmt.Sprintf(" Node %s joined from %s without credentials.", u.Name, u.Address)
+		text += fmt.Sprintf(" Node %s joined from %s without a proof.", u.Name, u.Address)
 	}
 	return text
 }

@@ -115,6 +115,6 @@ func TestSecondFile(t *testing.T) {
 	both := putFile(t, desk, "a.yml", main("4h"))
 	answers(t, next, true, "config show", "other.invalid")
 	for _, verb := range []string{"check", "plan", "apply"} {
-		answers(t, next, verb != "plan", "config "+verb+" "+both, file+":2:3: warning: no route leads", "tocsin.yaml: warning: this file is not read")
+		answers(t, next, verb != "plan", "config "+verb+" "+both, file+":2:3: warning: no route leads", "tocsin.yaml: warning: this file is ignored")
 	}
 }

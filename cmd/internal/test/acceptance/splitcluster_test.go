@@ -47,12 +47,12 @@ func TestTheLostComeBack(t *testing.T) {
 		t.Errorf("recovered beside a node that runs: %v\n%s", err, out)
 	}
 	first.Kill()
-	if out, err := tool(t, lead...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no answer from n1, n3") {
+	if out, err := tool(t, lead...); err != nil || !strings.Contains(out, "only voter") || !strings.Contains(out, "no response from n1, n3") {
 		t.Fatalf("recover: %v\n%s", err, out)
 	}
 	survivor.Restart(t)
 	lead[4] = first.Dir
-	if out, err := tool(t, lead...); err == nil || !strings.Contains(out, "no member of it any more") || !strings.Contains(out, "--rejoin") {
+	if out, err := tool(t, lead...); err == nil || !strings.Contains(out, "no longer a member") || !strings.Contains(out, "--rejoin") {
 		t.Errorf("recovered a second time, elsewhere: %v\n%s", err, out)
 	}
 	for _, n := range []*testkit.Node{first, third} {

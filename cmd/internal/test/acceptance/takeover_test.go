@@ -93,7 +93,7 @@ func TestMigrateCheckReadsAnAlertmanager(t *testing.T) {
 	if err != nil {
 		t.Errorf("it ended with %v, but there is nothing to do\n%s", err, out)
 	}
-	for _, want := range []string{"it is Alertmanager 0.", "from its /debug/pprof/cmdline", "1 silences are active", "their --cluster.peer (this one has 1)", "the configuration is valid here"} {
+	for _, want := range []string{"found Alertmanager 0.", "from its /debug/pprof/cmdline", "active or pending silences: 1", "--cluster.peer (this one has 1)", "the configuration is valid"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("it does not say %q:\n%s", want, out)
 		}

@@ -96,7 +96,7 @@ func (w *world) failToInstall() {
 	m.do("rm /etc/tocsin/alertmanager.yml")
 	m.do("systemd-run -q --unit=squatter python3 -m http.server 9093")
 	m.do("until curl -s -o /dev/null localhost:9093; do sleep 0.1; done")
-	if out, err := m.try(program + " install"); err == nil || !strings.Contains(out, "taken back") || !strings.Contains(out, "--web.listen-address") {
+	if out, err := m.try(program + " install"); err == nil || !strings.Contains(out, "rolled back") || !strings.Contains(out, "--web.listen-address") {
 		w.t.Errorf("an install with the port taken: %v\n%s", err, out)
 	}
 	traces("a taken port")
@@ -139,7 +139,7 @@ func (w *world) installAgain() {
 	for _, m := range w.machines {
 		pid := m.property("MainPID")
 		out := m.do(installLine)
-		if strings.Contains(out, "done ") || len(lines(out, "already so")) < 6 {
+		if strings.Contains(out, "done ") || len(lines(out, "unchanged")) < 6 {
 			w.t.Errorf("the second install did something:\n%s", out)
 		}
 		if now := m.property("MainPID"); now != pid {
