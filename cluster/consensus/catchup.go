@@ -12,12 +12,13 @@ import (
 	"tocsin/cluster/transport"
 )
 
-// ErrLagging is the cause of a CatchUp that reached the leader, but did not apply its entries in time.
+// ErrLagging is the cause of a CatchUp error if the leader responded, but this node did not apply
+// its entries in time.
 var ErrLagging = errors.New("this node is behind the leader")
 
 // CatchUp waits until this node's state includes every write that any node
 // acknowledged before the call, so that a local read after it is linearizable.
-// It costs one log entry. If ctx has no deadline, it waits for Timing.Hold.
+// It costs one log entry. If ctx has no deadline, it waits for Timing.ProposeTimeout.
 // The error is a *NoQuorumError.
 func (r *Raft) CatchUp(ctx context.Context) error {
 	ctx, cancel := r.withDeadline(ctx)
@@ -38,8 +39,8 @@ func (r *Raft) CatchUp(ctx context.Context) error {
 	}
 }
 
-// readIndex returns an index that covers all acknowledged writes. It gives up on a
-// silent leader after the time in which a successor is normally elected.
+// readIndex returns an index that covers all acknowledged writes. It gives up on an unresponsive
+// leader after the usual time to elect a successor.
 func (r *Raft) readIndex(ctx context.Context) (uint64, error) {
 	if t := r.term.Load(); t != nil {
 		return t.readIndex(ctx)
@@ -65,9 +66,9 @@ func (e *engine) barrier(ctx context.Context) error {
 	return e.await(ctx, func() raft.Future { return e.raft.Barrier(enqueueTime) })
 }
 
-// InStep reports whether this node's state includes all that the leader had applied a
-// moment ago. It writes nothing and takes at most a second, so it can be polled. A deposed
-// leader may answer, so use CatchUp before a decision that depends on the state.
+// IsInSync reports whether this node has applied everything that the leader had applied a moment
+// ago. It writes nothing and takes at most a second, so it can be polled. A deposed leader may
+// respond, so use CatchUp before a decision that depends on the state.
 func (r *Raft) InStep(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -92,7 +93,7 @@ func (r *Raft) askIndex(ctx context.Context, kind uint8) (uint64, error) {
 	return index, nil
 }
 
-// answerIndex answers transport.KindIndex.
+// handleIndex handles transport.KindIndex.
 func (r *Raft) answerIndex() ([]byte, error) {
 	if !r.Leads() {
 		return nil, r.NotLeader()
@@ -100,7 +101,7 @@ func (r *Raft) answerIndex() ([]byte, error) {
 	return binary.AppendUvarint(nil, r.opts.Machine.View().Index()), nil
 }
 
-// answerReadIndex answers transport.KindReadIndex.
+// handleReadIndex handles transport.KindReadIndex.
 func (r *Raft) answerReadIndex(ctx context.Context) ([]byte, error) {
 	t := r.term.Load()
 	if t == nil {

@@ -14,52 +14,48 @@ import (
 	"tocsin/fsm/model"
 )
 
-// outcome says what is known of a proposal after an attempt.
+// outcome classifies the result of one attempt to propose.
 type outcome uint8
 
 const (
-	// applied: the results are the state machine's.
+	// applied means that the state machine returned results.
 	applied outcome = iota
-	// notApplied: the cluster has not applied it and will not by itself, so
-	// it may be tried again without a second look.
+	// notApplied means that the proposal was not and will not be applied, so a retry is safe.
 	notApplied
-	// unknown: it may have been applied, or may still be.
+	// unknown means that the proposal may have been applied, or may still be.
 	unknown
-	// hopeless: not applied, and trying again will not help.
+	// notRetryable means that the proposal was not applied and a retry would fail too.
 	hopeless
 )
 
-// String is a word for metrics.
+// String returns the outcome's metric label.
 func (o outcome) String() string {
 	return [...]string{"applied", "not_applied", "unknown", "hopeless"}[o]
 }
 
-// errNotLeading says that this node does not lead, so nothing was proposed.
-var errNotLeading = errors.New("this node does not lead")
+// errNotLeader means that nothing was proposed because this node is not the leader.
+var errNotLeading = errors.New("this node is not the leader")
 
-// errNobodyLeads says that no leader is known, so nothing was proposed.
+// errNoLeader means that nothing was proposed because no leader is known.
 var errNobodyLeads = errors.New("no leader known")
 
-// errRetired says that this node takes no part in Raft any more, so nothing was proposed.
-var errRetired = errors.New("this node takes no part in the agreement any more")
+// errRetired means that nothing was proposed because Retire was called.
+var errRetired = errors.New("this node has left Raft")
 
-// The errors after which nothing can have been applied. Each is only given where
-// the proposal did not get into a log: Raft's ErrEnqueueTimeout only if its queue
-// never took it, ErrNotLeader and ErrLeadershipTransferInProgress only before it
-// is appended.
+// notAppliedErrors are returned only if the proposal reached no log. Raft returns ErrEnqueueTimeout
+// only if its queue never accepted the proposal, and ErrNotLeader and
+// ErrLeadershipTransferInProgress only before appending it.
 var certainlyNot = []error{
 	raft.ErrNotLeader, raft.ErrLeadershipTransferInProgress, raft.ErrEnqueueTimeout, raft.ErrAbortedByRestore,
 	transport.ErrNotSent, errNotLeading, errNobodyLeads, errRetired,
 }
 
-// The errors that trying again cannot cure, and that are given before anything
-// is proposed.
+// notRetryableErrors are returned before anything is proposed, and are not retried.
 var neverWill = []error{ErrBusy, ErrTooLarge, ErrClosed}
 
-// outcomeOf is the one place that decides what an error means. What it does not
-// know is unknown: a lost leadership, a shutdown of Raft (which answers so for
-// committed entries too), a failed write of the log (the sync may have got
-// through), a connection that broke, time that ran out.
+// outcomeOf classifies err, and is the only place that does. Any unlisted error is an unknown
+// outcome: lost leadership, Raft's shutdown (which also fails committed entries), a failed log
+// write (the sync may have succeeded), a broken connection, or a timeout.
 func outcomeOf(err error) outcome {
 	if err == nil {
 		return applied
@@ -69,7 +65,7 @@ func outcomeOf(err error) outcome {
 			return hopeless
 		}
 	}
-	// An unknown outcome on the other side is unknown here, whatever it wraps.
+	// The leader's classification takes precedence over anything that err wraps.
 	var refusal *transport.RemoteError
 	if errors.As(err, &refusal) {
 		switch refusal.Code {
@@ -89,8 +85,7 @@ func outcomeOf(err error) outcome {
 	return unknown
 }
 
-// verdictOf is how the leader tells another node what became of a forwarded
-// proposal.
+// toRemoteError converts the error of a forwarded proposal to the leader's response.
 func verdictOf(err error) *transport.RemoteError {
 	switch outcomeOf(err) {
 	case notApplied:
@@ -106,55 +101,52 @@ func verdictOf(err error) *transport.RemoteError {
 }
 
 var (
-	// ErrNoQuorum says that nothing was applied because no leader could be
-	// reached in time. The error is a *NoQuorumError.
+	// ErrNoQuorum means that nothing was applied because no leader was reachable in time. The error
+	// is a *NoQuorumError.
 	ErrNoQuorum = errors.New("no quorum")
-	// ErrOutcomeUnknown says that time ran out while it was not known whether
-	// the commands were or will be applied. Proposing the same commands again
-	// is safe.
+	// ErrOutcomeUnknown means that the proposal timed out and may still be applied. Proposing the
+	// same commands again is safe.
 	ErrOutcomeUnknown = model.Errorf(model.ErrUnknownOutcome, "%v", model.ErrUnknownOutcome)
-	// ErrBehind says that the commands were applied by the cluster, but this
-	// node's state has not got there in time. The results come with it.
+	// ErrBehind means that the commands were committed, but this node did not apply them in time.
+	// It is returned together with the results.
 	ErrBehind = model.Errorf(model.ErrUnknownOutcome, "the cluster applied the write, but this node has not caught up with it yet")
-	// ErrBusy says that nothing was applied because the queue is full.
+	// ErrBusy means that nothing was applied because the proposal queue is full.
 	ErrBusy = model.Errorf(model.ErrUnavailable, "too many writes are waiting on this node; try again")
-	// ErrTooLarge says that one proposal is larger than a Raft entry may be.
+	// ErrTooLarge means that a proposal exceeds the maximum size of a log entry.
 	ErrTooLarge = model.Errorf(model.ErrInvalid, "proposal too large")
-	// ErrTooNew says that a command is newer than a member of the cluster. The error
-	// is a *TooNewError.
-	ErrTooNew = model.Errorf(model.ErrInvalid, "not every node of the cluster knows this yet")
-	// ErrClaimNotLive says that the claim to renew has ended.
+	// ErrTooNew means that a member does not support a command yet. The error is a *TooNewError.
+	ErrTooNew = model.Errorf(model.ErrInvalid, "not supported by all nodes yet")
+	// ErrClaimNotLive means that a claim cannot be renewed because it has ended.
 	ErrClaimNotLive = errors.New("claim is not live")
-	// ErrRejected says that the state machine turned a command down.
+	// ErrRejected means that the state machine rejected a command.
 	ErrRejected = errors.New("rejected by the state machine")
-	// ErrUnknownPeer says that no such node is in the Raft configuration.
+	// ErrUnknownPeer means that a node is not in the Raft configuration.
 	ErrUnknownPeer = model.Errorf(model.ErrNotFound, "no such node in the cluster; `tocsin raft list-peers` shows the IDs and names of the members")
-	// ErrRefused says that another node would not do what it was asked.
+	// ErrRefused means that another node refused a request.
 	ErrRefused = model.Errorf(model.ErrInvalid, "refused")
-	// ErrClosed says that the node is stopping or has stopped.
+	// ErrClosed means that the node is stopping or has stopped.
 	ErrClosed = model.Errorf(model.ErrUnavailable, "this node is stopping; use another node")
-	// ErrStorage says that this node's disk failed or hangs, so that it takes
-	// no part in Raft for now.
+	// ErrStorage means that this node has left Raft temporarily because its disk failed or hangs.
 	ErrStorage = model.Errorf(model.ErrUnavailable, "this node's disk failed, so the node has left Raft for now; use another node")
 )
 
-// NoQuorumError is ErrNoQuorum with what a client can do about it.
+// NoQuorumError is the detailed form of ErrNoQuorum.
 type NoQuorumError struct {
-	// Leader is the last known leader, "" if none. LeaderAPI is its API
-	// address, if known.
+	// Leader is the last known leader and LeaderAPI is its API address. Either may be empty.
 	Leader    model.NodeID
 	LeaderAPI string
-	// Outside: this node is in no cluster, so trying again here is of no use before it is.
+	// NotMember is set if this node is in no cluster, so retries fail until it joins one.
 	Outside bool
-	// DiskFailed is set if this node is out of Raft because of its disk. The others may have a quorum.
+	// DiskFailed is set if this node left Raft because of its disk. The other nodes may have a
+	// quorum.
 	DiskFailed bool
-	// RetryAfter is when trying again makes sense, at least a second.
+	// RetryAfter is the suggested delay before a retry, at least one second.
 	RetryAfter time.Duration
-	// Cause is the last error met, may be nil.
+	// Cause is the error of the last attempt. It may be nil.
 	Cause error
 }
 
-// Error says who leads, as far as is known.
+// Error implements error.
 func (e *NoQuorumError) Error() string {
 	who := "no leader known"
 	if e.Leader != "" {
@@ -166,7 +158,7 @@ func (e *NoQuorumError) Error() string {
 	return fmt.Sprintf("%v: %s: %v", ErrNoQuorum, who, e.Cause)
 }
 
-// Is makes errors.Is(err, ErrNoQuorum) hold.
+// Is reports whether target is ErrNoQuorum.
 func (e *NoQuorumError) Is(target error) bool { return target == ErrNoQuorum }
 
 // Unwrap returns the error that clients see, a *model.Error that wraps e.Cause.
@@ -184,35 +176,32 @@ func (e *NoQuorumError) Unwrap() error {
 	return public
 }
 
-// Command versions. The state says which one every member knows; nothing newer is
-// proposed, because a member that does not know a command has to stop.
-
-// TooNewError is ErrTooNew with what has to be done.
+// TooNewError is the detailed form of ErrTooNew. A member must stop if it meets a command that it
+// does not know, so no command is proposed before all members support it.
 type TooNewError struct {
-	// Need is the command version that was needed, Have the one that all
-	// members know.
+	// Need is the required command version, and Have is the version that all members support.
 	Need, Have uint32
-	// Old are the members that know less than Need, by name, with the version
-	// of their program; none if they have only not been asked yet.
+	// Old describes the members that do not support Need. It is empty if all do, but the cluster
+	// has not raised its version yet.
 	Old []string
 }
 
 // Error names the nodes that are too old.
 func (e *TooNewError) Error() string {
 	if len(e.Old) == 0 {
-		return fmt.Sprintf("%v: it needs command version %d, and the cluster is about to go from %d to it; try again in a moment", ErrTooNew, e.Need, e.Have)
+		return fmt.Sprintf("%v: it needs command version %d, and the cluster is about to upgrade from version %d; try again in a moment", ErrTooNew, e.Need, e.Have)
 	}
-	return fmt.Sprintf("%v: it needs command version %d, and %s cannot apply that; upgrade it, or remove it from the cluster, and try again",
+	return fmt.Sprintf("%v: it needs command version %d, and %s cannot apply it; upgrade it, or remove it from the cluster, and try again",
 		ErrTooNew, e.Need, strings.Join(e.Old, " and "))
 }
 
 // Unwrap returns ErrTooNew.
 func (e *TooNewError) Unwrap() error { return ErrTooNew }
 
-// CommandVersion is the newest that may be proposed.
+// CommandVersion returns the newest command version that may be proposed.
 func (r *Raft) CommandVersion() uint32 { return max(1, r.opts.Machine.View().MinVersion()) }
 
-// checkVersion is an error if a member does not know one of cmds.
+// checkVersion returns a *TooNewError if any member does not support one of cmds.
 func (r *Raft) checkVersion(cmds []command.Command) error {
 	need, have := command.Since(cmds...), r.CommandVersion()
 	if need <= have {

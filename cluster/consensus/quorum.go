@@ -10,24 +10,24 @@ import (
 	"tocsin/fsm/model"
 )
 
-// quorum is whether there is a leader within reach, and since when not.
+// quorum tracks whether a leader is reachable. Its times use the monotonic clock.
 type quorum struct {
-	mu   sync.Mutex // guards the rest
+	mu   sync.Mutex // guards the fields below
 	held bool
-	// looked is when the quorum was last seen; sure is up to when it was then certain.
+	// checked is the last check that found a quorum. confirmed is the latest time at which that
+	// quorum was certain.
 	looked, sure time.Time
-	lost         time.Time // up to when it was certain; all by the monotonic clock
+	lost         time.Time // start of the current outage
 }
 
-// QuorumInterval is how often LookAtQuorum is to be called.
+// QuorumInterval is how often CheckQuorum must be called.
 const QuorumInterval = 100 * time.Millisecond
 
-// stoodStill is the gap between two checks, ten times the usual, that shows that this process did
-// not run. Whether there was a quorum meanwhile is unknown, so the gap does not count as a loss.
+// suspendedGap is the gap between two checks that indicates that the process was suspended. There
+// may have been a quorum meanwhile, so such a gap does not count toward an outage.
 const stoodStill = 10 * QuorumInterval
 
-// update stores whether there is a quorum now, and up to when that was certain. It reports whether
-// that has changed.
+// update records the result of a check and reports whether it differs from the previous result.
 func (q *quorum) update(held bool, sure time.Time) (changed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -49,14 +49,14 @@ func (q *quorum) update(held bool, sure time.Time) (changed bool) {
 	return held != was
 }
 
-// HasQuorum reports whether there was a leader within reach when that was last looked at.
+// HasQuorum reports whether the last CheckQuorum found a reachable leader.
 func (r *Raft) HasQuorum() bool {
 	r.quorum.mu.Lock()
 	defer r.quorum.mu.Unlock()
 	return r.quorum.held
 }
 
-// WithoutQuorumFor is how long there has been no leader, 0 if there is one.
+// WithoutQuorumFor returns the duration of the current outage, or 0 if there is a quorum.
 func (r *Raft) WithoutQuorumFor() time.Duration {
 	r.quorum.mu.Lock()
 	defer r.quorum.mu.Unlock()
@@ -66,15 +66,19 @@ func (r *Raft) WithoutQuorumFor() time.Duration {
 	return time.Since(r.quorum.lost)
 }
 
-// LookAtQuorum looks whether there is a quorum now, and reports whether that has changed.
+// CheckQuorum reports whether there is a quorum now, and whether that has changed since the last
+// call.
 func (r *Raft) LookAtQuorum() (held, changed bool) {
 	held, sure := r.holdsQuorum()
 	return held, r.quorum.update(held, sure)
 }
 
-// holdsQuorum asks Raft: this node leads, or has heard from the leader within an election timeout. A
-// node whose disk has failed has no quorum. A follower is certain up to its leader's last message. A
-// leader steps down when it has had no majority for a lease, so it is certain up to one lease ago.
+// holdsQuorum reports whether this node is the leader or has had contact with the leader within an
+// election timeout. A node with a failed disk has no quorum.
+//
+// confirmed is the latest time at which the quorum was certain. For a follower, that is the
+// leader's last message. For a leader it is one lease ago, because a leader steps down after a
+// lease without a quorum.
 func (r *Raft) holdsQuorum() (held bool, sure time.Time) {
 	e := r.engine.Load()
 	if e == nil || e.failure() != nil {
@@ -91,8 +95,8 @@ func (r *Raft) holdsQuorum() (held bool, sure time.Time) {
 	return leader != "" && time.Since(contact) < r.opts.Timing.Election, contact
 }
 
-// Answering are the voters that answer this node as their leader, itself included; none while it
-// does not lead.
+// ReachableVoters returns the voters that respond to this leader, including itself. It returns nil
+// on a follower.
 func (r *Raft) Answering() []model.NodeID {
 	e := r.engine.Load()
 	if e == nil || e.failure() != nil || !e.leads() {

@@ -15,19 +15,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// errSilenced says that this node's Raft may not be heard any more.
-var errSilenced = errors.New("raft is silenced on this node")
+var errSilenced = errors.New("raft is disconnected on this node")
 
-// streamLayer carries one instance of Raft. Once silenced, nothing of that
-// instance gets out and nothing gets in, whatever it still does.
+// streamLayer provides the connections of one engine. After disconnect, no message gets in or out,
+// whatever the engine still does.
 type streamLayer struct {
 	port    Port
 	accept  net.Listener
-	address string // as advertised
+	address string // advertised address
 	ctx     context.Context
 	cancel  context.CancelFunc
 
-	mu       sync.Mutex // guards the rest
+	mu       sync.Mutex // guards the fields below
 	conns    map[*streamConn]struct{}
 	silenced bool
 }
@@ -40,7 +39,8 @@ func newStreamLayer(port Port, address string) *streamLayer {
 	return s
 }
 
-// Dial reaches the Raft of another node, and of no other that has its address.
+// Dial implements raft.StreamLayer. If address includes a node ID, any other node at that address
+// is refused.
 func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
@@ -52,7 +52,7 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	return s.track(c)
 }
 
-// Accept takes a connection of another node.
+// Accept implements net.Listener.
 func (s *streamLayer) Accept() (net.Conn, error) {
 	c, err := s.accept.Accept()
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *streamLayer) track(c net.Conn) (net.Conn, error) {
 	return t, nil
 }
 
-// silence closes every connection and lets none in or out from now on.
+// disconnect closes all connections and refuses new ones.
 func (s *streamLayer) silence() {
 	s.mu.Lock()
 	s.silenced = true
@@ -86,13 +86,13 @@ func (s *streamLayer) silence() {
 	}
 }
 
-// Close stops accepting.
+// Close implements net.Listener.
 func (s *streamLayer) Close() error {
 	s.silence()
 	return s.accept.Close()
 }
 
-// Addr is the advertised address.
+// Addr returns the advertised address.
 func (s *streamLayer) Addr() net.Addr { return address(s.address) }
 
 type streamConn struct {
@@ -100,7 +100,7 @@ type streamConn struct {
 	layer *streamLayer
 }
 
-// Close closes the connection.
+// Close implements net.Conn.
 func (c *streamConn) Close() error {
 	c.layer.mu.Lock()
 	delete(c.layer.conns, c)
@@ -108,20 +108,20 @@ func (c *streamConn) Close() error {
 	return c.Conn.Close()
 }
 
-// address is a host:port as a net.Addr.
+// tcpAddr is a host:port as a net.Addr.
 type address string
 
-// Network is tcp.
+// Network implements net.Addr.
 func (address) Network() string { return "tcp" }
 
-// String is host:port.
+// String implements net.Addr.
 func (a address) String() string { return string(a) }
 
-// addressBook finds a node by its ID: the other nodes know its address of today, the
-// configuration that of the day it was added.
+// addressBook implements raft.ServerAddressProvider. A node's address may have changed since it was
+// added to the configuration.
 type addressBook struct{ r *Raft }
 
-// ServerAddr is where a node is now, with its ID in front: see named.
+// ServerAddr returns a node's current address, qualified with its ID.
 func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	node := model.NodeID(id)
 	at := b.r.Address(node)
@@ -129,28 +129,28 @@ func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	case at == "":
 		return "", fmt.Errorf("address of node %s: %w", id, ErrUnknownPeer)
 	case node == b.r.opts.Self:
-		return raft.ServerAddress(at), nil // advertised as it is
+		return raft.ServerAddress(at), nil // Raft advertises this one, so it has no ID
 	}
 	return named(node, at), nil
 }
 
-// Address is where a node says that it is or, if it is not heard of, where it was when it was
-// added; "" if it is no member either.
+// Address returns the address that a node advertises or, if that is unknown, its address in the
+// configuration. It returns "" if neither exists.
 func (r *Raft) Address(id model.NodeID) string {
 	cfg, _ := r.Configuration()
 	s, _ := cfg.Find(id)
 	return cmp.Or(r.opts.Others.Address(id), s.Address)
 }
 
-// named is an address that only the node with that ID is to be reached at. Raft
-// itself asks whoever listens there: a machine that lost its disk and came back
-// as a new node, with an empty log, would give the vote of the node that it was,
-// and a node without the newest entries could win with it.
+// qualifyAddress returns "id@address", which makes Dial verify the node's ID. Raft itself trusts
+// whichever node listens at an address. A machine that lost its disk and returned as a new node
+// would cast the old node's vote with an empty log, which could elect a leader that lacks committed
+// entries.
 func named(id model.NodeID, address string) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + address)
 }
 
-// unnamed takes a named address apart. A plain one has no ID.
+// splitQualified reverses qualifyAddress. id is empty for a plain address.
 func unnamed(a raft.ServerAddress) (id model.NodeID, address string) {
 	if name, at, ok := strings.Cut(string(a), "@"); ok {
 		return model.NodeID(name), at

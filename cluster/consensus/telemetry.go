@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 )
 
 type metrics struct {
@@ -23,10 +24,10 @@ type metrics struct {
 func newMetrics() *metrics {
 	m := &metrics{
 		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tocsin_raft_proposals_total", Help: "Attempts to change the replicated state, by what became of them.",
+			Name: "tocsin_raft_proposals_total", Help: "Number of attempts to change the replicated state, by outcome.",
 		}, []string{"outcome"}),
 		expired: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_claims_expired_total", Help: "Claims that this node, as leader, ended because their holder was not heard of.",
+			Name: "tocsin_claims_expired_total", Help: "Number of claims that this node, as leader, expired because they were not renewed.",
 		}),
 		lookups: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alertmanager_nflog_queries_total", Help: "Number of notification log queries were received.",
@@ -38,7 +39,7 @@ func newMetrics() *metrics {
 	return m
 }
 
-// Metrics are those of Raft, for a registry.
+// Metrics returns the collectors for Raft's metrics.
 func (r *Raft) Metrics() []prometheus.Collector {
 	gauge := func(name, help string, f func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f)
@@ -46,22 +47,22 @@ func (r *Raft) Metrics() []prometheus.Collector {
 	all := []prometheus.Collector{
 		r.metrics.outcomes, r.metrics.expired, r.metrics.lookups,
 		prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alertmanager_nflog_query_errors_total", Help: "Number notification log received queries that failed: none can, the log is in memory.",
+			Name: "alertmanager_nflog_query_errors_total", Help: "Number of failed notification log queries. Always 0, because the ledger is in memory.",
 		}),
-		gauge("tocsin_raft_leader", "1 if this node leads.", func() float64 { return flag(r.Leads()) }),
-		gauge("tocsin_raft_quorum", "1 if a leader is within reach.", func() float64 { return flag(r.HasQuorum()) }),
+		gauge("tocsin_raft_leader", "1 if this node is the leader.", func() float64 { return flag(r.Leads()) }),
+		gauge("tocsin_raft_quorum", "1 if a leader is reachable.", func() float64 { return flag(r.HasQuorum()) }),
 		gauge("tocsin_raft_storage_failed", "1 if this node's disk failed or hangs.", func() float64 {
 			_, err := r.Disk()
 			return flag(err != nil)
 		}),
-		gauge("tocsin_raft_applied_index", "Log index that this node's state has.", func() float64 {
+		gauge("tocsin_raft_applied_index", "Index of the last applied log entry.", func() float64 {
 			return float64(r.opts.Machine.View().Index())
 		}),
-		gauge("tocsin_raft_term", "Term of Raft.", func() float64 { return float64(r.Status().Term) }),
-		gauge("tocsin_raft_commit_index", "Log index that is committed.", func() float64 { return float64(r.Status().CommitIndex) }),
-		gauge("tocsin_raft_last_index", "Log index of the newest entry.", func() float64 { return float64(r.Status().LastIndex) }),
-		gauge("tocsin_raft_last_contact_seconds", "Time since this node heard from its leader; 0 on the leader.", r.lastContact),
-		gauge("tocsin_claims_live", "Claims that live.", func() float64 { return float64(r.opts.Machine.View().ClaimCount()) }),
+		gauge("tocsin_raft_term", "Current Raft term.", func() float64 { return float64(r.Status().Term) }),
+		gauge("tocsin_raft_commit_index", "Index of the last committed log entry.", func() float64 { return float64(r.Status().CommitIndex) }),
+		gauge("tocsin_raft_last_index", "Index of the last log entry.", func() float64 { return float64(r.Status().LastIndex) }),
+		gauge("tocsin_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader.", r.lastContact),
+		gauge("tocsin_claims_live", "Number of live claims.", func() float64 { return float64(r.opts.Machine.View().ClaimCount()) }),
 	}
 	return append(all, append(r.toRaft.metrics("raft"), r.toLeader.metrics("leader")...)...)
 }
@@ -93,60 +94,56 @@ func flag(b bool) float64 {
 	return 0
 }
 
-// NewLogger turns Raft's log into ours, one level lower than Raft has it: it
-// reports every lost packet. With quiet everything is for debugging: the
-// connections' own log, where a closed one counts as an error.
+// newLogger adapts Raft's logging to slog. Raft reports every lost packet, so errors and warnings
+// are lowered by one level. If quiet is set, everything is logged at debug level, which suits the
+// transport, where even a closed connection is an error.
 func NewLogger(to *slog.Logger, quiet bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
 	l.RegisterSink(&raftSink{to: to, quiet: quiet, said: make(map[string]*saying)})
 	return l
 }
 
-// raftSink takes Raft's records. While a peer is away, or there is no quorum, Raft
-// says so many times a second; what was said within the last minute about the
-// same is for debugging, and counted.
+// raftSink receives Raft's log records. While a peer is down or there is no quorum, Raft logs the
+// same message many times a second. Repeats within a minute are counted and lowered to debug level.
 type raftSink struct {
 	to    *slog.Logger
 	quiet bool
 
-	mu   sync.Mutex // guards said
+	mu   sync.Mutex // guards recent
 	said map[string]*saying
 }
 
-// saying is something that was said: when, and how often it was kept back since.
+// throttledMessage is the throttling state of one message.
 type saying struct {
-	at   time.Time
-	kept int
+	sometimes rate.Sometimes
+	kept      int // repeats since the message was last allowed
 }
 
-// Bounds of raftSink.
-const (
-	sayAgain = time.Minute
-	maxSaid  = 256
-)
+// maxThrottled limits the messages that a raftSink tracks.
+const maxSaid = 256
 
-// isNews reports whether it was not logged lately, and records that it is now. kept
-// is how often it was not said since the last time.
-func (s *raftSink) isNews(what string) (kept int, news bool) {
+// allow reports whether the message with the given key may be logged now and, if so, how many
+// repeats were suppressed before it.
+func (s *raftSink) isNews(key string) (kept int, news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old := s.said[what]
-	if old != nil && time.Since(old.at) < sayAgain {
-		old.kept++
-		return 0, false
+	m := s.said[key]
+	if m == nil {
+		if len(s.said) >= maxSaid {
+			clear(s.said)
+		}
+		m = &saying{sometimes: rate.Sometimes{Interval: time.Minute}}
+		s.said[key] = m
 	}
-	if old != nil {
-		kept = old.kept
+	m.sometimes.Do(func() { kept, news, m.kept = m.kept, true, 0 })
+	if !news {
+		m.kept++
 	}
-	if len(s.said) >= maxSaid {
-		clear(s.said)
-	}
-	s.said[what] = &saying{at: time.Now()}
-	return kept, true
+	return kept, news
 }
 
-// subject is what a record says, and about which node: its text and its first attribute,
-// which is the peer if there is one. Others, such as counts and terms, change.
+// throttleKey identifies a record by its message and, if the first attribute names a peer, by that
+// peer. Other attributes, such as counts and terms, vary between repeats.
 func subject(msg string, args []any) string {
 	if len(args) < 2 {
 		return msg
@@ -158,7 +155,7 @@ func subject(msg string, args []any) string {
 	return msg
 }
 
-// Accept takes one record.
+// Accept implements hclog.SinkAdapter.
 func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	at := slog.LevelDebug
 	switch {
@@ -174,7 +171,7 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 		case !news:
 			at = slog.LevelDebug
 		case kept > 0:
-			args = append(slices.Clone(args), "and_before", kept)
+			args = append(slices.Clone(args), "suppressed", kept)
 		}
 	}
 	ctx := context.Background()
