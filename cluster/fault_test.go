@@ -105,7 +105,7 @@ func TestStopHandsLeadershipOver(t *testing.T) {
 		if leaderOf(rest...) == nil {
 			r.Error("nobody leads right after the leader has stopped in good order")
 		}
-		if !strings.Contains(r.log(leader.i), "leadership is handed over") {
+		if !strings.Contains(r.log(leader.i), "Transferred leadership") {
 			r.Error("leadership was not handed over")
 		}
 		r.Logf("stopping the leader took %v", took)

@@ -185,7 +185,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 		if a, b := red.Status(), blue.Status(); a.Cluster.ID == b.Cluster.ID || a.Cluster.Quorum.Voters != 1 || b.Cluster.Quorum.Voters != 1 {
 			r.Errorf("the clusters mixed: %+v, %+v", a, b)
 		}
-		if got := strings.Count(r.log(1), "refused a node"); got != 1 {
+		if got := strings.Count(r.log(1), "Refused node"); got != 1 {
 			r.Errorf("red said %d times that it refused a node, want once:\n%s", got, r.log(1))
 		}
 		// Whether blue also dials red depends on the order in which its parts start.
@@ -193,7 +193,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 			r.Errorf("red logged %d refusals, want one of gossip and at most one of a connection:\n%s", got, r.log(1))
 		}
 		// The one that was told to join says so as well, and its status goes on to.
-		if got := strings.Count(r.log(2), "refused a node of another cluster"); got != 1 || !strings.Contains(r.log(2), "empty data folder") {
+		if got := strings.Count(r.log(2), "Refused node of another cluster"); got != 1 || !strings.Contains(r.log(2), "empty data directory") {
 			r.Errorf("blue said %d times that it refused a node, want once, with the next step:\n%s", got, r.log(2))
 		}
 		met := blue.Status().OtherClusterNodes
@@ -223,7 +223,7 @@ func TestAnotherClusterIsNamed(t *testing.T) {
 		blue = r.start(2, secure, peers(1))
 		<-blue.Ready()
 		time.Sleep(5 * time.Second)
-		if said := linesOf(r.log(2), "refused a node of another cluster", "empty data folder", string(red.Status().Cluster.ID)); len(said) != 1 {
+		if said := linesOf(r.log(2), "Refused node of another cluster", "empty data directory", string(red.Status().Cluster.ID)); len(said) != 1 {
 			r.Errorf("blue said %d times that its peer is of another cluster, want once:\n%s", len(said), r.log(2))
 		}
 		if said := linesOf(r.log(1), "Refused connection", "another cluster", string(blue.ID())); len(said) != 1 {

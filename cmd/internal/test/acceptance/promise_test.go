@@ -318,9 +318,9 @@ func leads(n *testkit.Node) bool {
 	last := false
 	for _, line := range n.Log.Lines() {
 		switch {
-		case strings.Contains(line, "this node leads the cluster"):
+		case strings.Contains(line, "Became leader"):
 			last = true
-		case strings.Contains(line, "this node does not lead"):
+		case strings.Contains(line, "Stopped being leader"):
 			last = false
 		}
 	}

@@ -142,7 +142,7 @@ func (r *replacing) mixed(i int) {
 		}
 	}
 	got := r.nodes[i].Do(http.MethodDelete, adminAPI+"/tokens/ci", "", nil)
-	if got.Code/100 != 4 || !strings.Contains(got.Body, "not every node of the cluster knows this yet") || !strings.Contains(got.Body, "upgrade it") {
+	if got.Code/100 != 4 || !strings.Contains(got.Body, "not supported by all nodes yet") || !strings.Contains(got.Body, "upgrade it") {
 		r.t.Errorf("a command that only the new one knows: %v", got)
 	}
 	if r.gone(i, "ci") {

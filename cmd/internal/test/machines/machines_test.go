@@ -195,7 +195,7 @@ func (w *world) stopLeader() {
 	if result := m.property("Result"); result != "success" {
 		w.t.Errorf("the service ended with %s", result)
 	}
-	if out := m.do("journalctl --no-pager -q -u tocsin"); len(lines(out, "leadership is handed over")) == 0 {
+	if out := m.do("journalctl --no-pager -q -u tocsin"); len(lines(out, "Transferred leadership")) == 0 {
 		w.t.Error("the leader did not hand over")
 	}
 	w.fire("WithoutOne")
