@@ -13,6 +13,7 @@ import (
 
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
@@ -107,15 +108,9 @@ func giveTime(w http.ResponseWriter) {
 	_ = errors.Join(rc.SetReadDeadline(until), rc.SetWriteDeadline(until))
 }
 
-// Scheduled is a schedule and what came of it.
-type Scheduled struct {
-	model.BackupSchedule
-	Last model.LastBackup `json:"last"`
-}
-
 func (a *snapshotAPI) getSchedule(c echo.Context) error {
 	s, last := a.backups.Schedule()
-	respond.JSON(c.Response(), http.StatusOK, Scheduled{s, last})
+	respond.JSON(c.Response(), http.StatusOK, apitypes.ScheduleStatus{BackupSchedule: s, Last: last})
 	return nil
 }
 

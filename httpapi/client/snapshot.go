@@ -8,7 +8,7 @@ import (
 	"net/url"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 )
 
 // Snapshot streams a backup to w. If stale is set, the node uses its local state and needs no
@@ -48,11 +48,11 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, o model.RestoreO
 var schedulePath = []string{rootAdmin, "snapshot", "schedule"}
 
 // Schedule returns the backup schedule and the responding node's last scheduled backup.
-func (c *Client) Schedule(ctx context.Context) (admin.Scheduled, error) {
-	return call[admin.Scheduled](ctx, c, request{method: http.MethodGet, path: schedulePath})
+func (c *Client) Schedule(ctx context.Context) (apitypes.ScheduleStatus, error) {
+	return call[apitypes.ScheduleStatus](ctx, c, request{method: http.MethodGet, path: schedulePath})
 }
 
 // SetSchedule replaces the backup schedule of all nodes.
-func (c *Client) SetSchedule(ctx context.Context, s model.BackupSchedule) (admin.Scheduled, error) {
-	return call[admin.Scheduled](ctx, c, request{method: http.MethodPut, path: schedulePath, body: s})
+func (c *Client) SetSchedule(ctx context.Context, s model.BackupSchedule) (apitypes.ScheduleStatus, error) {
+	return call[apitypes.ScheduleStatus](ctx, c, request{method: http.MethodPut, path: schedulePath, body: s})
 }

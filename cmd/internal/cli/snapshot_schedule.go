@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/client"
 )
 
@@ -41,7 +41,7 @@ func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 			get := c.Schedule
 			if s.EverySeconds = int64(every / time.Second); off || every > 0 {
-				get = func(ctx context.Context) (admin.Scheduled, error) { return c.SetSchedule(ctx, s) }
+				get = func(ctx context.Context) (apitypes.ScheduleStatus, error) { return c.SetSchedule(ctx, s) }
 			}
 			out, err := get(ctx)
 			if err != nil {
@@ -53,7 +53,7 @@ func newSnapshotScheduleCmd(r *remote) *cobra.Command {
 	return cmd
 }
 
-func writeScheduleRows(t *table, s *admin.Scheduled) {
+func writeScheduleRows(t *table, s *apitypes.ScheduleStatus) {
 	if s.EverySeconds == 0 {
 		t.row("Schedule", "off; enable it with `tocsin snapshot schedule --every 1h`")
 		return
