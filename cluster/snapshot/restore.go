@@ -18,7 +18,11 @@ import (
 	"tocsin/store"
 )
 
-// Restore brings back what people decided, from a backup; see package backup.
+// Restore reads a backup from r, and makes the configuration, silences and settings of the cluster
+// match it; see [backup.PlanRestore]. It verifies the whole backup before it changes anything.
+//
+// It returns model.ErrInvalid if the backup is unusable, or belongs to another cluster and o.Force
+// is not set. A restore that fails midway can be repeated.
 func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
 	dir, err := os.MkdirTemp(s.opts.DataDir, restoreFolder+"*") // 0700
 	if err != nil {
@@ -30,15 +34,15 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 		return model.RestoreResult{}, badBackup(err)
 	}
 	out := model.RestoreResult{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
-	if err := s.opts.Proposer.CatchUp(ctx); err != nil { // again, because the upload may have taken long
+	if err := s.opts.Proposer.CatchUp(ctx); err != nil { // the upload may have taken a long time
 		return out, err
 	}
 	own := s.opts.Machine.View().Cluster()
 	out.Foreign = m.Cluster != own
 	if out.Foreign && !o.Force {
-		return out, &model.Error{Kind: model.ErrInvalid, Message: fmt.Sprintf(
-			"the backup is of cluster %s, and this is cluster %s: to bring that configuration and those silences here all the same, give --force; "+
-				"to go on as cluster %s on new machines, restore it into an empty folder with --storage.path", m.Cluster, own, m.Cluster)}
+		return out, model.Errorf(model.ErrInvalid,
+			"the backup belongs to cluster %[1]s, but this is cluster %[2]s: pass --force to restore its configuration and silences here anyway; "+
+				"to continue as cluster %[1]s on new machines, restore it into an empty directory with --storage.path", m.Cluster, own)
 	}
 	saved, done, err := openBackup(dir)
 	if err != nil {
@@ -49,21 +53,21 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 	return out, err
 }
 
-// restoreFolder is how the folders begin that backups are received in.
+// uploadDirPrefix starts the name of each temporary directory that holds an uploaded backup.
 const restoreFolder = ".restore-"
 
-// clearRestores removes what a crash in the middle of a restore has left: it is as
-// large as the backup, and has all its secrets.
+// removeUploads removes the uploads that a crash has left in dir. They are large and contain
+// secrets.
 func clearRestores(dir string, log *slog.Logger) {
 	left, _ := filepath.Glob(filepath.Join(dir, restoreFolder+"*"))
 	for _, f := range left {
 		if err := os.RemoveAll(f); err != nil {
-			log.Warn("what is left of a restore could not be removed", "folder", f, "err", err)
+			log.Warn("Failed to remove the upload of an interrupted restore", "dir", f, "err", err)
 		}
 	}
 }
 
-// receive keeps a backup that comes in and checks all of it.
+// saveUpload writes a backup to path and verifies it.
 func receive(path string, r io.Reader) (backup.Manifest, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -79,7 +83,8 @@ func receive(path string, r io.Reader) (backup.Manifest, error) {
 	return backup.Check(f, backup.Key{})
 }
 
-// openBackup opens the state of the backup in dir beside the living one.
+// openBackup loads the backup in dir into a temporary state machine, and returns a function that
+// closes it.
 func openBackup(dir string) (*fsm.Machine, func(), error) {
 	f, err := os.Open(filepath.Join(dir, "backup"))
 	if err != nil {
@@ -99,13 +104,16 @@ func openBackup(dir string) (*fsm.Machine, func(), error) {
 	}
 	return m, func() {
 		_ = m.Close()
-		_ = state.Close() // nobody needs it any more
+		_ = state.Close() // the file is about to be deleted
 	}, nil
 }
 
-// sameLineRows is how many of the newest rows of the history are compared.
+// comparedDeliveries is how many of the backup's newest history entries must exist in the cluster
+// for the backup to count as an earlier state of it.
 const sameLineRows = 20
 
+// restore plans the restore of saved, describes the plan in out, and applies it unless o.DryRun is
+// set.
 func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Machine, out *model.RestoreResult, o model.RestoreOptions) error {
 	newest, err := saved.History(model.HistoryQuery{Limit: sameLineRows})
 	if err != nil {
@@ -133,8 +141,7 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Mac
 	return s.carryOut(ctx, actor, plan, out)
 }
 
-// carryOut proposes a plan: in one log entry where it fits, so that all of it is
-// applied or nothing.
+// applyPlan proposes the commands of plan. If they fit in one log entry, the restore is atomic.
 func (s *Service) carryOut(ctx context.Context, actor model.Actor, plan backup.Plan, out *model.RestoreResult) error {
 	cmds := plan.Commands
 	if plan.Config != nil {
@@ -151,8 +158,7 @@ func (s *Service) carryOut(ctx context.Context, actor model.Actor, plan backup.P
 			err = command.FirstError(results)
 		}
 		if err != nil && i > 0 {
-			return &model.Error{Kind: model.ErrConflict, Message: fmt.Sprintf(
-				"%d of %d parts were restored, then: %v; run the same command again, it goes on from there", i, len(batches), err)}
+			return model.Errorf(model.ErrConflict, "%d of %d parts were restored, then: %v; run the same command again to continue", i, len(batches), err)
 		}
 		if err != nil {
 			return err
@@ -167,7 +173,7 @@ func (s *Service) carryOut(ctx context.Context, actor model.Actor, plan backup.P
 	return s.opts.Configs.WaitLoaded(ctx, out.ConfigRev)
 }
 
-// delivery is a row of the living history.
+// findDelivery returns the entry of the cluster's delivery history with sequence number seq.
 func (s *Service) delivery(seq uint64) (model.Delivery, bool) {
 	rows, err := s.opts.Machine.History(model.HistoryQuery{Before: seq + 1, Limit: 1})
 	if err != nil || len(rows) == 0 || rows[0].Seq != seq {
@@ -176,19 +182,18 @@ func (s *Service) delivery(seq uint64) (model.Delivery, bool) {
 	return rows[0], true
 }
 
-// badBackup says what is wrong with a backup, and what to do. Of an error with
-// several reasons the first of the list counts: what looks damaged may be so for
-// one of the others.
+// explainBackupError adds the most likely fix to an error from reading a backup. If err has several
+// causes, the first in the list wins: a backup may look corrupt only because the disk is full.
 func badBackup(err error) error {
 	for _, is := range []struct {
 		reason error
 		next   string
 	}{
-		{store.ErrDiskFull, "make room below --storage.path; nothing was changed"},
+		{store.ErrDiskFull, "free up disk space under --storage.path; nothing was changed"},
 		{backup.ErrTooNew, "upgrade this node first; nothing was changed"},
-		{backup.ErrSealed, "let `tocsin snapshot restore` open it, with --passphrase-file or --identity-file"},
-		{backup.ErrNotArchive, "give a file that `tocsin snapshot save` made"},
-		{backup.ErrDamaged, "take another backup; nothing was changed"},
+		{backup.ErrSealed, "run `tocsin snapshot restore` with --passphrase-file or --identity-file"},
+		{backup.ErrNotArchive, "use a file created by `tocsin snapshot save`"},
+		{backup.ErrDamaged, "use another backup; nothing was changed"},
 	} {
 		if errors.Is(err, is.reason) {
 			return &model.Error{Kind: model.ErrInvalid, Message: err.Error() + ": " + is.next}

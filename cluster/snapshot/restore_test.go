@@ -9,12 +9,11 @@ import (
 	"tocsin/store"
 )
 
-// TestNextStepIsAlwaysTheSame: a backup that was cut off by a full disk is not
-// called damaged now and then.
+// A backup that was truncated by a full disk is never reported as corrupt.
 func TestNextStepIsAlwaysTheSame(t *testing.T) {
-	for range 100 { // by chance two reasons come in the right order now and then
+	for range 100 { // a random order of causes would sometimes be right
 		err := badBackup(errors.Join(backup.ErrDamaged, store.ErrDiskFull))
-		if !strings.HasSuffix(err.Error(), "make room below --storage.path; nothing was changed") {
+		if !strings.HasSuffix(err.Error(), "free up disk space under --storage.path; nothing was changed") {
 			t.Fatal(err)
 		}
 	}

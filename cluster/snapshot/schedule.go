@@ -18,28 +18,37 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The record that the schedule is in, and its bounds.
 const (
-	scheduleRecord  = "schedule"
-	shortestBackup  = time.Minute
-	mostBackups     = 1000
-	defaultKeep     = 24
-	defaultFolder   = "backups"
-	mostRecipients  = 32
-	backupRetry     = time.Minute
-	backupSuffix    = ".snapshot"
-	backupTimestamp = "20060102T150405Z"
+	// scheduleRecord is the name of the replicated record that holds the schedule.
+	scheduleRecord = "schedule"
+
+	defaultKeep = 24
+	defaultDir  = "backups"
+
+	minInterval   = time.Minute
+	maxKeep       = 1000
+	maxRecipients = 32
+
+	// retryDelay is the minimum time between a failed backup and the next attempt.
+	retryDelay = time.Minute
 )
 
-// scheduled is the cluster's schedule; zero if there is none.
+// A scheduled backup is named tocsin-NODE-TIME.snapshot.
+const (
+	fileSuffix     = ".snapshot"
+	fileTimeLayout = "20060102T150405Z"
+)
+
+// scheduleOf returns the cluster's backup schedule, which is zero if none is set.
 func scheduled(v *fsm.View) (s model.BackupSchedule) {
 	if r, ok := v.Record(model.RecordBackup, scheduleRecord); ok {
-		_ = json.Unmarshal(r.Body, &s) // what cannot be read makes no backups
+		_ = json.Unmarshal(r.Body, &s) // an unreadable schedule disables backups
 	}
 	return s
 }
 
-// Run makes backups when they are due, until ctx ends.
+// Run takes backups according to the cluster's schedule until ctx is canceled. Every node writes
+// its own files, so losing a machine does not lose the backups.
 func (s *Service) Run(ctx context.Context) {
 	wake := make(chan struct{}, 1)
 	cancel := s.opts.Machine.Observe(func(c fsm.Change) {
@@ -65,10 +74,11 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// idle is the wait when no backups are scheduled.
+// idleDelay is how long Run sleeps if there is no schedule. A change of the schedule wakes it.
 const idle = time.Hour
 
-// due is how long until the next backup.
+// untilNextBackup returns the time until the next backup is due. It also updates the metrics from
+// the newest file, so that they are correct after a restart.
 func (s *Service) due() time.Duration {
 	plan := scheduled(s.opts.Machine.View())
 	if plan.EverySeconds <= 0 {
@@ -89,25 +99,27 @@ func (s *Service) due() time.Duration {
 	return s.pause(min(every, every-time.Since(newest.ModTime())))
 }
 
-// pause is d, and longer after a failure.
+// atLeastMinDelay returns d, but at least one second, and at least retryDelay after a failure.
 func (s *Service) pause(d time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.Error != "" {
-		d = max(d, backupRetry)
+		d = max(d, retryDelay)
 	}
 	return max(d, time.Second)
 }
 
+// backupDir returns this node's directory for scheduled backups.
 func (s *Service) folder(plan model.BackupSchedule) string {
-	dir := cmp.Or(plan.Dir, defaultFolder)
+	dir := cmp.Or(plan.Dir, defaultDir)
 	if filepath.IsAbs(dir) {
 		return dir
 	}
 	return filepath.Join(s.opts.DataDir, dir)
 }
 
-// prefix is how this node's files begin, so that nodes may share a folder.
+// filePrefix returns the prefix of this node's backup files. It includes the node's name, so that
+// nodes can share a directory.
 func (s *Service) prefix() string {
 	safe := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' {
@@ -118,7 +130,7 @@ func (s *Service) prefix() string {
 	return "tocsin-" + safe + "-"
 }
 
-// files are this node's backups in dir, oldest first.
+// listBackups returns the paths of this node's backups in dir, sorted by the time in their names.
 func (s *Service) files(dir string) []string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -126,8 +138,8 @@ func (s *Service) files(dir string) []string {
 	}
 	var out []string
 	for _, e := range entries {
-		stamp, mine := strings.CutPrefix(strings.TrimSuffix(e.Name(), backupSuffix), s.prefix())
-		if _, err := time.Parse(backupTimestamp, stamp); mine && err == nil && strings.HasSuffix(e.Name(), backupSuffix) {
+		stamp, mine := strings.CutPrefix(strings.TrimSuffix(e.Name(), fileSuffix), s.prefix())
+		if _, err := time.Parse(fileTimeLayout, stamp); mine && err == nil && strings.HasSuffix(e.Name(), fileSuffix) {
 			out = append(out, filepath.Join(dir, e.Name()))
 		}
 	}
@@ -135,7 +147,7 @@ func (s *Service) files(dir string) []string {
 	return out
 }
 
-// back makes a backup if one is due.
+// runBackup takes a scheduled backup and records the outcome.
 func (s *Service) back(ctx context.Context) {
 	plan := scheduled(s.opts.Machine.View())
 	if plan.EverySeconds <= 0 || s.opts.Machine.View().Cluster() == "" || ctx.Err() != nil {
@@ -147,48 +159,49 @@ func (s *Service) back(ctx context.Context) {
 	if err != nil {
 		s.metrics.failures.Inc()
 		s.last.Error = err.Error()
-		s.opts.Logger.Error("a backup could not be made; it will be tried again in a minute", "err", err)
+		s.opts.Logger.Error("Failed to save scheduled backup; retrying in a minute", "err", err)
 		return
 	}
 	now := s.opts.Node.Now()
 	s.last = model.LastBackup{At: now.UTC().Format(time.RFC3339), File: saved.Path, Bytes: saved.Bytes}
-	s.opts.Logger.Info("a backup is made", "file", saved.Path, "bytes", saved.Bytes, "index", saved.Manifest.Index)
+	s.opts.Logger.Info("Saved scheduled backup", "file", saved.Path, "bytes", saved.Bytes, "index", saved.Manifest.Index)
 }
 
+// saveAndPrune writes a backup file and then removes the files that are no longer needed.
 func (s *Service) save(plan model.BackupSchedule) (backup.Saved, error) {
 	dir := s.folder(plan)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return backup.Saved{}, err
 	}
-	name := s.prefix() + s.opts.Node.Now().UTC().Format(backupTimestamp) + backupSuffix
+	name := s.prefix() + s.opts.Node.Now().UTC().Format(fileTimeLayout) + fileSuffix
 	saved, err := backup.Save(filepath.Join(dir, name), backup.Key{Recipients: plan.Recipients}, s.writeState)
 	if err != nil {
 		return saved, err
 	}
-	// Only now, when there is a new one, may old ones go.
+	// Old backups are removed only once the new one is safely on disk.
 	for _, old := range slices.Concat(surplus(s.files(dir), saved.Path, plan.Keep), s.litter(dir)) {
 		if err := os.Remove(old); err != nil {
-			s.opts.Logger.Warn("an old backup could not be removed", "file", old, "err", err)
+			s.opts.Logger.Warn("Failed to remove old backup", "file", old, "err", err)
 		}
 	}
 	return saved, nil
 }
 
-// surplus are the oldest of files, without which keep are left, and never newest,
-// which was just made. What is named after a later time was made while the clock
-// was ahead, and is older all the same.
+// expiredBackups returns all but the keep most recent of the sorted files. newest has just been
+// written and is always kept. A file that sorts after it was written while the clock was ahead, so
+// it counts as older.
 func surplus(files []string, newest string, keep int) []string {
 	i := slices.Index(files, newest)
 	byAge := slices.Concat(files[i+1:], files[:i+1])
 	return byAge[:max(0, len(byAge)-max(1, keep))]
 }
 
-// litterAge is when what a backup was written to is left over from a crash.
+// tempFileTTL is the age at which a partial backup is assumed to be left over from a crash.
 const litterAge = 24 * time.Hour
 
-// litter is what crashes in the middle of a backup have left in dir.
+// staleTempFiles returns the partial backups that crashes of this node have left in dir.
 func (s *Service) litter(dir string) (out []string) {
-	entries, _ := os.ReadDir(dir) // what cannot be listed is not removed
+	entries, _ := os.ReadDir(dir) // on error there is nothing to remove
 	for _, e := range entries {
 		info, err := e.Info()
 		if err == nil && backup.Partial(e.Name()) && strings.HasPrefix(e.Name(), "."+s.prefix()) && time.Since(info.ModTime()) > litterAge {
@@ -198,12 +211,13 @@ func (s *Service) litter(dir string) (out []string) {
 	return out
 }
 
-// Schedule is the cluster's schedule and how this node did by it.
+// Schedule returns the cluster's backup schedule and the outcome of this node's last scheduled
+// backup.
 func (s *Service) Schedule() (model.BackupSchedule, model.LastBackup) {
 	plan := scheduled(s.opts.Machine.View())
 	s.mu.Lock()
 	last := s.last
-	s.mu.Unlock() // the folder may be on a disk that hangs
+	s.mu.Unlock() // before reading the directory, whose disk may hang
 	if files := s.files(s.folder(plan)); last.File == "" && plan.EverySeconds > 0 && len(files) > 0 {
 		newest := files[len(files)-1]
 		if info, err := os.Stat(newest); err == nil {
@@ -213,10 +227,11 @@ func (s *Service) Schedule() (model.BackupSchedule, model.LastBackup) {
 	return plan, last
 }
 
-// SetSchedule changes the schedule of all nodes.
+// SetSchedule replaces the backup schedule of all nodes. It returns model.ErrInvalid if a value is
+// out of range; see [model.BackupSchedule].
 func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, plan model.BackupSchedule) error {
 	if plan.EverySeconds > 0 {
-		plan.Keep, plan.Dir = cmp.Or(plan.Keep, defaultKeep), cmp.Or(plan.Dir, defaultFolder)
+		plan.Keep, plan.Dir = cmp.Or(plan.Keep, defaultKeep), cmp.Or(plan.Dir, defaultDir)
 	}
 	if err := checkSchedule(plan); err != nil {
 		return &model.Error{Kind: model.ErrInvalid, Message: err.Error()}
@@ -225,7 +240,7 @@ func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, plan model
 	if err != nil {
 		return err
 	}
-	detail := "no backups by schedule"
+	detail := "scheduled backups disabled"
 	if plan.EverySeconds > 0 {
 		detail = fmt.Sprintf("every %v, keep %d, in %s", time.Duration(plan.EverySeconds)*time.Second, plan.Keep, plan.Dir)
 	}
@@ -242,15 +257,15 @@ func checkSchedule(plan model.BackupSchedule) error {
 	case plan.EverySeconds == 0:
 		return nil
 	case plan.EverySeconds < 0 || plan.EverySeconds > 366*24*3600:
-		return errors.New("the time between two backups must be from a minute to a year, or 0 for none")
-	case every < shortestBackup:
-		return errors.New("the time between two backups must be at least a minute, or 0 for none")
-	case plan.Keep < 1 || plan.Keep > mostBackups:
-		return fmt.Errorf("keep from 1 to %d backups", mostBackups)
+		return errors.New("the backup interval must be between a minute and a year, or 0 to disable backups")
+	case every < minInterval:
+		return errors.New("the backup interval must be at least a minute, or 0 to disable backups")
+	case plan.Keep < 1 || plan.Keep > maxKeep:
+		return fmt.Errorf("the number of backups to keep must be between 1 and %d", maxKeep)
 	case len(plan.Dir) > 1024 || !filepath.IsAbs(plan.Dir) && !filepath.IsLocal(plan.Dir):
-		return errors.New("the folder must be a whole path, or one below the data folder")
-	case len(plan.Recipients) > mostRecipients:
-		return fmt.Errorf("there may be %d recipients", mostRecipients)
+		return errors.New("the backup directory must be an absolute path, or a path inside the data directory")
+	case len(plan.Recipients) > maxRecipients:
+		return fmt.Errorf("at most %d recipients are allowed", maxRecipients)
 	}
 	return backup.Key{Recipients: plan.Recipients}.Check()
 }

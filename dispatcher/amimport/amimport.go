@@ -1,24 +1,17 @@
-// Package amimport reads what an Alertmanager left in its data folder: its
-// silences and its notification log.
+// Package amimport imports the silences and the notification log of an Alertmanager.
 //
-// It owns the two file formats and what their records become: silences of ours,
-// and what receivers were last sent as it stands in the ledger. It must not know
-// how either gets into the cluster, nor the folder: it is given readers. It never
-// writes.
+// # Corrupt files
 //
-// # Damage
+// Alertmanager refuses to start if a file ends in the middle of a record. This package imports
+// everything before that point and logs the error, because some silences are better than none.
+// Invalid records are skipped, and logged with the reason.
 //
-// Alertmanager refuses to start on a file that ends in the middle of a record.
-// Here everything before the damage is taken, and the damage is said, because
-// half of the silences are better than none. A record that makes no sense is left
-// out with its reason.
+// # Matching notifications to receivers
 //
-// # Whose entry is it
-//
-// Alertmanager knows an integration by its place in the receiver's list, Tocsin
-// by what it is; a group by its route and labels, which several routes may share.
-// So the log means something only beside a configuration: that with which the
-// Alertmanager ran, or one in which the receivers' lists are in the same order.
+// Alertmanager identifies an integration by its position in the receiver, whereas Tocsin identifies
+// it by its destination. It identifies a group by route and labels, which several routes may share.
+// The log can therefore be interpreted only with the configuration that Alertmanager ran, or one
+// that lists the integrations in the same order.
 package amimport
 
 import (
@@ -43,28 +36,28 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Bounds of a file. What is beyond them is not read, and said as damage.
+// Limits on a file. A file that exceeds them is treated as corrupt from that point on.
 const (
 	MaxRecords     = 1 << 20
 	MaxRecordBytes = 16 << 20
 )
 
 var (
-	// ErrDamaged says that a file cannot be read to its end.
+	// errCorrupt reports that a file cannot be read to its end.
 	ErrDamaged = errors.New("the rest of the file cannot be read")
-	// ErrTooMany says that a file has more records than are read.
+	// errTooManyRecords reports that a file exceeds maxRecords.
 	ErrTooMany = fmt.Errorf("there are more than %d records", MaxRecords)
 )
 
-// LeftOut is a record that is not taken, and why.
+// skipped describes a record that is not imported.
 type LeftOut struct {
-	// What names the record: a silence's ID, or a group with its receiver.
+	// Record is a silence ID, or a group and its receiver.
 	What string
 	Why  string
 }
 
-// each reads records, each behind its length, until the file ends. The message
-// that make gives is filled and handed to do. Error: ErrDamaged.
+// forEachRecord decodes each length-prefixed record of r into a message from empty, and passes it
+// to do. Any error wraps errCorrupt.
 func each[M proto.Message](r io.Reader, empty func() M, do func(M)) error {
 	in := bufio.NewReader(r)
 	options := protodelim.UnmarshalOptions{MaxSize: MaxRecordBytes}
@@ -83,7 +76,7 @@ func each[M proto.Message](r io.Reader, empty func() M, do func(M)) error {
 	}
 }
 
-// millis is a time of a record; 0 if there is none, or none that can be.
+// millis converts t, and returns 0 if it is missing or invalid.
 func millis(t *timestamppb.Timestamp) model.Millis {
 	if t == nil || t.CheckValid() != nil || t.AsTime().IsZero() {
 		return 0
@@ -91,20 +84,18 @@ func millis(t *timestamppb.Timestamp) model.Millis {
 	return model.MillisOf(t.AsTime())
 }
 
-// Origin stands for all Alertmanagers in the ledger, as the sender.
+// origin is the sender that the ledger records for all imported notifications.
 const Origin model.NodeID = "alertmanager"
 
-// epoch is that of all overlays of Origin: their times number them.
+// epoch is the same for all imported overlays, which use their timestamps as sequence numbers.
 const epoch = 1
 
-// Overlay is what was sent as the ledger takes it in, beside entry, which is what
-// it has of the key, or nil. False if the ledger knows as much already: of the
-// same time or a later one.
+// overlay returns the overlay that merges t into entry, which is nil if the ledger has no entry for
+// the key. It returns false if entry is at least as recent as t.
 //
-// Between Alertmanagers the youngest message counts and says all, and so it is
-// here as long as nobody but Alertmanagers sent something. What nodes of ours
-// have sent before it and it does not speak of is in doubt after it, as after any
-// message that came from elsewhere.
+// Between Alertmanagers, the newest notification replaces all earlier ones. The same applies here
+// if entry holds only imported data. Otherwise, alerts that Tocsin has sent and t does not mention
+// end up in doubt.
 func (t *Notification) Overlay(entry *model.Entry) (model.Overlay, bool) {
 	o := model.Overlay{
 		Key: t.Key, Origin: Origin, Epoch: epoch, Seq: uint64(t.At), Stamp: t.At,
@@ -124,7 +115,7 @@ func (t *Notification) Overlay(entry *model.Entry) (model.Overlay, bool) {
 	return o, true
 }
 
-// inherited reports whether all that an entry says was taken over.
+// isOnlyImported reports whether everything in e came from an Alertmanager.
 func inherited(e *model.Entry) bool {
 	for _, s := range e.Branches {
 		if s.Origin != Origin && !s.Absent {
@@ -134,11 +125,9 @@ func inherited(e *model.Entry) bool {
 	return len(e.Branches) > 0
 }
 
-// Silences reads an Alertmanager's file of silences: all that are kept at now,
-// expired ones included, ascending by ID. Those that mean something else here, or
-// nothing, are left out and said. Error: ErrDamaged, beside what could be read.
-//
-// retention is how long a silence is kept after its end.
+// readSilences decodes Alertmanager's silences file, and returns the silences sorted by ID. Expired
+// silences are included if they ended within retention before now. Silences that Tocsin cannot
+// represent are skipped. If the error is errCorrupt, the results cover the readable part.
 func Silences(r io.Reader, now, retention model.Millis) ([]model.Silence, []LeftOut, error) {
 	byID := make(map[string]model.Silence)
 	var out []LeftOut
@@ -148,28 +137,28 @@ func Silences(r io.Reader, now, retention model.Millis) ([]model.Silence, []Left
 		case why != "":
 			out = append(out, LeftOut{What: m.GetSilence().GetId(), Why: why})
 		case s.EndsAt+retention < now:
-			// Alertmanager would forget it at its next cleaning up.
+			// Alertmanager's next garbage collection would drop it.
 		default:
-			byID[s.ID] = s // of an ID that is there twice the last counts
+			byID[s.ID] = s // the last record of an ID wins
 		}
 	})
 	all := slices.SortedFunc(maps.Values(byID), func(a, b model.Silence) int { return cmp.Compare(a.ID, b.ID) })
 	return all, out, err
 }
 
-// silenceOf is a silence of ours, or why there is none.
+// convertSilence converts p, or returns the reason why it cannot be imported.
 func silenceOf(p *silencepb.Silence) (model.Silence, string) {
 	if p == nil || p.Id == "" {
 		return model.Silence{}, "it has no ID"
 	}
 	if len(p.ReceiverMatcherSets) > 0 {
-		return model.Silence{}, "it is for some receivers only, which Tocsin has no word for; without that it would mute more than it should"
+		return model.Silence{}, "it applies to some receivers only, which Tocsin does not support; importing it would mute too much"
 	}
 	s := model.Silence{
 		ID: p.Id, CreatedBy: p.CreatedBy, Comment: p.Comment,
 		StartsAt: millis(p.StartsAt), EndsAt: millis(p.EndsAt), UpdatedAt: millis(p.UpdatedAt),
 	}
-	if len(p.Comments) > 0 { // of versions before 0.6
+	if len(p.Comments) > 0 { // written by Alertmanager before 0.6
 		s.Comment, s.CreatedBy = p.Comments[0].GetComment(), p.Comments[0].GetAuthor()
 	}
 	sets := p.MatcherSets
@@ -216,33 +205,33 @@ func matchersOf(ps []*silencepb.Matcher) ([]model.Matcher, string) {
 	return out, ""
 }
 
-// Notification is the last one that an Alertmanager sent to a receiver for one group.
+// notification is the last notification that an Alertmanager sent to one integration for one group.
 type Notification struct {
 	Key model.DeliveryKey
-	// At is when the notification had succeeded.
+	// At is when the notification succeeded.
 	At               model.Millis
 	Firing, Resolved model.AlertSet
 	Data             model.Data
 }
 
-// Book says what the entries of a notification log are called here.
+// keyMapper maps entries of the notification log to delivery keys.
 type Book struct {
 	Routes *route.Tree
-	// Identity is the identity of the integration of a receiver that is the
-	// idx-th of its type, from 0; false if there is none.
+	// Identity returns the identity of a receiver's integration of type typ with the zero-based
+	// index idx, or false if there is none.
 	Identity func(receiver, typ string, idx int) (string, bool)
 }
 
-// Log reads an Alertmanager's notification log: what is kept at now, the youngest
-// of each key, ascending by key. What no group or integration of the book can
-// answer to is left out and said. Error: ErrDamaged, beside what could be read.
+// readNotifications decodes Alertmanager's notification log, and returns the newest unexpired
+// notification for each key, sorted by key. Entries that match no group or integration are skipped.
+// If the error is errCorrupt, the results cover the readable part.
 func Log(r io.Reader, book Book, now model.Millis) ([]Notification, []LeftOut, error) {
 	byKey := make(map[model.DeliveryKey]Notification)
 	var out []LeftOut
 	err := each(r, func() *nflogpb.MeshEntry { return new(nflogpb.MeshEntry) }, func(m *nflogpb.MeshEntry) {
 		e := m.Entry
 		if expires := millis(m.ExpiresAt); expires > 0 && expires < now {
-			return // Alertmanager would forget it at its next cleaning up
+			return // Alertmanager's next garbage collection would drop it
 		}
 		keys, why := book.keys(e)
 		if why != "" {
@@ -263,7 +252,7 @@ func Log(r io.Reader, book Book, now model.Millis) ([]Notification, []LeftOut, e
 	return all, out, err
 }
 
-// keys are the keys of ours that an entry speaks of, or why there are none.
+// keys returns the delivery keys that e applies to, or the reason why there are none.
 func (b *Book) keys(e *nflogpb.Entry) ([]model.DeliveryKey, string) {
 	to := e.GetReceiver()
 	switch {
@@ -302,8 +291,8 @@ func setOf(hashes []uint64) model.AlertSet {
 	return model.NewAlertSet(all...)
 }
 
-// dataOf is what an integration kept between its messages, up to the bound of
-// the ledger.
+// dataOf converts the data that an integration keeps between notifications, up to
+// model.MaxDataBytes.
 func dataOf(kept map[string]*nflogpb.ReceiverDataValue) model.Data {
 	var out model.Data
 	size := 0

@@ -28,7 +28,7 @@ func at(m model.Millis) *timestamppb.Timestamp {
 	return timestamppb.New(time.UnixMilli(int64(m)))
 }
 
-// file writes records as an Alertmanager does.
+// file encodes records as Alertmanager does.
 func file[M proto.Message](t *testing.T, records ...M) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -102,7 +102,7 @@ func TestSilences(t *testing.T) {
 	}
 }
 
-// TestDamage takes what stands before the damage.
+// The records before a corrupt one are returned.
 func TestDamage(t *testing.T) {
 	text := file(t, oldSilence("a", nil), oldSilence("b", nil))
 	for _, cut := range []int{1, 3, 40} {

@@ -24,37 +24,35 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// The files of an Alertmanager's data folder, and ours that says which of them
-// were taken over. They are read and never written.
+// Files in the data directory. Alertmanager's own files are never modified.
 const (
 	oldSilences = "silences"
 	oldLog      = "nflog"
-	importDone  = "alertmanager-import.json"
+	// receiptFile records which files have been imported.
+	importDone = "alertmanager-import.json"
 )
 
-// Times of an import.
 const (
-	// importAgain is when a proposal that was not taken is repeated.
+	// retryInterval is the time between attempts to import.
 	importAgain = time.Second
-	// importLogEvery is how often it is logged that none was taken yet.
+	// warnInterval is the minimum time between warnings about a failing import.
 	importLogEvery = time.Minute
 )
 
-// maxOldFile bounds the size of a file that is taken over.
+// maxFileBytes limits the size of a file to import.
 const maxOldFile = 1 << 30
 
-// maxLeftOut bounds how many records that were not taken over are logged.
+// maxLoggedSkips limits how many skipped records are logged individually.
 const maxLeftOut = 100
 
-// Importer brings what an Alertmanager left in the data folder into the cluster. Until
-// that is done it counts on this node, from before any configuration runs: nobody is to
-// be notified of what is silenced, or again of what the Alertmanager has sent.
+// Importer imports the files that an Alertmanager has left in the data directory. Until the cluster
+// has them, they take effect on this node alone, so that silenced alerts stay silenced and
+// notifications are not repeated.
 //
-// It may be repeated, and done by several nodes with folders of their own: of a
-// silence the one changed last counts, of a receiver's notifications the newest,
-// as between Alertmanagers. What it has done is noted by the files' sums, so that
-// a folder is taken over once, and again only if an Alertmanager has run on it
-// since.
+// An import is idempotent, and several nodes may each import their own directory. As between
+// Alertmanagers, the most recently updated silence and the newest notification win. The checksums
+// of imported files are recorded, so a directory is imported again only if an Alertmanager has
+// since written to it.
 type Importer struct {
 	opts Options
 }
@@ -98,9 +96,9 @@ func New(o Options) *Importer {
 	return &Importer{opts: o}
 }
 
-// imported is what the node's note says.
+// receipt is the content of receiptFile.
 type imported struct {
-	// Files are the SHA-256 of the files by name.
+	// Files maps the name of each imported file to its SHA-256.
 	Files         map[string]string `json:"files"`
 	At            time.Time         `json:"at"`
 	Silences      int               `json:"silences"`
@@ -108,35 +106,36 @@ type imported struct {
 	LeftOut       int               `json:"left_out"`
 }
 
-// Start has the data count on this node, if there is any to take over, and starts the
-// import. The returned channel is closed when that has ended.
+// Start puts Alertmanager's data into effect on this node, and imports it into the cluster in the
+// background. The returned channel is closed when the import has finished or ctx is canceled, or
+// immediately if there is nothing to import.
 func (t *Importer) Start(ctx context.Context) (ended <-chan struct{}) {
 	done := make(chan struct{})
 	files, err := t.files()
 	if err != nil {
-		t.opts.Logger.Error("an Alertmanager's data lies in the data folder and cannot be read; it is not taken over", "folder", t.opts.DataDir, "err", err)
+		t.opts.Logger.Error("Failed to read Alertmanager data; skipping import", "dir", t.opts.DataDir, "err", err)
 	}
 	if len(files) == 0 || t.noted(files) {
 		close(done)
 		return done
 	}
-	t.opts.Logger.Info("an Alertmanager's data lies in the data folder and is taken over; the files stay as they are", "folder", t.opts.DataDir)
+	t.opts.Logger.Info("Importing Alertmanager data", "dir", t.opts.DataDir)
 	cmds, left, err := t.commands(files)
 	if err != nil {
-		t.opts.Logger.Error("the Alertmanager's notification log cannot be read yet; what it has sent may be sent again", "err", err)
+		t.opts.Logger.Error("Failed to interpret Alertmanager's notification log; notifications may be repeated", "err", err)
 	}
 	t.say(left)
 	t.opts.Inherited.Store(inherit(cmds))
 	go func() {
 		defer close(done)
 		if err := t.run(ctx, files, left); err != nil && ctx.Err() == nil {
-			t.opts.Logger.Error("it could not be noted that the Alertmanager's data was taken over; the next start does it again", "folder", t.opts.DataDir, "err", err)
+			t.opts.Logger.Error("Failed to record the Alertmanager import; it will be repeated at the next start", "dir", t.opts.DataDir, "err", err)
 		}
 	}()
 	return done
 }
 
-// files are the old files by name, whole.
+// readFiles returns the contents of those of Alertmanager's files that exist, by name.
 func (t *Importer) files() (map[string][]byte, error) {
 	out := make(map[string][]byte)
 	for _, name := range []string{oldSilences, oldLog} {
@@ -165,7 +164,7 @@ func readOld(path string) ([]byte, error) {
 	return text, err
 }
 
-// noted reports whether just these files were taken over before.
+// isImported reports whether exactly these files have been imported before.
 func (t *Importer) noted(files map[string][]byte) bool {
 	text, err := os.ReadFile(filepath.Join(t.opts.DataDir, importDone))
 	var note imported
@@ -185,8 +184,8 @@ func sumOf(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// run takes the files over, and repeats it until the cluster has taken all. said is
-// what was said to be left out.
+// run imports files, retrying until the cluster has accepted everything. logged holds the skipped
+// records that Start has already logged.
 func (t *Importer) run(ctx context.Context, files map[string][]byte, said []LeftOut) error {
 	select {
 	case <-t.opts.Ready:
@@ -198,14 +197,14 @@ func (t *Importer) run(ctx context.Context, files map[string][]byte, said []Left
 		note, left, err := t.once(ctx, files)
 		if err == nil {
 			t.opts.Inherited.Store(nil)
-			if !slices.Equal(left, said) { // the cluster has another configuration
+			if !slices.Equal(left, said) { // the cluster's configuration differs from the local file
 				t.say(left)
 			}
-			t.opts.Logger.Info("the Alertmanager's data was taken over", "silences", note.Silences, "notifications", note.Notifications, "left_out", note.LeftOut)
+			t.opts.Logger.Info("Imported Alertmanager data", "silences", note.Silences, "notifications", note.Notifications, "skipped", note.LeftOut)
 			return t.note(note, files)
 		}
 		if warned.IsZero() || time.Since(warned) >= importLogEvery {
-			t.opts.Logger.Warn("the Alertmanager's data is not taken over yet; it is tried again", "err", err)
+			t.opts.Logger.Warn("Failed to import Alertmanager data; retrying", "err", err)
 			warned = time.Now()
 		}
 		select {
@@ -232,16 +231,16 @@ func (t *Importer) once(ctx context.Context, files map[string][]byte) (imported,
 	return note, left, command.ProposeInBatches(ctx, t.opts.Proposer.Propose, cmds)
 }
 
-// commands bring the files in. Error: there is no configuration to read the log with; the
-// silences are still returned.
+// commands returns the commands that import files. If no configuration is available to interpret
+// the notification log, it returns an error along with the commands for the silences.
 func (t *Importer) commands(files map[string][]byte) ([]command.Command, []LeftOut, error) {
 	cmds, left := t.silences(files[oldSilences])
 	notifications, more, err := t.notifications(files[oldLog])
 	return append(cmds, notifications...), append(left, more...), err
 }
 
-// silences are the commands that bring the old silences in, but for those that
-// the cluster knows as well or better.
+// silenceCommands returns the commands that import Alertmanager's silences, except those of which
+// the cluster has the same or a newer revision.
 func (t *Importer) silences(text []byte) ([]command.Command, []LeftOut) {
 	all, left, err := Silences(bytes.NewReader(text), t.millis(), model.Millis(t.opts.Retention.Milliseconds()))
 	if err != nil {
@@ -277,7 +276,7 @@ func (t *Importer) notifications(text []byte) ([]command.Command, []LeftOut, err
 	}
 	loaded, err := config.Load(v, t.opts.Load)
 	if err != nil {
-		return nil, nil, fmt.Errorf("load the configuration to read %s with: %w", oldLog, err)
+		return nil, nil, fmt.Errorf("load the configuration to interpret %s: %w", oldLog, err)
 	}
 	all, left, err := Log(bytes.NewReader(text), bookOf(loaded), t.millis())
 	if err != nil {
@@ -316,18 +315,18 @@ func bookOf(c *config.Config) Book {
 	}}
 }
 
-// say logs what is not taken over.
+// logSkipped logs the records that are not imported.
 func (t *Importer) say(left []LeftOut) {
 	for i, l := range left {
 		if i == maxLeftOut {
-			t.opts.Logger.Warn("more of the Alertmanager's data was not taken over", "count", len(left)-i)
+			t.opts.Logger.Warn("Skipped more Alertmanager records during import", "count", len(left)-i)
 			break
 		}
-		t.opts.Logger.Warn("something of the Alertmanager's data was not taken over", "what", l.What, "why", l.Why)
+		t.opts.Logger.Warn("Skipped an Alertmanager record during import", "record", l.What, "reason", l.Why)
 	}
 }
 
-// note writes down what was taken over.
+// writeReceipt records that files have been imported.
 func (t *Importer) note(note imported, files map[string][]byte) error {
 	note.At = t.opts.Now().UTC()
 	note.Files = make(map[string]string)
@@ -336,17 +335,17 @@ func (t *Importer) note(note imported, files map[string][]byte) error {
 	}
 	text, err := json.MarshalIndent(note, "", "  ")
 	if err != nil {
-		return fmt.Errorf("note what was taken over: %w", err)
+		return fmt.Errorf("encode the import receipt: %w", err)
 	}
 	if err := atomicfile.Write(filepath.Join(t.opts.DataDir, importDone), append(text, '\n')); err != nil {
-		return fmt.Errorf("note what was taken over: %w", err)
+		return fmt.Errorf("write the import receipt: %w", err)
 	}
 	return nil
 }
 
 func (t *Importer) millis() model.Millis { return model.MillisOf(t.opts.Now()) }
 
-// inherit is what the commands would bring into the cluster.
+// inheritedFrom returns the data that cmds would import.
 func inherit(cmds []command.Command) *model.Inherited {
 	in := model.NewInherited()
 	for _, c := range cmds {

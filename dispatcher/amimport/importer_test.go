@@ -25,8 +25,8 @@ import (
 
 const importYAML = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs: [{url: 'http://a.example/'}]}]\n"
 
-// oldFolder is a data folder of an Alertmanager, with one silence and one
-// notification, both of the given time.
+// alertmanagerDir returns an Alertmanager data directory with one silence and one notification from
+// the given time, and one notification to an unknown receiver.
 func oldFolder(t *testing.T, at time.Time, comment string, firing ...uint64) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -106,8 +106,8 @@ func (c *testCluster) expectInherited(comment string, firing model.AlertSet) {
 	}
 }
 
-// TestTakeover takes the folders of two Alertmanagers over, in both orders and
-// repeatedly; the files stay as they are.
+// Importing two Alertmanagers' directories gives the same result in either order and when repeated,
+// and leaves their files unchanged.
 func TestTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -117,7 +117,7 @@ func TestTakeover(t *testing.T) {
 			c := newTestCluster(t, importYAML)
 			var log bytes.Buffer
 			for _, dir := range order {
-				for range 2 { // the second time there is nothing to do
+				for range 2 { // the second import has nothing to do
 					before, err := os.ReadFile(filepath.Join(dir, oldLog))
 					if err != nil {
 						t.Fatal(err)
@@ -126,7 +126,7 @@ func TestTakeover(t *testing.T) {
 					first := !c.importerFor(dir, &log).noted(mustFiles(t, c.importerFor(dir, &log)))
 					<-c.importerFor(dir, &log).Start(t.Context())
 					if moved := c.Log.Machine.View().Index() > at; moved && !first {
-						t.Error("a folder was taken over twice")
+						t.Error("a directory was imported twice")
 					}
 					after, err := os.ReadFile(filepath.Join(dir, oldLog))
 					if err != nil || !bytes.Equal(before, after) {
@@ -135,7 +135,7 @@ func TestTakeover(t *testing.T) {
 				}
 			}
 			c.expectInherited("after", model.AlertSet{model.ImportedHash(2), model.ImportedHash(3)})
-			for _, want := range []string{`notifications=1 left_out=1`, `what="{}:{} of gone/webhook[0]"`} {
+			for _, want := range []string{`notifications=1 skipped=1`, `record="{}:{} of gone/webhook[0]"`} {
 				if !strings.Contains(log.String(), want) {
 					t.Errorf("the log lacks %s:\n%s", want, &log)
 				}
@@ -143,7 +143,7 @@ func TestTakeover(t *testing.T) {
 			for _, dir := range order {
 				note := filepath.Join(dir, importDone)
 				if info, err := os.Stat(note); err != nil || info.Mode().Perm() != 0o600 {
-					t.Errorf("the note: %v, %v", info, err)
+					t.Errorf("the receipt: %v, %v", info, err)
 				}
 				if err := os.Remove(note); err != nil {
 					t.Fatal(err)
@@ -162,8 +162,8 @@ func mustFiles(t *testing.T, o *Importer) map[string][]byte {
 	return files
 }
 
-// TestTakeoverWaitsForTheCluster repeats what the cluster did not take. Meanwhile it
-// counts on this node.
+// The import is retried until the cluster accepts it. Until then, the data is in effect on this
+// node.
 func TestTakeoverWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, importYAML)
@@ -177,20 +177,20 @@ func TestTakeoverWaitsForTheCluster(t *testing.T) {
 			t.Error("the node waits for the import")
 		}
 		if in := c.inherited.Load(); in == nil || in.Silences["s1"] == nil || len(in.Sent) != 1 {
-			t.Errorf("what counts here meanwhile: %+v", in)
+			t.Errorf("inherited data during the import: %+v", in)
 		}
 		<-ended
 		c.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
 		if c.inherited.Load() != nil {
-			t.Error("it still counts here when the cluster has it")
+			t.Error("the inherited data is still in effect after the import")
 		}
-		if said := strings.Count(log.String(), "not taken over yet"); said != 2 {
-			t.Errorf("in two minutes it was said %d times that nothing is taken over yet, want at once and after a minute", said)
+		if warnings := strings.Count(log.String(), "Failed to import Alertmanager data"); warnings != 2 {
+			t.Errorf("got %d warnings in two minutes, want one at once and one after a minute", warnings)
 		}
 	})
 }
 
-// TestTakeoverOfDamagedFiles takes what can be read, and says what not.
+// The readable part of a corrupt file is imported, and the rest is logged.
 func TestTakeoverOfDamagedFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, importYAML)
@@ -205,8 +205,8 @@ func TestTakeoverOfDamagedFiles(t *testing.T) {
 		var log bytes.Buffer
 		<-c.importerFor(dir, &log).Start(t.Context())
 		c.expectInherited("why", model.AlertSet{model.ImportedHash(1)})
-		if !strings.Contains(log.String(), `what="the end of the file silences" why="the rest of the file cannot be read`) {
-			t.Errorf("the log does not say it:\n%s", &log)
+		if !strings.Contains(log.String(), `record="the end of the file silences" reason="the rest of the file cannot be read`) {
+			t.Errorf("the log does not mention the corrupt record:\n%s", &log)
 		}
 	})
 }

@@ -14,7 +14,7 @@ func told(at model.Millis, firing, resolved model.AlertSet) *amimport.Notificati
 	return &amimport.Notification{Key: key, At: at, Firing: firing, Resolved: resolved}
 }
 
-// merged is the ledger after an import on top of what it has.
+// merged returns e after importing a notification.
 func merged(t *testing.T, e model.Entry, what *amimport.Notification) model.Entry {
 	t.Helper()
 	have := &e
@@ -33,8 +33,7 @@ func merged(t *testing.T, e model.Entry, what *amimport.Notification) model.Entr
 	return after
 }
 
-// TestYoungestCounts brings the logs of several Alertmanagers in, in any order
-// and more than once: what is left is the youngest.
+// The newest notification wins, whatever the order and number of imports.
 func TestYoungestCounts(t *testing.T) {
 	older, younger := told(100, model.AlertSet{1, 2}, nil), told(200, model.AlertSet{2, 3}, model.AlertSet{1})
 	for _, order := range [][]*amimport.Notification{{older, younger}, {younger, older}, {older, younger, older, younger}, {younger}} {
@@ -48,18 +47,17 @@ func TestYoungestCounts(t *testing.T) {
 	}
 }
 
-// TestBesideOwnMessages has the cluster tell something itself, before and after
-// the Alertmanager did.
+// The cluster sends a notification of its own, before or after the Alertmanager's.
 func TestBesideOwnMessages(t *testing.T) {
 	own := model.Entry{Key: key, Rev: 7, Gen: 3, Stamp: 150, Must: model.AlertSet{1, 5}, Resolved: model.AlertSet{9}}
 	if e := merged(t, own, told(100, model.AlertSet{2}, nil)); e.Rev != 7 {
-		t.Errorf("what the cluster told later was overwritten: %+v", e)
+		t.Errorf("the cluster's later notification was overwritten: %+v", e)
 	}
 	if e := merged(t, own, told(150, model.AlertSet{2}, nil)); e.Rev != 7 {
-		t.Errorf("what the cluster told at that time was overwritten: %+v", e)
+		t.Errorf("the cluster's simultaneous notification was overwritten: %+v", e)
 	}
 	e := merged(t, own, told(200, model.AlertSet{1, 2}, model.AlertSet{8}))
 	if !e.Must.Equal(model.AlertSet{1, 2}) || !e.Maybe.Equal(model.AlertSet{5}) || !e.Resolved.Equal(model.AlertSet{8, 9}) || e.Stamp != 200 {
-		t.Errorf("what the Alertmanager told later: %+v", e)
+		t.Errorf("after the Alertmanager's later notification: %+v", e)
 	}
 }

@@ -21,43 +21,45 @@ import (
 const (
 	// crashGuardFile is in the data directory. Removing it makes the node try all files again.
 	crashGuardFile = "config-load.json"
-	// maxLoadCrashes is how many loads in a row must end with the process before files are left
-	// out. A single one is more likely a power cut or a kill than the fault of a file.
+	// maxLoadCrashes is how many consecutive loads must crash before files are skipped. A single
+	// crash is more likely a power failure or a kill than a bad file.
 	maxLoadCrashes = 2
 	// crashGuardWriteTimeout is how long a load waits for the disk.
 	crashGuardWriteTimeout = time.Second
 )
 
-// CrashGuard is the last defence against a team's file that crashes the node while it is loaded.
-// It records each load on disk. If loads keep ending with the process, the node leaves out the
-// team files that have changed since the last successful load, until they change again.
+// CrashGuard breaks a crash loop caused by loading a team's file. It records the start and end of
+// each load on disk. If loads keep crashing, the node skips the team files that have changed since
+// the last successful load, until they change again.
 //
-// The file is not synced: it must outlive the process, not the machine. Without a usable disk,
-// the node loads every file. A nil CrashGuard guards nothing.
+// The record is not synced, because it must survive only the process, not the machine. Without a
+// usable disk, the node loads every file. A CrashGuard is safe for concurrent use.
 type CrashGuard struct {
 	path   string
 	logger *slog.Logger
 
 	mu    sync.Mutex
 	state loadState
-	// written is closed when the last write has ended.
+	// written is closed when the last write has finished.
 	written chan struct{}
 }
 
-// loadState is the content of crashGuardFile. The maps have the checksums of files by team.
+// loadState is the content of crashGuardFile. Each map holds file checksums by team name.
 type loadState struct {
-	// Loaded are the files of the last successful load, Loading those of an unfinished one.
+	// Loaded holds the files of the last successful load, and Loading those of an unfinished one.
 	Loaded  map[string]string `json:"loaded,omitempty"`
 	Loading map[string]string `json:"loading,omitempty"`
-	// Rev is the version that Loading, or else LeftOut, is from. A node that starts may first
-	// load older versions, which must not erase the record.
+	// Rev is the version that Loading, or else LeftOut, belongs to. A starting node may first load
+	// older versions, which must not erase the record.
 	Rev uint64 `json:"rev,omitempty"`
-	// Unfinished counts the loads that began and never ended.
-	Unfinished int               `json:"unfinished,omitempty"`
-	LeftOut    map[string]string `json:"left_out,omitempty"`
+	// Unfinished is the number of loads that began but never ended.
+	Unfinished int `json:"unfinished,omitempty"`
+	// LeftOut holds the files to skip.
+	LeftOut map[string]string `json:"left_out,omitempty"`
 }
 
-// OpenCrashGuard reads what earlier processes recorded in the data directory.
+// OpenCrashGuard reads the record of earlier processes from the data directory dir, and decides
+// which files to skip.
 func OpenCrashGuard(dir string, logger *slog.Logger) *CrashGuard {
 	g := &CrashGuard{path: filepath.Join(dir, crashGuardFile), logger: logger, written: make(chan struct{})}
 	close(g.written)
@@ -72,7 +74,7 @@ func OpenCrashGuard(dir string, logger *slog.Logger) *CrashGuard {
 	if s := &g.state; s.Unfinished >= maxLoadCrashes {
 		suspects := maps.Clone(s.Loading)
 		maps.DeleteFunc(suspects, func(team, sum string) bool { return s.Loaded[team] == sum || s.LeftOut[team] == sum })
-		if len(suspects) == 0 { // an unchanged file can crash a new release, or with other alerts
+		if len(suspects) == 0 { // a new release or other alerts can make an unchanged file crash
 			suspects = maps.Clone(s.Loading)
 		}
 		logger.Error("Node crashed while loading the configuration; leaving out team files", "teams", slices.Sorted(maps.Keys(suspects)))
@@ -85,7 +87,8 @@ func OpenCrashGuard(dir string, logger *slog.Logger) *CrashGuard {
 	return g
 }
 
-// LeaveOut implements config.Options.LeaveOut.
+// LeaveOut returns the reason why f must be skipped, or "" if it may be loaded. Pass it in
+// [config.Options].
 func (g *CrashGuard) LeaveOut(f model.ConfigFile) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -95,8 +98,8 @@ func (g *CrashGuard) LeaveOut(f model.ConfigFile) string {
 	return fmt.Sprintf("this node crashed while loading it; apply another file or roll it back with `tocsin config rollback REV --team %s`", f.Name)
 }
 
-// Begin records that v is being loaded. The caller must call end when the load has ended, but
-// not in a deferred call: a panic has to count as a crash.
+// Begin records that v is being loaded. The caller must call end afterwards, but not with defer: a
+// panic must count as a crash. On a nil CrashGuard, Begin does nothing.
 func (g *CrashGuard) Begin(v *model.ConfigVersion) (end func(loaded bool)) {
 	if g == nil || len(v.Teams) == 0 && g.isEmpty() {
 		return func(bool) {}
@@ -133,7 +136,8 @@ func (g *CrashGuard) isEmpty() bool {
 	return len(g.state.Loaded)+len(g.state.Loading)+len(g.state.LeftOut) == 0
 }
 
-// update changes the state and writes it, unless the previous write still hangs.
+// update applies change to the state and writes it to disk, unless the previous write is still
+// hanging.
 func (g *CrashGuard) update(change func(*loadState)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

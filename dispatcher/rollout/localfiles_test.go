@@ -14,20 +14,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// wantStale reloads a file that must not be proposed.
+// wantStale checks that a reload rejects the file as older than version rev.
 func (n *testNode) wantStale(rev string) {
 	n.t.Helper()
 	synctest.Wait()
 	err := n.reload()
 	if !errors.Is(err, model.ErrConflict) || !strings.Contains(err.Error(), "got version "+rev+" (made") || !strings.Contains(err.Error(), "`tocsin config apply "+n.file+"`") {
-		n.t.Errorf("a reload of an old file says %v", err)
+		n.t.Errorf("reloading a stale file returned %v", err)
 	}
 	if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
-		n.t.Errorf("alertmanager_config_last_reload_successful is %v, though the file and what runs are good", got)
+		n.t.Errorf("alertmanager_config_last_reload_successful is %v, although the file and the running version are valid", got)
 	}
 }
 
-// TestReloadOfAnOldFile: somebody edits the file of another node, and reloads all.
+// A user edits the file on another node, and reloads all nodes.
 func TestReloadOfAnOldFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
@@ -39,8 +39,8 @@ func TestReloadOfAnOldFile(t *testing.T) {
 	})
 }
 
-// TestReloadOfARevert: the new file was copied to this node after its version came,
-// and is then taken back everywhere. That is a change like any other.
+// The new file is copied to this node after its version arrives, and is then reverted everywhere.
+// The revert counts as an edit.
 func TestReloadOfARevert(t *testing.T) {
 	for name, copied := range map[string]func(n *testNode) error{
 		"copied and reloaded": func(n *testNode) error { return n.reload() },
@@ -66,8 +66,8 @@ func TestReloadOfARevert(t *testing.T) {
 	}
 }
 
-// TestReloadAfterARestart: what counts is whether the file changed since the version
-// came, also where the node was down meanwhile.
+// A file counts as edited if it changed after the version arrived, even if the node was down at the
+// time.
 func TestReloadAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
@@ -83,8 +83,7 @@ func TestReloadAfterARestart(t *testing.T) {
 	})
 }
 
-// TestReloadsAtOnce: the same new file makes one version, of different ones the
-// first stays.
+// Concurrent reloads of the same file create one version. If the files differ, the first wins.
 func TestReloadsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
@@ -103,7 +102,7 @@ func TestReloadsAtOnce(t *testing.T) {
 	})
 }
 
-// TestReloadOfAFileThatChangesMeanwhile: the next reload takes the change.
+// An edit during a reload is picked up by the next reload.
 func TestReloadOfAFileThatChangesMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
@@ -114,28 +113,27 @@ func TestReloadOfAFileThatChangesMeanwhile(t *testing.T) {
 				t.Error(err)
 			}
 			if got := string(n.manager.active().YAML); got != want {
-				t.Errorf("what runs is\n%s\nwant\n%s", got, want)
+				t.Errorf("the active version is\n%s\nwant\n%s", got, want)
 			}
 		}
 	})
 }
 
-// TestReloadOnANewNode: it does not know yet that its cluster has a configuration,
-// and must not replace that by the file of its package.
+// A new node does not know yet that its cluster has a configuration, and must not replace it with
+// its package's default file.
 func TestReloadOnANewNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "route: {}")
 		n.write(firstYAML)
 		n.log.BeforeNext(func() { n.applyElsewhere(secondYAML) })
 		if err := n.reload(); !errors.Is(err, model.ErrConflict) {
-			t.Errorf("the reload says %v", err)
+			t.Errorf("Reload returned %v", err)
 		}
 		n.wantActive(1, secondYAML)
 	})
 }
 
-// TestReloadRightAfterTheStart: the node is about to make its file the first version
-// when that is edited. The edit is the newer one.
+// The file is edited just as the node proposes it as the first version. The edit wins.
 func TestReloadRightAfterTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "route: {}")
@@ -152,8 +150,8 @@ func TestReloadRightAfterTheStart(t *testing.T) {
 	})
 }
 
-// TestReloadOfAnotherComment: configuration management writes the machine's name into
-// each file.
+// Files that differ only in comments match. Configuration management often writes the host name
+// into each file.
 func TestReloadOfAnotherComment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "# on node2\n"+firstYAML)
@@ -167,8 +165,7 @@ func TestReloadOfAnotherComment(t *testing.T) {
 	})
 }
 
-// TestReloadWithoutTheTemplates: the new file was copied to this node, the folder of its
-// templates was not.
+// The new file was copied to this node without its template directory.
 func TestReloadWithoutTheTemplates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const templates = "templates: ['t/*.tmpl']\n"
@@ -185,11 +182,11 @@ func TestReloadWithoutTheTemplates(t *testing.T) {
 		}
 		n.write(templates + secondYAML)
 		if err := n.reload(); err == nil || !strings.Contains(err.Error(), n.file+":1:13: t/*.tmpl matches no file, but 1 in version 2") {
-			t.Errorf("the reload says %v", err)
+			t.Errorf("Reload returned %v", err)
 		}
 		n.wantActive(2, templates+firstYAML)
 
-		// Version 1 ran without them, so it may again.
+		// Version 1 ran without the templates, so it is accepted again.
 		n.write(templates + firstYAML)
 		if err := n.reload(); err != nil {
 			t.Error(err)

@@ -18,7 +18,7 @@ func TestFirstConfiguration(t *testing.T) {
 		n.wantApplied(1)
 		n.wantDiffers(0)
 		if got := n.manager.active(); got.Author != "file of test" || string(got.YAML) != firstYAML || n.announced != 1 {
-			t.Errorf("first version %+v, told %d", got, n.announced)
+			t.Errorf("first version %+v, announced %d", got, n.announced)
 		}
 		if running := n.manager.Running(); running.Rev != 1 || len(running.ReceiverNames) != 1 || running.ResolveTimeout != 5*time.Minute {
 			t.Errorf("running %+v", running)
@@ -37,15 +37,14 @@ func TestFirstConfigurationIsTriedAgain(t *testing.T) {
 	})
 }
 
-// TestOwnFileUntilThereIsAVersion: without a cluster the file runs as version 0, and a
-// reload loads it here. Where the cluster says the same only the number changes, so that
-// the groups' timers go on.
+// Without a cluster the file runs as version 0, and a reload loads it locally. If the cluster's
+// first version has the same content, only the number changes, so groups keep their timers.
 func TestOwnFileUntilThereIsAVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newStandaloneNode(t, firstYAML)
 		time.Sleep(retryInterval - time.Second)
 		if n.manager.Running() != nil {
-			t.Error("the file runs before a version could come")
+			t.Error("the local file runs without waiting for the cluster's version")
 		}
 		time.Sleep(time.Minute)
 		n.wantApplied(0)
@@ -65,7 +64,7 @@ func TestOwnFileUntilThereIsAVersion(t *testing.T) {
 		n.bootstrap()
 		n.wantApplied(0, 0)
 		if n.renumbered != 1 || n.manager.Running().Rev != 1 || n.announced != 1 {
-			t.Errorf("renumbered to %d, runs %d, told %d; want 1", n.renumbered, n.manager.Running().Rev, n.announced)
+			t.Errorf("renumbered to %d, runs %d, announced %d; want 1", n.renumbered, n.manager.Running().Rev, n.announced)
 		}
 		n.applyElsewhere(firstYAML)
 		n.wantApplied(0, 0, 2)
@@ -93,9 +92,9 @@ func TestReload(t *testing.T) {
 		if err := n.reload(); err != nil {
 			t.Fatal(err)
 		}
-		n.wantApplied(1, 1) // the same once more: timers restart
+		n.wantApplied(1, 1) // applied again, which restarts the timers
 		if before == nil || n.manager.Running() == before {
-			t.Error("a reload of an unchanged file has not built the receivers again")
+			t.Error("a reload of an unchanged file did not rebuild the receivers")
 		}
 		n.write(secondYAML)
 		if err := n.reload(); err != nil {
@@ -142,18 +141,18 @@ func TestVersionThatThisNodeCannotLoad(t *testing.T) {
 		n.applyElsewhere("route: {receiver: nobody}\n")
 		n.wantApplied(1)
 		if n.announced != 1 {
-			t.Errorf("told the cluster that it runs %d", n.announced)
+			t.Errorf("announced version %d, want 1", n.announced)
 		}
 		if err := n.manager.WaitLoaded(t.Context(), 2); err == nil {
-			t.Error("waiting for a version that cannot be loaded ended well")
+			t.Error("WaitLoaded succeeded for a version that does not load")
 		}
 		n.applyElsewhere(secondYAML)
 		n.wantApplied(1, 3)
 	})
 }
 
-// A node whose own state is behind sees no configuration, and still must not
-// put its old file over the one that the cluster has.
+// A node that is behind sees no configuration, but must not replace the cluster's with its own
+// file.
 func TestSeedDoesNotReplaceAVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "route: {}")
@@ -161,7 +160,7 @@ func TestSeedDoesNotReplaceAVersion(t *testing.T) {
 		proposed := false
 		n.log.BeforeNext(func() { proposed = true; n.applyElsewhere(secondYAML) })
 		n.write(firstYAML)
-		// Not at the moment of a try.
+		// Wake up between two attempts.
 		time.Sleep(time.Minute + retryInterval/2)
 		synctest.Wait()
 		if !proposed {
@@ -174,8 +173,7 @@ func TestSeedDoesNotReplaceAVersion(t *testing.T) {
 	})
 }
 
-// TestVersionThatAnotherNodeCannotLoad: a version is refused before it is
-// proposed if another voter objects, with that node's name and reason (I13).
+// If another voter objects, the version is rejected with that node's name and reason (I13).
 func TestVersionThatAnotherNodeCannotLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
@@ -184,7 +182,7 @@ func TestVersionThatAnotherNodeCannotLoad(t *testing.T) {
 		n.write(secondYAML)
 		err := n.reload()
 		if err == nil || !strings.Contains(err.Error(), "node3 cannot load") || !strings.Contains(err.Error(), "alertmanager.yml:4:2: ca.pem is not there") {
-			t.Errorf("reload says %v", err)
+			t.Errorf("Reload returned %v", err)
 		}
 		if rev := n.manager.active().Rev; rev != 1 {
 			t.Errorf("version %d runs although a voter cannot load it", rev)

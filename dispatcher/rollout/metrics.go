@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// metrics are Alertmanager's metrics of its configuration, and ours.
+// metrics holds Alertmanager's configuration metrics and Tocsin's additions.
 type metrics struct {
 	hash         *hashMetric
 	success      prometheus.Gauge
@@ -35,17 +35,16 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		success:      gauge("alertmanager_config_last_reload_successful", "Whether the last configuration reload attempt was successful."),
 		successTime:  gauge("alertmanager_config_last_reload_success_timestamp_seconds", "Timestamp of the last successful configuration reload."),
 		receivers:    gauge("alertmanager_receivers", "Number of configured receivers."),
-		rev:          gauge("tocsin_config_rev", "Number of the version of the configuration that this node runs."),
-		differs:      gauge("tocsin_config_file_differs", "Whether this node's configuration file differs from what the cluster runs."),
+		rev:          gauge("tocsin_config_rev", "Version of the configuration that this node runs."),
+		differs:      gauge("tocsin_config_file_differs", "Whether this node's configuration file differs from the active version."),
 		integrations: gauge("alertmanager_integrations", "Number of configured integrations."),
 		teams: f.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "tocsin_team_config_ok", Help: "0 if a team's file does not load and is left out, otherwise 1.",
+			Name: "tocsin_team_config_ok", Help: "Whether a team's configuration file is loaded (1) or skipped (0).",
 		}, []string{"team"}),
 	}
 }
 
-// recordRunning notes what this node runs; delay is how long its hash is not exported, see
-// hashMetric.
+// recordRunning records that this node runs c. The hash is withheld for delay; see hashMetric.
 func (m *metrics) recordRunning(c *config.Config, delay time.Duration) {
 	m.hash.set(c.Hash, delay)
 	m.rev.Set(float64(c.Rev))
@@ -72,7 +71,8 @@ func (m *metrics) recordReload(ok bool) {
 	m.successTime.SetToCurrentTime()
 }
 
-// recordDrift sets whether the file differs and reports whether that is news.
+// recordDrift records whether the local files differ from the active version, and reports whether
+// they have just started to.
 func (m *metrics) recordDrift(differs bool) bool {
 	if !differs {
 		m.differs.Set(0)
@@ -83,40 +83,36 @@ func (m *metrics) recordDrift(differs bool) bool {
 	return !m.differing.Swap(true)
 }
 
-// hashHoldDelay is how long a node of a cluster does not export the hash of a
-// configuration that is new: longer than Prometheus is away between two scrapes,
-// in all but odd set-ups.
+// hashHoldDelay is how long a cluster node withholds the hash of a new configuration. It exceeds
+// common scrape intervals.
 const hashHoldDelay = 90 * time.Second
 
-// hashMetric is alertmanager_config_hash.
+// hashMetric exports alertmanager_config_hash.
 //
-// The rule that everybody has fires when two instances show different hashes, at
-// once. All nodes change within milliseconds, but Prometheus looks at them one by
-// one, so after each change it would see the old hash of those that it has not
-// scraped yet beside the new one. Therefore a node that others may be compared
-// with shows no hash for a while after a change: by then the old one is gone
-// everywhere, and what is shown afterwards is the same. A node that really runs
-// something else than the others shows its old hash all the time, and is found as
-// soon as theirs is back.
+// The widely used alerting rule for this metric fires as soon as two instances report different
+// hashes. All nodes switch within milliseconds, but Prometheus scrapes them one at a time, so it
+// would see old and new hashes side by side after every change. A node therefore exports no hash
+// for a while after a change, until every old sample has gone stale. A node that is really stuck on
+// an old version keeps exporting its hash, and is detected once the others export theirs again.
 type hashMetric struct {
 	desc *prometheus.Desc
 
 	mu    sync.Mutex
 	hash  float64   // guarded by mu
 	known bool      // guarded by mu
-	from  time.Time // when it may be shown; guarded by mu
+	from  time.Time // when the hash is first exported; guarded by mu
 }
 
 func newHashMetric(r prometheus.Registerer) *hashMetric {
 	m := &hashMetric{desc: prometheus.NewDesc("alertmanager_config_hash",
-		"Hash of the currently loaded alertmanager configuration. It is not there for 90 seconds after a change in a cluster.", nil, nil)}
+		"Hash of the currently loaded alertmanager configuration. Absent for 90 seconds after a change in a cluster.", nil, nil)}
 	if r != nil {
 		r.MustRegister(m)
 	}
 	return m
 }
 
-// set has the hash shown after a delay time. One that is shown already stays.
+// set exports hash after delay. Setting the current hash again has no effect.
 func (m *hashMetric) set(hash float64, delay time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,8 +11,7 @@ import (
 	"tocsin/dispatcher/config"
 )
 
-// TestNewConfigIsWarnedOf: what is valid and cannot work is in the log of the node that
-// takes the file, with the place.
+// Settings that are valid but cannot work are logged with their position.
 func TestNewConfigIsWarnedOf(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "c.yml")
 	if err := os.WriteFile(file, []byte("route: {receiver: r}\nreceivers: [{name: r}]\n---\nroute: {receiver: other}\n"), 0o600); err != nil {

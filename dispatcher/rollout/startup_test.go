@@ -15,7 +15,7 @@ func TestStartCountsAsAReload(t *testing.T) {
 	noQuorum := model.NoQuorum("")
 	for _, tc := range []struct {
 		name string
-		// stopped runs while the node is down, started a minute after it has started.
+		// stopped runs while the node is down, and started a minute after it has restarted.
 		stopped, started func(n *testNode)
 		rev              uint64
 		yaml             string

@@ -2,62 +2,64 @@ package model
 
 import "time"
 
-// BackupSchedule says how each node backs up its state by itself.
+// BackupSchedule determines when and where each node backs up its state. Its JSON encoding is both
+// the API's format and the replicated one, so field names must not change.
 type BackupSchedule struct {
-	// EverySeconds is the time between two backups; 0 = none are made.
+	// EverySeconds is the interval between backups, from one minute to one year. 0 disables them.
 	EverySeconds int64 `json:"every_seconds"`
-	// Keep is how many files are kept on each node.
+	// Keep is the number of files that each node keeps, from 1 to 1,000. The default is 24.
 	Keep int `json:"keep"`
-	// Dir is a folder on each node; one that is not absolute is below the data
-	// folder.
+	// Dir is a directory on each node. A relative path starts at the data directory. The default is
+	// "backups".
 	Dir string `json:"dir"`
-	// Recipients are age's public keys that the files are sealed for; none: they
-	// are not sealed.
+	// Recipients holds up to 32 age public keys to encrypt the files for. If it is empty, the files
+	// are not encrypted.
 	Recipients []string `json:"recipients,omitempty"`
 }
 
-// LastBackup is the last backup that a node made by its schedule.
+// LastBackup describes a node's last successful scheduled backup. At is in RFC 3339 format.
 type LastBackup struct {
 	At    string `json:"at,omitempty"`
 	File  string `json:"file,omitempty"`
 	Bytes int64  `json:"bytes,omitempty"`
-	// Error is why the last try failed, empty if it did not.
+	// Error is set if the most recent attempt failed.
 	Error string `json:"error,omitempty"`
 }
 
-// RestoreOptions say how to restore.
+// RestoreOptions controls a restore into a running cluster.
 type RestoreOptions struct {
-	// Force takes a backup of another cluster.
+	// Force accepts a backup of another cluster.
 	Force bool
-	// DryRun changes nothing.
+	// DryRun reports the changes without making them.
 	DryRun bool
-	// Tokens brings back API tokens that are not there any more.
+	// Tokens also restores API tokens that have been revoked since the backup.
 	Tokens bool
 }
 
-// RestoreResult is what a restore changed, or would change.
+// RestoreResult describes the changes that a restore made, or would make.
 type RestoreResult struct {
 	DryRun bool `json:"dry_run,omitempty"`
-	// Cluster, Index, Created are the backup's.
+	// Cluster, Index and Created identify the backup.
 	Cluster ClusterID `json:"cluster_id"`
 	Index   uint64    `json:"index"`
 	Created time.Time `json:"created"`
-	// Foreign: the backup comes from another cluster. OtherGeneration: it is no earlier state of
-	// this very one, so what it says was sent came in as doubt.
+	// Foreign is set if the backup belongs to another cluster. OtherIncarnation is set if it has
+	// this cluster's ID but is not an earlier state of it, for example after a recovery. In both
+	// cases, the notifications that it records are restored as being in doubt.
 	Foreign         bool `json:"foreign,omitempty"`
 	OtherGeneration bool `json:"other_generation,omitempty"`
-	// ConfigFrom is the backup's version that became ConfigRev; 0 if the active
-	// version says the same already.
-	ConfigFrom uint64 `json:"config_from,omitempty"`
-	ConfigRev  uint64 `json:"config_rev,omitempty"`
-	// Counts of silences, and of entries of the ledger that came in doubt.
-	SilencesCreated int `json:"silences_created"`
-	SilencesChanged int `json:"silences_changed"`
-	SilencesExpired int `json:"silences_expired"`
-	Doubted         int `json:"doubted"`
-	// Settings say which settings were changed, and how.
+	// ConfigFrom is the version in the backup that was restored as ConfigRev. Both are 0 if the
+	// active version already matches the backup.
+	ConfigFrom      uint64 `json:"config_from,omitempty"`
+	ConfigRev       uint64 `json:"config_rev,omitempty"`
+	SilencesCreated int    `json:"silences_created"`
+	SilencesChanged int    `json:"silences_changed"`
+	SilencesExpired int    `json:"silences_expired"`
+	// Doubted is the number of ledger entries that were restored as being in doubt.
+	Doubted int `json:"doubted"`
+	// Settings describes each changed setting. Tokens names the restored API tokens.
 	Settings []string `json:"settings,omitempty"`
 	Tokens   []string `json:"tokens,omitempty"`
-	// Changes are the commands that it took, 0 if there was nothing to do.
+	// Changes is the number of commands needed, or 0 if there was nothing to restore.
 	Changes int `json:"changes"`
 }
