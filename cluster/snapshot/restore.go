@@ -24,14 +24,14 @@ import (
 // It returns model.ErrInvalid if the backup is unusable, or belongs to another cluster and o.Force
 // is not set. A restore that fails midway can be repeated.
 func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error) {
-	dir, err := os.MkdirTemp(s.opts.DataDir, restoreFolder+"*") // 0700
+	dir, err := os.MkdirTemp(s.opts.DataDir, uploadDirPrefix+"*") // 0700
 	if err != nil {
 		return model.RestoreResult{}, fmt.Errorf("restore a backup: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	m, err := receive(filepath.Join(dir, "backup"), r)
+	m, err := saveUpload(filepath.Join(dir, "backup"), r)
 	if err != nil {
-		return model.RestoreResult{}, badBackup(err)
+		return model.RestoreResult{}, explainBackupError(err)
 	}
 	out := model.RestoreResult{DryRun: o.DryRun, Cluster: m.Cluster, Index: m.Index, Created: m.Created}
 	if err := s.opts.Proposer.CatchUp(ctx); err != nil { // the upload may have taken a long time
@@ -44,23 +44,23 @@ func (s *Service) Restore(ctx context.Context, actor model.Actor, r io.Reader, o
 			"the backup belongs to cluster %[1]s, but this is cluster %[2]s: pass --force to restore its configuration and silences here anyway; "+
 				"to continue as cluster %[1]s on new machines, restore it into an empty directory with --storage.path", m.Cluster, own)
 	}
-	saved, done, err := openBackup(dir)
+	saved, closeSaved, err := openBackup(dir)
 	if err != nil {
-		return out, badBackup(err)
+		return out, explainBackupError(err)
 	}
-	defer done()
+	defer closeSaved()
 	err = s.restore(ctx, actor, saved, &out, o)
 	return out, err
 }
 
 // uploadDirPrefix starts the name of each temporary directory that holds an uploaded backup.
-const restoreFolder = ".restore-"
+const uploadDirPrefix = ".restore-"
 
 // removeUploads removes the uploads that a crash has left in dir. They are large and contain
 // secrets.
-func clearRestores(dir string, log *slog.Logger) {
-	left, _ := filepath.Glob(filepath.Join(dir, restoreFolder+"*"))
-	for _, f := range left {
+func removeUploads(dir string, log *slog.Logger) {
+	uploads, _ := filepath.Glob(filepath.Join(dir, uploadDirPrefix+"*"))
+	for _, f := range uploads {
 		if err := os.RemoveAll(f); err != nil {
 			log.Warn("Failed to remove the upload of an interrupted restore", "dir", f, "err", err)
 		}
@@ -68,7 +68,7 @@ func clearRestores(dir string, log *slog.Logger) {
 }
 
 // saveUpload writes a backup to path and verifies it.
-func receive(path string, r io.Reader) (backup.Manifest, error) {
+func saveUpload(path string, r io.Reader) (backup.Manifest, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return backup.Manifest{}, err
@@ -110,22 +110,22 @@ func openBackup(dir string) (*fsm.Machine, func(), error) {
 
 // comparedDeliveries is how many of the backup's newest history entries must exist in the cluster
 // for the backup to count as an earlier state of it.
-const sameLineRows = 20
+const comparedDeliveries = 20
 
 // restore plans the restore of saved, describes the plan in out, and applies it unless o.DryRun is
 // set.
 func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Machine, out *model.RestoreResult, o model.RestoreOptions) error {
-	newest, err := saved.History(model.HistoryQuery{Limit: sameLineRows})
+	newest, err := saved.History(model.HistoryQuery{Limit: comparedDeliveries})
 	if err != nil {
 		return err
 	}
-	living := s.opts.Machine.View()
-	same := backup.SameLine(living, saved.View(), newest, s.delivery)
-	plan := backup.PlanRestore(living, saved.View(), backup.RestoreOptions{
+	live := s.opts.Machine.View()
+	same := backup.SameLine(live, saved.View(), newest, s.findDelivery)
+	plan := backup.PlanRestore(live, saved.View(), backup.RestoreOptions{
 		Now: s.opts.Node.Now(), SameLine: same, Tokens: o.Tokens,
 		Name: out.Created.UTC().Format("2006-01-02 15:04:05 MST"), Author: actor.Name,
 	})
-	out.OtherGeneration, out.ConfigFrom = !same && !out.Foreign, plan.ConfigFrom
+	out.OtherIncarnation, out.ConfigFrom = !same && !out.Foreign, plan.ConfigFrom
 	out.SilencesCreated, out.SilencesChanged, out.SilencesExpired = plan.Created, plan.Changed, plan.Expired
 	out.Doubted, out.Settings, out.Tokens = plan.Doubted, plan.Settings, plan.Tokens
 	out.Changes = len(plan.Commands)
@@ -138,11 +138,11 @@ func (s *Service) restore(ctx context.Context, actor model.Actor, saved *fsm.Mac
 	if o.DryRun || plan.Empty() {
 		return nil
 	}
-	return s.carryOut(ctx, actor, plan, out)
+	return s.applyPlan(ctx, actor, plan, out)
 }
 
 // applyPlan proposes the commands of plan. If they fit in one log entry, the restore is atomic.
-func (s *Service) carryOut(ctx context.Context, actor model.Actor, plan backup.Plan, out *model.RestoreResult) error {
+func (s *Service) applyPlan(ctx context.Context, actor model.Actor, plan backup.Plan, out *model.RestoreResult) error {
 	cmds := plan.Commands
 	if plan.Config != nil {
 		cmds = append(cmds, *plan.Config)
@@ -174,7 +174,7 @@ func (s *Service) carryOut(ctx context.Context, actor model.Actor, plan backup.P
 }
 
 // findDelivery returns the entry of the cluster's delivery history with sequence number seq.
-func (s *Service) delivery(seq uint64) (model.Delivery, bool) {
+func (s *Service) findDelivery(seq uint64) (model.Delivery, bool) {
 	rows, err := s.opts.Machine.History(model.HistoryQuery{Before: seq + 1, Limit: 1})
 	if err != nil || len(rows) == 0 || rows[0].Seq != seq {
 		return model.Delivery{}, false
@@ -184,8 +184,8 @@ func (s *Service) delivery(seq uint64) (model.Delivery, bool) {
 
 // explainBackupError adds the most likely fix to an error from reading a backup. If err has several
 // causes, the first in the list wins: a backup may look corrupt only because the disk is full.
-func badBackup(err error) error {
-	for _, is := range []struct {
+func explainBackupError(err error) error {
+	for _, known := range []struct {
 		reason error
 		next   string
 	}{
@@ -195,8 +195,8 @@ func badBackup(err error) error {
 		{backup.ErrNotArchive, "use a file created by `tocsin snapshot save`"},
 		{backup.ErrDamaged, "use another backup; nothing was changed"},
 	} {
-		if errors.Is(err, is.reason) {
-			return &model.Error{Kind: model.ErrInvalid, Message: err.Error() + ": " + is.next}
+		if errors.Is(err, known.reason) {
+			return &model.Error{Kind: model.ErrInvalid, Message: err.Error() + ": " + known.next}
 		}
 	}
 	return err

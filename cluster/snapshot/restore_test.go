@@ -10,9 +10,9 @@ import (
 )
 
 // A backup that was truncated by a full disk is never reported as corrupt.
-func TestNextStepIsAlwaysTheSame(t *testing.T) {
+func TestFullDiskIsNotReportedAsCorruption(t *testing.T) {
 	for range 100 { // a random order of causes would sometimes be right
-		err := badBackup(errors.Join(backup.ErrDamaged, store.ErrDiskFull))
+		err := explainBackupError(errors.Join(backup.ErrDamaged, store.ErrDiskFull))
 		if !strings.HasSuffix(err.Error(), "free up disk space under --storage.path; nothing was changed") {
 			t.Fatal(err)
 		}

@@ -40,7 +40,7 @@ const (
 )
 
 // scheduleOf returns the cluster's backup schedule, which is zero if none is set.
-func scheduled(v *fsm.View) (s model.BackupSchedule) {
+func scheduleOf(v *fsm.View) (s model.BackupSchedule) {
 	if r, ok := v.Record(model.RecordBackup, scheduleRecord); ok {
 		_ = json.Unmarshal(r.Body, &s) // an unreadable schedule disables backups
 	}
@@ -61,7 +61,7 @@ func (s *Service) Run(ctx context.Context) {
 	})
 	defer cancel()
 	for {
-		timer := time.NewTimer(s.due())
+		timer := time.NewTimer(s.untilNextBackup())
 		select {
 		case <-ctx.Done():
 			timer.Stop()
@@ -69,38 +69,38 @@ func (s *Service) Run(ctx context.Context) {
 		case <-wake:
 			timer.Stop()
 		case <-timer.C:
-			s.back(ctx)
+			s.runBackup(ctx)
 		}
 	}
 }
 
 // idleDelay is how long Run sleeps if there is no schedule. A change of the schedule wakes it.
-const idle = time.Hour
+const idleDelay = time.Hour
 
 // untilNextBackup returns the time until the next backup is due. It also updates the metrics from
 // the newest file, so that they are correct after a restart.
-func (s *Service) due() time.Duration {
-	plan := scheduled(s.opts.Machine.View())
-	if plan.EverySeconds <= 0 {
+func (s *Service) untilNextBackup() time.Duration {
+	schedule := scheduleOf(s.opts.Machine.View())
+	if schedule.EverySeconds <= 0 {
 		s.metrics.lastSuccess.Set(0)
-		return idle
+		return idleDelay
 	}
-	files := s.files(s.folder(plan))
+	files := s.listBackups(s.backupDir(schedule))
 	if len(files) == 0 {
-		return s.pause(0)
+		return s.atLeastMinDelay(0)
 	}
 	newest, err := os.Stat(files[len(files)-1])
 	if err != nil {
-		return s.pause(0)
+		return s.atLeastMinDelay(0)
 	}
 	s.metrics.lastSuccess.Set(float64(newest.ModTime().Unix()))
 	s.metrics.lastSize.Set(float64(newest.Size()))
-	every := time.Duration(plan.EverySeconds) * time.Second
-	return s.pause(min(every, every-time.Since(newest.ModTime())))
+	every := time.Duration(schedule.EverySeconds) * time.Second
+	return s.atLeastMinDelay(min(every, every-time.Since(newest.ModTime())))
 }
 
 // atLeastMinDelay returns d, but at least one second, and at least retryDelay after a failure.
-func (s *Service) pause(d time.Duration) time.Duration {
+func (s *Service) atLeastMinDelay(d time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.Error != "" {
@@ -110,8 +110,8 @@ func (s *Service) pause(d time.Duration) time.Duration {
 }
 
 // backupDir returns this node's directory for scheduled backups.
-func (s *Service) folder(plan model.BackupSchedule) string {
-	dir := cmp.Or(plan.Dir, defaultDir)
+func (s *Service) backupDir(schedule model.BackupSchedule) string {
+	dir := cmp.Or(schedule.Dir, defaultDir)
 	if filepath.IsAbs(dir) {
 		return dir
 	}
@@ -120,7 +120,7 @@ func (s *Service) folder(plan model.BackupSchedule) string {
 
 // filePrefix returns the prefix of this node's backup files. It includes the node's name, so that
 // nodes can share a directory.
-func (s *Service) prefix() string {
+func (s *Service) filePrefix() string {
 	safe := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' {
 			return r
@@ -131,14 +131,14 @@ func (s *Service) prefix() string {
 }
 
 // listBackups returns the paths of this node's backups in dir, sorted by the time in their names.
-func (s *Service) files(dir string) []string {
+func (s *Service) listBackups(dir string) []string {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil
 	}
 	var out []string
 	for _, e := range entries {
-		stamp, mine := strings.CutPrefix(strings.TrimSuffix(e.Name(), fileSuffix), s.prefix())
+		stamp, mine := strings.CutPrefix(strings.TrimSuffix(e.Name(), fileSuffix), s.filePrefix())
 		if _, err := time.Parse(fileTimeLayout, stamp); mine && err == nil && strings.HasSuffix(e.Name(), fileSuffix) {
 			out = append(out, filepath.Join(dir, e.Name()))
 		}
@@ -148,12 +148,12 @@ func (s *Service) files(dir string) []string {
 }
 
 // runBackup takes a scheduled backup and records the outcome.
-func (s *Service) back(ctx context.Context) {
-	plan := scheduled(s.opts.Machine.View())
-	if plan.EverySeconds <= 0 || s.opts.Machine.View().Cluster() == "" || ctx.Err() != nil {
+func (s *Service) runBackup(ctx context.Context) {
+	schedule := scheduleOf(s.opts.Machine.View())
+	if schedule.EverySeconds <= 0 || s.opts.Machine.View().Cluster() == "" || ctx.Err() != nil {
 		return
 	}
-	saved, err := s.save(plan)
+	saved, err := s.saveAndPrune(schedule)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
@@ -168,18 +168,18 @@ func (s *Service) back(ctx context.Context) {
 }
 
 // saveAndPrune writes a backup file and then removes the files that are no longer needed.
-func (s *Service) save(plan model.BackupSchedule) (backup.Saved, error) {
-	dir := s.folder(plan)
+func (s *Service) saveAndPrune(schedule model.BackupSchedule) (backup.Saved, error) {
+	dir := s.backupDir(schedule)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return backup.Saved{}, err
 	}
-	name := s.prefix() + s.opts.Node.Now().UTC().Format(fileTimeLayout) + fileSuffix
-	saved, err := backup.Save(filepath.Join(dir, name), backup.Key{Recipients: plan.Recipients}, s.writeState)
+	name := s.filePrefix() + s.opts.Node.Now().UTC().Format(fileTimeLayout) + fileSuffix
+	saved, err := backup.Save(filepath.Join(dir, name), backup.Key{Recipients: schedule.Recipients}, s.writeState)
 	if err != nil {
 		return saved, err
 	}
 	// Old backups are removed only once the new one is safely on disk.
-	for _, old := range slices.Concat(surplus(s.files(dir), saved.Path, plan.Keep), s.litter(dir)) {
+	for _, old := range slices.Concat(expiredBackups(s.listBackups(dir), saved.Path, schedule.Keep), s.staleTempFiles(dir)) {
 		if err := os.Remove(old); err != nil {
 			s.opts.Logger.Warn("Failed to remove old backup", "file", old, "err", err)
 		}
@@ -190,21 +190,21 @@ func (s *Service) save(plan model.BackupSchedule) (backup.Saved, error) {
 // expiredBackups returns all but the keep most recent of the sorted files. newest has just been
 // written and is always kept. A file that sorts after it was written while the clock was ahead, so
 // it counts as older.
-func surplus(files []string, newest string, keep int) []string {
+func expiredBackups(files []string, newest string, keep int) []string {
 	i := slices.Index(files, newest)
 	byAge := slices.Concat(files[i+1:], files[:i+1])
 	return byAge[:max(0, len(byAge)-max(1, keep))]
 }
 
 // tempFileTTL is the age at which a partial backup is assumed to be left over from a crash.
-const litterAge = 24 * time.Hour
+const tempFileTTL = 24 * time.Hour
 
 // staleTempFiles returns the partial backups that crashes of this node have left in dir.
-func (s *Service) litter(dir string) (out []string) {
+func (s *Service) staleTempFiles(dir string) (out []string) {
 	entries, _ := os.ReadDir(dir) // on error there is nothing to remove
 	for _, e := range entries {
 		info, err := e.Info()
-		if err == nil && backup.Partial(e.Name()) && strings.HasPrefix(e.Name(), "."+s.prefix()) && time.Since(info.ModTime()) > litterAge {
+		if err == nil && backup.Partial(e.Name()) && strings.HasPrefix(e.Name(), "."+s.filePrefix()) && time.Since(info.ModTime()) > tempFileTTL {
 			out = append(out, filepath.Join(dir, e.Name()))
 		}
 	}
@@ -214,35 +214,35 @@ func (s *Service) litter(dir string) (out []string) {
 // Schedule returns the cluster's backup schedule and the outcome of this node's last scheduled
 // backup.
 func (s *Service) Schedule() (model.BackupSchedule, model.LastBackup) {
-	plan := scheduled(s.opts.Machine.View())
+	schedule := scheduleOf(s.opts.Machine.View())
 	s.mu.Lock()
 	last := s.last
 	s.mu.Unlock() // before reading the directory, whose disk may hang
-	if files := s.files(s.folder(plan)); last.File == "" && plan.EverySeconds > 0 && len(files) > 0 {
+	if files := s.listBackups(s.backupDir(schedule)); last.File == "" && schedule.EverySeconds > 0 && len(files) > 0 {
 		newest := files[len(files)-1]
 		if info, err := os.Stat(newest); err == nil {
 			last.At, last.File, last.Bytes = info.ModTime().UTC().Format(time.RFC3339), newest, info.Size()
 		}
 	}
-	return plan, last
+	return schedule, last
 }
 
 // SetSchedule replaces the backup schedule of all nodes. It returns model.ErrInvalid if a value is
 // out of range; see [model.BackupSchedule].
-func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, plan model.BackupSchedule) error {
-	if plan.EverySeconds > 0 {
-		plan.Keep, plan.Dir = cmp.Or(plan.Keep, defaultKeep), cmp.Or(plan.Dir, defaultDir)
+func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, schedule model.BackupSchedule) error {
+	if schedule.EverySeconds > 0 {
+		schedule.Keep, schedule.Dir = cmp.Or(schedule.Keep, defaultKeep), cmp.Or(schedule.Dir, defaultDir)
 	}
-	if err := checkSchedule(plan); err != nil {
+	if err := validateSchedule(schedule); err != nil {
 		return &model.Error{Kind: model.ErrInvalid, Message: err.Error()}
 	}
-	body, err := json.Marshal(plan)
+	body, err := json.Marshal(schedule)
 	if err != nil {
 		return err
 	}
 	detail := "scheduled backups disabled"
-	if plan.EverySeconds > 0 {
-		detail = fmt.Sprintf("every %v, keep %d, in %s", time.Duration(plan.EverySeconds)*time.Second, plan.Keep, plan.Dir)
+	if schedule.EverySeconds > 0 {
+		detail = fmt.Sprintf("every %v, keep %d, in %s", time.Duration(schedule.EverySeconds)*time.Second, schedule.Keep, schedule.Dir)
 	}
 	put := command.PutRecord{Record: model.RecordBackup, Name: scheduleRecord, BaseRev: model.AnyRev, Body: body}
 	results, err := s.opts.Proposer.Propose(ctx, actor, command.As(put, "backup.schedule", scheduleRecord, detail))
@@ -252,20 +252,20 @@ func (s *Service) SetSchedule(ctx context.Context, actor model.Actor, plan model
 	return command.FirstError(results)
 }
 
-func checkSchedule(plan model.BackupSchedule) error {
-	switch every := time.Duration(plan.EverySeconds) * time.Second; {
-	case plan.EverySeconds == 0:
+func validateSchedule(schedule model.BackupSchedule) error {
+	switch every := time.Duration(schedule.EverySeconds) * time.Second; {
+	case schedule.EverySeconds == 0:
 		return nil
-	case plan.EverySeconds < 0 || plan.EverySeconds > 366*24*3600:
+	case schedule.EverySeconds < 0 || schedule.EverySeconds > 366*24*3600:
 		return errors.New("the backup interval must be between a minute and a year, or 0 to disable backups")
 	case every < minInterval:
 		return errors.New("the backup interval must be at least a minute, or 0 to disable backups")
-	case plan.Keep < 1 || plan.Keep > maxKeep:
+	case schedule.Keep < 1 || schedule.Keep > maxKeep:
 		return fmt.Errorf("the number of backups to keep must be between 1 and %d", maxKeep)
-	case len(plan.Dir) > 1024 || !filepath.IsAbs(plan.Dir) && !filepath.IsLocal(plan.Dir):
+	case len(schedule.Dir) > 1024 || !filepath.IsAbs(schedule.Dir) && !filepath.IsLocal(schedule.Dir):
 		return errors.New("the backup directory must be an absolute path, or a path inside the data directory")
-	case len(plan.Recipients) > maxRecipients:
+	case len(schedule.Recipients) > maxRecipients:
 		return fmt.Errorf("at most %d recipients are allowed", maxRecipients)
 	}
-	return backup.Key{Recipients: plan.Recipients}.Check()
+	return backup.Key{Recipients: schedule.Recipients}.Check()
 }

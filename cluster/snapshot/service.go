@@ -69,6 +69,6 @@ type Service struct {
 
 // New returns a Service, and removes any upload that a crash has left in the data directory.
 func New(o Options) *Service {
-	clearRestores(o.DataDir, o.Logger)
+	removeUploads(o.DataDir, o.Logger)
 	return &Service{opts: o, metrics: newMetrics(o.Registerer)}
 }

@@ -38,29 +38,29 @@ import (
 
 // Limits on a file. A file that exceeds them is treated as corrupt from that point on.
 const (
-	MaxRecords     = 1 << 20
-	MaxRecordBytes = 16 << 20
+	maxRecords     = 1 << 20
+	maxRecordBytes = 16 << 20
 )
 
 var (
 	// errCorrupt reports that a file cannot be read to its end.
-	ErrDamaged = errors.New("the rest of the file cannot be read")
+	errCorrupt = errors.New("the rest of the file cannot be read")
 	// errTooManyRecords reports that a file exceeds maxRecords.
-	ErrTooMany = fmt.Errorf("there are more than %d records", MaxRecords)
+	errTooManyRecords = fmt.Errorf("there are more than %d records", maxRecords)
 )
 
 // skipped describes a record that is not imported.
-type LeftOut struct {
+type skipped struct {
 	// Record is a silence ID, or a group and its receiver.
-	What string
-	Why  string
+	Record string
+	Reason string
 }
 
 // forEachRecord decodes each length-prefixed record of r into a message from empty, and passes it
 // to do. Any error wraps errCorrupt.
-func each[M proto.Message](r io.Reader, empty func() M, do func(M)) error {
+func forEachRecord[M proto.Message](r io.Reader, empty func() M, do func(M)) error {
 	in := bufio.NewReader(r)
-	options := protodelim.UnmarshalOptions{MaxSize: MaxRecordBytes}
+	options := protodelim.UnmarshalOptions{MaxSize: maxRecordBytes}
 	for n := 1; ; n++ {
 		m := empty()
 		err := options.UnmarshalFrom(in, m)
@@ -68,9 +68,9 @@ func each[M proto.Message](r io.Reader, empty func() M, do func(M)) error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return fmt.Errorf("%w: record %d: %w", ErrDamaged, n, err)
-		case n > MaxRecords:
-			return fmt.Errorf("%w: %w", ErrDamaged, ErrTooMany)
+			return fmt.Errorf("%w: record %d: %w", errCorrupt, n, err)
+		case n > maxRecords:
+			return fmt.Errorf("%w: %w", errCorrupt, errTooManyRecords)
 		}
 		do(m)
 	}
@@ -85,7 +85,7 @@ func millis(t *timestamppb.Timestamp) model.Millis {
 }
 
 // origin is the sender that the ledger records for all imported notifications.
-const Origin model.NodeID = "alertmanager"
+const origin model.NodeID = "alertmanager"
 
 // epoch is the same for all imported overlays, which use their timestamps as sequence numbers.
 const epoch = 1
@@ -96,9 +96,9 @@ const epoch = 1
 // Between Alertmanagers, the newest notification replaces all earlier ones. The same applies here
 // if entry holds only imported data. Otherwise, alerts that Tocsin has sent and t does not mention
 // end up in doubt.
-func (t *Notification) Overlay(entry *model.Entry) (model.Overlay, bool) {
+func (t *notification) overlay(entry *model.Entry) (model.Overlay, bool) {
 	o := model.Overlay{
-		Key: t.Key, Origin: Origin, Epoch: epoch, Seq: uint64(t.At), Stamp: t.At,
+		Key: t.Key, Origin: origin, Epoch: epoch, Seq: uint64(t.At), Stamp: t.At,
 		Must: t.Firing, Resolved: t.Resolved, Data: t.Data,
 	}
 	if entry == nil {
@@ -108,7 +108,7 @@ func (t *Notification) Overlay(entry *model.Entry) (model.Overlay, bool) {
 		return model.Overlay{}, false
 	}
 	o.BaseRev, o.BaseGen = entry.Rev, entry.Gen
-	if !inherited(entry) {
+	if !isOnlyImported(entry) {
 		o.Maybe = entry.Must.Union(entry.Maybe).Minus(t.Firing).Minus(t.Resolved)
 		o.Resolved = entry.Resolved.Minus(t.Firing).Union(t.Resolved)
 	}
@@ -116,9 +116,9 @@ func (t *Notification) Overlay(entry *model.Entry) (model.Overlay, bool) {
 }
 
 // isOnlyImported reports whether everything in e came from an Alertmanager.
-func inherited(e *model.Entry) bool {
+func isOnlyImported(e *model.Entry) bool {
 	for _, s := range e.Branches {
-		if s.Origin != Origin && !s.Absent {
+		if s.Origin != origin && !s.Absent {
 			return false
 		}
 	}
@@ -128,14 +128,14 @@ func inherited(e *model.Entry) bool {
 // readSilences decodes Alertmanager's silences file, and returns the silences sorted by ID. Expired
 // silences are included if they ended within retention before now. Silences that Tocsin cannot
 // represent are skipped. If the error is errCorrupt, the results cover the readable part.
-func Silences(r io.Reader, now, retention model.Millis) ([]model.Silence, []LeftOut, error) {
+func readSilences(r io.Reader, now, retention model.Millis) ([]model.Silence, []skipped, error) {
 	byID := make(map[string]model.Silence)
-	var out []LeftOut
-	err := each(r, func() *silencepb.MeshSilence { return new(silencepb.MeshSilence) }, func(m *silencepb.MeshSilence) {
-		s, why := silenceOf(m.Silence)
+	var out []skipped
+	err := forEachRecord(r, func() *silencepb.MeshSilence { return new(silencepb.MeshSilence) }, func(m *silencepb.MeshSilence) {
+		s, reason := convertSilence(m.Silence)
 		switch {
-		case why != "":
-			out = append(out, LeftOut{What: m.GetSilence().GetId(), Why: why})
+		case reason != "":
+			out = append(out, skipped{Record: m.GetSilence().GetId(), Reason: reason})
 		case s.EndsAt+retention < now:
 			// Alertmanager's next garbage collection would drop it.
 		default:
@@ -147,7 +147,7 @@ func Silences(r io.Reader, now, retention model.Millis) ([]model.Silence, []Left
 }
 
 // convertSilence converts p, or returns the reason why it cannot be imported.
-func silenceOf(p *silencepb.Silence) (model.Silence, string) {
+func convertSilence(p *silencepb.Silence) (model.Silence, string) {
 	if p == nil || p.Id == "" {
 		return model.Silence{}, "it has no ID"
 	}
@@ -166,9 +166,9 @@ func silenceOf(p *silencepb.Silence) (model.Silence, string) {
 		sets = []*silencepb.MatcherSet{{Matchers: p.Matchers}}
 	}
 	for _, set := range sets {
-		matchers, why := matchersOf(set.GetMatchers())
-		if why != "" {
-			return model.Silence{}, why
+		matchers, reason := convertMatchers(set.GetMatchers())
+		if reason != "" {
+			return model.Silence{}, reason
 		}
 		s.MatcherSets = append(s.MatcherSets, matchers)
 	}
@@ -184,7 +184,7 @@ func silenceOf(p *silencepb.Silence) (model.Silence, string) {
 	return s, ""
 }
 
-func matchersOf(ps []*silencepb.Matcher) ([]model.Matcher, string) {
+func convertMatchers(ps []*silencepb.Matcher) ([]model.Matcher, string) {
 	var out []model.Matcher
 	for _, p := range ps {
 		m := model.Matcher{Name: p.GetName(), Value: p.GetPattern()}
@@ -206,7 +206,7 @@ func matchersOf(ps []*silencepb.Matcher) ([]model.Matcher, string) {
 }
 
 // notification is the last notification that an Alertmanager sent to one integration for one group.
-type Notification struct {
+type notification struct {
 	Key model.DeliveryKey
 	// At is when the notification succeeded.
 	At               model.Millis
@@ -215,7 +215,7 @@ type Notification struct {
 }
 
 // keyMapper maps entries of the notification log to delivery keys.
-type Book struct {
+type keyMapper struct {
 	Routes *route.Tree
 	// Identity returns the identity of a receiver's integration of type typ with the zero-based
 	// index idx, or false if there is none.
@@ -225,20 +225,20 @@ type Book struct {
 // readNotifications decodes Alertmanager's notification log, and returns the newest unexpired
 // notification for each key, sorted by key. Entries that match no group or integration are skipped.
 // If the error is errCorrupt, the results cover the readable part.
-func Log(r io.Reader, book Book, now model.Millis) ([]Notification, []LeftOut, error) {
-	byKey := make(map[model.DeliveryKey]Notification)
-	var out []LeftOut
-	err := each(r, func() *nflogpb.MeshEntry { return new(nflogpb.MeshEntry) }, func(m *nflogpb.MeshEntry) {
+func readNotifications(r io.Reader, mapper keyMapper, now model.Millis) ([]notification, []skipped, error) {
+	byKey := make(map[model.DeliveryKey]notification)
+	var out []skipped
+	err := forEachRecord(r, func() *nflogpb.MeshEntry { return new(nflogpb.MeshEntry) }, func(m *nflogpb.MeshEntry) {
 		e := m.Entry
 		if expires := millis(m.ExpiresAt); expires > 0 && expires < now {
 			return // Alertmanager's next garbage collection would drop it
 		}
-		keys, why := book.keys(e)
-		if why != "" {
-			out = append(out, LeftOut{What: nameOf(e), Why: why})
+		keys, reason := mapper.keys(e)
+		if reason != "" {
+			out = append(out, skipped{Record: nameOf(e), Reason: reason})
 			return
 		}
-		last := Notification{
+		last := notification{
 			At: millis(e.Timestamp), Firing: setOf(e.FiringAlerts), Data: dataOf(e.ReceiverData),
 		}
 		last.Resolved = setOf(e.ResolvedAlerts).Minus(last.Firing)
@@ -248,12 +248,12 @@ func Log(r io.Reader, book Book, now model.Millis) ([]Notification, []LeftOut, e
 			}
 		}
 	})
-	all := slices.SortedFunc(maps.Values(byKey), func(a, b Notification) int { return a.Key.Compare(b.Key) })
+	all := slices.SortedFunc(maps.Values(byKey), func(a, b notification) int { return a.Key.Compare(b.Key) })
 	return all, out, err
 }
 
 // keys returns the delivery keys that e applies to, or the reason why there are none.
-func (b *Book) keys(e *nflogpb.Entry) ([]model.DeliveryKey, string) {
+func (b *keyMapper) keys(e *nflogpb.Entry) ([]model.DeliveryKey, string) {
 	to := e.GetReceiver()
 	switch {
 	case e == nil || to == nil || len(e.GroupKey) == 0:

@@ -1,4 +1,4 @@
-package amimport_test
+package amimport
 
 import (
 	"bytes"
@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 )
@@ -51,7 +50,7 @@ func oldSilence(id string, change func(*silencepb.Silence)) *silencepb.MeshSilen
 	return &silencepb.MeshSilence{Silence: s, ExpiresAt: at(now + 2*hour)}
 }
 
-func TestSilences(t *testing.T) {
+func TestReadSilences(t *testing.T) {
 	text := file(t,
 		oldSilence("plain", nil),
 		oldSilence("expired", func(s *silencepb.Silence) { s.EndsAt = at(now - hour/2) }),
@@ -72,7 +71,7 @@ func TestSilences(t *testing.T) {
 		oldSilence("all", func(s *silencepb.Silence) { s.Matchers[0].Pattern = ".*" }),
 		oldSilence("", nil), &silencepb.MeshSilence{},
 	)
-	got, left, err := amimport.Silences(bytes.NewReader(text), now, 2*hour)
+	got, skips, err := readSilences(bytes.NewReader(text), now, 2*hour)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,30 +96,30 @@ func TestSilences(t *testing.T) {
 	if !reflect.DeepEqual(got[3].MatcherSets, sets) || !reflect.DeepEqual(got[3].Annotations, []model.Pair{{Name: "a", Value: "1"}, {Name: "b", Value: "2"}}) {
 		t.Errorf("with sets: %+v", got[3])
 	}
-	if len(left) != 4 || left[0].What != "receivers" || left[1].What != "all" || left[2].Why != "it has no ID" {
-		t.Errorf("left out: %+v", left)
+	if len(skips) != 4 || skips[0].Record != "receivers" || skips[1].Record != "all" || skips[2].Reason != "it has no ID" {
+		t.Errorf("left out: %+v", skips)
 	}
 }
 
 // The records before a corrupt one are returned.
-func TestDamage(t *testing.T) {
+func TestCorruptFile(t *testing.T) {
 	text := file(t, oldSilence("a", nil), oldSilence("b", nil))
 	for _, cut := range []int{1, 3, 40} {
-		got, _, err := amimport.Silences(bytes.NewReader(text[:len(text)-cut]), now, hour)
-		if !errors.Is(err, amimport.ErrDamaged) || len(got) != 1 {
+		got, _, err := readSilences(bytes.NewReader(text[:len(text)-cut]), now, hour)
+		if !errors.Is(err, errCorrupt) || len(got) != 1 {
 			t.Errorf("%d bytes short: %d silences, %v", cut, len(got), err)
 		}
 	}
-	if _, _, err := amimport.Silences(strings.NewReader("what is this?"), now, hour); !errors.Is(err, amimport.ErrDamaged) {
+	if _, _, err := readSilences(strings.NewReader("what is this?"), now, hour); !errors.Is(err, errCorrupt) {
 		t.Errorf("another file: %v", err)
 	}
 	long := append([]byte{0xff, 0xff, 0xff, 0xff, 0x0f}, text...)
-	if _, _, err := amimport.Silences(bytes.NewReader(long), now, hour); !errors.Is(err, amimport.ErrDamaged) {
+	if _, _, err := readSilences(bytes.NewReader(long), now, hour); !errors.Is(err, errCorrupt) {
 		t.Errorf("a record without end: %v", err)
 	}
 }
 
-func book(t *testing.T) amimport.Book {
+func testMapper(t *testing.T) keyMapper {
 	t.Helper()
 	tree, err := config.Routes(&model.ConfigVersion{YAML: []byte(`
 route:
@@ -134,7 +133,7 @@ time_intervals: [{name: night, time_intervals: [{times: [{start_time: "00:00", e
 	if err != nil {
 		t.Fatal(err)
 	}
-	return amimport.Book{Routes: tree, Identity: func(receiver, typ string, idx int) (string, bool) {
+	return keyMapper{Routes: tree, Identity: func(receiver, typ string, idx int) (string, bool) {
 		return receiver + "-" + typ, typ == "webhook" && idx == 1
 	}}
 }
@@ -150,7 +149,7 @@ func oldEntry(group, receiver string, change func(*nflogpb.MeshEntry)) *nflogpb.
 	return e
 }
 
-func TestLog(t *testing.T) {
+func TestReadNotifications(t *testing.T) {
 	text := file(t,
 		oldEntry(`{}:{a="1"}`, "all", func(e *nflogpb.MeshEntry) {
 			e.Entry.ReceiverData = map[string]*nflogpb.ReceiverDataValue{
@@ -168,24 +167,24 @@ func TestLog(t *testing.T) {
 		oldEntry(`{}:{}`, "all", func(e *nflogpb.MeshEntry) { e.Entry.Timestamp = nil }),
 		&nflogpb.MeshEntry{},
 	)
-	got, left, err := amimport.Log(bytes.NewReader(text), book(t), now)
+	got, skips, err := readNotifications(bytes.NewReader(text), testMapper(t), now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	key := func(group, receiver string) model.DeliveryKey {
 		return model.DeliveryKey{Group: group, Receiver: receiver, Integration: receiver + "-webhook"}
 	}
-	base := amimport.Notification{At: now - hour, Firing: model.AlertSet{model.ImportedHash(1), model.ImportedHash(3)}, Resolved: model.AlertSet{model.ImportedHash(2)}}
+	base := notification{At: now - hour, Firing: model.AlertSet{model.ImportedHash(1), model.ImportedHash(3)}, Resolved: model.AlertSet{model.ImportedHash(2)}}
 	first, second, third := base, base, base
 	first.Key, second.Key, third.Key = key(`{}/{team="db"}:{}`, "db"), key(`{}/{team="db"}:{}#2`, "db"), key(`{}:{a="1"}`, "all")
 	third.Data = model.Data{
 		{Key: "n", Kind: model.DatumInt, Int: 7}, {Key: "threadTs", Kind: model.DatumStr, Str: "12.5"}, {Key: "x", Kind: model.DatumFloat, Float: 0.5},
 	}
-	if want := []amimport.Notification{first, second, third}; !reflect.DeepEqual(got, want) {
+	if want := []notification{first, second, third}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
-	if len(left) != 5 || !strings.Contains(left[0].Why, "no route") || left[0].What != `{}/{gone="x"}:{} of all/webhook[1]` {
-		t.Errorf("left out: %+v", left)
+	if len(skips) != 5 || !strings.Contains(skips[0].Reason, "no route") || skips[0].Record != `{}/{gone="x"}:{} of all/webhook[1]` {
+		t.Errorf("left out: %+v", skips)
 	}
 }
 
@@ -195,8 +194,8 @@ func FuzzFiles(f *testing.F) {
 	f.Add([]byte{2, 10, 0})
 	f.Fuzz(func(t *testing.T, text []byte) {
 		for range 2 {
-			_, _, _ = amimport.Silences(bytes.NewReader(text), now, hour)
-			_, _, _ = amimport.Log(bytes.NewReader(text), book(t), now)
+			_, _, _ = readSilences(bytes.NewReader(text), now, hour)
+			_, _, _ = readNotifications(bytes.NewReader(text), testMapper(t), now)
 		}
 	})
 }

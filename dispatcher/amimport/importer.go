@@ -26,24 +26,24 @@ import (
 
 // Files in the data directory. Alertmanager's own files are never modified.
 const (
-	oldSilences = "silences"
-	oldLog      = "nflog"
+	silencesFile        = "silences"
+	notificationLogFile = "nflog"
 	// receiptFile records which files have been imported.
-	importDone = "alertmanager-import.json"
+	receiptFile = "alertmanager-import.json"
 )
 
 const (
 	// retryInterval is the time between attempts to import.
-	importAgain = time.Second
+	retryInterval = time.Second
 	// warnInterval is the minimum time between warnings about a failing import.
-	importLogEvery = time.Minute
+	warnInterval = time.Minute
 )
 
 // maxFileBytes limits the size of a file to import.
-const maxOldFile = 1 << 30
+const maxFileBytes = 1 << 30
 
 // maxLoggedSkips limits how many skipped records are logged individually.
-const maxLeftOut = 100
+const maxLoggedSkips = 100
 
 // Importer imports the files that an Alertmanager has left in the data directory. Until the cluster
 // has them, they take effect on this node alone, so that silenced alerts stay silenced and
@@ -97,49 +97,49 @@ func New(o Options) *Importer {
 }
 
 // receipt is the content of receiptFile.
-type imported struct {
+type receipt struct {
 	// Files maps the name of each imported file to its SHA-256.
 	Files         map[string]string `json:"files"`
 	At            time.Time         `json:"at"`
 	Silences      int               `json:"silences"`
 	Notifications int               `json:"notifications"`
-	LeftOut       int               `json:"left_out"`
+	Skipped       int               `json:"left_out"`
 }
 
 // Start puts Alertmanager's data into effect on this node, and imports it into the cluster in the
 // background. The returned channel is closed when the import has finished or ctx is canceled, or
 // immediately if there is nothing to import.
-func (t *Importer) Start(ctx context.Context) (ended <-chan struct{}) {
+func (im *Importer) Start(ctx context.Context) (ended <-chan struct{}) {
 	done := make(chan struct{})
-	files, err := t.files()
+	files, err := im.readFiles()
 	if err != nil {
-		t.opts.Logger.Error("Failed to read Alertmanager data; skipping import", "dir", t.opts.DataDir, "err", err)
+		im.opts.Logger.Error("Failed to read Alertmanager data; skipping import", "dir", im.opts.DataDir, "err", err)
 	}
-	if len(files) == 0 || t.noted(files) {
+	if len(files) == 0 || im.isImported(files) {
 		close(done)
 		return done
 	}
-	t.opts.Logger.Info("Importing Alertmanager data", "dir", t.opts.DataDir)
-	cmds, left, err := t.commands(files)
+	im.opts.Logger.Info("Importing Alertmanager data", "dir", im.opts.DataDir)
+	cmds, skips, err := im.commands(files)
 	if err != nil {
-		t.opts.Logger.Error("Failed to interpret Alertmanager's notification log; notifications may be repeated", "err", err)
+		im.opts.Logger.Error("Failed to interpret Alertmanager's notification log; notifications may be repeated", "err", err)
 	}
-	t.say(left)
-	t.opts.Inherited.Store(inherit(cmds))
+	im.logSkipped(skips)
+	im.opts.Inherited.Store(inheritedFrom(cmds))
 	go func() {
 		defer close(done)
-		if err := t.run(ctx, files, left); err != nil && ctx.Err() == nil {
-			t.opts.Logger.Error("Failed to record the Alertmanager import; it will be repeated at the next start", "dir", t.opts.DataDir, "err", err)
+		if err := im.run(ctx, files, skips); err != nil && ctx.Err() == nil {
+			im.opts.Logger.Error("Failed to record the Alertmanager import; it will be repeated at the next start", "dir", im.opts.DataDir, "err", err)
 		}
 	}()
 	return done
 }
 
 // readFiles returns the contents of those of Alertmanager's files that exist, by name.
-func (t *Importer) files() (map[string][]byte, error) {
+func (im *Importer) readFiles() (map[string][]byte, error) {
 	out := make(map[string][]byte)
-	for _, name := range []string{oldSilences, oldLog} {
-		text, err := readOld(filepath.Join(t.opts.DataDir, name))
+	for _, name := range []string{silencesFile, notificationLogFile} {
+		text, err := readFile(filepath.Join(im.opts.DataDir, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -151,102 +151,102 @@ func (t *Importer) files() (map[string][]byte, error) {
 	return out, nil
 }
 
-func readOld(path string) ([]byte, error) {
+func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxOldFile+1))
-	if err == nil && len(text) > maxOldFile {
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err == nil && len(text) > maxFileBytes {
 		err = fmt.Errorf("%s is larger than 1 GiB", path)
 	}
 	return text, err
 }
 
 // isImported reports whether exactly these files have been imported before.
-func (t *Importer) noted(files map[string][]byte) bool {
-	text, err := os.ReadFile(filepath.Join(t.opts.DataDir, importDone))
-	var note imported
-	if err != nil || json.Unmarshal(text, &note) != nil || len(note.Files) != len(files) {
+func (im *Importer) isImported(files map[string][]byte) bool {
+	text, err := os.ReadFile(filepath.Join(im.opts.DataDir, receiptFile))
+	var done receipt
+	if err != nil || json.Unmarshal(text, &done) != nil || len(done.Files) != len(files) {
 		return false
 	}
 	for name, text := range files {
-		if note.Files[name] != sumOf(text) {
+		if done.Files[name] != checksum(text) {
 			return false
 		}
 	}
 	return true
 }
 
-func sumOf(text []byte) string {
+func checksum(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
 
 // run imports files, retrying until the cluster has accepted everything. logged holds the skipped
 // records that Start has already logged.
-func (t *Importer) run(ctx context.Context, files map[string][]byte, said []LeftOut) error {
+func (im *Importer) run(ctx context.Context, files map[string][]byte, logged []skipped) error {
 	select {
-	case <-t.opts.Ready:
+	case <-im.opts.Ready:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	var warned time.Time
 	for {
-		note, left, err := t.once(ctx, files)
+		done, skips, err := im.importOnce(ctx, files)
 		if err == nil {
-			t.opts.Inherited.Store(nil)
-			if !slices.Equal(left, said) { // the cluster's configuration differs from the local file
-				t.say(left)
+			im.opts.Inherited.Store(nil)
+			if !slices.Equal(skips, logged) { // the cluster's configuration differs from the local file
+				im.logSkipped(skips)
 			}
-			t.opts.Logger.Info("Imported Alertmanager data", "silences", note.Silences, "notifications", note.Notifications, "skipped", note.LeftOut)
-			return t.note(note, files)
+			im.opts.Logger.Info("Imported Alertmanager data", "silences", done.Silences, "notifications", done.Notifications, "skipped", done.Skipped)
+			return im.writeReceipt(done, files)
 		}
-		if warned.IsZero() || time.Since(warned) >= importLogEvery {
-			t.opts.Logger.Warn("Failed to import Alertmanager data; retrying", "err", err)
+		if warned.IsZero() || time.Since(warned) >= warnInterval {
+			im.opts.Logger.Warn("Failed to import Alertmanager data; retrying", "err", err)
 			warned = time.Now()
 		}
 		select {
-		case <-time.After(importAgain):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-func (t *Importer) once(ctx context.Context, files map[string][]byte) (imported, []LeftOut, error) {
-	cmds, left, err := t.commands(files)
+func (im *Importer) importOnce(ctx context.Context, files map[string][]byte) (receipt, []skipped, error) {
+	cmds, skips, err := im.commands(files)
 	if err != nil {
-		return imported{}, nil, err
+		return receipt{}, nil, err
 	}
-	note := imported{LeftOut: len(left)}
+	done := receipt{Skipped: len(skips)}
 	for _, c := range cmds {
 		if _, is := c.(command.PutSilence); is {
-			note.Silences++
+			done.Silences++
 		} else {
-			note.Notifications++
+			done.Notifications++
 		}
 	}
-	return note, left, command.ProposeInBatches(ctx, t.opts.Proposer.Propose, cmds)
+	return done, skips, command.ProposeInBatches(ctx, im.opts.Proposer.Propose, cmds)
 }
 
 // commands returns the commands that import files. If no configuration is available to interpret
 // the notification log, it returns an error along with the commands for the silences.
-func (t *Importer) commands(files map[string][]byte) ([]command.Command, []LeftOut, error) {
-	cmds, left := t.silences(files[oldSilences])
-	notifications, more, err := t.notifications(files[oldLog])
-	return append(cmds, notifications...), append(left, more...), err
+func (im *Importer) commands(files map[string][]byte) ([]command.Command, []skipped, error) {
+	cmds, skips := im.silenceCommands(files[silencesFile])
+	notifications, more, err := im.notificationCommands(files[notificationLogFile])
+	return append(cmds, notifications...), append(skips, more...), err
 }
 
 // silenceCommands returns the commands that import Alertmanager's silences, except those of which
 // the cluster has the same or a newer revision.
-func (t *Importer) silences(text []byte) ([]command.Command, []LeftOut) {
-	all, left, err := Silences(bytes.NewReader(text), t.millis(), model.Millis(t.opts.Retention.Milliseconds()))
+func (im *Importer) silenceCommands(text []byte) ([]command.Command, []skipped) {
+	all, skips, err := readSilences(bytes.NewReader(text), im.nowMillis(), model.Millis(im.opts.Retention.Milliseconds()))
 	if err != nil {
-		left = append(left, LeftOut{What: "the end of the file " + oldSilences, Why: err.Error()})
+		skips = append(skips, skipped{Record: "the end of the file " + silencesFile, Reason: err.Error()})
 	}
-	view := t.opts.Machine.View()
+	view := im.opts.Machine.View()
 	var cmds []command.Command
 	for _, s := range all {
 		put := command.PutSilence{Silence: s}
@@ -257,51 +257,51 @@ func (t *Importer) silences(text []byte) ([]command.Command, []LeftOut) {
 			put.BaseRev = have.Rev
 		}
 		if err := command.Validate(put); err != nil {
-			left = append(left, LeftOut{What: s.ID, Why: err.Error()})
+			skips = append(skips, skipped{Record: s.ID, Reason: err.Error()})
 			continue
 		}
 		cmds = append(cmds, put)
 	}
-	return cmds, left
+	return cmds, skips
 }
 
-// notifications returns the commands that import Alertmanager's notification log.
-func (t *Importer) notifications(text []byte) ([]command.Command, []LeftOut, error) {
+// notificationCommands returns the commands that import Alertmanager's notification log.
+func (im *Importer) notificationCommands(text []byte) ([]command.Command, []skipped, error) {
 	if len(text) == 0 {
 		return nil, nil, nil
 	}
-	v, err := t.config()
+	v, err := im.config()
 	if err != nil {
 		return nil, nil, err
 	}
-	loaded, err := config.Load(v, t.opts.Load)
+	loaded, err := config.Load(v, im.opts.Load)
 	if err != nil {
-		return nil, nil, fmt.Errorf("load the configuration to interpret %s: %w", oldLog, err)
+		return nil, nil, fmt.Errorf("load the configuration to interpret %s: %w", notificationLogFile, err)
 	}
-	all, left, err := Log(bytes.NewReader(text), bookOf(loaded), t.millis())
+	all, skips, err := readNotifications(bytes.NewReader(text), newKeyMapper(loaded), im.nowMillis())
 	if err != nil {
-		left = append(left, LeftOut{What: "the end of the file " + oldLog, Why: err.Error()})
+		skips = append(skips, skipped{Record: "the end of the file " + notificationLogFile, Reason: err.Error()})
 	}
-	view := t.opts.Machine.View()
+	view := im.opts.Machine.View()
 	var cmds []command.Command
 	for i := range all {
 		entry, _ := view.Entry(all[i].Key)
-		overlay, news := all[i].Overlay(entry)
-		if !news || overlay.SupersededBy(t.opts.Overlays.Overlays(all[i].Key)) {
+		overlay, isNewer := all[i].overlay(entry)
+		if !isNewer || overlay.SupersededBy(im.opts.Overlays.Overlays(all[i].Key)) {
 			continue
 		}
 		merge := command.MergeOverlay{Overlay: overlay}
 		if err := command.Validate(merge); err != nil {
-			left = append(left, LeftOut{What: all[i].Key.String(), Why: err.Error()})
+			skips = append(skips, skipped{Record: all[i].Key.String(), Reason: err.Error()})
 			continue
 		}
 		cmds = append(cmds, merge)
 	}
-	return cmds, left, nil
+	return cmds, skips, nil
 }
 
-func bookOf(c *config.Config) Book {
-	return Book{Routes: c.Routes, Identity: func(receiver, typ string, idx int) (string, bool) {
+func newKeyMapper(c *config.Config) keyMapper {
+	return keyMapper{Routes: c.Routes, Identity: func(receiver, typ string, idx int) (string, bool) {
 		r := c.Receivers[receiver]
 		if r == nil {
 			return "", false
@@ -316,37 +316,37 @@ func bookOf(c *config.Config) Book {
 }
 
 // logSkipped logs the records that are not imported.
-func (t *Importer) say(left []LeftOut) {
-	for i, l := range left {
-		if i == maxLeftOut {
-			t.opts.Logger.Warn("Skipped more Alertmanager records during import", "count", len(left)-i)
+func (im *Importer) logSkipped(skips []skipped) {
+	for i, l := range skips {
+		if i == maxLoggedSkips {
+			im.opts.Logger.Warn("Skipped more Alertmanager records during import", "count", len(skips)-i)
 			break
 		}
-		t.opts.Logger.Warn("Skipped an Alertmanager record during import", "record", l.What, "reason", l.Why)
+		im.opts.Logger.Warn("Skipped an Alertmanager record during import", "record", l.Record, "reason", l.Reason)
 	}
 }
 
 // writeReceipt records that files have been imported.
-func (t *Importer) note(note imported, files map[string][]byte) error {
-	note.At = t.opts.Now().UTC()
-	note.Files = make(map[string]string)
+func (im *Importer) writeReceipt(done receipt, files map[string][]byte) error {
+	done.At = im.opts.Now().UTC()
+	done.Files = make(map[string]string)
 	for name, text := range files {
-		note.Files[name] = sumOf(text)
+		done.Files[name] = checksum(text)
 	}
-	text, err := json.MarshalIndent(note, "", "  ")
+	text, err := json.MarshalIndent(done, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode the import receipt: %w", err)
 	}
-	if err := atomicfile.Write(filepath.Join(t.opts.DataDir, importDone), append(text, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(im.opts.DataDir, receiptFile), append(text, '\n')); err != nil {
 		return fmt.Errorf("write the import receipt: %w", err)
 	}
 	return nil
 }
 
-func (t *Importer) millis() model.Millis { return model.MillisOf(t.opts.Now()) }
+func (im *Importer) nowMillis() model.Millis { return model.MillisOf(im.opts.Now()) }
 
 // inheritedFrom returns the data that cmds would import.
-func inherit(cmds []command.Command) *model.Inherited {
+func inheritedFrom(cmds []command.Command) *model.Inherited {
 	in := model.NewInherited()
 	for _, c := range cmds {
 		switch c := c.(type) {
@@ -360,9 +360,9 @@ func inherit(cmds []command.Command) *model.Inherited {
 }
 
 // config returns the configuration with which to interpret the notification log.
-func (t *Importer) config() (*model.ConfigVersion, error) {
-	if active := t.opts.Machine.View().Config(); active != nil {
+func (im *Importer) config() (*model.ConfigVersion, error) {
+	if active := im.opts.Machine.View().Config(); active != nil {
 		return active, nil
 	}
-	return config.Bundle(t.opts.ConfigFile)
+	return config.Bundle(im.opts.ConfigFile)
 }

@@ -27,15 +27,15 @@ const importYAML = "route: {receiver: a}\nreceivers: [{name: a, webhook_configs:
 
 // alertmanagerDir returns an Alertmanager data directory with one silence and one notification from
 // the given time, and one notification to an unknown receiver.
-func oldFolder(t *testing.T, at time.Time, comment string, firing ...uint64) string {
+func alertmanagerDir(t *testing.T, at time.Time, comment string, firing ...uint64) string {
 	t.Helper()
 	dir := t.TempDir()
 	stamp := timestamppb.New(at)
 	later := timestamppb.New(at.Add(24 * time.Hour))
-	writeRecords(t, filepath.Join(dir, oldSilences), &silencepb.MeshSilence{Silence: &silencepb.Silence{
+	writeRecords(t, filepath.Join(dir, silencesFile), &silencepb.MeshSilence{Silence: &silencepb.Silence{
 		Id: "s1", Matchers: []*silencepb.Matcher{{Name: "a", Pattern: "b"}}, StartsAt: stamp, EndsAt: later, UpdatedAt: stamp, CreatedBy: "anna", Comment: comment,
 	}})
-	writeRecords(t, filepath.Join(dir, oldLog), &nflogpb.MeshEntry{ExpiresAt: later, Entry: &nflogpb.Entry{
+	writeRecords(t, filepath.Join(dir, notificationLogFile), &nflogpb.MeshEntry{ExpiresAt: later, Entry: &nflogpb.Entry{
 		GroupKey: []byte("{}:{}"), Receiver: &nflogpb.Receiver{GroupName: "a", Integration: "webhook"}, Timestamp: stamp, FiringAlerts: firing,
 	}}, &nflogpb.MeshEntry{ExpiresAt: later, Entry: &nflogpb.Entry{
 		GroupKey: []byte("{}:{}"), Receiver: &nflogpb.Receiver{GroupName: "gone", Integration: "webhook"}, Timestamp: stamp,
@@ -108,27 +108,27 @@ func (c *testCluster) expectInherited(comment string, firing model.AlertSet) {
 
 // Importing two Alertmanagers' directories gives the same result in either order and when repeated,
 // and leaves their files unchanged.
-func TestTakeover(t *testing.T) {
+func TestImport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		time.Sleep(time.Hour)
-		older, younger := oldFolder(t, start, "before", 1, 2), oldFolder(t, start.Add(time.Minute), "after", 2, 3)
+		older, younger := alertmanagerDir(t, start, "before", 1, 2), alertmanagerDir(t, start.Add(time.Minute), "after", 2, 3)
 		for _, order := range [][]string{{older, younger}, {younger, older}} {
 			c := newTestCluster(t, importYAML)
 			var log bytes.Buffer
 			for _, dir := range order {
 				for range 2 { // the second import has nothing to do
-					before, err := os.ReadFile(filepath.Join(dir, oldLog))
+					before, err := os.ReadFile(filepath.Join(dir, notificationLogFile))
 					if err != nil {
 						t.Fatal(err)
 					}
 					at := c.Log.Machine.View().Index()
-					first := !c.importerFor(dir, &log).noted(mustFiles(t, c.importerFor(dir, &log)))
+					first := !c.importerFor(dir, &log).isImported(mustFiles(t, c.importerFor(dir, &log)))
 					<-c.importerFor(dir, &log).Start(t.Context())
 					if moved := c.Log.Machine.View().Index() > at; moved && !first {
 						t.Error("a directory was imported twice")
 					}
-					after, err := os.ReadFile(filepath.Join(dir, oldLog))
+					after, err := os.ReadFile(filepath.Join(dir, notificationLogFile))
 					if err != nil || !bytes.Equal(before, after) {
 						t.Errorf("the file was touched: %v", err)
 					}
@@ -141,7 +141,7 @@ func TestTakeover(t *testing.T) {
 				}
 			}
 			for _, dir := range order {
-				note := filepath.Join(dir, importDone)
+				note := filepath.Join(dir, receiptFile)
 				if info, err := os.Stat(note); err != nil || info.Mode().Perm() != 0o600 {
 					t.Errorf("the receipt: %v, %v", info, err)
 				}
@@ -155,7 +155,7 @@ func TestTakeover(t *testing.T) {
 
 func mustFiles(t *testing.T, o *Importer) map[string][]byte {
 	t.Helper()
-	files, err := o.files()
+	files, err := o.readFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,11 +164,11 @@ func mustFiles(t *testing.T, o *Importer) map[string][]byte {
 
 // The import is retried until the cluster accepts it. Until then, the data is in effect on this
 // node.
-func TestTakeoverWaitsForTheCluster(t *testing.T) {
+func TestImportWaitsForTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, importYAML)
 		var log bytes.Buffer
-		o := c.importerFor(oldFolder(t, time.Now(), "why", 1), &log)
+		o := c.importerFor(alertmanagerDir(t, time.Now(), "why", 1), &log)
 		c.Log.Fail(errors.New("no quorum"))
 		time.AfterFunc(2*time.Minute-time.Millisecond, func() { c.Log.Fail(nil) })
 		began := time.Now()
@@ -191,11 +191,11 @@ func TestTakeoverWaitsForTheCluster(t *testing.T) {
 }
 
 // The readable part of a corrupt file is imported, and the rest is logged.
-func TestTakeoverOfDamagedFiles(t *testing.T) {
+func TestImportOfCorruptFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, importYAML)
-		dir := oldFolder(t, time.Now(), "why", 1)
-		f, err := os.OpenFile(filepath.Join(dir, oldSilences), os.O_APPEND|os.O_WRONLY, 0)
+		dir := alertmanagerDir(t, time.Now(), "why", 1)
+		f, err := os.OpenFile(filepath.Join(dir, silencesFile), os.O_APPEND|os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,27 +1,26 @@
-package amimport_test
+package amimport
 
 import (
 	"testing"
 
-	"tocsin/dispatcher/amimport"
 	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
 var key = model.DeliveryKey{Group: "g", Receiver: "r", Integration: "i"}
 
-func told(at model.Millis, firing, resolved model.AlertSet) *amimport.Notification {
-	return &amimport.Notification{Key: key, At: at, Firing: firing, Resolved: resolved}
+func sent(at model.Millis, firing, resolved model.AlertSet) *notification {
+	return &notification{Key: key, At: at, Firing: firing, Resolved: resolved}
 }
 
 // merged returns e after importing a notification.
-func merged(t *testing.T, e model.Entry, what *amimport.Notification) model.Entry {
+func merged(t *testing.T, e model.Entry, what *notification) model.Entry {
 	t.Helper()
 	have := &e
 	if e.Rev == 0 {
 		have = nil
 	}
-	o, news := what.Overlay(have)
+	o, news := what.overlay(have)
 	if !news {
 		return e
 	}
@@ -34,9 +33,9 @@ func merged(t *testing.T, e model.Entry, what *amimport.Notification) model.Entr
 }
 
 // The newest notification wins, whatever the order and number of imports.
-func TestYoungestCounts(t *testing.T) {
-	older, younger := told(100, model.AlertSet{1, 2}, nil), told(200, model.AlertSet{2, 3}, model.AlertSet{1})
-	for _, order := range [][]*amimport.Notification{{older, younger}, {younger, older}, {older, younger, older, younger}, {younger}} {
+func TestNewestNotificationWins(t *testing.T) {
+	older, younger := sent(100, model.AlertSet{1, 2}, nil), sent(200, model.AlertSet{2, 3}, model.AlertSet{1})
+	for _, order := range [][]*notification{{older, younger}, {younger, older}, {older, younger, older, younger}, {younger}} {
 		var e model.Entry
 		for _, o := range order {
 			e = merged(t, e, o)
@@ -48,15 +47,15 @@ func TestYoungestCounts(t *testing.T) {
 }
 
 // The cluster sends a notification of its own, before or after the Alertmanager's.
-func TestBesideOwnMessages(t *testing.T) {
+func TestImportBesideOwnNotifications(t *testing.T) {
 	own := model.Entry{Key: key, Rev: 7, Gen: 3, Stamp: 150, Must: model.AlertSet{1, 5}, Resolved: model.AlertSet{9}}
-	if e := merged(t, own, told(100, model.AlertSet{2}, nil)); e.Rev != 7 {
+	if e := merged(t, own, sent(100, model.AlertSet{2}, nil)); e.Rev != 7 {
 		t.Errorf("the cluster's later notification was overwritten: %+v", e)
 	}
-	if e := merged(t, own, told(150, model.AlertSet{2}, nil)); e.Rev != 7 {
+	if e := merged(t, own, sent(150, model.AlertSet{2}, nil)); e.Rev != 7 {
 		t.Errorf("the cluster's simultaneous notification was overwritten: %+v", e)
 	}
-	e := merged(t, own, told(200, model.AlertSet{1, 2}, model.AlertSet{8}))
+	e := merged(t, own, sent(200, model.AlertSet{1, 2}, model.AlertSet{8}))
 	if !e.Must.Equal(model.AlertSet{1, 2}) || !e.Maybe.Equal(model.AlertSet{5}) || !e.Resolved.Equal(model.AlertSet{8, 9}) || e.Stamp != 200 {
 		t.Errorf("after the Alertmanager's later notification: %+v", e)
 	}

@@ -28,7 +28,7 @@ func (n *testNode) wantStale(rev string) {
 }
 
 // A user edits the file on another node, and reloads all nodes.
-func TestReloadOfAnOldFile(t *testing.T) {
+func TestReloadRejectsStaleFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
 		n.applyElsewhere(secondYAML)
@@ -84,7 +84,7 @@ func TestReloadAfterARestart(t *testing.T) {
 }
 
 // Concurrent reloads of the same file create one version. If the files differ, the first wins.
-func TestReloadsAtOnce(t *testing.T) {
+func TestConcurrentReloads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, firstYAML)
 		n.write(secondYAML)
@@ -152,7 +152,7 @@ func TestReloadRightAfterTheStart(t *testing.T) {
 
 // Files that differ only in comments match. Configuration management often writes the host name
 // into each file.
-func TestReloadOfAnotherComment(t *testing.T) {
+func TestReloadIgnoresComments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "# on node2\n"+firstYAML)
 		n.applyElsewhere("# on node1\n" + firstYAML)
@@ -170,14 +170,14 @@ func TestReloadWithoutTheTemplates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const templates = "templates: ['t/*.tmpl']\n"
 		n := newTestNode(t, templates+firstYAML)
-		folder := filepath.Join(filepath.Dir(n.file), "t")
-		if err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "a.tmpl"), []byte(`{{ define "slack.default.title" }}x{{ end }}`), 0o600)); err != nil {
+		dir := filepath.Join(filepath.Dir(n.file), "t")
+		if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "a.tmpl"), []byte(`{{ define "slack.default.title" }}x{{ end }}`), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		if err := n.reload(); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.RemoveAll(folder); err != nil {
+		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
 		n.write(templates + secondYAML)

@@ -26,7 +26,7 @@ func TestFirstConfiguration(t *testing.T) {
 	})
 }
 
-func TestFirstConfigurationIsTriedAgain(t *testing.T) {
+func TestFirstConfigurationIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newTestNode(t, "route: {}")
 		time.Sleep(10 * time.Second)
@@ -39,7 +39,7 @@ func TestFirstConfigurationIsTriedAgain(t *testing.T) {
 
 // Without a cluster the file runs as version 0, and a reload loads it locally. If the cluster's
 // first version has the same content, only the number changes, so groups keep their timers.
-func TestOwnFileUntilThereIsAVersion(t *testing.T) {
+func TestStandaloneUntilThereIsAVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newStandaloneNode(t, firstYAML)
 		time.Sleep(retryInterval - time.Second)

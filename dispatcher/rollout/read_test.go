@@ -12,7 +12,7 @@ import (
 )
 
 // Settings that are valid but cannot work are logged with their position.
-func TestNewConfigIsWarnedOf(t *testing.T) {
+func TestReadNewLogsWarnings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "c.yml")
 	if err := os.WriteFile(file, []byte("route: {receiver: r}\nreceivers: [{name: r}]\n---\nroute: {receiver: other}\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -46,8 +46,8 @@ type RestoreResult struct {
 	// Foreign is set if the backup belongs to another cluster. OtherIncarnation is set if it has
 	// this cluster's ID but is not an earlier state of it, for example after a recovery. In both
 	// cases, the notifications that it records are restored as being in doubt.
-	Foreign         bool `json:"foreign,omitempty"`
-	OtherGeneration bool `json:"other_generation,omitempty"`
+	Foreign          bool `json:"foreign,omitempty"`
+	OtherIncarnation bool `json:"other_generation,omitempty"`
 	// ConfigFrom is the version in the backup that was restored as ConfigRev. Both are 0 if the
 	// active version already matches the backup.
 	ConfigFrom      uint64 `json:"config_from,omitempty"`

@@ -139,7 +139,7 @@ func formatRestoreResult(d *model.RestoreResult) string {
 	if len(d.Tokens) > 0 {
 		fmt.Fprintf(&b, "API tokens that are valid again: %s\n", strings.Join(d.Tokens, ", "))
 	}
-	if d.Foreign || d.OtherGeneration {
+	if d.Foreign || d.OtherIncarnation {
 		fmt.Fprintf(&b, "notifications: %s in doubt; firing groups are notified again\n", pluralize(d.Doubted, "group"))
 	} else {
 		b.WriteString("notification history: kept, because it is newer than the backup\n")
