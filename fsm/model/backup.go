@@ -47,7 +47,7 @@ type RestoreResult struct {
 	// this cluster's ID but is not an earlier state of it, for example after a recovery. In both
 	// cases, the notifications that it records are restored as being in doubt.
 	Foreign          bool `json:"foreign,omitempty"`
-	OtherIncarnation bool `json:"other_generation,omitempty"`
+	OtherIncarnation bool `json:"other_incarnation,omitempty"`
 	// ConfigFrom is the version in the backup that was restored as ConfigRev. Both are 0 if the
 	// active version already matches the backup.
 	ConfigFrom      uint64 `json:"config_from,omitempty"`
