@@ -1,11 +1,7 @@
 package amimport
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,7 +17,6 @@ import (
 	"tocsin/fsm"
 	"tocsin/fsm/command"
 	"tocsin/fsm/model"
-	"tocsin/store/atomicfile"
 )
 
 // Files in the data directory. Alertmanager's own files are never modified.
@@ -96,16 +91,6 @@ func New(o Options) *Importer {
 	return &Importer{opts: o}
 }
 
-// receipt is the content of receiptFile.
-type receipt struct {
-	// Files maps the name of each imported file to its SHA-256.
-	Files         map[string]string `json:"files"`
-	At            time.Time         `json:"at"`
-	Silences      int               `json:"silences"`
-	Notifications int               `json:"notifications"`
-	Skipped       int               `json:"left_out"`
-}
-
 // Start puts Alertmanager's data into effect on this node, and imports it into the cluster in the
 // background. The returned channel is closed when the import has finished or ctx is canceled, or
 // immediately if there is nothing to import.
@@ -164,26 +149,6 @@ func readFile(path string) ([]byte, error) {
 	return text, err
 }
 
-// isImported reports whether exactly these files have been imported before.
-func (im *Importer) isImported(files map[string][]byte) bool {
-	text, err := os.ReadFile(filepath.Join(im.opts.DataDir, receiptFile))
-	var done receipt
-	if err != nil || json.Unmarshal(text, &done) != nil || len(done.Files) != len(files) {
-		return false
-	}
-	for name, text := range files {
-		if done.Files[name] != checksum(text) {
-			return false
-		}
-	}
-	return true
-}
-
-func checksum(text []byte) string {
-	sum := sha256.Sum256(text)
-	return hex.EncodeToString(sum[:])
-}
-
 // run imports files, retrying until the cluster has accepted everything. logged holds the skipped
 // records that Start has already logged.
 func (im *Importer) run(ctx context.Context, files map[string][]byte, logged []skipped) error {
@@ -231,90 +196,6 @@ func (im *Importer) importOnce(ctx context.Context, files map[string][]byte) (re
 	return done, skips, command.ProposeInBatches(ctx, im.opts.Proposer.Propose, cmds)
 }
 
-// commands returns the commands that import files. If no configuration is available to interpret
-// the notification log, it returns an error along with the commands for the silences.
-func (im *Importer) commands(files map[string][]byte) ([]command.Command, []skipped, error) {
-	cmds, skips := im.silenceCommands(files[silencesFile])
-	notifications, more, err := im.notificationCommands(files[notificationLogFile])
-	return append(cmds, notifications...), append(skips, more...), err
-}
-
-// silenceCommands returns the commands that import Alertmanager's silences, except those of which
-// the cluster has the same or a newer revision.
-func (im *Importer) silenceCommands(text []byte) ([]command.Command, []skipped) {
-	all, skips, err := readSilences(bytes.NewReader(text), im.nowMillis(), model.Millis(im.opts.Retention.Milliseconds()))
-	if err != nil {
-		skips = append(skips, skipped{Record: "the end of the file " + silencesFile, Reason: err.Error()})
-	}
-	view := im.opts.Machine.View()
-	var cmds []command.Command
-	for _, s := range all {
-		put := command.PutSilence{Silence: s}
-		if have, ok := view.Silence(s.ID); ok {
-			if have.UpdatedAt >= s.UpdatedAt {
-				continue
-			}
-			put.BaseRev = have.Rev
-		}
-		if err := command.Validate(put); err != nil {
-			skips = append(skips, skipped{Record: s.ID, Reason: err.Error()})
-			continue
-		}
-		cmds = append(cmds, put)
-	}
-	return cmds, skips
-}
-
-// notificationCommands returns the commands that import Alertmanager's notification log.
-func (im *Importer) notificationCommands(text []byte) ([]command.Command, []skipped, error) {
-	if len(text) == 0 {
-		return nil, nil, nil
-	}
-	v, err := im.config()
-	if err != nil {
-		return nil, nil, err
-	}
-	loaded, err := config.Load(v, im.opts.Load)
-	if err != nil {
-		return nil, nil, fmt.Errorf("load the configuration to interpret %s: %w", notificationLogFile, err)
-	}
-	all, skips, err := readNotifications(bytes.NewReader(text), newKeyMapper(loaded), im.nowMillis())
-	if err != nil {
-		skips = append(skips, skipped{Record: "the end of the file " + notificationLogFile, Reason: err.Error()})
-	}
-	view := im.opts.Machine.View()
-	var cmds []command.Command
-	for i := range all {
-		entry, _ := view.Entry(all[i].Key)
-		overlay, isNewer := all[i].overlay(entry)
-		if !isNewer || overlay.SupersededBy(im.opts.Overlays.Overlays(all[i].Key)) {
-			continue
-		}
-		merge := command.MergeOverlay{Overlay: overlay}
-		if err := command.Validate(merge); err != nil {
-			skips = append(skips, skipped{Record: all[i].Key.String(), Reason: err.Error()})
-			continue
-		}
-		cmds = append(cmds, merge)
-	}
-	return cmds, skips, nil
-}
-
-func newKeyMapper(c *config.Config) keyMapper {
-	return keyMapper{Routes: c.Routes, Identity: func(receiver, typ string, idx int) (string, bool) {
-		r := c.Receivers[receiver]
-		if r == nil {
-			return "", false
-		}
-		for _, i := range r.Integrations {
-			if i.Name() == typ && i.Index() == idx {
-				return i.Identity(), true
-			}
-		}
-		return "", false
-	}}
-}
-
 // logSkipped logs the records that are not imported.
 func (im *Importer) logSkipped(skips []skipped) {
 	for i, l := range skips {
@@ -324,45 +205,4 @@ func (im *Importer) logSkipped(skips []skipped) {
 		}
 		im.opts.Logger.Warn("Skipped an Alertmanager record during import", "record", l.Record, "reason", l.Reason)
 	}
-}
-
-// writeReceipt records that files have been imported.
-func (im *Importer) writeReceipt(done receipt, files map[string][]byte) error {
-	done.At = im.opts.Now().UTC()
-	done.Files = make(map[string]string)
-	for name, text := range files {
-		done.Files[name] = checksum(text)
-	}
-	text, err := json.MarshalIndent(done, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode the import receipt: %w", err)
-	}
-	if err := atomicfile.Write(filepath.Join(im.opts.DataDir, receiptFile), append(text, '\n')); err != nil {
-		return fmt.Errorf("write the import receipt: %w", err)
-	}
-	return nil
-}
-
-func (im *Importer) nowMillis() model.Millis { return model.MillisOf(im.opts.Now()) }
-
-// inheritedFrom returns the data that cmds would import.
-func inheritedFrom(cmds []command.Command) *model.Inherited {
-	in := model.NewInherited()
-	for _, c := range cmds {
-		switch c := c.(type) {
-		case command.PutSilence:
-			in.Silences[c.Silence.ID] = &c.Silence
-		case command.MergeOverlay:
-			in.Sent[c.Overlay.Key] = c.Overlay
-		}
-	}
-	return in
-}
-
-// config returns the configuration with which to interpret the notification log.
-func (im *Importer) config() (*model.ConfigVersion, error) {
-	if active := im.opts.Machine.View().Config(); active != nil {
-		return active, nil
-	}
-	return config.Bundle(im.opts.ConfigFile)
 }

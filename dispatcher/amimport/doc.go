@@ -1,0 +1,15 @@
+// Package amimport imports the silences and the notification log of an Alertmanager.
+//
+// # Corrupt files
+//
+// Alertmanager refuses to start if a file ends in the middle of a record. This package imports
+// everything before that point and logs the error, because some silences are better than none.
+// Invalid records are skipped, and logged with the reason.
+//
+// # Matching notifications to receivers
+//
+// Alertmanager identifies an integration by its position in the receiver, whereas Tocsin identifies
+// it by its destination. It identifies a group by route and labels, which several routes may share.
+// The log can therefore be interpreted only with the configuration that Alertmanager ran, or one
+// that lists the integrations in the same order.
+package amimport

@@ -1,0 +1,84 @@
+package rollout
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"tocsin/fsm/model"
+)
+
+func TestReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		synctest.Wait()
+		before := n.manager.Running()
+		if err := n.reload(); err != nil {
+			t.Fatal(err)
+		}
+		n.wantApplied(1, 1) // applied again, which restarts the timers
+		if before == nil || n.manager.Running() == before {
+			t.Error("a reload of an unchanged file did not rebuild the receivers")
+		}
+		n.write(secondYAML)
+		if err := n.reload(); err != nil {
+			t.Fatal(err)
+		}
+		n.wantApplied(1, 1, 2)
+		if rev := n.manager.active().Rev; rev != 2 {
+			t.Errorf("version %d is active", rev)
+		}
+	})
+}
+
+func TestReloadFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		n.write("route:\n  receiver: a\n  group_wait: soon\nreceivers: [{nam: a}]\n")
+		err := n.reload()
+		if err == nil || !strings.Contains(err.Error(), n.file+":3:") || !strings.Contains(err.Error(), n.file+":4:") {
+			t.Errorf("a bad file: %v", err)
+		}
+		if got := testutil.ToFloat64(n.manager.metrics.success); got != 0 {
+			t.Errorf("alertmanager_config_last_reload_successful is %v after a failed reload", got)
+		}
+		n.write(secondYAML)
+		down := errors.New("no leader")
+		n.log.Fail(down)
+		if err := n.reload(); !errors.Is(err, down) {
+			t.Errorf("without a cluster: %v", err)
+		}
+		n.wantApplied(1)
+		n.log.Fail(nil)
+		if err := n.reload(); err != nil {
+			t.Error(err)
+		}
+		if got := testutil.ToFloat64(n.manager.metrics.success); got != 1 {
+			t.Errorf("alertmanager_config_last_reload_successful is %v after a good reload", got)
+		}
+	})
+}
+
+// If another voter objects, the version is rejected with that node's name and reason (I13).
+func TestVersionThatAnotherNodeCannotLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, firstYAML)
+		synctest.Wait()
+		n.objections = []model.Objection{{Node: "node3", Reason: []byte(`[{"file":"alertmanager.yml","line":4,"column":2,"message":"ca.pem is not there"}]`)}}
+		n.write(secondYAML)
+		err := n.reload()
+		if err == nil || !strings.Contains(err.Error(), "node3 cannot load") || !strings.Contains(err.Error(), "alertmanager.yml:4:2: ca.pem is not there") {
+			t.Errorf("Reload returned %v", err)
+		}
+		if rev := n.manager.active().Rev; rev != 1 {
+			t.Errorf("version %d runs although a voter cannot load it", rev)
+		}
+		n.objections = nil
+		if err := n.reload(); err != nil {
+			t.Error(err)
+		}
+	})
+}
