@@ -1,0 +1,118 @@
+package snapshot
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"tocsin/fsm/command"
+	"tocsin/fsm/fsmtest"
+	"tocsin/fsm/model"
+)
+
+// testNode runs a Service on a real state machine, and fakes its Proposer, Node and Configs.
+type testNode struct {
+	service *Service
+	log     *fsmtest.Log
+	dir     string
+	// objection is the voters' response to a restored configuration.
+	objection error
+}
+
+func newTestNode(t *testing.T, cluster model.ClusterID) *testNode {
+	t.Helper()
+	n := &testNode{log: fsmtest.NewLog(t), dir: t.TempDir()}
+	n.log.Bootstrap(cluster)
+	n.service = New(Options{
+		DataDir: n.dir, Version: "test", Machine: n.log.Machine, Proposer: n, Log: n.log, Node: n, Configs: n,
+		Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	})
+	return n
+}
+
+func (n *testNode) Propose(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error) {
+	return n.log.ProposeAs(ctx, actor, cmds...)
+}
+
+func (*testNode) CatchUp(context.Context) error                                  { return nil }
+func (*testNode) ID() model.NodeID                                               { return "n1" }
+func (*testNode) Name() string                                                   { return "node.1" }
+func (*testNode) Now() time.Time                                                 { return time.Now() }
+func (*testNode) WaitLoaded(context.Context, uint64) error                       { return nil }
+func (n *testNode) CheckOnAllVoters(context.Context, *model.ConfigVersion) error { return n.objection }
+
+var admin = model.Actor{Name: "user:ada"}
+
+// configure makes yaml the active version.
+func (n *testNode) configure(yaml string) {
+	v := (&model.ConfigVersion{YAML: []byte(yaml)}).Texts()
+	n.log.MustApply(command.PutConfig{Token: model.Token(v.SHA256[:16]), Version: *v})
+}
+
+func (n *testNode) activeYAML() string { return string(n.log.Machine.View().Config().YAML) }
+
+func (n *testNode) save(t *testing.T) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	if err := n.service.Write(t.Context(), admin, &b, false); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestRestore(t *testing.T) {
+	n := newTestNode(t, "c1")
+	n.configure("old")
+	saved := n.save(t)
+	n.configure("new")
+	restore := func(o model.RestoreOptions) (model.RestoreResult, error) {
+		return n.service.Restore(t.Context(), admin, bytes.NewReader(saved), o)
+	}
+
+	if got, err := restore(model.RestoreOptions{DryRun: true}); err != nil || got.ConfigFrom != 1 || n.activeYAML() != "new" {
+		t.Errorf("a dry run returned %+v, %v and left %q active", got, err, n.activeYAML())
+	}
+	n.objection = errors.New("node b cannot load the configuration")
+	if _, err := restore(model.RestoreOptions{}); !errors.Is(err, n.objection) || n.activeYAML() != "new" {
+		t.Errorf("with an objection, Restore returned %v and left %q active", err, n.activeYAML())
+	}
+	n.objection = nil
+	if got, err := restore(model.RestoreOptions{}); err != nil || got.ConfigRev != 3 || n.activeYAML() != "old" {
+		t.Errorf("Restore returned %+v, %v and left %q active", got, err, n.activeYAML())
+	}
+	if got, err := restore(model.RestoreOptions{}); err != nil || got.Changes != 0 {
+		t.Errorf("a repeated restore returned %+v, %v", got, err)
+	}
+	if entries, _ := os.ReadDir(n.dir); len(entries) != 0 {
+		t.Errorf("uploads were left behind: %v", entries)
+	}
+}
+
+func TestRestoreOfAnotherClusterNeedsForce(t *testing.T) {
+	other, n := newTestNode(t, "c1"), newTestNode(t, "c2")
+	other.configure("theirs")
+	n.configure("ours")
+	saved := other.save(t)
+	if _, err := n.service.Restore(t.Context(), admin, bytes.NewReader(saved), model.RestoreOptions{}); !errors.Is(err, model.ErrInvalid) || n.activeYAML() != "ours" {
+		t.Errorf("without Force, Restore returned %v and left %q active", err, n.activeYAML())
+	}
+	if got, err := n.service.Restore(t.Context(), admin, bytes.NewReader(saved), model.RestoreOptions{Force: true}); err != nil || !got.Foreign || n.activeYAML() != "theirs" {
+		t.Errorf("with Force, Restore returned %+v, %v and left %q active", got, err, n.activeYAML())
+	}
+}
+
+func TestOnlyStaleBackupsWorkWithoutQuorum(t *testing.T) {
+	n := newTestNode(t, "c1")
+	n.log.Fail(model.NoQuorum(""))
+	if err := n.service.Write(t.Context(), admin, io.Discard, false); !errors.Is(err, model.ErrUnavailable) {
+		t.Errorf("Write returned %v, want no quorum", err)
+	}
+	if err := n.service.Write(t.Context(), admin, io.Discard, true); err != nil {
+		t.Errorf("a stale Write returned %v", err)
+	}
+}
