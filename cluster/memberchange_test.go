@@ -153,7 +153,7 @@ func TestLostJoinIsRepeated(t *testing.T) {
 		d := r.start(4, peers(leader.i))
 		defer stopAll(append(nodes, d)...)
 		r.until(5*time.Second, "it has the entry that adds it", d.Raft.IsMember)
-		r.until(10*time.Second, "another leader", func() bool { return rest[0].Raft.Leads() || rest[1].Raft.Leads() })
+		r.until(10*time.Second, "another leader", func() bool { return rest[0].Raft.IsLeader() || rest[1].Raft.IsLeader() })
 		r.net.Heal()
 		r.until(10*time.Second, "it votes", func() bool { return votes(rest[0], d.ID()) && d.Raft.HasQuorum() })
 		d.put("one")

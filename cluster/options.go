@@ -130,7 +130,7 @@ func (o *Options) setDefaults() error {
 		o.Now = time.Now
 	}
 	o.Retention = cmp.Or(o.Retention, 120*time.Hour)
-	return o.Timing.Fill()
+	return o.Timing.SetDefaults()
 }
 
 // Security configures how nodes authenticate each other. With the zero value, addresses alone decide

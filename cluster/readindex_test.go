@@ -15,7 +15,7 @@ import (
 func TestCatchUpWithADeposedLeader(t *testing.T) {
 	bubble(t, func(r *rig) {
 		longLease := func(o *cluster.Options) {
-			o.Timing.Heartbeat, o.Timing.Election, o.Timing.LeaderLease = time.Minute, time.Minute, time.Minute
+			o.Timing.HeartbeatTimeout, o.Timing.ElectionTimeout, o.Timing.LeaderLeaseTimeout = time.Minute, time.Minute, time.Minute
 		}
 		old := r.start(1, peers(1, 2, 3), expect(3), longLease)
 		rest := []*node{r.start(2, peers(1, 2, 3), expect(3)), r.start(3, peers(1, 2, 3), expect(3))}

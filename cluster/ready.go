@@ -24,7 +24,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 				deadline = time.Now().Add(readyTimeout)
 			}
 			// The record comes first: the state grants no claim to a node that it does not know.
-			if n.Raft.InStep(ctx) && n.putRecord(ctx) {
+			if n.Raft.IsInSync(ctx) && n.putRecord(ctx) {
 				break
 			}
 			if n.identity.Get().Cluster != "" && time.Now().After(deadline) {

@@ -108,7 +108,7 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 		defer cancel()
 		_, err := n.Raft.Propose(ctx, silence("x"))
 		var noQuorum *consensus.NoQuorumError
-		if !errors.As(err, &noQuorum) || noQuorum.RetryAfter < time.Second || !noQuorum.Outside {
+		if !errors.As(err, &noQuorum) || noQuorum.RetryAfter < time.Second || !noQuorum.NotMember {
 			r.Errorf("propose: %+v, want a consensus.NoQuorumError of a node outside", err)
 		}
 		n.stop()

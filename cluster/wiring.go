@@ -45,13 +45,13 @@ func (n *Node) wire(listeners []net.Listener) error {
 	n.Raft = consensus.New(consensus.Options{
 		Self: n.self, Files: n.files, Machine: n.opts.Machine, Timing: n.opts.Timing, Retention: n.opts.Retention,
 		Disk: n.opts.Disk, LogLimit: n.opts.LogLimit,
-		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Others: raftPeers{n},
-		Found: func(t *consensus.Term) error { return n.Members.InitCluster(t) },
-		Duties: []func(*consensus.Term){
+		Now: n.Now, Logger: n.log, Port: n.port, Client: n.client, Peers: raftPeers{n},
+		InitCluster: func(t *consensus.Term) error { return n.Members.InitCluster(t) },
+		LeaderTasks: []func(*consensus.Term){
 			func(t *consensus.Term) { n.Members.RunAutopilot(t) },
 			func(t *consensus.Term) { n.CA.RunRotation(t) },
 		},
-		Changed: func() { n.Peers.Refresh(); n.Peers.PublishMeta() },
+		OnChange: func() { n.Peers.Refresh(); n.Peers.PublishMeta() },
 	})
 	n.Peers = peers.New(peers.Options{
 		Self: n.staticMeta(), Bind: n.opts.GossipBind, TLS: n.trust != nil, Identity: n.identity, Machine: n.opts.Machine,
@@ -70,7 +70,7 @@ func (n *Node) wire(listeners []net.Listener) error {
 	n.Members = members.New(members.Options{
 		Self: n.self, Name: n.opts.Name, Version: n.opts.Version, DataDir: n.opts.DataDir, ClusterLabel: n.opts.ClusterLabel,
 		BootstrapExpect: n.opts.BootstrapExpect, Join: n.opts.Join, HasPeers: len(n.opts.Peers) > 0, BootstrapAlone: n.stateLost,
-		ElectionTimeout: n.opts.Timing.Election,
+		ElectionTimeout: n.opts.Timing.ElectionTimeout,
 		Machine:         n.opts.Machine, Identity: n.identity, Files: n.files, Dialer: dialer, Port: n.port, Client: n.client,
 		Raft: n.Raft, Peers: n.Peers, CA: n.CA, Enroller: n.enrollClient,
 		Ready:           n.ready,

@@ -30,7 +30,7 @@ func TestCommitDelay(t *testing.T) {
 			b := newBatcher(t.Context(), 1, func(context.Context, []command.Part) (reply, error) {
 				starts = append(starts, time.Since(began))
 				time.Sleep(write)
-				return reply{}, errNotLeading
+				return reply{}, errNotLeader
 			})
 			var proposers sync.WaitGroup
 			propose := func(commands ...int) {

@@ -45,9 +45,9 @@ func (r *Raft) readIndex(ctx context.Context) (uint64, error) {
 	if t := r.term.Load(); t != nil {
 		return t.readIndex(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*r.opts.Timing.Election)
+	ctx, cancel := context.WithTimeout(ctx, 3*r.opts.Timing.ElectionTimeout)
 	defer cancel()
-	return r.askIndex(ctx, transport.KindReadIndex)
+	return r.requestIndex(ctx, transport.KindReadIndex)
 }
 
 // readIndex proves that this node still leads, and returns its applied index.
@@ -63,17 +63,17 @@ func (t *Term) readIndex(ctx context.Context) (uint64, error) {
 
 // barrier commits an empty entry and waits until all entries before it are applied.
 func (e *engine) barrier(ctx context.Context) error {
-	return e.await(ctx, func() raft.Future { return e.raft.Barrier(enqueueTime) })
+	return e.await(ctx, func() raft.Future { return e.raft.Barrier(enqueueTimeout) })
 }
 
 // IsInSync reports whether this node has applied everything that the leader had applied a moment
 // ago. It writes nothing and takes at most a second, so it can be polled. A deposed leader may
 // respond, so use CatchUp before a decision that depends on the state.
-func (r *Raft) InStep(ctx context.Context) bool {
+func (r *Raft) IsInSync(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if !r.Leads() {
-		index, err := r.askIndex(ctx, transport.KindIndex)
+	if !r.IsLeader() {
+		index, err := r.requestIndex(ctx, transport.KindIndex)
 		if err != nil || r.opts.Machine.WaitApplied(ctx, index) != nil {
 			return false
 		}
@@ -81,8 +81,8 @@ func (r *Raft) InStep(ctx context.Context) bool {
 	return r.opts.Machine.View().Cluster() != ""
 }
 
-func (r *Raft) askIndex(ctx context.Context, kind uint8) (uint64, error) {
-	b, err := r.askLeader(ctx, kind, nil)
+func (r *Raft) requestIndex(ctx context.Context, kind uint8) (uint64, error) {
+	b, err := r.callRemoteLeader(ctx, kind, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -94,22 +94,22 @@ func (r *Raft) askIndex(ctx context.Context, kind uint8) (uint64, error) {
 }
 
 // handleIndex handles transport.KindIndex.
-func (r *Raft) answerIndex() ([]byte, error) {
-	if !r.Leads() {
-		return nil, r.NotLeader()
+func (r *Raft) handleIndex() ([]byte, error) {
+	if !r.IsLeader() {
+		return nil, r.NotLeaderError()
 	}
 	return binary.AppendUvarint(nil, r.opts.Machine.View().Index()), nil
 }
 
 // handleReadIndex handles transport.KindReadIndex.
-func (r *Raft) answerReadIndex(ctx context.Context) ([]byte, error) {
+func (r *Raft) handleReadIndex(ctx context.Context) ([]byte, error) {
 	t := r.term.Load()
 	if t == nil {
-		return nil, r.NotLeader()
+		return nil, r.NotLeaderError()
 	}
 	index, err := t.readIndex(ctx)
 	if err != nil {
-		return nil, verdictOf(err)
+		return nil, toRemoteError(err)
 	}
 	return binary.AppendUvarint(nil, index), nil
 }

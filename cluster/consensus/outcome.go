@@ -25,7 +25,7 @@ const (
 	// unknown means that the proposal may have been applied, or may still be.
 	unknown
 	// notRetryable means that the proposal was not applied and a retry would fail too.
-	hopeless
+	notRetryable
 )
 
 // String returns the outcome's metric label.
@@ -34,10 +34,10 @@ func (o outcome) String() string {
 }
 
 // errNotLeader means that nothing was proposed because this node is not the leader.
-var errNotLeading = errors.New("this node is not the leader")
+var errNotLeader = errors.New("this node is not the leader")
 
 // errNoLeader means that nothing was proposed because no leader is known.
-var errNobodyLeads = errors.New("no leader known")
+var errNoLeader = errors.New("no leader known")
 
 // errRetired means that nothing was proposed because Retire was called.
 var errRetired = errors.New("this node has left Raft")
@@ -45,13 +45,13 @@ var errRetired = errors.New("this node has left Raft")
 // notAppliedErrors are returned only if the proposal reached no log. Raft returns ErrEnqueueTimeout
 // only if its queue never accepted the proposal, and ErrNotLeader and
 // ErrLeadershipTransferInProgress only before appending it.
-var certainlyNot = []error{
+var notAppliedErrors = []error{
 	raft.ErrNotLeader, raft.ErrLeadershipTransferInProgress, raft.ErrEnqueueTimeout, raft.ErrAbortedByRestore,
-	transport.ErrNotSent, errNotLeading, errNobodyLeads, errRetired,
+	transport.ErrNotSent, errNotLeader, errNoLeader, errRetired,
 }
 
 // notRetryableErrors are returned before anything is proposed, and are not retried.
-var neverWill = []error{ErrBusy, ErrTooLarge, ErrClosed}
+var notRetryableErrors = []error{ErrBusy, ErrTooLarge, ErrClosed}
 
 // outcomeOf classifies err, and is the only place that does. Any unlisted error is an unknown
 // outcome: lost leadership, Raft's shutdown (which also fails committed entries), a failed log
@@ -60,24 +60,24 @@ func outcomeOf(err error) outcome {
 	if err == nil {
 		return applied
 	}
-	for _, e := range neverWill {
+	for _, e := range notRetryableErrors {
 		if errors.Is(err, e) {
-			return hopeless
+			return notRetryable
 		}
 	}
 	// The leader's classification takes precedence over anything that err wraps.
-	var refusal *transport.RemoteError
-	if errors.As(err, &refusal) {
-		switch refusal.Code {
+	var remoteErr *transport.RemoteError
+	if errors.As(err, &remoteErr) {
+		switch remoteErr.Code {
 		case transport.CodeNotLeader, transport.CodeBusy:
 			return notApplied
 		case transport.CodeRefused:
-			return hopeless
+			return notRetryable
 		default:
 			return unknown
 		}
 	}
-	for _, e := range certainlyNot {
+	for _, e := range notAppliedErrors {
 		if errors.Is(err, e) {
 			return notApplied
 		}
@@ -86,11 +86,11 @@ func outcomeOf(err error) outcome {
 }
 
 // toRemoteError converts the error of a forwarded proposal to the leader's response.
-func verdictOf(err error) *transport.RemoteError {
+func toRemoteError(err error) *transport.RemoteError {
 	switch outcomeOf(err) {
 	case notApplied:
 		return &transport.RemoteError{Code: transport.CodeNotLeader}
-	case hopeless:
+	case notRetryable:
 		if errors.Is(err, ErrBusy) || errors.Is(err, ErrClosed) {
 			return &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}
 		}
@@ -136,7 +136,7 @@ type NoQuorumError struct {
 	Leader    model.NodeID
 	LeaderAPI string
 	// NotMember is set if this node is in no cluster, so retries fail until it joins one.
-	Outside bool
+	NotMember bool
 	// DiskFailed is set if this node left Raft because of its disk. The other nodes may have a
 	// quorum.
 	DiskFailed bool
@@ -148,14 +148,14 @@ type NoQuorumError struct {
 
 // Error implements error.
 func (e *NoQuorumError) Error() string {
-	who := "no leader known"
+	leader := "no leader known"
 	if e.Leader != "" {
-		who = fmt.Sprintf("last known leader %s", e.Leader)
+		leader = fmt.Sprintf("last known leader %s", e.Leader)
 	}
 	if e.Cause == nil {
-		return fmt.Sprintf("%v: %s", ErrNoQuorum, who)
+		return fmt.Sprintf("%v: %s", ErrNoQuorum, leader)
 	}
-	return fmt.Sprintf("%v: %s: %v", ErrNoQuorum, who, e.Cause)
+	return fmt.Sprintf("%v: %s: %v", ErrNoQuorum, leader, e.Cause)
 }
 
 // Is reports whether target is ErrNoQuorum.
@@ -165,7 +165,7 @@ func (e *NoQuorumError) Is(target error) bool { return target == ErrNoQuorum }
 func (e *NoQuorumError) Unwrap() error {
 	var public *model.Error
 	switch {
-	case e.Outside:
+	case e.NotMember:
 		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node is in no cluster, which silences and the configuration need; alerts are still accepted and notifications sent"}
 	case e.DiskFailed:
 		public = &model.Error{Kind: model.ErrUnavailable, Message: "nothing was written: this node's disk has failed; use another node"}

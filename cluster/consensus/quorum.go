@@ -16,8 +16,8 @@ type quorum struct {
 	held bool
 	// checked is the last check that found a quorum. confirmed is the latest time at which that
 	// quorum was certain.
-	looked, sure time.Time
-	lost         time.Time // start of the current outage
+	checked, confirmed time.Time
+	lost               time.Time // start of the current outage
 }
 
 // QuorumInterval is how often CheckQuorum must be called.
@@ -25,24 +25,24 @@ const QuorumInterval = 100 * time.Millisecond
 
 // suspendedGap is the gap between two checks that indicates that the process was suspended. There
 // may have been a quorum meanwhile, so such a gap does not count toward an outage.
-const stoodStill = 10 * QuorumInterval
+const suspendedGap = 10 * QuorumInterval
 
 // update records the result of a check and reports whether it differs from the previous result.
-func (q *quorum) update(held bool, sure time.Time) (changed bool) {
+func (q *quorum) update(held bool, confirmed time.Time) (changed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now, was := time.Now(), q.held
 	q.held = held
 	switch {
 	case held && !was:
-		q.looked, q.sure = now, now
+		q.checked, q.confirmed = now, now
 	case held:
-		q.looked = now
-		if sure.After(q.sure) {
-			q.sure = sure
+		q.checked = now
+		if confirmed.After(q.confirmed) {
+			q.confirmed = confirmed
 		}
-	case was && now.Sub(q.looked) < stoodStill:
-		q.lost = q.sure
+	case was && now.Sub(q.checked) < suspendedGap:
+		q.lost = q.confirmed
 	case was:
 		q.lost = now
 	}
@@ -68,9 +68,9 @@ func (r *Raft) WithoutQuorumFor() time.Duration {
 
 // CheckQuorum reports whether there is a quorum now, and whether that has changed since the last
 // call.
-func (r *Raft) LookAtQuorum() (held, changed bool) {
-	held, sure := r.holdsQuorum()
-	return held, r.quorum.update(held, sure)
+func (r *Raft) CheckQuorum() (held, changed bool) {
+	held, confirmed := r.holdsQuorum()
+	return held, r.quorum.update(held, confirmed)
 }
 
 // holdsQuorum reports whether this node is the leader or has had contact with the leader within an
@@ -79,30 +79,30 @@ func (r *Raft) LookAtQuorum() (held, changed bool) {
 // confirmed is the latest time at which the quorum was certain. For a follower, that is the
 // leader's last message. For a leader it is one lease ago, because a leader steps down after a
 // lease without a quorum.
-func (r *Raft) holdsQuorum() (held bool, sure time.Time) {
+func (r *Raft) holdsQuorum() (held bool, confirmed time.Time) {
 	e := r.engine.Load()
 	if e == nil || e.failure() != nil {
 		return false, time.Time{}
 	}
-	if _, err := r.Disk(); err != nil {
+	if _, err := r.DiskFailure(); err != nil {
 		return false, time.Time{}
 	}
-	if e.leads() {
-		return true, time.Now().Add(-r.opts.Timing.LeaderLease)
+	if e.isLeader() {
+		return true, time.Now().Add(-r.opts.Timing.LeaderLeaseTimeout)
 	}
 	_, leader := e.raft.LeaderWithID()
 	contact := e.raft.LastContact()
-	return leader != "" && time.Since(contact) < r.opts.Timing.Election, contact
+	return leader != "" && time.Since(contact) < r.opts.Timing.ElectionTimeout, contact
 }
 
 // ReachableVoters returns the voters that respond to this leader, including itself. It returns nil
 // on a follower.
-func (r *Raft) Answering() []model.NodeID {
+func (r *Raft) ReachableVoters() []model.NodeID {
 	e := r.engine.Load()
-	if e == nil || e.failure() != nil || !e.leads() {
+	if e == nil || e.failure() != nil || !e.isLeader() {
 		return nil
 	}
 	return slices.DeleteFunc(e.configuration().Voters(), func(id model.NodeID) bool {
-		return id != e.id && !e.trans.reaches(raft.ServerID(id))
+		return id != e.id && !e.trans.isReachable(raft.ServerID(id))
 	})
 }

@@ -16,7 +16,7 @@ type fullSink struct{ raft.SnapshotSink }
 func (fullSink) Cancel() error { return store.ErrDiskFull }
 
 func TestSnapshotThatFillsTheDiskIsRemoved(t *testing.T) {
-	files, _, err := FilesIn(t.TempDir(), slog.New(slog.DiscardHandler)).openSnapshots()
+	files, _, err := NewFiles(t.TempDir(), slog.New(slog.DiscardHandler)).openSnapshots()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,26 +15,26 @@ import (
 	"tocsin/fsm/model"
 )
 
-var errSilenced = errors.New("raft is disconnected on this node")
+var errDisconnected = errors.New("raft is disconnected on this node")
 
 // streamLayer provides the connections of one engine. After disconnect, no message gets in or out,
 // whatever the engine still does.
 type streamLayer struct {
-	port    Port
-	accept  net.Listener
-	address string // advertised address
-	ctx     context.Context
-	cancel  context.CancelFunc
+	port     Port
+	listener net.Listener
+	address  string // advertised address
+	ctx      context.Context
+	cancel   context.CancelFunc
 
-	mu       sync.Mutex // guards the fields below
-	conns    map[*streamConn]struct{}
-	silenced bool
+	mu           sync.Mutex // guards the fields below
+	conns        map[*streamConn]struct{}
+	disconnected bool
 }
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(port Port, address string) *streamLayer {
-	s := &streamLayer{port: port, accept: port.ListenRaft(), address: address, conns: make(map[*streamConn]struct{})}
+	s := &streamLayer{port: port, listener: port.ListenRaft(), address: address, conns: make(map[*streamConn]struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -44,7 +44,7 @@ func newStreamLayer(port Port, address string) *streamLayer {
 func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	id, at := unnamed(address)
+	id, at := splitQualified(address)
 	c, err := s.port.DialRaft(ctx, id, at)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 
 // Accept implements net.Listener.
 func (s *streamLayer) Accept() (net.Conn, error) {
-	c, err := s.accept.Accept()
+	c, err := s.listener.Accept()
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +64,9 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 func (s *streamLayer) track(c net.Conn) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.silenced {
+	if s.disconnected {
 		_ = c.Close()
-		return nil, errSilenced
+		return nil, errDisconnected
 	}
 	t := &streamConn{Conn: c, layer: s}
 	s.conns[t] = struct{}{}
@@ -74,9 +74,9 @@ func (s *streamLayer) track(c net.Conn) (net.Conn, error) {
 }
 
 // disconnect closes all connections and refuses new ones.
-func (s *streamLayer) silence() {
+func (s *streamLayer) disconnect() {
 	s.mu.Lock()
-	s.silenced = true
+	s.disconnected = true
 	conns := s.conns
 	s.conns = nil
 	s.mu.Unlock()
@@ -88,12 +88,12 @@ func (s *streamLayer) silence() {
 
 // Close implements net.Listener.
 func (s *streamLayer) Close() error {
-	s.silence()
-	return s.accept.Close()
+	s.disconnect()
+	return s.listener.Close()
 }
 
 // Addr returns the advertised address.
-func (s *streamLayer) Addr() net.Addr { return address(s.address) }
+func (s *streamLayer) Addr() net.Addr { return tcpAddr(s.address) }
 
 type streamConn struct {
 	net.Conn
@@ -109,13 +109,13 @@ func (c *streamConn) Close() error {
 }
 
 // tcpAddr is a host:port as a net.Addr.
-type address string
+type tcpAddr string
 
 // Network implements net.Addr.
-func (address) Network() string { return "tcp" }
+func (tcpAddr) Network() string { return "tcp" }
 
 // String implements net.Addr.
-func (a address) String() string { return string(a) }
+func (a tcpAddr) String() string { return string(a) }
 
 // addressBook implements raft.ServerAddressProvider. A node's address may have changed since it was
 // added to the configuration.
@@ -131,7 +131,7 @@ func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	case node == b.r.opts.Self:
 		return raft.ServerAddress(at), nil // Raft advertises this one, so it has no ID
 	}
-	return named(node, at), nil
+	return qualifyAddress(node, at), nil
 }
 
 // Address returns the address that a node advertises or, if that is unknown, its address in the
@@ -139,19 +139,19 @@ func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 func (r *Raft) Address(id model.NodeID) string {
 	cfg, _ := r.Configuration()
 	s, _ := cfg.Find(id)
-	return cmp.Or(r.opts.Others.Address(id), s.Address)
+	return cmp.Or(r.opts.Peers.Address(id), s.Address)
 }
 
 // qualifyAddress returns "id@address", which makes Dial verify the node's ID. Raft itself trusts
 // whichever node listens at an address. A machine that lost its disk and returned as a new node
 // would cast the old node's vote with an empty log, which could elect a leader that lacks committed
 // entries.
-func named(id model.NodeID, address string) raft.ServerAddress {
+func qualifyAddress(id model.NodeID, address string) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + address)
 }
 
 // splitQualified reverses qualifyAddress. id is empty for a plain address.
-func unnamed(a raft.ServerAddress) (id model.NodeID, address string) {
+func splitQualified(a raft.ServerAddress) (id model.NodeID, address string) {
 	if name, at, ok := strings.Cut(string(a), "@"); ok {
 		return model.NodeID(name), at
 	}

@@ -33,7 +33,7 @@ func newMetrics() *metrics {
 			Name: "alertmanager_nflog_queries_total", Help: "Number of notification log queries were received.",
 		}),
 	}
-	for o := applied; o <= hopeless; o++ {
+	for o := applied; o <= notRetryable; o++ {
 		m.outcomes.WithLabelValues(o.String())
 	}
 	return m
@@ -49,11 +49,11 @@ func (r *Raft) Metrics() []prometheus.Collector {
 		prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alertmanager_nflog_query_errors_total", Help: "Number of failed notification log queries. Always 0, because the ledger is in memory.",
 		}),
-		gauge("tocsin_raft_leader", "1 if this node is the leader.", func() float64 { return flag(r.Leads()) }),
-		gauge("tocsin_raft_quorum", "1 if a leader is reachable.", func() float64 { return flag(r.HasQuorum()) }),
+		gauge("tocsin_raft_leader", "1 if this node is the leader.", func() float64 { return boolToFloat(r.IsLeader()) }),
+		gauge("tocsin_raft_quorum", "1 if a leader is reachable.", func() float64 { return boolToFloat(r.HasQuorum()) }),
 		gauge("tocsin_raft_storage_failed", "1 if this node's disk failed or hangs.", func() float64 {
-			_, err := r.Disk()
-			return flag(err != nil)
+			_, err := r.DiskFailure()
+			return boolToFloat(err != nil)
 		}),
 		gauge("tocsin_raft_applied_index", "Index of the last applied log entry.", func() float64 {
 			return float64(r.opts.Machine.View().Index())
@@ -80,14 +80,14 @@ func (b *batcher) metrics(to string) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "tocsin_raft_proposals_queued", Help: "Proposals in the queue.", ConstLabels: labels,
-		}, func() float64 { waiting, _ := b.depth(); return float64(waiting) }),
+		}, func() float64 { waiting, _ := b.stats(); return float64(waiting) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "tocsin_raft_proposals_dropped_total", Help: "Proposals refused because the queue was full.", ConstLabels: labels,
-		}, func() float64 { _, dropped := b.depth(); return float64(dropped) }),
+		}, func() float64 { _, dropped := b.stats(); return float64(dropped) }),
 	}
 }
 
-func flag(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -97,9 +97,9 @@ func flag(b bool) float64 {
 // newLogger adapts Raft's logging to slog. Raft reports every lost packet, so errors and warnings
 // are lowered by one level. If quiet is set, everything is logged at debug level, which suits the
 // transport, where even a closed connection is an error.
-func NewLogger(to *slog.Logger, quiet bool) hclog.Logger {
+func newLogger(to *slog.Logger, quiet bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
-	l.RegisterSink(&raftSink{to: to, quiet: quiet, said: make(map[string]*saying)})
+	l.RegisterSink(&raftSink{to: to, quiet: quiet, recent: make(map[string]*throttledMessage)})
 	return l
 }
 
@@ -109,42 +109,42 @@ type raftSink struct {
 	to    *slog.Logger
 	quiet bool
 
-	mu   sync.Mutex // guards recent
-	said map[string]*saying
+	mu     sync.Mutex // guards recent
+	recent map[string]*throttledMessage
 }
 
 // throttledMessage is the throttling state of one message.
-type saying struct {
-	sometimes rate.Sometimes
-	kept      int // repeats since the message was last allowed
+type throttledMessage struct {
+	sometimes  rate.Sometimes
+	suppressed int // repeats since the message was last allowed
 }
 
 // maxThrottled limits the messages that a raftSink tracks.
-const maxSaid = 256
+const maxThrottled = 256
 
 // allow reports whether the message with the given key may be logged now and, if so, how many
 // repeats were suppressed before it.
-func (s *raftSink) isNews(key string) (kept int, news bool) {
+func (s *raftSink) allow(key string) (suppressed int, allowed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m := s.said[key]
+	m := s.recent[key]
 	if m == nil {
-		if len(s.said) >= maxSaid {
-			clear(s.said)
+		if len(s.recent) >= maxThrottled {
+			clear(s.recent)
 		}
-		m = &saying{sometimes: rate.Sometimes{Interval: time.Minute}}
-		s.said[key] = m
+		m = &throttledMessage{sometimes: rate.Sometimes{Interval: time.Minute}}
+		s.recent[key] = m
 	}
-	m.sometimes.Do(func() { kept, news, m.kept = m.kept, true, 0 })
-	if !news {
-		m.kept++
+	m.sometimes.Do(func() { suppressed, allowed, m.suppressed = m.suppressed, true, 0 })
+	if !allowed {
+		m.suppressed++
 	}
-	return kept, news
+	return suppressed, allowed
 }
 
 // throttleKey identifies a record by its message and, if the first attribute names a peer, by that
 // peer. Other attributes, such as counts and terms, vary between repeats.
-func subject(msg string, args []any) string {
+func throttleKey(msg string, args []any) string {
 	if len(args) < 2 {
 		return msg
 	}
@@ -166,12 +166,12 @@ func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) 
 		at = slog.LevelInfo
 	}
 	if at > slog.LevelDebug {
-		kept, news := s.isNews(subject(msg, args))
+		suppressed, allowed := s.allow(throttleKey(msg, args))
 		switch {
-		case !news:
+		case !allowed:
 			at = slog.LevelDebug
-		case kept > 0:
-			args = append(slices.Clone(args), "suppressed", kept)
+		case suppressed > 0:
+			args = append(slices.Clone(args), "suppressed", suppressed)
 		}
 	}
 	ctx := context.Background()

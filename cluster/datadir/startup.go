@@ -40,7 +40,7 @@ type Startup struct {
 // Identify says who the node is, and writes that down where the file does not say it.
 // Nobody but this node may use the folder.
 func (s *Startup) Identify() (Identity, error) {
-	if err := s.Raft.Make(); err != nil {
+	if err := s.Raft.CreateDir(); err != nil {
 		return Identity{}, err
 	}
 	if s.raft, s.damage = s.Raft.Read(); s.damage != nil && !errors.Is(s.damage, store.ErrDamaged) {
@@ -88,7 +88,7 @@ func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	if err != nil {
 		return s.identity, false, fmt.Errorf("set the raft folder aside: %w", err)
 	}
-	if err := s.Raft.Make(); err != nil {
+	if err := s.Raft.CreateDir(); err != nil {
 		return s.identity, false, err
 	}
 	s.Logger.Error("the raft log of this node is lost and was set aside", "cause", lost, "set_aside", aside)

@@ -189,7 +189,7 @@ func (srv *Server) authorize(ctx context.Context, from applicant, node model.Nod
 	}
 	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
 	// member that has lost its certificate cannot wait, because the quorum may depend on it.
-	if !srv.raft.InStep(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
+	if !srv.raft.IsInSync(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
 		return credential{}, "", errBehind
 	}
 	cred, reason, err := srv.admitWithoutToken(ctx, from)
@@ -222,7 +222,7 @@ func (srv *Server) hasMember(id model.NodeID) bool {
 func (srv *Server) useToken(ctx context.Context, from applicant, node model.NodeID) (*pki.TokenKey, error) {
 	req := from.request
 	if _, ok := srv.tokenRecord(req.Token); !ok {
-		srv.raft.InStep(ctx)
+		srv.raft.IsInSync(ctx)
 	}
 	for {
 		r, ok := srv.tokenRecord(req.Token)

@@ -17,7 +17,7 @@ func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress stri
 	if err != nil {
 		return err
 	}
-	_, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.handleJoin)
+	_, err = m.raft.CallLeader(ctx, transport.KindJoin, body, m.handleJoin)
 	return err
 }
 

@@ -226,7 +226,7 @@ func (m *Manager) setLogAside(cause error) {
 		m.log.Error("the raft log of a cluster that never came to be cannot be set aside; it is tried again", "err", err)
 		return
 	}
-	if err = m.opts.Files.Make(); leave {
+	if err = m.opts.Files.CreateDir(); leave {
 		err = errors.Join(err, m.ca.DeleteCertificate())
 		// The node has forgotten its votes. With a new ID it gives no more to the aborted cluster.
 		next := m.renewProposedClusterID()
@@ -265,7 +265,7 @@ func (m *Manager) bootstrapRaft(ctx context.Context, voters []consensus.Server) 
 	if err := m.ca.IssueOwnCertificate(m.bootstrapID()); err != nil {
 		return fmt.Errorf("form a cluster: %w", err)
 	}
-	err := m.raft.Found(ctx, voters)
+	err := m.raft.Bootstrap(ctx, voters)
 	if errors.Is(err, consensus.ErrLogInUse) {
 		if cfg, _ := m.raft.Configuration(); len(cfg.Servers) == 0 {
 			m.resetRaft(errVotedInAborted)

@@ -42,7 +42,7 @@ func (m *Manager) ChangeMember(ctx context.Context, c Change) (message string, e
 	if err != nil {
 		return "", err
 	}
-	b, err := m.raft.AskLeader(ctx, transport.KindChangeMember, body, m.handleChange)
+	b, err := m.raft.CallLeader(ctx, transport.KindChangeMember, body, m.handleChange)
 	if err != nil && c.Op == OpRemove && c.Node == m.self && m.WasRemoved() {
 		// The others close the connections of a removed node, perhaps before the response has arrived.
 		return "removed " + m.nameAndID(m.self), nil

@@ -54,7 +54,7 @@ func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings 
 	put := command.PutRecord{Record: model.RecordAutopilot, Name: autopilotRecord, BaseRev: model.AnyRev, Body: body}
 	rs, err := m.raft.ProposeAs(ctx, actor, command.As(put, "autopilot.set", autopilotRecord, string(body)))
 	if err == nil && !rs[0].Done() {
-		err = consensus.Rejection(rs[0])
+		err = consensus.RejectionError(rs[0])
 	}
 	return err
 }
@@ -110,7 +110,7 @@ func (a *autopilot) reasonToKeep(ctx context.Context, cfg consensus.Configuratio
 		if o.Voter {
 			reachable++
 		}
-		if o.ID != a.m.self && !a.term.Follows(ctx, o) {
+		if o.ID != a.m.self && !a.term.IsCaughtUp(ctx, o) {
 			return fmt.Sprintf("node %s is catching up", o.ID)
 		}
 	}

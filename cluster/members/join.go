@@ -246,7 +246,7 @@ func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuratio
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	if _, err = m.raft.AskLeader(ctx, transport.KindJoin, body, m.handleJoin); err != nil {
+	if _, err = m.raft.CallLeader(ctx, transport.KindJoin, body, m.handleJoin); err != nil {
 		m.log.Debug("the cluster does not know this node's new address yet", "err", err)
 		return
 	}

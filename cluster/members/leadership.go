@@ -31,7 +31,7 @@ const handOverTimeout = 4 * time.Second
 // awaitNextVoters waits until recently added nodes have their votes, if the remaining voters would have
 // no quorum otherwise.
 func (m *Manager) awaitNextVoters(ctx context.Context) {
-	for m.raft.Leads() {
+	for m.raft.IsLeader() {
 		cfg, _ := m.raft.Configuration()
 		if voters, remaining := m.countRemainingVoters(); remaining > voters/2 {
 			return
@@ -140,7 +140,7 @@ func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error
 		if cfg, up := m.raft.Configuration(); up && to != "" && !cfg.IsVoter(to) {
 			return fmt.Errorf("transfer leadership to %s: %w", to, consensus.ErrUnknownPeer)
 		}
-		if _, err := m.raft.AskLeader(ctx, transport.KindTransfer, []byte(to), m.handleTransfer); err != nil {
+		if _, err := m.raft.CallLeader(ctx, transport.KindTransfer, []byte(to), m.handleTransfer); err != nil {
 			return err
 		}
 		for end := time.Now().Add(2 * m.opts.ElectionTimeout); time.Now().Before(end); {

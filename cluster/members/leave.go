@@ -54,7 +54,7 @@ func (m *Manager) Leave(ctx context.Context, force bool) (message string, err er
 		}
 	}()
 	m.awaitDrained(ctx)
-	if m.raft.Leads() {
+	if m.raft.IsLeader() {
 		if err := m.TransferLeadership(ctx, ""); err != nil {
 			return "", fmt.Errorf("have another node lead: %w", err)
 		}

@@ -147,7 +147,7 @@ func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response
 	case handler == nil:
 		return nil, false, nil
 	case t == nil:
-		return nil, true, m.raft.NotLeader()
+		return nil, true, m.raft.NotLeaderError()
 	default:
 		response, err = handler(ctx, t, body)
 		return response, true, err

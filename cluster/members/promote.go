@@ -29,7 +29,7 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 			delete(a.caughtUpCount, s.ID)
 			continue
 		}
-		if !a.term.Follows(ctx, s) {
+		if !a.term.IsCaughtUp(ctx, s) {
 			a.caughtUpCount[s.ID] = 0
 			continue
 		}
@@ -86,7 +86,7 @@ func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consen
 		return name + " is not there now; it gets its vote when it is back and has caught up", nil
 	case !m.isPromotable(s.ID):
 		return "", transport.Refusef("%s does not want a vote now: it is stopping, its disk has failed, or it was started without one", name)
-	case !t.Follows(ctx, s):
+	case !t.IsCaughtUp(ctx, s):
 		return name + " gets its vote as soon as it has caught up", nil
 	}
 	s.Voter = true
@@ -166,7 +166,7 @@ func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.No
 	}
 	rs, err := t.Propose(ctx, command.PutRecord{Record: model.RecordAutopilot, Name: demotedRecord, BaseRev: model.AnyRev, Body: body})
 	if err == nil && !rs[0].Done() {
-		err = consensus.Rejection(rs[0])
+		err = consensus.RejectionError(rs[0])
 	}
 	if err != nil {
 		return &transport.RemoteError{Code: transport.CodeBusy, Message: err.Error()}

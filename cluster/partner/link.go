@@ -23,7 +23,7 @@ import (
 
 // Raft is the part of consensus.Raft that a Link uses.
 type Raft interface {
-	Leads() bool
+	IsLeader() bool
 	Propose(context.Context, ...command.Command) ([]command.Result, error)
 }
 
@@ -128,7 +128,7 @@ const (
 
 // merge proposes what the cluster lacks, if this node leads it.
 func (l *Link) merge(ctx context.Context, s *session) {
-	if !l.opts.Raft.Leads() {
+	if !l.opts.Raft.IsLeader() {
 		return
 	}
 	var batch []command.Command

@@ -15,7 +15,7 @@ import (
 // localFollowers are the voters that answer this node as their leader, itself included; none
 // while it does not lead.
 func (ps *Peers) localFollowers() []model.NodeID {
-	return slices.DeleteFunc(ps.opts.Raft.Answering(), func(id model.NodeID) bool { return id != ps.self && !ps.respondsToProbes(id) })
+	return slices.DeleteFunc(ps.opts.Raft.ReachableVoters(), func(id model.NodeID) bool { return id != ps.self && !ps.respondsToProbes(id) })
 }
 
 // respondsToProbes reports whether a node answers probes. A heartbeat whose packets are dropped

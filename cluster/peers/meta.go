@@ -56,7 +56,7 @@ func (ps *Peers) Meta() gossip.Meta {
 	if r, ok := ps.currentIncarnation(); ok {
 		m.Incarnation = r.Incarnation.Encode()
 	}
-	_, storageErr := ps.opts.Raft.Disk()
+	_, storageErr := ps.opts.Raft.DiskFailure()
 	ps.local.mu.Lock()
 	defer ps.local.mu.Unlock()
 	if ps.local.configRev != nil {

@@ -115,7 +115,7 @@ func (ps *Peers) Refresh() {
 }
 
 func (ps *Peers) refreshQuorum() (held bool) {
-	held, changed := ps.opts.Raft.LookAtQuorum()
+	held, changed := ps.opts.Raft.CheckQuorum()
 	if !changed {
 		return held
 	}
@@ -200,7 +200,7 @@ func (ps *Peers) runCatchUp(ctx context.Context) {
 		if majorityAgreed := ps.compareClocks().Sure; !majorityAgreed {
 			ps.ProbeAll(ctx)
 		}
-		for ps.behind.Load() && !ps.opts.Raft.InStep(ctx) {
+		for ps.behind.Load() && !ps.opts.Raft.IsInSync(ctx) {
 			if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
 				return
 			}

@@ -15,7 +15,7 @@ import (
 type Raft interface {
 	ProposeAs(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
 	CatchUp(ctx context.Context) error
-	InStep(ctx context.Context) bool
+	IsInSync(ctx context.Context) bool
 }
 
 // OfflineWrites holds the writes that wait for a quorum. *offline.Writes implements it.
@@ -76,7 +76,7 @@ func (p *Proposer) reauthorize(ctx context.Context) error {
 	if !p.opts.Revocable(ctx) {
 		return nil
 	}
-	if !p.opts.Raft.InStep(ctx) {
+	if !p.opts.Raft.IsInSync(ctx) {
 		err := p.opts.Raft.CatchUp(ctx)
 		if errors.Is(err, consensus.ErrLagging) {
 			// The cluster has a quorum, so the caller must not fall back to ProposeOffline.

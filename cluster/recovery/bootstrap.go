@@ -82,7 +82,7 @@ func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, 
 		return out, err
 	}
 	defer func() { err = errors.Join(err, n.close()) }()
-	if err := n.raft.Make(); err != nil {
+	if err := n.raft.CreateDir(); err != nil {
 		return out, err
 	}
 	m := n.machine

@@ -77,7 +77,7 @@ func (d DataDir) open(dir string) (*stoppedNode, error) {
 	}
 	return &stoppedNode{
 		machine: m,
-		raft:    consensus.FilesIn(filepath.Join(dir, datadir.RaftDir), log),
+		raft:    consensus.NewFiles(filepath.Join(dir, datadir.RaftDir), log),
 		close:   func() error { return errors.Join(m.Close(), state.Close()) },
 	}, nil
 }

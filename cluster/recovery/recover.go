@@ -76,7 +76,7 @@ func (f DataDir) makeOnlyVoter() (out Result, err error) {
 	if err := os.RemoveAll(n.raft.Dir); err != nil {
 		return out, err
 	}
-	if err := n.raft.Make(); err != nil {
+	if err := n.raft.CreateDir(); err != nil {
 		return out, err
 	}
 	if err := n.raft.Rebuild(n.machine, s.Node, max(n.machine.View().Term(), raft.Term)+1); err != nil {
