@@ -92,24 +92,3 @@ func (r *Raft) requestIndex(ctx context.Context, kind uint8) (uint64, error) {
 	}
 	return index, nil
 }
-
-// handleIndex handles transport.KindIndex.
-func (r *Raft) handleIndex() ([]byte, error) {
-	if !r.IsLeader() {
-		return nil, r.NotLeaderError()
-	}
-	return binary.AppendUvarint(nil, r.opts.Machine.View().Index()), nil
-}
-
-// handleReadIndex handles transport.KindReadIndex.
-func (r *Raft) handleReadIndex(ctx context.Context) ([]byte, error) {
-	t := r.term.Load()
-	if t == nil {
-		return nil, r.NotLeaderError()
-	}
-	index, err := t.readIndex(ctx)
-	if err != nil {
-		return nil, toRemoteError(err)
-	}
-	return binary.AppendUvarint(nil, index), nil
-}

@@ -1,11 +1,8 @@
 package gossip
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -122,109 +119,4 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ [
 		d.g.observe(m.Meta.ID, func(name string) { d.g.metrics.pings.WithLabelValues(name).Observe(rtt.Seconds()) })
 	}
 	d.g.markAcked(n)
-}
-
-// errMessageTooLarge means that a broadcast exceeds MaxMessage.
-var errMessageTooLarge = errors.New("message does not fit a gossip packet")
-
-// maxQueued limits the broadcast queue.
-const maxQueued = 4096
-
-// A broadcast is sent retransmitsPerNode times for each live node, counting at most
-// maxRetransmitNodes. That is more often than memberlist sends its own messages, which receivers
-// forward. Here only the origin sends, and two packets to the same node count twice.
-const (
-	retransmitsPerNode = 4
-	maxRetransmitNodes = 16
-)
-
-// Broadcast queues b to be sent to all nodes with the next packets. It retains b, which must not
-// exceed MaxMessage. The message replaces any queued message with the same name. If the queue is
-// full, the message that has been sent most often is dropped.
-func (g *Gossip) Broadcast(name string, b []byte) error {
-	if len(b) > MaxMessage {
-		return fmt.Errorf("broadcast %s, %d bytes: %w", name, len(b), errMessageTooLarge)
-	}
-	if dropped := g.queue.put(name, b); dropped {
-		g.metrics.pruned.Inc()
-	}
-	return nil
-}
-
-// queue holds pending broadcasts. memberlist's own queue loses messages; see minRepublishInterval.
-type queue struct {
-	nodes func() int
-
-	mu    sync.Mutex // guards the fields below
-	next  uint64
-	items map[string]*message
-}
-
-// message is a queued broadcast.
-type message struct {
-	name  string
-	body  []byte
-	sent  int
-	order uint64
-}
-
-func newQueue(nodes func() int) *queue {
-	return &queue{nodes: nodes, items: make(map[string]*message)}
-}
-
-// put queues a message and reports whether one was dropped to stay within maxQueued.
-func (q *queue) put(name string, body []byte) (dropped bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.next++
-	q.items[name] = &message{name: name, body: body, order: q.next}
-	if len(q.items) <= maxQueued {
-		return false
-	}
-	all := q.sorted()
-	delete(q.items, all[len(all)-1].name)
-	return true
-}
-
-// take returns the messages for one packet of limit bytes, least often sent first. Each message
-// costs overhead bytes in addition to its length.
-func (q *queue) take(overhead, limit int) [][]byte {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.items) == 0 {
-		return nil
-	}
-	maxSends := retransmitsPerNode * max(1, min(q.nodes(), maxRetransmitNodes))
-	var out [][]byte
-	for _, m := range q.sorted() {
-		need := len(m.body) + overhead
-		if need > limit {
-			continue
-		}
-		limit -= need
-		out = append(out, m.body)
-		if m.sent++; m.sent >= maxSends {
-			delete(q.items, m.name)
-		}
-	}
-	return out
-}
-
-// sorted returns the queued messages, ordered by send count and then by age. The caller must hold
-// q.mu.
-func (q *queue) sorted() []*message {
-	all := make([]*message, 0, len(q.items))
-	for _, m := range q.items {
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b *message) int {
-		return cmp.Or(cmp.Compare(a.sent, b.sent), cmp.Compare(a.order, b.order))
-	})
-	return all
-}
-
-func (q *queue) len() int {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.items)
 }

@@ -1,12 +1,10 @@
 package transport
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 )
@@ -98,70 +96,5 @@ func dialTCP(ctx context.Context, address string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// errNotTLS means that an incoming connection started with neither TLS nor gossip.
-var errNotTLS = errors.New("client does not use TLS")
-
 // errWrongPort means that the server at a dialed address does not use TLS.
 var errWrongPort = errors.New("server does not use TLS; check that this is the cluster port (9094 by default)")
-
-// notTLSMessage is sent to plaintext clients, typically a browser, a probe or a flag with the wrong
-// port.
-const notTLSMessage = "This is Tocsin's cluster port. It requires TLS and a certificate of the cluster. " +
-	"The API is on another port (9093 by default).\n"
-
-// explainTLS writes notTLSMessage to c, as an HTTP response if the client sent HTTP.
-func explainTLS(c net.Conn, prefix [5]byte) {
-	text := notTLSMessage
-	if looksLikeHTTP(prefix[:]) {
-		text = fmt.Sprintf("HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
-			len(notTLSMessage), notTLSMessage)
-	}
-	_ = c.SetDeadline(time.Now().Add(lingerTimeout))
-	if _, err := io.WriteString(c, text); err != nil {
-		return
-	}
-	Linger(c)
-}
-
-// looksLikeHTTP reports whether prefix is the start of an HTTP/1 request.
-func looksLikeHTTP(prefix []byte) bool {
-	for _, m := range []string{"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PATCH "} {
-		if n := min(len(m), len(prefix)); bytes.Equal(prefix[:n], []byte(m[:n])) {
-			return true
-		}
-	}
-	return false
-}
-
-const (
-	lingerTimeout = time.Second
-	lingerBytes   = 16 << 10
-)
-
-// Linger gives the peer time to read the last response before c is closed. Closing a TCP connection
-// with unread input resets it, which discards data that the peer has not read yet.
-func Linger(c net.Conn) {
-	c = unwrapConn(c)
-	if half, ok := c.(interface{ CloseWrite() error }); ok {
-		_ = half.CloseWrite()
-	}
-	_ = c.SetDeadline(time.Now().Add(lingerTimeout))
-	_, _ = io.CopyN(io.Discard, c, lingerBytes)
-}
-
-// TLSState returns the TLS state of a connection from a Mux or a Dialer. It reports false if the
-// connection does not use TLS.
-func TLSState(c net.Conn) (tls.ConnectionState, bool) {
-	t, ok := unwrapConn(c).(*tls.Conn)
-	if !ok {
-		return tls.ConnectionState{}, false
-	}
-	return t.ConnectionState(), true
-}
-
-func unwrapConn(c net.Conn) net.Conn {
-	if t, ok := c.(*trackedConn); ok {
-		return t.Conn
-	}
-	return c
-}

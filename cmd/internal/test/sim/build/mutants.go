@@ -41,7 +41,7 @@ var mutants = []mutant{
 		{"cluster/offline/deliveries.go", "	if !d.sent(o) {\n", "	if false {\n"},
 	}},
 	{"lease-never-ends", "crash,late,kill-all", 3, []change{
-		{"cluster/consensus/ledger.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
+		{"cluster/consensus/claimexpiry.go", "		if left := x.ends.Sub(now); left > 0 {\n", "		if left := x.ends.Sub(now) + time.Hour; left > 0 {\n"},
 	}},
 	{"everyone-is-first", "split", 4, []change{
 		{"cluster/peers/rank.go", "	own := weight(ps.self, key)\n", "	if len(c.senders) > 0 {\n		return 0, len(c.senders)\n	}\n	own := weight(ps.self, key)\n"},
@@ -87,7 +87,7 @@ var mutants = []mutant{
 		{"httpapi/consistency.go", "		if s.needsCurrentState(c) {\n", "		if false {\n"},
 	}},
 	{"hung-disk-is-not-noticed", "disk-hang", 3, []change{
-		{"cluster/consensus/disk.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
+		{"cluster/consensus/diskfailure.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
 	}},
 	{"raft-log-is-not-synced", "power-cut,silence", 3, []change{
 		{"cluster/consensus/log.go", "store.OpenRaftDB(f.Log(), store.Options{})", "store.OpenRaftDB(f.Log(), store.Options{NoSync: true})"},

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // MaxBody is the maximum size of a request or response in bytes. It leaves space for the largest
@@ -101,56 +104,25 @@ func readBody(r io.Reader, n int, quota *budget) ([]byte, error) {
 	return body.Bytes(), nil
 }
 
-// Code is the status of an RPC response. The numbers are part of the wire format.
-type Code uint8
-
-// Response codes.
-const (
-	// CodeOK means that the request succeeded. The body is the result.
-	CodeOK Code = iota
-	// CodeNotLeader means that the request had no effect. The body is the leader's address, if the
-	// node knows it.
-	CodeNotLeader
-	// CodeUnknown means that the request may have taken effect.
-	CodeUnknown
-	// CodeRefused means that the request had no effect and must not be retried. The body is the
-	// reason.
-	CodeRefused
-	// CodeBusy means that the request had no effect and may be retried later.
-	CodeBusy
-)
-
-// RemoteError is a response with a code other than CodeOK.
-type RemoteError struct {
-	Code Code
-	// Message is the reason or, for CodeNotLeader, the leader's address.
-	Message string
+// frameWriter serializes frame writes from several goroutines.
+type frameWriter struct {
+	mu      sync.Mutex // guards buf and writes to conn
+	conn    net.Conn
+	timeout time.Duration
+	buf     []byte
 }
 
-// Error implements error.
-func (r *RemoteError) Error() string {
-	switch r.Code {
-	case CodeNotLeader:
-		if r.Message == "" {
-			return "peer is not the leader and knows no leader"
-		}
-		return "peer is not the leader; the leader is " + r.Message
-	case CodeUnknown:
-		return "peer does not know the outcome: " + r.Message
-	case CodeBusy:
-		return "peer is busy: " + r.Message
-	default:
-		return "peer refused: " + r.Message
+// write sends f. whole is set if the connection accepted the entire frame, even if err is not nil.
+func (w *frameWriter) write(f frame) (whole bool, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.buf = appendFrame(w.buf[:0], f)
+	if cap(w.buf) > 1<<20 {
+		defer func() { w.buf = nil }()
 	}
+	if err := w.conn.SetWriteDeadline(time.Now().Add(w.timeout)); err != nil {
+		return false, err
+	}
+	n, err := w.conn.Write(w.buf)
+	return n == len(w.buf), err
 }
-
-var (
-	// ErrNotSent means that the peer cannot have received the request.
-	ErrNotSent = errors.New("request was not sent")
-	// ErrNoResponse means that the peer may have received the request, but no response arrived.
-	ErrNoResponse = errors.New("no response")
-)
-
-func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
-
-func noResponse(err error) error { return fmt.Errorf("%w: %w", ErrNoResponse, err) }

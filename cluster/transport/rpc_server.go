@@ -125,29 +125,6 @@ func (s *Server) handle(ctx context.Context, f frame) frame {
 	return frame{id: f.id, kind: uint8(remoteErr.Code), body: []byte(remoteErr.Message)}
 }
 
-// frameWriter serializes frame writes from several goroutines.
-type frameWriter struct {
-	mu      sync.Mutex // guards buf and writes to conn
-	conn    net.Conn
-	timeout time.Duration
-	buf     []byte
-}
-
-// write sends f. whole is set if the connection accepted the entire frame, even if err is not nil.
-func (w *frameWriter) write(f frame) (whole bool, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.buf = appendFrame(w.buf[:0], f)
-	if cap(w.buf) > 1<<20 {
-		defer func() { w.buf = nil }()
-	}
-	if err := w.conn.SetWriteDeadline(time.Now().Add(w.timeout)); err != nil {
-		return false, err
-	}
-	n, err := w.conn.Write(w.buf)
-	return n == len(w.buf), err
-}
-
 func orDefault[T int | time.Duration](v, d T) T {
 	if v <= 0 {
 		return d

@@ -1,18 +1,10 @@
 package consensus
 
 import (
-	"context"
-	"fmt"
-	"io"
-	"log/slog"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 )
 
 type metrics struct {
@@ -92,96 +84,4 @@ func boolToFloat(b bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-// newLogger adapts Raft's logging to slog. Raft reports every lost packet, so errors and warnings
-// are lowered by one level. If quiet is set, everything is logged at debug level, which suits the
-// transport, where even a closed connection is an error.
-func newLogger(to *slog.Logger, quiet bool) hclog.Logger {
-	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
-	l.RegisterSink(&raftSink{to: to, quiet: quiet, recent: make(map[string]*throttledMessage)})
-	return l
-}
-
-// raftSink receives Raft's log records. While a peer is down or there is no quorum, Raft logs the
-// same message many times a second. Repeats within a minute are counted and lowered to debug level.
-type raftSink struct {
-	to    *slog.Logger
-	quiet bool
-
-	mu     sync.Mutex // guards recent
-	recent map[string]*throttledMessage
-}
-
-// throttledMessage is the throttling state of one message.
-type throttledMessage struct {
-	sometimes  rate.Sometimes
-	suppressed int // repeats since the message was last allowed
-}
-
-// maxThrottled limits the messages that a raftSink tracks.
-const maxThrottled = 256
-
-// allow reports whether the message with the given key may be logged now and, if so, how many
-// repeats were suppressed before it.
-func (s *raftSink) allow(key string) (suppressed int, allowed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	m := s.recent[key]
-	if m == nil {
-		if len(s.recent) >= maxThrottled {
-			clear(s.recent)
-		}
-		m = &throttledMessage{sometimes: rate.Sometimes{Interval: time.Minute}}
-		s.recent[key] = m
-	}
-	m.sometimes.Do(func() { suppressed, allowed, m.suppressed = m.suppressed, true, 0 })
-	if !allowed {
-		m.suppressed++
-	}
-	return suppressed, allowed
-}
-
-// throttleKey identifies a record by its message and, if the first attribute names a peer, by that
-// peer. Other attributes, such as counts and terms, vary between repeats.
-func throttleKey(msg string, args []any) string {
-	if len(args) < 2 {
-		return msg
-	}
-	switch args[0] {
-	case "peer", "target", "server-id", "id", "from":
-		return fmt.Sprint(msg, args[1])
-	}
-	return msg
-}
-
-// Accept implements hclog.SinkAdapter.
-func (s *raftSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	at := slog.LevelDebug
-	switch {
-	case s.quiet:
-	case level == hclog.Error:
-		at = slog.LevelWarn
-	case level == hclog.Warn:
-		at = slog.LevelInfo
-	}
-	if at > slog.LevelDebug {
-		suppressed, allowed := s.allow(throttleKey(msg, args))
-		switch {
-		case !allowed:
-			at = slog.LevelDebug
-		case suppressed > 0:
-			args = append(slices.Clone(args), "suppressed", suppressed)
-		}
-	}
-	ctx := context.Background()
-	if !s.to.Enabled(ctx, at) {
-		return
-	}
-	for i, a := range args {
-		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
-			args[i] = f[len(f)-1]
-		}
-	}
-	s.to.With("from", "raft").Log(ctx, at, msg, args...)
 }

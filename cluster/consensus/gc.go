@@ -1,0 +1,36 @@
+package consensus
+
+import (
+	"time"
+
+	"tocsin/cluster/clock"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+const (
+	// gcInterval is how often the leader deletes old data.
+	gcInterval = time.Minute
+	// maxHistoryEntries limits the delivery history, regardless of age.
+	maxHistoryEntries = 1_000_000
+)
+
+// runGC periodically deletes data that is older than Options.Retention.
+func (t *Term) runGC() {
+	seen := t.r.opts.Machine.View().HistorySeq()
+	for clock.Sleep(t.ctx, gcInterval) {
+		// One command deletes a limited number of entries, so propose enough to keep up with the
+		// additions.
+		added := t.r.opts.Machine.View().HistorySeq() - seen
+		seen += added
+		before := model.Millis(t.r.opts.Now().Add(-t.r.opts.Retention).UnixMilli())
+		gc := command.GC{SilencesBefore: before, EntriesBefore: before, HistoryBefore: before, HistoryMax: maxHistoryEntries}
+		var err error
+		for n := uint64(0); n <= added && err == nil; n += command.MaxGCRows {
+			_, err = t.Propose(t.ctx, gc)
+		}
+		if err != nil && t.ctx.Err() == nil {
+			t.r.log.Warn("Failed to delete old state; retrying in a minute", "err", err)
+		}
+	}
+}

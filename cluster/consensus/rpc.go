@@ -1,0 +1,147 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"tocsin/cluster/transport"
+	"tocsin/fsm/command"
+	"tocsin/fsm/wire"
+)
+
+// callRemoteLeader sends one request to the leader, which must be another node. The recipient never
+// forwards it: a node that is no longer the leader responds with CodeNotLeader.
+func (r *Raft) callRemoteLeader(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
+	id, at := r.Leader()
+	switch {
+	case r.isRetired():
+		return nil, fmt.Errorf("%w: %w", errRetired, r.retireCause)
+	case at == "":
+		return nil, errNoLeader
+	case id == r.opts.Self:
+		return nil, errNotLeader
+	}
+	return r.opts.Client.Call(ctx, at, kind, body)
+}
+
+// CallLeader sends a request to the leader, or calls local if this node is the leader. It retries
+// until the request succeeds or is refused, or until ctx is done (Timing.ProposeTimeout if ctx has
+// no deadline). The error is a *NoQuorumError or wraps ErrRefused.
+func (r *Raft) CallLeader(ctx context.Context, kind uint8, body []byte, local func(context.Context, *Term, []byte) ([]byte, error)) ([]byte, error) {
+	ctx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	for try := 0; ; try++ {
+		var b []byte
+		var err error
+		if t := r.term.Load(); t != nil {
+			b, err = local(ctx, t, body)
+		} else {
+			b, err = r.callRemoteLeader(ctx, kind, body)
+		}
+		var remoteErr *transport.RemoteError
+		switch {
+		case err == nil:
+			return b, nil
+		case errors.As(err, &remoteErr) && remoteErr.Code == transport.CodeRefused:
+			return nil, fmt.Errorf("%w: %s", ErrRefused, remoteErr.Message)
+		case r.waitRetry(ctx, try, false):
+		case remoteErr != nil && remoteErr.Code == transport.CodeBusy && r.HasQuorum():
+			return nil, fmt.Errorf("%w: %s", ErrRefused, remoteErr.Message)
+		default:
+			return nil, r.NoQuorum(err)
+		}
+	}
+}
+
+// Handle handles an RPC request from another node. ok is false if kind does not belong to this
+// package.
+func (r *Raft) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
+	switch kind {
+	case transport.KindPropose:
+		response, err = r.handlePropose(ctx, body)
+	case transport.KindRenew:
+		err = r.handleRenew(body)
+	case transport.KindIndex:
+		response, err = r.handleIndex()
+	case transport.KindReadIndex:
+		response, err = r.handleReadIndex(ctx)
+	case transport.KindProgress:
+		response, err = json.Marshal(r.progress())
+	default:
+		return nil, false, nil
+	}
+	return response, true, err
+}
+
+// NotLeaderError returns a follower's response to a leader-only request.
+func (r *Raft) NotLeaderError() error {
+	id, at := r.Leader()
+	if id == r.opts.Self {
+		at = ""
+	}
+	return &transport.RemoteError{Code: transport.CodeNotLeader, Message: at}
+}
+
+// handlePropose commits a proposal forwarded by another node.
+func (r *Raft) handlePropose(ctx context.Context, body []byte) ([]byte, error) {
+	e := r.engine.Load()
+	if e == nil || !e.isLeader() {
+		return nil, r.NotLeaderError()
+	}
+	env, err := command.Decode(body, r.opts.Machine.Knows())
+	if err != nil {
+		return nil, transport.Refusef("%v", err)
+	}
+	if err := r.checkVersion(env.Commands); err != nil {
+		return nil, transport.Refusef("%v", err)
+	}
+	p, err := newProposal(env.Commands)
+	if err != nil {
+		return nil, transport.Refusef("%v", err)
+	}
+	a, err := r.toRaft.submit(ctx, p)
+	if err != nil {
+		return nil, toRemoteError(err)
+	}
+	wake(e.forwarded)
+	return wire.Encode(&a), nil
+}
+
+func (r *Raft) handleRenew(body []byte) error {
+	t := r.term.Load()
+	if t == nil {
+		return r.NotLeaderError()
+	}
+	var q renewRequest
+	if err := wire.Decode(body, &q); err != nil {
+		return transport.Refusef("%v", err)
+	}
+	if err := t.lessor.renew(q.Key, q.Token); err != nil {
+		return transport.Refusef("%v", err)
+	}
+	return nil
+}
+
+// handleIndex handles transport.KindIndex.
+func (r *Raft) handleIndex() ([]byte, error) {
+	if !r.IsLeader() {
+		return nil, r.NotLeaderError()
+	}
+	return binary.AppendUvarint(nil, r.opts.Machine.View().Index()), nil
+}
+
+// handleReadIndex handles transport.KindReadIndex.
+func (r *Raft) handleReadIndex(ctx context.Context) ([]byte, error) {
+	t := r.term.Load()
+	if t == nil {
+		return nil, r.NotLeaderError()
+	}
+	index, err := t.readIndex(ctx)
+	if err != nil {
+		return nil, toRemoteError(err)
+	}
+	return binary.AppendUvarint(nil, index), nil
+}

@@ -1,0 +1,57 @@
+package gossip
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
+
+// SetKeys replaces the encryption keys. The first key encrypts, and all keys decrypt. shared
+// indicates that other nodes have the keys too; until then this node joins no peer. SetKeys does
+// nothing if gossip was opened without keys.
+func (g *Gossip) SetKeys(keys [][]byte, shared bool) error {
+	if g.keyring != nil {
+		g.mu.Lock()
+		newlyShared := shared && !g.keysShared
+		g.keysShared = shared
+		g.mu.Unlock()
+		if newlyShared {
+			defer g.triggerJoin()
+		}
+	}
+	g.keysMu.Lock()
+	defer g.keysMu.Unlock()
+	if g.keyring == nil || len(keys) == 0 {
+		return nil
+	}
+	for _, k := range keys {
+		if err := g.keyring.AddKey(k); err != nil {
+			return fmt.Errorf("add a gossip key: %w", err)
+		}
+	}
+	if err := g.keyring.UseKey(keys[0]); err != nil {
+		return fmt.Errorf("use a gossip key: %w", err)
+	}
+	wanted := func(k []byte) bool {
+		return slices.ContainsFunc(keys, func(want []byte) bool { return bytes.Equal(want, k) })
+	}
+	if !slices.ContainsFunc(g.keyring.GetKeys(), func(k []byte) bool { return !wanted(k) }) {
+		return nil
+	}
+	// memberlist v0.6.0 can remove only the last key of its ring without racing with readers.
+	// UseKey moves a key to the front, so using every wanted key leaves the unwanted ones last.
+	for _, k := range slices.Backward(keys) {
+		if err := g.keyring.UseKey(k); err != nil {
+			return fmt.Errorf("use a gossip key: %w", err)
+		}
+	}
+	for _, k := range slices.Backward(g.keyring.GetKeys()) {
+		if wanted(k) {
+			break
+		}
+		if err := g.keyring.RemoveKey(k); err != nil {
+			return fmt.Errorf("remove a gossip key: %w", err)
+		}
+	}
+	return nil
+}

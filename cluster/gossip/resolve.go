@@ -1,0 +1,130 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ConfiguredPeer is an element of Options.Peers with the result of its latest lookup.
+type ConfiguredPeer struct {
+	// Peer is the configured host:port. Addresses is what it resolves to, unless Err is set.
+	Peer      string
+	Addresses []string
+	Err       error
+}
+
+// String describes why the peer is absent.
+func (p ConfiguredPeer) String() string {
+	if p.Err != nil {
+		return fmt.Sprintf("%s does not resolve: %v", p.Peer, p.Err)
+	}
+	if slices.Equal(p.Addresses, []string{p.Peer}) {
+		return p.Peer + " does not respond"
+	}
+	return fmt.Sprintf("%s (%s) does not respond", p.Peer, strings.Join(p.Addresses, ", "))
+}
+
+// AbsentPeers returns the configured peers at which no node has responded, for example because a
+// name is mistyped or a machine is down. It returns nil until Settled is true.
+func (g *Gossip) AbsentPeers() []ConfiguredPeer {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.settled {
+		return nil
+	}
+	known := maps.Clone(g.reached)
+	known[g.address] = true
+	for _, m := range g.members {
+		known[m.Address] = true
+	}
+	return slices.DeleteFunc(slices.Clone(g.configured), func(p ConfiguredPeer) bool {
+		return slices.ContainsFunc(p.Addresses, func(a string) bool { return known[a] })
+	})
+}
+
+// PeerAddresses returns the addresses of the configured peers, and the peers that do not resolve.
+// ok is false until Settled is true.
+func (g *Gossip) PeerAddresses() (addresses, unresolved []string, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.configured {
+		if p.Err != nil && !errors.Is(p.Err, errBadAddress) {
+			unresolved = append(unresolved, p.Peer)
+		}
+	}
+	addresses = slices.Clone(g.initial)
+	slices.Sort(addresses)
+	return slices.Compact(addresses), unresolved, g.settled
+}
+
+// RefreshPeers resolves the configured peers again and updates the result of PeerAddresses.
+func (g *Gossip) RefreshPeers(ctx context.Context) {
+	configured := g.resolvePeers(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.setConfigured(configured)
+}
+
+// resolvePeers resolves all configured peers and logs those that fail.
+func (g *Gossip) resolvePeers(ctx context.Context) []ConfiguredPeer {
+	ctx, cancel := context.WithTimeout(ctx, g.opts.Timing.PeersResolveTimeout)
+	defer cancel()
+	out := make([]ConfiguredPeer, len(g.opts.Peers))
+	for i, p := range g.opts.Peers {
+		out[i].Peer = p
+		host, port, err := splitAddress(p)
+		if err != nil {
+			out[i].Err = err
+			g.warnPeer("Ignoring invalid peer address", p, err)
+			continue
+		}
+		ips, err := g.opts.Resolve(ctx, host)
+		if err != nil {
+			out[i].Err = err
+			if ctx.Err() == nil {
+				g.warnPeer("Failed to resolve peer", p, err)
+			}
+			continue
+		}
+		for _, ip := range ips {
+			out[i].Addresses = append(out[i].Addresses, net.JoinHostPort(ip, strconv.Itoa(port)))
+		}
+	}
+	return out
+}
+
+// setConfigured stores the result of resolvePeers. The caller must hold g.mu.
+func (g *Gossip) setConfigured(configured []ConfiguredPeer) {
+	g.configured, g.initial = configured, nil
+	for _, p := range configured {
+		g.initial = append(g.initial, p.Addresses...)
+	}
+	maps.DeleteFunc(g.reached, func(a string, _ bool) bool { return !slices.Contains(g.initial, a) })
+}
+
+// warnPeer logs a problem with a configured peer. It is throttled because peers can be resolved
+// every second.
+func (g *Gossip) warnPeer(msg, peer string, err error) {
+	if g.peerLog.allow(peer) {
+		g.opts.Logger.Warn(msg, "peer", peer, "err", err)
+	}
+}
+
+func systemResolve(ctx context.Context, host string) ([]string, error) {
+	if net.ParseIP(host) != nil {
+		return []string{host}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	return net.DefaultResolver.LookupHost(ctx, host)
+}

@@ -1,0 +1,56 @@
+package gossip
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// If UDP is blocked, memberlist falls back to TCP only for probes. Metadata changes then wait for
+// the next push/pull, up to minutes later, and a node that misses one probe cannot refute the
+// suspicion before it is declared dead. To compensate, this node runs a push/pull with each
+// affected member every second.
+const (
+	fallbackInterval = time.Second
+	// Members are probed in turn. UDP counts as blocked after silentRounds rounds without a
+	// response, but no sooner than minSilence.
+	silentRounds = 3
+	minSilence   = 5 * time.Second
+	// lostGracePeriod is how long a lost member is still included, since it may be alive.
+	lostGracePeriod = time.Minute
+)
+
+func (g *Gossip) runTCPFallback(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	var busy sync.Map // addresses with a push/pull in progress
+	for ctx.Err() == nil {
+		for _, address := range g.withoutUDP() {
+			if _, inProgress := busy.LoadOrStore(address, true); inProgress {
+				continue
+			}
+			wg.Go(func() {
+				defer busy.Delete(address)
+				_, _ = g.list.Join([]string{address}) // runJoin logs failures
+			})
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(fallbackInterval):
+		}
+	}
+}
+
+// withoutUDP returns the addresses of the members that do not respond to UDP pings.
+func (g *Gossip) withoutUDP() (out []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	silence := max(minSilence, time.Duration(silentRounds*len(g.members))*g.opts.Timing.ProbeInterval)
+	for _, m := range g.members {
+		mayBeAlive := m.Alive || time.Since(m.Since) < lostGracePeriod
+		if mayBeAlive && !m.Self && !g.isOtherCluster(m.Meta) && time.Since(m.Acked) > silence {
+			out = append(out, m.Address)
+		}
+	}
+	return out
+}
