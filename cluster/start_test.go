@@ -189,7 +189,7 @@ func TestOtherClusterIsRefused(t *testing.T) {
 			r.Errorf("red said %d times that it refused a node, want once:\n%s", got, r.log(1))
 		}
 		// Whether blue also dials red depends on the order in which its parts start.
-		if got := strings.Count(r.log(1), "refused a"); got > 2 {
+		if got := strings.Count(strings.ToLower(r.log(1)), "msg=\"refused "); got > 2 {
 			r.Errorf("red logged %d refusals, want one of gossip and at most one of a connection:\n%s", got, r.log(1))
 		}
 		// The one that was told to join says so as well, and its status goes on to.

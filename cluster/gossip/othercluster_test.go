@@ -37,7 +37,7 @@ func TestOtherClustersAreNamedOnBothSides(t *testing.T) {
 				t.Errorf("blue has met %+v", fb)
 			}
 		}
-		if got := strings.Count(b.log.String(), "to join its cluster, start this node with an empty data folder"); got != 1 {
+		if got := strings.Count(b.log.String(), "to join its cluster, start this node with an empty data directory"); got != 1 {
 			t.Errorf("blue said %d times what to do, want once:\n%s", got, b.log)
 		}
 		a.stop()

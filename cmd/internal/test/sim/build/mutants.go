@@ -90,7 +90,7 @@ var mutants = []mutant{
 		{"cluster/consensus/diskfailure.go", "time.AfterFunc(w.limit, ", "time.AfterFunc(w.limit+time.Hour, "},
 	}},
 	{"raft-log-is-not-synced", "power-cut,silence", 3, []change{
-		{"cluster/consensus/log.go", "store.OpenRaftDB(f.Log(), store.Options{})", "store.OpenRaftDB(f.Log(), store.Options{NoSync: true})"},
+		{"cluster/consensus/log.go", "store.OpenRaftDB(f.LogPath(), store.Options{})", "store.OpenRaftDB(f.LogPath(), store.Options{NoSync: true})"},
 	}},
 	{"old-votes-stay", "found", 3, []change{
 		{"cluster/members/bootstrap.go", "len(cfg.Servers) == 0 {", "len(cfg.Servers) > 99 {"},
