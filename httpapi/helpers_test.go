@@ -65,7 +65,7 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 		Notes:    oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:     oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
 		Silences: oncall.NewSilences(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
+		Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Admit: fakeTrust{}.Admit, Join: fakeTrust{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
 		Config:     func() *intake.Config { return nil },
 		Status:     func() model.Status { return n.status },
 		Revision:   func() uint64 { return 0 },

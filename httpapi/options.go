@@ -66,6 +66,8 @@ type Options struct {
 	Planner   admin.Planner
 	Members   admin.Members
 	Joining   admin.Joining
+	Admit     admin.AdmitFunc
+	Join      admin.JoinFunc
 	Ledger    admin.Ledger
 	Backups   admin.Backups
 	Audit     admin.Audit
@@ -218,7 +220,7 @@ func (o *Options) teams() config.Teams {
 
 func (o *Options) admin() admin.Options {
 	return admin.Options{
-		Status: o.Status, Doctor: o.Doctor, Members: o.Members, Joining: o.Joining, Backups: o.Backups,
+		Status: o.Status, Doctor: o.Doctor, Members: o.Members, Joining: o.Joining, Admit: o.Admit, Join: o.Join, Backups: o.Backups,
 		Versions: o.Versions, Planner: o.Planner, Teams: o.teams, Receivers: o.Receivers, Heartbeats: o.Heartbeats,
 		Groups: o.Dispatcher.Groups, Acks: o.Acks, Notes: o.Notes, Why: o.why(), Silences: o.Silences.Silences,
 		Ledger: o.Ledger, Partner: o.Partner, Audit: o.Audit, Keys: o.Keys, Posts: o.Posts,

@@ -91,11 +91,6 @@ func (a *Admin) Leave(ctx context.Context, actor model.Actor, force bool) (messa
 	return a.describeNode(self) + " has left the cluster and is stopping. To let it join again, start it with an empty data directory", nil
 }
 
-// Admit allows the node at address to join the cluster.
-func (a *Admin) Admit(ctx context.Context, actor model.Actor, address string) (message string, err error) {
-	return a.manager.Admit(ctx, actor, address)
-}
-
 // ProbeAll refreshes this node's information about all other nodes.
 func (a *Admin) ProbeAll(ctx context.Context) { a.manager.peers.ProbeAll(ctx) }
 

@@ -49,6 +49,8 @@ type Options struct {
 	Planner  Planner
 	Members  Members
 	Joining  Joining
+	Admit    AdmitFunc
+	Join     JoinFunc
 	Ledger   Ledger
 	Backups  Backups
 	// Groups are the groups of alerts that fire, Acks takes acknowledgements of these.

@@ -61,7 +61,7 @@ func newNode(t *testing.T) *node {
 	})
 	api := admin.New(admin.Options{
 		Audit: n.fake, Receivers: n.fake, Why: n.fake, Keys: keys, Now: func() time.Time { return now },
-		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.trust, Ledger: n.fake, Backups: n.fake,
+		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.trust, Admit: n.trust.Admit, Join: n.trust.Join, Ledger: n.fake, Backups: n.fake,
 		Silences: func() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} },
 		Groups:   func(dispatcher.GroupFilter) []dispatcher.GroupView { return n.groups },
 		Acks: oncall.NewAcks(

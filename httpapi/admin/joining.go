@@ -25,23 +25,27 @@ type Joining interface {
 	// JoinPolicy is who may join now.
 	JoinPolicy() model.JoinPolicy
 	Require(ctx context.Context, who model.Actor, what model.Requirement) (changed bool, err error)
-	// Admit lets one node join at an address, and says what it did.
-	Admit(ctx context.Context, who model.Actor, address string) (did string, err error)
-	// Join makes this node join a cluster. It is idempotent.
-	Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error)
 	Security(ctx context.Context) model.Security
 	// RotateKeys begins to replace keys.
 	RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKind) error
 }
 
+// AdmitFunc allows one node at address to join the cluster, and returns a message for the operator.
+type AdmitFunc func(ctx context.Context, actor model.Actor, address string) (message string, err error)
+
+// JoinFunc makes this node join a cluster. It is idempotent.
+type JoinFunc func(ctx context.Context, r model.JoinRequest) (model.JoinResult, error)
+
 // joiningAPI serves join tokens, the join policy and the keys between nodes.
 type joiningAPI struct {
-	joining Joining
-	logger  *slog.Logger
+	admitNode   AdmitFunc
+	joinCluster JoinFunc
+	joining     Joining
+	logger      *slog.Logger
 }
 
 func registerJoining(g *echo.Group, o *Options) {
-	a := &joiningAPI{joining: o.Joining, logger: o.Logger}
+	a := &joiningAPI{joining: o.Joining, admitNode: o.Admit, joinCluster: o.Join, logger: o.Logger}
 	g.POST("/raft/join", a.join, noStore)
 	g.GET("/raft/tokens", a.getJoinTokens, noStore)
 	g.POST("/raft/tokens", a.createJoinToken, noStore)
@@ -119,7 +123,7 @@ func (a *joiningAPI) admit(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	did, err := a.joining.Admit(ctx, access.Actor(ctx), p.Address)
+	did, err := a.admitNode(ctx, access.Actor(ctx), p.Address)
 	if err != nil {
 		return err
 	}
@@ -145,7 +149,7 @@ func (a *joiningAPI) join(c echo.Context) error {
 	if len(j.ImportToken) > maxJoinText {
 		return badRequest("import_token is not an API token", "")
 	}
-	result, err := a.joining.Join(c.Request().Context(), j)
+	result, err := a.joinCluster(c.Request().Context(), j)
 	if err != nil {
 		return err
 	}

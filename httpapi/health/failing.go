@@ -50,3 +50,18 @@ func FindFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegr
 	})
 	return out
 }
+
+// failing are the integrations of the running configuration that nothing gets through
+// to, by the newest rows of the history. One that was taken out of it or got another
+// address is not tried again.
+func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
+	rows, err := r.opts.History(model.HistoryQuery{Limit: examineRows})
+	if err != nil {
+		r.opts.Logger.Warn("the history of deliveries could not be looked at", "err", err)
+		return nil
+	}
+	running := r.opts.Configs.Running()
+	return slices.DeleteFunc(FindFailing(rows, r.opts.Now()), func(f doctor.FailingIntegration) bool {
+		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
+	})
+}

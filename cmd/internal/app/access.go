@@ -18,7 +18,7 @@ func (n *Node) authorizeWaiting() func(model.Actor, model.Millis) error {
 // keys are the cluster's API tokens.
 func (n *Node) keys() *access.Store {
 	return access.NewStore(access.StoreOptions{
-		Records: n.join.accessRecords,
+		Records: func() access.Records { return n.joinState.AccessRecords(n.machine.View()) },
 		Writer:  n.proposer,
 		Now:     n.cluster.Now,
 		Logger:  n.opts.Logger,

@@ -47,7 +47,7 @@ func (n *Node) openCluster() error {
 	<-node.Peers.ClockSettled()
 	n.audit = audit.New(n.machine, node.Raft, n.opts.Logger)
 	n.proposer = proposer.New(proposer.Options{
-		Node: node.ID(), Raft: node.Raft, Offline: node.Offline.Writes, Joining: n.join.pending,
+		Node: node.ID(), Raft: node.Raft, Offline: node.Offline.Writes, Joining: n.joinState.IsPending,
 		Revocable: access.Revocable, Reauthorize: access.Reauthorize, Now: node.Now,
 	})
 	return nil
@@ -64,7 +64,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		GossipAdvertise: c.AdvertiseAddress,
 		Peers:           c.Peers,
 		BootstrapExpect: s.Raft.BootstrapExpect,
-		Join:            n.join.pendingRecord(),
+		Join:            n.joinState.PendingRecord(),
 		RaftBind:        s.Raft.ListenAddress,
 		RaftAdvertise:   s.Raft.AdvertiseAddress,
 		APIAddress:      n.apiAddress(),
@@ -73,7 +73,7 @@ func (n *Node) clusterOptions() cluster.Options {
 		LogLimit:        n.opts.Replace.LogLimit,
 		Retention:       s.Retention,
 		Question:        n.vote,
-		Examine:         examiner{n}.examineForOther,
+		Examine:         n.examineForPeer,
 		Authorize:       n.authorizeWaiting(),
 		State:           n.state,
 		Machine:         n.machine,

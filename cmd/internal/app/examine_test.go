@@ -47,16 +47,16 @@ func TestExamineMayBeGivenUp(t *testing.T) {
 	defer c.Close()
 	gone, giveUp := context.WithCancel(t.Context())
 	giveUp()
-	answers, ok := n.Examine(gone).([]doctor.Response)
-	if !ok || len(answers) != 1 || answers[0].Facts != nil || !strings.Contains(answers[0].Error, "for somebody else") {
+	answers := n.Examine(gone)
+	if len(answers) != 1 || answers[0].Facts != nil || !strings.Contains(answers[0].Error, "another diagnosis") {
 		t.Errorf("%+v", answers)
 	}
 }
 
 func receiverOf(ctx context.Context, t *testing.T, n *app.Node) doctor.Target {
 	t.Helper()
-	answers, ok := n.Examine(ctx).([]doctor.Response)
-	if !ok || len(answers) != 1 || answers[0].Facts == nil || len(answers[0].Facts.Receivers) != 1 {
+	answers := n.Examine(ctx)
+	if len(answers) != 1 || answers[0].Facts == nil || len(answers[0].Facts.Receivers) != 1 {
 		t.Fatalf("%+v", answers)
 	}
 	return answers[0].Facts.Receivers[0]

@@ -34,8 +34,8 @@ receivers:
 		})
 		var marks []string
 		for range 2 {
-			answers, ok := l.nodes[0].Examine(t.Context()).([]doctor.Response)
-			if !ok || len(answers) != 3 {
+			answers := l.nodes[0].Examine(t.Context())
+			if len(answers) != 3 {
 				t.Fatalf("%+v", answers)
 			}
 			checks := doctor.Diagnose(answers)

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/mdlayher/vsock"
+
+	"tocsin/httpapi/doctor"
 )
 
 // ErrNoListeners says that systemd was to hand over sockets and did not.
@@ -222,4 +225,31 @@ func cleanPrefix(path string) string {
 		return ""
 	}
 	return "/" + path
+}
+
+// ownURL returns a function that reports whether a URL leads to this node, as far as that shows
+// without the network. Every voter checks a new configuration, so all of them are covered.
+func ownURL(external *url.URL, listeners []net.Listener) func(*url.URL) bool {
+	return func(u *url.URL) bool {
+		if u.Host == external.Host && strings.Trim(u.Path, "/") == strings.Trim(external.Path, "/") {
+			return true
+		}
+		return slices.ContainsFunc(listeners, func(l net.Listener) bool { return listensAt(l, u) })
+	}
+}
+
+func listensAt(l net.Listener, u *url.URL) bool {
+	host, port, err := net.SplitHostPort(l.Addr().String())
+	if err != nil || port != cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]) {
+		return false
+	}
+	names := []string{host}
+	if net.ParseIP(host).IsUnspecified() {
+		machine, _ := os.Hostname() // without a name its addresses are left
+		names = append(doctor.OwnAddresses(), machine)
+	}
+	if slices.Contains(names, "127.0.0.1") {
+		names = append(names, "localhost")
+	}
+	return slices.Contains(names, u.Hostname())
 }

@@ -31,9 +31,12 @@ import (
 	"tocsin/cluster"
 	"tocsin/cluster/audit"
 	"tocsin/cluster/exchange"
+	"tocsin/cluster/join"
 	"tocsin/cluster/partner"
+	"tocsin/cluster/proof"
 	"tocsin/cluster/proposer"
 	"tocsin/cluster/snapshot"
+	"tocsin/cluster/tlsfile"
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
 	"tocsin/dispatcher/alert"
@@ -63,41 +66,42 @@ type Node struct {
 	// restart is closed when the node must be closed and opened again.
 	restart    chan struct{}
 	restarting sync.Once
-	join       *joiner
+	joinState  *join.State
+	joiner     *join.Joiner
 
 	listeners  []net.Listener
 	external   *url.URL
 	load       config.Options
 	crashGuard *rollout.CrashGuard
 
-	state      *store.State
-	local      *store.Local
-	machine    *fsm.Machine
-	cluster    *cluster.Node
-	proposer   *proposer.Proposer
-	audit      *audit.Log
-	silences   *oncall.Store
-	alerts     *alert.Store
-	dispatch   *dispatcher.Dispatcher
-	acks       *ack.Index
-	exchange   *exchange.Exchange
-	partner    *partner.Link
-	rollout    *rollout.Manager
-	apiConfig  atomic.Pointer[intake.Config]
-	inherited  atomic.Pointer[model.Inherited] // nil: nothing
-	proofs     *proofs
-	sources    *health.Sources
-	posts      *access.PosterLog
-	losses     *intake.Losses
-	factsCache factsCache
-	tlsFile    tlsFile
-	unreached  unreached
-	backups    *snapshot.Service
-	tracing    *tracing.Exporter
-	events     *event.Recorder
-	changes    *event.History
-	started    sync.Once
-	web        *httpapi.Server
+	state     *store.State
+	local     *store.Local
+	machine   *fsm.Machine
+	cluster   *cluster.Node
+	proposer  *proposer.Proposer
+	audit     *audit.Log
+	silences  *oncall.Store
+	alerts    *alert.Store
+	dispatch  *dispatcher.Dispatcher
+	acks      *ack.Index
+	exchange  *exchange.Exchange
+	partner   *partner.Link
+	rollout   *rollout.Manager
+	apiConfig atomic.Pointer[intake.Config]
+	inherited atomic.Pointer[model.Inherited] // nil: nothing
+	proofs    *proof.Tracker
+	sources   *health.Sources
+	posts     *access.PosterLog
+	losses    *intake.Losses
+	reporter  *health.Reporter
+	collector atomic.Pointer[health.Collector]
+	tlsFile   *tlsfile.File // nil without --cluster.tls-config
+	backups   *snapshot.Service
+	tracing   *tracing.Exporter
+	events    *event.Recorder
+	changes   *event.History
+	started   sync.Once
+	web       *httpapi.Server
 }
 
 // Open puts a node together and starts it. When it returns, the API answers;
@@ -111,7 +115,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := o.dropEmptyPeers(); err != nil {
 		return nil, err
 	}
-	n := &Node{opts: o, failed: make(chan error, 1), left: make(chan struct{}), restart: make(chan struct{}), factsCache: factsCache{slot: make(chan struct{}, 1)}}
+	n := &Node{opts: o, failed: make(chan error, 1), left: make(chan struct{}), restart: make(chan struct{})}
 	for _, step := range []func() error{
 		n.closeTempCopy,
 		n.openListeners,
@@ -122,10 +126,11 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.openTracing,
 		n.openEvents,
 		n.openSilences,
-		partnership{n}.open,
+		n.openPartner,
 		n.openDispatcher,
 		n.openConfigs,
-		func() error { return n.join.start() },
+		n.startReporter,
+		n.startJoiner,
 		n.openBackups,
 		n.startSilenceRules,
 		func() error { return n.openWeb(ctx) },
@@ -191,7 +196,7 @@ func (n *Node) Machine() *fsm.Machine { return n.machine }
 // groups' timers where the cluster runs what the file says. It returns when
 // this node runs it.
 func (n *Node) Reload(ctx context.Context) error {
-	n.proofs.renew() // a node that is refused is let in after this
+	n.proofs.Refresh() // a node that is refused is let in after this
 	return n.rollout.Reload(ctx, access.Actor(ctx))
 }
 
@@ -288,10 +293,6 @@ func (c *closer) run(ctx context.Context) error {
 		return fmt.Errorf("not done after %s: left behind", c.within+closeGrace)
 	}
 }
-
-// lookEvery is how often this node looks again at what it shows in its status and does
-// not want to look at when it is asked: a disk may hang (I15).
-const lookEvery = 10 * time.Second
 
 // every calls do at each interval until ctx ends.
 func every(ctx context.Context, interval time.Duration, do func()) {

@@ -25,7 +25,7 @@ func (n *Node) checkFirst() error {
 	s := &n.opts.Settings
 	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
 	n.load = n.loadOptions()
-	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.join.previousConfig() != nil {
+	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.joinState.PreviousConfig() != nil {
 		return nil
 	}
 	if _, err := rollout.ReadNew(s.ConfigFile, nil, n.load, n.opts.Logger); err != nil {
@@ -62,7 +62,7 @@ func (n *Node) openConfigs() error {
 	n.rollout = rollout.New(rollout.Options{
 		File:       n.opts.Settings.ConfigFile,
 		Load:       n.load,
-		Previous:   n.join.previousConfig(),
+		Previous:   n.joinState.PreviousConfig(),
 		Machine:    n.machine,
 		Proposer:   n.proposer,
 		Cluster:    n.cluster,
@@ -73,9 +73,6 @@ func (n *Node) openConfigs() error {
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
 	})
-	if starts := n.dispatch.StartDelayEnd(); !starts.IsZero() {
-		n.opts.Logger.Info(reporter{n}.delayed(starts))
-	}
 	n.background("configuration", closeFile, func(ctx context.Context) error {
 		// Start returns once Alertmanager's silences are in effect here, so no configuration runs without them.
 		imported := n.importer().Start(ctx)
@@ -83,8 +80,6 @@ func (n *Node) openConfigs() error {
 		<-imported
 		return nil
 	})
-	n.background("the look at the history", closeFile, func(ctx context.Context) error { return n.unreached.follow(ctx, examiner{n}.failing) })
-	n.background("the word on a missing cluster", closeFile, reporter{n}.sayWithoutCluster)
 	return nil
 }
 
@@ -139,12 +134,4 @@ func apiConfigOf(c *config.Config) *intake.Config {
 		receivers = append(receivers, intake.Receiver{Name: r.Name, Labels: r.Labels})
 	}
 	return &intake.Config{Rev: c.Rev, Original: c.Masked(), Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams}
-}
-
-// revOf returns the number of v, or 0 if v is nil.
-func revOf(v *model.ConfigVersion) uint64 {
-	if v == nil {
-		return 0
-	}
-	return v.Rev
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/app"
-	"tocsin/httpapi/doctor"
 )
 
 // TestOwnCertificatesThatAreMissing: a node that could page does not stay down for
@@ -58,8 +57,8 @@ func TestOwnCertificatesThatAreMissing(t *testing.T) {
 	if b, err = start(); err != nil {
 		t.Fatalf("a member does not start without the file: %v", err)
 	}
-	told, ok := b.Examine(t.Context()).([]doctor.Response)
-	if !ok || len(told) == 0 || told[0].Facts == nil || !strings.Contains(told[0].Facts.TLSProblem, "tls-b.yml") || told[0].Facts.Cluster.Quorum.Held {
+	told := b.Examine(t.Context())
+	if len(told) == 0 || told[0].Facts == nil || !strings.Contains(told[0].Facts.TLSProblem, "tls-b.yml") || told[0].Facts.Cluster.Quorum.Held {
 		t.Errorf("it tells the doctor %+v", told)
 	}
 	if !strings.Contains(log.String(), "--cluster.tls-config cannot be used") {

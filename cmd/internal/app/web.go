@@ -65,7 +65,6 @@ func (n *Node) openWeb(ctx context.Context) error {
 		return err
 	}
 	n.web = web
-	n.factsCache.open.Store(true)
 	if len(n.listeners) == 0 {
 		return nil
 	}
@@ -89,17 +88,19 @@ func (n *Node) webOptions() httpapi.Options {
 		Acks:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
 		Notes:      oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now),
 		Config:     n.apiConfig.Load,
-		Status:     reporter{n}.status,
+		Status:     n.reporter.Status,
 		Versions:   n.rollout,
 		Planner:    rollout.NewPlanner(n.rollout, n.alerts, n.dispatch, n.acks),
 		Members:    members.NewAdmin(n.cluster.Members, n.audit, n.stopSoon),
 		CatchUp:    n.proposer.CatchUp,
 		LacksState: n.cluster.LacksState,
-		Joining:    joiningAPI{n.cluster.CA, n.join},
+		Joining:    n.cluster.CA,
+		Admit:      n.cluster.Members.Admit,
+		Join:       n.joiner.Join,
 		Ledger:     ledgerview.NewHistory(n.machine, n.cluster.Offline.All),
 		Revision:   func() uint64 { return n.dispatch.Revision() + n.machine.View().Index() },
-		Partner:    partnership{n}.report,
-		Doctor:     n.Examine,
+		Partner:    func(sums []byte) (any, error) { return n.partner.Report(sums) },
+		Doctor:     func(ctx context.Context) any { return n.Examine(ctx) },
 		Audit:      n.audit,
 		Receivers:  oncall.NewReceivers(n.dispatch, n.audit),
 		Heartbeats: oncall.NewHeartbeats(n.dispatch, n.audit),
@@ -109,7 +110,7 @@ func (n *Node) webOptions() httpapi.Options {
 		Changes:    n.changes,
 		Backups:    n.backups,
 		Reload:     n.Reload,
-		Ready:      reporter{n}.readiness,
+		Ready:      n.reporter.Ready,
 		Gatherer:   n.opts.Gatherer,
 		Registerer: n.opts.Registerer,
 		Logger:     n.opts.Logger,

@@ -1,4 +1,4 @@
-package app
+package tlsfile
 
 import (
 	"os"
@@ -9,17 +9,16 @@ import (
 	"time"
 )
 
-// TestTLSFileIsFollowed: what is told of the file is at most ten seconds old.
-func TestTLSFileIsFollowed(t *testing.T) {
+func TestRunRefreshesProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := tlsFile{path: filepath.Join(t.TempDir(), "tls.yml")}
-		go f.follow(t.Context())
+		f := New(filepath.Join(t.TempDir(), "tls.yml"))
+		go f.Run(t.Context())
 		expect := func(want string) {
 			t.Helper()
-			time.Sleep(lookEvery)
+			time.Sleep(checkInterval)
 			synctest.Wait()
-			if got := f.wrong(); !strings.Contains(got, want) {
-				t.Errorf("told is %q, want %q", got, want)
+			if got := f.Problem(); !strings.Contains(got, want) {
+				t.Errorf("Problem() = %q, want %q", got, want)
 			}
 		}
 		expect("no such file")

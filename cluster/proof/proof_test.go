@@ -1,7 +1,8 @@
-package app
+package proof
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -74,15 +75,15 @@ func TestProofsFollow(t *testing.T) {
 			return "route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key: " + key + "}]}]\n"
 		}
 		b := newProofFixture(t, text(first))
-		p := &proofs{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
+		p := &Tracker{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- p.follow(ctx) }()
+		go func() { done <- p.Run(ctx) }()
 		defer func() { cancel(); <-done }()
 		have := func(when, active, file string) {
 			t.Helper()
 			synctest.Wait()
-			a, f := p.both()
+			a, f := p.Proofs()
 			if active == "" && a != nil || active != "" && (a == nil || !slices.Equal(a.Secrets, []string{active})) || f == nil || !slices.Equal(f.Secrets, []string{file}) {
 				t.Errorf("%s: %v and %v", when, a, f)
 			}
@@ -122,7 +123,7 @@ func (b *proofFixture) write(yaml string) {
 // apply makes v the active version.
 func (b *proofFixture) apply(v model.ConfigVersion) {
 	b.t.Helper()
-	b.log.MustApply(command.PutConfig{Token: newToken(), Version: *v.Texts()})
+	b.log.MustApply(command.PutConfig{Token: model.Token([]byte(rand.Text())[:16]), Version: *v.Texts()})
 }
 
 // applyFile makes the file the active version, as a bootstrap or a reload does.
@@ -143,20 +144,20 @@ func TestReplacedSecretsInTheOwnFileProveNothing(t *testing.T) {
 		}
 		b := newProofFixture(t, text(old))
 		b.applyFile()
-		start := func() *proofs {
-			return &proofs{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
+		start := func() *Tracker {
+			return &Tracker{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
 		}
-		want := func(when string, p *proofs, file ...string) {
+		want := func(when string, p *Tracker, file ...string) {
 			t.Helper()
-			p.renew()
-			if _, f := p.both(); !slices.Equal(f.Secrets, file) {
+			p.Refresh()
+			if _, f := p.Proofs(); !slices.Equal(f.Secrets, file) {
 				t.Errorf("%s: the file proves %v, want %v", when, f.Secrets, file)
 			}
 		}
 		p := start()
 		want("at first", p, old)
 		b.apply(model.ConfigVersion{YAML: []byte(text(current))})
-		if a, f := p.both(); a != nil || f != nil {
+		if a, f := p.Proofs(); a != nil || f != nil {
 			t.Errorf("the old proofs outlive their version: %v, %v", a, f)
 		}
 		want("after the replacement", p)
@@ -193,13 +194,13 @@ func TestAnySecretInTheStateClosesTheCluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newProofFixture(t, open)
 			b.applyFile()
-			p := &proofs{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
-			p.renew()
+			p := &Tracker{file: b.file, machine: b.log.Machine, log: slog.New(slog.DiscardHandler)}
+			p.Refresh()
 			for _, v := range c.versions {
 				b.apply(v)
 			}
-			p.renew()
-			if a, _ := p.both(); a.Guarded != c.guarded || p.unprovable() != c.unprovable {
+			p.Refresh()
+			if a, _ := p.Proofs(); a.Guarded != c.guarded || p.IsUnprovable() != c.unprovable {
 				t.Errorf("%s: got %+v", name, a)
 			}
 		})

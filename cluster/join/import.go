@@ -1,4 +1,4 @@
-package app
+package join
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"tocsin/fsm/command"
 	rules "tocsin/fsm/ledger"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
 )
 
 const (
@@ -53,33 +52,33 @@ const (
 
 // joinImport is one attempt to import the data of a previous cluster. Attempts are idempotent.
 type joinImport struct {
-	n      *Node
+	opts   *Options
 	from   *previousCluster
 	report model.JoinImport
 }
 
 // importAll imports the previous cluster's data and records the join as done.
-func (j *joiner) importAll(ctx context.Context) error {
+func (j *Joiner) importAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, importTime)
 	defer cancel()
-	n, from := j.n, j.previous.Load()
+	from := j.state.previous.Load()
 	// Ready also closes without a leader, but the access policy must be the current one.
-	if err := n.cluster.Raft.CatchUp(ctx); err != nil {
+	if err := j.opts.Raft.CatchUp(ctx); err != nil {
 		return err
 	}
-	v := n.machine.View()
-	if err := n.rollout.WaitLoaded(ctx, max(1, revOf(v.Config()))); err != nil && ctx.Err() != nil {
+	v := j.opts.Machine.View()
+	if err := j.opts.WaitLoaded(ctx, max(1, revOf(v.Config()))); err != nil && ctx.Err() != nil {
 		return err
 	}
-	active, old := n.machine.View().Config(), j.previousConfig()
-	im := joinImport{n: n, from: from, report: model.JoinImport{
+	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
+	im := joinImport{opts: &j.opts, from: from, report: model.JoinImport{
 		Cluster: v.Cluster(), KeptIn: from.dir,
 		ConfigVersion: revOf(active), ConfigChanged: old != nil && active != nil && old.Sum() != active.Sum(),
 	}}
 	if from.err != nil {
 		im.refuse(model.RefusedImport{Kind: kindData, ID: from.dir}, from.err)
 	}
-	if err := im.writes(ctx, j.current().ImportToken, func(string) bool { return true }); err != nil {
+	if err := im.writes(ctx, j.state.current().ImportToken, func(string) bool { return true }); err != nil {
 		return err
 	}
 	if err := im.ledger(ctx, config.SameReceivers(old, active)); err != nil {
@@ -89,20 +88,20 @@ func (j *joiner) importAll(ctx context.Context) error {
 		return err
 	}
 	r := &im.report
-	n.opts.Logger.Info("Joined cluster", "cluster", r.Cluster, "silences", r.Silences, "acknowledgements", r.Acks, "notifications", r.Notifications,
+	j.opts.Logger.Info("Joined cluster", "cluster", r.Cluster, "silences", r.Silences, "acknowledgements", r.Acks, "notifications", r.Notifications,
 		"refused", len(r.Refused), "config_version", r.ConfigVersion, "config_changed", r.ConfigChanged, "kept_in", r.KeptIn)
 	return nil
 }
 
 // importRefused retries the silences and acknowledgements that the last import refused.
-func (j *joiner) importRefused(ctx context.Context, last model.JoinImport, token string) error {
+func (j *Joiner) importRefused(ctx context.Context, last model.JoinImport, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, importTime)
 	defer cancel()
-	im := joinImport{n: j.n, from: j.readPrevious(), report: last}
+	im := joinImport{opts: &j.opts, from: j.state.readPrevious(), report: last}
 	if im.from.err != nil {
 		return im.from.err
 	}
-	if err := j.n.proposer.CatchUp(ctx); err != nil {
+	if err := j.opts.CatchUp(ctx); err != nil {
 		return err
 	}
 	retry := make(map[string]bool)
@@ -116,11 +115,11 @@ func (j *joiner) importRefused(ctx context.Context, last model.JoinImport, token
 	return j.recordImport(im.report)
 }
 
-func (j *joiner) recordImport(report model.JoinImport) error {
+func (j *Joiner) recordImport(report model.JoinImport) error {
 	for _, r := range report.Refused[:min(len(report.Refused), maxRefusedImports)] {
-		j.n.opts.Logger.Warn("Import refused", "kind", r.Kind, "id", r.ID, "summary", r.Summary, "reason", r.Reason)
+		j.opts.Logger.Warn("Import refused", "kind", r.Kind, "id", r.ID, "summary", r.Summary, "reason", r.Reason)
 	}
-	return j.update(func(to *datadir.Join) { to.Phase, to.ImportToken, to.Import = datadir.JoinDone, "", &report })
+	return j.state.update(func(to *datadir.Join) { to.Phase, to.ImportToken, to.Import = datadir.JoinDone, "", &report })
 }
 
 func (im *joinImport) refuse(item model.RefusedImport, reason error) {
@@ -134,15 +133,14 @@ type importWrite struct {
 	command command.Signed
 	// count is incremented if the cluster accepts the write.
 	count *int
-	// check returns an error if the caller in ctx, an operator, may not make the write.
-	check func(ctx context.Context) error
+	// check returns an error if the caller, an operator, may not make the write.
+	check func(oncall.Caller) error
 }
 
 // writes imports the selected silences and acknowledgements with the permissions of token.
 func (im *joinImport) writes(ctx context.Context, token string, selected func(id string) bool) error {
-	n := im.n
-	caller, denied := n.keys().Authorize(ctx, token, access.Operator, n.rollout.Teams())
-	v, now := n.machine.View(), model.MillisOf(n.cluster.Now())
+	caller, denied := im.opts.Authorize(ctx, token)
+	v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
 	var allowed []importWrite
 	for _, w := range slices.Concat(im.silences(v, now, selected), im.acks(v, now, selected)) {
 		err := denied
@@ -160,7 +158,7 @@ func (im *joinImport) writes(ctx context.Context, token string, selected func(id
 		cmds[i] = w.command
 	}
 	for _, batch := range backup.Batches(cmds) {
-		results, err := n.cluster.Raft.ProposeAs(ctx, access.Actor(caller), batch...)
+		results, err := im.opts.Raft.ProposeAs(ctx, caller.Actor, batch...)
 		if err != nil {
 			return err
 		}
@@ -195,7 +193,7 @@ func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id s
 			*count++
 			continue
 		}
-		put := command.PutSilence{Silence: *s, MaxSilences: uint32(max(0, im.n.opts.Settings.Silences.Max))}
+		put := command.PutSilence{Silence: *s, MaxSilences: im.opts.MaxSilences}
 		put.Silence.Rev = 0
 		if exists {
 			put.BaseRev = have.Rev
@@ -204,11 +202,11 @@ func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id s
 			item:    model.RefusedImport{Kind: kindSilence, ID: s.ID, Summary: s.MatcherText()},
 			command: command.As(put, "silence.import", s.ID, oncall.DescribeSilence(s)),
 			count:   count,
-			check: func(ctx context.Context) error {
-				if err := access.Caller(ctx).AuthorizeSilence(s); err != nil {
+			check: func(caller oncall.Caller) error {
+				if err := caller.AuthorizeSilence(s); err != nil {
 					return err
 				}
-				return access.Caller(ctx).AuthorizeSilence(have)
+				return caller.AuthorizeSilence(have)
 			},
 		})
 	}
@@ -230,10 +228,10 @@ func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id strin
 			item:    model.RefusedImport{Kind: kindAck, ID: r.Name, Summary: "by " + ack.By},
 			command: command.As(command.PutRecord{Record: model.RecordAck, Name: r.Name, Body: r.Body}, "ack.import", r.Name, "by "+ack.By),
 			count:   &im.report.Acks,
-			check: func(ctx context.Context) error {
-				if team := access.TeamOf(ctx); team != nil {
+			check: func(caller oncall.Caller) error {
+				if caller.Team != nil {
 					// An acknowledgement holds hashes, so its alerts cannot be matched with the team's.
-					return access.TeamError(team, "a team's token cannot import acknowledgements")
+					return caller.Team.Deny("a team's token cannot import acknowledgements")
 				}
 				return nil
 			},
@@ -253,7 +251,7 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 	for {
 		var cmds []command.Command
 		claimed := false
-		v, now := im.n.machine.View(), model.MillisOf(im.n.cluster.Now())
+		v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
 		for _, old := range entries {
 			var e model.Entry
 			if have, ok := v.Entry(old.Key); ok {
@@ -280,7 +278,7 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 			im.report.Notifications = len(entries) - len(tooLarge)
 			return nil
 		}
-		if err := command.ProposeInBatches(ctx, im.n.cluster.Raft.Propose, cmds); err != nil {
+		if err := command.ProposeInBatches(ctx, im.opts.Raft.Propose, cmds); err != nil {
 			return err
 		}
 		if claimed {
@@ -291,4 +289,12 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 			}
 		}
 	}
+}
+
+// revOf returns the number of v, or 0 if v is nil.
+func revOf(v *model.ConfigVersion) uint64 {
+	if v == nil {
+		return 0
+	}
+	return v.Rev
 }

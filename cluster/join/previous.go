@@ -1,4 +1,4 @@
-package app
+package join
 
 import (
 	"errors"
@@ -29,9 +29,9 @@ type previousCluster struct {
 
 // readPrevious reads the data that the join moved aside. Unreadable data does not stop the join,
 // because the node must keep notifying.
-func (j *joiner) readPrevious() *previousCluster {
-	o := &j.n.opts
-	p := &previousCluster{dir: filepath.Join(o.Settings.DataDir, j.current().KeptIn)}
+func (s *State) readPrevious() *previousCluster {
+	o := &s.opts
+	p := &previousCluster{dir: filepath.Join(o.DataDir, s.current().KeptIn)}
 	if abs, err := filepath.Abs(p.dir); err == nil {
 		p.dir = abs
 	}
@@ -43,11 +43,11 @@ func (j *joiner) readPrevious() *previousCluster {
 }
 
 // read loads the replicated state, and adds the writes and notifications that only the local file has.
-func (p *previousCluster) read(o *Options) (err error) {
+func (p *previousCluster) read(o *StateOptions) (err error) {
 	if p.state, err = (recovery.DataDir{Path: p.dir, Now: o.Now, Logger: o.Logger}).FinalState(); err != nil {
 		return err
 	}
-	local, err := store.OpenLocal(filepath.Join(p.dir, localFile), store.Options{Now: o.Now, Logger: o.Logger})
+	local, err := store.OpenLocal(filepath.Join(p.dir, o.LocalFile), store.Options{Now: o.Now, Logger: o.Logger})
 	if err != nil {
 		return err
 	}

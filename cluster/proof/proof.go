@@ -1,4 +1,4 @@
-package app
+package proof
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 
 // proofs are what this node knows other nodes by, and proves itself with: the secrets of the
 // active version and of its own file. Callers get the last result and never wait for a disk.
-type proofs struct {
+type Tracker struct {
 	file    string
 	baseDir string
 	machine *fsm.Machine
@@ -38,6 +38,14 @@ type proofs struct {
 	storedRev uint64
 }
 
+// New returns a Tracker for the configuration file at path and the versions in machine. Relative
+// paths in a configuration start at baseDir. It reads the secrets once before it returns.
+func New(path, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Tracker {
+	p := &Tracker{file: path, baseDir: baseDir, machine: machine, log: logger}
+	p.Refresh()
+	return p
+}
+
 // proofResult is the result of proofs.renew for version rev. It is immutable.
 type proofResult struct {
 	rev          uint64
@@ -53,9 +61,9 @@ type proven struct {
 	problem string
 }
 
-// both are the proofs for cluster.Security. There are none between the arrival of a version and
+// Proofs are the proofs for cluster.Security. There are none between the arrival of a version and
 // the next renew, because the version may have replaced the secrets.
-func (p *proofs) both() (active, file *enroll.Proof) {
+func (p *Tracker) Proofs() (active, file *enroll.Proof) {
 	r := p.last.Load()
 	if r == nil || r.rev != revOf(p.machine.View().Config()) {
 		return nil, nil
@@ -66,9 +74,9 @@ func (p *proofs) both() (active, file *enroll.Proof) {
 // proofRenewInterval is how often the files that hold secrets are read again.
 const proofRenewInterval = time.Minute
 
-// follow renews the proofs with each version, and each minute, because the files that
+// Run renews the proofs with each version, and each minute, because the files that
 // secrets are in change without one.
-func (p *proofs) follow(ctx context.Context) error {
+func (p *Tracker) Run(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer p.machine.Observe(func(ch fsm.Change) {
 		if !ch.Config {
@@ -82,7 +90,7 @@ func (p *proofs) follow(ctx context.Context) error {
 	tick := time.NewTicker(proofRenewInterval)
 	defer tick.Stop()
 	for {
-		p.renew()
+		p.Refresh()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -93,7 +101,7 @@ func (p *proofs) follow(ctx context.Context) error {
 }
 
 // renew looks at the active version and at the node's file again.
-func (p *proofs) renew() {
+func (p *Tracker) Refresh() {
 	p.renewing.Lock()
 	defer p.renewing.Unlock()
 	v, before := p.machine.View().Config(), p.active
@@ -123,7 +131,7 @@ func (p *proofs) renew() {
 
 // newerFile returns the proof of this node's file without the withdrawn secrets. As for a reload,
 // the file counts only for what was written to it after the active version arrived.
-func (p *proofs) newerFile() *enroll.Proof {
+func (p *Tracker) newerFile() *enroll.Proof {
 	if p.own.proof == nil {
 		return nil
 	}
@@ -136,7 +144,7 @@ func (p *proofs) newerFile() *enroll.Proof {
 
 // stateHasSecrets reports whether any file of any kept version has a secret, or may have. A node
 // that joins can read them all. rev is the active version.
-func (p *proofs) stateHasSecrets(rev uint64) bool {
+func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	if p.storedRev == rev {
 		return p.stored
 	}
@@ -159,9 +167,9 @@ func (p *proofs) stateHasSecrets(rev uint64) bool {
 	return p.stored
 }
 
-// unprovable reports whether the cluster has secrets, but none by which a new node could prove itself.
-func (p *proofs) unprovable() bool {
-	active, _ := p.both()
+// IsUnprovable reports whether the cluster has secrets, but none by which a new node could prove itself.
+func (p *Tracker) IsUnprovable() bool {
+	active, _ := p.Proofs()
 	return active != nil && active.Guarded && len(active.Secrets) == 0 && active.Passwords == ""
 }
 
@@ -192,4 +200,12 @@ func (k *proven) renew(v *model.ConfigVersion, baseDir string, log *slog.Logger)
 	if old != nil && proof.Guarded && !old.Guarded {
 		k.proof = &enroll.Proof{Secrets: old.Secrets, Guarded: true}
 	}
+}
+
+// revOf returns the number of v, or 0 if v is nil.
+func revOf(v *model.ConfigVersion) uint64 {
+	if v == nil {
+		return 0
+	}
+	return v.Rev
 }

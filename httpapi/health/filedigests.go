@@ -1,4 +1,4 @@
-package app
+package health
 
 import (
 	"crypto/sha256"
@@ -18,8 +18,8 @@ const fileKeyBytes = 32
 
 // markFiles marks the files that the running configuration names. Marks can be compared
 // within a round, which is named after the key.
-func (e examiner) markFiles(key []byte) (round string, marks []doctor.LocalFile) {
-	running := e.rollout.Running()
+func (c *Collector) markFiles(key []byte) (round string, marks []doctor.LocalFile) {
+	running := c.reporter.opts.Configs.Running()
 	if len(key) != fileKeyBytes || running == nil {
 		return "", nil
 	}

@@ -1,0 +1,239 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"tocsin/cluster/datadir"
+	"tocsin/dispatcher/oncall"
+	"tocsin/fsm"
+	"tocsin/fsm/command"
+	"tocsin/fsm/model"
+)
+
+const (
+	// holdAlerts is how long a node that sees the new cluster keeps its alerts from the other
+	// members, which would notify about them until they have its silences and ledger. The
+	// node's own dispatcher waits too, as it does at every start until alerts are exchanged.
+	holdAlerts = 30 * time.Second
+	// joinPoll is how long Join waits for a pending join.
+	joinPoll = 2 * time.Second
+)
+
+// Members admits this node to another cluster. *members.Manager implements it.
+type Members interface {
+	IsAlone() bool
+	PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error)
+	JoinAt(ctx context.Context, address, token string) (message string, err error)
+}
+
+// Cluster is the part of *cluster.Node that a Joiner uses.
+type Cluster interface {
+	Ready() <-chan struct{}
+	Status() model.Status
+	Now() time.Time
+}
+
+// Raft is the part of *consensus.Raft that a Joiner uses.
+type Raft interface {
+	CatchUp(ctx context.Context) error
+	Propose(ctx context.Context, cmds ...command.Command) ([]command.Result, error)
+	ProposeAs(ctx context.Context, actor model.Actor, cmds ...command.Command) ([]command.Result, error)
+}
+
+// Options configures a [Joiner]. All fields are required.
+type Options struct {
+	Cluster Cluster
+	Members Members
+	Raft    Raft
+	Machine *fsm.Machine
+	Quorum  func() model.Quorum
+	// CatchUp is like Raft.CatchUp, but then checks that the request of ctx is still authorized.
+	CatchUp func(ctx context.Context) error
+	// WaitLoaded waits until this node runs at least the given version of the configuration.
+	WaitLoaded func(ctx context.Context, rev uint64) error
+	// Authorize returns the owner of an API token of the new cluster, or an error if it is not an
+	// operator's. An empty token stands for an anonymous request.
+	Authorize func(ctx context.Context, token string) (oncall.Caller, error)
+	// MaxSilences limits the number of silences. 0 means no limit.
+	MaxSilences uint32
+	// SilencesChanged is called when the previous cluster's silences stop being in effect.
+	SilencesChanged func()
+	// Restart asks the node's owner to close the node and open it again. It must not block.
+	Restart func()
+	Logger  *slog.Logger
+}
+
+// Joiner performs the steps of a join. It is safe for concurrent use.
+type Joiner struct {
+	state *State
+	opts  Options
+	// busy holds a token during Join.
+	busy chan struct{}
+}
+
+// New returns a Joiner that continues from state.
+func New(state *State, o Options) *Joiner {
+	return &Joiner{state: state, opts: o, busy: make(chan struct{}, 1)}
+}
+
+// Run performs step 3 if it is due. It returns nil when the import is done or ctx is done.
+func (j *Joiner) Run(ctx context.Context) error {
+	if !j.state.IsPending() {
+		return nil
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { j.releaseAlerts(ctx) })
+	j.finish(ctx)
+	wg.Wait()
+	return nil
+}
+
+// finish imports the previous cluster's data, and retries until the cluster has it or ctx ends.
+func (j *Joiner) finish(ctx context.Context) {
+	select {
+	case <-j.opts.Cluster.Ready():
+	case <-ctx.Done():
+		return
+	}
+	var warned time.Time
+	for {
+		err := j.importAll(ctx)
+		if err == nil {
+			break
+		}
+		if ctx.Err() == nil && time.Since(warned) >= importLogInterval {
+			j.opts.Logger.Warn("Failed to import data of the previous cluster; retrying", "err", err)
+			warned = time.Now()
+		}
+		select {
+		case <-time.After(importRetryInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+	j.state.opts.Inherited.Store(nil)
+	j.state.previous.Store(nil)
+	j.state.alertsHeld.Store(false)
+	j.opts.SilencesChanged()
+	close(j.state.done)
+}
+
+// releaseAlerts starts sharing alerts if the import takes too long. The node may be leaving
+// notifications to the other members by then, and a duplicate is better than a miss.
+func (j *Joiner) releaseAlerts(ctx context.Context) {
+	const step = time.Second
+	for seen := time.Duration(0); seen < holdAlerts; {
+		if j.state.await(ctx, step) || ctx.Err() != nil {
+			return
+		}
+		if q := j.opts.Quorum(); q.Held || q.Elsewhere {
+			seen += step
+		}
+	}
+	j.opts.Logger.Warn("Sharing alerts before the import is done; notifications may be repeated")
+	j.state.alertsHeld.Store(false)
+}
+
+// Join makes this node join the cluster of the node at r.Address. It is idempotent.
+//
+// If the node is the only member of its own cluster, the result is Pending and Options.Restart is called.
+// The reopened node completes the join by itself; call Join on it to get the outcome. The errors
+// are those of Options.Members.
+func (j *Joiner) Join(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
+	select {
+	case j.busy <- struct{}{}:
+		defer func() { <-j.busy }()
+	case <-ctx.Done():
+		return model.JoinResult{}, ctx.Err()
+	}
+	switch record := j.state.current(); {
+	case record.Phase == datadir.JoinAdmitted:
+		return admitted(record), nil
+	case j.state.IsPending():
+		return j.resume(ctx, r)
+	case j.opts.Members.IsAlone():
+		return j.begin(ctx, r)
+	}
+	did, err := j.opts.Members.JoinAt(ctx, r.Address, r.Token)
+	if err != nil {
+		return model.JoinResult{}, err
+	}
+	return j.outcome(ctx, did, r.ImportToken)
+}
+
+func admitted(record datadir.Join) model.JoinResult {
+	return model.JoinResult{Pending: true, Message: "the cluster at " + record.Address + " has admitted this node, which is restarting to join it"}
+}
+
+// begin performs step 1.
+func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
+	if j.state.opts.Inherited.Load() != nil {
+		return model.JoinResult{}, model.Errorf(model.ErrUnavailable, "this node is still importing Alertmanager's data; retry in a moment")
+	}
+	record, err := j.opts.Members.PrepareJoin(ctx, r)
+	if err != nil {
+		return model.JoinResult{}, err
+	}
+	j.state.mu.Lock()
+	j.state.record = record
+	j.state.mu.Unlock()
+	j.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node)
+	j.opts.Restart()
+	return admitted(record), nil
+}
+
+// resume waits briefly for a pending join. A request with another address redirects the join, in
+// case the first member is gone.
+func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinResult, error) {
+	record := j.state.current()
+	if r.Address != record.Address {
+		if _, err := j.opts.Members.JoinAt(ctx, r.Address, r.Token); err != nil {
+			return model.JoinResult{}, err
+		}
+	}
+	if r.Address != record.Address || r.ImportToken != "" && r.ImportToken != record.ImportToken {
+		err := j.state.update(func(to *datadir.Join) {
+			if to.IsPending() {
+				to.Address, to.ImportToken = r.Address, cmp.Or(r.ImportToken, to.ImportToken)
+			}
+		})
+		if err != nil {
+			return model.JoinResult{}, err
+		}
+	}
+	if !j.state.await(ctx, joinPoll) && j.opts.Machine.View().Cluster() == "" {
+		// The node at the address may have been reinstalled, and needs to admit this one again.
+		again, cancel := context.WithTimeout(ctx, joinPoll)
+		defer cancel()
+		if _, err := j.opts.Members.JoinAt(again, r.Address, r.Token); err != nil {
+			j.opts.Logger.Warn("Failed to repeat the request to join", "address", r.Address, "err", err)
+		}
+	}
+	if j.state.IsPending() {
+		waits := cmp.Or(j.opts.Cluster.Status().Node.Waiting, "the import of its data")
+		return model.JoinResult{Pending: true, Message: "this node is waiting for " + waits}, nil
+	}
+	return j.outcome(ctx, fmt.Sprintf("this node is a member of cluster %s now", j.opts.Machine.View().Cluster()), r.ImportToken)
+}
+
+// outcome returns the result of a finished join. Given a token, it first retries the refused imports.
+func (j *Joiner) outcome(ctx context.Context, did, token string) (model.JoinResult, error) {
+	report := j.state.current().Import
+	if report == nil || report.Cluster != j.opts.Machine.View().Cluster() {
+		return model.JoinResult{Message: did}, nil
+	}
+	if token != "" && len(report.Refused) > 0 {
+		if err := j.importRefused(ctx, *report, token); err != nil {
+			return model.JoinResult{}, err
+		}
+		if len(j.state.current().Import.Refused) < len(report.Refused) {
+			did = "imported items that the cluster had refused before"
+		}
+	}
+	return model.JoinResult{Message: did, Import: j.state.current().Import}, nil
+}

@@ -1,0 +1,68 @@
+package app
+
+import (
+	"context"
+	"errors"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/doctor"
+	"tocsin/httpapi/health"
+	"tocsin/httpapi/intake"
+)
+
+// hearSources remembers who posts to this node.
+func (n *Node) hearSources() {
+	n.sources = health.NewSources()
+	n.posts = access.NewPosterLog(n.cluster.Now)
+	n.losses = intake.NewLosses(n.cluster.Now, n.opts.Registerer)
+	cancel := n.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
+		if from == alert.Posted && len(changes) > 0 {
+			n.sources.Record(changes[0].New, n.cluster.Now())
+		}
+	})
+	n.closers.push("sources", closeFile, func(context.Context) error { cancel(); return nil })
+}
+
+// startReporter starts reporting the node's readiness and status.
+func (n *Node) startReporter() error {
+	n.reporter = health.NewReporter(health.ReporterOptions{
+		Cluster:         n.cluster,
+		Admission:       n.cluster.CA,
+		Dispatcher:      n.dispatch,
+		Configs:         n.rollout,
+		Partner:         n.partner,
+		History:         n.machine.History,
+		RejectedSenders: n.posts.Refused,
+		TLSProblem:      n.tlsFile.Problem,
+		Build:           thisBuild(),
+		Started:         n.opts.Started,
+		StartDelay:      n.opts.Settings.Dispatch.StartDelay,
+		Now:             n.opts.Now,
+		Logger:          n.opts.Logger,
+	})
+	n.background("health reporter", closeFile, n.reporter.Run)
+	n.collector.Store(health.NewCollector(n.reporter, health.CollectorOptions{
+		Peers:        n.cluster,
+		DataDir:      n.opts.storagePath(),
+		Alerts:       n.alerts,
+		Sources:      n.sources,
+		Losses:       n.losses.Recent,
+		IsUnprovable: n.proofs.IsUnprovable,
+		Gatherer:     n.opts.Gatherer,
+	}))
+	return nil
+}
+
+// Examine returns the facts of all nodes of the cluster, for `tocsin doctor`.
+func (n *Node) Examine(ctx context.Context) []doctor.Response { return n.collector.Load().Collect(ctx) }
+
+// examineForPeer returns this node's facts to another node. The cluster may call it before the
+// collector exists.
+func (n *Node) examineForPeer(ctx context.Context, request []byte) ([]byte, error) {
+	c := n.collector.Load()
+	if c == nil {
+		return nil, errors.New("this node is still starting")
+	}
+	return c.HandlePeerRequest(ctx, request)
+}

@@ -1,0 +1,35 @@
+package app
+
+import (
+	"tocsin/cluster/partner"
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/config"
+	"tocsin/httpapi/admin"
+)
+
+// openPartner starts the link to the partner cluster. It is idle until a configuration names a partner.
+func (n *Node) openPartner() error {
+	n.partner = partner.New(partner.Options{
+		Self: n.cluster.ID(), Raft: n.cluster.Raft, Quorum: n.cluster.Peers.Quorum, Now: n.cluster.Now,
+		View: n.machine.View, Shared: dispatcher.IsShared, Logger: n.opts.Logger,
+	})
+	n.background("link to the partner", closeFile, n.partner.Run)
+	n.partner.RegisterMetrics(n.opts.Registerer)
+	return nil
+}
+
+// partnerOf is the link's part of a configuration; nil if that has no partner.
+func partnerOf(c *config.Config) *partner.Config {
+	p := c.Extensions.Partner
+	if p == nil {
+		return nil
+	}
+	out := &partner.Config{Name: p.Name, Client: c.PartnerClient, Terms: partner.Terms{Routes: c.RoutesHash()}}
+	for _, to := range p.To {
+		out.URLs = append(out.URLs, to+admin.Path+admin.PartnerPath)
+	}
+	for _, m := range p.Home.List {
+		out.Terms.Home = append(out.Terms.Home, m.String())
+	}
+	return out
+}

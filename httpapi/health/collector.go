@@ -1,0 +1,307 @@
+package health
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/cluster"
+	"tocsin/dispatcher/alert"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+const (
+	// examineTime bounds gathering this node's facts, askTime those of all.
+	examineTime = 8 * time.Second
+	askTime     = 12 * time.Second
+	// factsGood is how long facts are cached before they are gathered again,
+	// so that no client can make this node dial the others all the time.
+	factsGood = 3 * time.Second
+	// examineRows is how many of the newest deliveries are looked at.
+	examineRows = 500
+)
+
+// Peers reaches the other nodes. *cluster.Node implements it.
+type Peers interface {
+	ProbePeers(ctx context.Context) []cluster.ProbeResult
+	// Examine sends request to all other nodes, which pass it to Collector.HandlePeerRequest.
+	Examine(ctx context.Context, request []byte) []cluster.Examination
+}
+
+// CollectorOptions configures a [Collector]. All fields but Gatherer are required.
+type CollectorOptions struct {
+	Peers   Peers
+	DataDir string
+	Alerts  *alert.Store
+	Sources *Sources
+	// Losses returns the posted alerts that were recently dropped or repaired.
+	Losses func() []model.Loss
+	// IsUnprovable reports whether the cluster has secrets, but none that a new node could prove.
+	IsUnprovable func() bool
+	// Gatherer provides the facts that exist only as metrics.
+	Gatherer prometheus.Gatherer
+}
+
+// Collector gathers the facts for `tocsin doctor`. It is safe for concurrent use.
+type Collector struct {
+	reporter *Reporter
+	opts     CollectorOptions
+
+	// slot guards the cache. It is a channel so that callers can stop waiting, because collecting
+	// takes seconds if the network drops packets.
+	slot     chan struct{}
+	cached   *doctor.Facts
+	cachedAt time.Time
+}
+
+// NewCollector returns a Collector for the node that r describes.
+func NewCollector(r *Reporter, o CollectorOptions) *Collector {
+	return &Collector{reporter: r, opts: o, slot: make(chan struct{}, 1)}
+}
+
+// acquireSlot waits for the slot until ctx is done. A free slot is taken even if ctx is done.
+func (c *Collector) acquireSlot(ctx context.Context) error {
+	select {
+	case c.slot <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case c.slot <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("this node is busy with another diagnosis; try again: %w", ctx.Err())
+	}
+}
+
+// Examine is the facts of this node and of all others of the cluster, a list of
+// doctor.Answer.
+func (c *Collector) Collect(ctx context.Context) []doctor.Response {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	key := make([]byte, fileKeyBytes)
+	rand.Read(key) // never fails
+	var others []cluster.Examination
+	var wg sync.WaitGroup
+	wg.Go(func() { others = c.opts.Peers.Examine(ctx, key) })
+	out := []doctor.Response{c.answerSelf(ctx, key)}
+	wg.Wait()
+	for _, x := range others {
+		a := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
+		err := x.Err
+		if err == nil {
+			err = json.Unmarshal(x.Body, &a.Facts)
+		}
+		if err != nil {
+			a.Facts, a.Error = nil, err.Error()
+			a.TimedOut = Silence(err)
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+func (c *Collector) answerSelf(ctx context.Context, key []byte) doctor.Response {
+	facts, err := c.examineSelf(ctx, key)
+	if err != nil {
+		self := c.reporter.opts.Cluster.Status().Node
+		return doctor.Response{ID: string(self.ID), Name: self.Name, Error: err.Error()}
+	}
+	return doctor.Response{Facts: facts}
+}
+
+// HandlePeerRequest is this node's facts for another one, which sent a key for the
+// marks of files.
+func (c *Collector) HandlePeerRequest(ctx context.Context, key []byte) ([]byte, error) {
+	facts, err := c.examineSelf(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(facts)
+}
+
+func (c *Collector) examineSelf(ctx context.Context, key []byte) (*doctor.Facts, error) {
+	facts, err := c.knownFacts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	marked := *facts
+	marked.Round, marked.Files = c.markFiles(key)
+	return &marked, nil
+}
+
+// knownFacts are the last ones, or new ones if those are old.
+func (c *Collector) knownFacts(ctx context.Context) (*doctor.Facts, error) {
+	if err := c.acquireSlot(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { <-c.slot }()
+	if c.cached != nil && time.Since(c.cachedAt) <= factsGood {
+		return c.cached, nil
+	}
+	facts := c.gatherFacts(ctx)
+	if ctx.Err() == nil { // else what was not reached in time is no fact for others
+		c.cached, c.cachedAt = facts, time.Now()
+	}
+	return facts, nil
+}
+
+// refusedPosts are whose alerts this node refused lately.
+func (c *Collector) refusedPosts() []doctor.RejectedSender {
+	var out []doctor.RejectedSender
+	for _, p := range c.reporter.opts.RejectedSenders() {
+		out = append(out, doctor.RejectedSender{Address: p.Address, Posts: p.Posts, Last: p.Last, Reason: p.Reason})
+	}
+	return out
+}
+
+func reachOf(r *cluster.ProbeResult) doctor.PeerProbe {
+	return doctor.PeerProbe{
+		ID: string(r.Peer.ID), Name: r.Peer.Name, Alive: r.Peer.Alive, Raft: r.Peer.Raft, Gossip: r.Peer.Gossip,
+		RaftTCP: doctor.DescribeNetError(r.RaftTCP), GossipTCP: doctor.DescribeNetError(r.GossipTCP), GossipUDP: doctor.DescribeNetError(r.GossipUDP),
+	}
+}
+
+// targets connects to where the receivers are.
+func (c *Collector) targets(ctx context.Context) []doctor.Target {
+	running := c.reporter.opts.Configs.Running()
+	if running == nil {
+		return nil
+	}
+	var out []doctor.Target
+	for _, t := range running.Targets() {
+		out = append(out, doctor.Target{
+			Receiver: t.Receiver, Integration: t.Integration, Address: t.Address, TLS: t.TLS, Proxy: t.Proxy, Error: t.Problem,
+		})
+	}
+	DialAll(ctx, out)
+	return out
+}
+
+// firing are the alerts that fire.
+func (c *Collector) firing() iter.Seq[*alert.Alert] {
+	now := c.reporter.opts.Cluster.Now()
+	return func(yield func(*alert.Alert) bool) {
+		for r := range c.opts.Alerts.All() {
+			if a := r.Load(); !a.Resolved(now) && !yield(a) {
+				return
+			}
+		}
+	}
+}
+
+// The metrics that facts are read from, so that who measures them need not know
+// of this.
+const (
+	certificateMetric = "tocsin_certificate_expiry_timestamp_seconds"
+	backupMetric      = "tocsin_backup_last_success_timestamp_seconds"
+	applyMetric       = "tocsin_fsm_apply_duration_seconds"
+	loopedMetric      = "tocsin_forward_looped_total"
+	// enoughApplied is how many batches make a hundredth worth naming.
+	enoughApplied = 200
+)
+
+// measured fills in what this node's metrics say.
+func (c *Collector) measured(f *doctor.Facts) {
+	if c.opts.Gatherer == nil {
+		return
+	}
+	families, _ := c.opts.Gatherer.Gather() // what is there counts, even if something else is not
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			switch family.GetName() {
+			case certificateMetric:
+				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 && (f.CertificateExpiry == nil || at.Before(*f.CertificateExpiry)) {
+					f.CertificateExpiry = &at
+				}
+			case backupMetric:
+				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 {
+					f.LastBackup = &at
+				}
+			case loopedMetric:
+				f.Looped = int(m.GetCounter().GetValue())
+			case applyMetric:
+				for _, b := range m.GetHistogram().GetBucket() {
+					if total := m.GetHistogram().GetSampleCount(); total >= enoughApplied && float64(b.GetCumulativeCount()) <= 0.99*float64(total) {
+						f.ApplyP99 = b.GetUpperBound()
+					}
+				}
+			}
+		}
+	}
+}
+
+// gatherFacts looks at all at once.
+func (c *Collector) gatherFacts(ctx context.Context) *doctor.Facts {
+	ctx, cancel := context.WithTimeout(ctx, examineTime)
+	defer cancel()
+	r, f := c.reporter, c.standing()
+	var wg sync.WaitGroup
+	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, c.opts.DataDir) })
+	wg.Go(func() {
+		for _, p := range c.opts.Peers.ProbePeers(ctx) {
+			f.Peers = append(f.Peers, reachOf(&p))
+		}
+	})
+	wg.Go(func() { f.Receivers = c.targets(ctx) })
+	wg.Go(func() { f.Forwards = c.forwards(ctx) })
+	wg.Go(func() { f.ReplicaLabels = FindTwins(c.firing()) })
+	f.Partner = r.partnerFacts()
+	f.Sources = c.opts.Sources.List()
+	f.Rejected = c.refusedPosts()
+	f.Losses = append(c.opts.Losses(), r.opts.Dispatcher.Overflows()...)
+	f.OwnAddresses = doctor.OwnAddresses()
+	file := r.opts.Configs.FileStatus()
+	f.Config = doctor.ConfigFile{Path: file.Path, LeftOut: r.opts.Configs.Teams().SkippedFiles(), Differs: file.Differs, Invalid: file.Invalid}
+	if file.Err != nil {
+		f.Config.Error = file.Err.Error()
+	}
+	f.Failing = r.failingIntegrations()
+	for _, s := range r.opts.Dispatcher.SlowSends() {
+		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
+	}
+	c.measured(f)
+	wg.Wait()
+	return f
+}
+
+// standing is the facts that need no looking around.
+func (c *Collector) standing() *doctor.Facts {
+	r := c.reporter
+	s := r.opts.Cluster.Status()
+	f := &doctor.Facts{
+		Node: s.Node, Cluster: s.Cluster, Version: r.opts.Build.Version, Time: r.opts.Now(), Next: s.Node.Next,
+		RefusedNodes: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes, AbsentPeers: s.AbsentPeers,
+	}
+	f.Node.Started = model.At(r.opts.Started)
+	f.Node.Paused, f.Node.PausedUntil = r.paused(), model.At(r.pausedUntil())
+	if !r.opts.Admission.UsesExternalCertificates() {
+		policy := r.opts.Admission.JoinPolicy()
+		f.JoinWarnings = joinWarnings(policy, r.opts.Cluster.Now())
+		if policy.Require == model.RequireConfiguration && s.Cluster.Enabled && c.opts.IsUnprovable() {
+			f.JoinWarnings = append(f.JoinWarnings, "a new or replaced node will need `tocsin raft admit ADDRESS` or a join token: "+
+				"the cluster holds secrets, but --config.file has none by which a node could prove itself")
+		}
+	}
+	if s.Node.State == model.StateWaiting {
+		f.Node.NoCluster = r.withoutCluster(s.Node.Waiting)
+	}
+	f.TLSProblem = r.opts.TLSProblem()
+	if running := r.opts.Configs.Running(); running != nil {
+		f.Node.ConfigRev = running.Rev
+	}
+	for _, p := range s.Peers {
+		if !p.Self {
+			continue
+		}
+		f.Self = p
+	}
+	return f
+}

@@ -1,0 +1,31 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// unprovenFor is how long people are reminded of a node that joined without showing anything.
+const unprovenFor = 24 * time.Hour
+
+// joinWarnings says who may join that should perhaps not, and who has, a sentence each.
+func joinWarnings(p model.JoinPolicy, now time.Time) (all []string) {
+	switch {
+	case p.Require == model.RequireNothing:
+		all = append(all, "whoever reaches port 9094 may join the cluster and gets all secrets of the configuration; "+
+			"`tocsin raft token require configuration` ends that")
+	case !p.OpenUntil.IsZero():
+		all = append(all, fmt.Sprintf("nodes that know the configuration's secrets, if it has any, may join from any address until %s, or until there are three: "+
+			"this cluster was founded by a node without --cluster.peer. To end it now: `tocsin raft token require on`", p.OpenUntil.UTC().Format("15:04 MST")))
+	}
+	for _, u := range p.Unproven {
+		if now.Sub(u.At) < unprovenFor {
+			all = append(all, fmt.Sprintf("node %s joined from %s without a proof. If it is yours: `tocsin raft admit %s`. If not: `tocsin raft remove-peer %s`, "+
+				"and replace the secrets of the configuration", cmp.Or(u.Name, string(u.Node)), u.Address, u.Node, u.Node))
+		}
+	}
+	return all
+}

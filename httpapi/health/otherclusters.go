@@ -1,0 +1,76 @@
+package health
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"tocsin/dispatcher/match"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+// askTargetsTime bounds the posts of doctor to other clusters.
+const askTargetsTime = 4 * time.Second
+
+// forwards asks all addresses that alerts are forwarded to.
+func (c *Collector) forwards(ctx context.Context) []doctor.Forward {
+	running := c.reporter.opts.Configs.Running()
+	if running == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTargetsTime)
+	defer cancel()
+	out := make([][]doctor.Forward, len(running.Receivers))
+	var probes sync.WaitGroup
+	for at, name := range slices.Sorted(maps.Keys(running.Receivers)) {
+		probes.Go(func() {
+			for _, i := range running.Receivers[name].Integrations {
+				for _, p := range i.Probe(ctx, c.reporter.opts.Cluster.Now) {
+					out[at] = append(out[at], doctor.Forward{
+						Receiver: name, Address: p.Host, Status: p.Status, Error: doctor.DescribeNetError(p.Err),
+						Ahead: p.Ahead.Seconds(), Valid: i.ForwardTTL().Seconds(),
+					})
+				}
+			}
+		})
+	}
+	probes.Wait()
+	return slices.Concat(out...)
+}
+
+// status is nil without a partner.
+func (r *Reporter) partnerStatus() *model.PartnerStatus {
+	s, _ := r.opts.Partner.Status()
+	if s != nil {
+		_, away := r.opts.Dispatcher.SharedGroups()
+		s.Groups, s.TakenOver = len(away), r.opts.Dispatcher.HasTakenOver()
+	}
+	return s
+}
+
+// facts compares the two configurations; nil without a partner.
+func (r *Reporter) partnerFacts() *doctor.Partner {
+	s, theirs := r.opts.Partner.Status()
+	running := r.opts.Configs.Running()
+	if s == nil || running == nil {
+		return nil
+	}
+	f := &doctor.Partner{PartnerStatus: *s, Mutual: len(theirs.Home) > 0, SameRoutes: theirs.Routes == running.RoutesHash()}
+	matchers, err := match.Parse(theirs.Home)
+	if err != nil {
+		f.Error = "its home cannot be read: " + err.Error()
+		return f
+	}
+	there := match.NewSet(matchers)
+	home, away := r.opts.Dispatcher.SharedGroups()
+	if i := slices.IndexFunc(home, there.Match); i >= 0 {
+		f.HomeInBoth = home[i].String()
+	}
+	if rest := slices.DeleteFunc(away, there.Match); len(rest) > 0 {
+		f.HomeInNeither = rest[0].String()
+	}
+	return f
+}
