@@ -24,10 +24,10 @@ import (
 // and counts for the whole cluster. All nodes sort the waiting deliveries in the same way, so they
 // admit the same ones.
 type rateLimiter struct {
-schedule *schedule
-	run   *configRun
-	key   model.DeliveryKey // without a group
-	limit *config.Limit
+	schedule *schedule
+	run      *configRun
+	key      model.DeliveryKey // without a group
+	limit    *config.Limit
 	// slot triggers the next call of admit. It is scheduled while deliveries wait.
 	slot slot
 
@@ -66,9 +66,9 @@ func newRateLimiters(run *configRun, before map[model.DeliveryKey]*rateLimiter) 
 		for _, to := range run.setup.Receivers[receiver] {
 			key := model.DeliveryKey{Receiver: receiver, Integration: to.Identity()}
 			l := &rateLimiter{
-schedule: run.dispatcher.schedule, run: run, key: key, limit: policy.Limit,
-sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
-}
+				schedule: run.dispatcher.schedule, run: run, key: key, limit: policy.Limit,
+				sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
+			}
 			l.slot = slot{fire: l.admit, run: run}
 			if old := before[key]; old != nil {
 				old.mu.Lock()
@@ -81,26 +81,67 @@ sent: make(map[string][]time.Time), queue: make(map[*delivery]*ticket),
 	return all
 }
 
-// overLimit reports whether the message of the step has to wait for the receiver's limit. It
-// is also called when none is due, to count what other nodes have sent.
-func (d *delivery) overLimit(v *view, s *decision) bool {
-	l := d.rateLimiter
+// countedMessage is the last message of a delivery that its rate limiter has counted or skipped.
+type countedMessage struct {
+	stamp model.Millis
+	must  model.AlertSet
+}
+
+// limitUpdate is the part of a decision that concerns the rate limiter.
+type limitUpdate struct {
+	// delivered is set if a message that counts against the limit was delivered at stamp.
+	delivered bool
+	stamp     model.Millis
+	// queue is set if the due message is subject to the limit, and needs ticket. wait is set until
+	// it is admitted.
+	queue, wait bool
+	ticket      ticket
+}
+
+// checkRateLimit fills in dec.limit. It is also called when no message is due, to count the
+// messages that other nodes have sent.
+func (d *delivery) checkRateLimit(v *view, dec *decision) {
+	l, base, counted := d.rateLimiter, &dec.base, &dec.state.counted
 	if l == nil {
-		return false
+		return
 	}
-	arrived, ended := s.base.Stamp != d.counted.stamp, d.integration.SendResolved() && d.counted.must.Meets(s.base.Resolved)
-	if arrived && !ended && l.applies(v, s.base.Must, d.counted.must) {
-		l.countMessage(d, s.base.Stamp)
+	// Messages that resolve an alert are neither counted nor limited.
+	delivered := base.Stamp != counted.stamp
+	resolved := d.integration.SendResolved() && counted.must.Meets(base.Resolved)
+	if delivered && !resolved && l.applies(v, base.Must, counted.must) {
+		dec.limit.delivered, dec.limit.stamp = true, base.Stamp
 	}
-	if arrived || s.reason == model.ReasonNone { // a message in flight changes Must, too
-		d.counted.stamp, d.counted.must = s.base.Stamp, s.base.Must
+	if delivered || dec.reason == model.ReasonNone { // a message in flight changes Must too
+		*counted = countedMessage{stamp: base.Stamp, must: base.Must}
 	}
-	ends := d.integration.SendResolved() && s.resolved.Meets(s.base.Must.Union(s.base.Maybe))
-	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt || ends || !l.applies(v, s.firing, s.base.Must) || l.isExemptRepeatDue(v, s) {
+
+	resolves := d.integration.SendResolved() && dec.resolved.Meets(base.Must.Union(base.Maybe))
+	if dec.reason == model.ReasonNone || dec.reason == model.ReasonDoubt || resolves ||
+		!l.applies(v, dec.firing, base.Must) || l.isExemptRepeatDue(v, dec) {
+		return
+	}
+	dec.limit.queue, dec.limit.wait = true, !l.isAdmitted(d, dec.last)
+	dec.limit.ticket = ticket{dueSince: dueSince(v, dec), last: dec.last, alerts: len(dec.firing)}
+}
+
+// isAdmitted reports whether d may send the message that follows the message with the stamp last.
+func (l *rateLimiter) isAdmitted(d *delivery, last model.Millis) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.queue[d]
+	return t != nil && t.last == last && !t.admitted.IsZero()
+}
+
+// update applies the result of checkRateLimit.
+func (l *rateLimiter) update(d *delivery, u *limitUpdate) {
+	if u.delivered {
+		l.countMessage(d, u.stamp)
+	}
+	if u.queue {
+		l.enqueue(d, u.ticket)
+	} else {
 		l.dequeue(d)
-		return false
 	}
-	return !l.ask(d, ticket{dueSince: dueSince(v, s), last: s.last, alerts: len(s.firing)})
 }
 
 // applies reports whether the limit applies to a message about the firing alerts, if the receiver
@@ -118,18 +159,18 @@ func (l *rateLimiter) applies(v *view, firing, known model.AlertSet) bool {
 
 // isExemptRepeatDue reports whether the repeat of an exempt alert is due. It must not wait just
 // because other alerts have joined its group.
-func (l *rateLimiter) isExemptRepeatDue(v *view, s *decision) bool {
-	known, now := s.firing.Intersect(s.base.Must), millis(v.now)
-	return !l.applies(v, known, nil) && NeedsUpdate(&s.base, Situation{
+func (l *rateLimiter) isExemptRepeatDue(v *view, dec *decision) bool {
+	known, now := dec.firing.Intersect(dec.base.Must), millis(v.now)
+	return !l.applies(v, known, nil) && NeedsUpdate(&dec.base, Situation{
 		Firing: known, Acked: !v.ackedUntil(known).IsZero(), Repeat: v.group.route.RepeatInterval, Tick: now, Now: now,
 	}) == model.ReasonRepeat
 }
 
 // dueSince returns the position of a message in the queue, which is the same on all nodes: the
 // start of the oldest new alert, or the time at which the repeat became due.
-func dueSince(v *view, s *decision) int64 {
-	last := model.AtMillis(s.base.Stamp).Time
-	added := s.firing.Minus(s.base.Must)
+func dueSince(v *view, dec *decision) int64 {
+	last := model.AtMillis(dec.base.Stamp).Time
+	added := dec.firing.Minus(dec.base.Must)
 	if len(added) == 0 {
 		return last.Add(v.group.route.RepeatInterval).UnixNano()
 	}
@@ -137,7 +178,7 @@ func dueSince(v *view, s *decision) int64 {
 	for _, h := range added {
 		since = min(since, v.find(h).alert.StartsAt)
 	}
-	return max(since, int64(s.base.Stamp)*int64(time.Millisecond))
+	return max(since, int64(dec.base.Stamp)*int64(time.Millisecond))
 }
 
 // countMessage records a delivered message. The sender's and the ledger's timestamps differ
@@ -153,20 +194,19 @@ func (l *rateLimiter) countMessage(d *delivery, stamp model.Millis) {
 	l.schedule.pushEarlier(&l.slot, time.Now().Add(l.limit.Per)) // to expire the record
 }
 
-// ask queues a delivery, and reports whether it is admitted. During a burst the queues of the
-// nodes differ. So they take turns, and each sees the claims of the nodes before it.
-func (l *rateLimiter) ask(d *delivery, t ticket) bool {
-	rank, of := l.run.opts.Peers.Rank(l.key)
+// enqueue queues a delivery, unless it is queued for the same message. During a burst the queues of
+// the nodes differ, so the nodes take turns, and each sees the claims of the nodes before it.
+func (l *rateLimiter) enqueue(d *delivery, t ticket) {
+	rank, nodes := l.run.opts.Peers.Rank(l.key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if has := l.queue[d]; has != nil && has.last == t.last {
-		has.alerts = t.alerts
-		return !has.admitted.IsZero()
+	if queued := l.queue[d]; queued != nil && queued.last == t.last {
+		queued.alerts = t.alerts
+		return
 	}
-	t.notBefore = time.Now().Add(gatherDelay + time.Duration(rank*of)*turnInterval)
-	l.queue[d] = &t
+	t.notBefore = time.Now().Add(gatherDelay + time.Duration(rank*nodes)*turnInterval)
+	l.queue[d] = new(t)
 	l.schedule.pushEarlier(&l.slot, t.notBefore)
-	return false
 }
 
 func (l *rateLimiter) dequeue(d *delivery) {

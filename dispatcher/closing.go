@@ -25,16 +25,17 @@ func (d *delivery) resolvesMuted() bool {
 	return d.integration.SendResolved() && d.run.setup.Extensions.ResolvesMuted(d.key)
 }
 
-// mutedEnds returns the alerts that resolved while muted but are notified anyway. These are the
-// alerts that the receiver knows, once none of them fires.
-func (d *delivery) mutedEnds(s Situation, base *model.Entry) model.AlertSet {
+// withMutedEnds is the filter that notifies alerts as resolved although they are muted. It applies
+// to the alerts that the receiver knows, once none of them fires.
+func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
 	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
-		return nil
+		return s
 	}
 	if known := base.Must.Union(base.Maybe); !known.Meets(s.Muted) {
-		return known.Intersect(s.EndedMuted)
+		s.exempt = known.Intersect(s.EndedMuted)
+		s.Resolved, s.EndedMuted = s.Resolved.Union(s.exempt), s.EndedMuted.Minus(s.exempt)
 	}
-	return nil
+	return s
 }
 
 // closerName marks the route of a closer.
@@ -125,11 +126,14 @@ func (g *group) addMembers(records []*alert.Record) {
 // gateCloser is the filter of a closer. It lets resolved alerts through only once all alerts that
 // the receiver knows have resolved.
 func (d *delivery) gateCloser(v *view, s Situation, base *model.Entry) Situation {
-	run, known := d.run, base.Must.Union(base.Maybe)
+	if d.group.closer == nil {
+		return s
+	}
+	known := base.Must.Union(base.Maybe)
 	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
 	// A node that is out of sync with its peers may lack an alert that still fires (I17).
-	unsure := !base.Must.SubsetOf(s.Resolved) && run.dispatcher.liveness.ignoreTimeouts(run.dispatcher.mode(), time.Now())
-	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(run.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
+	unsure := !base.Must.SubsetOf(s.Resolved) && d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), time.Now())
+	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(d.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
 		s.Resolved = nil
 	}
 	return s

@@ -49,7 +49,7 @@ func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
 	t := timeoutsFor(d.key.Integration)
 	usual := min(t.initial, max(d.group.route.GroupInterval, maxSendTime))
 	t.hedge.interval = max(usual, t.hedge.delay)
-	limit := max(usual, d.retry.deadline, d.dispatcher.limiter.minTimeout(d.permit))
+	limit := max(usual, d.state.backoff.minTimeout, d.dispatcher.limiter.minTimeout(d.permit))
 	if limit <= t.hedge.delay {
 		return limit, hedgePolicy{}
 	}
@@ -61,17 +61,17 @@ func (d *delivery) sendTimeout() (time.Duration, hedgePolicy) {
 // integration's other groups.
 func (d *delivery) adjustTimeout(limit, took time.Duration, res notify.Result) {
 	limiter := d.dispatcher.limiter
-	d.retry.deadline = 0
+	d.state.backoff.minTimeout = 0
 	switch {
 	case took < maxSendTime:
 		limiter.observe(d.permit, paceQuick, 0)
 	case res.Err == nil:
 		limiter.observe(d.permit, paceSlow, min(limit, timeoutGrowth*took))
 	case took < limit:
-		d.retry.deadline = limit
+		d.state.backoff.minTimeout = limit
 		limiter.observe(d.permit, paceSlow, limiter.minTimeout(d.permit))
 	default:
-		d.retry.deadline = min(timeoutGrowth*limit, timeoutsFor(d.key.Integration).longest)
+		d.state.backoff.minTimeout = min(timeoutGrowth*limit, timeoutsFor(d.key.Integration).longest)
 		limiter.observe(d.permit, paceSlow, 0)
 	}
 }

@@ -195,18 +195,18 @@ type undelivered struct {
 // startFallbackTimer records that some node is trying to send the due message. The timer starts
 // before the wait for a permit, not at the first failure, because a hung receiver takes minutes to
 // fail and uses up its permits. A message that only some recipients missed counts as delivered.
-func (d *delivery) startFallbackTimer(v *view, s *decision) {
-	if s.reason == model.ReasonNone || s.reason == model.ReasonDoubt {
+func (d *delivery) startFallbackTimer(v *view, dec *decision) {
+	if dec.reason == model.ReasonNone || dec.reason == model.ReasonDoubt {
 		return
 	}
-	if u := d.undelivered.Load(); u != nil && u.last == s.last {
+	if u := d.undelivered.Load(); u != nil && u.last == dec.last {
 		return
 	}
 	since := time.Now()
-	if d.group.rebuilt && v.seq == 1 && s.base.Failing > 0 {
-		since = v.tick.Add(min(0, model.AtMillis(s.base.Failing).Sub(v.now)))
+	if d.group.rebuilt && v.seq == 1 && dec.base.Failing > 0 {
+		since = v.tick.Add(min(0, model.AtMillis(dec.base.Failing).Sub(v.now)))
 	}
-	d.undelivered.Store(&undelivered{since, s.last})
+	d.undelivered.Store(&undelivered{since, dec.last})
 	d.group.scheduleStages()
 }
 

@@ -12,44 +12,40 @@ import (
 	"tocsin/fsm/model"
 )
 
-// situation returns the view as NeedsUpdate wants it for this delivery.
-func (d *delivery) situation(v *view, ignoreTimeouts bool, base *model.Entry) Situation {
-	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
-	s = d.withoutOutdated(v, s, base)
-	s = d.gate(v, d.withForwarded(v, s, base), base)
-	if ends := d.mutedEnds(s, base); len(ends) > 0 {
-		s.Resolved, s.EndedMuted, s.exempt = s.Resolved.Union(ends), s.EndedMuted.Minus(ends), ends
+// gateStage is the filter of a stage. The stage gets no new alerts or repeats until it opens, and
+// resolved notifications only for alerts that it knows.
+func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation {
+	if d.stage == nil {
+		return s
+	}
+	s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
+	if at, _ := d.stage.opensAt(v, s.Firing); at.IsZero() || at.After(v.tick) {
+		return s.withoutNewOrRepeated(base)
 	}
 	return s
 }
 
-// gate applies the gate of a further receiver or of a ping. A closed gate holds back new
-// alerts and repeats. It never holds back the end of an alert that the receiver knows of; only
-// keptOpen does.
-func (d *delivery) gate(v *view, s Situation, base *model.Entry) Situation {
-	if d.group.closer != nil {
-		return d.keepIncidentOpen(v, d.gateCloser(v, s, base))
+// gatePing is the filter of a ping. It suppresses the ping while one of its conditions fails.
+func (d *delivery) gatePing(s Situation, base *model.Entry) Situation {
+	if p := d.group.ping; p != nil && d.run.pingHoldReason(p) != "" {
+		return s.withoutNewOrRepeated(base)
 	}
-	if d.stage != nil {
-		s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
-	}
-	if !d.isGateOpen(v, s.Firing) {
-		added := s.Firing.Minus(base.Must)
-		s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true
-	}
-	return d.keepIncidentOpen(v, s)
+	return s
 }
 
-func (d *delivery) isGateOpen(v *view, firing model.AlertSet) bool {
-	switch {
-	case d.stage != nil:
-		at, _ := d.stage.opensAt(v, firing)
-		return !at.IsZero() && !at.After(v.tick)
-	case d.group.ping != nil:
-		return d.run.pingHoldReason(d.group.ping) == ""
-	default:
-		return true
-	}
+// withoutNewOrRepeated holds back new alerts and repeats, but not the end of a known alert.
+func (s Situation) withoutNewOrRepeated(base *model.Entry) Situation {
+	added := s.Firing.Minus(base.Must)
+	s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true
+	return s
+}
+
+// withRechecked is the filter that replaces the alerts of s with the result of a recheck.
+func (d *delivery) withRechecked(v *view, s Situation, n *rechecked) Situation {
+	s.Firing, s.Resolved, s.Muted = n.firing, n.resolved, s.Muted.Union(n.muted)
+	s.EndedMuted = s.EndedMuted.Union(n.endedMuted)
+	s.Acked = !d.forwards() && !v.ackedUntil(n.firing).IsZero()
+	return s
 }
 
 // restrictTo returns n with only the firing and resolved alerts of s.

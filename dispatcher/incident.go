@@ -17,11 +17,11 @@ import (
 
 // keepIncidentOpen removes the resolved alerts from s if notifying them would resolve an incident
 // that is still in use. The group retains these alerts and tries again at its next tick.
-func (d *delivery) keepIncidentOpen(v *view, s Situation) Situation {
+func (d *delivery) keepIncidentOpen(s Situation) Situation {
 	if len(s.Firing) > 0 || len(s.Resolved)+len(s.EndedMuted) == 0 || !d.resolvesMuted() || !d.incidentInUse() {
 		return s
 	}
-	v.keepResolved.Store(true)
+	s.retain.resolved = true
 	s.Muted, s.Resolved, s.EndedMuted = s.Muted.Union(s.Resolved).Union(s.EndedMuted), nil, nil
 	return s
 }

@@ -46,38 +46,32 @@ func (d *delivery) partnerSendsFirst() bool {
 	return d.isShared() && !d.run.setup.Extensions.Partner.Home.Match(d.group.labels)
 }
 
-// partnerDeadline returns until when what is due waits for the partner; zero if it does not.
-func (d *delivery) partnerDeadline(base *model.Entry) time.Time {
+// partnerWait returns the time until which the delivery leaves its message to the partner, or the
+// zero time. It also postpones dec.mode.sendFrom, so that without a quorum the turns of the nodes
+// start after the partner's.
+func (d *delivery) partnerWait(dec *decision) time.Time {
 	if !d.isShared() {
 		return time.Time{}
 	}
-	partner := d.opts.Partner
-	heard, ever := partner.Heard()
+	lastContact, ever := d.opts.Partner.Heard()
 	var until time.Time
 	if d.partnerSendsFirst() {
-		d.retry.leftSince = cmp.Or(d.retry.leftSince, time.Now())
-		due := d.retry.leftSince
-		if base.Open() && !partner.Failing(d.key) {
+		turn := &dec.state.turn
+		turn.partnerSince = cmp.Or(turn.partnerSince, dec.now)
+		due := turn.partnerSince
+		if dec.base.Open() && !d.opts.Partner.Failing(d.key) {
 			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
-		until = earlier(due, heard).Add(d.run.setup.Extensions.Partner.After)
+		until = earlier(due, lastContact).Add(d.run.setup.Extensions.Partner.After)
 	}
 	if !ever {
-		until = later(until, heard.Add(partnerTimeout))
+		until = later(until, lastContact.Add(partnerTimeout))
 	}
-	return until
-}
-
-// waitsForPartner reports whether it is still the partner's turn. Such a delivery does not count
-// as pending. Without a quorum the turns of the nodes begin after the partner's.
-func (d *delivery) waitsForPartner(base *model.Entry, m *mode, now time.Time) bool {
-	until := d.partnerDeadline(base)
-	if until.IsZero() {
-		return false
+	dec.mode.sendFrom = later(dec.mode.sendFrom, until)
+	if !until.After(dec.now) {
+		return time.Time{}
 	}
-	m.sendFrom = later(m.sendFrom, until)
-	d.setPending(!until.After(now))
-	return until.After(now)
+	return dec.now.Add(checkInterval) // the deadline moves with each contact
 }
 
 // withUnreported adds to base what an unreachable partner may have sent since its last report. An

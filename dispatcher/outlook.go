@@ -163,7 +163,7 @@ func (f *forecast) outlook(d *delivery) Outlook {
 // reasonAt returns why a message would be due at a tick at the given time.
 func (f *forecast) reasonAt(d *delivery, base *model.Entry, at time.Time) model.Reason {
 	v := f.viewAt(at)
-	s := d.situation(v, false, base)
+	s := d.situation(v, base, false, nil)
 	s.Now = millis(at)
 	if len(s.Firing) == 0 && !s.SendResolved {
 		return model.ReasonNone // only the ledger is updated

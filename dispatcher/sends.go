@@ -24,9 +24,9 @@ import (
 // claims of started sends expire. It releases claims without a record with their alerts in doubt,
 // in case the record did not reach the disk.
 type sendTracker struct {
-	opts *Options
-quorum *quorumState
-	outbox     Outbox
+	opts   *Options
+	quorum *quorumState
+	outbox Outbox
 	// process is the random prefix of all tokens of this process.
 	process [8]byte
 

@@ -50,7 +50,7 @@ var mutants = []mutant{
 		{"dispatcher/quorum.go", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n", "func (s *quorumState) gracePeriod(q model.Quorum) time.Duration {\n	if q.Voters > 0 {\n		return 0\n	}\n"},
 	}},
 	{"lonely-node-calls-silence-an-end", "hermit", 3, []change{
-		{"dispatcher/step.go", "	s.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(m, now)\n", "	s.ignoreTimeouts = false\n"},
+		{"dispatcher/decision.go", "	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)\n", "	dec.ignoreTimeouts = false\n"},
 		{"dispatcher/quorum.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
 	{"no-second-look-at-silences", "hush,delay", 3, []change{
@@ -66,7 +66,7 @@ var mutants = []mutant{
 		{"dispatcher/degraded.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
 	}},
 	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []change{
-		{"dispatcher/step.go", "c != nil && !sentDespite(s.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
+		{"dispatcher/decision.go", "c != nil && !sentDespite(dec.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
 	}},
 	{"alerts-are-not-exchanged", "reach", 3, []change{
 		{"cmd/internal/app/dispatch.go", "NewStore(n.alerts, n.dispatch.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},

@@ -1,0 +1,176 @@
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/fsm/ledger"
+	"tocsin/fsm/model"
+)
+
+// action is what a delivery does next.
+type action uint8
+
+const (
+	// actionConclude ends the work on a view, because the receiver is up to date.
+	actionConclude action = iota
+	// actionWait waits for a timeout, a new view or a change of the ledger entry.
+	actionWait
+	// actionClaim claims the right to send, and sends if it is granted.
+	actionClaim
+	// actionSendDegraded sends without a claim.
+	actionSendDegraded
+)
+
+// checkInterval is how often the quorum is checked, also by a waiting delivery.
+const checkInterval = time.Second
+
+// decision is the result of delivery.decide.
+type decision struct {
+	action action
+	// until is when actionWait ends at the latest.
+	until time.Time
+	// probe is set if the claim tests whether the ledger responds again. afterOutage is set if it is
+	// made because the quorum has just returned.
+	probe, afterOutage bool
+
+	// The message. If reason is ReasonNone, nothing is sent, but the ledger must record that muted
+	// alerts have resolved. exempt holds the alerts in resolved that are notified although muted.
+	reason                   model.Reason
+	firing, resolved, exempt model.AlertSet
+
+	// The facts that the decision is based on. now is on the monotonic clock.
+	now  time.Time
+	mode mode
+	// entry is the ledger's entry. base is what the receiver knows: entry plus overlays, unreported
+	// settlements and inherited alerts.
+	entry, base model.Entry
+	// last is the stamp of the last message according to knownEntry. base.Stamp can differ, because
+	// base omits superseded overlays.
+	last model.Millis
+	// overlays holds all overlays of the key, and marks identifies those that Options.Overlay has.
+	overlays []model.Overlay
+	marks    []model.OverlayMark
+	// unmerged is set if an overlay that is not superseded has yet to be merged into the ledger.
+	unmerged bool
+	// ignoreTimeouts is set if alerts that merely timed out are not notified as resolved.
+	ignoreTimeouts bool
+
+	// The changes that delivery.apply makes.
+	state  deliveryState
+	retain retention
+	limit  limitUpdate
+	// attempted is set if this node or another is trying to send the message.
+	attempted bool
+}
+
+// waitUntil returns the decision to wait until t at the latest.
+func (dec *decision) waitUntil(t time.Time) decision {
+	dec.action, dec.until = actionWait, t
+	return *dec
+}
+
+// deliveryState is what a delivery remembers between decisions, to decide when it may try again.
+// What the receiver knows is not here, but in the ledger. All times are monotonic.
+type deliveryState struct {
+	turn     turnState
+	backoff  backoffState
+	quorum   quorumWait
+	overlays overlayState
+	counted  countedMessage
+}
+
+// observe updates the state for a message that is due, given its ledger entry.
+func (s *deliveryState) observe(v *view, e *model.Entry, hasQuorum bool, now time.Time) {
+	s.turn.observe(v.tick, e.Attempt, now)
+	s.backoff.observe(e.Rev, now)
+	if s.overlays.observe(e.Gen) {
+		s.quorum.onProgress()
+	}
+	if !hasQuorum {
+		s.quorum.forgetTimeouts() // the loss has its own grace period
+	}
+}
+
+// reset forgets the message that was due.
+func (s *deliveryState) reset() {
+	s.turn.reset()
+	s.backoff.reset()
+	s.quorum = quorumWait{}
+}
+
+// readLedger fills in the facts of a decision, above all what the receiver knows.
+func (d *delivery) readLedger(v *view, dec *decision) {
+	if e, ok := d.opts.Ledger.Entry(d.key); ok {
+		dec.entry = *e
+	}
+	known := d.dispatcher.sends.withDelivered(dec.entry)
+	dec.mode = d.dispatcher.mode()
+
+	local := &dec.state.overlays
+	dec.overlays = d.opts.Overlay.Overlays(d.key)
+	dec.marks, dec.last = marksOf(dec.overlays), ledger.WithOverlays(known, dec.overlays).Stamp
+	if dec.mode.degraded {
+		dec.overlays = local.withLast(dec.overlays)
+	}
+	unmerged := local.withoutSuperseded(dec.overlays, d.opts.Node)
+	dec.unmerged = len(unmerged) > 0
+
+	base := ledger.WithOverlays(known, unmerged)
+	if !dec.mode.degraded {
+		base = ledger.WithOverlays(base, local.unsent(dec.entry.Gen))
+	}
+	base = d.group.withoutImported(base) // imported.go
+	base = d.withInherited(v, base)      // routeedit.go
+	base = d.withUnreported(v, base)     // partner.go
+	if c := known.Claim; c != nil && !sentDespite(dec.overlays, c) {
+		// The holder of the claim is about to send, and may fail. Until the result is known, the
+		// group must keep the alerts of that message.
+		base = ledger.MaybeDelivered(base, model.CauseFailed, c.Firing, c.Resolved)
+	}
+	dec.base = base
+	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)
+}
+
+// sentDespite reports whether a node that knew of claim c has sent without a quorum. Its overlay
+// then records which alerts the claim still leaves in doubt. No node can end the claim without a
+// quorum, and the claim must not put alerts in doubt again after every message.
+func sentDespite(overlays []model.Overlay, c *model.Claim) bool {
+	return slices.ContainsFunc(overlays, func(o model.Overlay) bool { return o.BaseRev >= c.Rev })
+}
+
+// findMessage fills in the message of a decision, and reports whether one is due.
+func (d *delivery) findMessage(v *view, dec *decision) bool {
+	if d.group.retired.Load() {
+		return false
+	}
+	s := d.situation(v, &dec.base, dec.ignoreTimeouts, nil)
+	dec.retain = s.retain
+	reason := NeedsUpdate(&dec.base, s)
+	if reason == model.ReasonNone {
+		// An alert that resolved while it was muted gets no notification, as in Alertmanager. But
+		// the ledger must forget that the receiver knows it, or its next firing would get none either.
+		ended := dec.base.Must.Intersect(s.EndedMuted)
+		dec.firing = dec.base.Must.Minus(ended)
+		return len(ended) > 0
+	}
+	if dec.defersToNextTick(reason, v) {
+		return false
+	}
+	dec.reason, dec.firing, dec.resolved, dec.exempt = reason, s.Firing, s.Resolved, s.exempt
+	return true
+}
+
+// defersToNextTick reports whether a message with this reason is not worth waiting for, because the
+// next tick will find it again. That holds for a repeat that the ledger has denied as too early, and
+// for a resend to missed recipients if there is no quorum or it has already failed at this tick.
+func (dec *decision) defersToNextTick(reason model.Reason, v *view) bool {
+	switch reason {
+	case model.ReasonRepeat:
+		return dec.state.backoff.isRepeatTooEarly(dec.entry.Rev, dec.now)
+	case model.ReasonDoubt:
+		return dec.mode.degraded || dec.state.backoff.resendFailedTick.Equal(v.tick)
+	default:
+		return false
+	}
+}

@@ -1,0 +1,195 @@
+package dispatcher
+
+import (
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// This file has the path of a notification from top to bottom. Each step is a call into the file
+// that is named after it.
+//
+//	tick            take a view of a group, and offer it to each delivery
+//	process         until the receiver is up to date, repeat:
+//	  decide          read the ledger, filter the view, and pick an action; changes nothing
+//	  apply           store what decide has found out
+//	  act             claim, compose, send and settle; or send without a quorum
+
+// tick takes a view of the group and offers it to each delivery. It schedules the next tick first,
+// so that a slow tick does not delay it.
+func (g *group) tick() {
+	began := time.Now()
+	if key := g.currentKey(); key != g.ledgerKey {
+		g.rekey(key)
+		return
+	}
+	if g.run.ctx.Err() != nil || !g.scheduleNext(began) {
+		return
+	}
+	v := g.inspect(began)
+	g.dispatcher.metrics.countSuppressed(v.alerts)
+	v.span = g.traceTick(began, len(v.alerts))
+	v.unacked = g.unackedAt(v)
+	g.publish(v)
+	g.scheduleStages()
+	for _, d := range g.deliveries {
+		d.offer(v)
+	}
+	if len(g.deliveries) == 0 {
+		g.dropResolved()
+	}
+}
+
+// process works on the delivery until nothing is due, it has to wait, or its run has ended.
+// It blocks only if it is given a permit.
+func (d *delivery) process(p *permit) {
+	d.permit = p
+	for d.run.ctx.Err() == nil {
+		v := d.beginDecision()
+		dec := d.decide(v, time.Now())
+		d.apply(v, &dec)
+		switch {
+		case dec.action == actionConclude:
+			d.releasePermit()
+			if d.conclude(v) {
+				return
+			}
+		case dec.action == actionWait:
+			d.releasePermit()
+			if d.park(dec.until) {
+				return
+			}
+		case d.permit == nil:
+			d.requestPermit() // calls process again
+			return
+		default:
+			d.act(v, &dec)
+		}
+	}
+	d.releasePermit()
+	d.abandon()
+}
+
+// decide returns what the delivery should do about v, given what this node knows now. It does not
+// block, and modifies neither the delivery nor its view, group or rate limiter. Its steps write
+// only to the decision, which starts with a copy of the delivery's state.
+func (d *delivery) decide(v *view, now time.Time) decision {
+	dec := decision{state: d.state, now: now}
+
+	// What does the receiver know, and what should it know?
+	d.readLedger(v, &dec)
+	due := d.findMessage(v, &dec)
+	d.checkRateLimit(v, &dec)
+	if !due {
+		dec.action = actionConclude
+		return dec
+	}
+
+	// Is there a reason to wait?
+	if dec.limit.wait {
+		dec.state.turn.rateLimited = true
+		return dec.waitUntil(now.Add(forever)) // the rate limiter wakes the delivery
+	}
+	dec.attempted = dec.entry.Claim != nil || dec.entry.Attempt > 0
+	dec.state.observe(v, &dec.entry, d.opts.Peers.Quorum().Held, now)
+	if until := d.liveClaimWait(&dec); until.After(now) {
+		return dec.waitUntil(until)
+	}
+	dec.mode = dec.state.quorum.adjustMode(dec.mode, now)
+	if until := d.partnerWait(&dec); until.After(now) {
+		return dec.waitUntil(until)
+	}
+	if until := d.backoffWait(&dec); until.After(now) {
+		return dec.waitUntil(until)
+	}
+
+	// Nodes take turns to claim or, without a quorum, to send.
+	d.takeTurn(&dec)
+	dec.attempted = dec.attempted || dec.action != actionWait
+	return dec
+}
+
+// situation passes a view through the delivery's filters, and returns the input for NeedsUpdate.
+// It is called twice for each message: by decide, with fresh set to nil, and right before the send,
+// with the rechecked alerts of that decision. The filters that select the alerts of the message
+// run only the first time.
+func (d *delivery) situation(v *view, base *model.Entry, ignoreTimeouts bool, fresh *rechecked) Situation {
+	s := v.situation(d.integration.SendResolved(), ignoreTimeouts, base)
+	if fresh == nil {
+		s = d.withoutOutdated(v, s, base) // partner.go
+	}
+	s = d.withForwarded(v, s, base) // forward.go
+	if fresh != nil {
+		s = d.withRechecked(v, s, fresh) // recheck.go
+	}
+	s = d.gateStage(v, s, base)  // escalation.go
+	s = d.gatePing(s, base)      // ping.go
+	s = d.gateCloser(v, s, base) // closer.go
+	s = d.keepIncidentOpen(s)    // incident.go
+	if fresh == nil {
+		s = d.withMutedEnds(s, base) // incident.go
+	}
+	return s
+}
+
+// apply carries out the bookkeeping of a decision, whatever its action.
+func (d *delivery) apply(v *view, dec *decision) {
+	d.state = dec.state
+	v.retain(dec.retain)
+	if d.rateLimiter != nil {
+		d.rateLimiter.update(d, &dec.limit)
+	}
+	if dec.attempted {
+		d.startFallbackTimer(v, dec)
+	}
+}
+
+// act sends the message of a decision. The caller must hold a permit.
+func (d *delivery) act(v *view, dec *decision) {
+	began := time.Now()
+	d.span = d.startSpan(v)
+	if dec.action == actionClaim {
+		d.sendClaimed(v, dec)
+	} else {
+		d.sendDegraded(v, dec)
+	}
+	d.span.End()
+	d.state.backoff.pause(minActInterval - time.Since(began))
+}
+
+// sendClaimed claims the right to send, sends while the lease lasts, and reports the result to
+// the ledger. sendDegraded is its counterpart without a quorum.
+func (d *delivery) sendClaimed(v *view, dec *decision) {
+	send := d.beginClaim(dec)
+	if send == nil {
+		return
+	}
+	defer d.dispatcher.sends.end(send)
+	lease := newLease(d.opts.Now)
+	if !d.claim(dec, send.token) || !d.verifyClaim(dec, send.token) {
+		return
+	}
+
+	// The grant is in this node's own state, and so is every silence that was acknowledged before
+	// it. compose therefore checks the alerts again (I7).
+	out := d.compose(v, dec, false)
+	if out != nil && out.silent {
+		d.settle(dec, send, out)
+		return
+	}
+	if out == nil || lease.remaining() <= 0 {
+		d.release(send.token)
+		return
+	}
+
+	switch res := d.sendOnClaim(send, lease, out); {
+	case res.Err == nil:
+		d.releasePermit() // lets the next claim share a Raft entry with this settlement
+		d.settle(dec, send, out)
+	case out.stale:
+		d.release(send.token)
+		d.state.backoff.pause(claimRetryDelay)
+	default:
+		d.releaseFailed(dec, send, out, res)
+	}
+}

@@ -1,0 +1,79 @@
+package dispatcher
+
+import "time"
+
+// minClaimTimeout is the timeout of a claim once the grace period is over.
+const minClaimTimeout = 500 * time.Millisecond
+
+// quorumWait limits how long one message waits for a claim. quorumState tracks the quorum for the
+// whole node, but a single message can starve even while that looks healthy.
+type quorumWait struct {
+	// since is when the message started to wait for a quorum, or zero.
+	since time.Time
+	// rejected is set if the cluster will not grant a claim, so the message is sent without one.
+	// ineligibleSince is when the cluster started to deny all claims of this node.
+	rejected        bool
+	ineligibleSince time.Time
+	// firstTimeout is the start of the first claim that timed out despite a quorum. starvedAt is set
+	// once claims have timed out for a whole grace period; the message is then sent without a claim.
+	firstTimeout, starvedAt time.Time
+	// failedAfterOutage is set if a claim got no response after the quorum had returned. The message
+	// does not wait for a second claim, because a flapping quorum could delay it forever.
+	failedAfterOutage bool
+}
+
+// adjustMode returns the node's mode m as it applies to this message. A message that cannot get a
+// claim is degraded even if the node is not. And a message waits for only one grace period, although
+// a flapping quorum starts a new one with each loss.
+func (w *quorumWait) adjustMode(m mode, now time.Time) mode {
+	switch {
+	case m.degraded:
+	case w.rejected:
+		m = mode{degraded: true, sendFrom: now}
+	case !w.starvedAt.IsZero():
+		m = mode{degraded: true, sendFrom: w.starvedAt}
+	}
+	switch {
+	case m.stable || m.peersSend:
+		w.since = time.Time{}
+	case m.degraded && w.since.IsZero():
+		w.since = now
+	}
+	if m.degraded && !w.since.IsZero() {
+		m.sendFrom = earlier(m.sendFrom, w.since.Add(m.gracePeriod))
+	}
+	return m
+}
+
+// claimTimeout returns the timeout of the next claim. It is shorter if the message has already
+// waited for a quorum.
+func (w *quorumWait) claimTimeout(m mode) time.Duration {
+	if w.since.IsZero() {
+		return claimTimeout
+	}
+	return min(claimTimeout, max(0, time.Until(w.since.Add(m.gracePeriod)))+minClaimTimeout)
+}
+
+// claimTimedOut records that a claim proposed at began timed out despite a quorum, and gives up on
+// claims after gracePeriod. quorumState cannot do that, because it starts over with each response,
+// and on a slow disk some claims succeed while others keep timing out.
+func (w *quorumWait) claimTimedOut(began, now time.Time, gracePeriod time.Duration) {
+	if w.firstTimeout.IsZero() {
+		w.firstTimeout = began
+	}
+	if end := w.firstTimeout.Add(gracePeriod); !now.Before(end) {
+		w.starvedAt = end
+	}
+}
+
+// forgetTimeouts undoes claimTimedOut.
+func (w *quorumWait) forgetTimeouts() { w.firstTimeout, w.starvedAt = time.Time{}, time.Time{} }
+
+// onProgress ends the wait, after a claim was granted or a message was settled.
+func (w *quorumWait) onProgress() {
+	w.since = time.Time{}
+	w.forgetTimeouts()
+}
+
+// skipsClaim reports whether the message is sent without a claim even if there is a quorum.
+func (w *quorumWait) skipsClaim() bool { return w.rejected || !w.starvedAt.IsZero() }
