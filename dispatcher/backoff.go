@@ -1,8 +1,10 @@
 package dispatcher
 
 import (
+	"hash/fnv"
 	"time"
 
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -75,4 +77,40 @@ func (d *delivery) backoffWait(dec *decision) time.Time {
 		at = later(at, time.Now().Add(wait))
 	}
 	return at
+}
+
+// backoffDelay returns how long all nodes wait after this many consecutive failures. Each node
+// tries once without a delay, unless the receiver asked for one. After that the delay grows up to
+// the group interval, at which Alertmanager retries too. A permanent error waits for the full group
+// interval.
+func (d *delivery) backoffDelay(failures uint32, res notify.Result) time.Duration {
+	interval := d.group.route.GroupInterval
+	_, of := d.opts.Peers.Rank(d.key)
+	switch {
+	case res.RetryAfter > 0:
+		return d.retryAfter(res)
+	case int(failures) < of:
+		return 0
+	case !res.Retryable:
+		return interval
+	default:
+		return min(interval, notify.Backoff(int(failures)-of+2, d.jitter(failures)))
+	}
+}
+
+// retryAfter returns the delay that the receiver asked for, limited to the group interval or a
+// minute, whichever is longer. The limit matters because alerts that join the group meanwhile are
+// delayed too.
+func (d *delivery) retryAfter(res notify.Result) time.Duration {
+	return min(res.RetryAfter, max(d.group.route.GroupInterval, maxBackoff))
+}
+
+// jitter returns a number in [0, 1) that spreads the retries of keys that failed together. It
+// depends only on the key and the number of failures.
+func (d *delivery) jitter(failures uint32) float64 {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(d.key.Group))
+	_, _ = h.Write([]byte(d.key.Integration))
+	_, _ = h.Write([]byte{byte(failures)})
+	return float64(h.Sum32()) / (1 << 32)
 }

@@ -10,6 +10,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/notify"
 	"tocsin/fsm/model"
 )
 
@@ -185,52 +186,33 @@ func (g *group) scheduleStages() {
 	}
 }
 
-// undelivered describes a message that nodes have tried to send without success.
-type undelivered struct {
-	since time.Time // monotonic
-	// last is the stamp of the previous message.
-	last model.Millis
+// gateStage is the filter of a stage. The stage gets no new alerts or repeats until it opens, and
+// resolved notifications only for alerts that it knows.
+func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation {
+	if d.stage == nil {
+		return s
+	}
+	s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
+	if at, _ := d.stage.opensAt(v, s.Firing); at.IsZero() || at.After(v.tick) {
+		return s.withoutNewOrRepeated(base)
+	}
+	return s
 }
 
-// startFallbackTimer records that some node is trying to send the due message. The timer starts
-// before the wait for a permit, not at the first failure, because a hung receiver takes minutes to
-// fail and uses up its permits. A message that only some recipients missed counts as delivered.
-func (d *delivery) startFallbackTimer(v *view, dec *decision) {
-	if dec.reason == model.ReasonNone || dec.reason == model.ReasonDoubt {
+// escalationAnnotation is the annotation that tells a stage's receiver why it is notified.
+const escalationAnnotation = "escalation"
+
+// annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
+func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
+	at, why := s.opensAt(v, firing)
+	if at.IsZero() || at.After(v.tick) {
 		return
 	}
-	if u := d.undelivered.Load(); u != nil && u.last == dec.last {
-		return
+	for i := range alerts {
+		a := *alerts[i].Alert
+		annotations := a.Annotations.Map()
+		annotations[escalationAnnotation] = why.String()
+		a.Annotations = alert.NewAnnotations(annotations)
+		alerts[i].Alert = &a
 	}
-	since := time.Now()
-	if d.group.rebuilt && v.seq == 1 && dec.base.Failing > 0 {
-		since = v.tick.Add(min(0, model.AtMillis(dec.base.Failing).Sub(v.now)))
-	}
-	d.undelivered.Store(&undelivered{since, dec.last})
-	d.group.scheduleStages()
-}
-
-// unreachedSince returns the monotonic time since which the group's message has failed to reach
-// every integration of receiver. It returns the zero time if the message has reached one, or none
-// is due.
-func (g *group) unreachedSince(receiver string) (since time.Time) {
-	for _, d := range g.deliveries {
-		if d.key.Receiver != receiver {
-			continue
-		}
-		u := d.undelivered.Load()
-		if u == nil || u.last != d.knownEntry().Stamp {
-			return time.Time{}
-		}
-		since = later(since, u.since)
-	}
-	return since
-}
-
-// soonest returns the earlier of two times, where the zero time means never.
-func soonest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }

@@ -1,21 +1,14 @@
 package dispatcher
 
 import (
-	"context"
 	"iter"
 	"log/slog"
 	"time"
 
-	amcommon "github.com/prometheus/alertmanager/config/common"
-	"github.com/prometheus/alertmanager/template"
-	"github.com/prometheus/alertmanager/timeinterval"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/notify"
-	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
 
@@ -118,163 +111,4 @@ func (o *Options) setDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-}
-
-// Setup is the part of a configuration that a Dispatcher needs. It is shared and must not be
-// modified.
-type Setup struct {
-	// Rev is the revision of the configuration, which every claim carries. It is 0 for the local
-	// file that a node runs while it has no cluster.
-	Rev          uint64
-	Routes       *route.Tree
-	InhibitRules []amcommon.InhibitRule
-	Intervals    *timeinterval.Intervener
-	// Template renders route labels. It is nil if no route has labels.
-	Template *template.Template
-	// Receivers holds the integrations of each receiver that a route names.
-	Receivers map[string][]Integration
-	// Unrouted returns the integrations of a receiver that is not in Receivers. It may be nil.
-	Unrouted func(receiver string) []Integration
-	// Extensions holds the settings from tocsin.yml.
-	Extensions config.Extensions
-}
-
-// Integration is one way to notify a receiver. Implementations must be comparable.
-type Integration interface {
-	// Identity returns a name that is unique within the receiver.
-	Identity() string
-	// SendResolved reports whether the integration wants resolved notifications.
-	SendResolved() bool
-	// Send makes one attempt to deliver m. A call that does not return soon after ctx is canceled
-	// is abandoned.
-	Send(ctx context.Context, m *notify.Message) notify.Result
-	// CountNotification counts a notification, once for all its attempts.
-	CountNotification()
-	// CountFailure counts a failed notification. reason is one of notify.Reasons.
-	CountFailure(reason string)
-}
-
-// NewSetup returns the Setup for c. Notifications are counted in metrics, which may be nil.
-func NewSetup(c *config.Config, metrics *notify.Metrics) Setup {
-	s := Setup{
-		Rev: c.Rev, Routes: c.Routes, InhibitRules: c.InhibitRules, Intervals: c.Intervals,
-		Template: c.Template, Extensions: c.Extensions, Receivers: make(map[string][]Integration, len(c.Receivers)),
-	}
-	for name, r := range c.Receivers {
-		for _, i := range r.Integrations {
-			s.Receivers[name] = append(s.Receivers[name], meteredIntegration{i, metrics})
-		}
-	}
-	s.Unrouted = func(receiver string) (all []Integration) {
-		for _, i := range c.Integrations(receiver) {
-			all = append(all, meteredIntegration{i, metrics})
-		}
-		return all
-	}
-	return s
-}
-
-// meteredIntegration adapts a notify.Integration to Integration, and counts its notifications.
-type meteredIntegration struct {
-	integration *notify.Integration
-	metrics     *notify.Metrics
-}
-
-// Identity implements Integration.
-func (i meteredIntegration) Identity() string { return i.integration.Identity() }
-
-// SendResolved implements Integration.
-func (i meteredIntegration) SendResolved() bool { return i.integration.SendResolved() }
-
-// Send implements Integration.
-func (i meteredIntegration) Send(ctx context.Context, m *notify.Message) notify.Result {
-	return i.integration.Send(ctx, m)
-}
-
-// CountNotification implements Integration.
-func (i meteredIntegration) CountNotification() { i.metrics.CountNotification(i.integration) }
-
-// CountFailure implements Integration.
-func (i meteredIntegration) CountFailure(reason string) {
-	i.metrics.CountFailure(i.integration, reason)
-}
-
-// Ledger is the replicated record of what each receiver knows, and of which node is about to send.
-// It must be safe for concurrent use. Entry and Watch read this node's applied state and do not
-// block. The other methods wait for the cluster until their context is canceled.
-type Ledger interface {
-	// Entry returns the entry for key. The value is shared and must not be modified.
-	Entry(key model.DeliveryKey) (*model.Entry, bool)
-	// Claim requests the right to send. It returns after the result is visible through Entry.
-	// Repeating a request with the same token is safe.
-	Claim(ctx context.Context, req model.ClaimRequest) (model.Grant, error)
-	// Renew restarts the lease of a live claim.
-	Renew(ctx context.Context, key model.DeliveryKey, token model.Token) error
-	// Settle records what was sent, and ends the claim. It is idempotent.
-	Settle(ctx context.Context, s model.Settlement) error
-	// Release ends a claim without a settlement. It is idempotent.
-	Release(ctx context.Context, r model.Release) error
-	// Watch calls changed with the keys of changed entries, after the changes are visible through
-	// Entry, until cancel is called. changed does not block.
-	Watch(changed func([]model.DeliveryKey)) (cancel func())
-}
-
-// Peers is this node's view of the other nodes.
-type Peers interface {
-	// Rank returns this node's rank, from 0, among the reachable nodes that may send for key, and
-	// the number of those nodes.
-	Rank(key model.DeliveryKey) (rank, of int)
-	// Quorum returns the current state of the quorum.
-	Quorum() model.Quorum
-}
-
-// Overlay stores the record of notifications sent without a quorum, until it is merged into the
-// ledger.
-type Overlay interface {
-	// Keep writes o to disk and syncs it. It waits for at most one second, because a hung disk must
-	// not delay a notification.
-	Keep(o model.Overlay) error
-	// Announce sends o to the peers, and replaces the overlay that Keep wrote before the send. It
-	// does not block.
-	Announce(o model.Overlay)
-	// Withdraw removes an overlay that Keep wrote for a message that was never sent. It does not
-	// block.
-	Withdraw(o model.Overlay)
-	// Overlays returns the unmerged overlays for key from all nodes: the newest of each origin,
-	// sorted by origin.
-	Overlays(key model.DeliveryKey) []model.Overlay
-}
-
-// Outbox records sends under claims on disk, so that they survive a restart. PutSend and DropSend
-// do not wait for the disk.
-type Outbox interface {
-	// PutSend writes s, and replaces an earlier record with the same token.
-	PutSend(s model.Send)
-	// DropSend deletes the record of a token, if there is one.
-	DropSend(t model.Token)
-	// Sends returns the stored records. It is called before the first PutSend.
-	Sends() ([]model.Send, error)
-}
-
-// Acks looks up acknowledgments.
-type Acks interface {
-	// Until returns the time at which the acknowledgment of a ends, or the zero time if a is not
-	// acknowledged at now.
-	Until(a *alert.Alert, now time.Time) time.Time
-}
-
-type noAcks struct{}
-
-func (noAcks) Until(*alert.Alert, time.Time) (none time.Time) { return none }
-
-// Silences looks up the silences that mute an alert.
-type Silences interface {
-	// Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
-	Mutes(a *alert.Alert, now time.Time) []string
-	// EndsAt returns the end of the silence with this ID, or the zero time if there is no such
-	// silence.
-	EndsAt(id string) time.Time
-	// Changed returns the IDs of the silences that changed since its last call. If all is true,
-	// any silence may have changed or gone.
-	Changed() (ids []string, all bool)
 }

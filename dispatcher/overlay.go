@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"slices"
 
+	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
@@ -91,4 +92,72 @@ func marksOf(overlays []model.Overlay) []model.OverlayMark {
 		marks = append(marks, markOf(o))
 	}
 	return marks
+}
+
+// peerMarks returns the marks of other nodes' overlays.
+func (d *delivery) peerMarks(marks []model.OverlayMark) []model.OverlayMark {
+	return slices.DeleteFunc(slices.Clone(marks), func(m model.OverlayMark) bool { return m.Origin == d.opts.Node })
+}
+
+// announceDelivered announces an overlay for a delivered message or a silent settlement. It does
+// not wait for the disk, which may hang.
+func (d *delivery) announceDelivered(dec *decision, out *outgoing) {
+	o := d.newOverlay(dec, ledger.Delivered(dec.base, out.firing, out.resolved), out)
+	o.Delivery.InLease = o.Delivery.InLease && len(dec.overlays) == 0
+	if !out.silent {
+		o.Stamp = millis(d.opts.Now())
+		d.state.overlays.sent++
+	}
+	d.state.overlays.remember(o)
+	d.opts.Overlay.Announce(o)
+}
+
+// lastAnnounced returns this node's overlay for the key, or nil.
+func (d *delivery) lastAnnounced() *model.Overlay {
+	for _, o := range d.opts.Overlay.Overlays(d.key) {
+		if o.Origin == d.opts.Node {
+			return &o
+		}
+	}
+	return nil
+}
+
+// withdraw removes the overlay of a message that was certainly not sent, and restores the previous
+// overlay, if any. Otherwise a node without a network would put all its alerts in doubt, and its
+// peers would notify them again.
+func (d *delivery) withdraw(doubt model.Overlay, before *model.Overlay) {
+	if before == nil {
+		d.opts.Overlay.Withdraw(doubt)
+		return
+	}
+	restored := *before // perhaps written before a restart
+	restored.Epoch, restored.Seq = d.opts.BootCount, d.dispatcher.overlaySeq.Add(1)
+	d.opts.Overlay.Announce(restored)
+}
+
+// newOverlay returns an overlay which records that the receiver's state is after. It supersedes
+// everything that this node knows: its own earlier overlays, those of its peers, and the ledger at
+// BaseRev.
+func (d *delivery) newOverlay(dec *decision, after model.Entry, out *outgoing) model.Overlay {
+	var earlier []model.EarlierDelivery
+	for i := range dec.overlays {
+		if dec.overlays[i].Origin == d.opts.Node {
+			earlier = dec.overlays[i].Replaced()
+		}
+	}
+	return model.Overlay{
+		Key: d.key, Origin: d.opts.Node, Epoch: d.opts.BootCount, Seq: d.dispatcher.overlaySeq.Add(1),
+		BaseRev: dec.entry.Rev, BaseGen: dec.entry.Gen, Stamp: dec.base.Stamp,
+		Must: after.Must, Maybe: after.Maybe, Resolved: after.Resolved, Doubt: after.Doubt,
+		Data: out.data, Delivery: out.record, Earlier: earlier, Includes: d.peerMarks(marksOf(dec.overlays)),
+	}
+}
+
+// writeOverlay writes o to disk, and keeps it in memory in case the write fails.
+func (d *delivery) writeOverlay(o model.Overlay) {
+	d.state.overlays.remember(o)
+	if err := d.opts.Overlay.Keep(o); err != nil {
+		d.dispatcher.metrics.overlaysLost.Inc()
+		d.opts.Logger.Error("Failed to write overlay; sending anyway", "key", d.key.String(), "err", err)
+	}
 }

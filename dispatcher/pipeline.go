@@ -6,13 +6,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// This file has the path of a notification from top to bottom. Each step is a call into the file
-// that is named after it.
+// This file has the path of a notification, from top to bottom:
 //
 //	tick            take a view of a group, and offer it to each delivery
 //	process         until the receiver is up to date, repeat:
 //	  decide          read the ledger, filter the view, and pick an action; changes nothing
-//	  apply           store what decide has found out
+//	  apply           store the new state, and queue for the rate limit
 //	  act             claim, compose, send and settle; or send without a quorum
 
 // tick takes a view of the group and offers it to each delivery. It schedules the next tick first,

@@ -125,3 +125,29 @@ func (t *turnState) claimAt(rank, nodes int, unmerged bool, now time.Time) time.
 	}
 	return later(at, t.unmergedSince.Add(mergeTimeout))
 }
+
+// degradedTurn computes when a node may send without a quorum. Nodes send in the order of their
+// ranks, one peer timeout apart. When gossip gives up on the nodes ahead, the remaining nodes move
+// up at the same moment, and by their new ranks they would all be due at once. So a node that moves
+// up waits another peer timeout for each node still ahead, but never longer than at its old rank.
+type degradedTurn struct {
+	// rank is the last rank seen, maxRank is the largest, and movedUp is when the rank last
+	// decreased.
+	rank, maxRank int
+	movedUp       time.Time
+}
+
+// startsAt records the current rank and returns the start of its turn. The turns begin at from, and
+// each lasts for wait.
+func (t *degradedTurn) startsAt(rank int, from, now time.Time, wait time.Duration) time.Time {
+	if rank < t.rank {
+		t.movedUp = now
+	}
+	t.rank, t.maxRank = rank, max(t.maxRank, rank)
+	share := time.Duration(rank) * wait
+	at := from.Add(share)
+	if t.movedUp.IsZero() {
+		return at
+	}
+	return later(at, earlier(from.Add(time.Duration(t.maxRank)*wait), t.movedUp.Add(share)))
+}

@@ -1,16 +1,25 @@
 package dispatcher
 
 import (
+	"maps"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/inhibit"
-	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
+
+// An alert that is no longer muted does not wait for the next regular tick. For each muted alert,
+// the group records one blocker: a silence, an inhibiting alert, or the route's time intervals.
+// When a blocker ends, only the groups that it blocks are inspected. If something else still mutes
+// the alert, that becomes its blocker. Blockers are the same on all nodes, so all nodes do this at
+// the same time.
+//
+// Silences can flap, and so can the alerts under a silence. Two rules keep that from flooding a
+// receiver. Only an alert that the receiver was never notified of advances the next tick. And while
+// the receiver knows of a firing alert, that tick is at least a group interval after the last
+// message. The ledger grants claims by the same rule, so it stops a node that ticks too early.
 
 // inspect takes a view of the group, and records the blockers of its firing alerts. When the first
 // blocker ends, the group is inspected again.
@@ -122,21 +131,6 @@ func (v *view) blockerEnd(b blocker) (at time.Time, known bool) {
 	return r.Load().ExpiresAt()
 }
 
-// nextUnmuted returns the first time at or after at when the time intervals of rt do not mute it.
-// It returns false if there is none within the given duration. Time intervals change only at full
-// minutes.
-func (run *configRun) nextUnmuted(rt *route.Route, at time.Time, within time.Duration) (time.Time, bool) {
-	if len(rt.ActiveTimeIntervals)+len(rt.MuteTimeIntervals) == 0 {
-		return at, true
-	}
-	for end := at.Add(within); at.Before(end); at = at.Truncate(time.Minute).Add(time.Minute) {
-		if why, _ := run.mutingIntervals(rt, at); why == notMuted {
-			return at, true
-		}
-	}
-	return time.Time{}, false
-}
-
 // reinspect schedules an inspection of groups whose blockers have changed.
 func (run *configRun) reinspect(gs []*group) {
 	now := time.Now()
@@ -157,73 +151,110 @@ func (d *Dispatcher) onSilencesChanged() {
 	}
 }
 
-// mutedAlert records why a firing alert was muted at the last inspection of its group.
-type mutedAlert struct {
-	hash   model.AlertHash
-	reason muteReason
-	by     blocker
+// blocker is the cause that mutes an alert: a silence, an inhibiting alert or, if both fields are
+// zero, the route's time intervals.
+type blocker struct {
+	silence string
+	source  model.AlertHash
 }
 
-// recordMuting adds a history entry for each alert that was muted or unmuted, or whose blocker
-// changed, since the last inspection. m is the muter of v. The caller must hold g.inspectMu.
-func (g *group) recordMuting(v *view, m *muter) {
-	if len(g.wasMuted) == 0 && len(v.muted) == 0 {
+// blockers maps silences and inhibiting alerts to the groups in which they mute alerts, so that a
+// change only affects those groups.
+type blockers struct {
+	mu        sync.Mutex // guards the fields below; acquired after group.mu
+	byBlocker map[blocker]*blocked
+	byGroup   map[*group]map[blocker]struct{}
+}
+
+// blocked holds the groups that one blocker affects.
+type blocked struct {
+	// until is the last known end of the silence.
+	until  time.Time
+	groups map[*group]struct{}
+}
+
+func newBlockers() *blockers {
+	return &blockers{byBlocker: make(map[blocker]*blocked), byGroup: make(map[*group]map[blocker]struct{})}
+}
+
+// set replaces the blockers of g. expires returns the end of a silence.
+func (bs *blockers) set(g *group, all map[blocker]struct{}, expires func(id string) time.Time) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	for b := range bs.byGroup[g] {
+		if _, still := all[b]; still {
+			continue
+		}
+		delete(bs.byBlocker[b].groups, g)
+		if len(bs.byBlocker[b].groups) == 0 {
+			delete(bs.byBlocker, b)
+		}
+	}
+	if len(all) == 0 {
+		delete(bs.byGroup, g)
 		return
 	}
-	before := g.wasMuted
-	for i := range v.alerts {
-		s := &v.alerts[i]
-		for len(before) > 0 && before[0].hash < s.alert.Hash {
-			before = before[1:]
+	bs.byGroup[g] = all
+	for b := range all {
+		w := bs.byBlocker[b]
+		if w == nil {
+			w = &blocked{groups: make(map[*group]struct{})}
+			if b.silence != "" {
+				w.until = expires(b.silence)
+			}
+			bs.byBlocker[b] = w
 		}
-		var was mutedAlert
-		if len(before) > 0 && before[0].hash == s.alert.Hash {
-			was = before[0]
-		}
-		if !s.resolved && (s.muted != was.reason || s.by != was.by) {
-			g.opts.History.Add(g.muteChange(s, m))
-		}
-	}
-	g.wasMuted = g.wasMuted[:0]
-	for i := range v.alerts {
-		if s := &v.alerts[i]; s.muted != notMuted && !s.resolved {
-			g.wasMuted = append(g.wasMuted, mutedAlert{s.alert.Hash, s.muted, s.by})
-		}
+		w.groups[g] = struct{}{}
 	}
 }
 
-// muteChange returns the history entry for the current mute state of an alert.
-func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
-	c := event.Change{
-		Kind: event.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
-		Receiver: g.route.Receiver, Group: g.ledgerKey,
+// blockedBy returns the groups that b blocks.
+func (bs *blockers) blockedBy(b blocker) []*group {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if bs.byBlocker[b] == nil {
+		return nil
 	}
-	switch s.muted {
-	case mutedSilenced:
-		c.Kind, c.By = event.Silenced, s.by.silence
-	case mutedInactive, mutedInterval:
-		c.Kind, c.By = event.Muted, strings.Join(m.intervals, ", ")
-	case mutedInhibited:
-		c.Kind = event.Inhibited
-		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {
-			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
-		}
-	}
-	return c
+	return slices.Collect(maps.Keys(bs.byBlocker[b].groups))
 }
 
-// recordResolved adds a history entry for each change that resolved an alert.
-func (d *Dispatcher) recordResolved(all []alert.Change) {
-	for _, c := range all {
-		if c.Kind == alert.Resolved {
-			d.opts.History.AddEnd(event.Resolved, d.opts.Now(), c.New)
+// changed returns the groups that are blocked by a silence whose end has changed. It checks the
+// silences in ids, or every silence if all is set.
+func (bs *blockers) changed(ids []string, all bool, expires func(id string) time.Time) []*group {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if all {
+		for b := range bs.byBlocker {
+			if b.silence != "" {
+				ids = append(ids, b.silence)
+			}
 		}
 	}
+	var out []*group
+	for _, id := range ids {
+		w := bs.byBlocker[blocker{silence: id}]
+		if w == nil {
+			continue
+		}
+		if until := expires(id); !until.Equal(w.until) {
+			w.until = until
+			out = slices.AppendSeq(out, maps.Keys(w.groups))
+		}
+	}
+	return out
 }
 
-// recordTimeout adds a history entry if an alert that the group drops has timed out.
-func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
-	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
-		g.opts.History.AddEnd(event.TimedOut, at, a)
-	}
+// neverNotified reports whether v has a newly unmuted alert that the receiver was never notified
+// of. An alert that was only left out of the last message while it was muted can wait for the next
+// tick.
+func (d *delivery) neverNotified(v *view) bool {
+	base := d.withInherited(v, d.group.withoutImported(d.knownEntry()))
+	ignoreTimeouts := d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), v.tick)
+	firing := d.situation(v, &base, ignoreTimeouts, nil).Firing
+	unknown := firing.Intersect(v.unmuted).Minus(base.Must)
+	last := time.UnixMilli(int64(base.Stamp))
+	return slices.ContainsFunc(v.alerts, func(s viewedAlert) bool {
+		h := s.alert.Hash
+		return unknown.Has(h) && (!base.Maybe.Has(h) || alert.Time(s.alert.StartsAt).After(last))
+	})
 }

@@ -51,10 +51,10 @@ var mutants = []mutant{
 	}},
 	{"lonely-node-calls-silence-an-end", "hermit", 3, []change{
 		{"dispatcher/decision.go", "	dec.ignoreTimeouts = d.dispatcher.liveness.ignoreTimeouts(dec.mode, dec.now)\n", "	dec.ignoreTimeouts = false\n"},
-		{"dispatcher/quorum.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
+		{"dispatcher/liveness.go", "	if !m.isolated {\n		return wall\n	}\n", "	if m.isolated || !m.isolated {\n		return wall\n	}\n"},
 	}},
 	{"no-second-look-at-silences", "hush,delay", 3, []change{
-		{"dispatcher/view.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
+		{"dispatcher/recheck.go", "		case reason != notMuted &&", "		case reason > 200 &&"},
 	}},
 	{"acknowledged-before-it-is-here", "silence,delay", 3, []change{
 		{"cluster/consensus/propose.go", "	if err := r.opts.Machine.WaitApplied(ctx, a.Index); err != nil {\n		return a.Results, fmt.Errorf(\"%w: entry %d: %w\", ErrBehind, a.Index, err)\n	}\n	return a.Results, nil\n", "	return a.Results, nil\n"},
@@ -63,7 +63,7 @@ var mutants = []mutant{
 		{"fsm/ledger/known.go", "	e.Doubt = e.Doubt.With(why, firing.Union(resolved))\n", ""},
 	}},
 	{"history-has-the-last-message-only", "all-alone,cut,cut-leader", 3, []change{
-		{"dispatcher/degraded.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
+		{"dispatcher/overlay.go", "Earlier: earlier,", "Earlier: earlier[:0],"},
 	}},
 	{"claim-is-doubted-for-ever", "fell,all-alone", 3, []change{
 		{"dispatcher/decision.go", "c != nil && !sentDespite(dec.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
@@ -75,7 +75,7 @@ var mutants = []mutant{
 		{"cluster/offline/writes.go", "	if !news {\n", "	if news || !news {\n"},
 	}},
 	{"acknowledged-is-silenced", "ack", 3, []change{
-		{"dispatcher/step.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
+		{"dispatcher/needsupdate.go", "	if !s.Firing.SubsetOf(e.Must) {\n", "	if !s.Acked && !s.Firing.SubsetOf(e.Must) {\n"},
 	}},
 	{"dead-attempt-keeps-its-log", "found", 3, []change{
 		{"cluster/members/bootstrap.go", "	if promised == \"\" ||", "	if promised != \"\" ||"},

@@ -8,7 +8,6 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/route"
-	"tocsin/fsm/ledger"
 	"tocsin/fsm/model"
 )
 
@@ -64,26 +63,6 @@ func notifiedAlerts(e *model.Entry) model.AlertSet {
 		all = all.Union(e.Claim.Firing)
 	}
 	return all
-}
-
-// knownEntry returns what the receiver knows according to the ledger, the overlays and the outbox.
-func (d *Dispatcher) knownEntry(key model.DeliveryKey) model.Entry {
-	e := model.Entry{Key: key}
-	if l, ok := d.opts.Ledger.Entry(key); ok {
-		e = *l
-	}
-	return ledger.WithOverlays(d.sends.withDelivered(e), d.opts.Overlay.Overlays(key))
-}
-
-// storedRecords returns the records of the alerts that are in the store.
-func (d *Dispatcher) storedRecords(alerts model.AlertSet) []*alert.Record {
-	var records []*alert.Record
-	for _, h := range alerts {
-		if r, ok := d.opts.Store.Get(h); ok {
-			records = append(records, r)
-		}
-	}
-	return records
 }
 
 // scanLedger finds the open entries whose alerts have, or may have, left their group, and updates
@@ -225,13 +204,6 @@ func (g *group) canContinue(key string) bool {
 		}
 	}
 	return true
-}
-
-// findGroup returns the group of rt with this hash of labels, or nil.
-func (run *configRun) findGroup(rt *route.Route, labels model.AlertHash) *group {
-	run.mu.RLock()
-	defer run.mu.RUnlock()
-	return run.groups[groupID{rt.Idx, labels}]
 }
 
 // rekey replaces the group with one that has another ledger key and ticks at once.

@@ -7,23 +7,9 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/route"
 	"tocsin/fsm/model"
 )
-
-// gateStage is the filter of a stage. The stage gets no new alerts or repeats until it opens, and
-// resolved notifications only for alerts that it knows.
-func (d *delivery) gateStage(v *view, s Situation, base *model.Entry) Situation {
-	if d.stage == nil {
-		return s
-	}
-	s.Resolved = s.Resolved.Intersect(base.Must.Union(base.Maybe))
-	if at, _ := d.stage.opensAt(v, s.Firing); at.IsZero() || at.After(v.tick) {
-		return s.withoutNewOrRepeated(base)
-	}
-	return s
-}
 
 // gatePing is the filter of a ping. It suppresses the ping while one of its conditions fails.
 func (d *delivery) gatePing(s Situation, base *model.Entry) Situation {
@@ -31,51 +17,6 @@ func (d *delivery) gatePing(s Situation, base *model.Entry) Situation {
 		return s.withoutNewOrRepeated(base)
 	}
 	return s
-}
-
-// withoutNewOrRepeated holds back new alerts and repeats, but not the end of a known alert.
-func (s Situation) withoutNewOrRepeated(base *model.Entry) Situation {
-	added := s.Firing.Minus(base.Must)
-	s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true
-	return s
-}
-
-// withRechecked is the filter that replaces the alerts of s with the result of a recheck.
-func (d *delivery) withRechecked(v *view, s Situation, n *rechecked) Situation {
-	s.Firing, s.Resolved, s.Muted = n.firing, n.resolved, s.Muted.Union(n.muted)
-	s.EndedMuted = s.EndedMuted.Union(n.endedMuted)
-	s.Acked = !d.forwards() && !v.ackedUntil(n.firing).IsZero()
-	return s
-}
-
-// restrictTo returns n with only the firing and resolved alerts of s.
-func (n rechecked) restrictTo(s Situation) rechecked {
-	if len(s.Firing)+len(s.Resolved) == len(n.alerts) {
-		return n
-	}
-	n.muted, n.firing, n.resolved = n.muted.Union(n.firing.Minus(s.Firing)), s.Firing, s.Resolved
-	n.alerts = slices.DeleteFunc(n.alerts, func(t notify.MessageAlert) bool {
-		return !s.Firing.Has(t.Alert.Hash) && !s.Resolved.Has(t.Alert.Hash)
-	})
-	return n
-}
-
-// escalationAnnotation is the annotation that tells a stage's receiver why it is notified.
-const escalationAnnotation = "escalation"
-
-// annotate adds escalationAnnotation to the alerts of a message, if the stage is open.
-func (s *Stage) annotate(v *view, firing model.AlertSet, alerts []notify.MessageAlert) {
-	at, why := s.opensAt(v, firing)
-	if at.IsZero() || at.After(v.tick) {
-		return
-	}
-	for i := range alerts {
-		a := *alerts[i].Alert
-		annotations := a.Annotations.Map()
-		annotations[escalationAnnotation] = why.String()
-		a.Annotations = alert.NewAnnotations(annotations)
-		alerts[i].Alert = &a
-	}
 }
 
 // pingTicks is how often a ping's group ticks per interval. A ping is the repeat of an alert that

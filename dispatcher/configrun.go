@@ -309,3 +309,10 @@ func (run *configRun) close() map[model.DeliveryKey]*unacked {
 	}
 	return counts
 }
+
+// findGroup returns the group of rt with this hash of labels, or nil.
+func (run *configRun) findGroup(rt *route.Route, labels model.AlertHash) *group {
+	run.mu.RLock()
+	defer run.mu.RUnlock()
+	return run.groups[groupID{rt.Idx, labels}]
+}

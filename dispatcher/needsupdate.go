@@ -6,20 +6,6 @@ import (
 	"tocsin/fsm/model"
 )
 
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
 // Situation is the state of a group from the perspective of one integration. It is the input of
 // NeedsUpdate. Firing, Resolved and Muted are disjoint.
 type Situation struct {
@@ -118,4 +104,11 @@ func reasonForEmpty(e *model.Entry, s Situation) model.Reason {
 		return model.ReasonAllResolved
 	}
 	return model.ReasonNone
+}
+
+// withoutNewOrRepeated holds back new alerts and repeats, but not the end of a known alert.
+func (s Situation) withoutNewOrRepeated(base *model.Entry) Situation {
+	added := s.Firing.Minus(base.Must)
+	s.Firing, s.Muted, s.Acked = s.Firing.Minus(added), s.Muted.Union(added), true
+	return s
 }

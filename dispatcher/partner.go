@@ -2,8 +2,6 @@ package dispatcher
 
 import (
 	"cmp"
-	"slices"
-	"strings"
 	"time"
 
 	"tocsin/dispatcher/alert"
@@ -173,94 +171,4 @@ func (d *Dispatcher) SharedGroups() (home, away []alert.Labels) {
 		}
 	}
 	return home, away
-}
-
-// A forwarding delivery posts alerts to another cluster, where they expire unless they are posted
-// again (I23). It needs no queue: the ledger records what the target last received, and the route's
-// repeat interval, which config.Load shortens, triggers the refreshes.
-
-// forwards reports whether the delivery posts alerts to another cluster.
-func (d *delivery) forwards() bool { return notify.IsForward(d.key.Integration) }
-
-// forwardTTL returns how long forwarded alerts fire at the target, or 0 if the delivery does not
-// forward.
-func (d *delivery) forwardTTL() time.Duration {
-	if f, ok := d.integration.(meteredIntegration); ok {
-		return f.integration.ForwardTTL()
-	}
-	return 0
-}
-
-// atTarget returns the alerts that may be firing at the target, or nil if the delivery does not
-// forward. They are exempt from muting, because without refreshes the target would notify them as
-// resolved while they still fire.
-func (d *delivery) atTarget(base *model.Entry) model.AlertSet {
-	if !d.forwards() {
-		return nil
-	}
-	return base.Must.Union(base.Maybe)
-}
-
-// withForwarded adds to s the muted alerts that the target has, as firing or resolved. An
-// acknowledgment does not stop the refreshes.
-func (d *delivery) withForwarded(v *view, s Situation, base *model.Entry) Situation {
-	if !d.forwards() {
-		return s
-	}
-	there := d.atTarget(base)
-	firing := v.muted.Intersect(there)
-	s.Firing, s.Muted, s.Acked = s.Firing.Union(firing), s.Muted.Minus(firing), false
-	var resolved model.AlertSet
-	ended := v.endedMuted.Intersect(there)
-	for i := range v.alerts {
-		// An alert that merely timed out may still fire (I17). It will time out at the target too.
-		if a := v.alerts[i].record.Load(); ended.Has(a.Hash) && a.EndsAt <= a.UpdatedAt {
-			resolved = append(resolved, a.Hash)
-		}
-	}
-	s.Resolved = s.Resolved.Union(resolved)
-	return s
-}
-
-// maxHops is how often an alert may be forwarded.
-const maxHops = 5
-
-// pathName returns this cluster's name in a forwarding path. A node without a cluster uses its own
-// ID.
-func (d *Dispatcher) pathName() string {
-	return cmp.Or(string(d.opts.ClusterID()), string(d.opts.Node))
-}
-
-// markPaths appends this cluster to the path of forwarded alerts, and removes the path from all
-// other alerts.
-func (d *delivery) markPaths(alerts []notify.MessageAlert) {
-	for i := range alerts {
-		path := alerts[i].Alert.Annotations.Get(alert.PathAnnotation)
-		if path == "" && !d.forwards() {
-			continue
-		}
-		a := *alerts[i].Alert
-		annotations := a.Annotations.Map()
-		delete(annotations, alert.PathAnnotation)
-		if d.forwards() {
-			annotations[alert.PathAnnotation] = strings.TrimPrefix(path+","+d.dispatcher.pathName(), ",")
-		}
-		a.Annotations = alert.NewAnnotations(annotations)
-		alerts[i].Alert = &a
-	}
-}
-
-// withoutLooped drops and counts posted alerts that this cluster has already forwarded, or that
-// were forwarded too often. Clusters in a ring would otherwise refresh each other's alerts forever.
-func (d *Dispatcher) withoutLooped(alerts []alert.Alert) []alert.Alert {
-	looped := func(a alert.Alert) bool {
-		path := a.Annotations.Get(alert.PathAnnotation)
-		return path != "" && (strings.Count(path, ",") >= maxHops || slices.Contains(strings.Split(path, ","), d.pathName()))
-	}
-	if !slices.ContainsFunc(alerts, looped) {
-		return alerts
-	}
-	kept := slices.DeleteFunc(slices.Clone(alerts), looped)
-	d.metrics.looped.Add(float64(len(alerts) - len(kept)))
-	return kept
 }

@@ -1,17 +1,12 @@
 package dispatcher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"tocsin/dispatcher/notify"
-	"tocsin/fsm/model"
 )
 
 // sendTimeouts holds the timeouts for one kind of integration.
@@ -82,65 +77,13 @@ func (d *delivery) isRemoved() bool {
 	return run != d.run && !run.setup.hasIntegration(d.key.Receiver, d.key.Integration)
 }
 
-// hasIntegration reports whether the receiver has an integration with this identity.
-func (s *Setup) hasIntegration(receiver, identity string) bool {
-	return slices.ContainsFunc(s.Receivers[receiver], func(i Integration) bool { return i.Identity() == identity })
-}
+// Timeouts for connecting to a receiver. The timeout grows with each failure, because some
+// receivers are slow.
+const (
+	initialConnectTimeout = 4 * time.Second
+	maxConnectTimeout     = 30 * time.Second
+)
 
-// SlowSend describes the sends to one integration that have been waiting for a long time.
-type SlowSend struct {
-	Receiver, Integration string
-	// Sends is the number of such sends, and Waiting is the age of the oldest.
-	Sends   int
-	Waiting time.Duration
-}
-
-// SlowSends returns the integrations for which this node has had a send in flight for at least ten
-// seconds, sorted by name.
-func (d *Dispatcher) SlowSends() []SlowSend {
-	byName := make(map[model.DeliveryKey]SlowSend)
-	for of, began := range d.longSends.all() {
-		if age := time.Since(began); age >= maxSendTime {
-			name := model.DeliveryKey{Receiver: of.key.Receiver, Integration: of.key.Integration}
-			byName[name] = SlowSend{name.Receiver, name.Integration, byName[name].Sends + 1, max(byName[name].Waiting, age)}
-		}
-	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b SlowSend) int {
-		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Integration, b.Integration))
-	})
-}
-
-// longSends records the start of each send that has lasted long enough to renew its lease.
-type longSends struct {
-	mu    sync.Mutex
-	began map[*delivery]time.Time
-}
-
-// add registers a send until remove is called.
-func (l *longSends) add(d *delivery, began time.Time) (remove func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.began == nil {
-		l.began = make(map[*delivery]time.Time)
-	}
-	l.began[d] = began
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.began, d)
-	}
-}
-
-// startOf returns the start of d's send, if it is registered.
-func (l *longSends) startOf(d *delivery) (began time.Time, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	began, ok = l.began[d]
-	return began, ok
-}
-
-func (l *longSends) all() map[*delivery]time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return maps.Clone(l.began)
+func (d *delivery) connectTimeout(out *outgoing) time.Duration {
+	return min(maxConnectTimeout, time.Duration(1+min(out.failures, 10))*initialConnectTimeout)
 }

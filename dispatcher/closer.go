@@ -15,29 +15,6 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Some receivers keep an incident open until they get a resolved notification. They get one when
-// none of the alerts that they know in a group fires any longer, even if the alerts are muted by
-// then, or a route edit has moved them elsewhere.
-
-// resolvesMuted reports whether the receiver keeps incidents open, and so gets resolved
-// notifications for muted alerts.
-func (d *delivery) resolvesMuted() bool {
-	return d.integration.SendResolved() && d.run.setup.Extensions.ResolvesMuted(d.key)
-}
-
-// withMutedEnds is the filter that notifies alerts as resolved although they are muted. It applies
-// to the alerts that the receiver knows, once none of them fires.
-func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
-	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
-		return s
-	}
-	if known := base.Must.Union(base.Maybe); !known.Meets(s.Muted) {
-		s.exempt = known.Intersect(s.EndedMuted)
-		s.Resolved, s.EndedMuted = s.Resolved.Union(s.exempt), s.EndedMuted.Minus(s.exempt)
-	}
-	return s
-}
-
 // closerName marks the route of a closer.
 //
 // A closer is a hidden group with one delivery, for a ledger entry whose alerts have left its

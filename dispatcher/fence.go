@@ -1,0 +1,69 @@
+package dispatcher
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"tocsin/fsm/model"
+)
+
+// errSuperseded means that another node has, or may have, sent for the same key since this message
+// was decided on.
+var errSuperseded = errors.New("the message may be outdated: its ledger entry or the quorum has changed")
+
+// fence stops a message whose decision is out of date. It is checked before each attempt, and again
+// right before the request is written. A process that was suspended in between therefore checks its
+// lease and the ledger first, so an older state cannot follow a newer one (I9, I17).
+type fence struct {
+	validate func() error
+	// closed is set once the fence has stopped the message.
+	closed atomic.Bool
+}
+
+// check returns an error if the message must no longer be sent.
+func (f *fence) check() error {
+	err := f.validate()
+	if err != nil {
+		f.closed.Store(true)
+	}
+	return err
+}
+
+// claimFence returns the fence for a message that is sent on a claim. The lease must be valid, and
+// the entry must be unchanged since the grant.
+func (d *delivery) claimFence(l *lease, token model.Token) *fence {
+	return &fence{validate: func() error {
+		if l.remaining() <= 0 {
+			return errLeaseExpired
+		}
+		e, ok := d.opts.Ledger.Entry(d.key)
+		if !ok || e.Claim == nil || e.Claim.Token != token || e.Rev != e.Claim.Rev {
+			return errSuperseded
+		}
+		return nil
+	}}
+}
+
+// degradedFence returns the fence for a message that is sent without a claim. It closes if the
+// process was suspended, if another node has sent for the key, or if this node or its peers have a
+// quorum again.
+func (d *delivery) degradedFence(l *lease, dec *decision) *fence {
+	rev, others := dec.entry.Rev, d.peerMarks(dec.marks)
+	skipsClaim := d.state.quorum.skipsClaim()
+	return &fence{validate: func() error {
+		if l.remaining() <= 0 {
+			return errLeaseExpired
+		}
+		if e, ok := d.opts.Ledger.Entry(d.key); ok && e.Rev != rev {
+			return errSuperseded
+		}
+		if !slices.Equal(others, d.peerMarks(marksOf(d.opts.Overlay.Overlays(d.key)))) {
+			return errSuperseded
+		}
+		if m := d.dispatcher.mode(); m.peersSend || !skipsClaim && !m.degraded {
+			return errSuperseded
+		}
+		return nil
+	}}
+}

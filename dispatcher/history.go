@@ -1,0 +1,82 @@
+package dispatcher
+
+import (
+	"strings"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/inhibit"
+	"tocsin/fsm/model"
+)
+
+// mutedAlert records why a firing alert was muted at the last inspection of its group.
+type mutedAlert struct {
+	hash   model.AlertHash
+	reason muteReason
+	by     blocker
+}
+
+// recordMuting adds a history entry for each alert that was muted or unmuted, or whose blocker
+// changed, since the last inspection. m is the muter of v. The caller must hold g.inspectMu.
+func (g *group) recordMuting(v *view, m *muter) {
+	if len(g.wasMuted) == 0 && len(v.muted) == 0 {
+		return
+	}
+	before := g.wasMuted
+	for i := range v.alerts {
+		s := &v.alerts[i]
+		for len(before) > 0 && before[0].hash < s.alert.Hash {
+			before = before[1:]
+		}
+		var was mutedAlert
+		if len(before) > 0 && before[0].hash == s.alert.Hash {
+			was = before[0]
+		}
+		if !s.resolved && (s.muted != was.reason || s.by != was.by) {
+			g.opts.History.Add(g.muteChange(s, m))
+		}
+	}
+	g.wasMuted = g.wasMuted[:0]
+	for i := range v.alerts {
+		if s := &v.alerts[i]; s.muted != notMuted && !s.resolved {
+			g.wasMuted = append(g.wasMuted, mutedAlert{s.alert.Hash, s.muted, s.by})
+		}
+	}
+}
+
+// muteChange returns the history entry for the current mute state of an alert.
+func (g *group) muteChange(s *viewedAlert, m *muter) event.Change {
+	c := event.Change{
+		Kind: event.Unmuted, At: m.now, StartsAt: alert.Time(s.alert.StartsAt), Hash: s.alert.Hash, Labels: s.alert.Labels,
+		Receiver: g.route.Receiver, Group: g.ledgerKey,
+	}
+	switch s.muted {
+	case mutedSilenced:
+		c.Kind, c.By = event.Silenced, s.by.silence
+	case mutedInactive, mutedInterval:
+		c.Kind, c.By = event.Muted, strings.Join(m.intervals, ", ")
+	case mutedInhibited:
+		c.Kind = event.Inhibited
+		if by, rule, ok := g.run.inhibitor.Find(s.alert, m.asOf); ok {
+			c.Source, c.By = by.Labels, inhibit.Explain(rule, g.run.setup.InhibitRules[rule].Equal, s.alert.Labels, by.Labels)
+		}
+	}
+	return c
+}
+
+// recordResolved adds a history entry for each change that resolved an alert.
+func (d *Dispatcher) recordResolved(all []alert.Change) {
+	for _, c := range all {
+		if c.Kind == alert.Resolved {
+			d.opts.History.AddEnd(event.Resolved, d.opts.Now(), c.New)
+		}
+	}
+}
+
+// recordTimeout adds a history entry if an alert that the group drops has timed out.
+func (g *group) recordTimeout(a *alert.Alert, now time.Time) {
+	if at, ok := a.ExpiresAt(); ok && a.TimedOut(now) {
+		g.opts.History.AddEnd(event.TimedOut, at, a)
+	}
+}

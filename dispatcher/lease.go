@@ -1,0 +1,94 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// A lease is valid for leaseTTL after its last renewal. The leader waits twice as long before it
+// grants the key to another node (I9).
+const (
+	leaseTTL           = 5 * time.Second
+	leaseRenewInterval = 1500 * time.Millisecond
+	renewTimeout       = time.Second
+)
+
+// errLeaseExpired aborts a send whose lease has run out.
+var errLeaseExpired = errors.New("the lease expired")
+
+// lease is the period in which the holder of a claim may send. Its age is measured on both the
+// monotonic and the wall clock, and the larger value counts: the monotonic clock may stop while the
+// machine is suspended, and the wall clock may be set.
+type lease struct {
+	wallClock func() time.Time
+
+	mu         sync.Mutex // guards the fields below
+	mono, wall time.Time
+}
+
+// newLease starts a lease. It must be called before the claim is proposed.
+func newLease(wall func() time.Time) *lease {
+	l := &lease{wallClock: wall}
+	l.restart(l.clocks())
+	return l
+}
+
+func (l *lease) clocks() (mono, wall time.Time) { return time.Now(), l.wallClock().Round(0) }
+
+func (l *lease) restart(mono, wall time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mono, l.wall = mono, wall
+}
+
+// remaining returns the time left. It is zero or negative if the lease has expired.
+func (l *lease) remaining() time.Duration {
+	mono, wall := l.clocks()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return leaseTTL - max(mono.Sub(l.mono), wall.Sub(l.wall))
+}
+
+// covers reports whether the lease was valid at the given past time, counted from its last renewal.
+// The zero time means now.
+func (l *lease) covers(at time.Time) bool {
+	mono, wall := l.clocks()
+	if !at.IsZero() {
+		age := max(0, mono.Sub(at))
+		mono, wall = mono.Add(-age), wall.Add(-age)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(mono.Sub(l.mono), wall.Sub(l.wall)) < leaseTTL
+}
+
+// keepAlive renews the lease until ctx is canceled, and calls end if the lease expires. The first
+// renewal is leaseRenewInterval after last.
+func (l *lease) keepAlive(ctx context.Context, last time.Time, end context.CancelCauseFunc, renew func(context.Context) error) {
+	for {
+		left := l.remaining()
+		if left <= 0 {
+			end(errLeaseExpired)
+			return
+		}
+		timer := time.NewTimer(min(left, leaseRenewInterval-time.Since(last)))
+		select {
+		case <-ctx.Done():
+			timer.Stop()
+			return
+		case <-timer.C:
+		}
+		if time.Since(last) < leaseRenewInterval || l.remaining() <= 0 {
+			continue
+		}
+		mono, wall := l.clocks()
+		last = mono
+		try, cancel := context.WithTimeout(ctx, min(renewTimeout, l.remaining()))
+		if renew(try) == nil {
+			l.restart(mono, wall)
+		}
+		cancel()
+	}
+}

@@ -1,0 +1,60 @@
+package dispatcher
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// sourceLiveness decides whether an alert that merely timed out counts as resolved. An alert times
+// out when its Prometheus stops posting it. A partitioned node receives no posts either, so a
+// timeout there means nothing (I17).
+type sourceLiveness struct {
+	inSync func() bool
+	// lastPost is the Unix time in nanoseconds of the last post, or of the start of the process.
+	// outOfSyncSince is when this node's alerts went out of sync with its peers', in monotonic
+	// nanoseconds since started, or 0 while they are in sync.
+	lastPost       atomic.Int64
+	started        time.Time
+	outOfSyncSince atomic.Int64
+}
+
+func newSourceLiveness(inSync func() bool, started time.Time) *sourceLiveness {
+	l := &sourceLiveness{inSync: inSync, started: time.Now()}
+	l.lastPost.Store(started.UnixNano())
+	return l
+}
+
+// recordPost records that a Prometheus has posted alerts.
+func (l *sourceLiveness) recordPost(wall time.Time) { l.lastPost.Store(wall.UnixNano()) }
+
+// syncTimeout is how long a node with a quorum may take to get its alerts in sync. After that the
+// alert exchange is considered broken, and timeouts count again.
+const syncTimeout = 30 * time.Second
+
+// ignoreTimeouts reports whether alerts that merely timed out must not be notified as resolved,
+// because this node is isolated or its alerts are out of sync.
+func (l *sourceLiveness) ignoreTimeouts(m mode, now time.Time) bool {
+	if m.isolated {
+		return true
+	}
+	if l.inSync() {
+		l.outOfSyncSince.Store(0)
+		return false
+	}
+	at := max(1, int64(now.Sub(l.started)))
+	l.outOfSyncSince.CompareAndSwap(0, at)
+	return m.degraded || time.Duration(at-l.outOfSyncSince.Load()) < syncTimeout
+}
+
+// asOf returns the time at which timeouts and inhibition are evaluated. On an isolated node that is
+// the time of the last post: if all sources go silent at once, the node is probably partitioned, so
+// alerts and inhibitions stay as they were.
+func (l *sourceLiveness) asOf(m mode, wall time.Time) time.Time {
+	if !m.isolated {
+		return wall
+	}
+	if last := time.Unix(0, l.lastPost.Load()); last.Before(wall) {
+		return last
+	}
+	return wall
+}

@@ -1,0 +1,100 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// TestRequest describes a test notification.
+type TestRequest struct {
+	Receiver string
+	// By names the person who requested the test. It appears in the message.
+	By string
+	// Resolved selects the resolved notification, which closes the incident that an earlier test
+	// opened at a service such as PagerDuty.
+	Resolved bool
+}
+
+// TestResult is the outcome of a test notification at one integration.
+type TestResult struct {
+	// Integration is the identity of the integration.
+	Integration string
+	Result      notify.Result
+}
+
+// Errors of SendTest.
+var (
+	ErrNoReceiver     = errors.New("no route leads to a receiver of that name")
+	ErrTestInProgress = errors.New("another test is running on this node: try again when it has finished")
+)
+
+// testTimeout is long enough for slow services, and shorter than the timeout of the API's clients.
+const testTimeout = 15 * time.Second
+
+// SendTest sends a critical alert, marked as a test, to all integrations of a receiver
+// concurrently, with one attempt each. It needs no quorum, and leaves no trace in the ledger or the
+// notification history. It returns ErrNoReceiver or ErrTestInProgress if it sends nothing.
+func (d *Dispatcher) SendTest(ctx context.Context, t TestRequest) ([]TestResult, error) {
+	run := d.readyRun()
+	if run == nil || !hasReceiver(run, t.Receiver) {
+		return nil, fmt.Errorf("test %q: %w", t.Receiver, ErrNoReceiver)
+	}
+	if !d.testMu.TryLock() {
+		return nil, ErrTestInProgress
+	}
+	defer d.testMu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
+	defer cancel()
+	integrations := run.setup.Receivers[t.Receiver]
+	out := make([]TestResult, len(integrations))
+	var sends sync.WaitGroup
+	for i, to := range integrations {
+		m := d.testMessage(t, to.Identity())
+		m.Check = ctx.Err
+		sends.Go(func() { out[i] = TestResult{to.Identity(), d.supervisor.send(ctx, to, m, hedgePolicy{}).result} })
+	}
+	sends.Wait()
+	return out, nil
+}
+
+func hasReceiver(run *configRun, receiver string) bool {
+	for r := range run.setup.Routes.All() {
+		if r.Receiver == receiver {
+			return true
+		}
+	}
+	return len(run.setup.Receivers[receiver]) > 0 // only tocsin.yml names it
+}
+
+// testAlertName is the alertname of test notifications.
+const testAlertName = "TocsinTest"
+
+// testMessage returns the message for a group with one critical test alert.
+func (d *Dispatcher) testMessage(t TestRequest, integration string) *notify.Message {
+	now := d.opts.Now()
+	group := alert.NewLabels(map[string]string{"alertname": testAlertName})
+	a := alert.FromLabels(alert.NewLabels(map[string]string{"alertname": testAlertName, alert.SeverityLabel: "critical", "test": "true"}))
+	a.Annotations = alert.NewAnnotations(map[string]string{
+		"summary":     "TEST of receiver " + t.Receiver + ": nothing is wrong",
+		"description": "This is what a critical alert looks like. The test was sent by " + t.By + ".",
+	})
+	a.StartsAt, a.UpdatedAt = alert.Nanos(now), alert.Nanos(now)
+	m := &notify.Message{
+		GroupKey: "{}:" + group.String(), Receiver: t.Receiver, GroupLabels: group, Reason: model.ReasonFirst,
+		Alerts: []notify.MessageAlert{{Alert: &a, Resolved: t.Resolved}}, Now: now, ConnectTimeout: initialConnectTimeout,
+	}
+	if t.Resolved {
+		m.Reason = model.ReasonAllResolved
+	}
+	// The timestamp gives each test a unique delivery ID.
+	key := model.DeliveryKey{Group: m.GroupKey, Receiver: t.Receiver, Integration: integration}
+	m.DeliveryID = notify.DeliveryID(d.opts.ClusterID(), key, uint64(now.UnixNano()), nil, nil)
+	return m
+}

@@ -1,0 +1,100 @@
+package dispatcher
+
+import (
+	"slices"
+	"time"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// rechecked holds the alerts of a message after the check right before the send.
+type rechecked struct {
+	firing, resolved, muted, endedMuted model.AlertSet
+	alerts                              []notify.MessageAlert
+	// ended holds the alerts in firing that have resolved since the tick.
+	ended model.AlertSet
+}
+
+// recheck checks the alerts of a message again right before it is sent. It removes alerts that have
+// been muted since the tick (I7), unless they are in exempt, and resolved alerts that fire again,
+// which wait for the next tick. It adds none. A firing alert that has resolved since the tick is
+// still notified as firing, and as resolved at the next tick; see withoutEnded for the exception.
+func (v *view) recheck(firing, resolved, exempt model.AlertSet, now time.Time) rechecked {
+	m := v.group.run.newMuter(v.group.route, now)
+	n := rechecked{alerts: make([]notify.MessageAlert, 0, len(firing)+len(resolved))}
+	for i := range alert.Prefetched(v.alerts, func(s viewedAlert) *alert.Alert { return s.record.Load() }) {
+		s := &v.alerts[i]
+		h := s.alert.Hash
+		asFiring, asResolved := firing.Has(h), resolved.Has(h)
+		if !asFiring && !asResolved {
+			continue
+		}
+		a := s.record.Load()
+		over := a.Resolved(now)
+		reason, _ := m.check(a)
+		switch {
+		case reason != notMuted && !exempt.Has(h):
+			if asFiring || !over {
+				n.muted = append(n.muted, h)
+			} else {
+				n.endedMuted = append(n.endedMuted, h)
+			}
+		case asResolved && over:
+			n.resolved = append(n.resolved, h)
+			n.alerts = append(n.alerts, notify.MessageAlert{Alert: a, Resolved: true})
+		case asResolved:
+			n.muted = append(n.muted, h)
+		default:
+			if over {
+				a = s.alert
+				n.ended = append(n.ended, h)
+			}
+			n.firing = append(n.firing, h)
+			n.alerts = append(n.alerts, notify.MessageAlert{Alert: a})
+		}
+	}
+	return n
+}
+
+// afterRecheck returns a copy of v without the alerts that recheck removed from firing and
+// resolved.
+func (v *view) afterRecheck(n rechecked, firing, resolved model.AlertSet) *view {
+	by := *v
+	by.firing = v.firing.Minus(firing).Union(n.firing)
+	by.resolved = v.resolved.Minus(resolved).Union(n.resolved)
+	by.muted = v.muted.Union(n.muted)
+	by.endedMuted = v.endedMuted.Union(resolved.Minus(n.resolved).Minus(n.muted))
+	return &by
+}
+
+// withRechecked is the filter that replaces the alerts of s with the result of a recheck.
+func (d *delivery) withRechecked(v *view, s Situation, n *rechecked) Situation {
+	s.Firing, s.Resolved, s.Muted = n.firing, n.resolved, s.Muted.Union(n.muted)
+	s.EndedMuted = s.EndedMuted.Union(n.endedMuted)
+	s.Acked = !d.forwards() && !v.ackedUntil(n.firing).IsZero()
+	return s
+}
+
+// restrictTo returns n with only the firing and resolved alerts of s.
+func (n rechecked) restrictTo(s Situation) rechecked {
+	if len(s.Firing)+len(s.Resolved) == len(n.alerts) {
+		return n
+	}
+	n.muted, n.firing, n.resolved = n.muted.Union(n.firing.Minus(s.Firing)), s.Firing, s.Resolved
+	n.alerts = slices.DeleteFunc(n.alerts, func(t notify.MessageAlert) bool {
+		return !s.Firing.Has(t.Alert.Hash) && !s.Resolved.Has(t.Alert.Hash)
+	})
+	return n
+}
+
+// withoutEnded treats the ended alerts as muted until the next tick. It is for a message that has
+// waited for the turns of other nodes. They may have notified that an alert resolved, so it must
+// not be notified as firing now (I17).
+func (n rechecked) withoutEnded() rechecked {
+	n.firing, n.muted = n.firing.Minus(n.ended), n.muted.Union(n.ended)
+	n.alerts = slices.DeleteFunc(n.alerts, func(t notify.MessageAlert) bool { return n.ended.Has(t.Alert.Hash) })
+	n.ended = nil
+	return n
+}

@@ -1,0 +1,45 @@
+package dispatcher
+
+import (
+	"slices"
+	"sync"
+
+	"tocsin/fsm/model"
+)
+
+// watchers indexes the deliveries that have an unconcluded view, so that a change in the ledger can
+// wake them.
+type watchers struct {
+	mu sync.Mutex // acquired after delivery.mu
+	// byKey has two deliveries for a key only while a group is being replaced.
+	byKey map[model.DeliveryKey][]*delivery
+}
+
+func (w *watchers) add(d *delivery) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.byKey[d.key] = append(w.byKey[d.key], d)
+}
+
+func (w *watchers) remove(d *delivery) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if rest := slices.DeleteFunc(w.byKey[d.key], func(o *delivery) bool { return o == d }); len(rest) > 0 {
+		w.byKey[d.key] = rest
+	} else {
+		delete(w.byKey, d.key)
+	}
+}
+
+// wake makes the deliveries for keys decide again. It does not wait for them.
+func (w *watchers) wake(keys []model.DeliveryKey) {
+	all := make([]*delivery, 0, len(keys))
+	w.mu.Lock()
+	for _, key := range keys {
+		all = append(all, w.byKey[key]...)
+	}
+	w.mu.Unlock()
+	for _, d := range all {
+		d.wakeAsync()
+	}
+}
