@@ -113,7 +113,7 @@ func fetchAlertNames(ctx context.Context, c *client.Client, alerts []client.Aler
 	if !slices.ContainsFunc(alerts, func(a client.Alert) bool { return len(a.Status.InhibitedBy) > 0 }) {
 		return nil, nil
 	}
-	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	all, err := c.Alerts(ctx, queryAllStates(nil))
 	if err != nil {
 		return nil, fmt.Errorf("list inhibiting alerts: %w", err)
 	}
@@ -163,6 +163,11 @@ func newAlertQueryCmd(r *remote) *cobra.Command {
 	fs.BoolVarP(&q.Unprocessed, "unprocessed", "u", false, "Show alerts that were received but not yet grouped.")
 	fs.StringVarP(&q.Receiver, "receiver", "r", "", "Filter by receiver (regular expression).")
 	return cmd
+}
+
+// queryAllStates returns a query for the alerts that match filter, whatever their state.
+func queryAllStates(filter []string) client.AlertQuery {
+	return client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter}
 }
 
 func (r *remote) queryAlerts(ctx context.Context, c *client.Client, q client.AlertQuery) error {

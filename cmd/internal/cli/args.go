@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
+
+	"tocsin/httpapi/apitypes"
 )
 
 // flagError converts a flag parsing error to a usage error. If the subcommand is misspelled, it
@@ -51,6 +53,14 @@ func argsBetween(minArgs, maxArgs int, want string) cobra.PositionalArgs {
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return usageErrorf("unexpected argument %q: %s takes no arguments", args[0], cmd.CommandPath())
+	}
+	return nil
+}
+
+// checkLimit validates the --limit flag of a listing.
+func checkLimit(limit int) error {
+	if limit < 1 || limit > apitypes.MaxLimit {
+		return usageErrorf("--limit must be from 1 to %d, not %d", apitypes.MaxLimit, limit)
 	}
 	return nil
 }

@@ -27,8 +27,8 @@ func newAuditListCmd(r *remote) *cobra.Command {
   tocsin audit list --who ann --action silence`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if q.Limit < 1 || q.Limit > 1000 {
-				return usageErrorf("--limit must be from 1 to 1000, not %d", q.Limit)
+			if err := checkLimit(q.Limit); err != nil {
+				return err
 			}
 			var err error
 			if q.Since, err = r.con.parseTimeOrAge("--since", since); err != nil {

@@ -32,7 +32,7 @@ func (r *remote) completeFromAPI(fetch func(context.Context, *client.Client) ([]
 // completeAlerts completes the names of firing alerts.
 func (r *remote) completeAlerts() cobra.CompletionFunc {
 	return r.completeFromAPI(func(ctx context.Context, c *client.Client) ([]string, error) {
-		alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+		alerts, err := c.Alerts(ctx, queryAllStates(nil))
 		slices.SortStableFunc(alerts, byUrgency)
 		seen := make(map[string]bool)
 		var out []string

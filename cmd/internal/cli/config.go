@@ -45,10 +45,7 @@ func newConfigShowCmd(r *remote) *cobra.Command {
 					r.con.printf("---\n# %s\n%s", f.Name, f.Text)
 				}
 				r.con.warnIfFileDiffers(&v)
-				if r.con.output == formatJSON {
-					return printJSON(r.con.stdout, v)
-				}
-				return nil
+				return r.con.printIfJSON(v)
 			})
 		},
 	}
@@ -93,8 +90,8 @@ func newConfigHistoryCmd(r *remote) *cobra.Command {
 		Short: "List configuration versions, newest first",
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if limit < 1 || limit > 1000 {
-				return usageErrorf("--limit must be from 1 to 1000, not %d", limit)
+			if err := checkLimit(limit); err != nil {
+				return err
 			}
 			return r.call(cmd, func(ctx context.Context, c *client.Client) error {
 				versions, err := c.ConfigHistory(ctx, limit)

@@ -14,10 +14,10 @@ const plannedJSON = `{"base_rev":3,"changes":true,"diff":"--- version 3/alertman
 func TestConfigPlan(t *testing.T) {
 	file := filepath.Join(writeFiles(t, "a.yml", routedConfig), "a.yml")
 	for _, c := range []struct {
-		answer string
-		code   int
-		out    string
-		err    string
+		response string
+		code     int
+		out      string
+		err      string
 	}{
 		{plannedJSON, 2, "golden", ""},
 		{`{"base_rev":3,"diff":""}`, 0, "nothing to change: version 3 is identical\n", ""},
@@ -25,7 +25,7 @@ func TestConfigPlan(t *testing.T) {
 		{`{"base_rev":3,"problems":[{"file":"alertmanager.yml","line":2,"message":"no such receiver"}]}`, 1, "", file + ":2: no such receiver\ntocsin: this configuration cannot be applied: fix the problems above\n"},
 		{`{"base_rev":3,"changes":true,"diff":"x","objections":[{"node":"b","problems":[{"file":"alertmanager.yml","message":"no such file"}]}]}`, 1, "", "node b: " + file + ": no such file\ntocsin: this configuration cannot be applied: fix the problems above\n"},
 	} {
-		n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config/plan": {body: c.answer}})
+		n := newFakeNode(t, map[string]response{"POST /api/tocsin/v1/config/plan": {body: c.response}})
 		got := n.run("config", "plan", file)
 		if got.code != c.code || got.err != c.err {
 			t.Errorf("%+v", got)

@@ -26,15 +26,15 @@ func unitReloadArgs(t *testing.T) []string {
 func TestConfigReloadFromUnitFile(t *testing.T) {
 	args := unitReloadArgs(t)
 	for _, c := range []struct {
-		answer response
-		code   int
-		want   string
+		response response
+		code     int
+		want     string
 	}{
 		{response{}, 0, "the active configuration matches the node's file\n"},
 		{response{code: 500, body: "failed to reload config: /etc/a.yml:3:5: no such receiver\n"}, 1, "tocsin: /etc/a.yml:3:5: no such receiver\n"},
 		{response{code: 409, body: "failed to reload config: /etc/a.yml was not applied\n"}, 1, "tocsin: /etc/a.yml was not applied\n"},
 	} {
-		n := newFakeNode(t, map[string]response{"POST /-/reload": c.answer})
+		n := newFakeNode(t, map[string]response{"POST /-/reload": c.response})
 		if got := n.run(args...); got.code != c.code || got.out+got.err != c.want {
 			t.Errorf("%+v, want %d %q", got, c.code, c.want)
 		}

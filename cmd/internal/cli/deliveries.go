@@ -46,8 +46,8 @@ func newDeliveriesCmd(s Streams) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if q.Limit < 1 || q.Limit > 1000 {
-			return usageErrorf("--limit must be from 1 to 1000, not %d", q.Limit)
+		if err := checkLimit(q.Limit); err != nil {
+			return err
 		}
 		from, err := r.con.parseTimeOrAge("--since", since)
 		if err != nil {
@@ -145,8 +145,8 @@ type deliveryFilter struct {
 	suggestions []string
 }
 
-// deliveryPageSize is the page size for filtering on the client. It is the API's maximum.
-const deliveryPageSize = 1000
+// deliveryPageSize is the page size for filtering on the client.
+const deliveryPageSize = apitypes.MaxLimit
 
 // newDeliveryFilter returns a filter for ms. It fetches the groups that contain matching alerts.
 func newDeliveryFilter(ctx context.Context, c *client.Client, ms []*labels.Matcher) (*deliveryFilter, error) {

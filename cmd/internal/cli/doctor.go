@@ -126,7 +126,7 @@ func fixForRequestError(err error) string {
 }
 
 // dedupeByNode keeps one response per node, preferring facts to errors.
-func dedupeByNode(answers []doctor.Response) []doctor.Response {
+func dedupeByNode(responses []doctor.Response) []doctor.Response {
 	id := func(a doctor.Response) string {
 		if a.Facts != nil {
 			return string(a.Facts.Node.ID)
@@ -134,7 +134,7 @@ func dedupeByNode(answers []doctor.Response) []doctor.Response {
 		return a.ID
 	}
 	var out []doctor.Response
-	for _, a := range answers {
+	for _, a := range responses {
 		i := slices.IndexFunc(out, func(b doctor.Response) bool { return id(a) == id(b) })
 		switch {
 		case i < 0:

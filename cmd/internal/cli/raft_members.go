@@ -23,10 +23,7 @@ func (r *remote) changeMember(cmd *cobra.Command, do func(context.Context, *clie
 			return err
 		}
 		r.con.printf("%s\n", result.Message)
-		if r.con.output == formatJSON {
-			return printJSON(r.con.stdout, result)
-		}
-		return nil
+		return r.con.printIfJSON(result)
 	})
 }
 

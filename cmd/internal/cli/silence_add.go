@@ -51,7 +51,7 @@ func (r *remote) addSilence(cmd *cobra.Command, n *silenceAddFlags, args []strin
 	}
 	if n.dryRun {
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			return r.queryAlerts(ctx, c, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: withAlertname(args)})
+			return r.queryAlerts(ctx, c, queryAllStates(withAlertname(args)))
 		})
 	}
 	if n.comment == "" {
@@ -78,7 +78,7 @@ func (r *remote) addSilence(cmd *cobra.Command, n *silenceAddFlags, args []strin
 // helps to catch typos. It returns no error, because the silence already exists.
 func (r *remote) printSilenceEffect(ctx context.Context, c *client.Client, s *client.Silence, filter []string) {
 	active := r.con.formatActivePeriod(s)
-	alerts, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true, Filter: filter})
+	alerts, err := c.Alerts(ctx, queryAllStates(filter))
 	switch {
 	case err != nil:
 		fmt.Fprintf(r.con.stderr, "%s. Failed to count the matching alerts: %v\n", active, err)
@@ -106,7 +106,7 @@ func (r *remote) warnIfBroad(ctx context.Context, c *client.Client, matched []cl
 	if len(matched) <= silence.FewAlerts {
 		return
 	}
-	all, err := c.Alerts(ctx, client.AlertQuery{Active: true, Silenced: true, Inhibited: true, Unprocessed: true})
+	all, err := c.Alerts(ctx, queryAllStates(nil))
 	if err == nil && silence.MatchesNearlyAll(len(matched), len(all)) {
 		fmt.Fprintf(r.con.stderr, "Warning: the silence matches nearly all alerts (%d of %d).\n", len(matched), len(all))
 	}

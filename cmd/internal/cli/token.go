@@ -106,10 +106,7 @@ func (con *console) printToken(t apitypes.Token, out *secretFile) error {
 		con.printf("Created token %s with role %s. It %s.\n"+
 			"Save its secret now; it cannot be shown again:\n\n%s\n", t.Name, formatRole(t), formatTokenExpiry(t), t.Secret)
 	}
-	if con.output == formatJSON {
-		return printJSON(con.stdout, t)
-	}
-	return nil
+	return con.printIfJSON(t)
 }
 
 func formatTokenExpiry(t apitypes.Token) string {

@@ -296,6 +296,6 @@ func (t *topModel) acknowledge() tea.Cmd {
 		if err != nil {
 			return noticeMsg{"Not acknowledged: " + withoutHint(err)}
 		}
-		return noticeMsg{fmt.Sprintf("%s is on it: %s not repeated until %s UTC at the latest", a.By, pluralize(a.Firing, "alert"), a.Until.UTC().Format("15:04"))}
+		return noticeMsg{fmt.Sprintf("%s acknowledged %s until %s UTC at the latest", a.By, pluralize(a.Firing, "alert"), a.Until.UTC().Format("15:04"))}
 	}
 }

@@ -23,12 +23,12 @@ func (t *topModel) fetchTimeline() tea.Cmd {
 	return func() tea.Msg {
 		ctx, cancel := context.WithTimeout(t.ctx, topRequestTimeout)
 		defer cancel()
-		answer, err := t.client.Why(ctx, filter)
+		result, err := t.client.Why(ctx, filter)
 		if err != nil {
 			return noticeMsg{"Failed to load timeline: " + withoutHint(err)}
 		}
 		var b strings.Builder
-		if err := answer.Write(&b); err != nil {
+		if err := result.Write(&b); err != nil {
 			return noticeMsg{"Failed to load timeline: " + withoutHint(err)}
 		}
 		return timelineMsg{strings.Split(strings.TrimSpace(b.String()), "\n")}

@@ -82,7 +82,7 @@ func (t *topModel) renderRow(row *topRow, selected bool) string {
 		text += " [" + alertState(&a.Status) + "]"
 	}
 	if by := t.acked[a.Fingerprint]; len(by) > 0 {
-		text += " [" + strings.Join(by, ", ") + " is on it]"
+		text += " [acked by " + strings.Join(by, ", ") + "]"
 	}
 	return t.renderLine(style, text+" → "+row.group.Receiver.Name+"  "+formatLabelArgs(row.group.Labels))
 }

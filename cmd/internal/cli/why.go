@@ -25,14 +25,14 @@ func newWhyCmd(s Streams) *cobra.Command {
 			return err
 		}
 		return r.call(cmd, func(ctx context.Context, c *client.Client) error {
-			answer, err := c.Why(ctx, withAlertname(args))
+			result, err := c.Why(ctx, withAlertname(args))
 			if err != nil {
 				return err
 			}
 			if r.con.output == formatJSON {
-				return printJSON(r.con.stdout, answer)
+				return printJSON(r.con.stdout, result)
 			}
-			return answer.Write(r.con.stdout)
+			return result.Write(r.con.stdout)
 		})
 	}
 	return cmd

@@ -11,7 +11,7 @@ import (
 
 // Names and paths that are the same in every layout.
 const (
-	// Account is the name of the user and group that the service runs as.
+	// accountName is the name of the user and group that the service runs as.
 	Account    = "tocsin"
 	UnitName   = "tocsin.service"
 	ConfigDir  = "/etc/tocsin"
@@ -83,7 +83,7 @@ type DocKind string
 
 // The kinds of Doc.
 const (
-	ManPage        DocKind = "manual page"
+	ManPage        DocKind = "man page"
 	BashCompletion DocKind = "bash completion"
 	ZshCompletion  DocKind = "zsh completion"
 	FishCompletion DocKind = "fish completion"

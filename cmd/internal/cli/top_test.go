@@ -188,9 +188,9 @@ func TestTopAcknowledges(t *testing.T) {
 	node := &fakeTopClient{groups: someGroups()}
 	s := newScreen(t, node)
 	s.press("j", "a")
-	s.expectLine(7, "ann is on it: 1 alert not repeated until 03:00 UTC")
+	s.expectLine(7, "ann acknowledged 1 alert until 03:00 UTC")
 	s.do(s.model.refresh)
-	s.expectLine(2, "[ann is on it]")
+	s.expectLine(2, "[acked by ann]")
 	if len(node.matchers) != 1 || node.matchers[0] != `alertname="Slow"` {
 		t.Errorf("acknowledged %v", node.matchers)
 	}
