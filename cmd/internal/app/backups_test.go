@@ -114,7 +114,7 @@ func TestARestoreOfAnotherCluster(t *testing.T) {
 		backup := other.nodes[0].mustDo(t, "GET", adminPath+"/snapshot", "")
 		l := newLab(t, 1)
 		n := l.nodes[0]
-		if w := n.do("POST", adminPath+"/snapshot/restore", backup); w.Code != 422 || !strings.Contains(w.Body.String(), "give --force") {
+		if w := n.do("POST", adminPath+"/snapshot/restore", backup); w.Code != 422 || !strings.Contains(w.Body.String(), "pass --force") {
 			t.Errorf("unforced: %d %s", w.Code, w.Body)
 		}
 		cluster := n.Machine().View().Cluster()
