@@ -16,7 +16,6 @@ var allowedDeps = []string{
 	"tocsin/dispatcher/why/timeline",
 	"tocsin/fsm/model",
 	"tocsin/fsm/wire",
-	"github.com/cespare/xxhash/v2",
 	"github.com/fxamacker/cbor/v2",
 	"github.com/x448/float16",
 }

@@ -42,15 +42,15 @@ func newAccessSetCmd(r *remote) *cobra.Command {
 		Use:   "set",
 		Short: "Set the access policy for anonymous requests",
 		Long: `Set the access policy for anonymous requests on all nodes. By default, they have
-		the operator role, as in Alertmanager: they can read, post alerts and change
-		silences. Requests over loopback or the admin socket have the admin role.
-		
-		With --loopback off, loopback is treated like any other address. Use this if a
-		proxy or a less privileged user can reach the node's port on 127.0.0.1.
-		
-		Warning: with --anonymous none or viewer, Tocsin rejects alerts from any Prometheus
-		that sends no token. Give each Prometheus an ingest token first. The command lists
-		the senders that recently posted to this node without one.`,
+the operator role, as in Alertmanager: they can read, post alerts and change
+silences. Requests over loopback or the admin socket have the admin role.
+
+With --loopback off, loopback is treated like any other address. Use this if a
+proxy or a less privileged user can reach the node's port on 127.0.0.1.
+
+Warning: with --anonymous none or viewer, Tocsin rejects alerts from any Prometheus
+that sends no token. Give each Prometheus an ingest token first. The command lists
+the senders that recently posted to this node without one.`,
 		Example: "  tocsin access set --anonymous viewer\n  sudo tocsin access set --loopback off",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -77,12 +77,12 @@ func (con *console) formatSuppressors(a *client.Alert, k *suppressors) string {
 		silences = append(silences, con.shortID(id))
 	}
 	var by []string
-	for _, of := range []struct {
-		what  string
+	for _, kind := range []struct {
+		label string
 		names []string
 	}{{"silence", silences}, {"alert", inhibiting}, {"time interval", s.MutedBy}, {"ack", k.acked[a.Fingerprint]}} {
-		if len(of.names) > 0 {
-			by = append(by, of.what+" "+strings.Join(of.names, ", "))
+		if len(kind.names) > 0 {
+			by = append(by, kind.label+" "+strings.Join(kind.names, ", "))
 		}
 	}
 	return strings.Join(by, "; ")
@@ -231,9 +231,9 @@ func (con *console) writeAlertRows(t *table, alerts []client.Alert, k *suppresso
 
 // formatOtherLabels formats all labels of a except alertname.
 func formatOtherLabels(a *client.Alert) string {
-	of := maps.Clone(a.Labels)
-	delete(of, alertnameLabel)
-	return formatLabelArgs(of)
+	others := maps.Clone(a.Labels)
+	delete(others, alertnameLabel)
+	return formatLabelArgs(others)
 }
 
 // printHiddenCounts prints how many alerts q excludes by state, so that an empty table is not
@@ -272,12 +272,12 @@ func formatHiddenCounts(found []client.Alert, q client.AlertQuery) string {
 		}
 	}
 	var counts []string
-	for _, of := range []struct {
-		n    int
-		what string
+	for _, kind := range []struct {
+		n     int
+		label string
 	}{{active, "active"}, {inhibited, "inhibited"}, {silenced, "silenced"}} {
-		if of.n > 0 {
-			counts = append(counts, fmt.Sprintf("%d %s", of.n, of.what))
+		if kind.n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", kind.n, kind.label))
 		}
 	}
 	if len(counts) == 0 {

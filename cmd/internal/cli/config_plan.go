@@ -97,7 +97,7 @@ func (con *console) printPlan(p *apitypes.ConfigPlan) {
 	}
 	con.printf("\n")
 	for _, list := range []struct {
-		what  string
+		label string
 		names []string
 	}{
 		{"added receivers", p.Receivers.Added},
@@ -105,7 +105,7 @@ func (con *console) printPlan(p *apitypes.ConfigPlan) {
 		{"changed receivers", p.Receivers.Changed},
 	} {
 		if len(list.names) > 0 {
-			con.printf("%s: %s\n", list.what, strings.Join(list.names, ", "))
+			con.printf("%s: %s\n", list.label, strings.Join(list.names, ", "))
 		}
 	}
 	con.printMoves(p)

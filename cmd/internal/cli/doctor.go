@@ -30,14 +30,14 @@ func newDoctorCmd(s Streams) *cobra.Command {
 		Use:   "doctor [URL...]",
 		Short: "Diagnose problems with the cluster and suggest fixes",
 		Long: `Check all nodes of a cluster for problems with ports, addresses, clocks, disks,
-		permissions and replica labels, for receivers that a node cannot reach, and for
-		alert sources that reach only one node. Pass URLs to query specific nodes.
-		
-		If no node responds, the local data directory and configuration file are checked
-		instead, so run the command on the affected machine. It changes nothing and sends
-		no notifications.
-		
-		Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
+permissions and replica labels, for receivers that a node cannot reach, and for
+alert sources that reach only one node. Pass URLs to query specific nodes.
+
+If no node responds, the local data directory and configuration file are checked
+instead, so run the command on the affected machine. It changes nothing and sends
+no notifications.
+
+Exit codes: 0 if all checks pass, 1 if there are warnings, 2 if a check fails.`,
 		Args: argsBetween(0, 64, "at most 64 node URLs"),
 	}, s)
 	defaults := app.DefaultSettings()

@@ -151,14 +151,14 @@ func (con *console) printJoinTokens(all client.JoinTokens) error {
 			case k.Void:
 				expires = "void: the CA was replaced"
 			}
-			of, last := "", "-"
+			limit, last := "", "-"
 			if k.Uses > 0 {
-				of = fmt.Sprintf(" of %d", k.Uses)
+				limit = fmt.Sprintf(" of %d", k.Uses)
 			}
 			if n := len(k.Used); n > 0 {
 				last = string(k.Used[n-1].Node)
 			}
-			t.row(k.ID, formatTime(k.Created), k.CreatedBy, expires, fmt.Sprintf("%d%s", len(k.Used), of), last)
+			t.row(k.ID, formatTime(k.Created), k.CreatedBy, expires, fmt.Sprintf("%d%s", len(k.Used), limit), last)
 		}
 	})
 }

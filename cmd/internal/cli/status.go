@@ -57,8 +57,8 @@ func formatStatus(st *model.Status, verbose bool) string {
 		line("Warning", "%s", w)
 	}
 	line("Quorum", "%s", formatQuorum(st))
-	if l := st.Cluster.Incarnation; l != nil {
-		line("Recovered", "%s", formatIncarnation(l))
+	if incarnation := st.Cluster.Incarnation; incarnation != nil {
+		line("Recovered", "%s", formatIncarnation(incarnation))
 	}
 	for i := range st.Cluster.SplitClusterNodes {
 		finding, fix := doctor.DescribeSplitCluster(&st.Cluster.SplitClusterNodes[i], st.Node.State)
@@ -107,12 +107,12 @@ func formatPending(n *model.NodeStatus) string {
 }
 
 // formatIncarnation describes the recovery that started the cluster's current incarnation.
-func formatIncarnation(l *model.Incarnation) string {
+func formatIncarnation(incarnation *model.Incarnation) string {
 	how := "when %s was made the only voter"
-	if l.FromBackup {
+	if incarnation.FromBackup {
 		how = "when the cluster was bootstrapped from a backup on %s"
 	}
-	return fmt.Sprintf("incarnation %d began at %s, "+how, l.Number, formatTime(l.Begun), cmp.Or(l.By, "a node"))
+	return fmt.Sprintf("incarnation %d began at %s, "+how, incarnation.Number, formatTime(incarnation.Begun), cmp.Or(incarnation.By, "a node"))
 }
 
 // electionGracePeriod is how long a lost quorum is attributed to an election in progress.

@@ -16,8 +16,8 @@ import (
 func newTokenCmd(s Streams) *cobra.Command {
 	cmd, r := withRemoteFlags(newParentCmd("token", "Create, list and revoke API tokens"), s)
 	cmd.Long = `Create, list and revoke API tokens. Each token has a role: ingest can post alerts,
-	viewer can read, operator can also change silences and read the audit log, admin can
-	do everything, and partner is for a partner cluster. See "tocsin help access".`
+viewer can read, operator can also change silences and read the audit log, admin can
+do everything, and partner is for a partner cluster. See "tocsin help access".`
 	cmd.AddCommand(newTokenCreateCmd(r), newTokenListCmd(r), newTokenRevokeCmd(r))
 	return cmd
 }
@@ -153,7 +153,7 @@ func newTokenRevokeCmd(r *remote) *cobra.Command {
 		Use:   "revoke NAME",
 		Short: "Revoke an API token",
 		Long: `Revoke an API token immediately on all nodes. If it is an ingest token and anonymous
-		requests cannot post alerts, the command asks for confirmation unless you pass --yes.`,
+requests cannot post alerts, the command asks for confirmation unless you pass --yes.`,
 		Args: argsBetween(1, 1, "a token name from `tocsin token list`"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !yes {

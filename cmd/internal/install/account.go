@@ -14,11 +14,11 @@ type accountStep struct {
 	sysusers string
 }
 
-func (s accountStep) String() string { return "create user and group " + Account }
+func (s accountStep) String() string { return "create user and group " + accountName }
 
 // Done implements Step.
 func (s accountStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	_, _, err := m.lookupIDs(Account, Account)
+	_, _, err := m.lookupIDs(accountName, accountName)
 	if errors.Is(err, errNoAccount) {
 		return false, nil
 	}
@@ -39,13 +39,13 @@ func (s accountStep) Do(ctx context.Context, m *Machine) (func(context.Context) 
 	if m.Root != "" {
 		root = []string{"--root", m.Root}
 	}
-	if _, err := m.lookupID("/etc/group", Account); errors.Is(err, errNoAccount) {
-		if _, err := m.run(ctx, "groupadd", append(root, "--system", Account)...); err != nil {
+	if _, err := m.lookupID("/etc/group", accountName); errors.Is(err, errNoAccount) {
+		if _, err := m.run(ctx, "groupadd", append(root, "--system", accountName)...); err != nil {
 			return nil, err
 		}
 	}
-	_, err := m.run(ctx, "useradd", append(root, "--system", "--gid", Account, "--home-dir", DataDir, "--no-create-home",
-		"--shell", "/usr/sbin/nologin", "--comment", "Tocsin", Account)...)
+	_, err := m.run(ctx, "useradd", append(root, "--system", "--gid", accountName, "--home-dir", DataDir, "--no-create-home",
+		"--shell", "/usr/sbin/nologin", "--comment", "Tocsin", accountName)...)
 	return s.undo(m), err
 }
 
@@ -65,10 +65,10 @@ func removeAccount(ctx context.Context, m *Machine) error {
 		root = []string{"--root", m.Root}
 	}
 	for _, c := range []struct{ file, program string }{{"/etc/passwd", "userdel"}, {"/etc/group", "groupdel"}} {
-		if _, err := m.lookupID(c.file, Account); errors.Is(err, errNoAccount) {
+		if _, err := m.lookupID(c.file, accountName); errors.Is(err, errNoAccount) {
 			continue
 		}
-		if _, err := m.run(ctx, c.program, append(root, Account)...); err != nil {
+		if _, err := m.run(ctx, c.program, append(root, accountName)...); err != nil {
 			return err
 		}
 	}
@@ -78,12 +78,12 @@ func removeAccount(ctx context.Context, m *Machine) error {
 // removeAccountStep removes the user and group.
 type removeAccountStep struct{}
 
-func (removeAccountStep) String() string { return "remove user and group " + Account }
+func (removeAccountStep) String() string { return "remove user and group " + accountName }
 
 // Done implements Step.
 func (removeAccountStep) Done(_ context.Context, m *Machine) (bool, error) {
 	for _, file := range []string{"/etc/passwd", "/etc/group"} {
-		if _, err := m.lookupID(file, Account); err == nil {
+		if _, err := m.lookupID(file, accountName); err == nil {
 			return false, nil
 		} else if !errors.Is(err, errNoAccount) {
 			return false, err

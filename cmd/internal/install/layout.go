@@ -12,13 +12,13 @@ import (
 // Names and paths that are the same in every layout.
 const (
 	// accountName is the name of the user and group that the service runs as.
-	Account    = "tocsin"
-	UnitName   = "tocsin.service"
-	ConfigDir  = "/etc/tocsin"
-	DataDir    = "/var/lib/tocsin"
-	ConfigFile = ConfigDir + "/alertmanager.yml"
-	EnvFile    = ConfigDir + "/tocsin.env"
-	TokenFile  = ConfigDir + "/join-token"
+	accountName = "tocsin"
+	unitName    = "tocsin.service"
+	ConfigDir   = "/etc/tocsin"
+	DataDir     = "/var/lib/tocsin"
+	ConfigFile  = ConfigDir + "/alertmanager.yml"
+	EnvFile     = ConfigDir + "/tocsin.env"
+	TokenFile   = ConfigDir + "/join-token"
 )
 
 // Contents of the installed files. In unitText, @BINARY@ stands for the binary's path.
@@ -65,10 +65,10 @@ func PackageLayout() Layout {
 }
 
 // UnitPath returns the path of the systemd unit file.
-func (l Layout) UnitPath() string { return path.Join(l.unitDir, UnitName) }
+func (l Layout) UnitPath() string { return path.Join(l.unitDir, unitName) }
 
-// SysusersPath returns the path of the sysusers.d file that declares the account.
-func (l Layout) SysusersPath() string { return path.Join(l.sysusers, "tocsin.conf") }
+// sysusersPath returns the path of the sysusers.d file that declares the account.
+func (l Layout) sysusersPath() string { return path.Join(l.sysusers, "tocsin.conf") }
 
 // Doc is a man page or a shell completion script.
 type Doc struct {
@@ -125,13 +125,13 @@ func (f File) IsDir() bool { return f.Mode.IsDir() }
 // next `config apply` on this machine.
 func Files(l Layout, binary []byte, docs []Doc) []File {
 	files := []File{
-		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | 0o750, Group: Account, Preserve: true},
-		{Path: DataDir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: Account, Group: Account, Preserve: true},
-		{Path: ConfigFile, Description: "initial configuration", Mode: 0o640, Group: Account, Text: []byte(configText), Preserve: true},
-		{Path: EnvFile, Description: "flags", Mode: 0o640, Group: Account, Text: []byte(envText), Preserve: true},
+		{Path: ConfigDir, Description: "configuration directory", Mode: fs.ModeDir | 0o750, Group: accountName, Preserve: true},
+		{Path: DataDir, Description: "data directory", Mode: fs.ModeDir | 0o700, Owner: accountName, Group: accountName, Preserve: true},
+		{Path: ConfigFile, Description: "initial configuration", Mode: 0o640, Group: accountName, Text: []byte(configText), Preserve: true},
+		{Path: EnvFile, Description: "flags", Mode: 0o640, Group: accountName, Text: []byte(envText), Preserve: true},
 		{Path: l.Binary, Description: "binary", Mode: 0o755, Text: binary},
 		{Path: l.UnitPath(), Description: "unit file", Mode: 0o644, Text: []byte(strings.ReplaceAll(unitText, "@BINARY@", l.Binary))},
-		{Path: l.SysusersPath(), Description: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
+		{Path: l.sysusersPath(), Description: "sysusers file", Mode: 0o644, Text: []byte(sysusersText)},
 	}
 	for _, d := range docs {
 		files = append(files, File{Path: path.Join(l.docDir(d.Kind), d.Name), Description: string(d.Kind), Mode: 0o644, Text: d.Text, doc: true})

@@ -54,17 +54,17 @@ func PlanInstall(o Options, f Facts, binary []byte, docs []Doc) Plan {
 // file and before the files that it owns.
 func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	for _, file := range files {
-		if file.Path == f.Layout.SysusersPath() {
+		if file.Path == f.Layout.sysusersPath() {
 			p.Steps = append(p.Steps, fileStep{file})
 		}
 	}
-	p.Steps = append(p.Steps, accountStep{sysusers: f.Layout.SysusersPath()})
+	p.Steps = append(p.Steps, accountStep{sysusers: f.Layout.sysusersPath()})
 	docs := stepGroup{text: "create man pages and shell completion in " + f.Layout.share}
 	for _, file := range files {
 		switch {
 		case file.doc:
 			docs.steps = append(docs.steps, fileStep{file})
-		case file.Path != f.Layout.SysusersPath():
+		case file.Path != f.Layout.sysusersPath():
 			p.Steps = append(p.Steps, fileStep{file})
 		}
 	}
@@ -73,7 +73,7 @@ func (p *Plan) addFiles(files []File, f Facts, o Options) {
 	}
 	if o.Token != "" {
 		p.Steps = append(p.Steps, fileStep{File{
-			Path: TokenFile, Description: "join token", Mode: 0o640, Group: Account, Text: []byte(o.Token),
+			Path: TokenFile, Description: "join token", Mode: 0o640, Group: accountName, Text: []byte(o.Token),
 		}})
 	}
 }

@@ -15,19 +15,19 @@ import (
 // enableStep enables the service at boot.
 type enableStep struct{}
 
-func (enableStep) String() string { return "enable " + UnitName }
+func (enableStep) String() string { return "enable " + unitName }
 
 // Done implements Step.
 func (enableStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	out, err := m.run(ctx, "systemctl", "is-enabled", UnitName)
+	out, err := m.run(ctx, "systemctl", "is-enabled", unitName)
 	return err == nil && strings.TrimSpace(out) == "enabled", nil // systemctl exits non-zero for "disabled"
 }
 
 // Do implements Step.
 func (enableStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	_, err := m.run(ctx, "systemctl", "enable", UnitName)
+	_, err := m.run(ctx, "systemctl", "enable", unitName)
 	return func(ctx context.Context) error {
-		_, err := m.run(ctx, "systemctl", "disable", UnitName)
+		_, err := m.run(ctx, "systemctl", "disable", unitName)
 		return err
 	}, err
 }
@@ -38,7 +38,7 @@ type startStep struct {
 	files []string
 }
 
-func (s startStep) String() string { return "start or restart " + UnitName }
+func (s startStep) String() string { return "start or restart " + unitName }
 
 // Done implements Step.
 func (s startStep) Done(ctx context.Context, m *Machine) (bool, error) {
@@ -62,7 +62,7 @@ func (s startStep) Done(ctx context.Context, m *Machine) (bool, error) {
 // ServiceStatus returns the status text that the service reports to systemd, or "" if it is not
 // running.
 func ServiceStatus(ctx context.Context, m *Machine) string {
-	out, err := m.run(ctx, "systemctl", "show", "-p", "StatusText", UnitName)
+	out, err := m.run(ctx, "systemctl", "show", "-p", "StatusText", unitName)
 	if err != nil {
 		return ""
 	}
@@ -72,7 +72,7 @@ func ServiceStatus(ctx context.Context, m *Machine) string {
 
 // serviceStartTime returns when the service's process started, or false if it is not running.
 func serviceStartTime(ctx context.Context, m *Machine) (time.Time, bool) {
-	out, err := m.run(ctx, "systemctl", "show", "-p", "ActiveState,ExecMainStartTimestampMonotonic", UnitName)
+	out, err := m.run(ctx, "systemctl", "show", "-p", "ActiveState,ExecMainStartTimestampMonotonic", unitName)
 	if err != nil || !strings.Contains(out, "ActiveState=active") {
 		return time.Time{}, false
 	}
@@ -93,7 +93,7 @@ func (s startStep) Do(ctx context.Context, m *Machine) (func(context.Context) er
 	if _, err := m.run(ctx, "systemctl", "daemon-reload"); err != nil {
 		return nil, err
 	}
-	if _, err := m.run(ctx, "systemctl", "restart", UnitName); err != nil {
+	if _, err := m.run(ctx, "systemctl", "restart", unitName); err != nil {
 		return nil, errors.Join(err, s.journalTail(ctx, m))
 	}
 	return func(context.Context) error { return nil }, nil // restoreService does the rollback
@@ -101,7 +101,7 @@ func (s startStep) Do(ctx context.Context, m *Machine) (func(context.Context) er
 
 // journalTail returns the service's last log lines as an error, or nil if there are none.
 func (s startStep) journalTail(ctx context.Context, m *Machine) error {
-	out, err := m.run(ctx, "journalctl", "--no-pager", "-q", "-n", "10", "-o", "cat", "-u", UnitName)
+	out, err := m.run(ctx, "journalctl", "--no-pager", "-q", "-n", "10", "-o", "cat", "-u", unitName)
 	if err != nil || strings.TrimSpace(out) == "" {
 		return nil
 	}
@@ -112,12 +112,12 @@ func (s startStep) journalTail(ctx context.Context, m *Machine) error {
 func restoreService(ctx context.Context, m *Machine, wasRunning bool) error {
 	if !wasRunning {
 		// Ignore errors: the unit may no longer exist. Stopping it cancels a pending restart.
-		_, _ = m.run(ctx, "systemctl", "stop", UnitName)
-		_, _ = m.run(ctx, "systemctl", "reset-failed", UnitName)
+		_, _ = m.run(ctx, "systemctl", "stop", unitName)
+		_, _ = m.run(ctx, "systemctl", "reset-failed", unitName)
 	}
 	_, err := m.run(ctx, "systemctl", "daemon-reload")
 	if wasRunning {
-		_, rerr := m.run(ctx, "systemctl", "restart", UnitName)
+		_, rerr := m.run(ctx, "systemctl", "restart", unitName)
 		err = errors.Join(err, rerr)
 	}
 	return err
@@ -126,20 +126,20 @@ func restoreService(ctx context.Context, m *Machine, wasRunning bool) error {
 // stopStep stops and disables the service.
 type stopStep struct{}
 
-func (stopStep) String() string { return "stop and disable " + UnitName }
+func (stopStep) String() string { return "stop and disable " + unitName }
 
 // Done implements Step.
 func (stopStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	active, _ := m.run(ctx, "systemctl", "is-active", UnitName) // systemctl exits non-zero for "inactive"
-	enabled, _ := m.run(ctx, "systemctl", "is-enabled", UnitName)
+	active, _ := m.run(ctx, "systemctl", "is-active", unitName) // systemctl exits non-zero for "inactive"
+	enabled, _ := m.run(ctx, "systemctl", "is-enabled", unitName)
 	return strings.TrimSpace(active) != "active" && strings.TrimSpace(enabled) != "enabled", nil
 }
 
 // Do implements Step.
 func (stopStep) Do(ctx context.Context, m *Machine) (func(context.Context) error, error) {
-	_, err := m.run(ctx, "systemctl", "disable", "--now", UnitName)
+	_, err := m.run(ctx, "systemctl", "disable", "--now", unitName)
 	return func(ctx context.Context) error {
-		_, err := m.run(ctx, "systemctl", "enable", "--now", UnitName)
+		_, err := m.run(ctx, "systemctl", "enable", "--now", unitName)
 		return err
 	}, err
 }
@@ -147,11 +147,11 @@ func (stopStep) Do(ctx context.Context, m *Machine) (func(context.Context) error
 // unloadStep reloads systemd after the unit file has been removed.
 type unloadStep struct{}
 
-func (unloadStep) String() string { return "unload " + UnitName + " from systemd" }
+func (unloadStep) String() string { return "unload " + unitName + " from systemd" }
 
 // Done implements Step.
 func (unloadStep) Done(ctx context.Context, m *Machine) (bool, error) {
-	out, err := m.run(ctx, "systemctl", "show", "-p", "LoadState", UnitName)
+	out, err := m.run(ctx, "systemctl", "show", "-p", "LoadState", unitName)
 	return strings.Contains(out, "=not-found"), err
 }
 

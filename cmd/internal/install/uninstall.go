@@ -32,7 +32,7 @@ func PlanUninstall(r UninstallOptions, f Facts, docs []Doc) Plan {
 			removeStep{description: "log directory", path: "/var/log/tocsin", recursive: true},
 			removeAccountStep{})
 	default:
-		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, DataDir, Account))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s, %s and the user %s are kept; --purge removes them too", ConfigDir, DataDir, accountName))
 	}
 	if f.Layout.Packaged {
 		p.Notes = append(p.Notes, "the binary belongs to a package: remove it with `apt-get remove tocsin` or `dnf remove tocsin`")
