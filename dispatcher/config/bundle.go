@@ -22,14 +22,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Bundle reads a configuration file, the templates that it names and the tocsin.yml beside
-// it into a version: the texts and SHA256 are set, the rest is for whoever proposes
-// it. Tocsin is nil only if that file is not there.
+// Bundle reads a configuration file, the templates that it names, and the tocsin.yml next to it. It
+// sets the texts and SHA256 of the version, and leaves the other fields to the caller. Tocsin is
+// nil only if that file does not exist.
 //
-// Templates are named by their path from the file's folder, those outside of
-// it by their whole path. A pattern that matches nothing is no error, as in
-// Alertmanager. A file that cannot be parsed is bundled without templates: Check
-// says what is wrong with it.
+// Templates are named by their path relative to the file's directory, or by their full path if they
+// are outside it. As in Alertmanager, a pattern that matches nothing is not an error. A file that
+// cannot be parsed is bundled without templates; use Check to find out why.
 func Bundle(path string) (*model.ConfigVersion, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -41,7 +40,7 @@ func Bundle(path string) (*model.ConfigVersion, error) {
 			return nil, err
 		}
 	}
-	// The main file may have that name itself.
+	// The main file may itself be named tocsin.yml.
 	if filepath.Base(path) != ExtensionsFile {
 		if v.Tocsin, err = os.ReadFile(ExtensionsPath(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("read configuration: %w", err)
@@ -51,17 +50,17 @@ func Bundle(path string) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-// HasRoute reports whether a text has a route: then it is a main file, whatever its name.
+// HasRoute reports whether text has a top-level route, which identifies a main file regardless of
+// its name.
 func HasRoute(text []byte) bool {
 	d, _ := newDocument(MainFile, text)
 	return d != nil && lookup(d.root, "route") != nil
 }
 
-// ExtensionsPath is where the tocsin.yml of a main file is.
+// ExtensionsPath returns the path of the tocsin.yml that belongs to the main file at main.
 func ExtensionsPath(main string) string { return filepath.Join(filepath.Dir(main), ExtensionsFile) }
 
-// readTemplates reads all files that the globs match, each once, ascending by
-// name.
+// readTemplates reads each file that matches any of the globs, and returns them sorted by name.
 func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 	var files []model.ConfigFile
 	seen := make(map[string]bool)
@@ -90,7 +89,7 @@ func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 	return files, nil
 }
 
-// templateName is a path from dir on, or all of it where it leads elsewhere.
+// relativeName returns path relative to dir, or the full path if it is outside dir.
 func templateName(dir, path string) string {
 	rel, err := filepath.Rel(dir, path)
 	if err != nil || !filepath.IsLocal(rel) {
@@ -99,19 +98,8 @@ func templateName(dir, path string) string {
 	return filepath.ToSlash(rel)
 }
 
-// Export is a version's YAML as Alertmanager itself loads it, with the keys that
-// it does not know turned into ones that it does. A text without such keys comes
-// back as it is. The error is Problems if the version is not valid.
-func Export(v *model.ConfigVersion) ([]byte, error) {
-	c := newCheck(MainFile, v.YAML)
-	if ps := c.result(); len(ps) > 0 {
-		return nil, ps
-	}
-	return c.walker.doc.text, nil
-}
-
-// TemplateGlobs counts a version's patterns of templates, and lists those that
-// find nothing from its file on.
+// TemplateGlobs returns the number of template patterns in v, and the patterns that match no file.
+// path is the location of the main file.
 func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []string) {
 	d, _ := newDocument(path, v.YAML)
 	if d == nil {
@@ -128,8 +116,8 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 
 var boolType = reflect.TypeFor[bool]()
 
-// truth is what Alertmanager's parser reads a scalar as; it has more words for
-// true than newer ones.
+// parseBool returns the value of a scalar as Alertmanager's parser reads it. That parser accepts
+// more spellings of true than yaml.v3.
 func truth(n *yaml.Node) bool {
 	text, err := encode(n)
 	if err != nil {
@@ -139,10 +127,9 @@ func truth(n *yaml.Node) bool {
 	return yamlv2.Unmarshal(text, &b) == nil && b
 }
 
-// pieces has Alertmanager judge the parts of a configuration that are well by
-// themselves: first the global settings, then each integration with them, as if
-// it were the only one. So everything that an integration lacks is found, not
-// only what the first one lacks.
+// checkIntegrations runs Alertmanager's parser on the global settings, and then on each integration
+// together with them. Parsing the integrations one at a time finds the problems of all of them, not
+// only of the first. Parts that already have a problem are skipped.
 func (w *walker) pieces() {
 	key, global := pair(w.doc.root, "global")
 	if global != nil {
@@ -173,7 +160,7 @@ func (w *walker) pieces() {
 	})
 }
 
-// eachIntegration visits the entries of all receivers' lists.
+// eachIntegration visits every integration of every receiver.
 func (w *walker) eachIntegration(visit func(list string, entry *yaml.Node)) {
 	for _, r := range elements(lookup(w.doc.root, "receivers")) {
 		if r.Kind != yaml.MappingNode {
@@ -190,8 +177,8 @@ func (w *walker) eachIntegration(visit func(list string, entry *yaml.Node)) {
 	}
 }
 
-// judgePiece loads a configuration of one receiver with the given global
-// settings and one integration, either of which may be nil.
+// parseIntegration parses a minimal configuration with the given global settings and one
+// integration. Either may be nil.
 func judgePiece(global *yaml.Node, list string, entry *yaml.Node) error {
 	at := &yaml.Node{Line: 1, Column: 1}
 	key := func(k string) *yaml.Node { return textNode(at, k) }
@@ -213,8 +200,8 @@ func judgePiece(global *yaml.Node, list string, entry *yaml.Node) error {
 	return err
 }
 
-// load is Alertmanager's parser. Its panics are errors: it trusts its input in
-// places where it should not.
+// parseUpstream calls Alertmanager's parser. That parser panics on some invalid input, so
+// parseUpstream converts panics to errors.
 func load(text []byte) (c *amconfig.Config, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -224,20 +211,20 @@ func load(text []byte) (c *amconfig.Config, err error) {
 	return amconfig.Load(string(text))
 }
 
-// File is a file that the configuration names and that each node reads for
-// itself, such as a password file.
+// File is a file, such as a password file, that the configuration refers to and that each node
+// reads locally.
 type File struct {
-	// Path is where it is read from, Name the way there from the folder of the
-	// configuration file, if it lies below that.
+	// Path is the path to read. Name is the path relative to the configuration's directory, if the
+	// file is inside it.
 	Path, Name string
-	// Own: each node may have another, because it is a client's certificate or key.
+	// PerNode is set for client certificates and keys, which may differ between nodes.
 	Own bool
-	// Err says why it could not be read when the version was loaded.
+	// Err is the error from reading the file when the version was loaded.
 	Err error
 }
 
-// MAC is equal for two files of the same name that say the same, white space at their ends
-// aside, if key is. Without the key nobody can test guesses against it.
+// MAC returns an HMAC of the file's name and contents, ignoring leading and trailing white space.
+// Nodes can compare files this way without enabling offline guessing by anyone who lacks the key.
 func (f File) MAC(key []byte) (string, error) {
 	content, err := os.ReadFile(f.Path)
 	if err != nil {
@@ -249,8 +236,8 @@ func (f File) MAC(key []byte) (string, error) {
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-// localFiles are all files that a configuration in the folder dir names, ascending by
-// path, each once.
+// localFiles returns the distinct files that c refers to, sorted by path. dir is the
+// configuration's directory.
 func localFiles(c any, dir string) []File {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute // as in setDirectory
@@ -265,7 +252,7 @@ func localFiles(c any, dir string) []File {
 	return out
 }
 
-// namedFiles are the paths that a configuration names, each with its key.
+// namedFiles maps each path that c refers to to its YAML key.
 func namedFiles(c any) map[string]string {
 	keys := make(map[string]string)
 	eachText(reflect.ValueOf(c), "", func(key, text string) {
@@ -278,7 +265,7 @@ func namedFiles(c any) map[string]string {
 
 func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
 
-// eachText visits all texts at and below v, each with the key that it stands under.
+// eachString visits all strings in v, each with its YAML key.
 func eachText(v reflect.Value, key string, visit func(key, text string)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -297,7 +284,7 @@ func eachText(v reflect.Value, key string, visit func(key, text string)) {
 		}
 	case reflect.Map:
 		for it := v.MapRange(); it.Next(); {
-			eachText(it.Key(), "", visit) // those of a payload are templates, too
+			eachText(it.Key(), "", visit) // the keys of a payload are templates too
 			eachText(it.Value(), "", visit)
 		}
 	case reflect.String:
@@ -305,9 +292,8 @@ func eachText(v reflect.Value, key string, visit func(key, text string)) {
 	}
 }
 
-// setDirectory makes the relative paths of HTTP settings start from dir. As in
-// Alertmanager that is all of them but incident.io's; the paths of other files
-// start from where the program runs.
+// setDirectory resolves relative paths in HTTP settings against dir. As in Alertmanager,
+// incident.io's are excluded, and all other paths remain relative to the working directory.
 func (c *Config) setDirectory(dir string) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -16,39 +16,40 @@ import (
 	"tocsin/dispatcher/sandbox"
 )
 
-// A short text can become large when it is built: aliases repeat values, routes repeat their
-// parents' matchers and labels, and one alert can take many routes. So the limits here apply
-// to what a file becomes.
+// A short file can be expensive to build: aliases repeat values, routes repeat their parents'
+// matchers and labels, and one alert can match many routes. The limits here therefore apply to the
+// expanded form of a file.
 
-// limits are those of one kind of file.
+// limits are the limits for one kind of file.
 type limits struct {
-	// aliasedBytes is how many bytes aliases may add.
+	// aliasedBytes is the number of bytes that aliases may add.
 	aliasedBytes int
-	// nodes is how many keys and values the file may have with its aliases written out, and
-	// work what its regular expressions may cost together. Zero means no limit.
+	// nodes limits the keys and values after aliases are expanded. work limits the total cost of
+	// regular expressions. Zero means no limit.
 	nodes int
 	work  match.Work
 }
 
-// The limits of the main files and of a team's file. They are only read.
+// The limits for the main files and for a team's file.
 var (
 	mainLimits = limits{aliasedBytes: 16 << 20}
 	teamLimits = limits{aliasedBytes: 1 << 20, nodes: 20_000, work: match.MaxWork / 4}
 )
 
 const (
-	// maxTeamRouteBytes limits the route.Size of a team's routes.
+	// maxTeamRouteBytes limits the route.EstimateSize of a team's routes.
 	maxTeamRouteBytes = 4 << 20
 	// maxTeamDeliveries limits the notifications that a team's file causes for one alert.
 	maxTeamDeliveries = 256
-	// maxTeamInhibitRules limits the rules, each of which may file every alert of the team.
+	// maxTeamInhibitRules limits a team's inhibition rules, each of which may index all of the
+	// team's alerts.
 	maxTeamInhibitRules = 100
-	// maxProblems ends the search for problems in a file, because each one takes time to explain.
+	// maxProblems limits the problems reported per file, because locating each one takes time.
 	maxProblems = 100
 )
 
-// stopped reports whether the walker should look no further. It has then found a problem, so
-// that the file does not pass as valid.
+// stopped reports whether the walker should stop. If so, it has reported a problem, so that the
+// file does not pass as valid.
 func (w *walker) stopped() bool {
 	switch {
 	case w.gaveUp:
@@ -62,7 +63,8 @@ func (w *walker) stopped() bool {
 	return w.gaveUp
 }
 
-// limitTeam complains if a team's routes or inhibition rules are too expensive to build or to follow.
+// checkTeamLimits reports a team's routes or inhibition rules if they are too expensive to build or
+// evaluate.
 func (w *walker) limitTeam(c *amconfig.Config) {
 	if n := len(c.InhibitRules); n > maxTeamInhibitRules {
 		w.complain(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, and a team's file may have %d; combine some of them", n, maxTeamInhibitRules)
@@ -84,8 +86,9 @@ func (w *walker) limitTeam(c *amconfig.Config) {
 	}
 }
 
-// deliveries returns the most integrations that one alert can reach at and below r, if every
-// route could match. A receiver without integrations counts as one, because it has a group.
+// maxDeliveries returns the largest number of integrations that one alert can reach in the subtree
+// of r, assuming that any route can match. A receiver without integrations counts as one, because
+// it still has a group.
 func deliveries(r *amconfig.Route, inherited string, integrations map[string]int) int {
 	receiver := cmp.Or(r.Receiver, inherited)
 	most, continued := max(1, integrations[receiver]), 0
@@ -98,10 +101,10 @@ func deliveries(r *amconfig.Route, inherited string, integrations map[string]int
 	return most
 }
 
-// tryTemplates renders each template of the routes and receivers once, for a sample alert, and
-// complains about the first that exceeds its budget. It reads the parsed configuration, because
-// the document may have a text in another encoding. The templates of a team's file share one
-// budget, which limits the time that its check takes.
+// dryRunTemplates renders each template of the routes and receivers once for a sample alert, and
+// reports the first that exceeds its budget. It reads the parsed configuration, because the
+// document may have a string in another encoding. The templates of a team's file share one budget,
+// which limits the duration of the check.
 func (c *check) tryTemplates(box *sandbox.Sandbox) {
 	w, data, seen, failed := c.walker, sampleData(), make(map[string]bool), false
 	run := c.running()
@@ -120,7 +123,7 @@ func (c *check) tryTemplates(box *sandbox.Sandbox) {
 	w.stopped()
 }
 
-// sampleData is a message about one firing alert.
+// sampleData returns template data for one firing alert.
 func sampleData() *template.Data {
 	labels := template.KV{"alertname": "Sample", "instance": "example.com:9100", "job": "node", "severity": "critical"}
 	annotations := template.KV{"summary": "A sample alert", "description": "The configuration check renders templates with this alert."}

@@ -12,10 +12,10 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// decodes reads a node as its type with Alertmanager's parser, and complains at
-// the smallest part that is to blame. Where not all of the node is well, what is
-// not is left out; then only a complaint that some part is to blame for counts,
-// because something may be missing only for having been left out.
+// checkDecode decodes a node with Alertmanager's parser, and reports any error at the smallest
+// responsible part. If whole is false, the parts with known problems are removed first. An error is
+// then reported only if a specific part causes it, because the removal may itself cause errors
+// about missing keys.
 func (w *walker) decodes(p place, whole bool) {
 	n := aloneOf(p)
 	if !whole {
@@ -33,7 +33,7 @@ func (w *walker) decodes(p place, whole bool) {
 	w.blamed(at, err, p)
 }
 
-// blamed complains of a node with the parser's error, or with what to write instead.
+// reportDecodeError reports the parser's error at a node, or better advice if there is any.
 func (w *walker) blamed(at *yaml.Node, err error, p place) {
 	text := explain(err, p)
 	if better := advice(at, text, p); better != "" {
@@ -42,8 +42,7 @@ func (w *walker) blamed(at *yaml.Node, err error, p place) {
 	w.complain(at, "%s", text)
 }
 
-// entries judges the entries of a list each alone, and reports whether it found
-// what is wrong with the list that way.
+// checkEntries decodes each entry of a list separately, and reports whether that found a problem.
 func (w *walker) entries(n *yaml.Node, p place, judge func(*yaml.Node) error) bool {
 	found := false
 	for _, e := range elements(n) {
@@ -58,10 +57,9 @@ func (w *walker) entries(n *yaml.Node, p place, judge func(*yaml.Node) error) bo
 	return found
 }
 
-// aloneOf is what is at p without the lists of entries that read themselves, as
-// a route's routes and a receiver's integrations: each of those is judged by
-// itself, and reading them again with all that holds them would take time that
-// grows with the depth.
+// withoutNestedLists returns the node at p without lists whose entries have their own unmarshaler,
+// such as a route's routes and a receiver's integrations. Those are checked separately, and
+// decoding them again at every level would take time proportional to the depth.
 func aloneOf(p place) *yaml.Node {
 	s := shapeOf(base(p.typ))
 	if s == nil || p.node.Kind != yaml.MappingNode {
@@ -79,7 +77,7 @@ func aloneOf(p place) *yaml.Node {
 	return &c
 }
 
-// pruned is n without what has problems of its own.
+// withoutFailed returns n without the parts that have their own problems.
 func (w *walker) pruned(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
@@ -100,7 +98,7 @@ func (w *walker) pruned(n *yaml.Node) *yaml.Node {
 	return &c
 }
 
-// decode reads a node as a value of a type. A panic of the reader is an error.
+// decode decodes a node as a value of type t. It converts a panic to an error.
 func decode(n *yaml.Node, t reflect.Type) (err error) {
 	text, err := encode(n)
 	if err != nil {
@@ -114,23 +112,22 @@ func decode(n *yaml.Node, t reflect.Type) (err error) {
 	return yamlv2.UnmarshalStrict(text, reflect.New(t).Interface())
 }
 
-// blame finds the smallest part of a text that is to blame for an error.
+// culpritSearch finds the smallest part of a document that causes an error.
 type blame struct {
 	ctx   context.Context
 	judge func(*yaml.Node) error
-	// cost is how many nodes one judgement reads, and left how many may still
-	// be read in all: to try every part of a large text takes time that grows
-	// with the square of its size.
+	// cost is the number of nodes that one call of try reads, and left is the remaining budget.
+	// Without a budget, the search would take time quadratic in the size of the document.
 	cost, left int
 }
 
-// blameEffort is how many nodes a blame may read in all.
+// culpritBudget is the total number of nodes that a search may read.
 const blameEffort = 1 << 17
 
-// bytesPerNode is how many bytes of text take as long to read as one node.
+// bytesPerNode is the number of bytes that take as long to parse as one node.
 const bytesPerNode = 64
 
-// textBytes adds up the lengths of the scalars in a tree.
+// textBytes returns the total length of the scalars in a tree.
 func textBytes(n *yaml.Node) int {
 	total := len(n.Value)
 	for _, c := range n.Content {
@@ -139,23 +136,21 @@ func textBytes(n *yaml.Node) int {
 	return total
 }
 
-// blameFor finds the part of n that is to blame for its failing judge, as part
-// says.
+// findCulprit returns the part of n that makes try fail. See culpritSearch.narrow.
 func blameFor(ctx context.Context, n *yaml.Node, judge func(*yaml.Node) error) *yaml.Node {
 	return (&blame{ctx: ctx, judge: judge, cost: size(n) + textBytes(n)/bytesPerNode, left: blameEffort}).part(n)
 }
 
-// gone reports whether the error is gone from n, as far as there is effort left
-// to find out.
+// passes reports whether try succeeds for n. It returns false once the budget is exhausted.
 func (b *blame) gone(n *yaml.Node) bool {
 	b.left -= b.cost
 	return b.left >= 0 && b.ctx.Err() == nil && b.judge(n) == nil
 }
 
-// part is the smallest part of n without which the error is gone: the last such
-// key or entry, because of two that contradict each other the later is the one
-// to look at. Where no part alone is to blame (something is missing) it is n
-// itself. A key is answered rather than its value where the value has no parts.
+// narrow returns the smallest part of n whose removal fixes the error. It prefers the last such key
+// or entry, because the later of two conflicting settings is usually the mistake. It returns n
+// itself if no single part is responsible, for example if a key is missing. For a scalar value, it
+// returns the key.
 func (b *blame) part(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
@@ -188,13 +183,13 @@ var (
 	wrongKind    = regexp.MustCompile("^cannot unmarshal !!(\\w+)(?: `(?s:.*)`)? into ")
 )
 
-// kinds are the parser's names for what is written, in plain words.
+// kindNames translates the parser's YAML tags for error messages.
 var kinds = map[string]string{
 	"str": "a text", "int": "a number", "float": "a number", "bool": "true or false",
 	"map": "keys with values", "seq": "a list", "null": "nothing", "timestamp": "a date",
 }
 
-// explain is a parser's error in words for whoever wrote the text.
+// explain rewrites a parser's error for the author of the file.
 func explain(err error, p place) string {
 	text := strings.TrimSpace(parserPrefix.ReplaceAllString(err.Error(), ""))
 	if m := wrongKind.FindStringSubmatch(text); m != nil {

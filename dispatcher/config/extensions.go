@@ -19,27 +19,29 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ExtensionsFile is the name of the file beside the main one that has what only Tocsin does.
+// ExtensionsFile is the name of the file, next to the main file, that configures the features only
+// Tocsin has.
 const ExtensionsFile = "tocsin.yml"
 
-// Extensions are what tocsin.yml says, with the defaults filled in; zero without the file.
-// Every receiver and heartbeat that they name exists, and no duration is below a second.
-// The tags are the keys that the file may have.
+// Extensions are the settings from tocsin.yml, with defaults filled in. The zero value means that
+// there is no such file. All receivers and heartbeats that they name exist, and all durations are
+// at least one second. The yaml tags define the valid keys.
 type Extensions struct {
-	// Receivers are by the receiver's name. Their steps make no circle.
+	// Receivers maps receiver names to policies. Their steps form no cycle.
 	Receivers  map[string]Policy `yaml:"receivers"`
 	Heartbeats []Heartbeat       `yaml:"heartbeats"`
-	// Pings each have another receiver.
+	// Pings have distinct receivers.
 	Pings   []Ping   `yaml:"pings"`
 	Partner *Partner `yaml:"partner"`
 	Teams   Teams    `yaml:"teams"`
 }
 
-// Policy is what is done for one receiver beyond notifying it.
+// Policy has the additional settings for one receiver.
 type Policy struct {
-	// Fallback is notified when nothing gets through.
+	// Fallback is notified if notifications to the receiver keep failing.
 	Fallback *Step `yaml:"fallback"`
-	// Escalate are notified while nobody acknowledges. After ascends, and no To comes twice.
+	// Escalate lists the receivers to notify while nobody acknowledges. After is ascending, and To
+	// is unique.
 	Escalate []Step   `yaml:"escalate"`
 	Limit    *Limit   `yaml:"limit"`
 	Forward  *Forward `yaml:"forward"`
@@ -60,93 +62,101 @@ func (e Extensions) ResolvesMuted(key model.DeliveryKey) bool {
 	return slices.Contains(incidentTypes, kind)
 }
 
-// Step is a further receiver, and after how long it is notified.
+// Step names another receiver, and the delay after which it is notified.
 type Step struct {
 	After time.Duration `yaml:"after"`
 	To    string        `yaml:"to"`
 }
 
-// Limit bounds the notifications of a receiver: at most Messages (1 or more) within Per.
+// Limit allows a receiver at most Messages notifications per Per. Messages is at least 1.
 type Limit struct {
 	Messages int           `yaml:"messages"`
 	Per      time.Duration `yaml:"per"`
-	// Always are the alerts that never wait; by default severity="critical". Never empty.
+	// Always selects the alerts that are never delayed. It is never empty; the default is
+	// severity="critical".
 	Always Matchers `yaml:"always"`
 }
 
 // Forward posts a receiver's alerts to another cluster.
 type Forward struct {
-	// To are the URLs of its nodes, without credentials and without a slash at the end.
+	// To lists the URLs of the target's nodes, without credentials or a trailing slash.
 	To []string `yaml:"to"`
 	// Labels are added to alerts that lack them.
 	Labels map[string]string `yaml:"labels"`
-	// Valid is how long a posted alert fires there; 15m by default.
+	// Valid is how long a posted alert keeps firing at the target. The default is 15m.
 	Valid time.Duration `yaml:"valid"`
-	// HTTPConfig is never nil. Its paths start from Options.BaseDir.
+	// HTTPConfig is never nil. Its paths are relative to Options.BaseDir.
 	HTTPConfig *commoncfg.HTTPClientConfig `yaml:"http_config"`
 }
 
-// Heartbeat is something that has to be heard again and again.
+// Heartbeat is a signal that must arrive regularly.
 type Heartbeat struct {
 	Name string `yaml:"name"`
-	// Matchers find the alert that is the beat. Empty: the heartbeat is called by HTTP.
+	// Matchers select the alert that serves as the signal. If they are empty, the signal is an HTTP
+	// request.
 	Matchers Matchers `yaml:"matchers"`
-	// By are the labels whose values are each watched by themselves.
+	// By lists label names. Each combination of their values is watched separately.
 	By []string `yaml:"by"`
-	// After is how long it may go unheard; 5m by default.
+	// After is how long the signal may be missing. The default is 5m.
 	After time.Duration `yaml:"after"`
-	// Labels are added to the alert that says that it is lost.
+	// Labels are added to the HeartbeatLost alert.
 	Labels map[string]string `yaml:"labels"`
 }
 
-// The alert that says that a heartbeat is lost has this name, and the heartbeat's in this label.
+// HeartbeatLost is the name of the alert for a lost heartbeat, and HeartbeatLabel holds the
+// heartbeat's name.
 const (
 	HeartbeatLost  = "HeartbeatLost"
 	HeartbeatLabel = "heartbeat"
-	// LastBeatAnnotation names the last beat before the loss. Only an alert that has it is a loss.
+	// LastBeatAnnotation identifies the last beat before the loss. Only alerts that have it count
+	// as a loss.
 	LastBeatAnnotation = "tocsin_last_beat"
 )
 
-// Ping notifies a receiver regularly, so that an outside service pages when that stops.
+// Ping notifies a receiver regularly, so that an external service can alert when the notifications
+// stop.
 type Ping struct {
 	Receiver string `yaml:"receiver"`
-	// Every is 1m by default.
+	// Every is the interval. The default is 1m.
 	Every time.Duration `yaml:"every"`
-	// Heard are heartbeats and Delivers are receivers: pings stop while one of them fails.
+	// Heard lists heartbeats and Delivers lists receivers. Pings stop while any of them is failing.
 	Heard    []string `yaml:"heard"`
 	Delivers []string `yaml:"delivers"`
 }
 
-// Partner is a second cluster that gets the same alerts.
+// Partner is a second cluster that receives the same alerts.
 type Partner struct {
 	Name string `yaml:"name"`
 	// To and HTTPConfig are as in Forward.
 	To         []string                    `yaml:"to"`
 	HTTPConfig *commoncfg.HTTPClientConfig `yaml:"http_config"`
-	// Home are the alerts that this cluster notifies at once. Never empty.
+	// Home selects the alerts that this cluster notifies without delay. It is never empty.
 	Home Matchers `yaml:"home"`
-	// After is how long the others wait for a partner that is not heard; 1m by default.
+	// After is how long all other alerts wait for an unreachable partner. The default is 1m.
 	After time.Duration `yaml:"after"`
 }
 
-// Matchers must all match. Without any, every alert matches.
+// Matchers is a list of matchers that must all match. An empty list matches every alert.
 type Matchers struct {
-	match.Set
-	// List is what Set was compiled from.
+	// List has the matchers as they were written.
 	List labels.Matchers
+	set  match.Set
 }
 
-// Empty reports whether there are none.
+// Empty reports whether there are no matchers.
 func (m Matchers) Empty() bool { return len(m.List) == 0 }
 
-// String is the matchers in braces.
+// String formats the matchers in braces.
 func (m Matchers) String() string { return m.List.String() }
 
+// Match reports whether all matchers match ls.
+func (m Matchers) Match(ls alert.Labels) bool { return m.set.Match(ls) }
+
 func newMatchers(list ...*labels.Matcher) Matchers {
-	return Matchers{Set: match.NewSet(list), List: list}
+	return Matchers{List: list, set: match.NewSet(list)}
 }
 
-// targets are the receivers that are notified without a route.
+// targets returns the receivers that are notified without a route.
 func (e *Extensions) targets() []string {
 	var names []string
 	for _, p := range e.Receivers {
@@ -163,7 +173,7 @@ func (e *Extensions) targets() []string {
 	return names
 }
 
-// clients are all HTTP settings.
+// clients returns all HTTP client settings.
 func (e *Extensions) clients() []*commoncfg.HTTPClientConfig {
 	var all []*commoncfg.HTTPClientConfig
 	for _, p := range e.Receivers {
@@ -177,8 +187,8 @@ func (e *Extensions) clients() []*commoncfg.HTTPClientConfig {
 	return all
 }
 
-// forwardsAlone complains of receivers that forward and share a group with people. Such a group
-// repeats every few minutes: see addForwards.
+// checkForwarders reports forwarding receivers that would share a group with notifications for
+// people. Such a group repeats every few minutes; see addForwards.
 func (r *reader) forwardsAlone() {
 	for name, n := range r.pairs(r.doc.root, "receivers", maxEntries) {
 		if at := receiverNode(r.main, name.Value); r.given(n, "forward") != nil && at != r.main && hasIntegrations(at) {
@@ -192,7 +202,8 @@ func (r *reader) forwardsAlone() {
 	}
 }
 
-// sites checks the other clusters that tocsin.yml names, as far as only this node can.
+// checkRemoteClusters checks the settings for forwarding targets and the partner that depend on
+// this node.
 func (c *check) sites(o Options) {
 	for name, p := range c.extensions.Receivers {
 		if p.Forward != nil {
@@ -218,8 +229,8 @@ func (w *walker) site(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Option
 	}
 }
 
-// addForwards gives the receivers that forward their integration, and shortens the intervals of
-// their routes: the first tick after a quarter of valid is within a third of it.
+// addForwards adds the forwarding integrations, and shortens the intervals of their routes so that
+// alerts are posted again between a quarter and a third of Forward.Valid.
 func (l *loader) addForwards() error {
 	c := l.config
 	for name, r := range c.Receivers {
@@ -263,14 +274,14 @@ func (l *loader) addPartner() error {
 	if err != nil {
 		return l.masked(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
 	}
-	// Only the addresses in the configuration may say what was sent.
+	// Only the configured addresses are trusted to report which notifications were sent.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	l.config.PartnerClient = client
 	return nil
 }
 
-// RoutesHash is a hash of the routes and integrations that notify people. Clusters with the same
-// sum know each other's notifications by the same keys.
+// RoutesHash returns a hash of the routes and integrations that notify people. Clusters with the
+// same hash use the same keys for their notifications.
 func (c *Config) RoutesHash() string {
 	var lines []string
 	for r := range c.Routes.All() {

@@ -12,8 +12,8 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// destinations lists, by type, the keys that say where notifications go. Only they make up an
-// integration's identity.
+// destinations lists, by integration type, the keys that determine where notifications go. Only
+// these keys make up an integration's identity.
 var destinations = map[string][]string{
 	"discord":    {"webhook_url", "webhook_url_file"},
 	"email":      {"to"},
@@ -35,9 +35,9 @@ var destinations = map[string][]string{
 	"wechat":     {"corp_id", "agent_id", "to_user", "to_party", "to_tag"},
 }
 
-// selectors lists the keys that can select an account, a service or a team at a destination.
-// Most are credentials, and rotating one must not notify again. So they only tell apart the
-// integrations of one receiver that have the same destination.
+// selectors lists the keys that can select an account, service or team at a destination. Most are
+// credentials, and rotating one must not repeat notifications. They are therefore used only to
+// distinguish a receiver's integrations that have the same destination.
 var selectors = map[string][]string{
 	"email":      {"smarthost"},
 	"incidentio": {"alert_source_token", "alert_source_token_file", "http_config"},
@@ -49,12 +49,12 @@ var selectors = map[string][]string{
 	"victorops":  {"api_key", "api_key_file"},
 }
 
-// identities names the integrations of one receiver, so that the ledger recognizes them after
-// the configuration has changed.
+// identities names the integrations of one receiver, so that the ledger recognizes them across
+// configuration changes.
 //
-// An identity is the type and a hash of the entry's destinations. Defaults and global settings
-// do not count, because they may change with Alertmanager's version. Integrations with the same
-// destination also get a hash of their selectors, and a number if those are equal, too.
+// An identity is the type and a hash of the entry's destination keys. Defaults and global settings
+// are excluded, because they can change with Alertmanager's version. Integrations with the same
+// destination also get a hash of their selectors, and a number if those are equal too.
 type identities struct {
 	byPlace map[identityPlace]string
 }
@@ -64,14 +64,14 @@ type identityPlace struct {
 	index int
 }
 
-// identityDigits and twinDigits are how many hexadecimal digits of a hash are
-// shown. Few digits of a hash of something secret give nothing of it away.
+// Number of hex digits used from the destination hash and the selector hash. So few digits reveal
+// nothing about a secret.
 const (
 	identityDigits = 10
 	twinDigits     = 4
 )
 
-// newIdentities names the integrations of the receiver at a node.
+// newIdentities names the integrations of a receiver.
 func newIdentities(receiver *yaml.Node) *identities {
 	ids := &identities{byPlace: make(map[identityPlace]string)}
 	shape := shapeOf(receiverType)
@@ -85,7 +85,7 @@ func newIdentities(receiver *yaml.Node) *identities {
 	return ids
 }
 
-// of is the identity of the integration at a place.
+// of returns the identity of the integration with the given type and index.
 func (ids *identities) of(name string, index int) string {
 	return ids.byPlace[identityPlace{name, index}]
 }
@@ -110,8 +110,9 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 	}
 }
 
-// SameDestination reports whether two identities name the same type and destination. An identity
-// changes within its destination when a twin is added to the receiver or removed from it.
+// SameDestination reports whether two identities have the same type and destination. An identity's
+// suffix changes when another integration with the same destination is added to the receiver or
+// removed from it.
 func SameDestination(a, b string) bool {
 	destination := func(identity string) string {
 		if i := strings.IndexAny(identity, "-#"); i >= 0 {
@@ -122,7 +123,7 @@ func SameDestination(a, b string) bool {
 	return destination(a) == destination(b)
 }
 
-// digest returns a hash of the values that an entry has for these keys.
+// digest returns a hash of an entry's values for the given keys.
 func digest(n *yaml.Node, typ reflect.Type, keys []string) string {
 	part := &yaml.Node{Kind: yaml.MappingNode}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -136,8 +137,7 @@ func digest(n *yaml.Node, typ reflect.Type, keys []string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// write writes an entry in a form that does not depend on the order of keys or
-// on how values are quoted.
+// writeCanonical writes n in a form that is independent of key order and quoting.
 func write(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 	switch n.Kind {
 	case yaml.MappingNode:

@@ -21,7 +21,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Load compiles a version. The error is Problems if the version is not valid.
+// Load compiles a version. The error is a Problems if the version is invalid.
 func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	c := newCheck(MainFile, v.YAML)
 	c.version(v, o)
@@ -32,7 +32,7 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	if err := l.prepare(); err != nil {
 		return nil, err
 	}
-	l.addTeams() // its problems are in the teams
+	l.addTeams() // problems are recorded in Team.Problem
 	if err := l.compile(); err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 	return l.config, nil
 }
 
-// loader makes one Config.
+// loader builds one Config.
 type loader struct {
 	version *model.ConfigVersion
 	options Options
@@ -53,7 +53,7 @@ type loader struct {
 	config  *Config
 }
 
-// prepare does what comes before receivers can be built.
+// prepare creates the Config and its templates, which receivers need.
 func (l *loader) prepare() error {
 	c := &Config{Rev: l.version.Rev, Sum: l.version.Sum(), Hash: hashOf(l.version.YAML), Upstream: l.check.upstream}
 	t, err := newTemplates()
@@ -77,7 +77,7 @@ func (l *loader) prepare() error {
 	return nil
 }
 
-// compile makes everything that runs.
+// compile builds the routes, time intervals and active receivers.
 func (l *loader) compile() error {
 	c := l.config
 	var err error
@@ -105,7 +105,7 @@ func (l *loader) compile() error {
 	return nil
 }
 
-// masked is err without the configuration's secrets.
+// redactError returns err without the configuration's secrets.
 func (l *loader) masked(err error) error {
 	return Problems{{File: l.check.name, Message: l.check.masked(err.Error())}}
 }
@@ -122,7 +122,7 @@ func (l *loader) buildOptions(receiver string) notify.Options {
 	}
 }
 
-// hashOf is the number that Alertmanager shows as its config hash.
+// configHash returns the value of alertmanager_config_hash for text.
 func hashOf(text []byte) float64 {
 	sum := md5.Sum(text)
 	var b [8]byte
@@ -130,7 +130,7 @@ func hashOf(text []byte) float64 {
 	return float64(binary.LittleEndian.Uint64(b[:]))
 }
 
-// intervalsOf are the time intervals of both top-level lists, by name.
+// intervalsOf returns the time intervals from both top-level lists, by name.
 func intervalsOf(c *amconfig.Config) map[string][]timeinterval.TimeInterval {
 	out := make(map[string][]timeinterval.TimeInterval)
 	for _, i := range c.MuteTimeIntervals {
@@ -142,8 +142,8 @@ func intervalsOf(c *amconfig.Config) map[string][]timeinterval.TimeInterval {
 	return out
 }
 
-// once is a log handler that lets each record through the first time only. It
-// remembers at most onceMax records and then starts over.
+// dedupHandler is a log handler that drops repeated records. It remembers up to maxDedupRecords
+// records, and then starts over.
 type once struct {
 	next slog.Handler
 	seen *onceSeen
@@ -161,8 +161,7 @@ func newOnce(next slog.Handler) *once {
 	return &once{next: next, seen: &onceSeen{records: make(map[string]struct{})}}
 }
 
-// Enabled implements slog.Handler. Records below info are not worth remembering
-// and are dropped.
+// Enabled implements slog.Handler. It drops debug records, which are not worth remembering.
 func (o *once) Enabled(ctx context.Context, l slog.Level) bool {
 	return l >= slog.LevelInfo && o.next.Enabled(ctx, l)
 }

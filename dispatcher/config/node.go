@@ -13,10 +13,10 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// isNull reports whether a node is a null, written or left out.
+// isNull reports whether n is an explicit or implicit null.
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
-// indexOf is where a key stands in a mapping's content, or -1.
+// indexOf returns the index of key in mapping.Content, or -1.
 func indexOf(mapping *yaml.Node, key string) int {
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {
@@ -26,13 +26,13 @@ func indexOf(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-// lookup is the value of a key, or nil; n may be nil or no mapping at all.
+// lookup returns the value for key, or nil. n may be nil or not a mapping.
 func lookup(n *yaml.Node, key string) *yaml.Node {
 	_, value := pair(n, key)
 	return value
 }
 
-// pair is a key and its value, or nil and nil.
+// pair is like lookup, but also returns the key's node.
 func pair(n *yaml.Node, key string) (k, v *yaml.Node) {
 	if n == nil || n.Kind != yaml.MappingNode {
 		return nil, nil
@@ -43,7 +43,7 @@ func pair(n *yaml.Node, key string) (k, v *yaml.Node) {
 	return nil, nil
 }
 
-// elements are the elements of a list; none for anything else.
+// elements returns the elements of n, or nil if n is not a list.
 func elements(n *yaml.Node) []*yaml.Node {
 	if n == nil || n.Kind != yaml.SequenceNode {
 		return nil
@@ -51,7 +51,7 @@ func elements(n *yaml.Node) []*yaml.Node {
 	return n.Content
 }
 
-// setValue sets a key of a mapping.
+// setValue sets a key in a mapping.
 func setValue(mapping, key, value *yaml.Node) {
 	if i := indexOf(mapping, key.Value); i >= 0 {
 		mapping.Content[i], mapping.Content[i+1] = key, value
@@ -60,8 +60,8 @@ func setValue(mapping, key, value *yaml.Node) {
 	mapping.Content = append(mapping.Content, key, value)
 }
 
-// without is a mapping or list without the child at i: for a mapping the place
-// of the key.
+// without returns a copy of a list without element i, or of a mapping without the pair whose key is
+// at index i.
 func without(n *yaml.Node, i int) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
@@ -72,25 +72,24 @@ func without(n *yaml.Node, i int) *yaml.Node {
 	return &c
 }
 
-// text makes a scalar that stands where at does.
+// textNode returns a string scalar with the position of at.
 func textNode(at *yaml.Node, value string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.DoubleQuotedStyle, Value: value, Line: at.Line, Column: at.Column}
 }
 
-// mappingNode makes a mapping that stands where at does.
+// mappingNode returns a mapping with the position of at.
 func mappingNode(at *yaml.Node, pairs ...*yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: pairs, Line: at.Line, Column: at.Column}
 }
 
-// listNode makes a list that stands where at does.
+// listNode returns a list with the position of at.
 func listNode(at *yaml.Node, items ...*yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Content: items, Line: at.Line, Column: at.Column}
 }
 
-// encode writes a tree as YAML that both generations of the parser read alike:
-// plain scalars stay plain, because what they mean is Alertmanager's parser's to
-// say, and texts of several lines are quoted, because the rules for blocks are
-// where the two differ.
+// encode returns YAML that yaml.v2 and yaml.v3 parse identically. Plain scalars stay plain, so that
+// Alertmanager's parser decides their type. Multi-line strings are quoted, because the two parsers
+// differ on block scalars.
 func encode(n *yaml.Node) ([]byte, error) {
 	b, err := yaml.Marshal(quoted(n))
 	if err != nil {
@@ -115,8 +114,7 @@ func quoted(n *yaml.Node) *yaml.Node {
 	return &c
 }
 
-// sortedKeys are the places of a mapping's keys in its content, in the order of
-// the keys.
+// sortedKeys returns the indexes of the keys in mapping.Content, sorted by key.
 func sortedKeys(mapping *yaml.Node) []int {
 	var at []int
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
@@ -126,7 +124,7 @@ func sortedKeys(mapping *yaml.Node) []int {
 	return at
 }
 
-// size counts the nodes of a tree.
+// countNodes returns the number of nodes in a tree.
 func size(n *yaml.Node) int {
 	count := 1
 	for _, c := range n.Content {
@@ -135,7 +133,7 @@ func size(n *yaml.Node) int {
 	return count
 }
 
-// receiverNode is the receiver of a name, or the root if there is none.
+// receiverNode returns the node of the named receiver, or root if there is none.
 func receiverNode(root *yaml.Node, receiver string) *yaml.Node {
 	for _, r := range elements(lookup(root, "receivers")) {
 		if name := lookup(r, "name"); name != nil && name.Value == receiver {
@@ -145,7 +143,7 @@ func receiverNode(root *yaml.Node, receiver string) *yaml.Node {
 	return root
 }
 
-// entry is the place of an entry of the list under a key, or else n.
+// entry returns element i of the list under key, or n if there is none.
 func entry(n *yaml.Node, key string, i int) *yaml.Node {
 	if list := elements(lookup(n, key)); i < len(list) {
 		return list[i]
@@ -153,7 +151,7 @@ func entry(n *yaml.Node, key string, i int) *yaml.Node {
 	return n
 }
 
-// The types that the tree of known keys is read off.
+// Alertmanager's types, from which the known keys are derived.
 var (
 	configType   = reflect.TypeFor[amconfig.Config]()
 	receiverType = reflect.TypeFor[amconfig.Receiver]()
@@ -164,19 +162,19 @@ var (
 	inhibitType  = reflect.TypeFor[amcommon.InhibitRule]()
 )
 
-// unmarshaler is what types implement that read their YAML themselves.
+// unmarshaler is the interface of types with custom YAML decoding.
 type unmarshaler interface {
 	UnmarshalYAML(unmarshal func(any) error) error
 }
 
 var unmarshalerType = reflect.TypeFor[unmarshaler]()
 
-// readsItself reports whether values of a type read their YAML themselves.
+// hasUnmarshaler reports whether t has custom YAML decoding.
 func readsItself(t reflect.Type) bool {
 	return t.Implements(unmarshalerType) || reflect.PointerTo(t).Implements(unmarshalerType)
 }
 
-// base is t without its pointers.
+// deref returns t without any pointer indirections.
 func base(t reflect.Type) reflect.Type {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -184,14 +182,14 @@ func base(t reflect.Type) reflect.Type {
 	return t
 }
 
-// shape is how a struct type is written: its keys with their types, and the type
-// of values under any other key, or nil if there may be none.
+// schema describes the YAML form of a struct type. rest is the type of the values of all other
+// keys, or nil if other keys are not allowed.
 type shape struct {
 	keys map[string]reflect.Type
 	rest reflect.Type
 }
 
-// shapeOf is nil if a type shows no keys and so cannot be looked into.
+// schemaOf returns the schema of t, or nil if t has no YAML keys.
 func shapeOf(t reflect.Type) *shape {
 	if t.Kind() != reflect.Struct {
 		return nil
@@ -217,8 +215,7 @@ func shapeOf(t reflect.Type) *shape {
 	return s
 }
 
-// inline takes in the keys of a type whose values are written without a key of
-// their own.
+// inline adds the keys of an inlined type.
 func (s *shape) inline(t reflect.Type) {
 	if t.Kind() == reflect.Map {
 		s.rest = t.Elem()
@@ -232,8 +229,7 @@ func (s *shape) inline(t reflect.Type) {
 	}
 }
 
-// typeOf is the type of what is written under a key, or nil if the key is not
-// known.
+// typeOf returns the type of the value for key, or nil if the key is unknown.
 func (s *shape) typeOf(key string) reflect.Type {
 	if t, ok := s.keys[key]; ok {
 		return t
@@ -241,25 +237,24 @@ func (s *shape) typeOf(key string) reflect.Type {
 	return s.rest
 }
 
-// isSecret reports whether upstream masks values of a type: it calls all such
-// types Secret, SecretURL or SecretTemplateURL.
+// isSecret reports whether Alertmanager masks values of type t. Such types are all named Secret,
+// SecretURL or SecretTemplateURL.
 func isSecret(t reflect.Type) bool { return strings.HasPrefix(base(t).Name(), "Secret") }
 
-// isSecretURL reports whether a type is an address that is secret, such as that
-// of a webhook.
+// isSecretURL reports whether t is a secret URL, such as that of a webhook.
 func isSecretURL(t reflect.Type) bool { return isSecret(t) && base(t).Name() != "Secret" }
 
-// isTransport reports whether a type says how to connect, not what to send:
-// those of the HTTP and TLS settings and of AWS's signatures.
+// isTransport reports whether t configures the connection rather than the message: HTTP, TLS or AWS
+// signatures.
 func isTransport(t reflect.Type) bool {
 	path := base(t).PkgPath()
 	return strings.HasSuffix(path, "prometheus/common/config") || strings.HasSuffix(path, "prometheus/sigv4")
 }
 
-// integrationKey is the type of integration that a receiver's key lists.
+// integrationKey returns the integration type for a receiver key such as webhook_configs.
 func integrationKey(key string) (name string, ok bool) { return strings.CutSuffix(key, "_configs") }
 
-// wanted says in plain words what a type is written as.
+// describeType describes the values of t for an error message.
 func wanted(t reflect.Type) string {
 	t = base(t)
 	switch {

@@ -10,8 +10,9 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// This file rewrites settings that Alertmanager accepted up to 0.34 and rejects
-// since 0.35, so that a working configuration keeps its meaning.
+// This file rewrites settings that Alertmanager's parser would reject: the additional email keys,
+// and settings that Alertmanager accepted up to 0.34, so that a working configuration keeps its
+// meaning.
 
 // nameOutputs gives each unnamed output of event_recorder a number as its name.
 // It reports whether the document changed.
@@ -55,8 +56,8 @@ func (d *document) clampMonths() bool {
 	return len(d.warnings) > before
 }
 
-// clampInterval clamps the months of one interval. It reports whether none is left:
-// such an interval never matches, whereas one without months matches all year.
+// clampInterval clamps the months of one interval, and reports whether none is left. Such an
+// interval must be removed: it should never match, but an interval without months matches all year.
 func (d *document) clampInterval(interval *yaml.Node) (never bool) {
 	months := lookup(interval, "months")
 	if len(elements(months)) == 0 {

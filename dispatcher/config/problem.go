@@ -20,8 +20,7 @@ type (
 	Problems = model.ConfigProblems
 )
 
-// sortProblems returns ps in the order of the text, the YAML before the templates, without
-// repeats.
+// sortProblems sorts ps by position, with the main file first, and removes duplicates.
 func sortProblems(ps Problems, yamlName string) Problems {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
 		if a.File != b.File {
@@ -41,17 +40,17 @@ func sortProblems(ps Problems, yamlName string) Problems {
 	return slices.Compact(ps)
 }
 
-// Nearly all of Alertmanager's own titles, from a mail's subject to a page's summary, are the
-// template subject. Ours is theirs plus a note on messages that were sent without a quorum:
-// the reader must know that it may come twice, and that a silence may have been missed. A
-// template file that defines subject again has the last word, as for all others.
+// Nearly all of Alertmanager's default titles, from an email's subject to an incident's summary,
+// use the template __subject. Tocsin appends a note to it for messages sent without a quorum,
+// because those may be duplicates or may ignore a silence. A template file can still redefine
+// __subject.
 const (
 	subject = "__subject"
 	plain   = "__subject_of_alertmanager"
 	marked  = `{{ template "` + plain + `" . }}{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
 )
 
-// markSubject puts ours in the place of theirs.
+// markDegradedSubject replaces Alertmanager's subject template with degradedSubject.
 func (t *templates) markSubject() error {
 	text, html := t.text.Lookup(subject), t.html.Lookup(subject)
 	if text == nil || html == nil {
@@ -70,9 +69,8 @@ func (t *templates) markSubject() error {
 	return err
 }
 
-// nameWorst has the default messages to Slack and Rocket.Chat name the worst alerts.
-// Alertmanager's have nothing but the title, of which a group with one critical alert
-// among many warnings may have no word.
+// addWorstAlerts makes the default Slack and Rocket.Chat messages list the most urgent alerts.
+// Alertmanager's have only a title, which may not mention one critical alert among many warnings.
 func (t *templates) nameWorst() error {
 	for _, service := range []string{"slack", "rocketchat"} {
 		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", notify.WorstFunc, service)
@@ -86,9 +84,8 @@ func (t *templates) nameWorst() error {
 	return nil
 }
 
-// advice says what to write instead, for mistakes that many make and that the parsers
-// explain in words of their own; "" for all others. at is what is to blame, text the
-// parser's complaint, p where the walker was.
+// advice returns a better message for common mistakes that the parsers explain poorly, or "". at is
+// the responsible node, text is the parser's error, and p is the walker's position.
 func advice(at *yaml.Node, text string, p place) string {
 	switch {
 	case inBraces(at):
@@ -114,28 +111,28 @@ func advice(at *yaml.Node, text string, p place) string {
 	return ""
 }
 
-// rounds are what ranges may want to go around, as november:february does, by the parser's
-// complaint of it. It is only read.
+// wrappingRanges describes ranges that wrap around, such as november:february, by the parser's
+// error for them.
 var rounds = [...]struct{ complaint, last, first string }{
 	{"is before start month", "december", "january"},
 	{"is always before start day", "-1", "1"},
 	{"end day must be negative", "-1", "1"},
 }
 
-// isURL reports whether a type is an address, secret or not.
+// isURL reports whether t is a URL type, secret or not.
 func isURL(t reflect.Type) bool { return t != nil && (isSecretURL(t) || base(t).Name() == "URL") }
 
-// inBraces reports whether a node is what YAML makes of {{ … }} without quotes: keys
-// with values, the first key of which is that, too.
+// isUnquotedTemplate reports whether n is the result of parsing an unquoted {{ … }}: a mapping
+// whose first key is a mapping.
 func inBraces(n *yaml.Node) bool {
 	return n.Kind == yaml.MappingNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.MappingNode
 }
 
-// placeholder is what other programs replace by the value of an environment variable.
+// placeholder matches a reference to an environment variable, such as ${TOKEN}.
 var placeholder = regexp.MustCompile(`\$\{\w+\}`)
 
-// unfilled is about a text with a placeholder. It shows no more of the text, which may
-// be secret.
+// placeholderMessage returns the message for a value with a placeholder. It quotes only the
+// placeholder, because the rest may be secret.
 func unfilled(n *yaml.Node, p place) string {
 	or := ""
 	if p.inFile {
@@ -144,7 +141,7 @@ func unfilled(n *yaml.Node, p place) string {
 	return fmt.Sprintf("%s is not replaced, because no environment variables are read here; fill it in before (envsubst does)%s", placeholder.FindString(n.Value), or)
 }
 
-// unrenderedText is for what another program should have made a configuration of.
+// unrenderedText is the message for a file that another tool should have rendered first.
 const unrenderedText = "this looks like a template of Jinja or Helm that was not rendered"
 
 var (
@@ -153,7 +150,7 @@ var (
 	unquoted   = regexp.MustCompile("(?:^\\s*|: +|- +)(\\{\\{|[@`%*])")
 )
 
-// syntaxAdvice is advice for a line that is no YAML.
+// syntaxAdvice returns advice for a line with a YAML syntax error, or "".
 func syntaxAdvice(line, complaint string) string {
 	switch m := unquoted.FindStringSubmatch(line); {
 	case tabbed.MatchString(line):
@@ -168,8 +165,8 @@ func syntaxAdvice(line, complaint string) string {
 	return ""
 }
 
-// nearest is the candidate that is closest to a word, if it is close enough to
-// be what was meant: at most two letters off, and at most a third of the word.
+// nearest returns the candidate with the smallest edit distance to word, if that is at most 2 and
+// at most a third of the word's length.
 func nearest(word string, candidates []string) (string, bool) {
 	best, distance := "", min(2, len(word)/3)+1
 	for _, c := range slices.Sorted(slices.Values(candidates)) {
@@ -180,9 +177,9 @@ func nearest(word string, candidates []string) (string, bool) {
 	return best, best != ""
 }
 
-// didYouMean is a sentence's end that names the nearest candidate, or empty.
+// didYouMean returns a suffix for an error message that suggests the nearest candidate, or "".
 func didYouMean(word string, candidates []string) string {
-	const longestWord = 100 // the search takes time that grows with the length
+	const longestWord = 100 // the cost of the search grows with the length
 	if len(word) > longestWord {
 		return ""
 	}
@@ -192,8 +189,8 @@ func didYouMean(word string, candidates []string) string {
 	return ""
 }
 
-// edits counts the letters to insert, delete, replace or swap with their
-// neighbour to make a into b.
+// editDistance returns the number of insertions, deletions, substitutions and adjacent
+// transpositions that turn a into b.
 func edits(a, b string) int {
 	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
 	row := make([]int, len(b)+1)

@@ -22,31 +22,33 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Proof holds the parts of a configuration by which a node proves that it has it.
+// Proof holds the secrets with which a joining node proves that it has the same configuration as
+// the cluster.
 type Proof struct {
-	// Secrets are the values that count: issued by a service, so that nobody can
-	// guess them. Sorted, each once, 32 at most.
+	// Secrets are the values that a service issued, and that therefore cannot be guessed. They are
+	// sorted and distinct, and there are at most 32. See issuedFormats.
 	Secrets []string
-	// Passwords are all other masked values, as one text; "" if there are none, or one
-	// cannot be read. People choose them, so they can be guessed: nobody may get
-	// anything that they could be tried out on.
+	// Passwords is the concatenation of all other masked values, or "" if there are none or one
+	// cannot be read. They may have been chosen by people, so they must not be exposed to offline
+	// guessing.
 	Passwords string
-	// Guarded reports whether the configuration has anything that is worth
-	// stealing: a masked value other than the address of a webhook without user
-	// and query on the internal network.
+	// Guarded is set if the configuration has anything worth stealing: any masked value, except the
+	// URL of an internal webhook without a user or query.
 	Guarded bool
 }
 
-// maxProofSecrets bounds what two nodes have to compare.
+// maxProofSecrets limits the number of secrets that two nodes compare.
 const maxProofSecrets = 32
 
-// errUnparsed names no detail, because the parser's complaint may quote a secret.
-var errUnparsed = errors.New("the configuration cannot be parsed; `tocsin config check` says why")
+// errUnparsed has no details, because the parser's error may quote a secret.
+var errUnparsed = errors.New("the configuration cannot be parsed; run `tocsin config check` to see why")
 
-// ProofOf finds the proof in the files that each node has: the main file and tocsin.yml. Secrets
-// in tocsin.yml and inside other values are passwords if there is nothing else to prove. It reads the files that hold secrets which
-// may count; relative paths in HTTP settings start from baseDir. If one of them
-// cannot be read, there is an error beside what the rest of the version has.
+// ProofOf extracts the proof from the files that every node has: the main file and tocsin.yml.
+// Secrets in tocsin.yml, and those embedded in other values, are used as passwords only if there
+// are no others.
+//
+// ProofOf reads secret files, resolving relative paths in HTTP settings against baseDir. If a file
+// cannot be read, it returns an error along with the proof from the rest of the version.
 func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 	d, problems := newDocument(MainFile, v.YAML)
 	if d == nil || len(problems) > 0 {
@@ -72,9 +74,9 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 	return proof, err
 }
 
-// HasSecrets reports whether the text of a file has anything that is worth stealing, as
-// Proof.Guarded defines it. name is MainFile, ExtensionsFile or that of a team's file. A text that
-// cannot be parsed may have secrets. It reads no files.
+// HasSecrets reports whether a file has anything worth stealing, as defined by Proof.Guarded. name
+// is MainFile, ExtensionsFile or the name of a team's file. It returns true for a file that cannot
+// be parsed, and reads no other files.
 func HasSecrets(name string, text []byte) bool {
 	if isBlank(text) {
 		return false
@@ -87,7 +89,7 @@ func HasSecrets(name string, text []byte) bool {
 	return d == nil || len(sensitive(d, typ)) > 0
 }
 
-// sensitive returns the secrets that are written in a document, except the URLs of internal webhooks.
+// sensitiveValues returns the secrets written in a document, except the URLs of internal webhooks.
 func sensitive(d *document, typ reflect.Type) (texts []string) {
 	_, all := mask(d.root, typ)
 	for _, s := range all {
@@ -99,7 +101,7 @@ func sensitive(d *document, typ reflect.Type) (texts []string) {
 }
 
 func proofIn(c *amconfig.Config) (Proof, error) {
-	// What the global settings have counts where a receiver uses it.
+	// Global secrets count only where a receiver inherits them.
 	var global, p prover
 	global.visit(reflect.ValueOf(c.Global), "global")
 	p.guarded = global.guarded
@@ -121,16 +123,16 @@ func proofIn(c *amconfig.Config) (Proof, error) {
 	return out, p.err
 }
 
-// prover collects the proof.
+// prover collects a Proof.
 type prover struct {
 	secrets []string
-	typed   []string // masked, and not among secrets
+	typed   []string // masked values that are not in secrets
 	guarded bool
-	err     error // the first
+	err     error // the first error
 }
 
-// visit looks for secrets at and below v. place is the type of receiver and the keys
-// that lead to v, joined by dots.
+// visit collects the secrets in v. place is the integration type and the keys leading to v, joined
+// by dots.
 func (p *prover) visit(v reflect.Value, place string) {
 	for v.Kind() == reflect.Pointer {
 		if v.IsNil() {
@@ -142,7 +144,7 @@ func (p *prover) visit(v reflect.Value, place string) {
 	case isSecret(v.Type()):
 		p.secret(place, secretText(v), isSecretURL(v.Type()))
 	case v.Type() == reflect.TypeFor[url.Userinfo]():
-		p.guarded = true // of a proxy
+		p.guarded = true // a proxy's credentials
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
 			p.visit(v.Index(i), place)
@@ -158,7 +160,7 @@ func (p *prover) visit(v reflect.Value, place string) {
 
 func (p *prover) fields(v reflect.Value, place string) {
 	if mail, ok := v.Interface().(email.EmailConfig); ok {
-		place = domainOf(mail.Smarthost.Host) // who issues its password
+		place = domainOf(mail.Smarthost.Host) // the provider that issued the password
 	}
 	s := cmp.Or(shapeOf(v.Type()), &shape{})
 	for i := range v.NumField() {
@@ -179,7 +181,7 @@ func (p *prover) fields(v reflect.Value, place string) {
 	}
 }
 
-// secretText is the text of a secret.
+// secretText returns the value of a secret.
 func secretText(v reflect.Value) string {
 	if u, ok := v.Interface().(amcommon.SecretURL); ok {
 		if u.URL == nil {
@@ -190,7 +192,7 @@ func secretText(v reflect.Value) string {
 	return v.String()
 }
 
-// file is secret for a value in a file.
+// addFile is like addSecret, for a value in a file.
 func (p *prover) file(place, path string, address bool) {
 	if path == "" {
 		return
@@ -204,7 +206,7 @@ func (p *prover) file(place, path string, address bool) {
 	p.secret(place, text, address)
 }
 
-// longestSecret is how many bytes of a file are read.
+// maxSecretBytes limits the bytes read from a secret file.
 const longestSecret = 4096
 
 func readSecret(path string) (string, error) {
@@ -224,7 +226,7 @@ func readSecret(path string) (string, error) {
 	return text, nil
 }
 
-// secret takes a value in.
+// addSecret classifies a value as an issued secret or a password.
 func (p *prover) secret(place, text string, address bool) {
 	if text == "" {
 		return
@@ -244,8 +246,8 @@ func (p *prover) secret(place, text string, address bool) {
 	p.guarded = true
 }
 
-// internal reports whether an address has neither user nor query, and a host that the
-// internet does not know.
+// isInternalURL reports whether a URL has no user or query, and a host that is not on the public
+// internet.
 func internal(address string) bool {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
@@ -259,7 +261,7 @@ func internal(address string) bool {
 	return !known && !strings.Contains(top, ".")
 }
 
-// domainOf is the last two parts of a host's name.
+// domainOf returns the last two labels of a host name.
 func domainOf(host string) string {
 	parts := strings.Split(strings.ToLower(host), ".")
 	return strings.Join(parts[max(0, len(parts)-2):], ".")
@@ -270,9 +272,16 @@ var (
 	pagerDutyKey = regexp.MustCompile(`^[0-9A-Za-z]{32}$`)
 )
 
-// issued are the places whose values a service makes up, with what these look like.
-// What stands elsewhere may be typed by hand, and then somebody can guess it.
-// Addresses are not listed: see issuedInAddress.
+// issuedFormats lists the keys under which a service accepts only credentials that it issued, and
+// the format of those credentials. The receiver of a proof could guess a weak secret offline, so a
+// value counts as issued only if all of these hold:
+//
+//   - Its key is listed here. Other keys hold passwords that people choose, or widely known
+//     names such as Pushover's user_key and Rocket.Chat's token_id.
+//   - It has the listed format. Anything else is an unfilled placeholder.
+//   - It passes isPlausibleSecret, because examples from manuals have the format too.
+//
+// Values in a *_file count like inline ones. For URLs, see issuedInURL.
 var issued = map[string]*regexp.Regexp{
 	"incidentio.alert_source_token":               regexp.MustCompile(`^[0-9a-f]{64}$`),
 	"jira.http_config.basic_auth.password":        regexp.MustCompile(`^ATATT3[0-9A-Za-z_=-]{100,}$`),
@@ -287,25 +296,25 @@ var issued = map[string]*regexp.Regexp{
 	"victorops.api_key":                           uuid,
 	"webex.http_config.authorization.credentials": regexp.MustCompile(`^[0-9A-Za-z]{64}_[0-9A-Za-z]+_[0-9a-z-]+$`),
 	"wechat.api_secret":                           regexp.MustCompile(`^[0-9A-Za-z_-]{43}$`),
-	// Mail: the domain of the smarthost says who issues the password.
+	// For email, the domain of the smarthost identifies the issuer.
 	"amazonaws.com.auth_password": regexp.MustCompile(`^B[0-9A-Za-z/+]{43}$`),
 	"gmail.com.auth_password":     regexp.MustCompile(`^([a-z]{4} ?){4}$`),
 	"sendgrid.net.auth_password":  regexp.MustCompile(`^SG\.[0-9A-Za-z_-]{22}\.[0-9A-Za-z_-]{43}$`),
 }
 
-// issuedAt is the text at a place if a service made it up, "" if not.
+// issuedAt returns text if a service issued it for the given key, or else "".
 func issuedAt(place, text string) string {
 	if like := issued[place]; like == nil || !like.MatchString(text) || !varied(text) {
 		return ""
 	}
-	return strings.ReplaceAll(text, " ", "") // Gmail shows its letters in groups of four
+	return strings.ReplaceAll(text, " ", "") // Gmail displays passwords in groups of four letters
 }
 
 var (
-	// longRuns are what tokens in an address are looked for in.
+	// longRuns matches the candidates for tokens in a URL.
 	longRuns = regexp.MustCompile(`[0-9A-Za-z_-]{20,}`)
-	// knownTokens are addresses by which a service is known, for tokens that could
-	// be a word or the hash of one elsewhere.
+	// knownTokens matches the URLs of services whose tokens could otherwise be mistaken for a word
+	// or its hash.
 	knownTokens = regexp.MustCompile(strings.Join([]string{
 		`/services/T\w+/B\w+/[0-9A-Za-z]{24}$`, // Slack
 		`/triggers/\w+/\d+/[0-9a-f]{32}$`,      // Slack's workflows
@@ -315,12 +324,16 @@ var (
 		`[?&]sig=[0-9A-Za-z_-]{43}`,            // Teams' workflows
 		`/v2/incidents/\w+/[0-9a-f]{40}$`,      // Squadcast
 	}, "|"))
-	// typedInAddress is what people fill in themselves: user, host and passwords.
+	// userChosenParts matches the parts of a URL that users choose: user, host and passwords.
 	typedInAddress = regexp.MustCompile(`^[^:]*://[^/?]*|(?i:pass|pwd)\w*=[^&]*`)
 )
 
-// issuedInAddress are the tokens in the path and the query of an address, "" if there
-// are none. All of them together are one secret, because who has the one has the others.
+// issuedInURL returns the tokens in the path and query of a URL, or "" if there are none. A token
+// is a run of at least 20 characters that looks random, or is in the URL of a known service. All
+// tokens of a URL form one secret, because anyone who sees one of them sees them all.
+//
+// A hand-picked password in a webhook's path is mistaken for a token if it mixes digits and cases
+// throughout.
 func issuedInAddress(text string) string {
 	text = typedInAddress.ReplaceAllString(text, "")
 	runs := slices.DeleteFunc(longRuns.FindAllString(text, -1), func(run string) bool { return !varied(run) })
@@ -330,12 +343,11 @@ func issuedInAddress(text string) string {
 	return strings.Join(runs, " ")
 }
 
-// leastVariety is how many different characters a token has at least: of five million of
-// Gmail's, which are the shortest, one has fewer.
+// minDistinctChars is the minimum number of distinct characters in a token. Of Gmail's passwords,
+// which are the shortest, one in five million has fewer.
 const leastVariety = 6
 
-// examples are parts of tokens that stand in manuals, and of what people type to fill a
-// field, in small letters.
+// exampleTokens are lower-case fragments of tokens from manuals, and of common filler values.
 var examples = []string{
 	"example", "123456", "abcdef",
 	"123e4567-e89b", "550e8400-e29b", "f81d4fae-7dec", // UUIDs
@@ -350,8 +362,8 @@ var examples = []string{
 	"abc-def1234ghikl",         // Telegram
 }
 
-// varied reports whether a text is neither a few characters again and again, nor an
-// example, nor base64 of something readable.
+// isPlausibleSecret reports whether text has enough distinct characters, and is neither an example
+// nor the base64 encoding of printable text.
 func varied(text string) bool {
 	var seen [256]bool
 	different := 0
@@ -371,17 +383,17 @@ func readable(text string) bool {
 	return err == nil && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' || c > '~' })
 }
 
-// hexadecimal digits may be the hash of a word.
+// hexadecimal matches runs that could be the hash of a word.
 var hexadecimal = regexp.MustCompile(`^[0-9a-fA-F]+$`)
 
-// byChance reports whether a run looks as if no person had made it up: it is a UUID, or
-// neither a hash nor words with numbers.
+// looksRandom reports whether run is unlikely to have been chosen by a person: it is a UUID, or it
+// is neither a hash nor words with numbers.
 func byChance(run string) bool {
 	return uuid.MatchString(run) || !hexadecimal.MatchString(run) && changes(run)*6 > len(run)
 }
 
-// changes counts where a run goes over from digits, capitals or small letters to
-// another of these. Words do that seldom; a capital at their beginning does not count.
+// countClassChanges counts the transitions between digits, upper case and lower case in run. Words
+// have few. The transition after a word's initial capital is not counted.
 func changes(run string) int {
 	const digit, small, capital = 1, 2, 3
 	n, last := 0, 0

@@ -7,9 +7,9 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// bypassedProxies warns about requests that would not use a configured proxy. As in Alertmanager, an
-// http_config replaces the global one as a whole, and OAuth2 token requests have proxy settings of
-// their own. Where the proxy is the only way out, such requests fail.
+// warnBypassedProxies warns about requests that would not use a configured proxy. As in
+// Alertmanager, an http_config replaces the global one entirely, and OAuth 2.0 token requests have
+// their own proxy settings. If the proxy is the only way out, such requests fail.
 func (w *walker) bypassedProxies() {
 	const optOut = "or set proxy_from_environment: false to connect directly"
 	checkOAuth2 := func(client *yaml.Node) {
@@ -41,7 +41,7 @@ func usesProxy(client *yaml.Node) bool {
 		env != nil && slices.Contains([]string{"true", "yes", "on"}, strings.ToLower(env.Value))
 }
 
-// mentionsProxy reports whether the author of a block has decided for or against a proxy.
+// mentionsProxy reports whether an http_config explicitly enables or disables a proxy.
 func mentionsProxy(client *yaml.Node) bool {
 	return lookup(client, "proxy_url") != nil || lookup(client, "proxy_from_environment") != nil
 }

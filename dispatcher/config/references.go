@@ -20,8 +20,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// references checks what one part of a configuration says about another: the
-// names of receivers and time intervals, and what the root route may not have.
+// checkReferences checks the names of receivers and time intervals and all references to them, and
+// the restrictions on the root route.
 func (w *walker) references() {
 	receivers := w.names([]string{"receivers"}, "receiver")
 	intervals := w.names([]string{"mute_time_intervals", "time_intervals"}, "time interval")
@@ -37,8 +37,8 @@ func (w *walker) references() {
 	w.route(root, receivers, intervals)
 }
 
-// names are the names of the entries of some top-level lists. Two entries of
-// one kind may not have the same.
+// uniqueNames returns the names of the entries in the given top-level lists, and reports
+// duplicates.
 func (w *walker) names(lists []string, kind string) []string {
 	var found []*yaml.Node
 	for _, list := range lists {
@@ -62,7 +62,7 @@ func (w *walker) names(lists []string, kind string) []string {
 	return all
 }
 
-// rootRoute checks what holds for the first route only.
+// checkRootRoute checks the rules that apply only to the root route.
 func (w *walker) rootRoute(root *yaml.Node) {
 	if r := lookup(root, "receiver"); r == nil || isNull(r) || r.Kind == yaml.ScalarNode && r.Value == "" {
 		w.complain(root, "the first route needs a receiver; it gets what no other route takes")
@@ -82,7 +82,7 @@ func (w *walker) rootRoute(root *yaml.Node) {
 	}
 }
 
-// route checks the names that a route and those below it use.
+// checkRouteReferences checks the names used in the subtree of r.
 func (w *walker) route(r *yaml.Node, receivers, intervals []string) {
 	if name := lookup(r, "receiver"); name != nil {
 		w.known(name, receivers, "receiver")
@@ -109,8 +109,8 @@ func (w *walker) known(name *yaml.Node, defined []string, kind string) {
 	w.complain(name, "there is no %s %q%s", kind, name.Value, didYouMean(name.Value, defined))
 }
 
-// addresses complains of mail addresses to which, or from which, nothing can ever be
-// sent. Templates are not looked at, because only an alert shows what they become.
+// warnEmailAddresses reports sender and recipient addresses that can never work. It skips
+// templates, whose values depend on the alert.
 func (w *walker) addresses() {
 	w.sender(lookup(lookup(w.doc.root, "global"), "smtp_from"))
 	for _, r := range elements(lookup(w.doc.root, "receivers")) {
@@ -134,15 +134,14 @@ func (w *walker) sender(from *yaml.Node) {
 	}
 }
 
-// isFixed reports whether a text is there and no template.
+// isLiteral reports whether n is a non-empty string that is not a template.
 func isFixed(n *yaml.Node) bool {
 	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
-// Routes is the routing tree of a version. The
-// error is Problems if the version is not valid.
+// Routes returns the routing tree of a version. The error is a Problems if the version is invalid.
 func Routes(v *model.ConfigVersion) (*route.Tree, error) {
-	if len(v.Teams) > 0 { // only loading shows which of them are left out
+	if len(v.Teams) > 0 { // only Load knows which team files are skipped
 		loaded, err := Load(v, Options{Elsewhere: true})
 		if err != nil {
 			return nil, err
@@ -160,10 +159,10 @@ func Routes(v *model.ConfigVersion) (*route.Tree, error) {
 	return tree, nil
 }
 
-// LostTemplates are the patterns of templates in v that match none of its files, but
-// some of the version before: the machine that v was read on lacks a folder. name is
-// that of the file in the problems, dir its folder, from which patterns start. before
-// may be nil.
+// LostTemplates reports the template patterns in v that match none of its files but matched some in
+// before, the previous version. That usually means that v was read on a machine that lacks a
+// directory. name is the file name to use in the problems, and dir is the directory that patterns
+// are relative to. before may be nil.
 func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
 	d, _ := newDocument(name, v.YAML)
 	if d == nil || before == nil {
@@ -183,7 +182,7 @@ func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
 	return out
 }
 
-// matching counts the templates that a pattern finds.
+// countMatches returns the number of files that match pattern.
 func matching(dir, pattern string, files []model.ConfigFile) (n int) {
 	from := func(path string) string {
 		if filepath.IsAbs(path) {
@@ -199,8 +198,8 @@ func matching(dir, pattern string, files []model.ConfigFile) (n int) {
 	return n
 }
 
-// costly complains of regular expressions that take too long to match, before
-// anything compiles them.
+// checkRegexpCost reports regular expressions at p that are too expensive to match, before anything
+// compiles them. It returns true if the node must not be decoded.
 func (w *walker) costly(p place) bool {
 	texts := []*yaml.Node{p.node}
 	switch base(p.typ) {
@@ -237,13 +236,13 @@ func (w *walker) costly(p place) bool {
 	return found
 }
 
-// What is wrong with tocsin.yml only together with the routes refuses a proposal. Load does
-// not ask: a version that runs is still loaded.
+// The checks in this file compare tocsin.yml with the routes. They reject a proposed version, but
+// Load skips them so that an active version still loads.
 
-// shortestHeartbeat is twice the minute after which Prometheus sends an alert again.
+// minHeartbeatAfter is twice Prometheus's default resend interval.
 const shortestHeartbeat = 2 * time.Minute
 
-// together checks a valid tocsin.yml against a valid main file.
+// crossCheck checks a valid tocsin.yml against a valid main file.
 func (c *check) together() {
 	tree, err := route.New(c.upstream.Route)
 	if c.second == nil || err != nil {
@@ -257,8 +256,8 @@ func (c *check) together() {
 	}
 }
 
-// lossReaches complains if no one would be notified that a heartbeat is lost. Teams' files do not
-// count: they may be left out.
+// checkLossNotified reports a heartbeat whose loss would notify nobody. Teams' files are not
+// considered, because they may be skipped.
 func (c *check) lossReaches(tree *route.Tree, h *Heartbeat, at *yaml.Node) {
 	set := map[string]string{"alertname": HeartbeatLost, HeartbeatLabel: h.Name}
 	maps.Copy(set, h.Labels)
@@ -277,14 +276,14 @@ func (c *check) forwards(receiver string) bool {
 	return c.extensions.Receivers[receiver].Forward != nil
 }
 
-// routesBy reports whether a route asks for one of the labels.
+// routesBy reports whether any route matches on one of the named labels.
 func routesBy(tree *route.Tree, names []string) bool {
 	return slices.ContainsFunc(tree.Routes(), func(r *route.Route) bool {
 		return slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return slices.Contains(names, m.Name) })
 	})
 }
 
-// doubts are the warnings about tocsin.yml.
+// warnExtensions reports the warnings about tocsin.yml.
 func (c *check) doubts() {
 	tree, err := route.New(c.upstream.Route)
 	if c.second == nil || len(c.second.problems) > 0 || err != nil {
@@ -296,7 +295,7 @@ func (c *check) doubts() {
 		if !h.Matchers.Empty() && h.After < shortestHeartbeat {
 			w.complain(lookup(n, "after"), "Prometheus sends an alert again only every minute or two, so this may page for nothing; write 2m or more")
 		}
-		c.lossReaches(tree, h, n) // only the values of by can lead it elsewhere
+		c.lossReaches(tree, h, n) // only a warning if the labels in by can change the route
 	}
 	routed := c.routed()
 	for name := range c.extensions.Receivers {
@@ -313,8 +312,8 @@ func (c *check) doubts() {
 	}
 }
 
-// forwardedOnly warns of a last route that forwards and has continue: an alert that
-// takes it does not fall back to the parent's receiver, as many expect.
+// warnForwardOnly warns if the last child route forwards and has continue set. Many users expect an
+// alert that matches it to also reach the parent's receiver, but it does not.
 func (c *check) forwardedOnly(r *route.Route, n *yaml.Node) {
 	for i, child := range r.Routes {
 		at := entry(n, "routes", i)
@@ -325,8 +324,8 @@ func (c *check) forwardedOnly(r *route.Route, n *yaml.Node) {
 	}
 }
 
-// groupsBy warns of routes at and below r whose groups can mix values of a label of
-// partner.home. from is where r inherits its group_by.
+// warnMixedGroups warns about routes in the subtree of r whose groups can mix values of a label in
+// partner.home. from is the node from which r inherits group_by.
 func (c *check) groupsBy(label string, r *route.Route, n, from *yaml.Node) {
 	if slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return m.Name == label && m.Type == labels.MatchEqual }) {
 		return
@@ -342,7 +341,7 @@ func (c *check) groupsBy(label string, r *route.Route, n, from *yaml.Node) {
 	}
 }
 
-// secondDocument is what stands behind a line ---; nil if nothing does.
+// secondDocument returns the root of the second YAML document in text, or nil.
 func secondDocument(text []byte) *yaml.Node {
 	documents := yaml.NewDecoder(bytes.NewReader(text))
 	var first, second yaml.Node
@@ -352,8 +351,8 @@ func secondDocument(text []byte) *yaml.Node {
 	return nil
 }
 
-// misplaced complains of a second document that was meant to be tocsin.yml. Any other is
-// only a warning, because Alertmanager runs such a file.
+// rejectInlineExtensions reports a second YAML document that was meant to be tocsin.yml. Any other
+// second document is only a warning, because Alertmanager accepts it.
 func (w *walker) misplaced(text []byte) {
 	n := secondDocument(text)
 	for _, key := range append(slices.Collect(maps.Keys(shapeOf(extensionsType).keys)), "tocsin") {

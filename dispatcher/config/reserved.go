@@ -11,7 +11,8 @@ import (
 // reservedPrefix starts the names of the route labels that Tocsin itself passes to templates.
 const reservedPrefix = "tocsin_"
 
-// reservedLabels refuses route labels with a reserved name, at r and below. at is r's node.
+// checkReservedLabels reports route labels with a reserved name in the subtree of r. at is the node
+// of r.
 func (w *walker) reservedLabels(r *amconfig.Route, at *yaml.Node) {
 	for name := range r.Labels {
 		if strings.HasPrefix(string(name), reservedPrefix) {

@@ -8,12 +8,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// SameReceivers returns the names of the receivers that a and b define identically,
-// including secrets and inherited global settings. The contents of files are not compared.
-// The result is empty if either version is nil or invalid.
+// SameReceivers returns the names of the receivers that a and b define identically, including
+// secrets and inherited global settings. The contents of files are not compared. The result is
+// empty if either version is nil or invalid.
 //
-// An integration's identity is not enough to compare two clusters: it leaves out credentials,
-// so a PagerDuty test service and a production service have the same one.
+// Identities are not enough to compare two clusters: they exclude credentials, so a PagerDuty test
+// service and a production service have the same identity.
 func SameReceivers(a, b *model.ConfigVersion) map[string]bool {
 	same := make(map[string]bool)
 	theirs := receiversOf(b)

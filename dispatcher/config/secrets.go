@@ -14,28 +14,29 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// The function mask alone decides what is secret in a configuration file. The status, config show,
-// diffs, error messages and the rules for joining all use its result.
+// The function mask is the only place that decides what is secret in a configuration file. The
+// status API, config show, diffs, error messages and the rules for joining all use its result.
 
 const (
 	// secretMark is what Alertmanager shows in place of a secret.
 	secretMark = "<secret>"
-	// urlMark stands for a secret inside a URL, where secretMark would not parse. It is the mark
-	// of url.URL.Redacted.
+	// urlMark replaces a secret inside a URL, where secretMark would not parse. url.URL.Redacted
+	// uses the same text.
 	urlMark = "xxxxx"
 )
 
-// secret is one masked text.
+// secret is one masked value.
 type secret struct {
-	// place is the path of keys to its value. List elements go by their name if they have one, so
-	// that a new receiver does not make all later ones look changed.
+	// place is the path of keys to the value. List elements are identified by name if they have
+	// one, so that inserting a receiver does not make all later ones look changed.
 	place string
 	text  string
-	// typed: Alertmanager masks it too, because of its type. isURL: that type is a URL.
+	// typed is set if the value has one of Alertmanager's secret types, and isURL if that type is a
+	// URL.
 	typed, isURL bool
 }
 
-// mask returns a copy of a tree without its secrets, and those secrets. They are:
+// mask returns a copy of a tree with its secrets masked, and the secrets. They are:
 //
 //   - values of Alertmanager's secret types;
 //   - credentials in any URL, such as that of a proxy;
@@ -48,17 +49,18 @@ func mask(root *yaml.Node, typ reflect.Type) (*yaml.Node, []secret) {
 
 type masker struct{ found []secret }
 
-// maskPlace is what the keys above a node say about it.
+// maskPlace describes a node's position in the tree.
 type maskPlace struct {
 	path, key string
-	// sent: the values here are sent to a service. named: a user-chosen key marks them as secret.
+	// sent is set if the values here are sent to a service. named is set if a user-chosen key marks
+	// them as secret.
 	sent, named bool
 }
 
 // maxPlace limits the length of a path in bytes, so that long names and deep nesting stay cheap.
 const maxPlace = 256
 
-// extend returns the path with more parts, as far as they fit.
+// extend returns the path with parts appended, truncated to maxPlace.
 func (p maskPlace) extend(parts ...string) string {
 	path := p.path
 	for _, part := range parts {
@@ -101,14 +103,14 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
 		if s.keys[key] == nil {
 			inner.named = at.named || at.sent && secretName.MatchString(key)
 		} else {
-			inner.named = at.named && key == "values" // of a header; the paths under files are not secret
+			inner.named = at.named && key == "values" // a header's values are secret, but its file paths are not
 		}
 		c.Content[i+1] = m.node(n.Content[i+1], cmp.Or(s.typeOf(key), anyType), inner)
 	}
 	return &c
 }
 
-// scalar returns a value as it may be shown.
+// scalar returns the masked form of a value.
 func (m *masker) scalar(n *yaml.Node, typ reflect.Type, at maskPlace) string {
 	note := func(text string) { m.found = append(m.found, secret{place: at.path, text: text}) }
 	switch {
@@ -131,13 +133,13 @@ var (
 	// secretName matches the names of headers and parameters that carry credentials.
 	secretName = regexp.MustCompile(`(?i)(password|passwd|secret|token|credentials?|authorization|cookie|assertion|signature|` +
 		`(api|access|private|routing|service|integration|subscription)[-_]?key|^x-.*(key|auth))$`)
-	// secretParameter matches further names that carry credentials in a query.
+	// secretParameter matches additional names that carry credentials in a query.
 	secretParameter = regexp.MustCompile(`(?i)^(key|sig|code|auth|pass|pwd)$`)
 	parameter       = regexp.MustCompile(`([?&])([^=&#]+)=([^&#]+)`)
-	// credentialsInText matches the start of a URL with credentials, somewhere in a text.
+	// credentialsInText matches the scheme and credentials of a URL anywhere in a text.
 	credentialsInText = regexp.MustCompile(`(?i)\b((?:https?|socks5h?)://)([^\s/?#"<>|{}]+)@`)
-	// credentialsInURL matches those of a whole URL. They may hold characters that should have been
-	// escaped, and the scheme may be missing.
+	// credentialsInURL matches the same in a value that is a URL. The credentials may contain
+	// unescaped characters, and the scheme may be missing.
 	credentialsInURL = regexp.MustCompile(`(?s)^(\w+://|)(.+)@`)
 )
 
@@ -184,11 +186,11 @@ func maskCredentials(pattern *regexp.Regexp, text string, note func(string)) str
 	})
 }
 
-// shortestSecret is the length from which a secret is taken out of messages:
-// shorter ones would garble more than they hide.
+// minSecretLen is the length of the shortest secret that is removed from messages. Removing shorter
+// ones would garble more than it hides.
 const shortestSecret = 4
 
-// masked returns a text without the secrets of the walker's document, and without credentials in URLs.
+// redact removes the secrets of the walker's document, and any credentials in URLs, from text.
 func (w *walker) masked(text string) string {
 	text = maskURLs(text, func(string) {})
 	for _, s := range w.secrets {
@@ -204,21 +206,22 @@ func (w *walker) masked(text string) string {
 	return text
 }
 
-// maskedByMistake reports a value that was copied from a masked view of the configuration.
+// checkMaskedValue reports a value that was copied from a masked view of the configuration.
 func (w *walker) maskedByMistake(p place) {
 	switch {
 	case p.node.Kind != yaml.ScalarNode:
 	case isSecret(p.typ) && p.node.Value == secretMark:
-		// Alertmanager takes it for a secret, and then reaches nobody.
+		// Alertmanager would use the placeholder as the secret, and every notification would fail.
 		w.complain(p.node, "%s: replace the placeholder %s by the real value", p.key, secretMark)
 	case isURL(p.typ) && strings.Contains(p.node.Value, ":"+urlMark+"@"):
 		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" by the real password"))
 	}
 }
 
-// maskedText is the configuration as Alertmanager shows it, but without the secrets that
-// Alertmanager overlooks. Where its own parser does not read that back (filling in a Slack token
-// leaves settings that it forbids), it is the text as it was written, with the secrets masked.
+// maskedText returns the configuration as Alertmanager displays it, but also masks the secrets that
+// Alertmanager misses. Alertmanager cannot always parse its own output: filling in a Slack token
+// leaves settings that it forbids. In that case maskedText masks the file as it was written
+// instead.
 func maskedText(c *amconfig.Config, w *walker) string {
 	text, root := c.String(), w.doc.root
 	if _, err := load([]byte(text)); err == nil {

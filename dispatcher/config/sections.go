@@ -10,7 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// Defaults of tocsin.yml.
+// Defaults for tocsin.yml.
 const (
 	defaultHeartbeatAfter = 5 * time.Minute
 	defaultPingEvery      = time.Minute
@@ -18,7 +18,7 @@ const (
 	defaultPartnerAfter   = time.Minute
 )
 
-// Bounds of tocsin.yml. maxEntries is for every list and mapping that has no other.
+// Limits for tocsin.yml. maxEntries applies to every list and mapping without a specific limit.
 const (
 	maxExtensionsBytes = 256 << 10
 	maxEntries         = 1000
@@ -28,18 +28,18 @@ const (
 	maxMessages        = 10_000
 )
 
-// reader makes Extensions of tocsin.yml, section by section. Its walker has checked keys
-// and types before; a value that failed there counts as not given, without a second complaint.
+// extensionsReader builds Extensions from tocsin.yml. Its walker has already checked keys and
+// types. A value that failed those checks is treated as absent, and is not reported again.
 type reader struct {
 	*walker
-	// main is the root of the main file; nil if that is no document, and then any receiver may exist.
+	// main is the root of the main file. If it is nil, all receivers are assumed to exist.
 	main *yaml.Node
-	// steps are the places where a receiver leads to another, by the name of the first.
+	// steps maps each receiver to the nodes that name its fallback and escalation receivers.
 	steps map[string][]*yaml.Node
 	teams Teams
 }
 
-// extend reads tocsin.yml.
+// readExtensions parses and checks tocsin.yml.
 func (c *check) extend(text []byte) {
 	name := ExtensionsPath(c.name)
 	if len(text) > maxExtensionsBytes {
@@ -131,14 +131,14 @@ func (r *reader) step(from string, n *yaml.Node) Step {
 	s := Step{After: r.duration(r.needed(n, "after", "15m"), 0)}
 	if to := r.needed(n, "to", "RECEIVER"); to != nil {
 		s.To, r.steps[from] = to.Value, append(r.steps[from], to)
-		if t := r.teams.owner(from); t == nil || !t.Owns(s.To) { // else it is checked with the team's file
+		if t := r.teams.owner(from); t == nil || !t.Owns(s.To) { // otherwise it is checked with the team's file
 			r.target(to)
 		}
 	}
 	return s
 }
 
-// circles complains of each step that leads back to where it came from.
+// checkCycles reports each step that closes a cycle.
 func (r *reader) circles() {
 	done := make(map[string]bool)
 	var follow func(path []string)
@@ -228,7 +228,7 @@ func (r *reader) partner(n *yaml.Node) *Partner {
 	}
 }
 
-// receiver is the name at n, which the main file has to know.
+// receiver returns the name at n, and checks that the main file defines it.
 func (r *reader) receiver(n *yaml.Node) string {
 	if t := r.teams.owner(n.Value); t != nil {
 		r.complain(n, "only receivers of the team %s can lead to %q; name a receiver of %s", t.Name, n.Value, MainFile)
@@ -242,7 +242,7 @@ func (r *reader) receiver(n *yaml.Node) string {
 	return n.Value
 }
 
-// target is receiver for one that has to reach somebody; n may be nil.
+// target is like receiver, but also checks that the receiver notifies someone. n may be nil.
 func (r *reader) target(n *yaml.Node) string {
 	if n == nil {
 		return ""

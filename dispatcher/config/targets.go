@@ -13,19 +13,18 @@ import (
 	commoncfg "github.com/prometheus/common/config"
 )
 
-// Target is where the messages of an integration go: host and port, never more of
-// an address, which may be secret.
+// Target is the network address that an integration connects to. It has only the host and port,
+// because the rest of a URL may be secret.
 type Target struct {
 	Receiver, Integration string
-	// Address is host:port, "" if that is not known; Problem says why.
+	// Address is host:port. If it is unknown, it is "" and Problem explains why.
 	Address, Problem string
 	TLS              bool
-	// Proxy: the address is that of the proxy in between.
+	// Proxy is set if Address is that of a proxy.
 	Proxy bool
 }
 
-// Targets are the targets of all receivers that routes name, in the order of the
-// configuration.
+// Targets returns the targets of all active receivers, in the order of the configuration.
 func (c *Config) Targets() []Target {
 	var out []Target
 	for _, r := range c.Upstream.Receivers {
@@ -58,11 +57,10 @@ func yamlName(f reflect.StructField) string {
 	return name
 }
 
-// pushover is the one service whose address no configuration names: its url is a
-// link in the message.
+// pushoverURL is not configurable. The url key of a Pushover integration is a link in the message.
 const pushover = "https://api.pushover.net/"
 
-// targetOf finds the target of one integration's configuration.
+// targetOf returns the target for one integration's configuration.
 func targetOf(conf reflect.Value) Target {
 	for conf.Kind() == reflect.Pointer {
 		conf = conf.Elem()
@@ -92,7 +90,7 @@ func targetOf(conf reflect.Value) Target {
 	return through(raw, fields["http_config"])
 }
 
-// addressIn is the URL that the fields name, or that a file which they name has.
+// urlIn returns the URL in fields, or in a file that they name.
 func addressIn(fields map[string]reflect.Value) (string, error) {
 	for _, name := range []string{"webhook_url", "url", "api_url", "app_url"} {
 		if f, ok := fields[name]; ok {
@@ -131,14 +129,14 @@ func textOf(f reflect.Value) string {
 	return ""
 }
 
-// through is the target of a URL, or of the proxy that stands before it.
+// targetOfURL returns the target for a URL, or for the client's proxy if it has one.
 func through(raw string, client reflect.Value) Target {
 	if strings.Contains(raw, "{{") {
 		return Target{Problem: "its address is a template"}
 	}
 	u, err := url.Parse(raw)
 	if err != nil || u.Hostname() == "" {
-		return Target{Problem: "its address cannot be read"} // the error would show it
+		return Target{Problem: "its address cannot be read"} // the parser's error would reveal the URL
 	}
 	t := Target{TLS: u.Scheme == "https"}
 	if client.IsValid() {

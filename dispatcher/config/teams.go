@@ -21,29 +21,30 @@ import (
 	"tocsin/fsm/model"
 )
 
-// maxTeams bounds the teams: each is compared with each.
+// maxTeams limits the number of teams, because every pair of them is compared.
 const maxTeams = 200
 
-// Team owns the alerts that its matchers match.
+// Team is a tenant that owns the alerts selected by its matchers.
 type Team struct {
 	Name string
-	// Matchers do not match an alert without labels.
+	// Matchers never match an empty label set.
 	Matchers Matchers `yaml:"matchers"`
-	// LocalReceivers lets its receivers connect to the node's own machine.
+	// LocalReceivers allows the team's receivers to connect to the node's own machine.
 	LocalReceivers bool `yaml:"local_receivers"`
-	// MaxAlerts is how many of its alerts may fire at once; 0 is without limit.
+	// MaxAlerts is the maximum number of firing alerts, or 0 if unlimited.
 	MaxAlerts int `yaml:"max_alerts"`
-	// Problem is why its file is left out; empty if that runs, or if there is none.
+	// Problem explains why the team's file was skipped. It is empty if the file was loaded or does
+	// not exist.
 	Problem string
 }
 
-// Owns reports whether a receiver of a running configuration is from the team's file.
+// Owns reports whether the named receiver of a loaded configuration comes from the team's file.
 func (t *Team) Owns(receiver string) bool { return strings.HasPrefix(receiver, t.Name+"/") }
 
-// Teams are by name. No alert belongs to two of them.
+// Teams maps names to teams. No alert belongs to more than one team.
 type Teams map[string]*Team
 
-// Owner is the team that owns an alert; nil if none does.
+// Owner returns the team that owns an alert with the given labels, or nil.
 func (ts Teams) Owner(ls alert.Labels) *Team {
 	for _, t := range ts {
 		if t.Matchers.Match(ls) {
@@ -64,7 +65,7 @@ func (ts Teams) Limits() []alert.TeamLimit {
 	return all
 }
 
-// owner is the team whose prefix a name has; nil if there is none.
+// byPrefix returns the team whose prefix name has, or nil.
 func (ts Teams) owner(name string) *Team {
 	if prefix, _, ok := strings.Cut(name, "/"); ok {
 		return ts[prefix]
@@ -72,7 +73,7 @@ func (ts Teams) owner(name string) *Team {
 	return nil
 }
 
-// SkippedFiles says of each file that is left out why, and what follows from it.
+// SkippedFiles returns a warning for each team file that was skipped.
 func (ts Teams) SkippedFiles() []string {
 	var all []string
 	for _, t := range ts {
@@ -84,10 +85,10 @@ func (ts Teams) SkippedFiles() []string {
 	return all
 }
 
-// TeamFile is the name of a team's file in problems and diffs.
+// TeamFile returns the name of a team's file in problems and diffs.
 func TeamFile(team string) string { return "teams/" + team + ".yml" }
 
-// readTeams reads the section teams of tocsin.yml.
+// readTeams reads the teams section of tocsin.yml.
 func (r *reader) readTeams(root *yaml.Node) Teams {
 	var before []*Team
 	all := make(Teams)
@@ -126,8 +127,8 @@ func (r *reader) prefixIsFree(t *Team, at *yaml.Node) {
 	}
 }
 
-// addTeams adds the teams' files to the configuration. One that does not load is left out
-// alone, and its problems are returned.
+// addTeams merges the teams' files into the configuration. It skips each file that fails to load,
+// and returns the problems of all of them.
 func (l *loader) addTeams() (all Problems) {
 	c := l.config
 	whole, root := *c.Upstream, *c.Upstream.Route
@@ -155,7 +156,7 @@ func (l *loader) addTeams() (all Problems) {
 		whole.TimeIntervals = slices.Concat(whole.TimeIntervals, part.TimeIntervals)
 		whole.MuteTimeIntervals = slices.Concat(whole.MuteTimeIntervals, part.MuteTimeIntervals)
 	}
-	// The first routes with continue see every alert, whatever a team does with it.
+	// Leading routes with continue must still see every alert, whatever a team does with it.
 	at := 0
 	for at < len(root.Routes) && root.Routes[at].Continue {
 		at++
@@ -168,7 +169,7 @@ func (l *loader) addTeams() (all Problems) {
 	return all
 }
 
-// newProblems are those of teams' files, but for files that the active version leaves out already.
+// newProblems returns all without the problems of team files that the active version already skips.
 func (l *loader) newProblems(all Problems) Problems {
 	if len(all) == 0 || l.options.Active == nil || l.check.ctx.Err() != nil {
 		return all
@@ -186,7 +187,7 @@ func (l *loader) newProblems(all Problems) Problems {
 	return all
 }
 
-// isActive reports whether the active version has this team's file already.
+// isActive reports whether the active version already has this team file.
 func (l *loader) isActive(f model.ConfigFile) bool {
 	if l.options.Active == nil {
 		return false
@@ -195,8 +196,8 @@ func (l *loader) isActive(f model.ConfigFile) bool {
 	return active != nil && slices.ContainsFunc(active.Teams, f.Equal)
 }
 
-// loadTeam is a team's file with its names and matchers added. If it has no problems its
-// receivers are in the configuration.
+// loadTeam returns a team's file with the team's prefix and matchers applied. If there are no
+// problems, it also adds the file's receivers to the configuration.
 func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 	c := newTeamCheck(l.check.ctx, TeamFile(t.Name), text)
 	if c.upstream == nil {
@@ -231,8 +232,8 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 	return c.upstream, nil
 }
 
-// serves checks that a team's file has the receivers that tocsin.yml names, and has its
-// targets run.
+// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names, and
+// marks those that are targets as active.
 func (c *check) serves(t *Team, e *Extensions) {
 	root, targets := c.walker.doc.root, e.targets()
 	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
@@ -247,8 +248,8 @@ func (c *check) serves(t *Team, e *Extensions) {
 	}
 }
 
-// adopt gives all names of a team's file its prefix, and its matchers to the first route and
-// to both sides of each inhibition rule.
+// applyScope adds the team's prefix to all names in its file, and the team's matchers to the root
+// route and to both sides of each inhibition rule.
 func (t *Team) adopt(c *amconfig.Config) {
 	matchers := amcommon.Matchers(t.Matchers.List)
 	c.Route.Matchers = matchers
@@ -290,17 +291,18 @@ func (t *Team) prefix(name *string) {
 	}
 }
 
-// The author of a team's file chooses where its receivers send. So they must have nothing to
-// send that is not in the file: it is parsed alone, without the global settings of the main
-// file, and may not name a node's files, its environment or its cloud identity.
+// The author of a team's file chooses where its receivers send. They must therefore have access to
+// nothing outside the file. It is parsed without the global settings of the main file, and may not
+// use a node's files, environment or cloud identity.
 
-// maxTeamBytes bounds a team's file.
+// maxTeamBytes limits the size of a team's file.
 const maxTeamBytes = 128 << 10
 
-// teamSections are the top-level keys of a team's file. It is only read.
+// teamSections are the top-level keys allowed in a team's file.
 var teamSections = []string{"route", "receivers", "inhibit_rules", "time_intervals", "mute_time_intervals"}
 
-// CheckTeam is Check for a team's file, without the team's matchers and the cluster's templates.
+// CheckTeam is like Check, for a team's file without the team's matchers and the cluster's
+// templates.
 func CheckTeam(name string, text []byte) Problems {
 	c := newTeamCheck(context.Background(), name, text)
 	if c.renders = true; c.walker != nil {
@@ -309,7 +311,7 @@ func CheckTeam(name string, text []byte) Problems {
 	return c.result()
 }
 
-// newTeamCheck is newCheck for a team's file.
+// newTeamChecker is like newChecker, for a team's file.
 func newTeamCheck(ctx context.Context, name string, text []byte) *check {
 	c := &check{ctx: ctx, name: name, team: true}
 	if len(text) > maxTeamBytes {
@@ -319,7 +321,7 @@ func newTeamCheck(ctx context.Context, name string, text []byte) *check {
 	if c.read(text, notForTeams); c.upstream == nil {
 		return c
 	}
-	// Two parsers have read the text. What would run decides.
+	// Two parsers have read the file. Check again on Alertmanager's result, which is what runs.
 	w := c.walker
 	w.ignored(text)
 	w.limitTeam(c.upstream)
@@ -339,7 +341,8 @@ func newTeamCheck(ctx context.Context, name string, text []byte) *check {
 	return c
 }
 
-// notForTeams says why a team's file cannot have what is at p, below parent; "" if it can.
+// forbiddenForTeams returns the reason why a team's file may not have the key at p, or "" if it
+// may.
 func notForTeams(parent, p place) string {
 	switch {
 	case parent.typ == configType && !slices.Contains(teamSections, p.key):
@@ -356,8 +359,8 @@ func notForTeams(parent, p place) string {
 	return ""
 }
 
-// staysWithin complains of matchers that ask for alerts which are not the team's. They would do
-// no harm, because the team's matchers are added, but neither what was meant.
+// checkTeamScope reports matchers that can match none of the team's alerts. They are harmless,
+// because the team's matchers are added to them, but are certainly a mistake.
 func (w *walker) staysWithin(t *Team, c *amconfig.Config) {
 	within := func(at *yaml.Node, list amcommon.Matchers, equal map[string]string) {
 		all := slices.Clone(labels.Matchers(list))
@@ -383,8 +386,8 @@ func (w *walker) staysWithin(t *Team, c *amconfig.Config) {
 	}
 }
 
-// Deny returns the error for a request of the team that reaches beyond the team. detail completes
-// the message.
+// Deny returns the error for a request that goes beyond the team's scope. detail completes the
+// message.
 func (t *Team) Deny(detail string) *model.Error {
 	return &model.Error{
 		Kind:    model.ErrPermissionDenied,

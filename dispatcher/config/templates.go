@@ -23,7 +23,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// templates are Alertmanager's own templates with those of a version.
+// templates is Alertmanager's default template set, plus the template files of a version.
 type templates struct {
 	set  *template.Template
 	text *texttemplate.Template
@@ -32,8 +32,9 @@ type templates struct {
 	sandbox *sandbox.Sandbox
 }
 
-// defaultTemplates are Alertmanager's own, parsed once: that costs more than the rest of a small
-// configuration. All sets share the trees. Nothing changes them, since HTML is escaped in clones.
+// defaultTemplates parses Alertmanager's templates once, because that costs more than the rest of a
+// small configuration. All sets share the trees. They are never modified, because HTML escaping
+// works on clones.
 var defaultTemplates = sync.OnceValues(func() ([]*texttemplate.Template, error) {
 	var parsed *texttemplate.Template
 	if _, err := template.FromGlobs(nil, func(text *texttemplate.Template, _ *htmltemplate.Template) { parsed = text }); err != nil {
@@ -42,7 +43,7 @@ var defaultTemplates = sync.OnceValues(func() ([]*texttemplate.Template, error) 
 	return parsed.Templates(), nil
 })
 
-// newTemplates has Alertmanager's templates only.
+// newTemplates returns a set with only the default templates.
 func newTemplates() (*templates, error) {
 	t := &templates{}
 	set, err := template.New(func(text *texttemplate.Template, html *htmltemplate.Template) {
@@ -81,9 +82,8 @@ func (t *templates) addDefaults() error {
 	return nil
 }
 
-// add parses one template file. As when Alertmanager reads files, the file's own
-// text becomes a template by its name without folders, and what is defined later
-// takes the place of what was defined before.
+// add parses a template file. As in Alertmanager, the file's top-level text becomes a template
+// named after its base name, and later definitions replace earlier ones.
 func (t *templates) add(f model.ConfigFile) error {
 	name := path.Base(f.Name)
 	if _, err := t.text.New(name).Parse(string(f.Text)); err != nil {
@@ -95,7 +95,7 @@ func (t *templates) add(f model.ConfigFile) error {
 	return nil
 }
 
-// names are the templates that are defined.
+// names returns the names of all defined templates.
 func (t *templates) names() []string {
 	var out []string
 	for _, d := range t.text.Templates() {
@@ -104,10 +104,9 @@ func (t *templates) names() []string {
 	return out
 }
 
-// order puts template files into the order in which Alertmanager would read
-// them: glob by glob, and within a glob by name. It reads a file again for each glob
-// that names it, and the last definition holds, so the last glob counts. Files that no
-// glob names come last.
+// inLoadOrder returns files in the order in which Alertmanager would read them: by glob, then by
+// name. Alertmanager reads a file once for each glob that matches it and the last definition wins,
+// so the last matching glob counts. Files that match no glob come last.
 func order(files []model.ConfigFile, globs []string) []model.ConfigFile {
 	rank := func(f model.ConfigFile) int {
 		for i, g := range slices.Backward(globs) {
@@ -124,9 +123,8 @@ func order(files []model.ConfigFile, globs []string) []model.ConfigFile {
 	return out
 }
 
-// matchesGlob reports whether a file may have come from a glob. Names are
-// relative to a folder that is not known here, so only as many last parts of the
-// path are compared as both have.
+// matchesGlob reports whether the named file could have matched glob. Names are relative to an
+// unknown directory, so only the trailing path elements that both have are compared.
 func matchesGlob(glob, name string) bool {
 	g, n := strings.Split(path.Clean(glob), "/"), strings.Split(path.Clean(name), "/")
 	last := min(len(g), len(n))
@@ -134,7 +132,7 @@ func matchesGlob(glob, name string) bool {
 	return ok && err == nil
 }
 
-// addFiles parses the template files of a version, and reports whether all are well.
+// addFiles parses the template files of a version, and reports whether all are valid.
 func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
 	good := true
 	for _, f := range order(files, globsOf(w.doc.root)) {
@@ -147,17 +145,17 @@ func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
 	return good
 }
 
-// lacking looks in template files for calls of templates that are not there. Those that
-// the configuration leads to are broken, all others idle: they do no harm yet.
+// findUndefined reports calls of undefined templates in files. Calls that the configuration can
+// reach are returned in broken, and the others, which are harmless for now, in idle.
 func (t *templates) lacking(files []model.ConfigFile, c *amconfig.Config) (broken, idle Problems) {
 	var used map[string]bool
 	for _, f := range files {
-		missing, _ := t.undefined(path.Base(f.Name), string(f.Text)) // it was parsed a moment ago
+		missing, _ := t.undefined(path.Base(f.Name), string(f.Text)) // the file has already been parsed successfully
 		for _, m := range missing {
 			if used == nil {
 				used = t.used(c)
 			}
-			// A later file may have taken the place of the definition.
+			// A later file may have replaced the definition.
 			holds := slices.ContainsFunc(callsOf(t.text.Lookup(m.in)), func(h call) bool { return h.name == m.name })
 			p := Problem{File: f.Name, Line: m.line, Message: t.noTemplate(m.name)}
 			if holds && used[m.in] {
@@ -175,9 +173,8 @@ func (t *templates) noTemplate(name string) string {
 	return fmt.Sprintf("there is no template %q%s", name, didYouMean(name, t.names()))
 }
 
-// checkTexts parses templates that stand in the YAML, and reports whether they call
-// some that are not there. complete says whether all template files are in t; otherwise
-// a template that is not may be in a file that was not looked at.
+// checkInlineTemplates parses the templates in the YAML, and reports whether any calls an undefined
+// template. It checks calls only if complete is set, meaning that t has all template files.
 func (w *walker) checkTexts(t *templates, texts []place, complete bool) (lacking bool) {
 	for _, p := range texts {
 		n := p.node
@@ -201,8 +198,8 @@ func (w *walker) checkTexts(t *templates, texts []place, complete bool) (lacking
 	return lacking
 }
 
-// inText complains about a line of a text: at that line where the text is a
-// block, otherwise at its beginning.
+// reportInText reports a problem at a line within a string. That position is only known for a
+// literal block; otherwise the start of the string is used.
 func (w *walker) inText(n *yaml.Node, line int, message string) {
 	p := w.doc.problem(n, message)
 	if n.Style&yaml.LiteralStyle != 0 && line > 0 {
@@ -213,19 +210,19 @@ func (w *walker) inText(n *yaml.Node, line int, message string) {
 
 var templatePlace = regexp.MustCompile(`(?s)template: [^:]*:(\d+)(?::(\d+))?: (.*)$`)
 
-// templateError takes the place out of an error of the template packages.
+// splitTemplateError extracts the position from an error of the template packages.
 func templateError(err error) (line, column int, message string) {
 	m := templatePlace.FindStringSubmatch(err.Error())
 	if m == nil {
 		return 0, 0, "bad template: " + err.Error()
 	}
-	// The expression lets through digits only, and few of them.
+	// The expression matches only digits.
 	line, _ = strconv.Atoi(m[1])
 	column, _ = strconv.Atoi(m[2])
 	return line, column, "bad template: " + m[3]
 }
 
-// globsOf are the entries of templates.
+// globsOf returns the patterns listed under templates.
 func globsOf(root *yaml.Node) []string {
 	var out []string
 	for _, n := range globNodes(root) {
@@ -238,23 +235,23 @@ func globNodes(root *yaml.Node) []*yaml.Node {
 	return slices.DeleteFunc(slices.Clone(elements(lookup(root, "templates"))), func(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode || isNull(n) })
 }
 
-// fruitless are the entries of templates that no file comes from.
+// unmatchedGlobs returns the patterns under templates that match none of the files.
 func fruitless(root *yaml.Node, files []model.ConfigFile) []*yaml.Node {
 	return slices.DeleteFunc(globNodes(root), func(n *yaml.Node) bool {
 		return slices.ContainsFunc(files, func(f model.ConfigFile) bool { return matchesGlob(n.Value, f.Name) })
 	})
 }
 
-// call is a template's name with the line that it is called in.
+// call is a call of a named template.
 type call struct {
 	name string
 	line int
-	// in is the template that the call stands in.
+	// in is the name of the calling template.
 	in string
 }
 
-// undefined are the calls in a text of templates that neither it nor the set
-// defines, in the order of the text. name is the text's own.
+// undefinedCalls returns the calls in text of templates that neither text nor the set defines,
+// sorted by line. name is the template name for text.
 func (t *templates) undefined(name, text string) ([]call, error) {
 	parsed, err := texttemplate.New(name).Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text)
 	if err != nil {
@@ -272,7 +269,7 @@ func (t *templates) undefined(name, text string) ([]call, error) {
 	return slices.Compact(missing), nil
 }
 
-// callsOf are the templates that one calls; d may be nil.
+// callsOf returns the calls in a template, which may be nil.
 func callsOf(d *texttemplate.Template) []call {
 	if d == nil || d.Tree == nil {
 		return nil
@@ -284,7 +281,7 @@ func callsOf(d *texttemplate.Template) []call {
 	return found
 }
 
-// calls are the templates that a parsed text calls.
+// calls returns the calls in a parse tree.
 func calls(n parse.Node) []call {
 	switch n := n.(type) {
 	case *parse.TemplateNode:
@@ -309,8 +306,8 @@ func calls(n parse.Node) []call {
 	}
 }
 
-// used are the templates that a configuration leads to, those that Alertmanager fills
-// in for keys that are not there included.
+// reachable returns the templates that a configuration can call, directly or indirectly, including
+// through Alertmanager's default values.
 func (t *templates) used(configuration any) map[string]bool {
 	found := make(map[string]bool)
 	var follow func([]call)
@@ -328,7 +325,7 @@ func (t *templates) used(configuration any) map[string]bool {
 			return
 		}
 		seen[text] = true
-		// What does not parse is complained about elsewhere.
+		// Parse errors are reported elsewhere.
 		if parsed, err := texttemplate.New("").Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text); err == nil {
 			for _, d := range parsed.Templates() {
 				follow(callsOf(d))

@@ -6,8 +6,8 @@ import (
 	"tocsin/dispatcher/notify"
 )
 
-// keepUnrouted prepares the receivers that nothing leads to. Like Alertmanager, Load neither
-// builds them nor fails because of them. But one may still have an incident to resolve.
+// keepUnrouted prepares the inactive receivers to be built on demand. Like Alertmanager, Load
+// neither builds them nor fails because of them, but they may still have incidents to resolve.
 func (l *loader) keepUnrouted() {
 	c := l.config
 	c.unrouted = make(map[string]func() (*notify.Receiver, error))
@@ -19,8 +19,8 @@ func (l *loader) keepUnrouted() {
 	}
 }
 
-// Integrations returns the integrations of a receiver, even if nothing leads to it. It returns
-// nil if the receiver does not exist or cannot be built. It is safe for concurrent use.
+// Integrations returns the integrations of a receiver, even an inactive one. It returns nil if the
+// receiver does not exist or cannot be built. It is safe for concurrent use.
 func (c *Config) Integrations(receiver string) []*notify.Integration {
 	r := c.Receivers[receiver]
 	if build := c.unrouted[receiver]; r == nil && build != nil {

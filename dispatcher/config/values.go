@@ -24,19 +24,19 @@ import (
 
 var extensionsType = reflect.TypeFor[Extensions]()
 
-// writtenAs has durations and matchers in tocsin.yml read as in the main file. It is only read.
+// decodeAs makes durations and matchers in tocsin.yml use the same syntax as in the main file.
 var writtenAs = map[reflect.Type]reflect.Type{
 	reflect.TypeFor[time.Duration](): reflect.TypeFor[prommodel.Duration](),
 	reflect.TypeFor[Matchers]():      matchersType,
 }
 
-// Bounds of single values in tocsin.yml.
+// Limits for single values in tocsin.yml.
 const (
 	maxDuration   = 366 * 24 * time.Hour
 	maxLabelBytes = 1024
 )
 
-// isBlank reports whether a text has comments at most.
+// isBlank reports whether text has nothing but comments and white space.
 func isBlank(text []byte) bool {
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var d yaml.Node
@@ -50,7 +50,8 @@ func tooLarge(file string, size, most int) Problem {
 	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to %d", size, most)}
 }
 
-// valueOf reads a node that the walker found well; zero for nil and for any other.
+// valueOf decodes a node. It returns the zero value if n is nil or invalid, which the walker has
+// already reported.
 func valueOf[T any](n *yaml.Node) T {
 	var value, zero T
 	if n == nil {
@@ -62,7 +63,7 @@ func valueOf[T any](n *yaml.Node) T {
 	return value
 }
 
-// given is the value of a key; nil if there is none or it is of no use.
+// optional returns the value for key, or nil if it is absent or invalid.
 func (r *reader) given(n *yaml.Node, key string) *yaml.Node {
 	if value := lookup(n, key); value != nil && !isNull(value) && !r.spent[value] {
 		return value
@@ -70,8 +71,8 @@ func (r *reader) given(n *yaml.Node, key string) *yaml.Node {
 	return nil
 }
 
-// needed is given for a key that has to be there. Beside an unknown key it is not
-// missed: it is most likely misspelled.
+// required is like optional, but reports a missing key. It reports nothing if the mapping has an
+// unknown key, which is probably a misspelling of this one.
 func (r *reader) needed(n *yaml.Node, key, example string) *yaml.Node {
 	for i := 0; i < len(n.Content); i += 2 {
 		if r.spent[n.Content[i]] {
@@ -84,7 +85,8 @@ func (r *reader) needed(n *yaml.Node, key, example string) *yaml.Node {
 	return r.given(n, key)
 }
 
-// items are the usable entries of the list under a key; none if there are more than most.
+// items returns the valid entries of the list under key. If there are more than limit, it reports
+// that and returns none.
 func (r *reader) items(n *yaml.Node, key string, most int) []*yaml.Node {
 	list := elements(r.given(n, key))
 	if len(list) > most {
@@ -94,7 +96,7 @@ func (r *reader) items(n *yaml.Node, key string, most int) []*yaml.Node {
 	return slices.DeleteFunc(slices.Clone(list), func(e *yaml.Node) bool { return r.spent[e] })
 }
 
-// pairs is items for a mapping.
+// pairs is like items, for a mapping.
 func (r *reader) pairs(n *yaml.Node, key string, most int) iter.Seq2[*yaml.Node, *yaml.Node] {
 	return func(yield func(k, v *yaml.Node) bool) {
 		m := r.given(n, key)
@@ -113,7 +115,7 @@ func (r *reader) pairs(n *yaml.Node, key string, most int) iter.Seq2[*yaml.Node,
 	}
 }
 
-// once complains of texts that come twice. It skips nil.
+// checkUnique reports duplicate values. It skips nil nodes.
 func (r *reader) once(texts []*yaml.Node) {
 	lines := make(map[string]int)
 	for _, n := range texts {
@@ -127,7 +129,7 @@ func (r *reader) once(texts []*yaml.Node) {
 	}
 }
 
-// duration is the one at n, or otherwise if n is nil.
+// duration returns the duration at n, or fallback if n is nil.
 func (r *reader) duration(n *yaml.Node, otherwise time.Duration) time.Duration {
 	if n == nil {
 		return otherwise
@@ -139,10 +141,10 @@ func (r *reader) duration(n *yaml.Node, otherwise time.Duration) time.Duration {
 	return d
 }
 
-// plainName is fit for a URL's path, a file's name and a command line.
+// plainName matches names that are safe in a URL path, a file name and a command line.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// name is that of a heartbeat, a partner or a team; n may be nil.
+// name returns the name of a heartbeat, partner or team. n may be nil.
 func (r *reader) name(n *yaml.Node) string {
 	if n == nil {
 		return ""
@@ -153,7 +155,7 @@ func (r *reader) name(n *yaml.Node) string {
 	return n.Value
 }
 
-// someMatchers are the matchers under a key, of which there has to be one at least.
+// requiredMatchers returns the matchers under key, of which there must be at least one.
 func (r *reader) someMatchers(n *yaml.Node, key, example string) Matchers {
 	at := r.needed(n, key, example)
 	list := valueOf[amcommon.Matchers](at)
@@ -170,7 +172,7 @@ func (r *reader) label(n *yaml.Node) string {
 	return n.Value
 }
 
-// labels are those under the key labels; nil if there are none.
+// labels returns the mapping under the key "labels", or nil.
 func (r *reader) labels(n *yaml.Node) map[string]string {
 	var all map[string]string
 	for name, value := range r.pairs(n, "labels", maxLabels) {
@@ -185,7 +187,8 @@ func (r *reader) labels(n *yaml.Node) map[string]string {
 	return all
 }
 
-// urls are the addresses under the key to. They are shown to people, so they may hold no secret.
+// urls returns the URLs under the key "to". They are displayed to users, so they must not contain
+// secrets.
 func (r *reader) urls(n *yaml.Node) []string {
 	const example = "https://alerts.example.com:9093"
 	if list := r.needed(n, "to", "["+example+"]"); list != nil && len(list.Content) == 0 {
@@ -209,7 +212,7 @@ func (r *reader) urls(n *yaml.Node) []string {
 	return all
 }
 
-// client is the settings under the key http_config, or the default ones.
+// client returns the settings under the key "http_config", or the defaults.
 func (r *reader) client(n *yaml.Node) *commoncfg.HTTPClientConfig {
 	plain := commoncfg.DefaultHTTPClientConfig
 	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.given(n, "http_config")), &plain)

@@ -14,41 +14,41 @@ import (
 	"tocsin/dispatcher/match"
 )
 
-// walker goes through a document along the tree of known keys.
+// walker checks a document against the Go types that it is decoded into.
 type walker struct {
 	ctx context.Context
 	doc *document
-	// gaveUp is set once stopped has reported true.
+	// gaveUp is set once stopped has returned true.
 	gaveUp bool
-	// work is that of the regular expressions so far, and maxWork its limit, or zero for none.
+	// work is the total cost of the regular expressions so far. maxWork is its limit, or zero for
+	// none.
 	work, maxWork match.Work
-	// problems are what it found.
-	problems Problems
-	// failed are the nodes at or below which there is a problem. Of those,
-	// spent have been judged as well as they can be: what holds them is judged
-	// without them.
+	problems      Problems
+	// failed has the nodes with a problem at or below them. discarded has those among them that are
+	// fully reported, and are left out when their parent is decoded.
 	failed, spent map[*yaml.Node]bool
-	// secrets are texts that no problem may show.
+	// secrets must not appear in any problem.
 	secrets []secret
-	// templates are the texts that are templates, unfilled those with a placeholder.
+	// templates are the values that are templates, and placeholders those that refer to an
+	// environment variable.
 	templates, unfilled []place
-	// forbids says why a known key at p is refused, or ""; may be nil.
+	// forbids, if set, returns the reason why the known key at p is not allowed, or "".
 	forbids func(parent, p place) string
-	// writtenAs are the types whose values are written like those of another.
+	// decodeAs maps types to other types whose syntax they use.
 	writtenAs map[reflect.Type]reflect.Type
 }
 
-// place is where the walker is.
+// place is a position in the walk.
 type place struct {
 	node *yaml.Node
 	typ  reflect.Type
-	// key is the key that led here, empty in lists.
+	// key is the node's key, or "" for a list element.
 	key string
-	// templated: texts from here on are templates.
+	// templated is set if strings at and below this node are templates.
 	templated bool
-	// receiver is the one that it is in; nil elsewhere.
+	// receiver is the enclosing receiver, or nil.
 	receiver *yaml.Node
-	// inFile: there is another key, for a file that the value may be in.
+	// hasFileKey is set if the value can also be given in a file, with the key's _file variant.
 	inFile bool
 }
 
@@ -56,17 +56,17 @@ func newWalker(ctx context.Context, d *document) *walker {
 	return &walker{ctx: ctx, doc: d, failed: make(map[*yaml.Node]bool), spent: make(map[*yaml.Node]bool)}
 }
 
-// give marks a node that is wrong and of no further use.
+// discard marks a node as invalid and excludes it from further checks.
 func (w *walker) give(n *yaml.Node) { w.failed[n], w.spent[n] = true, true }
 
-// complain notes a problem at a node.
+// report records a problem at a node.
 func (w *walker) complain(at *yaml.Node, format string, args ...any) {
 	if !w.gaveUp {
 		w.problems = append(w.problems, w.doc.problem(at, fmt.Sprintf(format, args...)))
 	}
 }
 
-// visit checks what is at p and below.
+// visit checks the subtree at p.
 func (w *walker) visit(p place) {
 	if other, ok := w.writtenAs[p.typ]; ok {
 		p.typ = other
@@ -90,8 +90,8 @@ func (w *walker) visit(p place) {
 		}
 	}
 	w.scalar(p)
-	// What Alertmanager reads in its own way is given to it, without what was
-	// found wrong below.
+	// Let Alertmanager's parser decode the node, without any parts that are already known to be
+	// invalid.
 	if w.judged(p) && !w.stopped() {
 		w.decodes(p, len(w.problems) == before)
 	}
@@ -101,8 +101,8 @@ func (w *walker) visit(p place) {
 	}
 }
 
-// descends reports whether the walker looks at the children of p one by one. A
-// list that reads itself is written in another form than its elements' type.
+// descends reports whether the walker visits the children of p. It does not for a list with its own
+// unmarshaler, whose elements are written differently from their Go type.
 func (w *walker) descends(p place) bool {
 	t := base(p.typ)
 	switch {
@@ -117,9 +117,9 @@ func (w *walker) descends(p place) bool {
 	}
 }
 
-// judged reports whether a node is worth reading by itself: what the walker
-// does not look into, and types that read themselves. The whole is judged at
-// the end.
+// decodesSeparately reports whether the node at p is decoded on its own. That applies to nodes that
+// the walker does not descend into, and to types with their own unmarshaler. The root is decoded
+// last, by parseWhole.
 func (w *walker) judged(p place) bool {
 	if p.typ == configType || base(p.typ).Kind() == reflect.Interface {
 		return false
@@ -164,7 +164,7 @@ func (w *walker) forbidden(key *yaml.Node, parent, p place) bool {
 	return reason != ""
 }
 
-// templatedBelow reports whether texts under a key are templates.
+// templatedBelow reports whether the strings under key are templates.
 func templatedBelow(p place, key string, typ reflect.Type) bool {
 	switch {
 	case base(p.typ) == receiverType:
@@ -196,7 +196,7 @@ func (w *walker) unknown(key *yaml.Node, typ reflect.Type) {
 	w.give(key)
 }
 
-// distinct complains about keys that stand twice in one mapping.
+// checkDuplicateKeys reports keys that occur more than once in a mapping.
 func (w *walker) distinct(n *yaml.Node) {
 	first := make(map[string]*yaml.Node)
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -229,7 +229,7 @@ func (w *walker) list(p place) {
 	}
 }
 
-// scalar keeps texts that are templates for the check of templates.
+// scalar collects templates and placeholders for later checks.
 func (w *walker) scalar(p place) {
 	if p.node.Kind != yaml.ScalarNode {
 		return

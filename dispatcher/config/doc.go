@@ -1,0 +1,36 @@
+// Package config validates configuration files and compiles them into a runnable [Config].
+//
+// [Bundle] reads alertmanager.yml, its templates and tocsin.yml into a version. [Check] and
+// [CheckVersion] report all problems in it, each with its line and column. [Load] compiles it.
+// The package does not know how versions are stored or agreed on.
+//
+// # Validation
+//
+// Alertmanager's parser has the last word: nothing is accepted that it rejects. The checks that
+// run before it exist to report all problems instead of only the first, to locate them, and to
+// catch input on which it would panic, such as an empty list entry. The known keys are derived
+// from Alertmanager's types by reflection, so this package does not list them.
+//
+// # Additional keys
+//
+// Many guides show subject and body in email_configs, although Alertmanager does not have them.
+// They are rewritten to headers.Subject and text, with html set to empty (compat.go).
+//
+// A file that needs rewriting reaches Alertmanager's parser with its aliases and merges expanded;
+// any other file reaches it unchanged. Expansion changes one thing: if << merges two mappings that
+// both have matchers, Alertmanager concatenates the lists, but the rewritten file has only the
+// later one.
+//
+// # tocsin.yml
+//
+// Features that only Tocsin has are configured in a second file, so that Alertmanager can still
+// run the main one. Its keys and types are defined by the tags of [Extensions].
+//
+// # Teams
+//
+// A team's file is untrusted. It is parsed on its own and then merged into Config.Upstream with
+// the team's prefix and matchers, so routing needs no knowledge of teams. CheckVersion rejects an
+// invalid team file. Load skips it and sets Team.Problem.
+//
+// A version that cannot be loaded is rejected with the reason (I13). See "tocsin help invariants".
+package config
