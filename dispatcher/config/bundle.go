@@ -73,7 +73,7 @@ func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 			return nil, fmt.Errorf("find templates %s: %w", g, err)
 		}
 		for _, p := range paths {
-			name := templateName(dir, p)
+			name := relativeName(dir, p)
 			if seen[name] {
 				continue
 			}
@@ -90,7 +90,7 @@ func readTemplates(dir string, globs []string) ([]model.ConfigFile, error) {
 }
 
 // relativeName returns path relative to dir, or the full path if it is outside dir.
-func templateName(dir, path string) string {
+func relativeName(dir, path string) string {
 	rel, err := filepath.Rel(dir, path)
 	if err != nil || !filepath.IsLocal(rel) {
 		return filepath.ToSlash(filepath.Clean(path))
@@ -118,7 +118,7 @@ var boolType = reflect.TypeFor[bool]()
 
 // parseBool returns the value of a scalar as Alertmanager's parser reads it. That parser accepts
 // more spellings of true than yaml.v3.
-func truth(n *yaml.Node) bool {
+func parseBool(n *yaml.Node) bool {
 	text, err := encode(n)
 	if err != nil {
 		return false
@@ -130,19 +130,19 @@ func truth(n *yaml.Node) bool {
 // checkIntegrations runs Alertmanager's parser on the global settings, and then on each integration
 // together with them. Parsing the integrations one at a time finds the problems of all of them, not
 // only of the first. Parts that already have a problem are skipped.
-func (w *walker) pieces() {
+func (w *walker) checkIntegrations() {
 	key, global := pair(w.doc.root, "global")
 	if global != nil {
 		if w.failed[global] {
 			return
 		}
-		if err := judgePiece(global, "", nil); err != nil {
-			at := blameFor(w.ctx, global, func(n *yaml.Node) error { return judgePiece(n, "", nil) })
+		if err := parseIntegration(global, "", nil); err != nil {
+			at := findCulprit(w.ctx, global, func(n *yaml.Node) error { return parseIntegration(n, "", nil) })
 			if at == global {
 				at = key
 			}
-			w.complain(at, "%s", explain(err, place{}))
-			w.give(global)
+			w.report(at, "%s", explain(err, place{}))
+			w.discard(global)
 			return
 		}
 	}
@@ -150,13 +150,13 @@ func (w *walker) pieces() {
 		if w.failed[entry] || isNull(entry) {
 			return
 		}
-		err := judgePiece(global, list, entry)
+		err := parseIntegration(global, list, entry)
 		if err == nil {
 			return
 		}
-		at := blameFor(w.ctx, entry, func(n *yaml.Node) error { return judgePiece(global, list, n) })
-		w.complain(at, "%s", explain(err, place{}))
-		w.give(entry)
+		at := findCulprit(w.ctx, entry, func(n *yaml.Node) error { return parseIntegration(global, list, n) })
+		w.report(at, "%s", explain(err, place{}))
+		w.discard(entry)
 	})
 }
 
@@ -179,7 +179,7 @@ func (w *walker) eachIntegration(visit func(list string, entry *yaml.Node)) {
 
 // parseIntegration parses a minimal configuration with the given global settings and one
 // integration. Either may be nil.
-func judgePiece(global *yaml.Node, list string, entry *yaml.Node) error {
+func parseIntegration(global *yaml.Node, list string, entry *yaml.Node) error {
 	at := &yaml.Node{Line: 1, Column: 1}
 	key := func(k string) *yaml.Node { return textNode(at, k) }
 	receiver := mappingNode(at, key("name"), key("r"))
@@ -196,13 +196,13 @@ func judgePiece(global *yaml.Node, list string, entry *yaml.Node) error {
 	if err != nil {
 		return err
 	}
-	_, err = load(text)
+	_, err = parseUpstream(text)
 	return err
 }
 
 // parseUpstream calls Alertmanager's parser. That parser panics on some invalid input, so
 // parseUpstream converts panics to errors.
-func load(text []byte) (c *amconfig.Config, err error) {
+func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			c, err = nil, fmt.Errorf("the parser of Alertmanager breaks on this, most often because a key is missing that another one needs (%v)", p)
@@ -218,7 +218,7 @@ type File struct {
 	// file is inside it.
 	Path, Name string
 	// PerNode is set for client certificates and keys, which may differ between nodes.
-	Own bool
+	PerNode bool
 	// Err is the error from reading the file when the version was loaded.
 	Err error
 }
@@ -244,7 +244,7 @@ func localFiles(c any, dir string) []File {
 	}
 	var out []File
 	for path, key := range namedFiles(c) {
-		f := File{Path: path, Name: templateName(dir, path), Own: key == "cert_file" || key == "key_file"}
+		f := File{Path: path, Name: relativeName(dir, path), PerNode: key == "cert_file" || key == "key_file"}
 		_, f.Err = f.MAC(nil)
 		out = append(out, f)
 	}
@@ -255,7 +255,7 @@ func localFiles(c any, dir string) []File {
 // namedFiles maps each path that c refers to to its YAML key.
 func namedFiles(c any) map[string]string {
 	keys := make(map[string]string)
-	eachText(reflect.ValueOf(c), "", func(key, text string) {
+	eachString(reflect.ValueOf(c), "", func(key, text string) {
 		if text != "" && namesFile(key) {
 			keys[text] = key
 		}
@@ -266,26 +266,26 @@ func namedFiles(c any) map[string]string {
 func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
 
 // eachString visits all strings in v, each with its YAML key.
-func eachText(v reflect.Value, key string, visit func(key, text string)) {
+func eachString(v reflect.Value, key string, visit func(key, text string)) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if !v.IsNil() {
-			eachText(v.Elem(), key, visit)
+			eachString(v.Elem(), key, visit)
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() {
-				eachText(v.Field(i), yamlName(f), visit)
+				eachString(v.Field(i), yamlName(f), visit)
 			}
 		}
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			eachText(v.Index(i), key, visit)
+			eachString(v.Index(i), key, visit)
 		}
 	case reflect.Map:
 		for it := v.MapRange(); it.Next(); {
-			eachText(it.Key(), "", visit) // the keys of a payload are templates too
-			eachText(it.Value(), "", visit)
+			eachString(it.Key(), "", visit) // the keys of a payload are templates too
+			eachString(it.Value(), "", visit)
 		}
 	case reflect.String:
 		visit(key, v.String())

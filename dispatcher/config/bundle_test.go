@@ -13,8 +13,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// write makes files below a new folder and returns it.
-func write(t *testing.T, files map[string]string) string {
+// writeCanonical makes files below a new folder and returns it.
+func writeCanonical(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -30,8 +30,8 @@ func write(t *testing.T, files map[string]string) string {
 }
 
 func TestBundle(t *testing.T) {
-	outside := write(t, map[string]string{"far.tmpl": `{{ define "far" }}far{{ end }}`})
-	dir := write(t, map[string]string{
+	outside := writeCanonical(t, map[string]string{"far.tmpl": `{{ define "far" }}far{{ end }}`})
+	dir := writeCanonical(t, map[string]string{
 		"am.yml": "templates: ['z/*.tmpl', 'a/*.tmpl', 'a/x.tmpl', 'none/*.tmpl', '" + outside + "/*.tmpl']\n" +
 			"route: {receiver: r}\nreceivers: [{name: r}]\n",
 		"a/x.tmpl": `{{ define "who" }}a{{ end }}`,
@@ -72,11 +72,11 @@ func TestBundleErrors(t *testing.T) {
 	if _, err := config.Bundle(filepath.Join(t.TempDir(), "none.yml")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing file says %v", err)
 	}
-	dir := write(t, map[string]string{"am.yml": "templates: ['[']\nroute: 1"})
+	dir := writeCanonical(t, map[string]string{"am.yml": "templates: ['[']\nroute: 1"})
 	if _, err := config.Bundle(filepath.Join(dir, "am.yml")); !errors.Is(err, filepath.ErrBadPattern) {
 		t.Errorf("a bad pattern says %v", err)
 	}
-	dir = write(t, map[string]string{"am.yml": "\t"})
+	dir = writeCanonical(t, map[string]string{"am.yml": "\t"})
 	v, err := config.Bundle(filepath.Join(dir, "am.yml"))
 	if err != nil || string(v.YAML) != "\t" {
 		t.Errorf("a text that is no YAML is not bundled: %v", err)

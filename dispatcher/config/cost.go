@@ -54,10 +54,10 @@ func (w *walker) stopped() bool {
 	switch {
 	case w.gaveUp:
 	case w.ctx.Err() != nil:
-		w.complain(w.doc.root, "the check was interrupted: %v", context.Cause(w.ctx))
+		w.report(w.doc.root, "the check was interrupted: %v", context.Cause(w.ctx))
 		w.gaveUp = true
 	case len(w.problems) >= maxProblems:
-		w.complain(w.doc.root, "the check stopped after %d problems; fix them and check again", maxProblems)
+		w.report(w.doc.root, "the check stopped after %d problems; fix them and check again", maxProblems)
 		w.gaveUp = true
 	}
 	return w.gaveUp
@@ -65,13 +65,13 @@ func (w *walker) stopped() bool {
 
 // checkTeamLimits reports a team's routes or inhibition rules if they are too expensive to build or
 // evaluate.
-func (w *walker) limitTeam(c *amconfig.Config) {
+func (w *walker) checkTeamLimits(c *amconfig.Config) {
 	if n := len(c.InhibitRules); n > maxTeamInhibitRules {
-		w.complain(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, and a team's file may have %d; combine some of them", n, maxTeamInhibitRules)
+		w.report(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, and a team's file may have %d; combine some of them", n, maxTeamInhibitRules)
 	}
 	at := lookup(w.doc.root, "route")
 	if size := route.EstimateSize(c.Route); size > maxTeamRouteBytes {
-		w.complain(at, "these routes need %d bytes, and a team's may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
+		w.report(at, "these routes need %d bytes, and a team's may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
 	}
 	integrations := make(map[string]int)
 	for _, r := range c.Receivers {
@@ -81,19 +81,19 @@ func (w *walker) limitTeam(c *amconfig.Config) {
 			}
 		}
 	}
-	if n := deliveries(c.Route, "", integrations); n > maxTeamDeliveries {
-		w.complain(at, "one alert can cause %d notifications, and a team's file may cause %d; use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
+	if n := maxDeliveries(c.Route, "", integrations); n > maxTeamDeliveries {
+		w.report(at, "one alert can cause %d notifications, and a team's file may cause %d; use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
 	}
 }
 
 // maxDeliveries returns the largest number of integrations that one alert can reach in the subtree
 // of r, assuming that any route can match. A receiver without integrations counts as one, because
 // it still has a group.
-func deliveries(r *amconfig.Route, inherited string, integrations map[string]int) int {
+func maxDeliveries(r *amconfig.Route, inherited string, integrations map[string]int) int {
 	receiver := cmp.Or(r.Receiver, inherited)
 	most, continued := max(1, integrations[receiver]), 0
 	for _, child := range r.Routes {
-		n := continued + deliveries(child, receiver, integrations)
+		n := continued + maxDeliveries(child, receiver, integrations)
 		if most = max(most, n); child.Continue {
 			continued = n
 		}
@@ -105,10 +105,10 @@ func deliveries(r *amconfig.Route, inherited string, integrations map[string]int
 // reports the first that exceeds its budget. It reads the parsed configuration, because the
 // document may have a string in another encoding. The templates of a team's file share one budget,
 // which limits the duration of the check.
-func (c *check) tryTemplates(box *sandbox.Sandbox) {
+func (c *checker) dryRunTemplates(box *sandbox.Sandbox) {
 	w, data, seen, failed := c.walker, sampleData(), make(map[string]bool), false
-	run := c.running()
-	eachText(reflect.ValueOf([]any{run.Route, run.Receivers}), "", func(_, text string) {
+	run := c.activeConfig()
+	eachString(reflect.ValueOf([]any{run.Route, run.Receivers}), "", func(_, text string) {
 		if failed || seen[text] || !strings.Contains(text, "{{") || w.stopped() {
 			return
 		}
@@ -117,7 +117,7 @@ func (c *check) tryTemplates(box *sandbox.Sandbox) {
 		}
 		if err := box.Check(w.ctx, text, data); errors.Is(err, sandbox.ErrBudget) {
 			failed = true
-			w.complain(cmp.Or(naming(w.doc.root, text), w.doc.root), "%v for one small alert; simplify it", err)
+			w.report(cmp.Or(findValue(w.doc.root, text), w.doc.root), "%v for one small alert; simplify it", err)
 		}
 	})
 	w.stopped()

@@ -16,41 +16,41 @@ import (
 // responsible part. If whole is false, the parts with known problems are removed first. An error is
 // then reported only if a specific part causes it, because the removal may itself cause errors
 // about missing keys.
-func (w *walker) decodes(p place, whole bool) {
-	n := aloneOf(p)
+func (w *walker) checkDecode(p place, whole bool) {
+	n := withoutNestedLists(p)
 	if !whole {
-		n = w.pruned(n)
+		n = w.withoutFailed(n)
 	}
-	judge := func(n *yaml.Node) error { return decode(n, p.typ) }
-	err := judge(n)
-	if err == nil || !w.descends(p) && w.entries(n, p, judge) {
+	try := func(n *yaml.Node) error { return decode(n, p.typ) }
+	err := try(n)
+	if err == nil || !w.descends(p) && w.checkEntries(n, p, try) {
 		return
 	}
-	at := blameFor(w.ctx, n, judge)
+	at := findCulprit(w.ctx, n, try)
 	if at == n && !whole {
 		return
 	}
-	w.blamed(at, err, p)
+	w.reportDecodeError(at, err, p)
 }
 
 // reportDecodeError reports the parser's error at a node, or better advice if there is any.
-func (w *walker) blamed(at *yaml.Node, err error, p place) {
+func (w *walker) reportDecodeError(at *yaml.Node, err error, p place) {
 	text := explain(err, p)
 	if better := advice(at, text, p); better != "" {
-		text = named(p.key, better)
+		text = withKey(p.key, better)
 	}
-	w.complain(at, "%s", text)
+	w.report(at, "%s", text)
 }
 
 // checkEntries decodes each entry of a list separately, and reports whether that found a problem.
-func (w *walker) entries(n *yaml.Node, p place, judge func(*yaml.Node) error) bool {
+func (w *walker) checkEntries(n *yaml.Node, p place, try func(*yaml.Node) error) bool {
 	found := false
 	for _, e := range elements(n) {
 		if w.stopped() {
 			return true
 		}
-		if err := judge(listNode(e, e)); err != nil && judge(listNode(e)) == nil {
-			w.blamed(e, err, p)
+		if err := try(listNode(e, e)); err != nil && try(listNode(e)) == nil {
+			w.reportDecodeError(e, err, p)
 			found = true
 		}
 	}
@@ -60,8 +60,8 @@ func (w *walker) entries(n *yaml.Node, p place, judge func(*yaml.Node) error) bo
 // withoutNestedLists returns the node at p without lists whose entries have their own unmarshaler,
 // such as a route's routes and a receiver's integrations. Those are checked separately, and
 // decoding them again at every level would take time proportional to the depth.
-func aloneOf(p place) *yaml.Node {
-	s := shapeOf(base(p.typ))
+func withoutNestedLists(p place) *yaml.Node {
+	s := schemaOf(deref(p.typ))
 	if s == nil || p.node.Kind != yaml.MappingNode {
 		return p.node
 	}
@@ -69,7 +69,7 @@ func aloneOf(p place) *yaml.Node {
 	c.Content = nil
 	for i := 0; i+1 < len(p.node.Content); i += 2 {
 		t := s.typeOf(p.node.Content[i].Value)
-		if t != nil && t.Kind() == reflect.Slice && readsItself(t.Elem()) && base(t.Elem()).Kind() == reflect.Struct {
+		if t != nil && t.Kind() == reflect.Slice && hasUnmarshaler(t.Elem()) && deref(t.Elem()).Kind() == reflect.Struct {
 			continue
 		}
 		c.Content = append(c.Content, p.node.Content[i:i+2]...)
@@ -78,7 +78,7 @@ func aloneOf(p place) *yaml.Node {
 }
 
 // withoutFailed returns n without the parts that have their own problems.
-func (w *walker) pruned(n *yaml.Node) *yaml.Node {
+func (w *walker) withoutFailed(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
 		width = 2
@@ -87,12 +87,12 @@ func (w *walker) pruned(n *yaml.Node) *yaml.Node {
 	c.Content = nil
 	for i := 0; i+width <= len(n.Content); i += width {
 		key, value := n.Content[i], n.Content[i+width-1]
-		if w.spent[key] || w.spent[value] {
+		if w.discarded[key] || w.discarded[value] {
 			continue
 		}
 		c.Content = append(c.Content, n.Content[i:i+width]...)
 		if w.failed[value] {
-			c.Content[len(c.Content)-1] = w.pruned(value)
+			c.Content[len(c.Content)-1] = w.withoutFailed(value)
 		}
 	}
 	return &c
@@ -113,16 +113,16 @@ func decode(n *yaml.Node, t reflect.Type) (err error) {
 }
 
 // culpritSearch finds the smallest part of a document that causes an error.
-type blame struct {
-	ctx   context.Context
-	judge func(*yaml.Node) error
+type culpritSearch struct {
+	ctx context.Context
+	try func(*yaml.Node) error
 	// cost is the number of nodes that one call of try reads, and left is the remaining budget.
 	// Without a budget, the search would take time quadratic in the size of the document.
 	cost, left int
 }
 
 // culpritBudget is the total number of nodes that a search may read.
-const blameEffort = 1 << 17
+const culpritBudget = 1 << 17
 
 // bytesPerNode is the number of bytes that take as long to parse as one node.
 const bytesPerNode = 64
@@ -137,39 +137,39 @@ func textBytes(n *yaml.Node) int {
 }
 
 // findCulprit returns the part of n that makes try fail. See culpritSearch.narrow.
-func blameFor(ctx context.Context, n *yaml.Node, judge func(*yaml.Node) error) *yaml.Node {
-	return (&blame{ctx: ctx, judge: judge, cost: size(n) + textBytes(n)/bytesPerNode, left: blameEffort}).part(n)
+func findCulprit(ctx context.Context, n *yaml.Node, try func(*yaml.Node) error) *yaml.Node {
+	return (&culpritSearch{ctx: ctx, try: try, cost: countNodes(n) + textBytes(n)/bytesPerNode, left: culpritBudget}).narrow(n)
 }
 
 // passes reports whether try succeeds for n. It returns false once the budget is exhausted.
-func (b *blame) gone(n *yaml.Node) bool {
+func (b *culpritSearch) passes(n *yaml.Node) bool {
 	b.left -= b.cost
-	return b.left >= 0 && b.ctx.Err() == nil && b.judge(n) == nil
+	return b.left >= 0 && b.ctx.Err() == nil && b.try(n) == nil
 }
 
 // narrow returns the smallest part of n whose removal fixes the error. It prefers the last such key
 // or entry, because the later of two conflicting settings is usually the mistake. It returns n
 // itself if no single part is responsible, for example if a key is missing. For a scalar value, it
 // returns the key.
-func (b *blame) part(n *yaml.Node) *yaml.Node {
+func (b *culpritSearch) narrow(n *yaml.Node) *yaml.Node {
 	width := 1
 	if n.Kind == yaml.MappingNode {
 		width = 2
 	}
 	for i := len(n.Content) - width; i >= 0 && b.left >= 0; i -= width {
-		if !b.gone(without(n, i)) {
+		if !b.passes(without(n, i)) {
 			continue
 		}
 		whole := n.Content[i+width-1]
-		outer := b.judge
-		b.judge = func(smaller *yaml.Node) error {
+		outer := b.try
+		b.try = func(smaller *yaml.Node) error {
 			c := *n
 			c.Content = append([]*yaml.Node{}, n.Content...)
 			c.Content[i+width-1] = smaller
 			return outer(&c)
 		}
-		inner := b.part(whole)
-		b.judge = outer
+		inner := b.narrow(whole)
+		b.try = outer
 		if inner == whole {
 			return n.Content[i]
 		}
@@ -184,7 +184,7 @@ var (
 )
 
 // kindNames translates the parser's YAML tags for error messages.
-var kinds = map[string]string{
+var kindNames = map[string]string{
 	"str": "a text", "int": "a number", "float": "a number", "bool": "true or false",
 	"map": "keys with values", "seq": "a list", "null": "nothing", "timestamp": "a date",
 }
@@ -193,19 +193,19 @@ var kinds = map[string]string{
 func explain(err error, p place) string {
 	text := strings.TrimSpace(parserPrefix.ReplaceAllString(err.Error(), ""))
 	if m := wrongKind.FindStringSubmatch(text); m != nil {
-		text = "this may not be " + cmp.Or(kinds[m[1]], "what it is")
+		text = "this may not be " + cmp.Or(kindNames[m[1]], "what it is")
 		if p.typ != nil {
-			text = fmt.Sprintf("needs %s, not %s", wanted(p.typ), cmp.Or(kinds[m[1]], "this"))
+			text = fmt.Sprintf("needs %s, not %s", describeType(p.typ), cmp.Or(kindNames[m[1]], "this"))
 		}
-		return named(p.key, text)
+		return withKey(p.key, text)
 	}
-	if p.typ != nil && base(p.typ).Name() == "Duration" {
-		text += "; write " + wanted(p.typ)
+	if p.typ != nil && deref(p.typ).Name() == "Duration" {
+		text += "; write " + describeType(p.typ)
 	}
-	return named(p.key, text)
+	return withKey(p.key, text)
 }
 
-func named(key, text string) string {
+func withKey(key, text string) string {
 	if key == "" {
 		return text
 	}

@@ -5,7 +5,7 @@ import "tocsin/fsm/model"
 // Export returns the text that Alertmanager's parser receives for the main file of v. The error is
 // a Problems if the version is invalid.
 func Export(v *model.ConfigVersion) ([]byte, error) {
-	c := newCheck(MainFile, v.YAML)
+	c := newChecker(MainFile, v.YAML)
 	if ps := c.result(); len(ps) > 0 {
 		return nil, ps
 	}

@@ -189,14 +189,14 @@ func (e *Extensions) clients() []*commoncfg.HTTPClientConfig {
 
 // checkForwarders reports forwarding receivers that would share a group with notifications for
 // people. Such a group repeats every few minutes; see addForwards.
-func (r *reader) forwardsAlone() {
-	for name, n := range r.pairs(r.doc.root, "receivers", maxEntries) {
-		if at := receiverNode(r.main, name.Value); r.given(n, "forward") != nil && at != r.main && hasIntegrations(at) {
-			r.complain(name, "the receiver %q forwards, so it cannot have integrations; move them to another receiver, and route to both with continue: true", name.Value)
+func (r *extensionsReader) checkForwarders() {
+	for name, n := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
+		if at := receiverNode(r.main, name.Value); r.optional(n, "forward") != nil && at != r.main && hasIntegrations(at) {
+			r.w.report(name, "the receiver %q forwards, so it cannot have integrations; move them to another receiver, and route to both with continue: true", name.Value)
 		}
 		for _, to := range r.steps[name.Value] {
-			if r.given(lookup(lookup(r.doc.root, "receivers"), to.Value), "forward") != nil {
-				r.complain(to, "the receiver %q forwards, and only a route can lead to it; name one that has integrations", to.Value)
+			if r.optional(lookup(lookup(r.w.doc.root, "receivers"), to.Value), "forward") != nil {
+				r.w.report(to, "the receiver %q forwards, and only a route can lead to it; name one that has integrations", to.Value)
 			}
 		}
 	}
@@ -204,27 +204,27 @@ func (r *reader) forwardsAlone() {
 
 // checkRemoteClusters checks the settings for forwarding targets and the partner that depend on
 // this node.
-func (c *check) sites(o Options) {
+func (c *checker) checkRemoteClusters(o Options) {
 	for name, p := range c.extensions.Receivers {
 		if p.Forward != nil {
-			c.second.site(lookup(lookup(lookup(c.second.doc.root, "receivers"), name), "forward"), p.Forward.HTTPConfig, o)
+			c.extWalker.checkRemoteCluster(lookup(lookup(lookup(c.extWalker.doc.root, "receivers"), name), "forward"), p.Forward.HTTPConfig, o)
 		}
 	}
 	if p := c.extensions.Partner; p != nil {
-		c.second.site(lookup(c.second.doc.root, "partner"), p.HTTPConfig, o)
+		c.extWalker.checkRemoteCluster(lookup(c.extWalker.doc.root, "partner"), p.HTTPConfig, o)
 	}
 }
 
-func (w *walker) site(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Options) {
-	if _, err := commoncfg.NewClientFromConfig(*client, "check"); err != nil && (unread(err) == "" || !o.NeedFiles && !o.Elsewhere) {
-		w.complain(n, "http_config: %v", err)
+func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientConfig, o Options) {
+	if _, err := commoncfg.NewClientFromConfig(*client, "check"); err != nil && (unreadablePath(err) == "" || !o.NeedFiles && !o.Elsewhere) {
+		w.report(n, "http_config: %v", err)
 	}
 	if o.OwnURL == nil || !o.NeedFiles {
 		return
 	}
 	for _, to := range elements(lookup(n, "to")) {
 		if u, err := url.Parse(to.Value); err == nil && o.OwnURL(u) {
-			w.complain(to, "%s is a node of this cluster; write the addresses of the other one", u.Host)
+			w.report(to, "%s is a node of this cluster; write the addresses of the other one", u.Host)
 		}
 	}
 }
@@ -241,8 +241,8 @@ func (l *loader) addForwards() error {
 		switch i, err := f.build(name, l.buildOptions(name)); {
 		case err == nil:
 			r.Integrations = append(r.Integrations, i)
-		case !l.options.Elsewhere || unread(err) == "":
-			return l.masked(err)
+		case !l.options.Elsewhere || unreadablePath(err) == "":
+			return l.redactError(err)
 		}
 	}
 	for r := range c.Routes.All() {
@@ -272,7 +272,7 @@ func (l *loader) addPartner() error {
 	}
 	client, err := commoncfg.NewClientFromConfig(*p.HTTPConfig, "partner", commoncfg.WithDialContextFunc(l.options.Dial))
 	if err != nil {
-		return l.masked(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
+		return l.redactError(fmt.Errorf("build the client for partner %q: %w", p.Name, err))
 	}
 	// Only the configured addresses are trusted to report which notifications were sent.
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

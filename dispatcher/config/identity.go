@@ -68,13 +68,13 @@ type identityPlace struct {
 // nothing about a secret.
 const (
 	identityDigits = 10
-	twinDigits     = 4
+	selectorDigits = 4
 )
 
 // newIdentities names the integrations of a receiver.
 func newIdentities(receiver *yaml.Node) *identities {
 	ids := &identities{byPlace: make(map[identityPlace]string)}
-	shape := shapeOf(receiverType)
+	shape := schemaOf(receiverType)
 	for i := 0; i+1 < len(receiver.Content); i += 2 {
 		list := receiver.Content[i].Value
 		name, ok := integrationKey(list)
@@ -101,7 +101,7 @@ func (ids *identities) add(name string, entries []*yaml.Node, typ reflect.Type) 
 	for i, e := range entries {
 		id := bases[i]
 		if count[id] > 1 && selectors[name] != nil {
-			id += "-" + digest(e, typ, selectors[name])[:twinDigits]
+			id += "-" + digest(e, typ, selectors[name])[:selectorDigits]
 		}
 		if same[id]++; same[id] > 1 {
 			id += "#" + strconv.Itoa(same[id])
@@ -132,31 +132,31 @@ func digest(n *yaml.Node, typ reflect.Type, keys []string) string {
 		}
 	}
 	var b strings.Builder
-	write(&b, part, typ)
+	writeCanonical(&b, part, typ)
 	sum := sha256.Sum256([]byte(b.String()))
 	return hex.EncodeToString(sum[:])
 }
 
 // writeCanonical writes n in a form that is independent of key order and quoting.
-func write(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
+func writeCanonical(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 	switch n.Kind {
 	case yaml.MappingNode:
 		writeMapping(b, n, typ)
 	case yaml.SequenceNode:
 		elem := typ
-		if base(typ).Kind() == reflect.Slice {
-			elem = base(typ).Elem()
+		if deref(typ).Kind() == reflect.Slice {
+			elem = deref(typ).Elem()
 		}
 		b.WriteByte('[')
 		for _, e := range n.Content {
-			write(b, e, elem)
+			writeCanonical(b, e, elem)
 			b.WriteByte(',')
 		}
 		b.WriteByte(']')
 	default:
 		value := n.Value
-		if base(typ).Kind() == reflect.Bool {
-			value = strconv.FormatBool(truth(n))
+		if deref(typ).Kind() == reflect.Bool {
+			value = strconv.FormatBool(parseBool(n))
 		}
 		if isSecretURL(typ) {
 			value = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
@@ -166,8 +166,8 @@ func write(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 }
 
 func writeMapping(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
-	t := base(typ)
-	s := shapeOf(t)
+	t := deref(typ)
+	s := schemaOf(t)
 	b.WriteByte('{')
 	for _, i := range sortedKeys(n) {
 		key, value := n.Content[i], n.Content[i+1]
@@ -183,7 +183,7 @@ func writeMapping(b *strings.Builder, n *yaml.Node, typ reflect.Type) {
 		}
 		b.WriteString(strconv.Quote(key.Value))
 		b.WriteByte(':')
-		write(b, value, inner)
+		writeCanonical(b, value, inner)
 		b.WriteByte(',')
 	}
 	b.WriteByte('}')

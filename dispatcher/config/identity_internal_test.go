@@ -27,7 +27,7 @@ func TestOnlyDestinationsChangeIdentity(t *testing.T) {
 			return newIdentities(receiver.Content[0]).of(name, 0)
 		}
 		found := 0
-		for f := range base(list.Type.Elem()).Fields() {
+		for f := range deref(list.Type.Elem()).Fields() {
 			field, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
 			if field == "" {
 				continue

@@ -11,7 +11,7 @@ import (
 // given, in the order of the file.
 func ids(t *testing.T, lists string) []string {
 	t.Helper()
-	c := load(t, "global: {smtp_smarthost: 'm.example:25', smtp_from: a@example.com, opsgenie_api_key: k}\n"+
+	c := parseUpstream(t, "global: {smtp_smarthost: 'm.example:25', smtp_from: a@example.com, opsgenie_api_key: k}\n"+
 		"route: {receiver: r}\nreceivers:\n  - name: r\n"+lists)
 	var out []string
 	for _, i := range c.Receivers["r"].Integrations {

@@ -84,14 +84,14 @@ var services = map[string]func(maker) string{
 
 func issuedIn(place, text string) string {
 	if strings.Contains(text, "://") {
-		return issuedInAddress(text)
+		return issuedInURL(text)
 	}
 	return issuedAt(place, text)
 }
 
 // TestTokensCount makes 1,000 tokens of each service.
 func TestTokensCount(t *testing.T) {
-	for place := range issued {
+	for place := range issuedFormats {
 		if services[place] == nil {
 			t.Errorf("%s: no token of it is tried", place)
 		}
@@ -134,7 +134,7 @@ func guessable() []string {
 
 func TestGuessableTextsDoNotCount(t *testing.T) {
 	for _, text := range guessable() {
-		for place := range issued {
+		for place := range issuedFormats {
 			if found := issuedAt(place, text); found != "" && place != "incidentio.alert_source_token" {
 				t.Errorf("%s: %s counts", place, text)
 			}
@@ -143,7 +143,7 @@ func TestGuessableTextsDoNotCount(t *testing.T) {
 			"https://hooks.slack.com/services/T00000000/B00000000/%s", "https://chat.corp.com/hooks/%s", "https://a.corp.com/%s/alerts",
 			"https://a.corp.com/?token=%s&x=y", "https://me:%s@a.corp.com/", "https://%s/",
 		} {
-			if found := issuedInAddress(fmt.Sprintf(address, text)); found != "" {
+			if found := issuedInURL(fmt.Sprintf(address, text)); found != "" {
 				t.Errorf(address+" counts", text)
 			}
 		}
@@ -153,7 +153,7 @@ func TestGuessableTextsDoNotCount(t *testing.T) {
 		"https://sms.corp.com/send?user=ops&password=Sup3rS3cretP4ssw0rd2026&to=1",
 		"https://discord.com/api/webhooks/223704706495545344/3d89bb7572e0fb30d8128367b3b1b44fecd1726de135cbe28a41f8b2f777c372ba2939e72279b94526ff5d1bd4358d65cf11",
 	} {
-		if found := issuedInAddress(address); found != "" {
+		if found := issuedInURL(address); found != "" {
 			t.Errorf("%s counts", address)
 		}
 	}
@@ -163,7 +163,7 @@ func TestGuessableTextsDoNotCount(t *testing.T) {
 // secret, not several.
 func TestOneTokenIsOneSecret(t *testing.T) {
 	const token = "0f8c2e7a-91b4-4d0f-a3e6-d51c7b2a9e44"
-	a, b := issuedInAddress("https://a.corp.com/generic/"+token+"/ops"), issuedInAddress("https://a.corp.com/generic/"+token+"/web?x=1")
+	a, b := issuedInURL("https://a.corp.com/generic/"+token+"/ops"), issuedInURL("https://a.corp.com/generic/"+token+"/web?x=1")
 	if a != token || b != token {
 		t.Errorf("%s and %s", a, b)
 	}
@@ -189,11 +189,11 @@ func TestEverySecretIsJudged(t *testing.T) {
 		}
 	}
 	for place := range found {
-		if issued[place] == nil && !strings.Contains(place, ".http_config.") && !strings.Contains(place, ".tls_config.") && !slices.Contains(typed, place) {
+		if issuedFormats[place] == nil && !strings.Contains(place, ".http_config.") && !strings.Contains(place, ".tls_config.") && !slices.Contains(typed, place) {
 			t.Errorf("%s: does a service issue it? Then give it a row in issued, else one in typed", place)
 		}
 	}
-	for place := range issued {
+	for place := range issuedFormats {
 		if !found[place] && !strings.Contains(place, ".auth_password") {
 			t.Errorf("%s: there is no such secret", place)
 		}
@@ -208,7 +208,7 @@ func secretPlaces(typ reflect.Type, place string, found map[string]bool) {
 		}
 		return
 	}
-	if s := shapeOf(base(typ)); s != nil {
+	if s := schemaOf(deref(typ)); s != nil {
 		for key, inner := range s.keys {
 			secretPlaces(inner, place+"."+key, found)
 		}

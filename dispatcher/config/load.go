@@ -23,12 +23,12 @@ import (
 
 // Load compiles a version. The error is a Problems if the version is invalid.
 func Load(v *model.ConfigVersion, o Options) (*Config, error) {
-	c := newCheck(MainFile, v.YAML)
-	c.version(v, o)
+	c := newChecker(MainFile, v.YAML)
+	c.checkVersionFiles(v, o)
 	if ps := c.result(); len(ps) > 0 {
 		return nil, ps
 	}
-	l := loader{version: v, options: o, check: c}
+	l := loader{version: v, options: o, checker: c}
 	if err := l.prepare(); err != nil {
 		return nil, err
 	}
@@ -49,18 +49,18 @@ func Load(v *model.ConfigVersion, o Options) (*Config, error) {
 type loader struct {
 	version *model.ConfigVersion
 	options Options
-	check   *check
+	checker *checker
 	config  *Config
 }
 
 // prepare creates the Config and its templates, which receivers need.
 func (l *loader) prepare() error {
-	c := &Config{Rev: l.version.Rev, Sum: l.version.Sum(), Hash: hashOf(l.version.YAML), Upstream: l.check.upstream}
+	c := &Config{Rev: l.version.Rev, Sum: l.version.Sum(), Hash: configHash(l.version.YAML), Upstream: l.checker.upstream}
 	t, err := newTemplates()
 	if err != nil {
 		return err
 	}
-	for _, f := range order(l.version.Templates, c.Upstream.Templates) {
+	for _, f := range inLoadOrder(l.version.Templates, c.Upstream.Templates) {
 		if err := t.add(f); err != nil {
 			return fmt.Errorf("template %s: %w", f.Name, err)
 		}
@@ -69,8 +69,8 @@ func (l *loader) prepare() error {
 	if c.Template.ExternalURL = l.options.ExternalURL; c.Template.ExternalURL == nil {
 		c.Template.ExternalURL = &url.URL{}
 	}
-	c.masked = maskedText(c.Upstream, l.check.walker)
-	c.Extensions = l.check.extensions
+	c.masked = maskedText(c.Upstream, l.checker.walker)
+	c.Extensions = l.checker.extensions
 	c.setDirectory(l.options.BaseDir)
 	c.Receivers = make(map[string]*notify.Receiver)
 	l.config = c
@@ -91,13 +91,13 @@ func (l *loader) compile() error {
 	for _, rc := range c.Upstream.Receivers {
 		c.ReceiverNames = append(c.ReceiverNames, ReceiverName{Name: rc.Name, Labels: rc.Labels})
 	}
-	for _, rc := range l.check.running().Receivers {
+	for _, rc := range l.checker.activeConfig().Receivers {
 		r, err := notify.Build(rc, l.buildOptions(rc.Name))
 		switch {
 		case err == nil:
 			c.Receivers[rc.Name] = r
-		case !l.options.Elsewhere || unread(err) == "":
-			return l.masked(err)
+		case !l.options.Elsewhere || unreadablePath(err) == "":
+			return l.redactError(err)
 		}
 	}
 	l.keepUnrouted()
@@ -106,12 +106,12 @@ func (l *loader) compile() error {
 }
 
 // redactError returns err without the configuration's secrets.
-func (l *loader) masked(err error) error {
-	return Problems{{File: l.check.name, Message: l.check.masked(err.Error())}}
+func (l *loader) redactError(err error) error {
+	return Problems{{File: l.checker.name, Message: l.checker.redact(err.Error())}}
 }
 
 func (l *loader) buildOptions(receiver string) notify.Options {
-	ids := newIdentities(receiverNode(l.check.walker.doc.root, receiver))
+	ids := newIdentities(receiverNode(l.checker.walker.doc.root, receiver))
 	return notify.Options{
 		Template:   l.config.Template,
 		Identities: ids.of,
@@ -123,7 +123,7 @@ func (l *loader) buildOptions(receiver string) notify.Options {
 }
 
 // configHash returns the value of alertmanager_config_hash for text.
-func hashOf(text []byte) float64 {
+func configHash(text []byte) float64 {
 	sum := md5.Sum(text)
 	var b [8]byte
 	copy(b[:], sum[:6])
@@ -144,32 +144,32 @@ func intervalsOf(c *amconfig.Config) map[string][]timeinterval.TimeInterval {
 
 // dedupHandler is a log handler that drops repeated records. It remembers up to maxDedupRecords
 // records, and then starts over.
-type once struct {
-	next slog.Handler
-	seen *onceSeen
-	with string
+type dedupHandler struct {
+	next   slog.Handler
+	seen   *recordSet
+	prefix string
 }
 
-type onceSeen struct {
+type recordSet struct {
 	mu      sync.Mutex
 	records map[string]struct{}
 }
 
-const onceMax = 4096
+const maxDedupRecords = 4096
 
-func newOnce(next slog.Handler) *once {
-	return &once{next: next, seen: &onceSeen{records: make(map[string]struct{})}}
+func newDedupHandler(next slog.Handler) *dedupHandler {
+	return &dedupHandler{next: next, seen: &recordSet{records: make(map[string]struct{})}}
 }
 
 // Enabled implements slog.Handler. It drops debug records, which are not worth remembering.
-func (o *once) Enabled(ctx context.Context, l slog.Level) bool {
+func (o *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool {
 	return l >= slog.LevelInfo && o.next.Enabled(ctx, l)
 }
 
 // Handle implements slog.Handler.
-func (o *once) Handle(ctx context.Context, r slog.Record) error {
+func (o *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 	var b strings.Builder
-	b.WriteString(o.with)
+	b.WriteString(o.prefix)
 	b.WriteString(r.Level.String())
 	b.WriteString(r.Message)
 	r.Attrs(func(a slog.Attr) bool {
@@ -177,33 +177,33 @@ func (o *once) Handle(ctx context.Context, r slog.Record) error {
 		b.WriteString(a.String())
 		return true
 	})
-	if !o.seen.first(b.String()) {
+	if !o.seen.add(b.String()) {
 		return nil
 	}
 	return o.next.Handle(ctx, r)
 }
 
 // WithAttrs implements slog.Handler.
-func (o *once) WithAttrs(attrs []slog.Attr) slog.Handler {
-	with := o.with
+func (o *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	with := o.prefix
 	for _, a := range attrs {
 		with += a.String() + "\x00"
 	}
-	return &once{next: o.next.WithAttrs(attrs), seen: o.seen, with: with}
+	return &dedupHandler{next: o.next.WithAttrs(attrs), seen: o.seen, prefix: with}
 }
 
 // WithGroup implements slog.Handler.
-func (o *once) WithGroup(name string) slog.Handler {
-	return &once{next: o.next.WithGroup(name), seen: o.seen, with: o.with + name + "\x00"}
+func (o *dedupHandler) WithGroup(name string) slog.Handler {
+	return &dedupHandler{next: o.next.WithGroup(name), seen: o.seen, prefix: o.prefix + name + "\x00"}
 }
 
-func (s *onceSeen) first(record string) bool {
+func (s *recordSet) add(record string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, ok := s.records[record]; ok {
 		return false
 	}
-	if len(s.records) >= onceMax {
+	if len(s.records) >= maxDedupRecords {
 		clear(s.records)
 	}
 	s.records[record] = struct{}{}

@@ -125,7 +125,7 @@ func TestAllIntegrations(t *testing.T) {
 // TestMaskedSlackToken: filling in an app token leaves settings that
 // Alertmanager's parser forbids; what we show is read back all the same.
 func TestMaskedSlackToken(t *testing.T) {
-	c := load(t, `
+	c := parseUpstream(t, `
 global: {slack_app_token: hush-token}
 route: {receiver: a}
 receivers:
@@ -148,7 +148,7 @@ func TestHash(t *testing.T) {
 	for i := 5; i >= 0; i-- {
 		want = want*256 + float64(sum[i])
 	}
-	if got := load(t, string(text)).Hash; got != want {
+	if got := parseUpstream(t, string(text)).Hash; got != want {
 		t.Errorf("hash is %v, want %v", got, want)
 	}
 }

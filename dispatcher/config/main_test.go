@@ -28,8 +28,8 @@ func read(t testing.TB, name string) []byte {
 	return b
 }
 
-// load compiles a text.
-func load(t testing.TB, text string) *config.Config {
+// parseUpstream compiles a text.
+func parseUpstream(t testing.TB, text string) *config.Config {
 	t.Helper()
 	c, err := config.Load(&model.ConfigVersion{YAML: []byte(text)}, config.Options{BaseDir: configs})
 	if err != nil {

@@ -125,10 +125,10 @@ func sortedKeys(mapping *yaml.Node) []int {
 }
 
 // countNodes returns the number of nodes in a tree.
-func size(n *yaml.Node) int {
+func countNodes(n *yaml.Node) int {
 	count := 1
 	for _, c := range n.Content {
-		count += size(c)
+		count += countNodes(c)
 	}
 	return count
 }
@@ -170,12 +170,12 @@ type unmarshaler interface {
 var unmarshalerType = reflect.TypeFor[unmarshaler]()
 
 // hasUnmarshaler reports whether t has custom YAML decoding.
-func readsItself(t reflect.Type) bool {
+func hasUnmarshaler(t reflect.Type) bool {
 	return t.Implements(unmarshalerType) || reflect.PointerTo(t).Implements(unmarshalerType)
 }
 
 // deref returns t without any pointer indirections.
-func base(t reflect.Type) reflect.Type {
+func deref(t reflect.Type) reflect.Type {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -184,17 +184,17 @@ func base(t reflect.Type) reflect.Type {
 
 // schema describes the YAML form of a struct type. rest is the type of the values of all other
 // keys, or nil if other keys are not allowed.
-type shape struct {
+type schema struct {
 	keys map[string]reflect.Type
 	rest reflect.Type
 }
 
 // schemaOf returns the schema of t, or nil if t has no YAML keys.
-func shapeOf(t reflect.Type) *shape {
+func schemaOf(t reflect.Type) *schema {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
-	s := &shape{keys: make(map[string]reflect.Type)}
+	s := &schema{keys: make(map[string]reflect.Type)}
 	for i := range t.NumField() {
 		f := t.Field(i)
 		tag, tagged := f.Tag.Lookup("yaml")
@@ -202,7 +202,7 @@ func shapeOf(t reflect.Type) *shape {
 		switch {
 		case !f.IsExported() || !tagged || name == "-":
 		case strings.Contains(options, "inline"):
-			s.inline(base(f.Type))
+			s.inline(deref(f.Type))
 		case name == "":
 			s.keys[strings.ToLower(f.Name)] = f.Type
 		default:
@@ -216,12 +216,12 @@ func shapeOf(t reflect.Type) *shape {
 }
 
 // inline adds the keys of an inlined type.
-func (s *shape) inline(t reflect.Type) {
+func (s *schema) inline(t reflect.Type) {
 	if t.Kind() == reflect.Map {
 		s.rest = t.Elem()
 		return
 	}
-	if inner := shapeOf(t); inner != nil {
+	if inner := schemaOf(t); inner != nil {
 		maps.Copy(s.keys, inner.keys)
 		if inner.rest != nil {
 			s.rest = inner.rest
@@ -230,7 +230,7 @@ func (s *shape) inline(t reflect.Type) {
 }
 
 // typeOf returns the type of the value for key, or nil if the key is unknown.
-func (s *shape) typeOf(key string) reflect.Type {
+func (s *schema) typeOf(key string) reflect.Type {
 	if t, ok := s.keys[key]; ok {
 		return t
 	}
@@ -239,15 +239,15 @@ func (s *shape) typeOf(key string) reflect.Type {
 
 // isSecret reports whether Alertmanager masks values of type t. Such types are all named Secret,
 // SecretURL or SecretTemplateURL.
-func isSecret(t reflect.Type) bool { return strings.HasPrefix(base(t).Name(), "Secret") }
+func isSecret(t reflect.Type) bool { return strings.HasPrefix(deref(t).Name(), "Secret") }
 
 // isSecretURL reports whether t is a secret URL, such as that of a webhook.
-func isSecretURL(t reflect.Type) bool { return isSecret(t) && base(t).Name() != "Secret" }
+func isSecretURL(t reflect.Type) bool { return isSecret(t) && deref(t).Name() != "Secret" }
 
 // isTransport reports whether t configures the connection rather than the message: HTTP, TLS or AWS
 // signatures.
 func isTransport(t reflect.Type) bool {
-	path := base(t).PkgPath()
+	path := deref(t).PkgPath()
 	return strings.HasSuffix(path, "prometheus/common/config") || strings.HasSuffix(path, "prometheus/sigv4")
 }
 
@@ -255,8 +255,8 @@ func isTransport(t reflect.Type) bool {
 func integrationKey(key string) (name string, ok bool) { return strings.CutSuffix(key, "_configs") }
 
 // describeType describes the values of t for an error message.
-func wanted(t reflect.Type) string {
-	t = base(t)
+func describeType(t reflect.Type) string {
+	t = deref(t)
 	switch {
 	case t.Name() == "Duration" && t.PkgPath() != "":
 		return "a duration such as 30s, 5m or 4h"

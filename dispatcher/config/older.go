@@ -34,7 +34,7 @@ func (d *document) nameOutputs() (changed bool) {
 			for taken[strconv.Itoa(number)] {
 				number++
 			}
-			setValue(output, d.standIn(output, "name"), textNode(output, strconv.Itoa(number)))
+			setValue(output, d.syntheticKey(output, "name"), textNode(output, strconv.Itoa(number)))
 			number++
 			changed = true
 		}

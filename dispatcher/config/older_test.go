@@ -29,7 +29,7 @@ func TestSettingsOfAlertmanager035(t *testing.T) {
 }
 
 func TestUnnamedEventOutputsAreNumbered(t *testing.T) {
-	c := load(t, minimal+"event_recorder: {file_outputs: [{path: a}, {name: '1', path: b}, {path: c}], stdout_outputs: [{}]}\n")
+	c := parseUpstream(t, minimal+"event_recorder: {file_outputs: [{path: a}, {name: '1', path: b}, {path: c}], stdout_outputs: [{}]}\n")
 	var names []string
 	for _, o := range c.Upstream.EventRecorder.FileOutputs {
 		names = append(names, o.Name)
@@ -50,7 +50,7 @@ func TestMonthsOutOfRange(t *testing.T) {
 	} {
 		text := minimal + "time_intervals: [{name: i, time_intervals: [{months: " + months + "}]}]\n"
 		warned(t, &model.ConfigVersion{YAML: []byte(text)}, "f.yml:3:55: months: ")
-		intervals := load(t, text).Intervals
+		intervals := parseUpstream(t, text).Intervals
 		var got []int
 		for month := 1; month <= 12; month++ {
 			in, err := intervals.ContainsTime([]string{"i"}, time.Date(2026, time.Month(month), 15, 0, 0, 0, 0, time.UTC))

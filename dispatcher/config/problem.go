@@ -45,33 +45,33 @@ func sortProblems(ps Problems, yamlName string) Problems {
 // because those may be duplicates or may ignore a silence. A template file can still redefine
 // __subject.
 const (
-	subject = "__subject"
-	plain   = "__subject_of_alertmanager"
-	marked  = `{{ template "` + plain + `" . }}{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
+	subjectTemplate         = "__subject"
+	upstreamSubjectTemplate = "__subject_of_alertmanager"
+	degradedSubject         = `{{ template "` + upstreamSubjectTemplate + `" . }}{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
 )
 
 // markDegradedSubject replaces Alertmanager's subject template with degradedSubject.
-func (t *templates) markSubject() error {
-	text, html := t.text.Lookup(subject), t.html.Lookup(subject)
+func (t *templates) markDegradedSubject() error {
+	text, html := t.text.Lookup(subjectTemplate), t.html.Lookup(subjectTemplate)
 	if text == nil || html == nil {
-		return fmt.Errorf("BUG: Alertmanager has no template %q any more", subject)
+		return fmt.Errorf("BUG: Alertmanager has no template %q any more", subjectTemplate)
 	}
-	if _, err := t.text.AddParseTree(plain, text.Tree.Copy()); err != nil {
+	if _, err := t.text.AddParseTree(upstreamSubjectTemplate, text.Tree.Copy()); err != nil {
 		return err
 	}
-	if _, err := t.html.AddParseTree(plain, html.Tree.Copy()); err != nil {
+	if _, err := t.html.AddParseTree(upstreamSubjectTemplate, html.Tree.Copy()); err != nil {
 		return err
 	}
-	if _, err := t.text.New(subject).Parse(marked); err != nil {
+	if _, err := t.text.New(subjectTemplate).Parse(degradedSubject); err != nil {
 		return err
 	}
-	_, err := t.html.New(subject).Parse(marked)
+	_, err := t.html.New(subjectTemplate).Parse(degradedSubject)
 	return err
 }
 
 // addWorstAlerts makes the default Slack and Rocket.Chat messages list the most urgent alerts.
 // Alertmanager's have only a title, which may not mention one critical alert among many warnings.
-func (t *templates) nameWorst() error {
+func (t *templates) addWorstAlerts() error {
 	for _, service := range []string{"slack", "rocketchat"} {
 		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", notify.WorstFunc, service)
 		if _, err := t.text.New(name).Parse(text); err != nil {
@@ -88,10 +88,10 @@ func (t *templates) nameWorst() error {
 // the responsible node, text is the parser's error, and p is the walker's position.
 func advice(at *yaml.Node, text string, p place) string {
 	switch {
-	case inBraces(at):
+	case isUnquotedTemplate(at):
 		return "a text that begins with {{ needs quotes; if Jinja or Helm should have replaced it, it was not rendered"
 	case placeholder.MatchString(at.Value):
-		return unfilled(at, p)
+		return placeholderMessage(at, p)
 	case isURL(p.typ) && at.Kind == yaml.ScalarNode && !strings.Contains(at.Value, ":/"):
 		return "needs http:// or https:// at its beginning"
 	case strings.Contains(text, "start time cannot be equal or greater than end time"):
@@ -103,7 +103,7 @@ func advice(at *yaml.Node, text string, p place) string {
 			return fmt.Sprintf("a window over midnight takes two entries, %s to 24:00 and 00:00 to %s", from.Value, to.Value)
 		}
 	}
-	for _, r := range rounds {
+	for _, r := range wrappingRanges {
 		if from, to, ok := strings.Cut(at.Value, ":"); ok && strings.Contains(text, r.complaint) {
 			return fmt.Sprintf("%s goes on beyond the last one; write two entries, %s:%s and %s:%s", at.Value, from, r.last, r.first, to)
 		}
@@ -113,18 +113,18 @@ func advice(at *yaml.Node, text string, p place) string {
 
 // wrappingRanges describes ranges that wrap around, such as november:february, by the parser's
 // error for them.
-var rounds = [...]struct{ complaint, last, first string }{
+var wrappingRanges = [...]struct{ complaint, last, first string }{
 	{"is before start month", "december", "january"},
 	{"is always before start day", "-1", "1"},
 	{"end day must be negative", "-1", "1"},
 }
 
 // isURL reports whether t is a URL type, secret or not.
-func isURL(t reflect.Type) bool { return t != nil && (isSecretURL(t) || base(t).Name() == "URL") }
+func isURL(t reflect.Type) bool { return t != nil && (isSecretURL(t) || deref(t).Name() == "URL") }
 
 // isUnquotedTemplate reports whether n is the result of parsing an unquoted {{ … }}: a mapping
 // whose first key is a mapping.
-func inBraces(n *yaml.Node) bool {
+func isUnquotedTemplate(n *yaml.Node) bool {
 	return n.Kind == yaml.MappingNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.MappingNode
 }
 
@@ -133,9 +133,9 @@ var placeholder = regexp.MustCompile(`\$\{\w+\}`)
 
 // placeholderMessage returns the message for a value with a placeholder. It quotes only the
 // placeholder, because the rest may be secret.
-func unfilled(n *yaml.Node, p place) string {
+func placeholderMessage(n *yaml.Node, p place) string {
 	or := ""
-	if p.inFile {
+	if p.hasFileKey {
 		or = fmt.Sprintf(", or use %s_file", p.key)
 	}
 	return fmt.Sprintf("%s is not replaced, because no environment variables are read here; fill it in before (envsubst does)%s", placeholder.FindString(n.Value), or)
@@ -151,7 +151,7 @@ var (
 )
 
 // syntaxAdvice returns advice for a line with a YAML syntax error, or "".
-func syntaxAdvice(line, complaint string) string {
+func syntaxAdvice(line, parserError string) string {
 	switch m := unquoted.FindStringSubmatch(line); {
 	case tabbed.MatchString(line):
 		return "there is a tab in the indentation; YAML wants spaces"
@@ -159,7 +159,7 @@ func syntaxAdvice(line, complaint string) string {
 		return unrenderedText
 	case m != nil:
 		return fmt.Sprintf("a text that begins with %s needs quotes", m[1])
-	case strings.HasPrefix(complaint, "mapping values are not allowed"):
+	case strings.HasPrefix(parserError, "mapping values are not allowed"):
 		return "a text with a colon and a blank in it needs quotes"
 	}
 	return ""
@@ -170,7 +170,7 @@ func syntaxAdvice(line, complaint string) string {
 func nearest(word string, candidates []string) (string, bool) {
 	best, distance := "", min(2, len(word)/3)+1
 	for _, c := range slices.Sorted(slices.Values(candidates)) {
-		if d := edits(word, c); d < distance {
+		if d := editDistance(word, c); d < distance {
 			best, distance = c, d
 		}
 	}
@@ -191,7 +191,7 @@ func didYouMean(word string, candidates []string) string {
 
 // editDistance returns the number of insertions, deletions, substitutions and adjacent
 // transpositions that turn a into b.
-func edits(a, b string) int {
+func editDistance(a, b string) int {
 	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
 	row := make([]int, len(b)+1)
 	for j := range last {

@@ -54,15 +54,15 @@ func ProofOf(v *model.ConfigVersion, baseDir string) (Proof, error) {
 	if d == nil || len(problems) > 0 {
 		return Proof{}, errUnparsed
 	}
-	c, err := load(d.text)
+	c, err := parseUpstream(d.text)
 	if err != nil {
 		return Proof{}, errUnparsed
 	}
 	(&Config{Upstream: c}).setDirectory(baseDir)
 	proof, err := proofIn(c)
-	others := sensitive(d, configType)
+	others := sensitiveValues(d, configType)
 	if second, _ := newDocument(ExtensionsFile, v.Tocsin); second != nil {
-		others = append(others, sensitive(second, extensionsType)...)
+		others = append(others, sensitiveValues(second, extensionsType)...)
 	}
 	if len(others) > 0 {
 		proof.Guarded = true
@@ -86,14 +86,14 @@ func HasSecrets(name string, text []byte) bool {
 		typ = extensionsType
 	}
 	d, _ := newDocument(name, text)
-	return d == nil || len(sensitive(d, typ)) > 0
+	return d == nil || len(sensitiveValues(d, typ)) > 0
 }
 
 // sensitiveValues returns the secrets written in a document, except the URLs of internal webhooks.
-func sensitive(d *document, typ reflect.Type) (texts []string) {
+func sensitiveValues(d *document, typ reflect.Type) (texts []string) {
 	_, all := mask(d.root, typ)
 	for _, s := range all {
-		if !s.isURL || !internal(s.text) {
+		if !s.isURL || !isInternalURL(s.text) {
 			texts = append(texts, s.text)
 		}
 	}
@@ -117,18 +117,18 @@ func proofIn(c *amconfig.Config) (Proof, error) {
 	secrets := slices.Compact(p.secrets)
 	out := Proof{Secrets: secrets[:min(len(secrets), maxProofSecrets)], Guarded: p.guarded}
 	if p.err == nil {
-		slices.Sort(p.typed)
-		out.Passwords = strings.Join(slices.Compact(p.typed), "\x00")
+		slices.Sort(p.passwords)
+		out.Passwords = strings.Join(slices.Compact(p.passwords), "\x00")
 	}
 	return out, p.err
 }
 
 // prover collects a Proof.
 type prover struct {
-	secrets []string
-	typed   []string // masked values that are not in secrets
-	guarded bool
-	err     error // the first error
+	secrets   []string
+	passwords []string // masked values that are not in secrets
+	guarded   bool
+	err       error // the first error
 }
 
 // visit collects the secrets in v. place is the integration type and the keys leading to v, joined
@@ -142,7 +142,7 @@ func (p *prover) visit(v reflect.Value, place string) {
 	}
 	switch {
 	case isSecret(v.Type()):
-		p.secret(place, secretText(v), isSecretURL(v.Type()))
+		p.addSecret(place, secretText(v), isSecretURL(v.Type()))
 	case v.Type() == reflect.TypeFor[url.Userinfo]():
 		p.guarded = true // a proxy's credentials
 	case v.Kind() == reflect.Slice:
@@ -162,7 +162,7 @@ func (p *prover) fields(v reflect.Value, place string) {
 	if mail, ok := v.Interface().(email.EmailConfig); ok {
 		place = domainOf(mail.Smarthost.Host) // the provider that issued the password
 	}
-	s := cmp.Or(shapeOf(v.Type()), &shape{})
+	s := cmp.Or(schemaOf(v.Type()), &schema{})
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
 		if !f.IsExported() {
@@ -172,7 +172,7 @@ func (p *prover) fields(v reflect.Value, place string) {
 		key, isFile := strings.CutSuffix(name, "_file")
 		switch typ := s.typeOf(key); {
 		case isFile && typ != nil && isSecret(typ):
-			p.file(place+"."+key, v.Field(i).String(), isSecretURL(typ))
+			p.addFile(place+"."+key, v.Field(i).String(), isSecretURL(typ))
 		case name == "files": // of HTTP headers
 			p.guarded = p.guarded || v.Field(i).Len() > 0
 		default:
@@ -193,7 +193,7 @@ func secretText(v reflect.Value) string {
 }
 
 // addFile is like addSecret, for a value in a file.
-func (p *prover) file(place, path string, address bool) {
+func (p *prover) addFile(place, path string, isAddress bool) {
 	if path == "" {
 		return
 	}
@@ -203,11 +203,11 @@ func (p *prover) file(place, path string, address bool) {
 		p.err = cmp.Or(p.err, fmt.Errorf("read secret: %w", err))
 		return
 	}
-	p.secret(place, text, address)
+	p.addSecret(place, text, isAddress)
 }
 
 // maxSecretBytes limits the bytes read from a secret file.
-const longestSecret = 4096
+const maxSecretBytes = 4096
 
 func readSecret(path string) (string, error) {
 	f, err := os.Open(path)
@@ -215,7 +215,7 @@ func readSecret(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, longestSecret))
+	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes))
 	if err != nil {
 		return "", err
 	}
@@ -227,29 +227,29 @@ func readSecret(path string) (string, error) {
 }
 
 // addSecret classifies a value as an issued secret or a password.
-func (p *prover) secret(place, text string, address bool) {
+func (p *prover) addSecret(place, text string, isAddress bool) {
 	if text == "" {
 		return
 	}
 	found := issuedAt(place, text)
-	if address {
-		found = issuedInAddress(text)
+	if isAddress {
+		found = issuedInURL(text)
 	}
 	switch {
 	case found != "":
 		p.secrets = append(p.secrets, found)
-	case address && internal(text):
+	case isAddress && isInternalURL(text):
 		return
 	default:
-		p.typed = append(p.typed, text)
+		p.passwords = append(p.passwords, text)
 	}
 	p.guarded = true
 }
 
 // isInternalURL reports whether a URL has no user or query, and a host that is not on the public
 // internet.
-func internal(address string) bool {
-	u, err := url.Parse(address)
+func isInternalURL(isAddress string) bool {
+	u, err := url.Parse(isAddress)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
 		return false
 	}
@@ -282,7 +282,7 @@ var (
 //   - It passes isPlausibleSecret, because examples from manuals have the format too.
 //
 // Values in a *_file count like inline ones. For URLs, see issuedInURL.
-var issued = map[string]*regexp.Regexp{
+var issuedFormats = map[string]*regexp.Regexp{
 	"incidentio.alert_source_token":               regexp.MustCompile(`^[0-9a-f]{64}$`),
 	"jira.http_config.basic_auth.password":        regexp.MustCompile(`^ATATT3[0-9A-Za-z_=-]{100,}$`),
 	"opsgenie.api_key":                            uuid,
@@ -304,7 +304,7 @@ var issued = map[string]*regexp.Regexp{
 
 // issuedAt returns text if a service issued it for the given key, or else "".
 func issuedAt(place, text string) string {
-	if like := issued[place]; like == nil || !like.MatchString(text) || !varied(text) {
+	if like := issuedFormats[place]; like == nil || !like.MatchString(text) || !isPlausibleSecret(text) {
 		return ""
 	}
 	return strings.ReplaceAll(text, " ", "") // Gmail displays passwords in groups of four letters
@@ -325,7 +325,7 @@ var (
 		`/v2/incidents/\w+/[0-9a-f]{40}$`,      // Squadcast
 	}, "|"))
 	// userChosenParts matches the parts of a URL that users choose: user, host and passwords.
-	typedInAddress = regexp.MustCompile(`^[^:]*://[^/?]*|(?i:pass|pwd)\w*=[^&]*`)
+	userChosenParts = regexp.MustCompile(`^[^:]*://[^/?]*|(?i:pass|pwd)\w*=[^&]*`)
 )
 
 // issuedInURL returns the tokens in the path and query of a URL, or "" if there are none. A token
@@ -334,10 +334,10 @@ var (
 //
 // A hand-picked password in a webhook's path is mistaken for a token if it mixes digits and cases
 // throughout.
-func issuedInAddress(text string) string {
-	text = typedInAddress.ReplaceAllString(text, "")
-	runs := slices.DeleteFunc(longRuns.FindAllString(text, -1), func(run string) bool { return !varied(run) })
-	if !knownTokens.MatchString(text) && !slices.ContainsFunc(runs, byChance) {
+func issuedInURL(text string) string {
+	text = userChosenParts.ReplaceAllString(text, "")
+	runs := slices.DeleteFunc(longRuns.FindAllString(text, -1), func(run string) bool { return !isPlausibleSecret(run) })
+	if !knownTokens.MatchString(text) && !slices.ContainsFunc(runs, looksRandom) {
 		return ""
 	}
 	return strings.Join(runs, " ")
@@ -345,10 +345,10 @@ func issuedInAddress(text string) string {
 
 // minDistinctChars is the minimum number of distinct characters in a token. Of Gmail's passwords,
 // which are the shortest, one in five million has fewer.
-const leastVariety = 6
+const minDistinctChars = 6
 
 // exampleTokens are lower-case fragments of tokens from manuals, and of common filler values.
-var examples = []string{
+var exampleTokens = []string{
 	"example", "123456", "abcdef",
 	"123e4567-e89b", "550e8400-e29b", "f81d4fae-7dec", // UUIDs
 	"3d89bb7572e0fb30d8128367", // Discord
@@ -364,7 +364,7 @@ var examples = []string{
 
 // isPlausibleSecret reports whether text has enough distinct characters, and is neither an example
 // nor the base64 encoding of printable text.
-func varied(text string) bool {
+func isPlausibleSecret(text string) bool {
 	var seen [256]bool
 	different := 0
 	for _, b := range []byte(text) {
@@ -374,11 +374,11 @@ func varied(text string) bool {
 		}
 	}
 	low := strings.ToLower(text)
-	return different >= leastVariety && !readable(text) &&
-		!slices.ContainsFunc(examples, func(e string) bool { return strings.Contains(low, e) })
+	return different >= minDistinctChars && !isBase64Text(text) &&
+		!slices.ContainsFunc(exampleTokens, func(e string) bool { return strings.Contains(low, e) })
 }
 
-func readable(text string) bool {
+func isBase64Text(text string) bool {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	return err == nil && !slices.ContainsFunc(b, func(c byte) bool { return c < ' ' || c > '~' })
 }
@@ -388,13 +388,13 @@ var hexadecimal = regexp.MustCompile(`^[0-9a-fA-F]+$`)
 
 // looksRandom reports whether run is unlikely to have been chosen by a person: it is a UUID, or it
 // is neither a hash nor words with numbers.
-func byChance(run string) bool {
-	return uuid.MatchString(run) || !hexadecimal.MatchString(run) && changes(run)*6 > len(run)
+func looksRandom(run string) bool {
+	return uuid.MatchString(run) || !hexadecimal.MatchString(run) && countClassChanges(run)*6 > len(run)
 }
 
 // countClassChanges counts the transitions between digits, upper case and lower case in run. Words
 // have few. The transition after a word's initial capital is not counted.
-func changes(run string) int {
+func countClassChanges(run string) int {
 	const digit, small, capital = 1, 2, 3
 	n, last := 0, 0
 	for _, c := range run {

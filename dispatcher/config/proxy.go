@@ -10,11 +10,11 @@ import (
 // warnBypassedProxies warns about requests that would not use a configured proxy. As in
 // Alertmanager, an http_config replaces the global one entirely, and OAuth 2.0 token requests have
 // their own proxy settings. If the proxy is the only way out, such requests fail.
-func (w *walker) bypassedProxies() {
+func (w *walker) warnBypassedProxies() {
 	const optOut = "or set proxy_from_environment: false to connect directly"
 	checkOAuth2 := func(client *yaml.Node) {
 		if key, oauth2 := pair(client, "oauth2"); usesProxy(client) && !mentionsProxy(oauth2) && key != nil {
-			w.complain(key, "token requests do not use the proxy of this http_config; repeat proxy_url under oauth2, "+optOut)
+			w.report(key, "token requests do not use the proxy of this http_config; repeat proxy_url under oauth2, "+optOut)
 		}
 	}
 	global := lookup(lookup(w.doc.root, "global"), "http_config")
@@ -27,7 +27,7 @@ func (w *walker) bypassedProxies() {
 			for _, integration := range elements(receiver.Content[i+1]) {
 				key, client := pair(integration, "http_config")
 				if key != nil && client.Kind == yaml.MappingNode && usesProxy(global) && !mentionsProxy(client) {
-					w.complain(key, "this http_config replaces the global one, so requests do not use its proxy; repeat proxy_url here, "+optOut)
+					w.report(key, "this http_config replaces the global one, so requests do not use its proxy; repeat proxy_url here, "+optOut)
 				}
 				checkOAuth2(client)
 			}

@@ -78,7 +78,7 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
 		}
 		return n
 	}
-	c, t := *n, base(typ)
+	c, t := *n, deref(typ)
 	c.Content = slices.Clone(n.Content)
 	elem := anyType
 	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
@@ -95,7 +95,7 @@ func (m *masker) node(n *yaml.Node, typ reflect.Type, at maskPlace) *yaml.Node {
 	if n.Kind != yaml.MappingNode {
 		return &c
 	}
-	s := cmp.Or(shapeOf(t), &shape{rest: elem})
+	s := cmp.Or(schemaOf(t), &schema{rest: elem})
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i].Value
 		_, integration := integrationKey(key)
@@ -188,17 +188,17 @@ func maskCredentials(pattern *regexp.Regexp, text string, note func(string)) str
 
 // minSecretLen is the length of the shortest secret that is removed from messages. Removing shorter
 // ones would garble more than it hides.
-const shortestSecret = 4
+const minSecretLen = 4
 
 // redact removes the secrets of the walker's document, and any credentials in URLs, from text.
-func (w *walker) masked(text string) string {
+func (w *walker) redact(text string) string {
 	text = maskURLs(text, func(string) {})
 	for _, s := range w.secrets {
 		if placeholder.FindString(s.text) == s.text {
 			continue
 		}
 		for _, form := range []string{s.text, strings.Trim(fmt.Sprintf("%q", s.text), `"`)} {
-			if len(form) >= shortestSecret {
+			if len(form) >= minSecretLen {
 				text = strings.ReplaceAll(text, form, secretMark)
 			}
 		}
@@ -207,12 +207,12 @@ func (w *walker) masked(text string) string {
 }
 
 // checkMaskedValue reports a value that was copied from a masked view of the configuration.
-func (w *walker) maskedByMistake(p place) {
+func (w *walker) checkMaskedValue(p place) {
 	switch {
 	case p.node.Kind != yaml.ScalarNode:
 	case isSecret(p.typ) && p.node.Value == secretMark:
 		// Alertmanager would use the placeholder as the secret, and every notification would fail.
-		w.complain(p.node, "%s: replace the placeholder %s by the real value", p.key, secretMark)
+		w.report(p.node, "%s: replace the placeholder %s by the real value", p.key, secretMark)
 	case isURL(p.typ) && strings.Contains(p.node.Value, ":"+urlMark+"@"):
 		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" by the real password"))
 	}
@@ -224,7 +224,7 @@ func (w *walker) maskedByMistake(p place) {
 // instead.
 func maskedText(c *amconfig.Config, w *walker) string {
 	text, root := c.String(), w.doc.root
-	if _, err := load([]byte(text)); err == nil {
+	if _, err := parseUpstream([]byte(text)); err == nil {
 		if !slices.ContainsFunc(w.secrets, func(s secret) bool { return !s.typed }) {
 			return text
 		}

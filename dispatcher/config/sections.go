@@ -30,8 +30,8 @@ const (
 
 // extensionsReader builds Extensions from tocsin.yml. Its walker has already checked keys and
 // types. A value that failed those checks is treated as absent, and is not reported again.
-type reader struct {
-	*walker
+type extensionsReader struct {
+	w *walker
 	// main is the root of the main file. If it is nil, all receivers are assumed to exist.
 	main *yaml.Node
 	// steps maps each receiver to the nodes that name its fallback and escalation receivers.
@@ -40,98 +40,98 @@ type reader struct {
 }
 
 // readExtensions parses and checks tocsin.yml.
-func (c *check) extend(text []byte) {
+func (c *checker) readExtensions(text []byte) {
 	name := ExtensionsPath(c.name)
 	if len(text) > maxExtensionsBytes {
-		c.early = append(c.early, tooLarge(name, len(text), maxExtensionsBytes))
+		c.parseProblems = append(c.parseProblems, tooLarge(name, len(text), maxExtensionsBytes))
 		return
 	}
 	if isBlank(text) {
 		return
 	}
 	d, problems := newDocument(name, text)
-	c.early = append(c.early, problems...)
+	c.parseProblems = append(c.parseProblems, problems...)
 	if d == nil {
 		return
 	}
-	r := reader{walker: newWalker(c.ctx, d), steps: make(map[string][]*yaml.Node)}
+	r := extensionsReader{w: newWalker(c.ctx, d), steps: make(map[string][]*yaml.Node)}
 	if c.walker != nil {
 		r.main = c.walker.doc.root
 	}
-	r.writtenAs = writtenAs
-	r.visit(place{node: d.root, typ: extensionsType})
-	r.ignored(text)
-	c.second, c.extensions = r.walker, r.all(d.root)
+	r.w.decodeAs = decodeAs
+	r.w.visit(place{node: d.root, typ: extensionsType})
+	r.w.reportSecondDocument(text)
+	c.extWalker, c.extensions = r.w, r.all(d.root)
 	c.targets = c.extensions.targets()
 }
 
-func (r *reader) all(root *yaml.Node) Extensions {
+func (r *extensionsReader) all(root *yaml.Node) Extensions {
 	r.teams = r.readTeams(root)
 	e := Extensions{Receivers: make(map[string]Policy), Teams: r.teams}
 	for name, n := range r.pairs(root, "receivers", maxEntries) {
-		if r.teams.owner(name.Value) == nil {
+		if r.teams.byPrefix(name.Value) == nil {
 			r.receiver(name)
 		} else if key, _ := pair(n, "forward"); key != nil {
-			r.complain(key, "a team's receiver cannot forward; use one of %s", MainFile)
+			r.w.report(key, "a team's receiver cannot forward; use one of %s", MainFile)
 		}
 		e.Receivers[name.Value] = r.policy(name.Value, n)
 	}
-	r.circles()
-	r.forwardsAlone()
+	r.checkCycles()
+	r.checkForwarders()
 	for _, n := range r.items(root, "heartbeats", maxEntries) {
 		e.Heartbeats = append(e.Heartbeats, r.heartbeat(n))
 	}
-	heartbeats := r.names([]string{"heartbeats"}, "heartbeat")
+	heartbeats := r.w.uniqueNames([]string{"heartbeats"}, "heartbeat")
 	var pinged []*yaml.Node
 	for _, n := range r.items(root, "pings", maxEntries) {
 		e.Pings = append(e.Pings, r.ping(n, heartbeats))
-		pinged = append(pinged, r.given(n, "receiver"))
+		pinged = append(pinged, r.optional(n, "receiver"))
 	}
-	r.once(pinged)
-	if n := r.given(root, "partner"); n != nil {
+	r.checkUnique(pinged)
+	if n := r.optional(root, "partner"); n != nil {
 		e.Partner = r.partner(n)
 	}
 	return e
 }
 
-func (r *reader) policy(name string, n *yaml.Node) Policy {
+func (r *extensionsReader) policy(name string, n *yaml.Node) Policy {
 	p := Policy{Escalate: r.escalation(name, r.items(n, "escalate", maxSteps))}
-	if n := r.given(n, "fallback"); n != nil {
+	if n := r.optional(n, "fallback"); n != nil {
 		step := r.step(name, n)
 		p.Fallback = &step
 	}
-	p.ResolveMuted = valueOf[*bool](r.given(n, "resolve_muted"))
-	if n := r.given(n, "limit"); n != nil {
+	p.ResolveMuted = valueOf[*bool](r.optional(n, "resolve_muted"))
+	if n := r.optional(n, "limit"); n != nil {
 		p.Limit = r.limit(n)
 	}
-	if n := r.given(n, "forward"); n != nil {
+	if n := r.optional(n, "forward"); n != nil {
 		p.Forward = &Forward{
 			To: r.urls(n), Labels: r.labels(n), HTTPConfig: r.client(n),
-			Valid: r.duration(r.given(n, "valid"), defaultForwardValid),
+			Valid: r.duration(r.optional(n, "valid"), defaultForwardValid),
 		}
 	}
 	return p
 }
 
-func (r *reader) escalation(from string, list []*yaml.Node) []Step {
+func (r *extensionsReader) escalation(from string, list []*yaml.Node) []Step {
 	var steps []Step
 	var targets []*yaml.Node
 	for i, n := range list {
 		s := r.step(from, n)
 		if i > 0 && s.After != 0 && s.After <= steps[i-1].After {
-			r.complain(lookup(n, "after"), "every step counts from the first notification; make this one later than the %s before it", lookup(list[i-1], "after").Value)
+			r.w.report(lookup(n, "after"), "every step counts from the first notification; make this one later than the %s before it", lookup(list[i-1], "after").Value)
 		}
-		steps, targets = append(steps, s), append(targets, r.given(n, "to"))
+		steps, targets = append(steps, s), append(targets, r.optional(n, "to"))
 	}
-	r.once(targets)
+	r.checkUnique(targets)
 	return steps
 }
 
-func (r *reader) step(from string, n *yaml.Node) Step {
-	s := Step{After: r.duration(r.needed(n, "after", "15m"), 0)}
-	if to := r.needed(n, "to", "RECEIVER"); to != nil {
+func (r *extensionsReader) step(from string, n *yaml.Node) Step {
+	s := Step{After: r.duration(r.required(n, "after", "15m"), 0)}
+	if to := r.required(n, "to", "RECEIVER"); to != nil {
 		s.To, r.steps[from] = to.Value, append(r.steps[from], to)
-		if t := r.teams.owner(from); t == nil || !t.Owns(s.To) { // otherwise it is checked with the team's file
+		if t := r.teams.byPrefix(from); t == nil || !t.Owns(s.To) { // otherwise it is checked with the team's file
 			r.target(to)
 		}
 	}
@@ -139,7 +139,7 @@ func (r *reader) step(from string, n *yaml.Node) Step {
 }
 
 // checkCycles reports each step that closes a cycle.
-func (r *reader) circles() {
+func (r *extensionsReader) checkCycles() {
 	done := make(map[string]bool)
 	var follow func(path []string)
 	follow = func(path []string) {
@@ -149,43 +149,43 @@ func (r *reader) circles() {
 		}
 		for _, to := range r.steps[from] {
 			if i := slices.Index(path, to.Value); i >= 0 {
-				r.complain(to, "this makes a circle, %s → %s; name another receiver", strings.Join(path[i:], " → "), to.Value)
+				r.w.report(to, "this makes a circle, %s → %s; name another receiver", strings.Join(path[i:], " → "), to.Value)
 				continue
 			}
 			follow(append(path, to.Value))
 		}
 		done[from] = true
 	}
-	for name := range r.pairs(r.doc.root, "receivers", maxEntries) {
+	for name := range r.pairs(r.w.doc.root, "receivers", maxEntries) {
 		follow([]string{name.Value})
 	}
 }
 
-func (r *reader) limit(n *yaml.Node) *Limit {
+func (r *extensionsReader) limit(n *yaml.Node) *Limit {
 	l := &Limit{
-		Per:    r.duration(r.needed(n, "per", "10m"), 0),
+		Per:    r.duration(r.required(n, "per", "10m"), 0),
 		Always: newMatchers(&labels.Matcher{Type: labels.MatchEqual, Name: "severity", Value: "critical"}),
 	}
-	if at := r.needed(n, "messages", "30"); at != nil {
+	if at := r.required(n, "messages", "30"); at != nil {
 		if l.Messages = valueOf[int](at); l.Messages < 1 || l.Messages > maxMessages {
-			r.complain(at, "messages: write a number from 1 to %d", maxMessages)
+			r.w.report(at, "messages: write a number from 1 to %d", maxMessages)
 		}
 	}
-	if r.given(n, "always") != nil {
-		l.Always = r.someMatchers(n, "always", `[severity="critical"]`)
+	if r.optional(n, "always") != nil {
+		l.Always = r.requiredMatchers(n, "always", `[severity="critical"]`)
 	}
 	return l
 }
 
-func (r *reader) heartbeat(n *yaml.Node) Heartbeat {
+func (r *extensionsReader) heartbeat(n *yaml.Node) Heartbeat {
 	h := Heartbeat{
-		Name: r.name(r.needed(n, "name", "prometheus")), Labels: r.labels(n),
-		After: r.duration(r.given(n, "after"), defaultHeartbeatAfter),
+		Name: r.name(r.required(n, "name", "prometheus")), Labels: r.labels(n),
+		After: r.duration(r.optional(n, "after"), defaultHeartbeatAfter),
 	}
 	if lookup(n, "matchers") != nil {
-		h.Matchers = r.someMatchers(n, "matchers", `[alertname="Watchdog"]`)
+		h.Matchers = r.requiredMatchers(n, "matchers", `[alertname="Watchdog"]`)
 	} else if key, _ := pair(n, "by"); key != nil {
-		r.complain(key, "a heartbeat without matchers is called by HTTP and has no labels to watch by; add matchers or remove by")
+		r.w.report(key, "a heartbeat without matchers is called by HTTP and has no labels to watch by; add matchers or remove by")
 	}
 	names := slices.Clone(r.items(n, "by", maxLabels))
 	for _, label := range names {
@@ -194,62 +194,62 @@ func (r *reader) heartbeat(n *yaml.Node) Heartbeat {
 	for label := range r.pairs(n, "labels", maxLabels) {
 		names = append(names, label)
 	}
-	r.once(names)
+	r.checkUnique(names)
 	for _, label := range names {
 		if label.Value == "alertname" || label.Value == HeartbeatLabel {
-			r.complain(label, "the alert %s sets the label %s itself; remove it here", HeartbeatLost, label.Value)
+			r.w.report(label, "the alert %s sets the label %s itself; remove it here", HeartbeatLost, label.Value)
 		}
 	}
 	return h
 }
 
-func (r *reader) ping(n *yaml.Node, heartbeats []string) Ping {
-	p := Ping{Receiver: r.target(r.needed(n, "receiver", "RECEIVER")), Every: r.duration(r.given(n, "every"), defaultPingEvery)}
+func (r *extensionsReader) ping(n *yaml.Node, heartbeats []string) Ping {
+	p := Ping{Receiver: r.target(r.required(n, "receiver", "RECEIVER")), Every: r.duration(r.optional(n, "every"), defaultPingEvery)}
 	for _, name := range r.items(n, "heard", maxEntries) {
 		if !slices.Contains(heartbeats, name.Value) {
-			r.complain(name, "there is no heartbeat %q%s", name.Value, cmp.Or(didYouMean(name.Value, heartbeats), "; add it under heartbeats"))
+			r.w.report(name, "there is no heartbeat %q%s", name.Value, cmp.Or(didYouMean(name.Value, heartbeats), "; add it under heartbeats"))
 		}
 		p.Heard = append(p.Heard, name.Value)
 	}
 	for _, name := range r.items(n, "delivers", maxEntries) {
 		if name.Value == p.Receiver {
-			r.complain(name, "after one outage of %s its pings would never start again; remove it from delivers", name.Value)
+			r.w.report(name, "after one outage of %s its pings would never start again; remove it from delivers", name.Value)
 		}
 		p.Delivers = append(p.Delivers, r.target(name))
 	}
 	return p
 }
 
-func (r *reader) partner(n *yaml.Node) *Partner {
+func (r *extensionsReader) partner(n *yaml.Node) *Partner {
 	return &Partner{
-		Name: r.name(r.needed(n, "name", "us")), To: r.urls(n), HTTPConfig: r.client(n),
-		Home:  r.someMatchers(n, "home", `[region="eu"]`),
-		After: r.duration(r.given(n, "after"), defaultPartnerAfter),
+		Name: r.name(r.required(n, "name", "us")), To: r.urls(n), HTTPConfig: r.client(n),
+		Home:  r.requiredMatchers(n, "home", `[region="eu"]`),
+		After: r.duration(r.optional(n, "after"), defaultPartnerAfter),
 	}
 }
 
 // receiver returns the name at n, and checks that the main file defines it.
-func (r *reader) receiver(n *yaml.Node) string {
-	if t := r.teams.owner(n.Value); t != nil {
-		r.complain(n, "only receivers of the team %s can lead to %q; name a receiver of %s", t.Name, n.Value, MainFile)
+func (r *extensionsReader) receiver(n *yaml.Node) string {
+	if t := r.teams.byPrefix(n.Value); t != nil {
+		r.w.report(n, "only receivers of the team %s can lead to %q; name a receiver of %s", t.Name, n.Value, MainFile)
 	} else if r.main != nil && receiverNode(r.main, n.Value) == r.main {
 		var names []string
 		for _, e := range elements(lookup(r.main, "receivers")) {
 			names = append(names, valueOf[string](lookup(e, "name")))
 		}
-		r.complain(n, "there is no receiver %q%s", n.Value, cmp.Or(didYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
+		r.w.report(n, "there is no receiver %q%s", n.Value, cmp.Or(didYouMean(n.Value, names), "; add it to the receivers of "+MainFile))
 	}
 	return n.Value
 }
 
 // target is like receiver, but also checks that the receiver notifies someone. n may be nil.
-func (r *reader) target(n *yaml.Node) string {
+func (r *extensionsReader) target(n *yaml.Node) string {
 	if n == nil {
 		return ""
 	}
-	forwards := r.given(lookup(lookup(r.doc.root, "receivers"), n.Value), "forward") != nil
+	forwards := r.optional(lookup(lookup(r.w.doc.root, "receivers"), n.Value), "forward") != nil
 	if at := receiverNode(r.main, n.Value); at != r.main && !hasIntegrations(at) && !forwards {
-		r.complain(n, "the receiver %q has no integrations, so it notifies nobody; add one in %s or name another receiver", n.Value, MainFile)
+		r.w.report(n, "the receiver %q has no integrations, so it notifies nobody; add one in %s or name another receiver", n.Value, MainFile)
 	}
 	return r.receiver(n)
 }

@@ -58,7 +58,7 @@ func yamlName(f reflect.StructField) string {
 }
 
 // pushoverURL is not configurable. The url key of a Pushover integration is a link in the message.
-const pushover = "https://api.pushover.net/"
+const pushoverURL = "https://api.pushover.net/"
 
 // targetOf returns the target for one integration's configuration.
 func targetOf(conf reflect.Value) Target {
@@ -73,9 +73,9 @@ func targetOf(conf reflect.Value) Target {
 		return Target{Address: fmt.Sprint(host.Interface())}
 	}
 	if conf.Type().Name() == "PushoverConfig" {
-		return through(pushover, fields["http_config"])
+		return targetOfURL(pushoverURL, fields["http_config"])
 	}
-	raw, err := addressIn(fields)
+	raw, err := urlIn(fields)
 	if sigv4, isSNS := fields["sigv4"]; isSNS && raw == "" && err == nil {
 		if region := sigv4.FieldByName("Region").String(); region != "" {
 			raw = "https://sns." + region + ".amazonaws.com/"
@@ -87,11 +87,11 @@ func targetOf(conf reflect.Value) Target {
 	case raw == "":
 		return Target{Problem: "its configuration names no address"}
 	}
-	return through(raw, fields["http_config"])
+	return targetOfURL(raw, fields["http_config"])
 }
 
 // urlIn returns the URL in fields, or in a file that they name.
-func addressIn(fields map[string]reflect.Value) (string, error) {
+func urlIn(fields map[string]reflect.Value) (string, error) {
 	for _, name := range []string{"webhook_url", "url", "api_url", "app_url"} {
 		if f, ok := fields[name]; ok {
 			if raw := textOf(f); raw != "" {
@@ -130,7 +130,7 @@ func textOf(f reflect.Value) string {
 }
 
 // targetOfURL returns the target for a URL, or for the client's proxy if it has one.
-func through(raw string, client reflect.Value) Target {
+func targetOfURL(raw string, client reflect.Value) Target {
 	if strings.Contains(raw, "{{") {
 		return Target{Problem: "its address is a template"}
 	}

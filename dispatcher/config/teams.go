@@ -66,7 +66,7 @@ func (ts Teams) Limits() []alert.TeamLimit {
 }
 
 // byPrefix returns the team whose prefix name has, or nil.
-func (ts Teams) owner(name string) *Team {
+func (ts Teams) byPrefix(name string) *Team {
 	if prefix, _, ok := strings.Cut(name, "/"); ok {
 		return ts[prefix]
 	}
@@ -89,27 +89,27 @@ func (ts Teams) SkippedFiles() []string {
 func TeamFile(team string) string { return "teams/" + team + ".yml" }
 
 // readTeams reads the teams section of tocsin.yml.
-func (r *reader) readTeams(root *yaml.Node) Teams {
+func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 	var before []*Team
 	all := make(Teams)
 	for name, n := range r.pairs(root, "teams", maxTeams) {
 		t := &Team{
-			Name: r.name(name), Matchers: r.someMatchers(n, "matchers", `[team="db"]`),
-			LocalReceivers: valueOf[bool](r.given(n, "local_receivers")),
+			Name: r.name(name), Matchers: r.requiredMatchers(n, "matchers", `[team="db"]`),
+			LocalReceivers: valueOf[bool](r.optional(n, "local_receivers")),
 		}
-		if limit := r.given(n, "max_alerts"); limit != nil {
+		if limit := r.optional(n, "max_alerts"); limit != nil {
 			if t.MaxAlerts = valueOf[int](limit); t.MaxAlerts < 1 {
-				r.complain(limit, "max_alerts must be at least 1; remove it for no limit")
+				r.w.report(limit, "max_alerts must be at least 1; remove it for no limit")
 			}
 		}
 		all[t.Name] = t
-		r.prefixIsFree(t, name)
+		r.checkPrefixUnused(t, name)
 		switch i := slices.IndexFunc(before, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
 		case t.Matchers.Empty():
 		case t.Matchers.Match(alert.Labels{}):
-			r.complain(lookup(n, "matchers"), `these match alerts that have none of the labels; add a matcher such as team=%q`, t.Name)
+			r.w.report(lookup(n, "matchers"), `these match alerts that have none of the labels; add a matcher such as team=%q`, t.Name)
 		case i >= 0:
-			r.complain(lookup(n, "matchers"), "these may match alerts of the team %s, too; give the two different values or prefixes of one label", before[i].Name)
+			r.w.report(lookup(n, "matchers"), "these may match alerts of the team %s, too; give the two different values or prefixes of one label", before[i].Name)
 		default:
 			before = append(before, t)
 		}
@@ -117,11 +117,11 @@ func (r *reader) readTeams(root *yaml.Node) Teams {
 	return all
 }
 
-func (r *reader) prefixIsFree(t *Team, at *yaml.Node) {
+func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 	for _, list := range []string{"receivers", "time_intervals", "mute_time_intervals"} {
 		for _, e := range elements(lookup(r.main, list)) {
 			if name := lookup(e, "name"); name != nil && t.Owns(name.Value) {
-				r.complain(at, "names that begin with %s/ are this team's; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
+				r.w.report(at, "names that begin with %s/ are this team's; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
 			}
 		}
 	}
@@ -164,14 +164,14 @@ func (l *loader) addTeams() (all Problems) {
 	root.Routes = slices.Concat(root.Routes[:at], routes, root.Routes[at:])
 	c.Extensions.Receivers = maps.Clone(c.Extensions.Receivers)
 	maps.DeleteFunc(c.Extensions.Receivers, func(name string, _ Policy) bool {
-		return c.Extensions.Teams.owner(name) != nil && c.Receivers[name] == nil
+		return c.Extensions.Teams.byPrefix(name) != nil && c.Receivers[name] == nil
 	})
 	return all
 }
 
 // newProblems returns all without the problems of team files that the active version already skips.
 func (l *loader) newProblems(all Problems) Problems {
-	if len(all) == 0 || l.options.Active == nil || l.check.ctx.Err() != nil {
+	if len(all) == 0 || l.options.Active == nil || l.checker.ctx.Err() != nil {
 		return all
 	}
 	active := cmp.Or(l.options.Active(), &model.ConfigVersion{})
@@ -199,29 +199,29 @@ func (l *loader) isActive(f model.ConfigFile) bool {
 // loadTeam returns a team's file with the team's prefix and matchers applied. If there are no
 // problems, it also adds the file's receivers to the configuration.
 func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
-	c := newTeamCheck(l.check.ctx, TeamFile(t.Name), text)
+	c := newTeamChecker(l.checker.ctx, TeamFile(t.Name), text)
 	if c.upstream == nil {
 		return nil, c.result()
 	}
-	c.renders = l.check.renders && !l.isActive(model.ConfigFile{Name: t.Name, Text: text})
-	c.serves(t, &l.config.Extensions)
-	c.walker.staysWithin(t, c.upstream)
-	c.texts(l.version.Templates, true)
+	c.dryRun = l.checker.dryRun && !l.isActive(model.ConfigFile{Name: t.Name, Text: text})
+	c.checkTeamReceivers(t, &l.config.Extensions)
+	c.walker.checkTeamScope(t, c.upstream)
+	c.checkTemplates(l.version.Templates, true)
 	for i, p := range c.walker.problems {
 		if p.File != c.name {
 			c.walker.problems[i] = Problem{File: c.name, Message: "it calls a broken template: " + p.String()}
 		}
 	}
-	own := loader{options: l.options, check: c, config: l.config}
-	routed, built := c.routed(), make(map[string]*notify.Receiver)
-	t.adopt(c.upstream)
+	own := loader{options: l.options, checker: c, config: l.config}
+	routed, built := c.activeReceivers(), make(map[string]*notify.Receiver)
+	t.applyScope(c.upstream)
 	for _, rc := range c.upstream.Receivers {
 		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
 			var err error
 			o := own.buildOptions(name)
 			o.Team, o.LocalAddresses = true, t.LocalReceivers
 			if built[rc.Name], err = notify.Build(rc, o); err != nil {
-				c.walker.complain(receiverNode(c.walker.doc.root, name), "%v", err)
+				c.walker.report(receiverNode(c.walker.doc.root, name), "%v", err)
 			}
 		}
 	}
@@ -234,14 +234,14 @@ func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
 
 // checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names, and
 // marks those that are targets as active.
-func (c *check) serves(t *Team, e *Extensions) {
+func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
 	root, targets := c.walker.doc.root, e.targets()
 	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
 		name, own := strings.CutPrefix(full, t.Name+"/")
 		switch {
 		case !own:
 		case !c.notifies(name):
-			c.walker.complain(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
+			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
 		case slices.Contains(targets, full):
 			c.targets = append(c.targets, name)
 		}
@@ -250,10 +250,10 @@ func (c *check) serves(t *Team, e *Extensions) {
 
 // applyScope adds the team's prefix to all names in its file, and the team's matchers to the root
 // route and to both sides of each inhibition rule.
-func (t *Team) adopt(c *amconfig.Config) {
+func (t *Team) applyScope(c *amconfig.Config) {
 	matchers := amcommon.Matchers(t.Matchers.List)
 	c.Route.Matchers = matchers
-	t.adoptRoute(c.Route)
+	t.prefixRoute(c.Route)
 	for i := range c.InhibitRules {
 		r := &c.InhibitRules[i]
 		r.SourceMatchers, r.TargetMatchers = slices.Concat(r.SourceMatchers, matchers), slices.Concat(r.TargetMatchers, matchers)
@@ -273,7 +273,7 @@ func (t *Team) adopt(c *amconfig.Config) {
 	}
 }
 
-func (t *Team) adoptRoute(r *amconfig.Route) {
+func (t *Team) prefixRoute(r *amconfig.Route) {
 	t.prefix(&r.Receiver)
 	for _, names := range [][]string{r.MuteTimeIntervals, r.ActiveTimeIntervals} {
 		for i := range names {
@@ -281,7 +281,7 @@ func (t *Team) adoptRoute(r *amconfig.Route) {
 		}
 	}
 	for _, child := range r.Routes {
-		t.adoptRoute(child)
+		t.prefixRoute(child)
 	}
 }
 
@@ -304,34 +304,34 @@ var teamSections = []string{"route", "receivers", "inhibit_rules", "time_interva
 // CheckTeam is like Check, for a team's file without the team's matchers and the cluster's
 // templates.
 func CheckTeam(name string, text []byte) Problems {
-	c := newTeamCheck(context.Background(), name, text)
-	if c.renders = true; c.walker != nil {
-		c.texts(nil, false)
+	c := newTeamChecker(context.Background(), name, text)
+	if c.dryRun = true; c.walker != nil {
+		c.checkTemplates(nil, false)
 	}
 	return c.result()
 }
 
 // newTeamChecker is like newChecker, for a team's file.
-func newTeamCheck(ctx context.Context, name string, text []byte) *check {
-	c := &check{ctx: ctx, name: name, team: true}
+func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
+	c := &checker{ctx: ctx, name: name, team: true}
 	if len(text) > maxTeamBytes {
-		c.early = Problems{tooLarge(name, len(text), maxTeamBytes)}
+		c.parseProblems = Problems{tooLarge(name, len(text), maxTeamBytes)}
 		return c
 	}
-	if c.read(text, notForTeams); c.upstream == nil {
+	if c.read(text, forbiddenForTeams); c.upstream == nil {
 		return c
 	}
 	// Two parsers have read the file. Check again on Alertmanager's result, which is what runs.
 	w := c.walker
-	w.ignored(text)
-	w.limitTeam(c.upstream)
+	w.reportSecondDocument(text)
+	w.checkTeamLimits(c.upstream)
 	if len(namedFiles(c.upstream)) > 0 {
-		w.complain(w.doc.root, "a team's file cannot name files of the nodes; write the values here")
+		w.report(w.doc.root, "a team's file cannot name files of the nodes; write the values here")
 	}
 	for _, r := range c.upstream.Receivers {
 		for _, sns := range r.SNSConfigs {
 			if sns.Sigv4.AccessKey == "" || sns.Sigv4.Profile != "" || sns.APIUrl != "" {
-				w.complain(receiverNode(w.doc.root, r.Name), "a team cannot use the nodes' AWS identity; give sns_configs sigv4.access_key and secret_key, and neither profile nor api_url")
+				w.report(receiverNode(w.doc.root, r.Name), "a team cannot use the nodes' AWS identity; give sns_configs sigv4.access_key and secret_key, and neither profile nor api_url")
 			}
 		}
 	}
@@ -343,7 +343,7 @@ func newTeamCheck(ctx context.Context, name string, text []byte) *check {
 
 // forbiddenForTeams returns the reason why a team's file may not have the key at p, or "" if it
 // may.
-func notForTeams(parent, p place) string {
+func forbiddenForTeams(parent, p place) string {
 	switch {
 	case parent.typ == configType && !slices.Contains(teamSections, p.key):
 		return "only the main file can have " + p.key + "; write what a receiver needs into the receiver"
@@ -361,14 +361,14 @@ func notForTeams(parent, p place) string {
 
 // checkTeamScope reports matchers that can match none of the team's alerts. They are harmless,
 // because the team's matchers are added to them, but are certainly a mistake.
-func (w *walker) staysWithin(t *Team, c *amconfig.Config) {
+func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 	within := func(at *yaml.Node, list amcommon.Matchers, equal map[string]string) {
 		all := slices.Clone(labels.Matchers(list))
 		for name, value := range equal {
 			all = append(all, &labels.Matcher{Name: name, Value: value})
 		}
 		if route.Disjoint(all, t.Matchers.List) {
-			w.complain(at, "this asks for alerts that are not of the team %s, which has %s; remove it", t.Name, t.Matchers)
+			w.report(at, "this asks for alerts that are not of the team %s, which has %s; remove it", t.Name, t.Matchers)
 		}
 	}
 	var visit func(r *amconfig.Route, at *yaml.Node)

@@ -57,10 +57,10 @@ func newTemplates() (*templates, error) {
 	}
 	t.set = set
 	t.sandbox = notify.AddFuncs(t.text, t.html)
-	if err := t.markSubject(); err != nil {
+	if err := t.markDegradedSubject(); err != nil {
 		return nil, fmt.Errorf("mark Alertmanager's subject: %w", err)
 	}
-	if err := t.nameWorst(); err != nil {
+	if err := t.addWorstAlerts(); err != nil {
 		return nil, fmt.Errorf("add the worst alerts: %w", err)
 	}
 	return t, nil
@@ -107,7 +107,7 @@ func (t *templates) names() []string {
 // inLoadOrder returns files in the order in which Alertmanager would read them: by glob, then by
 // name. Alertmanager reads a file once for each glob that matches it and the last definition wins,
 // so the last matching glob counts. Files that match no glob come last.
-func order(files []model.ConfigFile, globs []string) []model.ConfigFile {
+func inLoadOrder(files []model.ConfigFile, globs []string) []model.ConfigFile {
 	rank := func(f model.ConfigFile) int {
 		for i, g := range slices.Backward(globs) {
 			if matchesGlob(g, f.Name) {
@@ -135,9 +135,9 @@ func matchesGlob(glob, name string) bool {
 // addFiles parses the template files of a version, and reports whether all are valid.
 func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
 	good := true
-	for _, f := range order(files, globsOf(w.doc.root)) {
+	for _, f := range inLoadOrder(files, globsOf(w.doc.root)) {
 		if err := t.add(f); err != nil {
-			line, column, message := templateError(err)
+			line, column, message := splitTemplateError(err)
 			w.problems = append(w.problems, Problem{File: f.Name, Line: line, Column: column, Message: message})
 			good = false
 		}
@@ -147,18 +147,18 @@ func (w *walker) addFiles(t *templates, files []model.ConfigFile) bool {
 
 // findUndefined reports calls of undefined templates in files. Calls that the configuration can
 // reach are returned in broken, and the others, which are harmless for now, in idle.
-func (t *templates) lacking(files []model.ConfigFile, c *amconfig.Config) (broken, idle Problems) {
+func (t *templates) findUndefined(files []model.ConfigFile, c *amconfig.Config) (broken, idle Problems) {
 	var used map[string]bool
 	for _, f := range files {
-		missing, _ := t.undefined(path.Base(f.Name), string(f.Text)) // the file has already been parsed successfully
+		missing, _ := t.undefinedCalls(path.Base(f.Name), string(f.Text)) // the file has already been parsed successfully
 		for _, m := range missing {
 			if used == nil {
-				used = t.used(c)
+				used = t.reachable(c)
 			}
 			// A later file may have replaced the definition.
-			holds := slices.ContainsFunc(callsOf(t.text.Lookup(m.in)), func(h call) bool { return h.name == m.name })
-			p := Problem{File: f.Name, Line: m.line, Message: t.noTemplate(m.name)}
-			if holds && used[m.in] {
+			stillCalled := slices.ContainsFunc(callsOf(t.text.Lookup(m.in)), func(h call) bool { return h.name == m.name })
+			p := Problem{File: f.Name, Line: m.line, Message: t.undefinedMessage(m.name)}
+			if stillCalled && used[m.in] {
 				broken = append(broken, p)
 				continue
 			}
@@ -169,38 +169,38 @@ func (t *templates) lacking(files []model.ConfigFile, c *amconfig.Config) (broke
 	return broken, idle
 }
 
-func (t *templates) noTemplate(name string) string {
+func (t *templates) undefinedMessage(name string) string {
 	return fmt.Sprintf("there is no template %q%s", name, didYouMean(name, t.names()))
 }
 
 // checkInlineTemplates parses the templates in the YAML, and reports whether any calls an undefined
 // template. It checks calls only if complete is set, meaning that t has all template files.
-func (w *walker) checkTexts(t *templates, texts []place, complete bool) (lacking bool) {
+func (w *walker) checkInlineTemplates(t *templates, texts []place, complete bool) (hasUndefined bool) {
 	for _, p := range texts {
 		n := p.node
 		if w.failed[n] || w.stopped() {
 			continue
 		}
-		missing, err := t.undefined("", n.Value)
+		missing, err := t.undefinedCalls("", n.Value)
 		if err != nil {
-			line, _, message := templateError(err)
-			w.inText(n, line, message)
+			line, _, message := splitTemplateError(err)
+			w.reportInText(n, line, message)
 			continue
 		}
 		if !complete {
 			continue
 		}
 		for _, c := range missing[:min(len(missing), maxProblems)] {
-			w.inText(n, c.line, t.noTemplate(c.name))
-			lacking = true
+			w.reportInText(n, c.line, t.undefinedMessage(c.name))
+			hasUndefined = true
 		}
 	}
-	return lacking
+	return hasUndefined
 }
 
 // reportInText reports a problem at a line within a string. That position is only known for a
 // literal block; otherwise the start of the string is used.
-func (w *walker) inText(n *yaml.Node, line int, message string) {
+func (w *walker) reportInText(n *yaml.Node, line int, message string) {
 	p := w.doc.problem(n, message)
 	if n.Style&yaml.LiteralStyle != 0 && line > 0 {
 		p.Line, p.Column = n.Line+line, 0
@@ -211,7 +211,7 @@ func (w *walker) inText(n *yaml.Node, line int, message string) {
 var templatePlace = regexp.MustCompile(`(?s)template: [^:]*:(\d+)(?::(\d+))?: (.*)$`)
 
 // splitTemplateError extracts the position from an error of the template packages.
-func templateError(err error) (line, column int, message string) {
+func splitTemplateError(err error) (line, column int, message string) {
 	m := templatePlace.FindStringSubmatch(err.Error())
 	if m == nil {
 		return 0, 0, "bad template: " + err.Error()
@@ -236,7 +236,7 @@ func globNodes(root *yaml.Node) []*yaml.Node {
 }
 
 // unmatchedGlobs returns the patterns under templates that match none of the files.
-func fruitless(root *yaml.Node, files []model.ConfigFile) []*yaml.Node {
+func unmatchedGlobs(root *yaml.Node, files []model.ConfigFile) []*yaml.Node {
 	return slices.DeleteFunc(globNodes(root), func(n *yaml.Node) bool {
 		return slices.ContainsFunc(files, func(f model.ConfigFile) bool { return matchesGlob(n.Value, f.Name) })
 	})
@@ -252,7 +252,7 @@ type call struct {
 
 // undefinedCalls returns the calls in text of templates that neither text nor the set defines,
 // sorted by line. name is the template name for text.
-func (t *templates) undefined(name, text string) ([]call, error) {
+func (t *templates) undefinedCalls(name, text string) ([]call, error) {
 	parsed, err := texttemplate.New(name).Funcs(texttemplate.FuncMap(template.DefaultFuncs)).Parse(text)
 	if err != nil {
 		return nil, err
@@ -308,7 +308,7 @@ func calls(n parse.Node) []call {
 
 // reachable returns the templates that a configuration can call, directly or indirectly, including
 // through Alertmanager's default values.
-func (t *templates) used(configuration any) map[string]bool {
+func (t *templates) reachable(configuration any) map[string]bool {
 	found := make(map[string]bool)
 	var follow func([]call)
 	follow = func(calls []call) {
@@ -320,7 +320,7 @@ func (t *templates) used(configuration any) map[string]bool {
 		}
 	}
 	seen := make(map[string]bool)
-	eachText(reflect.ValueOf(configuration), "", func(_, text string) {
+	eachString(reflect.ValueOf(configuration), "", func(_, text string) {
 		if seen[text] || !strings.Contains(text, "{{") {
 			return
 		}

@@ -25,7 +25,7 @@ import (
 var extensionsType = reflect.TypeFor[Extensions]()
 
 // decodeAs makes durations and matchers in tocsin.yml use the same syntax as in the main file.
-var writtenAs = map[reflect.Type]reflect.Type{
+var decodeAs = map[reflect.Type]reflect.Type{
 	reflect.TypeFor[time.Duration](): reflect.TypeFor[prommodel.Duration](),
 	reflect.TypeFor[Matchers]():      matchersType,
 }
@@ -46,8 +46,8 @@ func isBlank(text []byte) bool {
 	}
 }
 
-func tooLarge(file string, size, most int) Problem {
-	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to %d", size, most)}
+func tooLarge(file string, size, limit int) Problem {
+	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to %d", size, limit)}
 }
 
 // valueOf decodes a node. It returns the zero value if n is nil or invalid, which the walker has
@@ -64,8 +64,8 @@ func valueOf[T any](n *yaml.Node) T {
 }
 
 // optional returns the value for key, or nil if it is absent or invalid.
-func (r *reader) given(n *yaml.Node, key string) *yaml.Node {
-	if value := lookup(n, key); value != nil && !isNull(value) && !r.spent[value] {
+func (r *extensionsReader) optional(n *yaml.Node, key string) *yaml.Node {
+	if value := lookup(n, key); value != nil && !isNull(value) && !r.w.discarded[value] {
 		return value
 	}
 	return nil
@@ -73,42 +73,42 @@ func (r *reader) given(n *yaml.Node, key string) *yaml.Node {
 
 // required is like optional, but reports a missing key. It reports nothing if the mapping has an
 // unknown key, which is probably a misspelling of this one.
-func (r *reader) needed(n *yaml.Node, key, example string) *yaml.Node {
+func (r *extensionsReader) required(n *yaml.Node, key, example string) *yaml.Node {
 	for i := 0; i < len(n.Content); i += 2 {
-		if r.spent[n.Content[i]] {
-			return r.given(n, key)
+		if r.w.discarded[n.Content[i]] {
+			return r.optional(n, key)
 		}
 	}
 	if value := lookup(n, key); value == nil || isNull(value) {
-		r.complain(n, "%s is missing; add it, as in %s: %s", key, key, example)
+		r.w.report(n, "%s is missing; add it, as in %s: %s", key, key, example)
 	}
-	return r.given(n, key)
+	return r.optional(n, key)
 }
 
 // items returns the valid entries of the list under key. If there are more than limit, it reports
 // that and returns none.
-func (r *reader) items(n *yaml.Node, key string, most int) []*yaml.Node {
-	list := elements(r.given(n, key))
-	if len(list) > most {
-		r.complain(list[most], "%s has %d entries; keep at most %d", key, len(list), most)
+func (r *extensionsReader) items(n *yaml.Node, key string, limit int) []*yaml.Node {
+	list := elements(r.optional(n, key))
+	if len(list) > limit {
+		r.w.report(list[limit], "%s has %d entries; keep at most %d", key, len(list), limit)
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(e *yaml.Node) bool { return r.spent[e] })
+	return slices.DeleteFunc(slices.Clone(list), func(e *yaml.Node) bool { return r.w.discarded[e] })
 }
 
 // pairs is like items, for a mapping.
-func (r *reader) pairs(n *yaml.Node, key string, most int) iter.Seq2[*yaml.Node, *yaml.Node] {
+func (r *extensionsReader) pairs(n *yaml.Node, key string, limit int) iter.Seq2[*yaml.Node, *yaml.Node] {
 	return func(yield func(k, v *yaml.Node) bool) {
-		m := r.given(n, key)
+		m := r.optional(n, key)
 		if m == nil {
 			return
 		}
-		if len(m.Content) > 2*most {
-			r.complain(m.Content[2*most], "%s has %d entries; keep at most %d", key, len(m.Content)/2, most)
+		if len(m.Content) > 2*limit {
+			r.w.report(m.Content[2*limit], "%s has %d entries; keep at most %d", key, len(m.Content)/2, limit)
 			return
 		}
 		for i := 0; i+1 < len(m.Content); i += 2 {
-			if k, v := m.Content[i], m.Content[i+1]; !r.spent[k] && !r.spent[v] && !yield(k, v) {
+			if k, v := m.Content[i], m.Content[i+1]; !r.w.discarded[k] && !r.w.discarded[v] && !yield(k, v) {
 				return
 			}
 		}
@@ -116,27 +116,27 @@ func (r *reader) pairs(n *yaml.Node, key string, most int) iter.Seq2[*yaml.Node,
 }
 
 // checkUnique reports duplicate values. It skips nil nodes.
-func (r *reader) once(texts []*yaml.Node) {
+func (r *extensionsReader) checkUnique(texts []*yaml.Node) {
 	lines := make(map[string]int)
 	for _, n := range texts {
 		if n == nil {
 			continue
 		}
 		if line, ok := lines[n.Value]; ok {
-			r.complain(n, "%s is in line %d already; keep one of the two", n.Value, line)
+			r.w.report(n, "%s is in line %d already; keep one of the two", n.Value, line)
 		}
 		lines[n.Value] = n.Line
 	}
 }
 
 // duration returns the duration at n, or fallback if n is nil.
-func (r *reader) duration(n *yaml.Node, otherwise time.Duration) time.Duration {
+func (r *extensionsReader) duration(n *yaml.Node, fallback time.Duration) time.Duration {
 	if n == nil {
-		return otherwise
+		return fallback
 	}
 	d := time.Duration(valueOf[prommodel.Duration](n))
 	if d < time.Second || d > maxDuration {
-		r.complain(n, "write a duration from 1s to %s, not %s", prommodel.Duration(maxDuration), n.Value)
+		r.w.report(n, "write a duration from 1s to %s, not %s", prommodel.Duration(maxDuration), n.Value)
 	}
 	return d
 }
@@ -145,39 +145,39 @@ func (r *reader) duration(n *yaml.Node, otherwise time.Duration) time.Duration {
 var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // name returns the name of a heartbeat, partner or team. n may be nil.
-func (r *reader) name(n *yaml.Node) string {
+func (r *extensionsReader) name(n *yaml.Node) string {
 	if n == nil {
 		return ""
 	}
 	if !plainName.MatchString(n.Value) {
-		r.complain(n, "write a name of at most 63 letters, digits, dots, - and _ that begins with a letter or a digit")
+		r.w.report(n, "write a name of at most 63 letters, digits, dots, - and _ that begins with a letter or a digit")
 	}
 	return n.Value
 }
 
 // requiredMatchers returns the matchers under key, of which there must be at least one.
-func (r *reader) someMatchers(n *yaml.Node, key, example string) Matchers {
-	at := r.needed(n, key, example)
+func (r *extensionsReader) requiredMatchers(n *yaml.Node, key, example string) Matchers {
+	at := r.required(n, key, example)
 	list := valueOf[amcommon.Matchers](at)
 	if at != nil && (len(list) == 0 || len(list) > maxLabels) {
-		r.complain(at, "%s: write 1 to %d matchers, as in %s", key, maxLabels, example)
+		r.w.report(at, "%s: write 1 to %d matchers, as in %s", key, maxLabels, example)
 	}
 	return newMatchers(list...)
 }
 
-func (r *reader) label(n *yaml.Node) string {
+func (r *extensionsReader) label(n *yaml.Node) string {
 	if len(n.Value) > maxLabelBytes || !compat.IsValidLabelName(prommodel.LabelName(n.Value)) {
-		r.complain(n, "this is no name for a label; write one such as cluster")
+		r.w.report(n, "this is no name for a label; write one such as cluster")
 	}
 	return n.Value
 }
 
 // labels returns the mapping under the key "labels", or nil.
-func (r *reader) labels(n *yaml.Node) map[string]string {
+func (r *extensionsReader) labels(n *yaml.Node) map[string]string {
 	var all map[string]string
 	for name, value := range r.pairs(n, "labels", maxLabels) {
 		if isNull(value) || value.Value == "" || len(value.Value) > maxLabelBytes {
-			r.complain(value, "give the label a value of 1 to %d bytes", maxLabelBytes)
+			r.w.report(value, "give the label a value of 1 to %d bytes", maxLabelBytes)
 		}
 		if all == nil {
 			all = make(map[string]string)
@@ -189,23 +189,23 @@ func (r *reader) labels(n *yaml.Node) map[string]string {
 
 // urls returns the URLs under the key "to". They are displayed to users, so they must not contain
 // secrets.
-func (r *reader) urls(n *yaml.Node) []string {
+func (r *extensionsReader) urls(n *yaml.Node) []string {
 	const example = "https://alerts.example.com:9093"
-	if list := r.needed(n, "to", "["+example+"]"); list != nil && len(list.Content) == 0 {
-		r.complain(list, "to is empty; add the address of each node, such as %s", example)
+	if list := r.required(n, "to", "["+example+"]"); list != nil && len(list.Content) == 0 {
+		r.w.report(list, "to is empty; add the address of each node, such as %s", example)
 	}
 	var all []string
 	for _, e := range r.items(n, "to", maxAddresses) {
 		address := strings.TrimRight(e.Value, "/")
 		switch u, err := url.Parse(address); {
 		case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
-			r.complain(e, "write a URL such as %s", example)
+			r.w.report(e, "write a URL such as %s", example)
 		case u.User != nil || strings.ContainsAny(address, "?#"):
-			r.complain(e, "write the URL without a user, ? and #; credentials belong in http_config")
+			r.w.report(e, "write the URL without a user, ? and #; credentials belong in http_config")
 		case strings.HasSuffix(u.Path, "/api/v2/alerts"):
-			r.complain(e, "write the URL without /api/v2/alerts")
+			r.w.report(e, "write the URL without /api/v2/alerts")
 		case slices.Contains(all, address):
-			r.complain(e, "this address is in the list already; keep one of the two")
+			r.w.report(e, "this address is in the list already; keep one of the two")
 		}
 		all = append(all, address)
 	}
@@ -213,7 +213,7 @@ func (r *reader) urls(n *yaml.Node) []string {
 }
 
 // client returns the settings under the key "http_config", or the defaults.
-func (r *reader) client(n *yaml.Node) *commoncfg.HTTPClientConfig {
+func (r *extensionsReader) client(n *yaml.Node) *commoncfg.HTTPClientConfig {
 	plain := commoncfg.DefaultHTTPClientConfig
-	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.given(n, "http_config")), &plain)
+	return cmp.Or(valueOf[*commoncfg.HTTPClientConfig](r.optional(n, "http_config")), &plain)
 }

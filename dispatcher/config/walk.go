@@ -26,16 +26,16 @@ type walker struct {
 	problems      Problems
 	// failed has the nodes with a problem at or below them. discarded has those among them that are
 	// fully reported, and are left out when their parent is decoded.
-	failed, spent map[*yaml.Node]bool
+	failed, discarded map[*yaml.Node]bool
 	// secrets must not appear in any problem.
 	secrets []secret
 	// templates are the values that are templates, and placeholders those that refer to an
 	// environment variable.
-	templates, unfilled []place
+	templates, placeholders []place
 	// forbids, if set, returns the reason why the known key at p is not allowed, or "".
 	forbids func(parent, p place) string
 	// decodeAs maps types to other types whose syntax they use.
-	writtenAs map[reflect.Type]reflect.Type
+	decodeAs map[reflect.Type]reflect.Type
 }
 
 // place is a position in the walk.
@@ -49,18 +49,18 @@ type place struct {
 	// receiver is the enclosing receiver, or nil.
 	receiver *yaml.Node
 	// hasFileKey is set if the value can also be given in a file, with the key's _file variant.
-	inFile bool
+	hasFileKey bool
 }
 
 func newWalker(ctx context.Context, d *document) *walker {
-	return &walker{ctx: ctx, doc: d, failed: make(map[*yaml.Node]bool), spent: make(map[*yaml.Node]bool)}
+	return &walker{ctx: ctx, doc: d, failed: make(map[*yaml.Node]bool), discarded: make(map[*yaml.Node]bool)}
 }
 
 // discard marks a node as invalid and excludes it from further checks.
-func (w *walker) give(n *yaml.Node) { w.failed[n], w.spent[n] = true, true }
+func (w *walker) discard(n *yaml.Node) { w.failed[n], w.discarded[n] = true, true }
 
 // report records a problem at a node.
-func (w *walker) complain(at *yaml.Node, format string, args ...any) {
+func (w *walker) report(at *yaml.Node, format string, args ...any) {
 	if !w.gaveUp {
 		w.problems = append(w.problems, w.doc.problem(at, fmt.Sprintf(format, args...)))
 	}
@@ -68,17 +68,17 @@ func (w *walker) complain(at *yaml.Node, format string, args ...any) {
 
 // visit checks the subtree at p.
 func (w *walker) visit(p place) {
-	if other, ok := w.writtenAs[p.typ]; ok {
+	if other, ok := w.decodeAs[p.typ]; ok {
 		p.typ = other
 	}
 	if p.node == w.doc.root {
 		_, w.secrets = mask(p.node, p.typ)
 	}
-	w.maskedByMistake(p)
-	if isNull(p.node) || !w.stopped() && w.costly(p) {
+	w.checkMaskedValue(p)
+	if isNull(p.node) || !w.stopped() && w.checkRegexpCost(p) {
 		return
 	}
-	if base(p.typ) == receiverType {
+	if deref(p.typ) == receiverType {
 		p.receiver = p.node
 	}
 	before := len(w.problems)
@@ -92,26 +92,26 @@ func (w *walker) visit(p place) {
 	w.scalar(p)
 	// Let Alertmanager's parser decode the node, without any parts that are already known to be
 	// invalid.
-	if w.judged(p) && !w.stopped() {
-		w.decodes(p, len(w.problems) == before)
+	if w.decodesSeparately(p) && !w.stopped() {
+		w.checkDecode(p, len(w.problems) == before)
 	}
 	if len(w.problems) > before {
 		w.failed[p.node] = true
-		w.spent[p.node] = w.judged(p)
+		w.discarded[p.node] = w.decodesSeparately(p)
 	}
 }
 
 // descends reports whether the walker visits the children of p. It does not for a list with its own
 // unmarshaler, whose elements are written differently from their Go type.
 func (w *walker) descends(p place) bool {
-	t := base(p.typ)
+	t := deref(p.typ)
 	switch {
 	case t.Kind() == reflect.Interface:
 		return p.node.Kind != yaml.ScalarNode
 	case p.node.Kind == yaml.MappingNode:
-		return t.Kind() == reflect.Map || shapeOf(t) != nil
+		return t.Kind() == reflect.Map || schemaOf(t) != nil
 	case p.node.Kind == yaml.SequenceNode:
-		return t.Kind() == reflect.Slice && !readsItself(p.typ)
+		return t.Kind() == reflect.Slice && !hasUnmarshaler(p.typ)
 	default:
 		return false
 	}
@@ -120,31 +120,31 @@ func (w *walker) descends(p place) bool {
 // decodesSeparately reports whether the node at p is decoded on its own. That applies to nodes that
 // the walker does not descend into, and to types with their own unmarshaler. The root is decoded
 // last, by parseWhole.
-func (w *walker) judged(p place) bool {
-	if p.typ == configType || base(p.typ).Kind() == reflect.Interface {
+func (w *walker) decodesSeparately(p place) bool {
+	if p.typ == configType || deref(p.typ).Kind() == reflect.Interface {
 		return false
 	}
-	return readsItself(p.typ) || !w.descends(p)
+	return hasUnmarshaler(p.typ) || !w.descends(p)
 }
 
 func (w *walker) mapping(p place) {
-	w.distinct(p.node)
-	t := base(p.typ)
-	s := shapeOf(t)
+	w.checkDuplicateKeys(p.node)
+	t := deref(p.typ)
+	s := schemaOf(t)
 	for i := 0; i+1 < len(p.node.Content); i += 2 {
 		key, value := p.node.Content[i], p.node.Content[i+1]
 		inner := place{node: value, key: key.Value, typ: t, templated: p.templated, receiver: p.receiver}
 		switch {
 		case s != nil:
 			if inner.typ = s.typeOf(key.Value); inner.typ == nil {
-				w.unknown(key, p.typ)
+				w.reportUnknownKey(key, p.typ)
 				continue
 			}
 			if w.forbidden(key, p, inner) {
 				continue
 			}
 			inner.templated = templatedBelow(p, key.Value, inner.typ)
-			inner.inFile = s.keys[key.Value+"_file"] != nil
+			inner.hasFileKey = s.keys[key.Value+"_file"] != nil
 		case t.Kind() == reflect.Map:
 			inner.typ = t.Elem()
 		}
@@ -158,8 +158,8 @@ func (w *walker) forbidden(key *yaml.Node, parent, p place) bool {
 	}
 	reason := w.forbids(parent, p)
 	if reason != "" {
-		w.complain(key, "%s", reason)
-		w.give(key)
+		w.report(key, "%s", reason)
+		w.discard(key)
 	}
 	return reason != ""
 }
@@ -167,37 +167,37 @@ func (w *walker) forbidden(key *yaml.Node, parent, p place) bool {
 // templatedBelow reports whether the strings under key are templates.
 func templatedBelow(p place, key string, typ reflect.Type) bool {
 	switch {
-	case base(p.typ) == receiverType:
+	case deref(p.typ) == receiverType:
 		_, ok := integrationKey(key)
 		return ok
-	case base(p.typ) == routeType:
+	case deref(p.typ) == routeType:
 		return key == "labels"
 	default:
 		return p.templated && !isTransport(typ) && !strings.HasSuffix(key, "_file")
 	}
 }
 
-func (w *walker) unknown(key *yaml.Node, typ reflect.Type) {
+func (w *walker) reportUnknownKey(key *yaml.Node, typ reflect.Type) {
 	if w.stopped() {
 		return
 	}
-	known := slices.Collect(maps.Keys(shapeOf(base(typ)).keys))
-	advice := didYouMean(key.Value, append(known, ours(typ)...))
-	switch has := func(t reflect.Type) bool { return shapeOf(t).typeOf(key.Value) != nil }; {
-	case typ == configType && has(extensionsType), base(typ) == receiverType && has(reflect.TypeFor[Policy]()):
+	known := slices.Collect(maps.Keys(schemaOf(deref(typ)).keys))
+	advice := didYouMean(key.Value, append(known, extraKeys(typ)...))
+	switch has := func(t reflect.Type) bool { return schemaOf(t).typeOf(key.Value) != nil }; {
+	case typ == configType && has(extensionsType), deref(typ) == receiverType && has(reflect.TypeFor[Policy]()):
 		advice = "; it belongs in " + ExtensionsFile
 	case typ == extensionsType && has(configType):
 		advice = "; it belongs in " + MainFile
-	case advice == "" && base(typ).PkgPath() == extensionsType.PkgPath():
+	case advice == "" && deref(typ).PkgPath() == extensionsType.PkgPath():
 		slices.Sort(known)
 		advice = "; the keys here are " + strings.Join(known, ", ")
 	}
-	w.complain(key, "unknown key %s%s", key.Value, advice)
-	w.give(key)
+	w.report(key, "unknown key %s%s", key.Value, advice)
+	w.discard(key)
 }
 
 // checkDuplicateKeys reports keys that occur more than once in a mapping.
-func (w *walker) distinct(n *yaml.Node) {
+func (w *walker) checkDuplicateKeys(n *yaml.Node) {
 	first := make(map[string]*yaml.Node)
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
@@ -205,8 +205,8 @@ func (w *walker) distinct(n *yaml.Node) {
 			continue
 		}
 		if before := first[key.Value]; before != nil {
-			w.complain(key, "key %s is in line %d already; keep one of the two", key.Value, before.Line)
-			w.give(key)
+			w.report(key, "key %s is in line %d already; keep one of the two", key.Value, before.Line)
+			w.discard(key)
 			continue
 		}
 		first[key.Value] = key
@@ -214,15 +214,15 @@ func (w *walker) distinct(n *yaml.Node) {
 }
 
 func (w *walker) list(p place) {
-	t := base(p.typ)
+	t := deref(p.typ)
 	elem := t
 	if t.Kind() == reflect.Slice {
 		elem = t.Elem()
 	}
 	for _, n := range p.node.Content {
-		if isNull(n) && base(elem).Kind() == reflect.Struct && base(elem) != inhibitType {
-			w.complain(n, "this entry of %s is empty; fill it in or remove it", cmp.Or(p.key, "the list"))
-			w.give(n)
+		if isNull(n) && deref(elem).Kind() == reflect.Struct && deref(elem) != inhibitType {
+			w.report(n, "this entry of %s is empty; fill it in or remove it", cmp.Or(p.key, "the list"))
+			w.discard(n)
 			continue
 		}
 		w.visit(place{node: n, typ: elem, templated: p.templated, receiver: p.receiver})
@@ -235,9 +235,9 @@ func (w *walker) scalar(p place) {
 		return
 	}
 	if !strings.Contains(p.node.Value, "{{") && placeholder.MatchString(p.node.Value) {
-		w.unfilled = append(w.unfilled, p)
+		w.placeholders = append(w.placeholders, p)
 	}
-	t := base(p.typ)
+	t := deref(p.typ)
 	text := t.Kind() == reflect.String && (!isSecret(t) || isSecretURL(t)) || t.Kind() == reflect.Interface
 	if p.templated && text && strings.Contains(p.node.Value, "{{") {
 		w.templates = append(w.templates, p)

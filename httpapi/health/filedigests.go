@@ -29,7 +29,7 @@ func (c *Collector) markFiles(key []byte) (round string, marks []doctor.LocalFil
 		switch {
 		case err != nil:
 			m.Error = err.Error()
-		case !f.Own:
+		case !f.PerNode:
 			m.Digest = mark
 		}
 		marks = append(marks, m)
