@@ -1,22 +1,14 @@
 package config
 
 import (
-	"bytes"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 
-	amconfig "github.com/prometheus/alertmanager/config"
-	commoncfg "github.com/prometheus/common/config"
-	yamlv2 "gopkg.in/yaml.v2"
 	"gopkg.in/yaml.v3"
 
 	"tocsin/fsm/model"
@@ -114,214 +106,41 @@ func TemplateGlobs(path string, v *model.ConfigVersion) (count int, empty []stri
 	return len(globs), empty
 }
 
-var boolType = reflect.TypeFor[bool]()
-
-// parseBool returns the value of a scalar as Alertmanager's parser reads it. That parser accepts
-// more spellings of true than yaml.v3.
-func parseBool(n *yaml.Node) bool {
-	text, err := encode(n)
-	if err != nil {
-		return false
+// LostTemplates reports the template patterns in v that match none of its files but matched some in
+// before, the previous version. That usually means that v was read on a machine that lacks a
+// directory. name is the file name to use in the problems, and dir is the directory that patterns
+// are relative to. before may be nil.
+func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
+	d, _ := newDocument(name, v.YAML)
+	if d == nil || before == nil {
+		return nil
 	}
-	var b bool
-	return yamlv2.Unmarshal(text, &b) == nil && b
-}
-
-// checkIntegrations runs Alertmanager's parser on the global settings, and then on each integration
-// together with them. Parsing the integrations one at a time finds the problems of all of them, not
-// only of the first. Parts that already have a problem are skipped.
-func (w *walker) checkIntegrations() {
-	key, global := pair(w.doc.root, "global")
-	if global != nil {
-		if w.failed[global] {
-			return
-		}
-		if err := parseIntegration(global, "", nil); err != nil {
-			at := findCulprit(w.ctx, global, func(n *yaml.Node) error { return parseIntegration(n, "", nil) })
-			if at == global {
-				at = key
-			}
-			w.report(at, "%s", explain(err, place{}))
-			w.discard(global)
-			return
-		}
-	}
-	w.eachIntegration(func(list string, entry *yaml.Node) {
-		if w.failed[entry] || isNull(entry) {
-			return
-		}
-		err := parseIntegration(global, list, entry)
-		if err == nil {
-			return
-		}
-		at := findCulprit(w.ctx, entry, func(n *yaml.Node) error { return parseIntegration(global, list, n) })
-		w.report(at, "%s", explain(err, place{}))
-		w.discard(entry)
-	})
-}
-
-// eachIntegration visits every integration of every receiver.
-func (w *walker) eachIntegration(visit func(list string, entry *yaml.Node)) {
-	for _, r := range elements(lookup(w.doc.root, "receivers")) {
-		if r.Kind != yaml.MappingNode {
+	var out Problems
+	for _, n := range elements(lookup(d.root, "templates")) {
+		if n.Kind != yaml.ScalarNode || countMatches(dir, n.Value, v.Templates) > 0 {
 			continue
 		}
-		for i := 0; i+1 < len(r.Content); i += 2 {
-			if _, ok := integrationKey(r.Content[i].Value); !ok || w.failed[r.Content[i]] {
-				continue
-			}
-			for _, entry := range elements(r.Content[i+1]) {
-				visit(r.Content[i].Value, entry)
-			}
+		if had := countMatches(dir, n.Value, before.Templates); had > 0 {
+			out = append(out, d.problem(n, fmt.Sprintf(
+				"%s matches no file, but %d in version %d, which runs: copy them to where this file was read; if they are no longer needed, remove this line, too",
+				n.Value, had, before.Rev)))
 		}
 	}
-}
-
-// parseIntegration parses a minimal configuration with the given global settings and one
-// integration. Either may be nil.
-func parseIntegration(global *yaml.Node, list string, entry *yaml.Node) error {
-	at := &yaml.Node{Line: 1, Column: 1}
-	key := func(k string) *yaml.Node { return textNode(at, k) }
-	receiver := mappingNode(at, key("name"), key("r"))
-	if entry != nil {
-		receiver.Content = append(receiver.Content, key(list), listNode(at, entry))
-	}
-	doc := mappingNode(at,
-		key("route"), mappingNode(at, key("receiver"), key("r")),
-		key("receivers"), listNode(at, receiver))
-	if global != nil {
-		doc.Content = append(doc.Content, key("global"), global)
-	}
-	text, err := encode(doc)
-	if err != nil {
-		return err
-	}
-	_, err = parseUpstream(text)
-	return err
-}
-
-// parseUpstream calls Alertmanager's parser. That parser panics on some invalid input, so
-// parseUpstream converts panics to errors.
-func parseUpstream(text []byte) (c *amconfig.Config, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			c, err = nil, fmt.Errorf("the parser of Alertmanager breaks on this, most often because a key is missing that another one needs (%v)", p)
-		}
-	}()
-	return amconfig.Load(string(text))
-}
-
-// File is a file, such as a password file, that the configuration refers to and that each node
-// reads locally.
-type File struct {
-	// Path is the path to read. Name is the path relative to the configuration's directory, if the
-	// file is inside it.
-	Path, Name string
-	// PerNode is set for client certificates and keys, which may differ between nodes.
-	PerNode bool
-	// Err is the error from reading the file when the version was loaded.
-	Err error
-}
-
-// MAC returns an HMAC of the file's name and contents, ignoring leading and trailing white space.
-// Nodes can compare files this way without enabling offline guessing by anyone who lacks the key.
-func (f File) MAC(key []byte) (string, error) {
-	content, err := os.ReadFile(f.Path)
-	if err != nil {
-		return "", fmt.Errorf("read file: %w", err)
-	}
-	h := hmac.New(sha256.New, key)
-	h.Write([]byte(f.Name + "\x00"))
-	h.Write(bytes.TrimSpace(content))
-	return hex.EncodeToString(h.Sum(nil)), nil
-}
-
-// localFiles returns the distinct files that c refers to, sorted by path. dir is the
-// configuration's directory.
-func localFiles(c any, dir string) []File {
-	if absolute, err := filepath.Abs(dir); err == nil {
-		dir = absolute // as in setDirectory
-	}
-	var out []File
-	for path, key := range namedFiles(c) {
-		f := File{Path: path, Name: relativeName(dir, path), PerNode: key == "cert_file" || key == "key_file"}
-		_, f.Err = f.MAC(nil)
-		out = append(out, f)
-	}
-	slices.SortFunc(out, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }
 
-// namedFiles maps each path that c refers to to its YAML key.
-func namedFiles(c any) map[string]string {
-	keys := make(map[string]string)
-	eachString(reflect.ValueOf(c), "", func(key, text string) {
-		if text != "" && namesFile(key) {
-			keys[text] = key
+// countMatches returns the number of files that match pattern.
+func countMatches(dir, pattern string, files []model.ConfigFile) (n int) {
+	from := func(path string) string {
+		if filepath.IsAbs(path) {
+			return path
 		}
-	})
-	return keys
-}
-
-func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
-
-// eachString visits all strings in v, each with its YAML key.
-func eachString(v reflect.Value, key string, visit func(key, text string)) {
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		if !v.IsNil() {
-			eachString(v.Elem(), key, visit)
-		}
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if f := v.Type().Field(i); f.IsExported() {
-				eachString(v.Field(i), yamlName(f), visit)
-			}
-		}
-	case reflect.Slice, reflect.Array:
-		for i := range v.Len() {
-			eachString(v.Index(i), key, visit)
-		}
-	case reflect.Map:
-		for it := v.MapRange(); it.Next(); {
-			eachString(it.Key(), "", visit) // the keys of a payload are templates too
-			eachString(it.Value(), "", visit)
-		}
-	case reflect.String:
-		visit(key, v.String())
+		return filepath.Join(dir, path)
 	}
-}
-
-// setDirectory resolves relative paths in HTTP settings against dir. As in Alertmanager,
-// incident.io's are excluded, and all other paths remain relative to the working directory.
-func (c *Config) setDirectory(dir string) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return
-	}
-	for _, client := range c.Extensions.clients() {
-		client.SetDirectory(dir)
-	}
-	c.Upstream.Global.HTTPConfig.SetDirectory(dir)
-	for _, r := range c.Upstream.Receivers {
-		v := reflect.ValueOf(r)
-		for i := range v.NumField() {
-			key, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")
-			if name, ok := integrationKey(key); ok && name != "incidentio" {
-				setDirectories(v.Field(i), dir)
-			}
+	for _, f := range files {
+		if ok, err := filepath.Match(from(pattern), from(f.Name)); ok && err == nil {
+			n++
 		}
 	}
-}
-
-func setDirectories(list reflect.Value, dir string) {
-	for i := range list.Len() {
-		f := list.Index(i).Elem().FieldByName("HTTPConfig")
-		if !f.IsValid() {
-			continue
-		}
-		if h, ok := f.Interface().(*commoncfg.HTTPClientConfig); ok && h != nil {
-			h.SetDirectory(dir)
-		}
-	}
+	return n
 }

@@ -2,12 +2,12 @@ package config
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"reflect"
 	"regexp"
 	"strings"
 
+	amconfig "github.com/prometheus/alertmanager/config"
 	yamlv2 "gopkg.in/yaml.v2"
 	"gopkg.in/yaml.v3"
 )
@@ -112,72 +112,6 @@ func decode(n *yaml.Node, t reflect.Type) (err error) {
 	return yamlv2.UnmarshalStrict(text, reflect.New(t).Interface())
 }
 
-// culpritSearch finds the smallest part of a document that causes an error.
-type culpritSearch struct {
-	ctx context.Context
-	try func(*yaml.Node) error
-	// cost is the number of nodes that one call of try reads, and left is the remaining budget.
-	// Without a budget, the search would take time quadratic in the size of the document.
-	cost, left int
-}
-
-// culpritBudget is the total number of nodes that a search may read.
-const culpritBudget = 1 << 17
-
-// bytesPerNode is the number of bytes that take as long to parse as one node.
-const bytesPerNode = 64
-
-// textBytes returns the total length of the scalars in a tree.
-func textBytes(n *yaml.Node) int {
-	total := len(n.Value)
-	for _, c := range n.Content {
-		total += textBytes(c)
-	}
-	return total
-}
-
-// findCulprit returns the part of n that makes try fail. See culpritSearch.narrow.
-func findCulprit(ctx context.Context, n *yaml.Node, try func(*yaml.Node) error) *yaml.Node {
-	return (&culpritSearch{ctx: ctx, try: try, cost: countNodes(n) + textBytes(n)/bytesPerNode, left: culpritBudget}).narrow(n)
-}
-
-// passes reports whether try succeeds for n. It returns false once the budget is exhausted.
-func (b *culpritSearch) passes(n *yaml.Node) bool {
-	b.left -= b.cost
-	return b.left >= 0 && b.ctx.Err() == nil && b.try(n) == nil
-}
-
-// narrow returns the smallest part of n whose removal fixes the error. It prefers the last such key
-// or entry, because the later of two conflicting settings is usually the mistake. It returns n
-// itself if no single part is responsible, for example if a key is missing. For a scalar value, it
-// returns the key.
-func (b *culpritSearch) narrow(n *yaml.Node) *yaml.Node {
-	width := 1
-	if n.Kind == yaml.MappingNode {
-		width = 2
-	}
-	for i := len(n.Content) - width; i >= 0 && b.left >= 0; i -= width {
-		if !b.passes(without(n, i)) {
-			continue
-		}
-		whole := n.Content[i+width-1]
-		outer := b.try
-		b.try = func(smaller *yaml.Node) error {
-			c := *n
-			c.Content = append([]*yaml.Node{}, n.Content...)
-			c.Content[i+width-1] = smaller
-			return outer(&c)
-		}
-		inner := b.narrow(whole)
-		b.try = outer
-		if inner == whole {
-			return n.Content[i]
-		}
-		return inner
-	}
-	return n
-}
-
 var (
 	parserPrefix = regexp.MustCompile(`(?m)^\s*(yaml: )?(unmarshal errors:)?\s*(line \d+: )?`)
 	wrongKind    = regexp.MustCompile("^cannot unmarshal !!(\\w+)(?: `(?s:.*)`)? into ")
@@ -210,4 +144,122 @@ func withKey(key, text string) string {
 		return text
 	}
 	return key + ": " + text
+}
+
+var boolType = reflect.TypeFor[bool]()
+
+// parseBool returns the value of a scalar as Alertmanager's parser reads it. That parser accepts
+// more spellings of true than yaml.v3.
+func parseBool(n *yaml.Node) bool {
+	text, err := encode(n)
+	if err != nil {
+		return false
+	}
+	var b bool
+	return yamlv2.Unmarshal(text, &b) == nil && b
+}
+
+// checkIntegrations runs Alertmanager's parser on the global settings, and then on each integration
+// together with them. Parsing the integrations one at a time finds the problems of all of them, not
+// only of the first. Parts that already have a problem are skipped.
+func (w *walker) checkIntegrations() {
+	key, global := pair(w.doc.root, "global")
+	if global != nil {
+		if w.failed[global] {
+			return
+		}
+		if err := parseIntegration(global, "", nil); err != nil {
+			at := findCulprit(w.ctx, global, func(n *yaml.Node) error { return parseIntegration(n, "", nil) })
+			if at == global {
+				at = key
+			}
+			w.report(at, "%s", explain(err, place{}))
+			w.discard(global)
+			return
+		}
+	}
+	w.eachIntegration(func(list string, entry *yaml.Node) {
+		if w.failed[entry] || isNull(entry) {
+			return
+		}
+		err := parseIntegration(global, list, entry)
+		if err == nil {
+			return
+		}
+		at := findCulprit(w.ctx, entry, func(n *yaml.Node) error { return parseIntegration(global, list, n) })
+		w.report(at, "%s", explain(err, place{}))
+		w.discard(entry)
+	})
+}
+
+// eachIntegration visits every integration of every receiver.
+func (w *walker) eachIntegration(visit func(list string, entry *yaml.Node)) {
+	for _, r := range elements(lookup(w.doc.root, "receivers")) {
+		if r.Kind != yaml.MappingNode {
+			continue
+		}
+		for i := 0; i+1 < len(r.Content); i += 2 {
+			if _, ok := integrationKey(r.Content[i].Value); !ok || w.failed[r.Content[i]] {
+				continue
+			}
+			for _, entry := range elements(r.Content[i+1]) {
+				visit(r.Content[i].Value, entry)
+			}
+		}
+	}
+}
+
+// parseIntegration parses a minimal configuration with the given global settings and one
+// integration. Either may be nil.
+func parseIntegration(global *yaml.Node, list string, entry *yaml.Node) error {
+	at := &yaml.Node{Line: 1, Column: 1}
+	key := func(k string) *yaml.Node { return textNode(at, k) }
+	receiver := mappingNode(at, key("name"), key("r"))
+	if entry != nil {
+		receiver.Content = append(receiver.Content, key(list), listNode(at, entry))
+	}
+	doc := mappingNode(at,
+		key("route"), mappingNode(at, key("receiver"), key("r")),
+		key("receivers"), listNode(at, receiver))
+	if global != nil {
+		doc.Content = append(doc.Content, key("global"), global)
+	}
+	text, err := encode(doc)
+	if err != nil {
+		return err
+	}
+	_, err = parseUpstream(text)
+	return err
+}
+
+// parseUpstream calls Alertmanager's parser. That parser panics on some invalid input, so
+// parseUpstream converts panics to errors.
+func parseUpstream(text []byte) (c *amconfig.Config, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			c, err = nil, fmt.Errorf("the parser of Alertmanager breaks on this, most often because a key is missing that another one needs (%v)", p)
+		}
+	}()
+	return amconfig.Load(string(text))
+}
+
+// parseWhole runs Alertmanager's parser on the whole file. It reports any error that the earlier
+// checks missed at the smallest responsible node, or else at the start of the file.
+func (w *walker) parseWhole() *amconfig.Config {
+	cfg, err := parseUpstream(w.doc.text)
+	if err == nil {
+		if w.checkReservedLabels(cfg.Route, cmp.Or(lookup(w.doc.root, "route"), w.doc.root)); len(w.problems) > 0 {
+			return nil
+		}
+		return cfg
+	}
+	at := findCulprit(w.ctx, w.doc.root, func(n *yaml.Node) error {
+		text, err := encode(n)
+		if err == nil {
+			_, err = parseUpstream(text)
+		}
+		return err
+	})
+	w.report(at, "%s", explain(err, place{}))
+	return nil
 }

@@ -1,16 +1,12 @@
 package config
 
 import (
-	"context"
 	"crypto/md5"
 	"encoding/binary"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	amconfig "github.com/prometheus/alertmanager/config"
@@ -142,70 +138,22 @@ func intervalsOf(c *amconfig.Config) map[string][]timeinterval.TimeInterval {
 	return out
 }
 
-// dedupHandler is a log handler that drops repeated records. It remembers up to maxDedupRecords
-// records, and then starts over.
-type dedupHandler struct {
-	next   slog.Handler
-	seen   *recordSet
-	prefix string
-}
-
-type recordSet struct {
-	mu      sync.Mutex
-	records map[string]struct{}
-}
-
-const maxDedupRecords = 4096
-
-func newDedupHandler(next slog.Handler) *dedupHandler {
-	return &dedupHandler{next: next, seen: &recordSet{records: make(map[string]struct{})}}
-}
-
-// Enabled implements slog.Handler. It drops debug records, which are not worth remembering.
-func (o *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool {
-	return l >= slog.LevelInfo && o.next.Enabled(ctx, l)
-}
-
-// Handle implements slog.Handler.
-func (o *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
-	var b strings.Builder
-	b.WriteString(o.prefix)
-	b.WriteString(r.Level.String())
-	b.WriteString(r.Message)
-	r.Attrs(func(a slog.Attr) bool {
-		b.WriteByte(0)
-		b.WriteString(a.String())
-		return true
-	})
-	if !o.seen.add(b.String()) {
-		return nil
+// Routes returns the routing tree of a version. The error is a Problems if the version is invalid.
+func Routes(v *model.ConfigVersion) (*route.Tree, error) {
+	if len(v.Teams) > 0 { // only Load knows which team files are skipped
+		loaded, err := Load(v, Options{Elsewhere: true})
+		if err != nil {
+			return nil, err
+		}
+		return loaded.Routes, nil
 	}
-	return o.next.Handle(ctx, r)
-}
-
-// WithAttrs implements slog.Handler.
-func (o *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	with := o.prefix
-	for _, a := range attrs {
-		with += a.String() + "\x00"
+	c := newChecker(MainFile, v.YAML)
+	if ps := c.result(); len(ps) > 0 {
+		return nil, ps
 	}
-	return &dedupHandler{next: o.next.WithAttrs(attrs), seen: o.seen, prefix: with}
-}
-
-// WithGroup implements slog.Handler.
-func (o *dedupHandler) WithGroup(name string) slog.Handler {
-	return &dedupHandler{next: o.next.WithGroup(name), seen: o.seen, prefix: o.prefix + name + "\x00"}
-}
-
-func (s *recordSet) add(record string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, ok := s.records[record]; ok {
-		return false
+	tree, err := route.New(c.upstream.Route)
+	if err != nil {
+		return nil, fmt.Errorf("compile routes: %w", err)
 	}
-	if len(s.records) >= maxDedupRecords {
-		clear(s.records)
-	}
-	s.records[record] = struct{}{}
-	return true
+	return tree, nil
 }

@@ -52,11 +52,6 @@ func targetsOf(r amconfig.Receiver) []Target {
 	return out
 }
 
-func yamlName(f reflect.StructField) string {
-	name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-	return name
-}
-
 // pushoverURL is not configurable. The url key of a Pushover integration is a link in the message.
 const pushoverURL = "https://api.pushover.net/"
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	texttemplate "text/template"
 	"text/template/parse"
 
@@ -31,17 +30,6 @@ type templates struct {
 	// sandbox runs texts that call the set.
 	sandbox *sandbox.Sandbox
 }
-
-// defaultTemplates parses Alertmanager's templates once, because that costs more than the rest of a
-// small configuration. All sets share the trees. They are never modified, because HTML escaping
-// works on clones.
-var defaultTemplates = sync.OnceValues(func() ([]*texttemplate.Template, error) {
-	var parsed *texttemplate.Template
-	if _, err := template.FromGlobs(nil, func(text *texttemplate.Template, _ *htmltemplate.Template) { parsed = text }); err != nil {
-		return nil, err
-	}
-	return parsed.Templates(), nil
-})
 
 // newTemplates returns a set with only the default templates.
 func newTemplates() (*templates, error) {
@@ -64,22 +52,6 @@ func newTemplates() (*templates, error) {
 		return nil, fmt.Errorf("add the worst alerts: %w", err)
 	}
 	return t, nil
-}
-
-func (t *templates) addDefaults() error {
-	defaults, err := defaultTemplates()
-	if err != nil {
-		return err
-	}
-	for _, d := range defaults {
-		if _, err := t.text.AddParseTree(d.Name(), d.Tree); err != nil {
-			return err
-		}
-		if _, err := t.html.AddParseTree(d.Name(), d.Tree); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // add parses a template file. As in Alertmanager, the file's top-level text becomes a template

@@ -10,6 +10,7 @@ import (
 
 	amconfig "github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/template"
+	"gopkg.in/yaml.v3"
 
 	"tocsin/dispatcher/match"
 	"tocsin/dispatcher/route"
@@ -132,4 +133,42 @@ func sampleData() *template.Data {
 		GroupLabels: template.KV{"alertname": "Sample"}, CommonLabels: labels, CommonAnnotations: annotations,
 		Alerts: template.Alerts{{Status: "firing", Labels: labels, Annotations: annotations, StartsAt: time.Unix(1e9, 0).UTC()}},
 	}
+}
+
+// checkRegexpCost reports regular expressions at p that are too expensive to match, before anything
+// compiles them. It returns true if the node must not be decoded.
+func (w *walker) checkRegexpCost(p place) bool {
+	texts := []*yaml.Node{p.node}
+	switch deref(p.typ) {
+	case matchersType:
+		if p.node.Kind == yaml.SequenceNode {
+			texts = p.node.Content
+		}
+	case regexpType:
+	default:
+		return false
+	}
+	found := false
+	for _, n := range texts {
+		work := new(match.Work)
+		check := work.AddText
+		if deref(p.typ) == regexpType {
+			check = work.Add
+		}
+		if err := check(n.Value); errors.Is(err, match.ErrCostly) {
+			w.report(n, "%v", err)
+			w.discard(n)
+			found = true
+		} else if w.work += *work; w.maxWork > 0 && w.work > w.maxWork {
+			w.report(n, "the matchers of this file are too costly to match together; use fewer regular expressions, and .* in place of counted repetitions")
+			w.gaveUp = true
+		}
+		if w.stopped() {
+			return true
+		}
+	}
+	if found {
+		w.discard(p.node)
+	}
+	return found
 }

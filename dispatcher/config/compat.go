@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"net/textproto"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,4 +96,86 @@ func monthNumber(text string) (int, bool) {
 	}
 	n, err := strconv.Atoi(text)
 	return n, err == nil
+}
+
+// extraKeys returns the keys that Tocsin accepts for a type in addition to Alertmanager's.
+func extraKeys(typ reflect.Type) []string {
+	if deref(typ) == mailType {
+		return []string{"subject", "body"}
+	}
+	return nil
+}
+
+// rewriteExtraKeys converts additional keys to Alertmanager's. It reports whether there were any,
+// and returns a problem for each that conflicts with a standard key.
+func (d *document) rewriteExtraKeys() (bool, Problems) {
+	rewritten := false
+	var problems Problems
+	for _, r := range elements(lookup(d.root, "receivers")) {
+		for _, mail := range elements(lookup(r, "email_configs")) {
+			if mail.Kind != yaml.MappingNode {
+				continue
+			}
+			changed, ps := d.rewriteEmail(mail)
+			rewritten = rewritten || changed
+			problems = append(problems, ps...)
+		}
+	}
+	return rewritten, problems
+}
+
+// rewriteEmail converts subject to a header and body to text. If there is a body but no html, it
+// disables the HTML part, because mail clients would show Alertmanager's default HTML instead of
+// the body.
+func (d *document) rewriteEmail(mail *yaml.Node) (bool, Problems) {
+	rewritten := false
+	var problems Problems
+	if key, value := pair(mail, "subject"); key != nil {
+		rewritten = true
+		mail.Content = without(mail, indexOf(mail, "subject")).Content
+		if p := d.rewriteSubject(mail, key, value); p != nil {
+			problems = append(problems, *p)
+		}
+	}
+	if key, value := pair(mail, "body"); key != nil {
+		rewritten = true
+		mail.Content = without(mail, indexOf(mail, "body")).Content
+		if text := lookup(mail, "text"); text != nil {
+			problems = append(problems, d.problem(key, "body and text are the same thing; keep one of the two"))
+		} else {
+			setValue(mail, d.syntheticKey(key, "text"), value)
+		}
+		if lookup(mail, "html") == nil {
+			setValue(mail, d.syntheticKey(key, "html"), textNode(key, ""))
+		}
+	}
+	return rewritten, problems
+}
+
+func (d *document) rewriteSubject(mail, key, value *yaml.Node) *Problem {
+	headers := lookup(mail, "headers")
+	if headers == nil || isNull(headers) {
+		headers = mappingNode(key)
+		setValue(mail, d.syntheticKey(key, "headers"), headers)
+	}
+	if headers.Kind != yaml.MappingNode {
+		// The type check reports this.
+		return nil
+	}
+	for i := 0; i+1 < len(headers.Content); i += 2 {
+		if textproto.CanonicalMIMEHeaderKey(headers.Content[i].Value) == "Subject" {
+			p := d.problem(key, "subject and headers.Subject are the same thing; keep one of the two")
+			return &p
+		}
+	}
+	setValue(headers, d.syntheticKey(key, "Subject"), value)
+	return nil
+}
+
+// syntheticKey returns a key that counts as explicitly written at the position of at.
+func (d *document) syntheticKey(at *yaml.Node, key string) *yaml.Node {
+	k := textNode(at, key)
+	k.Style = 0
+	d.explicit[k] = true
+	return k
 }

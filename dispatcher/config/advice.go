@@ -1,0 +1,137 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+)
+
+// advice returns a better message for common mistakes that the parsers explain poorly, or "". at is
+// the responsible node, text is the parser's error, and p is the walker's position.
+func advice(at *yaml.Node, text string, p place) string {
+	switch {
+	case isUnquotedTemplate(at):
+		return "a text that begins with {{ needs quotes; if Jinja or Helm should have replaced it, it was not rendered"
+	case placeholder.MatchString(at.Value):
+		return placeholderMessage(at, p)
+	case isURL(p.typ) && at.Kind == yaml.ScalarNode && !strings.Contains(at.Value, ":/"):
+		return "needs http:// or https:// at its beginning"
+	case strings.Contains(text, "start time cannot be equal or greater than end time"):
+		from, to := lookup(at, "start_time"), lookup(at, "end_time")
+		if to != nil && to.Value == "00:00" {
+			return "a window that ends at midnight has the end_time 24:00"
+		}
+		if from != nil && to != nil && from.Value > to.Value {
+			return fmt.Sprintf("a window over midnight takes two entries, %s to 24:00 and 00:00 to %s", from.Value, to.Value)
+		}
+	}
+	for _, r := range wrappingRanges {
+		if from, to, ok := strings.Cut(at.Value, ":"); ok && strings.Contains(text, r.complaint) {
+			return fmt.Sprintf("%s goes on beyond the last one; write two entries, %s:%s and %s:%s", at.Value, from, r.last, r.first, to)
+		}
+	}
+	return ""
+}
+
+// wrappingRanges describes ranges that wrap around, such as november:february, by the parser's
+// error for them.
+var wrappingRanges = [...]struct{ complaint, last, first string }{
+	{"is before start month", "december", "january"},
+	{"is always before start day", "-1", "1"},
+	{"end day must be negative", "-1", "1"},
+}
+
+// isUnquotedTemplate reports whether n is the result of parsing an unquoted {{ … }}: a mapping
+// whose first key is a mapping.
+func isUnquotedTemplate(n *yaml.Node) bool {
+	return n.Kind == yaml.MappingNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.MappingNode
+}
+
+// placeholder matches a reference to an environment variable, such as ${TOKEN}.
+var placeholder = regexp.MustCompile(`\$\{\w+\}`)
+
+// placeholderMessage returns the message for a value with a placeholder. It quotes only the
+// placeholder, because the rest may be secret.
+func placeholderMessage(n *yaml.Node, p place) string {
+	or := ""
+	if p.hasFileKey {
+		or = fmt.Sprintf(", or use %s_file", p.key)
+	}
+	return fmt.Sprintf("%s is not replaced, because no environment variables are read here; fill it in before (envsubst does)%s", placeholder.FindString(n.Value), or)
+}
+
+// unrenderedText is the message for a file that another tool should have rendered first.
+const unrenderedText = "this looks like a template of Jinja or Helm that was not rendered"
+
+var (
+	tabbed     = regexp.MustCompile(`^ *(- *)?\t`)
+	unrendered = regexp.MustCompile(`^\s*\{[{%]`)
+	unquoted   = regexp.MustCompile("(?:^\\s*|: +|- +)(\\{\\{|[@`%*])")
+)
+
+// syntaxAdvice returns advice for a line with a YAML syntax error, or "".
+func syntaxAdvice(line, parserError string) string {
+	switch m := unquoted.FindStringSubmatch(line); {
+	case tabbed.MatchString(line):
+		return "there is a tab in the indentation; YAML wants spaces"
+	case unrendered.MatchString(line):
+		return unrenderedText
+	case m != nil:
+		return fmt.Sprintf("a text that begins with %s needs quotes", m[1])
+	case strings.HasPrefix(parserError, "mapping values are not allowed"):
+		return "a text with a colon and a blank in it needs quotes"
+	}
+	return ""
+}
+
+// nearest returns the candidate with the smallest edit distance to word, if that is at most 2 and
+// at most a third of the word's length.
+func nearest(word string, candidates []string) (string, bool) {
+	best, distance := "", min(2, len(word)/3)+1
+	for _, c := range slices.Sorted(slices.Values(candidates)) {
+		if d := editDistance(word, c); d < distance {
+			best, distance = c, d
+		}
+	}
+	return best, best != ""
+}
+
+// didYouMean returns a suffix for an error message that suggests the nearest candidate, or "".
+func didYouMean(word string, candidates []string) string {
+	const longestWord = 100 // the cost of the search grows with the length
+	if len(word) > longestWord {
+		return ""
+	}
+	if c, ok := nearest(word, candidates); ok {
+		return "; did you mean " + c + "?"
+	}
+	return ""
+}
+
+// editDistance returns the number of insertions, deletions, substitutions and adjacent
+// transpositions that turn a into b.
+func editDistance(a, b string) int {
+	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
+	for j := range last {
+		last[j] = j
+	}
+	for i := 1; i <= len(a); i++ {
+		row[0] = i
+		for j := 1; j <= len(b); j++ {
+			cost := 1
+			if a[i-1] == b[j-1] {
+				cost = 0
+			}
+			row[j] = min(last[j]+1, row[j-1]+1, last[j-1]+cost)
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				row[j] = min(row[j], before[j-2]+1)
+			}
+		}
+		before, last, row = last, row, before
+	}
+	return last[len(b)]
+}

@@ -1,0 +1,53 @@
+package config
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/route"
+)
+
+// crossCheck checks a valid tocsin.yml against a valid main file.
+func (c *checker) crossCheck() {
+	tree, err := route.New(c.upstream.Route)
+	if c.extWalker == nil || err != nil {
+		return
+	}
+	w := c.extWalker
+	for i, n := range elements(lookup(w.doc.root, "heartbeats")) {
+		if h := &c.extensions.Heartbeats[i]; !routesBy(tree, h.By) {
+			c.checkLossNotified(tree, h, n)
+		}
+	}
+}
+
+// checkLossNotified reports a heartbeat whose loss would notify nobody. Teams' files are not
+// considered, because they may be skipped.
+func (c *checker) checkLossNotified(tree *route.Tree, h *Heartbeat, at *yaml.Node) {
+	set := map[string]string{"alertname": HeartbeatLost, HeartbeatLabel: h.Name}
+	maps.Copy(set, h.Labels)
+	lost := alert.NewLabels(set)
+	routes := tree.Match(lost)
+	if !slices.ContainsFunc(routes, func(r *route.Route) bool { return c.notifies(r.Receiver) || c.forwards(r.Receiver) }) {
+		c.extWalker.report(at, "no one would be notified of its loss: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
+	}
+}
+
+func (c *checker) notifies(receiver string) bool {
+	return hasIntegrations(receiverNode(c.walker.doc.root, receiver))
+}
+
+func (c *checker) forwards(receiver string) bool {
+	return c.extensions.Receivers[receiver].Forward != nil
+}
+
+// routesBy reports whether any route matches on one of the named labels.
+func routesBy(tree *route.Tree, names []string) bool {
+	return slices.ContainsFunc(tree.Routes(), func(r *route.Route) bool {
+		return slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return slices.Contains(names, m.Name) })
+	})
+}

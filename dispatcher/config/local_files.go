@@ -1,0 +1,156 @@
+package config
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	commoncfg "github.com/prometheus/common/config"
+)
+
+// File is a file, such as a password file, that the configuration refers to and that each node
+// reads locally.
+type File struct {
+	// Path is the path to read. Name is the path relative to the configuration's directory, if the
+	// file is inside it.
+	Path, Name string
+	// PerNode is set for client certificates and keys, which may differ between nodes.
+	PerNode bool
+	// Err is the error from reading the file when the version was loaded.
+	Err error
+}
+
+// MAC returns an HMAC of the file's name and contents, ignoring leading and trailing white space.
+// Nodes can compare files this way without enabling offline guessing by anyone who lacks the key.
+func (f File) MAC(key []byte) (string, error) {
+	content, err := os.ReadFile(f.Path)
+	if err != nil {
+		return "", fmt.Errorf("read file: %w", err)
+	}
+	h := hmac.New(sha256.New, key)
+	h.Write([]byte(f.Name + "\x00"))
+	h.Write(bytes.TrimSpace(content))
+	return hex.EncodeToString(h.Sum(nil)), nil
+}
+
+// localFiles returns the distinct files that c refers to, sorted by path. dir is the
+// configuration's directory.
+func localFiles(c any, dir string) []File {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute // as in setDirectory
+	}
+	var out []File
+	for path, key := range namedFiles(c) {
+		f := File{Path: path, Name: relativeName(dir, path), PerNode: key == "cert_file" || key == "key_file"}
+		_, f.Err = f.MAC(nil)
+		out = append(out, f)
+	}
+	slices.SortFunc(out, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
+	return out
+}
+
+// namedFiles maps each path that c refers to to its YAML key.
+func namedFiles(c any) map[string]string {
+	keys := make(map[string]string)
+	eachString(reflect.ValueOf(c), "", func(key, text string) {
+		if text != "" && namesFile(key) {
+			keys[text] = key
+		}
+	})
+	return keys
+}
+
+func namesFile(key string) bool { return strings.HasSuffix(key, "_file") || key == "files" }
+
+// eachString visits all strings in v, each with its YAML key.
+func eachString(v reflect.Value, key string, visit func(key, text string)) {
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		if !v.IsNil() {
+			eachString(v.Elem(), key, visit)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Type().Field(i); f.IsExported() {
+				eachString(v.Field(i), yamlName(f), visit)
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			eachString(v.Index(i), key, visit)
+		}
+	case reflect.Map:
+		for it := v.MapRange(); it.Next(); {
+			eachString(it.Key(), "", visit) // the keys of a payload are templates too
+			eachString(it.Value(), "", visit)
+		}
+	case reflect.String:
+		visit(key, v.String())
+	}
+}
+
+// setDirectory resolves relative paths in HTTP settings against dir. As in Alertmanager,
+// incident.io's are excluded, and all other paths remain relative to the working directory.
+func (c *Config) setDirectory(dir string) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return
+	}
+	for _, client := range c.Extensions.clients() {
+		client.SetDirectory(dir)
+	}
+	c.Upstream.Global.HTTPConfig.SetDirectory(dir)
+	for _, r := range c.Upstream.Receivers {
+		v := reflect.ValueOf(r)
+		for i := range v.NumField() {
+			key, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("yaml"), ",")
+			if name, ok := integrationKey(key); ok && name != "incidentio" {
+				setDirectories(v.Field(i), dir)
+			}
+		}
+	}
+}
+
+func setDirectories(list reflect.Value, dir string) {
+	for i := range list.Len() {
+		f := list.Index(i).Elem().FieldByName("HTTPConfig")
+		if !f.IsValid() {
+			continue
+		}
+		if h, ok := f.Interface().(*commoncfg.HTTPClientConfig); ok && h != nil {
+			h.SetDirectory(dir)
+		}
+	}
+}
+
+// unreadablePath returns the path of the file that err failed to read, or "".
+func unreadablePath(err error) string {
+	var failed *fs.PathError
+	if errors.As(err, &failed) {
+		return failed.Path
+	}
+	return ""
+}
+
+// requireFiles reports each unreadable file at its first mention.
+func (w *walker) requireFiles(files []File) {
+	for _, f := range files {
+		if f.Err == nil {
+			continue
+		}
+		at := findValue(w.doc.root, f.Path)
+		if at == nil {
+			at = w.doc.root
+		}
+		w.report(at, "%v: put it there on every node first, readable by the user that tocsin runs as", f.Err)
+	}
+}

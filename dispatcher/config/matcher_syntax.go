@@ -1,0 +1,111 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+
+	"github.com/prometheus/alertmanager/featurecontrol"
+	"github.com/prometheus/alertmanager/matcher/compat"
+)
+
+// Mode selects the syntax of matchers and label names.
+type Mode string
+
+// The modes are named after Alertmanager's feature flags. The default accepts both syntaxes and
+// warns if they disagree.
+const (
+	ModeDefault    Mode = ""
+	ModeClassic    Mode = featurecontrol.FeatureClassicMode
+	ModeUTF8Strict Mode = featurecontrol.FeatureUTF8StrictMode
+)
+
+// InitMode sets the mode for the whole process. Alertmanager keeps it in a global variable, so call
+// InitMode once, before any other goroutine parses matchers. Until then the classic syntax applies.
+// logger receives each distinct warning about a matcher only once.
+func InitMode(m Mode, logger *slog.Logger) error {
+	if logger == nil {
+		logger = slog.New(slog.DiscardHandler)
+	}
+	flags, err := featurecontrol.NewFlags(logger, string(m))
+	if err != nil {
+		return fmt.Errorf("set matcher mode %q: %w", m, err)
+	}
+	UseMatcherSyntax(flags, logger)
+	return nil
+}
+
+// UseMatcherSyntax is like InitMode, for feature flags that are already parsed.
+func UseMatcherSyntax(flags featurecontrol.Flagger, logger *slog.Logger) {
+	compat.InitFromFlags(slog.New(newDedupHandler(logger.Handler())), flags)
+}
+
+// dedupHandler is a log handler that drops repeated records. It remembers up to maxDedupRecords
+// records, and then starts over.
+type dedupHandler struct {
+	next   slog.Handler
+	seen   *recordSet
+	prefix string
+}
+
+type recordSet struct {
+	mu      sync.Mutex
+	records map[string]struct{}
+}
+
+const maxDedupRecords = 4096
+
+func newDedupHandler(next slog.Handler) *dedupHandler {
+	return &dedupHandler{next: next, seen: &recordSet{records: make(map[string]struct{})}}
+}
+
+// Enabled implements slog.Handler. It drops debug records, which are not worth remembering.
+func (o *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool {
+	return l >= slog.LevelInfo && o.next.Enabled(ctx, l)
+}
+
+// Handle implements slog.Handler.
+func (o *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
+	var b strings.Builder
+	b.WriteString(o.prefix)
+	b.WriteString(r.Level.String())
+	b.WriteString(r.Message)
+	r.Attrs(func(a slog.Attr) bool {
+		b.WriteByte(0)
+		b.WriteString(a.String())
+		return true
+	})
+	if !o.seen.add(b.String()) {
+		return nil
+	}
+	return o.next.Handle(ctx, r)
+}
+
+// WithAttrs implements slog.Handler.
+func (o *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	with := o.prefix
+	for _, a := range attrs {
+		with += a.String() + "\x00"
+	}
+	return &dedupHandler{next: o.next.WithAttrs(attrs), seen: o.seen, prefix: with}
+}
+
+// WithGroup implements slog.Handler.
+func (o *dedupHandler) WithGroup(name string) slog.Handler {
+	return &dedupHandler{next: o.next.WithGroup(name), seen: o.seen, prefix: o.prefix + name + "\x00"}
+}
+
+func (s *recordSet) add(record string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, ok := s.records[record]; ok {
+		return false
+	}
+	if len(s.records) >= maxDedupRecords {
+		clear(s.records)
+	}
+	s.records[record] = struct{}{}
+	return true
+}

@@ -1,0 +1,128 @@
+package config
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	amcommon "github.com/prometheus/alertmanager/config/common"
+	"github.com/prometheus/alertmanager/pkg/labels"
+	prommodel "github.com/prometheus/common/model"
+	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/route"
+)
+
+// checkTeamReceivers checks that a team's file defines the receivers that tocsin.yml names, and
+// marks those that are targets as active.
+func (c *checker) checkTeamReceivers(t *Team, e *Extensions) {
+	root, targets := c.walker.doc.root, e.targets()
+	for _, full := range slices.Concat(targets, slices.Collect(maps.Keys(e.Receivers))) {
+		name, own := strings.CutPrefix(full, t.Name+"/")
+		switch {
+		case !own:
+		case !c.notifies(name):
+			c.walker.report(receiverNode(root, name), "%s names the receiver %q; add %q here with an integration, or remove it there", ExtensionsFile, full, name)
+		case slices.Contains(targets, full):
+			c.targets = append(c.targets, name)
+		}
+	}
+}
+
+// The author of a team's file chooses where its receivers send. They must therefore have access to
+// nothing outside the file. It is parsed without the global settings of the main file, and may not
+// use a node's files, environment or cloud identity.
+
+// maxTeamBytes limits the size of a team's file.
+const maxTeamBytes = 128 << 10
+
+// teamSections are the top-level keys allowed in a team's file.
+var teamSections = []string{"route", "receivers", "inhibit_rules", "time_intervals", "mute_time_intervals"}
+
+// CheckTeam is like Check, for a team's file without the team's matchers and the cluster's
+// templates.
+func CheckTeam(name string, text []byte) Problems {
+	c := newTeamChecker(context.Background(), name, text)
+	if c.dryRun = true; c.walker != nil {
+		c.checkTemplates(nil, false)
+	}
+	return c.result()
+}
+
+// newTeamChecker is like newChecker, for a team's file.
+func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
+	c := &checker{ctx: ctx, name: name, team: true}
+	if len(text) > maxTeamBytes {
+		c.parseProblems = Problems{tooLarge(name, len(text), maxTeamBytes)}
+		return c
+	}
+	if c.read(text, forbiddenForTeams); c.upstream == nil {
+		return c
+	}
+	// Two parsers have read the file. Check again on Alertmanager's result, which is what runs.
+	w := c.walker
+	w.reportSecondDocument(text)
+	w.checkTeamLimits(c.upstream)
+	if len(namedFiles(c.upstream)) > 0 {
+		w.report(w.doc.root, "a team's file cannot name files of the nodes; write the values here")
+	}
+	for _, r := range c.upstream.Receivers {
+		for _, sns := range r.SNSConfigs {
+			if sns.Sigv4.AccessKey == "" || sns.Sigv4.Profile != "" || sns.APIUrl != "" {
+				w.report(receiverNode(w.doc.root, r.Name), "a team cannot use the nodes' AWS identity; give sns_configs sigv4.access_key and secret_key, and neither profile nor api_url")
+			}
+		}
+	}
+	if len(w.problems) > 0 {
+		c.upstream = nil
+	}
+	return c
+}
+
+// forbiddenForTeams returns the reason why a team's file may not have the key at p, or "" if it
+// may.
+func forbiddenForTeams(parent, p place) string {
+	switch {
+	case parent.typ == configType && !slices.Contains(teamSections, p.key):
+		return "only the main file can have " + p.key + "; write what a receiver needs into the receiver"
+	case namesFile(p.key), strings.HasSuffix(p.key, "_ref"):
+		return p.key + ": a team's file cannot name files of the nodes; write the value here"
+	case p.key == "proxy_from_environment":
+		return "a team's file cannot use the nodes' environment; write proxy_url"
+	case p.key == "group_interval" || p.key == "repeat_interval":
+		if d := time.Duration(valueOf[prommodel.Duration](p.node)); d > 0 && d < time.Second {
+			return p.key + ": write 1s or more"
+		}
+	}
+	return ""
+}
+
+// checkTeamScope reports matchers that can match none of the team's alerts. They are harmless,
+// because the team's matchers are added to them, but are certainly a mistake.
+func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
+	within := func(at *yaml.Node, list amcommon.Matchers, equal map[string]string) {
+		all := slices.Clone(labels.Matchers(list))
+		for name, value := range equal {
+			all = append(all, &labels.Matcher{Name: name, Value: value})
+		}
+		if route.Disjoint(all, t.Matchers.List) {
+			w.report(at, "this asks for alerts that are not of the team %s, which has %s; remove it", t.Name, t.Matchers)
+		}
+	}
+	var visit func(r *amconfig.Route, at *yaml.Node)
+	visit = func(r *amconfig.Route, at *yaml.Node) {
+		within(at, r.Matchers, r.Match)
+		for i, child := range r.Routes {
+			visit(child, entry(at, "routes", i))
+		}
+	}
+	visit(c.Route, lookup(w.doc.root, "route"))
+	for i, r := range c.InhibitRules {
+		at := entry(w.doc.root, "inhibit_rules", i)
+		within(at, r.SourceMatchers, r.SourceMatch)
+		within(at, r.TargetMatchers, r.TargetMatch)
+	}
+}

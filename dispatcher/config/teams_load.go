@@ -1,0 +1,162 @@
+package config
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	amconfig "github.com/prometheus/alertmanager/config"
+	amcommon "github.com/prometheus/alertmanager/config/common"
+
+	"tocsin/dispatcher/notify"
+	"tocsin/fsm/model"
+)
+
+// addTeams merges the teams' files into the configuration. It skips each file that fails to load,
+// and returns the problems of all of them.
+func (l *loader) addTeams() (all Problems) {
+	c := l.config
+	whole, root := *c.Upstream, *c.Upstream.Route
+	whole.Route, c.Upstream = &root, &whole
+	var routes []*amconfig.Route
+	for _, f := range l.version.Teams {
+		t := c.Extensions.Teams[f.Name]
+		if t == nil {
+			all = append(all, Problem{File: TeamFile(f.Name), Message: ExtensionsFile + " has no such team; add it under teams, or remove the team's file by applying an empty one"})
+			continue
+		}
+		if l.options.LeaveOut != nil {
+			if t.Problem = l.options.LeaveOut(f); t.Problem != "" {
+				continue
+			}
+		}
+		part, problems := l.loadTeam(t, f.Text)
+		if len(problems) > 0 {
+			t.Problem, all = problems[0].String(), append(all, problems...)
+			continue
+		}
+		routes = append(routes, part.Route)
+		whole.Receivers = slices.Concat(whole.Receivers, part.Receivers)
+		whole.InhibitRules = slices.Concat(whole.InhibitRules, part.InhibitRules)
+		whole.TimeIntervals = slices.Concat(whole.TimeIntervals, part.TimeIntervals)
+		whole.MuteTimeIntervals = slices.Concat(whole.MuteTimeIntervals, part.MuteTimeIntervals)
+	}
+	// Leading routes with continue must still see every alert, whatever a team does with it.
+	at := 0
+	for at < len(root.Routes) && root.Routes[at].Continue {
+		at++
+	}
+	root.Routes = slices.Concat(root.Routes[:at], routes, root.Routes[at:])
+	c.Extensions.Receivers = maps.Clone(c.Extensions.Receivers)
+	maps.DeleteFunc(c.Extensions.Receivers, func(name string, _ Policy) bool {
+		return c.Extensions.Teams.byPrefix(name) != nil && c.Receivers[name] == nil
+	})
+	return all
+}
+
+// newProblems returns all without the problems of team files that the active version already skips.
+func (l *loader) newProblems(all Problems) Problems {
+	if len(all) == 0 || l.options.Active == nil || l.checker.ctx.Err() != nil {
+		return all
+	}
+	active := cmp.Or(l.options.Active(), &model.ConfigVersion{})
+	was, err := Load(active, Options{Elsewhere: true, LeaveOut: l.options.LeaveOut})
+	if err != nil {
+		return all
+	}
+	for _, f := range active.Teams {
+		if t := was.Extensions.Teams[f.Name]; t != nil && t.Problem != "" && l.config.Extensions.Teams[f.Name] != nil && slices.ContainsFunc(l.version.Teams, f.Equal) {
+			all = slices.DeleteFunc(all, func(p Problem) bool { return p.File == TeamFile(f.Name) })
+		}
+	}
+	return all
+}
+
+// isActive reports whether the active version already has this team file.
+func (l *loader) isActive(f model.ConfigFile) bool {
+	if l.options.Active == nil {
+		return false
+	}
+	active := l.options.Active()
+	return active != nil && slices.ContainsFunc(active.Teams, f.Equal)
+}
+
+// loadTeam returns a team's file with the team's prefix and matchers applied. If there are no
+// problems, it also adds the file's receivers to the configuration.
+func (l *loader) loadTeam(t *Team, text []byte) (*amconfig.Config, Problems) {
+	c := newTeamChecker(l.checker.ctx, TeamFile(t.Name), text)
+	if c.upstream == nil {
+		return nil, c.result()
+	}
+	c.dryRun = l.checker.dryRun && !l.isActive(model.ConfigFile{Name: t.Name, Text: text})
+	c.checkTeamReceivers(t, &l.config.Extensions)
+	c.walker.checkTeamScope(t, c.upstream)
+	c.checkTemplates(l.version.Templates, true)
+	for i, p := range c.walker.problems {
+		if p.File != c.name {
+			c.walker.problems[i] = Problem{File: c.name, Message: "it calls a broken template: " + p.String()}
+		}
+	}
+	own := loader{options: l.options, checker: c, config: l.config}
+	routed, built := c.activeReceivers(), make(map[string]*notify.Receiver)
+	t.applyScope(c.upstream)
+	for _, rc := range c.upstream.Receivers {
+		if name := strings.TrimPrefix(rc.Name, t.Name+"/"); routed[name] {
+			var err error
+			o := own.buildOptions(name)
+			o.Team, o.LocalAddresses = true, t.LocalReceivers
+			if built[rc.Name], err = notify.Build(rc, o); err != nil {
+				c.walker.report(receiverNode(c.walker.doc.root, name), "%v", err)
+			}
+		}
+	}
+	if problems := c.result(); len(problems) > 0 {
+		return nil, problems
+	}
+	maps.Copy(l.config.Receivers, built)
+	return c.upstream, nil
+}
+
+// applyScope adds the team's prefix to all names in its file, and the team's matchers to the root
+// route and to both sides of each inhibition rule.
+func (t *Team) applyScope(c *amconfig.Config) {
+	matchers := amcommon.Matchers(t.Matchers.List)
+	c.Route.Matchers = matchers
+	t.prefixRoute(c.Route)
+	for i := range c.InhibitRules {
+		r := &c.InhibitRules[i]
+		r.SourceMatchers, r.TargetMatchers = slices.Concat(r.SourceMatchers, matchers), slices.Concat(r.TargetMatchers, matchers)
+		t.prefix(&r.Name)
+	}
+	for i := range c.Receivers {
+		r := &c.Receivers[i]
+		if t.prefix(&r.Name); r.Labels != nil {
+			r.Labels["name"] = r.Name
+		}
+	}
+	for i := range c.TimeIntervals {
+		t.prefix(&c.TimeIntervals[i].Name)
+	}
+	for i := range c.MuteTimeIntervals {
+		t.prefix(&c.MuteTimeIntervals[i].Name)
+	}
+}
+
+func (t *Team) prefixRoute(r *amconfig.Route) {
+	t.prefix(&r.Receiver)
+	for _, names := range [][]string{r.MuteTimeIntervals, r.ActiveTimeIntervals} {
+		for i := range names {
+			t.prefix(&names[i])
+		}
+	}
+	for _, child := range r.Routes {
+		t.prefixRoute(child)
+	}
+}
+
+func (t *Team) prefix(name *string) {
+	if *name != "" {
+		*name = t.Name + "/" + *name
+	}
+}

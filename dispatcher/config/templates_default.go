@@ -1,0 +1,83 @@
+package config
+
+import (
+	"fmt"
+	htmltemplate "html/template"
+	"sync"
+	texttemplate "text/template"
+
+	"github.com/prometheus/alertmanager/template"
+
+	"tocsin/dispatcher/notify"
+)
+
+// Nearly all of Alertmanager's default titles, from an email's subject to an incident's summary,
+// use the template __subject. Tocsin appends a note to it for messages sent without a quorum,
+// because those may be duplicates or may ignore a silence. A template file can still redefine
+// __subject.
+const (
+	subjectTemplate         = "__subject"
+	upstreamSubjectTemplate = "__subject_of_alertmanager"
+	degradedSubject         = `{{ template "` + upstreamSubjectTemplate + `" . }}{{ if .RouteLabels.` + notify.LabelDegraded + ` }} (sent without a quorum){{ end }}`
+)
+
+// markDegradedSubject replaces Alertmanager's subject template with degradedSubject.
+func (t *templates) markDegradedSubject() error {
+	text, html := t.text.Lookup(subjectTemplate), t.html.Lookup(subjectTemplate)
+	if text == nil || html == nil {
+		return fmt.Errorf("BUG: Alertmanager has no template %q any more", subjectTemplate)
+	}
+	if _, err := t.text.AddParseTree(upstreamSubjectTemplate, text.Tree.Copy()); err != nil {
+		return err
+	}
+	if _, err := t.html.AddParseTree(upstreamSubjectTemplate, html.Tree.Copy()); err != nil {
+		return err
+	}
+	if _, err := t.text.New(subjectTemplate).Parse(degradedSubject); err != nil {
+		return err
+	}
+	_, err := t.html.New(subjectTemplate).Parse(degradedSubject)
+	return err
+}
+
+// addWorstAlerts makes the default Slack and Rocket.Chat messages list the most urgent alerts.
+// Alertmanager's have only a title, which may not mention one critical alert among many warnings.
+func (t *templates) addWorstAlerts() error {
+	for _, service := range []string{"slack", "rocketchat"} {
+		name, text := service+".default.text", fmt.Sprintf("{{ %s %q . }}", notify.WorstFunc, service)
+		if _, err := t.text.New(name).Parse(text); err != nil {
+			return err
+		}
+		if _, err := t.html.New(name).Parse(text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// defaultTemplates parses Alertmanager's templates once, because that costs more than the rest of a
+// small configuration. All sets share the trees. They are never modified, because HTML escaping
+// works on clones.
+var defaultTemplates = sync.OnceValues(func() ([]*texttemplate.Template, error) {
+	var parsed *texttemplate.Template
+	if _, err := template.FromGlobs(nil, func(text *texttemplate.Template, _ *htmltemplate.Template) { parsed = text }); err != nil {
+		return nil, err
+	}
+	return parsed.Templates(), nil
+})
+
+func (t *templates) addDefaults() error {
+	defaults, err := defaultTemplates()
+	if err != nil {
+		return err
+	}
+	for _, d := range defaults {
+		if _, err := t.text.AddParseTree(d.Name(), d.Tree); err != nil {
+			return err
+		}
+		if _, err := t.html.AddParseTree(d.Name(), d.Tree); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+package config
+
+import (
+	netmail "net/mail"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/alertmanager/pkg/labels"
+	"gopkg.in/yaml.v3"
+
+	"tocsin/dispatcher/route"
+	"tocsin/fsm/model"
+)
+
+// Warnings returns the parts of a valid version that cannot work or are probably mistakes. Examples
+// are unusable email addresses, unexpanded environment variables, additional YAML documents, errors
+// in unused templates, and settings in tocsin.yml that have no effect or may cause false alerts.
+// name is the file name to use in the warnings.
+func Warnings(name string, v *model.ConfigVersion) Problems {
+	c := newChecker(name, v.YAML)
+	w := c.walker
+	if w == nil || c.upstream == nil {
+		return nil
+	}
+	c.readExtensions(v.Tocsin)
+	w.warnEmailAddresses()
+	w.warnBypassedProxies()
+	c.warnExtensions()
+	for _, w := range c.walkers() {
+		for _, p := range w.placeholders {
+			w.report(p.node, "%s", withKey(p.key, placeholderMessage(p.node, p)))
+		}
+	}
+	w.reportSecondDocument(v.YAML)
+	w.problems = slices.Concat(w.problems, w.doc.warnings, w.doc.hidden)
+	if t, err := newTemplates(); err == nil && w.addFiles(t, v.Templates) {
+		_, idle := t.findUndefined(v.Templates, c.activeConfig())
+		w.problems = append(w.problems, idle...)
+		_, unrouted := c.splitByActive(w.templates)
+		w.checkInlineTemplates(t, unrouted, true)
+	}
+	return c.result()
+}
+
+// reportSecondDocument reports a second YAML document in text.
+func (w *walker) reportSecondDocument(text []byte) {
+	if n := secondDocument(text); n != nil {
+		w.report(n, "from here on nothing is read, because only the first document of a file counts; remove the line --- above")
+	}
+}
+
+// warnEmailAddresses reports sender and recipient addresses that can never work. It skips
+// templates, whose values depend on the alert.
+func (w *walker) warnEmailAddresses() {
+	w.warnSender(lookup(lookup(w.doc.root, "global"), "smtp_from"))
+	for _, r := range elements(lookup(w.doc.root, "receivers")) {
+		for _, c := range elements(lookup(r, "email_configs")) {
+			w.warnSender(lookup(c, "from"))
+			if to := lookup(c, "to"); isLiteral(to) {
+				if _, err := netmail.ParseAddressList(to.Value); err != nil {
+					w.report(to, "no mail can be sent to %q (%v): write addresses like a@example.org, b@example.org", to.Value, err)
+				}
+			}
+		}
+	}
+}
+
+func (w *walker) warnSender(from *yaml.Node) {
+	if !isLiteral(from) {
+		return
+	}
+	if _, err := netmail.ParseAddress(from.Value); err != nil {
+		w.report(from, "no mail can be sent from %q (%v): write one address, like Alerts <alerts@example.org>", from.Value, err)
+	}
+}
+
+// isLiteral reports whether n is a non-empty string that is not a template.
+func isLiteral(n *yaml.Node) bool {
+	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
+}
+
+// The checks in this file compare tocsin.yml with the routes. They reject a proposed version, but
+// Load skips them so that an active version still loads.
+
+// minHeartbeatAfter is twice Prometheus's default resend interval.
+const minHeartbeatAfter = 2 * time.Minute
+
+// warnExtensions reports the warnings about tocsin.yml.
+func (c *checker) warnExtensions() {
+	tree, err := route.New(c.upstream.Route)
+	if c.extWalker == nil || len(c.extWalker.problems) > 0 || err != nil {
+		return
+	}
+	w := c.extWalker
+	for i, n := range elements(lookup(w.doc.root, "heartbeats")) {
+		h := &c.extensions.Heartbeats[i]
+		if !h.Matchers.Empty() && h.After < minHeartbeatAfter {
+			w.report(lookup(n, "after"), "Prometheus sends an alert again only every minute or two, so this may page for nothing; write 2m or more")
+		}
+		c.checkLossNotified(tree, h, n) // only a warning if the labels in by can change the route
+	}
+	routed := c.activeReceivers()
+	for name := range c.extensions.Receivers {
+		if key, _ := pair(lookup(w.doc.root, "receivers"), name); !routed[name] && c.extensions.Teams.byPrefix(name) == nil {
+			w.report(key, "no route leads to the receiver %q, so this has no effect; add a route or remove it", name)
+		}
+	}
+	root := lookup(c.walker.doc.root, "route")
+	c.warnForwardOnly(tree.Root(), root)
+	if p := c.extensions.Partner; p != nil {
+		for _, m := range p.Home.List {
+			c.warnMixedGroups(m.Name, tree.Root(), root, root)
+		}
+	}
+}
+
+// warnForwardOnly warns if the last child route forwards and has continue set. Many users expect an
+// alert that matches it to also reach the parent's receiver, but it does not.
+func (c *checker) warnForwardOnly(r *route.Route, n *yaml.Node) {
+	for i, child := range r.Routes {
+		at := entry(n, "routes", i)
+		if i == len(r.Routes)-1 && child.Continue && c.forwards(child.Receiver) && !c.notifies(child.Receiver) && c.notifies(r.Receiver) {
+			c.walker.report(at, "alerts that take this route are forwarded, and %q is not notified; add a route with receiver: %s after it", r.Receiver, r.Receiver)
+		}
+		c.warnForwardOnly(child, at)
+	}
+}
+
+// warnMixedGroups warns about routes in the subtree of r whose groups can mix values of a label in
+// partner.home. from is the node from which r inherits group_by.
+func (c *checker) warnMixedGroups(label string, r *route.Route, n, from *yaml.Node) {
+	if slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return m.Name == label && m.Type == labels.MatchEqual }) {
+		return
+	}
+	if key, _ := pair(n, "group_by"); key != nil {
+		from = key
+	}
+	if !r.GroupByAll && !slices.Contains(r.GroupBy, label) && c.notifies(r.Receiver) {
+		c.walker.report(from, "a group can have alerts of this cluster and of its partner, and then both may notify; add %s to group_by", label)
+	}
+	for i, child := range r.Routes {
+		c.warnMixedGroups(label, child, entry(n, "routes", i), from)
+	}
+}
+
+// warnBypassedProxies warns about requests that would not use a configured proxy. As in
+// Alertmanager, an http_config replaces the global one entirely, and OAuth 2.0 token requests have
+// their own proxy settings. If the proxy is the only way out, such requests fail.
+func (w *walker) warnBypassedProxies() {
+	const optOut = "or set proxy_from_environment: false to connect directly"
+	checkOAuth2 := func(client *yaml.Node) {
+		if key, oauth2 := pair(client, "oauth2"); usesProxy(client) && !mentionsProxy(oauth2) && key != nil {
+			w.report(key, "token requests do not use the proxy of this http_config; repeat proxy_url under oauth2, "+optOut)
+		}
+	}
+	global := lookup(lookup(w.doc.root, "global"), "http_config")
+	checkOAuth2(global)
+	for _, receiver := range elements(lookup(w.doc.root, "receivers")) {
+		for i := 0; i+1 < len(receiver.Content); i += 2 {
+			if _, ok := integrationKey(receiver.Content[i].Value); !ok {
+				continue
+			}
+			for _, integration := range elements(receiver.Content[i+1]) {
+				key, client := pair(integration, "http_config")
+				if key != nil && client.Kind == yaml.MappingNode && usesProxy(global) && !mentionsProxy(client) {
+					w.report(key, "this http_config replaces the global one, so requests do not use its proxy; repeat proxy_url here, "+optOut)
+				}
+				checkOAuth2(client)
+			}
+		}
+	}
+}
+
+func usesProxy(client *yaml.Node) bool {
+	url, env := lookup(client, "proxy_url"), lookup(client, "proxy_from_environment")
+	return url != nil && url.Value != "" && url.Tag != "!!null" ||
+		env != nil && slices.Contains([]string{"true", "yes", "on"}, strings.ToLower(env.Value))
+}
+
+// mentionsProxy reports whether an http_config explicitly enables or disables a proxy.
+func mentionsProxy(client *yaml.Node) bool {
+	return lookup(client, "proxy_url") != nil || lookup(client, "proxy_from_environment") != nil
+}
