@@ -279,7 +279,7 @@ type beat struct {
 type event string
 
 const (
-	added     event = "added" // to the configuration, and not heard yet
+	added     event = "added" // to the configuration, and not received yet
 	heard     event = "heard"
 	forgotten event = "forgotten"
 )

@@ -10,13 +10,13 @@ import (
 // importPrefix starts the origin of every overlay that Import returns.
 const importPrefix = "import:"
 
-// Import returns the overlay that adds an entry of another cluster, from, to the entry e of this
-// one. It returns false if e includes that entry already. e is the zero Entry if there is none.
+// Import returns the overlay that adds other, an entry of the cluster from, to this cluster's entry
+// e. It returns false if e already includes it. e is the zero Entry if there is none.
 //
 // The two clusters notified the same receiver independently, usually about alerts from different
-// sources. Unlike Merge, Import therefore believes each side about the alerts that the other never
-// mentioned. An alert is in doubt if the sides contradict each other, or if the last notification
-// of all resolved the whole group.
+// sources. Unlike Merge, Import therefore trusts each side about the alerts that the other never
+// mentioned. An alert is in doubt if the sides contradict each other, or if the most recent
+// notification resolved the whole group.
 //
 // If two imports are based on the same revision, Merge puts their differences in doubt. Calling
 // Import again on the result returns an overlay that repairs this.

@@ -1,41 +1,26 @@
-// Package ledger has the rules of the ledger: what becomes of an entry when a claim is
-// granted, settled, released or expires, and when an overlay is merged. They are pure
-// functions of an entry and a command: Grant, Settle, Release, Expire, Merge.
+// Package ledger defines how claims, settlements and overlays change a ledger entry.
 //
-// They share one idea. For every alert the entry says whether the receiver was certainly
-// notified last that it fires (must), or may have been (maybe), and keeps
-// must ⊆ notified as firing ⊆ must ∪ maybe (I8). Three things have to keep that true: a
-// message that arrived, one that may have arrived, and branches of messages whose senders
-// did not know of each other.
+// The rules are pure functions of an entry and a command: [Grant], [Settle], [Release], [Expire]
+// and [Merge]. They use neither a clock nor randomness, and uphold I4, I5, I6 and I8; see `tocsin
+// help invariants`.
 //
-// What the rules settle beyond that:
+// An entry records which alerts the receiver was certainly last notified of as firing (must), and
+// which it may have been (maybe). Every rule preserves
 //
-//   - A failed try puts its alerts in doubt, exactly as an expiry does. A receiver
-//     that did not answer in time may have taken a message, and if that message
-//     called an alert resolved, must would be wrong about it from then on.
-//   - A settlement under a live claim whose entry was changed by an overlay or by
-//     a late settlement is joined, not taken as the last word: nobody knows which
-//     message the receiver got last. Claim.Rev tells the two cases apart.
-//   - A late settlement of a claim that expired and had no successor is the last
-//     word after all.
-//   - Overlays are joined by what their senders knew, and not by the order in
-//     which they come (see Merge). Adopting the first and joining the others is
-//     not independent of the order once a node has two overlays, or once their
-//     bases differ.
-//   - An overlay that reports a message sent under a claim is that claim's
-//     settlement, whichever of the two comes first.
-//   - A settlement without an outcome is quiet: it moves the sets and nothing
-//     else. An overlay without one makes no row of the history.
-//   - Resolved keeps everything that the receiver was last notified is resolved,
-//     within bounds, over the end of the group: a node that still holds an older
-//     resolved alert stays quiet about it.
-//   - Revisions start above those of dropped entries, so that none comes twice
-//     for a key.
+//	must ⊆ notified as firing ⊆ must ∪ maybe
 //
-// The package imports nothing of ours but model, and never looks at a clock or at
-// chance (I5).
+// for a notification that arrived, for one that may have arrived, and for concurrent notifications
+// whose senders did not know of each other. In particular:
 //
-// Invariants: I4, I6, I8.
+//   - A failed attempt puts its alerts in doubt, just as an expiry does. A receiver that timed out
+//     may still have accepted the notification, and if that resolved an alert, must would be wrong.
+//   - If an overlay or a late settlement changes the entry during a claim, the claim's settlement is
+//     joined with it, because the order of arrival is unknown. Claim.Rev detects this case.
+//   - A late settlement of an expired claim counts in full if nothing was sent after it.
+//   - Overlays are joined according to what their senders knew, not the order in which they arrive.
+//   - An overlay that reports a notification sent under a claim also settles that claim.
+//   - Resolved alerts are remembered, up to a limit, even after the group has ended. A node that
+//     still holds an old resolved alert therefore does not send it again.
 package ledger
 
 import (
@@ -44,9 +29,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// known is what the receiver knows after one branch of messages: must ⊆ what it was last
-// notified of as firing ⊆ must ∪ maybe (I8), and resolved ⊆ what it was last notified of
-// as resolved.
+// known is what a receiver knows after one branch of notifications. The alerts that it believes to
+// be firing include must and are included in must ∪ maybe (I8). It believes all of resolved to be
+// resolved.
 type known struct {
 	must, maybe, resolved model.AlertSet
 
@@ -63,10 +48,9 @@ func (k known) putInto(e *model.Entry) {
 	e.Stamp, e.Data = k.stamp, k.data
 }
 
-// delivered adds a message that arrived. Alerts of earlier messages that are not in this
-// one stay in doubt: a sender that never had an alert must not erase that the receiver
-// knows of it. Imported hashes are dropped: messages name alerts by their own hashes, so
-// no message would ever resolve an imported one.
+// delivered returns k after a notification has arrived. Alerts that it does not mention move to
+// maybe, because a sender that never had an alert must not erase the receiver's knowledge of it.
+// Imported hashes are dropped, since no notification could ever resolve them.
 func (k known) delivered(firing, resolved model.AlertSet) known {
 	resolved = resolved.Minus(firing)
 	maybe, _ := k.must.Union(k.maybe).Minus(firing).Minus(resolved).CutImported()
@@ -83,9 +67,8 @@ func (k known) delivered(firing, resolved model.AlertSet) known {
 	}
 }
 
-// maybeDelivered adds a message that may have arrived. If it did, the receiver does not
-// know the alerts in resolved as firing any more, and has to be notified when they fire
-// again.
+// maybeDelivered returns k after a notification that may have arrived. Its resolved alerts leave
+// must, so that they are notified if they fire again.
 func (k known) maybeDelivered(firing, resolved model.AlertSet) known {
 	resolved = resolved.Minus(firing)
 	must := k.must.Minus(resolved)
@@ -98,38 +81,37 @@ func (k known) maybeDelivered(firing, resolved model.AlertSet) known {
 	}
 }
 
-// notSent adds a message that was certainly not sent.
+// notSent returns k after a notification that was certainly not sent.
 func (k known) notSent(firing model.AlertSet) known {
 	k.maybe = k.maybe.Union(firing.Minus(k.must))
 	k.resolved = k.resolved.Minus(firing)
 	return k
 }
 
-// Delivered returns the entry after a message that arrived.
+// Delivered returns e after a notification has arrived.
 func Delivered(e model.Entry, firing, resolved model.AlertSet) model.Entry {
 	knownOf(&e).delivered(firing, resolved).putInto(&e)
 	e.Doubt = e.Doubt.Without(firing, resolved)
 	return e
 }
 
-// MaybeDelivered returns the entry after a message that may have arrived. why is the cause
-// of that doubt.
+// MaybeDelivered returns e after a notification that may have arrived. why is the cause of the
+// doubt.
 func MaybeDelivered(e model.Entry, why model.Cause, firing, resolved model.AlertSet) model.Entry {
 	knownOf(&e).maybeDelivered(firing, resolved).putInto(&e)
 	e.Doubt = e.Doubt.With(why, firing.Union(resolved))
 	return e
 }
 
-// NotSent returns the entry after a message that was certainly not sent. The alerts that
-// it would have called firing are remembered, so that they get a resolved notification.
+// NotSent returns e after a notification that was certainly not sent. Its firing alerts are added
+// to Maybe, so that they still get a resolved notification.
 func NotSent(e model.Entry, firing model.AlertSet) model.Entry {
 	knownOf(&e).notSent(firing).putInto(&e)
 	return e
 }
 
-// join returns what the receiver knows after several branches whose senders did not know
-// of each other: certain is only what is certain in all of them. The integration's data is
-// that of the newest branch; compareData breaks ties.
+// join returns what the receiver knows after concurrent branches: only what all of them agree on is
+// certain. The integration's data comes from the newest branch, with ties broken by compareData.
 func join(branches []known) known {
 	j := branches[0]
 	all := j.must.Union(j.maybe)
@@ -147,8 +129,7 @@ func join(branches []known) known {
 	return j
 }
 
-// uncertain returns the alerts on which the branches differ, so that their join has
-// nothing certain about them.
+// uncertain returns the alerts on which the branches disagree.
 func uncertain(branches []known, joined known) model.AlertSet {
 	var all model.AlertSet
 	same := joined.maybe
@@ -159,8 +140,8 @@ func uncertain(branches []known, joined known) model.AlertSet {
 	return all.Minus(joined.must).Minus(joined.resolved).Minus(same)
 }
 
-// compareData orders integration data, so that the choice between two does not depend on
-// which came first.
+// compareData defines a total order on integration data, so that a tie is broken the same way in
+// any order of arrival.
 func compareData(a, b model.Data) int {
 	for i := range min(len(a), len(b)) {
 		if c := cmp.Or(
@@ -176,12 +157,12 @@ func compareData(a, b model.Data) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// WithOverlays returns the entry with what the receiver will know once the overlays are
-// merged. Nothing else of the entry changes.
+// WithOverlays returns e with the alert sets that it will have once overlays are merged. Its
+// revisions and claim are unchanged.
 //
-// The message of a live claim is left out. Merge would count it as in flight beside every
-// overlay, and where nobody can end the claim, it would put each message that is sent
-// without a quorum in doubt. The caller has to add that doubt once, with MaybeDelivered.
+// A live claim is ignored. Merge would treat its notification as concurrent with every overlay, and
+// without a quorum nobody can end the claim, so every degraded send would stay in doubt. The caller
+// must add that doubt once, with [MaybeDelivered].
 func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	if len(overlays) == 0 {
 		return e
@@ -194,8 +175,8 @@ func WithOverlays(e model.Entry, overlays []model.Overlay) model.Entry {
 	return withKnown(e, &f)
 }
 
-// WithSettlement returns the entry with what the receiver will know once the settlement is
-// applied, and without the claim that it ends. Nothing else of the entry changes.
+// WithSettlement returns e with the alert sets that it will have once s is applied, and without the
+// claim that s ends. Its revisions are unchanged.
 func WithSettlement(e model.Entry, s model.Settlement) model.Entry {
 	f, verdict := Settle(e, s, max(e.Stamp, s.Delivery.At))
 	if verdict != Accepted {
@@ -206,15 +187,14 @@ func WithSettlement(e model.Entry, s model.Settlement) model.Entry {
 	return e
 }
 
-// withKnown returns e with what the receiver knows by f, as one branch.
+// withKnown returns e with the receiver's knowledge taken from f, as a single branch.
 func withKnown(e model.Entry, f *model.Entry) model.Entry {
 	knownOf(f).putInto(&e)
 	e.Doubt, e.Branches = f.Doubt, nil
 	return e
 }
 
-// Stamped returns an entry that a rule has changed at stamp, with the times that follow from
-// that.
+// Stamped updates Changed, Opened and Failing of an entry that a rule has changed at stamp.
 func Stamped(e model.Entry, stamp model.Millis) model.Entry {
 	since := func(was model.Millis, holds bool) model.Millis {
 		if !holds {

@@ -10,11 +10,11 @@ import (
 type Divergence struct {
 	// Index is the log index at which the states were compared.
 	Index uint64 `json:"index"`
-	// Majority is true if most members have the same state; Nodes are then the members with another
-	// state. Otherwise it is not known which state is right, and Nodes are all that were compared.
+	// Majority is set if most members have the same state, in which case Nodes lists the others.
+	// Otherwise the correct state is unknown, and Nodes lists all compared members.
 	Majority bool           `json:"majority"`
 	Nodes    []ComparedNode `json:"nodes"`
-	// Problem and Repair describe the divergence and its repair for people. They have no full stop.
+	// Problem and Repair are human-readable sentences without a final period.
 	Problem string `json:"problem"`
 	Repair  string `json:"repair"`
 }
@@ -26,8 +26,8 @@ type ComparedNode struct {
 	Checksum string `json:"checksum"`
 }
 
-// FindDivergence compares the checksums that some of a cluster's members had at one log index.
-// members is the number of all members. It returns nil if the checksums are equal.
+// FindDivergence compares the checksums that some members had at one log index, and returns nil if
+// they are equal. members is the size of the whole cluster.
 func FindDivergence(index uint64, compared []ComparedNode, members int) *Divergence {
 	counts := make(map[string]int)
 	for _, n := range compared {

@@ -1,21 +1,23 @@
 package model
 
-// LossReason is why a node dropped a posted alert, or a part of it.
+// LossReason is the reason why a node dropped a posted alert, or part of one.
 type LossReason string
 
-// The reasons. They are the values of the label reason in tocsin_alerts_dropped_total.
+// The reasons, which are the values of the reason label of tocsin_alerts_dropped_total.
 const (
-	// LossInvalid: the alert is invalid, or the sender may not post it.
+	// LossInvalid means that the alert is invalid, or that its sender may not post it.
 	LossInvalid LossReason = "invalid"
-	// LossRequest: a whole request was unreadable. It counts as one, whatever it contained.
+	// LossRequest means that a whole request was unreadable. It counts once, whatever it contained.
 	LossRequest LossReason = "unreadable_request"
-	// LossAlertnameLimit and LossTeamLimit: too many alerts of the name or team are firing.
+	// LossAlertnameLimit and LossTeamLimit mean that too many alerts of that name or team are
+	// firing.
 	LossAlertnameLimit LossReason = "alertname_limit"
 	LossTeamLimit      LossReason = "team_limit"
-	// LossRepaired: the alert was taken without an invalid field. It has a metric of its own.
+	// LossRepaired means that the alert was accepted without an invalid field. It has its own
+	// metric.
 	LossRepaired LossReason = "repaired"
-	// LossTeamOverflow: the alert was taken, but into an overflow group, because its team has too
-	// many groups. It has a metric of its own.
+	// LossTeamOverflow means that the alert was put into an overflow group, because its team has
+	// too many groups. It has its own metric.
 	LossTeamOverflow LossReason = "team_overflow"
 )
 

@@ -1,61 +1,59 @@
 package model
 
-// How the nodes know each other, in the JSON of the API. Nothing here is secret but the
-// text of a join token, which only the answer has that makes it.
-
-// JoinToken lets nodes into the cluster.
+// JoinToken describes a token that admits nodes to the cluster.
 type JoinToken struct {
 	ID        string `json:"id"`
 	Created   Time   `json:"created,omitzero"`
 	CreatedBy string `json:"created_by,omitempty"`
-	Expires   Time   `json:"expires,omitzero"` // zero: never
+	Expires   Time   `json:"expires,omitzero"` // zero if it never expires
 	Expired   bool   `json:"expired,omitempty"`
-	// Void: the authority that it names was replaced.
+	// Void is set if the CA that the token pins has been replaced.
 	Void bool      `json:"void,omitempty"`
-	Uses int       `json:"uses"` // 0 = any number
+	Uses int       `json:"uses"` // 0 means unlimited
 	Used []JoinUse `json:"used"`
-	// Text is the token itself, only there when it is made.
+	// Text is the secret token itself. It is set only in the response that creates it.
 	Text string `json:"token,omitempty"`
 }
 
-// JoinUse is one node that has joined with a token.
+// JoinUse records that a node has joined with a token.
 type JoinUse struct {
 	Node NodeID `json:"node"`
 	At   Time   `json:"at"`
 }
 
-// Security is how the nodes know each other, as one of them sees it.
+// Security describes how the nodes authenticate each other, as seen by one node. It contains no
+// secrets.
 type Security struct {
-	// TLS is false only in tests. Own: with the operator's certificates.
+	// TLS is false only in tests. Own is set if the operator provides the certificates.
 	TLS  bool       `json:"tls"`
 	Own  bool       `json:"own_certificates"`
 	Join JoinPolicy `json:"join"`
-	// Certificate is the one that this node shows; nil if it has none.
+	// Certificate is this node's certificate, or nil if it has none.
 	Certificate   *Certificate `json:"certificate,omitempty"`
 	AuthorityEnds Time         `json:"authority_ends,omitzero"`
 	Keys          []KeyStatus  `json:"keys"`
 }
 
-// Certificate says from when to when a certificate is good. Who has it from the operator
-// knows only its end.
+// Certificate describes the validity of a certificate. If the operator provides it, only Ends is
+// set.
 type Certificate struct {
 	Issued Time `json:"issued,omitzero"`
 	Due    Time `json:"renewal_due,omitzero"`
 	Ends   Time `json:"ends"`
 }
 
-// KeyStatus is how a kind of keys stands.
+// KeyStatus describes the state of one kind of key.
 type KeyStatus struct {
 	Kind  KeyKind `json:"kind"`
-	Using string  `json:"using"` // its name; no secret
-	// Changing: another one takes its place. Step is what that waits for, and Waits are
-	// the nodes.
+	Using string  `json:"using"` // the name of the key in use
+	// Changing is set during a rotation. Step is the step in progress, and Waits lists the nodes
+	// that it is waiting for.
 	Changing bool     `json:"changing"`
 	Step     string   `json:"step,omitempty"`
 	Waits    []string `json:"waits_for,omitempty"`
 }
 
-// KeyKind is a kind of keys that can be replaced.
+// KeyKind is a kind of key that can be rotated.
 type KeyKind string
 
 // The kinds.
@@ -65,14 +63,14 @@ const (
 	KeyCertificates KeyKind = "certs"
 )
 
-// Autopilot says how the cluster looks after its members by itself. Giving votes to nodes
-// that have caught up is no part of it: that is always done.
+// Autopilot holds the settings for removing dead members automatically. Nodes that have caught up
+// are promoted to voters regardless of these settings.
 type Autopilot struct {
-	// Cleanup removes members that are gone. It is off by default: a node that was removed
-	// has to be started with an empty data folder.
+	// Cleanup enables the removal. It is off by default, because a removed node must be restarted
+	// with an empty data directory.
 	Cleanup bool `json:"cleanup_dead_servers"`
-	// DeadAfterSeconds is how long a member must be gone.
+	// DeadAfterSeconds is how long a member must be unreachable before it is removed.
 	DeadAfterSeconds int64 `json:"dead_after_seconds"`
-	// MinQuorum is how many voters must be left.
+	// MinQuorum is the minimum number of voters that must remain.
 	MinQuorum int `json:"min_quorum"`
 }

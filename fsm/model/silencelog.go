@@ -8,7 +8,7 @@ type SilenceLog struct {
 	length  int
 }
 
-// maxSilenceLog bounds a log. A longer one begins again.
+// maxSilenceLog limits the length of a log. Appending to a full log starts a new one.
 const maxSilenceLog = 1024
 
 // Append returns the log after s was written. Use a new, empty log after any other change.
