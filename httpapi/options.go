@@ -26,10 +26,10 @@ import (
 	v2 "tocsin/httpapi/v2"
 )
 
-// DefaultMaxBodyBytes bounds a request's body by default.
+// DefaultMaxBodyBytes is the default of Web.MaxBodyBytes.
 const DefaultMaxBodyBytes = 32 << 20
 
-// DefaultMaxConnections bounds the connections from the network by default.
+// DefaultMaxConnections is the default of Web.MaxConnections.
 const DefaultMaxConnections = 4096
 
 // Dispatcher says where alerts stand and takes posted ones in.
@@ -109,38 +109,37 @@ type Options struct {
 	Now func() time.Time
 }
 
-// Web are the settings of the HTTP side itself; the zero value is usable.
+// Web holds the settings of the HTTP server. The zero value is valid.
 type Web struct {
-	// ExternalURL is where people reach this node; may be nil.
+	// ExternalURL is the URL under which users reach this node. It may be nil.
 	ExternalURL *url.URL
-	// RoutePrefix prefixes all routes; empty means the path of ExternalURL.
+	// RoutePrefix is prepended to all routes. It defaults to the path of ExternalURL.
 	RoutePrefix string
-	// GetConcurrency bounds the GETs under way; 0 or less means GOMAXPROCS or
-	// 8, whichever is larger.
+	// GetConcurrency limits concurrent GET requests. If it is not positive, the limit is GOMAXPROCS
+	// or 8, whichever is larger.
 	GetConcurrency int
-	// MaxConnections bounds the connections from the network; at the bound the one
-	// that has been idle for longest is closed for a new one. 0 or less means
-	// DefaultMaxConnections.
+	// MaxConnections limits the connections from the network. At the limit, a new connection evicts
+	// the one that has been idle longest. If it is not positive, DefaultMaxConnections applies.
 	MaxConnections int
-	// Timeout bounds every request; 0 or less is no bound.
+	// Timeout limits the duration of every request, if it is positive.
 	Timeout time.Duration
-	// MaxBodyBytes bounds a request's body; 0 or less means
-	// DefaultMaxBodyBytes.
+	// MaxBodyBytes limits the size of a request body. If it is not positive, DefaultMaxBodyBytes
+	// applies.
 	MaxBodyBytes int64
-	// CORSOrigin is a regular expression of the origins that browsers may call
-	// API v2 from, anchored at both ends; empty: none.
+	// CORSOrigin is a regular expression, anchored at both ends, for the origins from which
+	// browsers may call API v2. If it is empty, none may.
 	CORSOrigin string
-	// CookieDomain is for access.Options.
+	// CookieDomain is the domain whose hosts share the session cookie. It may be empty.
 	CookieDomain string
-	// ConfigFile is exporter-toolkit's file of TLS, users and headers; may be
+	// ConfigFile is the path of exporter-toolkit's file for TLS, users and headers. It may be
 	// empty.
 	ConfigFile string
-	// Pprof serves Go's profiles under /debug/pprof.
+	// Pprof enables Go's profiling endpoints under /debug/pprof.
 	Pprof bool
 }
 
-// ErrOptions says that a Server cannot be made of the given Options.
-var ErrOptions = errors.New("bad options of the HTTP server")
+// ErrOptions is returned by New for incomplete or invalid Options.
+var ErrOptions = errors.New("invalid HTTP server options")
 
 func (o *Options) validate() error {
 	for name, missing := range map[string]bool{
@@ -179,7 +178,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// prefix is the route prefix without a slash at its end: "" or "/am".
+// prefix returns the route prefix without a trailing slash, such as "" or "/am".
 func (w *Web) prefix() string {
 	p := w.RoutePrefix
 	if p == "" && w.ExternalURL != nil {
@@ -191,7 +190,7 @@ func (w *Web) prefix() string {
 	return "/" + p
 }
 
-// origin compiles CORSOrigin; nil if it is empty.
+// origin compiles CORSOrigin. It returns nil if CORSOrigin is empty.
 func (w *Web) origin() (*regexp.Regexp, error) {
 	if w.CORSOrigin == "" {
 		return nil, nil

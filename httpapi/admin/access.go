@@ -65,7 +65,7 @@ func (a *accessAPI) createToken(c echo.Context) error {
 		return badRequest(err.Error(), "")
 	}
 	if n.TTL < 0 || n.TTL > int64(access.MaxTTL.Seconds()) {
-		return badRequest("ttl_seconds must be from 0, which is for ever, to 100 years", "")
+		return badRequest("ttl_seconds must be between 0 (never expires) and 100 years", "")
 	}
 	if n.Team != "" && a.teams()[n.Team] == nil {
 		return errNoTeam
@@ -78,7 +78,7 @@ func (a *accessAPI) createToken(c echo.Context) error {
 		return badRequest(err.Error(), "")
 	case errors.Is(err, model.ErrConflict):
 		return &fault{http.StatusConflict, faultBody{
-			Error: fmt.Sprintf("there is a token %q already", n.Name), Hint: "revoke it first, or take another name",
+			Error: fmt.Sprintf("a token named %q already exists", n.Name), Hint: "revoke it first, or choose another name",
 		}}
 	case err != nil:
 		return err
@@ -96,7 +96,7 @@ func (a *accessAPI) revokeToken(c echo.Context) error {
 		return err
 	}
 	if !found {
-		return &fault{http.StatusNotFound, faultBody{Error: "there is no such token", Hint: "GET tokens lists them"}}
+		return &fault{http.StatusNotFound, faultBody{Error: "no such token", Hint: "GET tokens lists them"}}
 	}
 	return a.getTokens(c)
 }
@@ -110,14 +110,14 @@ func (a *accessAPI) getAccess(c echo.Context) error {
 	return nil
 }
 
-// setAccess changes what is given, and leaves the rest as it is.
+// setAccess changes the fields of the policy that the request sets.
 func (a *accessAPI) setAccess(c echo.Context) error {
 	var set apitypes.SetAccessRequest
 	if err := readBody(c, &set); err != nil {
 		return err
 	}
 	if set.Anonymous == nil && set.Loopback == nil {
-		return badRequest("nothing is to change", "give anonymous or loopback")
+		return badRequest("nothing to change", "set anonymous or loopback")
 	}
 	var role access.Role
 	if set.Anonymous != nil {
@@ -183,7 +183,7 @@ func auditQueryOf(c echo.Context) (model.AuditQuery, error) {
 	q := model.AuditQuery{Who: c.QueryParam("who"), Action: c.QueryParam("action"), Target: c.QueryParam("target"), Limit: limit}
 	if text := c.QueryParam("before"); text != "" {
 		if q.Before, err = strconv.ParseUint(text, 10, 64); err != nil || q.Before == 0 {
-			return model.AuditQuery{}, badRequest("before must be the number of a row", "it is the seq of the last row of the page before")
+			return model.AuditQuery{}, badRequest("before must be the seq of an audit entry", "use the seq of the last entry on the previous page")
 		}
 	}
 	var errs [2]error
@@ -199,7 +199,7 @@ func timeParam(c echo.Context, name string) (model.Millis, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return 0, badRequest(name+" must be a time as RFC 3339 has it", "such as 2026-01-02T15:04:05Z")
+		return 0, badRequest(name+" must be an RFC 3339 time", "for example 2026-01-02T15:04:05Z")
 	}
 	return model.MillisOf(t), nil
 }

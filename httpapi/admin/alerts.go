@@ -44,7 +44,7 @@ func registerAlerts(g *echo.Group, o *Options) {
 	g.GET("/why", a.getWhy, noStore)
 }
 
-// maxAcked bounds the alerts that are listed of an acknowledgement.
+// maxAckedAlerts limits the alerts listed for one acknowledgement.
 const maxAcked = 20
 
 func (a *alertsAPI) getAcks(c echo.Context) error {
@@ -59,7 +59,7 @@ func (a *alertsAPI) getAcks(c echo.Context) error {
 	return nil
 }
 
-// currentAcks are those whose alerts still fire, the newest first: the others have ended.
+// currentAcks returns the acknowledgements whose alerts are still firing, newest first.
 func (a *alertsAPI) currentAcks() []apitypes.Ack {
 	out := []apitypes.Ack{}
 	at := make(map[string]int)
@@ -113,13 +113,13 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 	ctx := c.Request().Context()
 	alerts := notifying(a.groups(dispatcher.GroupFilter{}), chosen)
 	if len(n.Fingerprints) > 0 && shareFingerprint(alerts) {
-		return badRequest("two different alerts have one of these fingerprints", "choose the alert with matchers")
+		return badRequest("two different alerts have one of these fingerprints", "select the alert with matchers")
 	}
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
 	made, err := a.acks.Add(ctx, access.Caller(ctx), by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
 	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
-		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "alerts that are silenced, inhibited or muted notify nobody: `tocsin alert query -asi` lists all"}}
+		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "silenced, inhibited and muted alerts cannot be acknowledged; `tocsin alert query -asi` lists all alerts"}}
 	case errors.Is(err, ack.ErrInvalid):
 		return badRequest(err.Error(), "")
 	case err != nil:
@@ -136,7 +136,7 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 }
 
 // shareFingerprint reports whether two of the alerts have the same fingerprint. A sender can
-// construct that, so that whoever acknowledges its alert would stop the escalation of another.
+// construct such a collision, so that acknowledging its alert would stop the escalation of another.
 func shareFingerprint(alerts []*alert.Alert) bool {
 	seen := make(map[uint64]struct{}, len(alerts))
 	for _, a := range alerts {
@@ -145,14 +145,14 @@ func shareFingerprint(alerts []*alert.Alert) bool {
 	return len(seen) < len(alerts)
 }
 
-// ackFilter selects the alerts to acknowledge.
+// ackFilter returns a filter for the alerts that n selects.
 func ackFilter(n *apitypes.CreateAckRequest) (func(*dispatcher.GroupView, *alert.Alert) bool, error) {
 	ms, err := match.Parse(n.Matchers)
 	if err != nil {
-		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
+		return nil, badRequest("invalid matcher: "+err.Error(), `a matcher looks like alertname="DiskFull"`)
 	}
 	if len(ms) == 0 && n.Group == "" && len(n.Fingerprints) == 0 {
-		return nil, badRequest("no alert is chosen", "give matchers, group or fingerprints")
+		return nil, badRequest("no alert is selected", "set matchers, group or fingerprints")
 	}
 	filter := match.NewFilter(ms)
 	return func(g *dispatcher.GroupView, x *alert.Alert) bool {
@@ -164,7 +164,7 @@ func ackFilter(n *apitypes.CreateAckRequest) (func(*dispatcher.GroupView, *alert
 func (a *alertsAPI) endAck(c echo.Context) error {
 	err := a.acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
-		return &fault{http.StatusNotFound, faultBody{Error: "there is no acknowledgement " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
+		return &fault{http.StatusNotFound, faultBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
 	}
 	if err != nil {
 		return err
@@ -172,8 +172,8 @@ func (a *alertsAPI) endAck(c echo.Context) error {
 	return a.getAcks(c)
 }
 
-// notifying returns the chosen alerts that somebody is notified of now, each once. These
-// can be acknowledged.
+// unsuppressedAlerts returns the selected alerts that are not suppressed, without duplicates. Only
+// these can be acknowledged.
 func notifying(groups []dispatcher.GroupView, chosen func(*dispatcher.GroupView, *alert.Alert) bool) []*alert.Alert {
 	var out []*alert.Alert
 	seen := make(map[model.AlertHash]struct{})
@@ -228,21 +228,21 @@ func (a *alertsAPI) addNote(c echo.Context) error {
 	return nil
 }
 
-// storiesOf finds the groups that a note is for.
+// findStories returns the timelines of the groups that a note is for.
 func (a *alertsAPI) storiesOf(matchers []string) ([]*timeline.Story, error) {
 	ms, err := match.Parse(matchers)
 	if err != nil {
-		return nil, badRequest("a matcher cannot be read: "+err.Error(), `matchers are such as alertname="DiskFull"`)
+		return nil, badRequest("invalid matcher: "+err.Error(), `a matcher looks like alertname="DiskFull"`)
 	}
 	if len(ms) == 0 {
-		return nil, badRequest("no alert is chosen", "give matchers")
+		return nil, badRequest("no alert is selected", "set matchers")
 	}
 	found := a.why.Ask(ms)
 	switch n := len(found.Stories) + found.More; {
 	case n == 0:
-		return nil, &fault{http.StatusNotFound, faultBody{Error: "no such alert fires, or has fired lately", Hint: "`tocsin alert query --all` lists the labels"}}
+		return nil, &fault{http.StatusNotFound, faultBody{Error: "no matching alert is firing or has fired recently", Hint: "`tocsin alert query --all` lists the labels"}}
 	case found.More > 0:
-		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, and a note is for %d at most", n, why.MaxStories), "add a matcher")
+		return nil, badRequest(fmt.Sprintf("these alerts are in %d groups, but a note can be attached to at most %d", n, why.MaxStories), "add a matcher")
 	}
 	stories := make([]*timeline.Story, len(found.Stories))
 	for i := range stories {
@@ -254,7 +254,7 @@ func (a *alertsAPI) storiesOf(matchers []string) ([]*timeline.Story, error) {
 func (a *alertsAPI) removeNote(c echo.Context) error {
 	err := a.notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
-		return &fault{http.StatusNotFound, faultBody{Error: "there is no note " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
+		return &fault{http.StatusNotFound, faultBody{Error: "no such note: " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
 	}
 	if err != nil {
 		return err
@@ -271,10 +271,10 @@ type Why interface {
 func (a *alertsAPI) getWhy(c echo.Context) error {
 	ms, err := match.Parse(c.QueryParams()["filter"])
 	if err != nil {
-		return badRequest(err.Error(), "give filter=NAME=\"VALUE\" as often as there are matchers")
+		return badRequest(err.Error(), `pass filter=NAME="VALUE" once for each matcher`)
 	}
 	if len(ms) == 0 {
-		return badRequest("no alert is named", "give filter=alertname=\"NAME\"")
+		return badRequest("no alert is selected", `pass filter=alertname="NAME"`)
 	}
 	respond.JSON(c.Response(), http.StatusOK, a.why.Ask(ms))
 	return nil

@@ -58,7 +58,7 @@ func registerConfig(g *echo.Group, o *Options) {
 	g.PUT("/config", a.applyConfig, noStore)
 }
 
-// errNoConfig is for a cluster that was not given a configuration yet.
+// errNoConfig is returned if the cluster has no configuration yet.
 var errNoConfig = model.Errorf(model.ErrNotFound, "there is no configuration yet")
 
 func (a *configAPI) getConfig(c echo.Context) error {
@@ -72,7 +72,7 @@ func (a *configAPI) getConfig(c echo.Context) error {
 func (a *configAPI) getVersion(c echo.Context) error {
 	rev, err := strconv.ParseUint(c.Param("rev"), 10, 64)
 	if err != nil {
-		return badRequest("rev must be the number of a version", "GET config/history lists them")
+		return badRequest("rev must be a version number", "GET config/history lists them")
 	}
 	v, err := a.version(rev)
 	if err != nil {
@@ -142,8 +142,8 @@ func (a *configAPI) getHistory(c echo.Context) error {
 	return nil
 }
 
-// getDiff compares two versions; without from the one before to, without to the
-// active one.
+// getDiff compares two versions. "to" defaults to the active version, and "from" to the one before
+// "to".
 func (a *configAPI) getDiff(c echo.Context) error {
 	to, err := a.versionParam(c, "to")
 	if err != nil {
@@ -166,7 +166,8 @@ func (a *configAPI) getDiff(c echo.Context) error {
 	return nil
 }
 
-// versionParam is the version that a parameter names, or the active one.
+// versionParam returns the version that a query parameter names, or the active version if it is
+// absent.
 func (a *configAPI) versionParam(c echo.Context, name string) (*model.ConfigVersion, error) {
 	text := c.QueryParam(name)
 	if text == "" {
@@ -177,12 +178,12 @@ func (a *configAPI) versionParam(c echo.Context, name string) (*model.ConfigVers
 	}
 	rev, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return nil, badRequest(name+" must be the number of a version", "GET config/history lists them")
+		return nil, badRequest(name+" must be a version number", "GET config/history lists them")
 	}
 	return a.version(rev)
 }
 
-// before is the version before v; nil if v is the oldest that is kept.
+// previousVersion returns the version before v, or nil if v is the oldest that is retained.
 func (a *configAPI) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
 	all, err := a.versions.History(apitypes.MaxLimit)
 	if err != nil {

@@ -22,7 +22,7 @@ type Planner interface {
 	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
 }
 
-// planConfig says what would change, and changes nothing.
+// planConfig responds with the effects of a proposal, without applying it.
 func (a *configAPI) planConfig(c echo.Context) error {
 	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
@@ -80,7 +80,7 @@ func destinations(places []plan.Place) []apitypes.Destination {
 	return out
 }
 
-// bounded is the part of a list that an answer shows.
+// truncate returns at most MaxLimit elements of all, and sets *more if it leaves any out.
 func bounded[T any](all []T, more *bool) []T {
 	if len(all) <= apitypes.MaxLimit {
 		return all

@@ -14,7 +14,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// RouteOf is a route with those below it.
+// NewRoute converts r and its children to their API form.
 func RouteOf(r *route.Route) apitypes.Route {
 	out := apitypes.Route{
 		ID: r.ID, Receiver: r.Receiver, Continue: r.Continue, GroupBy: r.GroupBy,
@@ -44,7 +44,7 @@ func (a *configAPI) getRoutes(c echo.Context) error {
 	return nil
 }
 
-// TakenBy is where an alert with these labels goes.
+// TestRoutes returns the routes that an alert with the given labels matches.
 func TakenBy(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResult) {
 	for _, r := range tree.Match(labels) {
 		out.Routes = append(out.Routes, apitypes.MatchedRoute{
@@ -56,11 +56,10 @@ func TakenBy(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResul
 	return out
 }
 
-// maxLabels bounds how many labels are tested.
+// maxLabels limits the labels in a route test.
 const maxLabels = 128
 
-// testRoutes says which receivers an alert with these labels reaches, one for
-// each route that it takes.
+// testRoutes responds with the routes and receivers that the given labels match.
 func (a *configAPI) testRoutes(c echo.Context) error {
 	labels, err := labelParams(c.QueryParams()["label"])
 	if err != nil {
@@ -84,13 +83,13 @@ func (a *configAPI) testRoutes(c echo.Context) error {
 
 func labelParams(texts []string) (alert.Labels, error) {
 	if len(texts) > maxLabels {
-		return alert.Labels{}, badRequest(fmt.Sprintf("there are more than %d labels", maxLabels), "")
+		return alert.Labels{}, badRequest(fmt.Sprintf("at most %d labels are allowed", maxLabels), "")
 	}
 	set := make(map[string]string)
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return alert.Labels{}, badRequest(fmt.Sprintf("label %q is not name=value", text), "give label=NAME=VALUE as often as there are labels")
+			return alert.Labels{}, badRequest(fmt.Sprintf("label %q is not name=value", text), "pass label=NAME=VALUE once for each label")
 		}
 		if value != "" {
 			set[name] = value
@@ -99,7 +98,8 @@ func labelParams(texts []string) (alert.Labels, error) {
 	return alert.NewLabels(set), nil
 }
 
-// routes is the routing tree of the version that the parameter rev names.
+// routingTree returns the revision and the routing tree of the version in the query parameter
+// "rev".
 func (a *configAPI) routes(c echo.Context) (uint64, *route.Tree, error) {
 	v, err := a.versionParam(c, "rev")
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Bounds of a proposed version, far below what a Raft entry may hold.
+// Limits of a proposed version, far below the limit of a Raft entry.
 const (
 	maxYAML      = 4 << 20
 	maxTemplates = 256
@@ -31,7 +31,7 @@ const (
 
 var errNoTeam = badRequest("tocsin.yml has no such team", "add it under teams and apply that file first: `tocsin help teams`")
 
-// readProposal reads the body. A team's token can propose that team's file only.
+// readProposal decodes the request body. A team's token may propose only that team's file.
 func (a *configAPI) readProposal(c echo.Context, p *apitypes.ConfigProposal) error {
 	if err := readBody(c, p); err != nil {
 		return err
@@ -95,7 +95,8 @@ func (a *configAPI) applyConfig(c echo.Context) error {
 	return nil
 }
 
-// proposalWarnings are those of the main files of v. A team gets none: it cannot change these.
+// proposalWarnings returns the warnings for the main files of v. A team gets none, because it
+// cannot change those files.
 func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config.Problems {
 	if p.Team != "" {
 		return nil
@@ -103,10 +104,11 @@ func proposalWarnings(p *apitypes.ConfigProposal, v *model.ConfigVersion) config
 	return config.Warnings(config.MainFile, v)
 }
 
-// overtakers bounds how many versions an answer about a conflict lists.
+// maxConflictVersions limits the versions listed in a conflict response.
 const overtakers = 20
 
-// overtaken says who changed what since the version that a change was based on.
+// conflictError returns the error for a change based on an outdated version. It lists the versions
+// since base.
 func (a *configAPI) overtaken(base uint64) error {
 	versions, err := a.versions.History(overtakers)
 	if err != nil {
@@ -115,7 +117,7 @@ func (a *configAPI) overtaken(base uint64) error {
 	active := revOf(a.versions.Active())
 	f := &fault{http.StatusConflict, faultBody{
 		Error: fmt.Sprintf("version %d is active, not %d", active, base),
-		Hint:  fmt.Sprintf("look at what changed with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
+		Hint:  fmt.Sprintf("review the changes with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
 	}}
 	for _, v := range versions {
 		if v.Rev <= base {
@@ -147,7 +149,7 @@ func (a *configAPI) proposed(p *apitypes.ConfigProposal, active *model.ConfigVer
 	return change.Build(a.versions, active)
 }
 
-// changeOf validates p and converts it to a change.
+// parseChange validates p and converts it to a change.
 func changeOf(p *apitypes.ConfigProposal) (rollout.Change, error) {
 	if err := validateProposal(p); err != nil {
 		return rollout.Change{}, err
@@ -155,7 +157,7 @@ func changeOf(p *apitypes.ConfigProposal) (rollout.Change, error) {
 	return rollout.Change{Files: proposalFiles(p), FromRev: p.FromRev, Team: p.Team, Author: p.Author, Comment: p.Comment}, nil
 }
 
-// proposalFiles has the files of the proposal; the others are nil.
+// proposalFiles returns a version with the files that p sets. The other files are nil.
 func proposalFiles(p *apitypes.ConfigProposal) *model.ConfigVersion {
 	if p.Team != "" {
 		return &model.ConfigVersion{Teams: []model.ConfigFile{{Name: p.Team, Text: []byte(p.YAML)}}}
@@ -177,21 +179,21 @@ func proposalFiles(p *apitypes.ConfigProposal) *model.ConfigVersion {
 func validateProposal(p *apitypes.ConfigProposal) error {
 	switch {
 	case p.FromRev != 0 && (p.YAML != "" || len(p.Templates) > 0 || p.Tocsin != nil):
-		return badRequest("from_rev excludes yaml, templates and tocsin", "give one or the other")
+		return badRequest("from_rev excludes yaml, templates and tocsin", "set one or the other")
 	case p.Team != "" && (len(p.Templates) > 0 || p.Tocsin != nil):
-		return badRequest("team excludes templates and tocsin", "give the team's file as yaml")
+		return badRequest("team excludes templates and tocsin", "pass the team's file in yaml")
 	case p.FromRev == 0 && p.Team == "" && p.YAML == "" && (p.Tocsin == nil || len(p.Templates) > 0):
-		return badRequest("yaml is missing", "give the configuration as a string, or from_rev to bring an older version back")
+		return badRequest("yaml is missing", "pass the configuration as a string, or set from_rev to restore an older version")
 	case len(p.YAML) > maxYAML:
 		return badRequest("yaml is longer than 4 MiB", "")
 	case len(p.Templates) > maxTemplates:
-		return badRequest("there are more than 256 templates", "")
+		return badRequest("at most 256 templates are allowed", "")
 	case len(p.Author) > maxRemark || len(p.Comment) > maxRemark:
-		return badRequest("author and comment may have 4 KiB each", "")
+		return badRequest("author and comment are limited to 4 KiB each", "")
 	}
 	for _, t := range p.Templates {
 		if t.Name == "" || strings.ContainsAny(t.Name, "\x00\n") {
-			return badRequest("a template has no name", "templates are objects of name and text")
+			return badRequest("a template has no name", "each template is an object with a name and a text")
 		}
 		if len(t.Text) > maxTemplate {
 			return badRequest(fmt.Sprintf("template %q is longer than 1 MiB", t.Name), "")
@@ -200,21 +202,20 @@ func validateProposal(p *apitypes.ConfigProposal) error {
 	return nil
 }
 
-// baseRev is the version that the change is based on, from the body or from
-// If-Match; 0: any.
+// baseRev returns the version that the change is based on, from the body or from If-Match. 0
+// matches any version.
 func baseRev(p *apitypes.ConfigProposal, ifMatch string) (uint64, error) {
 	if ifMatch == "" || ifMatch == "*" {
 		return p.BaseRev, nil
 	}
 	rev, err := strconv.ParseUint(strings.Trim(ifMatch, `"`), 10, 64)
 	if err != nil || p.BaseRev != 0 && p.BaseRev != rev {
-		return 0, badRequest("If-Match is not the number of a version, or not that of base_rev", "it is the ETag of GET config")
+		return 0, badRequest("If-Match is not a version number, or differs from base_rev", "use the ETag of GET config")
 	}
 	return rev, nil
 }
 
-// readBody reads one JSON value; nothing may follow it, and unknown fields are
-// mistakes.
+// readBody decodes the request body, which must be a single JSON value without unknown fields.
 func readBody(c echo.Context, into any) error {
 	dec := json.NewDecoder(c.Request().Body)
 	dec.DisallowUnknownFields()
@@ -223,10 +224,10 @@ func readBody(c echo.Context, into any) error {
 		if _, err = dec.Token(); errors.Is(err, io.EOF) {
 			return nil
 		}
-		err = errors.New("there is something behind the value")
+		err = errors.New("unexpected data after the value")
 	}
 	if status, text, ok := respond.BodyError(err); ok {
 		return &fault{status, faultBody{Error: text}}
 	}
-	return badRequest("the body is not the JSON that is expected: "+err.Error(), "the package documentation lists the fields")
+	return badRequest("invalid JSON body: "+err.Error(), "GET openapi.yaml lists the fields")
 }

@@ -14,7 +14,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// fault is an error with its answer.
+// apiError is an error with its response.
 type fault struct {
 	status int
 	body   faultBody
@@ -24,19 +24,18 @@ type faultBody struct {
 	Error    string          `json:"error"`
 	Hint     string          `json:"hint,omitempty"`
 	Problems config.Problems `json:"problems,omitempty"`
-	// Since are the versions that came in between, newest first.
+	// Since lists the versions that were applied after the request's base version, newest first.
 	Since []apitypes.ConfigVersion `json:"since,omitempty"`
 }
 
-// Error is the sentence of the answer.
 func (f *fault) Error() string { return f.body.Error }
 
 func badRequest(text, hint string) error {
 	return &fault{http.StatusBadRequest, faultBody{Error: text, Hint: hint}}
 }
 
-// HandleError answers an error that a handler returned or that routing met. It is the
-// API's part of echo's HTTPErrorHandler.
+// HandleError writes an error from a handler or from the router as JSON. It is an
+// echo.HTTPErrorHandler.
 func (a *API) HandleError(err error, c echo.Context) {
 	c.Response().Header().Set("Cache-Control", "no-store")
 	f := a.faultOf(err, c)
@@ -53,37 +52,37 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 		return own
 	case errors.As(err, &invalid):
 		return &fault{http.StatusUnprocessableEntity, faultBody{
-			Error: invalid.Error(), Hint: "correct the problems that are listed, and try again", Problems: invalid.Problems,
+			Error: invalid.Error(), Hint: "fix the listed problems and try again", Problems: invalid.Problems,
 		}}
 	case public:
 		if e.Temporary() {
-			a.opts.Logger.Warn("A write was refused", "path", c.Path(), "from", c.RealIP(), "err", e, "cause", e.Cause)
+			a.opts.Logger.Warn("Cluster did not accept write", "path", c.Path(), "from", c.RealIP(), "err", e, "cause", e.Cause)
 		}
 		respond.SetRetryAfter(c.Response(), e)
 		return &fault{respond.Status(e.Kind), faultBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
 	case errors.As(err, &he):
 		return routing(he, c)
 	default:
-		a.opts.Logger.Error("A request failed", "path", c.Path(), "from", c.RealIP(), "err", err)
-		return &fault{http.StatusInternalServerError, faultBody{Error: "internal error", Hint: "the reason is in the node's log"}}
+		a.opts.Logger.Error("Request failed", "path", c.Path(), "from", c.RealIP(), "err", err)
+		return &fault{http.StatusInternalServerError, faultBody{Error: "internal error", Hint: "see the node's log"}}
 	}
 }
 
-// routing is for what the router met, or the check of the body's origin.
+// routerError converts an error from the router.
 func routing(he *echo.HTTPError, c echo.Context) *fault {
 	text := fmt.Sprint(he.Message)
 	switch he.Code {
 	case http.StatusNotFound:
-		text = "there is no " + c.Request().URL.Path
+		text = "no such path: " + c.Request().URL.Path
 	case http.StatusMethodNotAllowed:
-		text = c.Request().Method + " is not for this path"
+		text = "method " + c.Request().Method + " is not allowed for this path"
 	}
 	return &fault{he.Code, faultBody{Error: text}}
 }
 
 // defaultHints apply to errors that have no hint of their own.
 var defaultHints = map[model.ErrorKind]string{
-	model.ErrConflict:       "read it again, and base the change on what is there now",
+	model.ErrConflict:       "read the current state and try again",
 	model.ErrUnavailable:    "`tocsin status` shows the state of this node and the cluster",
 	model.ErrUnknownOutcome: "`tocsin status` shows the state of the cluster",
 }

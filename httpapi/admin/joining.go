@@ -72,17 +72,17 @@ func (a *joiningAPI) createJoinToken(c echo.Context) error {
 		}
 	}
 	if n.TTL < 1 || n.TTL > int64(MaxJoinTTL.Seconds()) {
-		return badRequest("ttl_seconds must be from 1 to ten years", "")
+		return badRequest("ttl_seconds must be between 1 second and 10 years", "")
 	}
 	if n.Uses < 0 || n.Uses > MaxJoinUses {
-		return badRequest("uses must be from 1 to 1000, or 0 for any number", "")
+		return badRequest("uses must be between 1 and 1000, or 0 for unlimited", "")
 	}
 	ctx := c.Request().Context()
 	t, err := a.joining.CreateJoinToken(ctx, access.Actor(ctx), time.Duration(n.TTL)*time.Second, n.Uses)
 	if err != nil {
 		return err
 	}
-	a.logger.Info("A join token was made", "id", t.ID, "uses", t.Uses, "expires", t.Expires, "from", c.RealIP())
+	a.logger.Info("Created join token", "id", t.ID, "uses", t.Uses, "expires", t.Expires, "from", c.RealIP())
 	respond.JSON(c.Response(), http.StatusCreated, t)
 	return nil
 }
@@ -94,7 +94,7 @@ func (a *joiningAPI) revokeJoinToken(c echo.Context) error {
 		return err
 	}
 	if !found {
-		return &fault{http.StatusNotFound, faultBody{Error: "there is no such join token", Hint: "GET raft/tokens lists them"}}
+		return &fault{http.StatusNotFound, faultBody{Error: "no such join token", Hint: "GET raft/tokens lists them"}}
 	}
 	return a.getJoinTokens(c)
 }
@@ -127,12 +127,12 @@ func (a *joiningAPI) admit(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	a.logger.Info("A node was admitted", "node", p.Address, "from", c.RealIP())
+	a.logger.Info("Admitted node", "node", p.Address, "from", c.RealIP())
 	respond.JSON(c.Response(), http.StatusOK, map[string]string{"message": did})
 	return nil
 }
 
-// maxJoinText bounds the text of a join token in a request.
+// maxTokenBytes limits each token in a join request.
 const maxJoinText = 1024
 
 func (a *joiningAPI) join(c echo.Context) error {
@@ -141,10 +141,10 @@ func (a *joiningAPI) join(c echo.Context) error {
 		return err
 	}
 	if _, _, err := net.SplitHostPort(j.Address); err != nil {
-		return badRequest("address is not host:port", "it is the port between nodes of a member, 9094 unless it was changed")
+		return badRequest("address is not host:port", "use the cluster address of a member; the default port is 9094")
 	}
 	if len(j.Token) > maxJoinText {
-		return badRequest("token is no join token", "")
+		return badRequest("token is not a join token", "")
 	}
 	if len(j.ImportToken) > maxJoinText {
 		return badRequest("import_token is not an API token", "")
@@ -153,7 +153,7 @@ func (a *joiningAPI) join(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	a.logger.Info("This node was asked to join", "address", j.Address, "did", result.Message, "from", c.RealIP())
+	a.logger.Info("Handled join request", "address", j.Address, "result", result.Message, "from", c.RealIP())
 	respond.JSON(c.Response(), http.StatusOK, result)
 	return nil
 }
@@ -174,11 +174,11 @@ func (a *joiningAPI) rotateKeys(c echo.Context) error {
 	if err := a.joining.RotateKeys(ctx, access.Actor(ctx), r.Kind); err != nil {
 		return err
 	}
-	a.logger.Info("Keys are being replaced", "kind", r.Kind, "from", c.RealIP())
+	a.logger.Info("Started key rotation", "kind", r.Kind, "from", c.RealIP())
 	return a.getSecurity(c)
 }
 
-// The bounds of join tokens.
+// Limits of a join token.
 const (
 	MaxJoinTTL  = 10 * 365 * 24 * time.Hour
 	MaxJoinUses = 1000

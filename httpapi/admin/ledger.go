@@ -36,7 +36,7 @@ func registerLedger(g *echo.Group, o *Options) {
 	g.GET("/ledger", a.getLedger, noStore)
 }
 
-// The answers of GET /deliveries and GET /ledger.
+// The response of GET /ledger.
 type (
 	entryJSON struct {
 		apitypes.DeliveryKey
@@ -87,7 +87,7 @@ func (a *ledgerAPI) getDeliveries(c echo.Context) error {
 	return nil
 }
 
-// nodeNames are the names of the nodes that are known, by ID.
+// nodeNames maps the IDs of the given nodes to their names.
 func nodeNames(peers []model.Peer) map[model.NodeID]string {
 	names := make(map[model.NodeID]string)
 	for _, p := range peers {
@@ -119,7 +119,7 @@ func deliveryQuery(c echo.Context) (model.HistoryQuery, error) {
 	case "expired":
 		q.Outcome = model.OutcomeExpired
 	default:
-		return q, badRequest("outcome must be sent, failed or expired", "leave it out for all")
+		return q, badRequest("outcome must be sent, failed or expired", "omit it to list all outcomes")
 	}
 	return q, nil
 }
@@ -173,7 +173,7 @@ func entryOf(e *model.Entry) entryJSON {
 	return out
 }
 
-// PartnerPath is where a partner cluster fetches this one's report, below Path.
+// PartnerPath is the path, below Path, from which a partner cluster fetches this cluster's report.
 const PartnerPath = "/partner/report"
 
 func (a *ledgerAPI) getPartnerReport(c echo.Context) error {
@@ -182,11 +182,11 @@ func (a *ledgerAPI) getPartnerReport(c echo.Context) error {
 	}
 	sums, err := base64.RawURLEncoding.DecodeString(c.QueryParam("sums"))
 	if err != nil {
-		return badRequest("sums is not base64url", "leave it out for the first page")
+		return badRequest("sums is not base64url", "omit it for the first page")
 	}
 	report, err := a.partner(sums)
 	if err != nil {
-		return &fault{http.StatusServiceUnavailable, faultBody{Error: err.Error(), Hint: "ask another node"}}
+		return &fault{http.StatusServiceUnavailable, faultBody{Error: err.Error(), Hint: "try another node"}}
 	}
 	respond.JSON(c.Response(), http.StatusOK, report)
 	return nil

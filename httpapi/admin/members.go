@@ -64,14 +64,14 @@ func (a *membersAPI) getPeers(c echo.Context) error {
 	return nil
 }
 
-// NewPeer is the body of POST /raft/peers.
+// addPeerRequest is the body of POST /raft/peers.
 type NewPeer struct {
 	ID      model.NodeID `json:"id"`
 	Address string       `json:"address"`
 	Voter   *bool        `json:"voter"`
 }
 
-// maxID bounds the length of a node's ID or name.
+// maxIDBytes limits the length of a node's ID or name.
 const maxID = 128
 
 func (a *membersAPI) addPeer(c echo.Context) error {
@@ -80,20 +80,20 @@ func (a *membersAPI) addPeer(c echo.Context) error {
 		return err
 	}
 	if p.ID == "" || len(p.ID) > maxID {
-		return badRequest("id is missing, or is none", "a node says its ID at its start and in its status")
+		return badRequest("id is missing or longer than 128 bytes", "a node logs its ID at startup and shows it in `tocsin status`")
 	}
 	if _, _, err := net.SplitHostPort(p.Address); err != nil {
-		return badRequest("address is not host:port", "it is the node's Raft address")
+		return badRequest("address is not host:port", "use the node's Raft address")
 	}
 	voter := p.Voter == nil || *p.Voter
 	if err := a.members.AddPeer(c.Request().Context(), access.Actor(c.Request().Context()), p.ID, p.Address, voter); err != nil {
 		return err
 	}
-	a.logger.Info("A node was added to the cluster", "id", p.ID, "address", p.Address, "from", c.RealIP())
+	a.logger.Info("Added node to cluster", "id", p.ID, "address", p.Address, "from", c.RealIP())
 	return a.getPeers(c)
 }
 
-// lookWithin bounds asking all nodes before they are listed.
+// probeTimeout limits how long a listing waits for the nodes to be probed.
 const lookWithin = 1500 * time.Millisecond
 
 func (a *membersAPI) listPeers(c echo.Context) error {
@@ -103,12 +103,12 @@ func (a *membersAPI) listPeers(c echo.Context) error {
 	return a.getPeers(c)
 }
 
-// changePeer is a handler that changes a member.
+// changePeer returns the handler that applies verb to a member.
 func (a *membersAPI) changePeer(verb string) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		id, err := url.PathUnescape(c.Param("id"))
 		if err != nil || id == "" || len(id) > maxID {
-			return badRequest("the path names no node", "give its ID or its name")
+			return badRequest("the path has no valid node", "use the node's ID or name")
 		}
 		change := model.PeerChange{Verb: verb}
 		if change.Force, err = flag(c, "force"); err != nil {
@@ -123,7 +123,7 @@ func (a *membersAPI) changePeer(verb string) echo.HandlerFunc {
 		if err != nil {
 			return err
 		}
-		a.logger.Info("A member was changed", "verb", verb, "node", id, "did", did, "from", c.RealIP())
+		a.logger.Info("Changed member", "verb", verb, "node", id, "result", did, "from", c.RealIP())
 		return a.answerDid(c, did)
 	}
 }
@@ -137,15 +137,15 @@ func newAddress(c echo.Context) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(body.Address)
 	if n, perr := strconv.Atoi(port); err != nil || perr != nil || host == "" || n < 1 || n > 65535 || len(body.Address) > maxAddress {
-		return "", badRequest(fmt.Sprintf("address %q is not host:port", body.Address), "it is where the node's port between nodes is, 9094 by default")
+		return "", badRequest(fmt.Sprintf("address %q is not host:port", body.Address), "use the node's cluster address; the default port is 9094")
 	}
 	return body.Address, nil
 }
 
-// maxAddress bounds an address.
+// maxAddressBytes limits the length of a node's address.
 const maxAddress = 300
 
-// answerDid says what was done, and how the members are now.
+// writeChangeResult responds with the result of a change and the current members.
 func (a *membersAPI) answerDid(c echo.Context, did string) error {
 	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: did, Peers: a.status().Peers})
 	return nil
@@ -164,7 +164,7 @@ func (a *membersAPI) transferLeadership(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	a.logger.Info("Leadership was handed over", "to", to.ID, "did", did, "from", c.RealIP())
+	a.logger.Info("Transferred leadership", "to", to.ID, "result", did, "from", c.RealIP())
 	return a.answerDid(c, did)
 }
 
@@ -177,7 +177,7 @@ func (a *membersAPI) leave(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	a.logger.Info("This node leaves its cluster", "did", did, "from", c.RealIP())
+	a.logger.Info("Leaving cluster", "result", did, "from", c.RealIP())
 	return a.answerDid(c, did)
 }
 
@@ -194,6 +194,6 @@ func (a *membersAPI) setAutopilot(c echo.Context) error {
 	if err := a.members.SetAutopilot(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
 		return err
 	}
-	a.logger.Info("The autopilot was set", "cleanup", s.Cleanup, "dead_after_seconds", s.DeadAfterSeconds, "min_quorum", s.MinQuorum, "from", c.RealIP())
+	a.logger.Info("Changed autopilot settings", "cleanup", s.Cleanup, "dead_after_seconds", s.DeadAfterSeconds, "min_quorum", s.MinQuorum, "from", c.RealIP())
 	return a.getAutopilot(c)
 }

@@ -29,7 +29,7 @@ func (a *nodeAPI) getStatus(c echo.Context) error {
 	return nil
 }
 
-// description describes the API in OpenAPI 3.0.
+// openAPISpec is the OpenAPI 3.0 description of the API.
 //
 //go:embed openapi.yaml
 var description []byte
@@ -38,8 +38,8 @@ func (a *nodeAPI) getDescription(c echo.Context) error {
 	return c.Blob(http.StatusOK, "application/yaml", description)
 }
 
-// getDoctor returns what all nodes know of themselves and of what they reach. Each
-// opens connections for it, so it is not for everybody.
+// getDoctor returns the diagnostic facts of all nodes. It makes every node open connections, which
+// is why it requires the operator role.
 func (a *nodeAPI) getDoctor(c echo.Context) error {
 	if a.doctor == nil {
 		return &fault{http.StatusNotFound, faultBody{Error: "this node reports no facts"}}

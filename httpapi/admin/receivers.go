@@ -37,8 +37,8 @@ type Receivers interface {
 	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
-// ReceiversOf lists the receivers in the order in which routes name them, then those that only
-// tocsin.yml names.
+// listReceivers returns the receivers in the order in which routes use them, followed by those that
+// only tocsin.yml uses.
 func ReceiversOf(running dispatcher.RunningConfig) []apitypes.Receiver {
 	out := []apitypes.Receiver{}
 	if running.Routes == nil {
@@ -69,8 +69,8 @@ func (a *receiversAPI) getReceivers(c echo.Context) error {
 	return nil
 }
 
-// testReceiver needs an Operator, as silences do: a test notifies people and changes
-// nothing, and who is on call has to be able to make it at night.
+// testReceiver sends a test notification. Like silences, it requires only the operator role: it
+// changes nothing, and on-call engineers need it.
 func (a *receiversAPI) testReceiver(c echo.Context) error {
 	var body apitypes.TestReceiverRequest
 	if c.Request().ContentLength != 0 {
@@ -79,7 +79,7 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 		}
 	}
 	ctx, name := c.Request().Context(), c.Param("name")
-	if c.Request().URL.RawPath != "" { // the router left the name as it was written
+	if c.Request().URL.RawPath != "" { // the router did not unescape the name
 		if plain, err := url.PathUnescape(name); err == nil {
 			name = plain
 		}

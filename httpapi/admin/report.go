@@ -30,11 +30,10 @@ func registerReport(g *echo.Group, o *Options) {
 	g.GET("/report", a.getReport, noStore)
 }
 
-// defaultShift is the time that a report is about if nobody says.
+// defaultReportPeriod is the period of a report if the request sets no start.
 const defaultShift = 12 * time.Hour
 
-// getReport counts what happened in a time. A caller that may not read the audit gets the
-// rest.
+// getReport summarizes a period. It includes changes only if the caller may read the audit log.
 func (a *reportAPI) getReport(c echo.Context) error {
 	since, err := timeParam(c, "since")
 	if err != nil {
@@ -65,25 +64,26 @@ func (a *reportAPI) getReport(c echo.Context) error {
 	return nil
 }
 
-// ReportSources are what a report is made of.
+// Sources provides the data of a report.
 type ReportSources struct {
-	// Deliveries and Audit return rows, newest first. Without Audit no changes are reported.
+	// Deliveries and Audit return entries, newest first. If Audit is nil, the report lists no
+	// changes.
 	Deliveries func(model.HistoryQuery) ([]model.Delivery, error)
 	Audit      func(model.AuditQuery) ([]model.AuditRow, error)
 	Silences   iter.Seq[*model.Silence]
 }
 
-// The bounds of a report.
+// Limits of a report.
 const (
 	maxNoisiest       = 20
 	maxReportSilences = 50
 	maxReportChanges  = 50
-	// pageRows are read at a time, and maxReportRows in all.
+	// The history is read in pages of pageSize entries, up to maxEntries.
 	pageRows      = 1000
 	maxReportRows = 100_000
 )
 
-// NewReport counts what happened between two times.
+// Build returns the report for the period from since, inclusive, to until, exclusive.
 func NewReport(from ReportSources, since, until time.Time) (apitypes.Report, error) {
 	r := apitypes.Report{Since: model.At(since), Until: model.At(until), Failed: []apitypes.ReportFailure{}, Silences: []apitypes.ReportSilence{}, Changes: []apitypes.ReportChange{}}
 	n := reportCounter{from: model.MillisOf(since), to: model.MillisOf(until), groups: make(map[reportKey]*groupCount), failed: make(map[reportKey]*apitypes.ReportFailure)}
@@ -97,7 +97,7 @@ func NewReport(from ReportSources, since, until time.Time) (apitypes.Report, err
 	}
 	rows, err := from.Audit(model.AuditQuery{Since: n.from, Until: n.to, Limit: maxReportChanges + 1})
 	if err != nil {
-		return r, fmt.Errorf("read the audit: %w", err)
+		return r, fmt.Errorf("read the audit log: %w", err)
 	}
 	r.MoreChanges = len(rows) > maxReportChanges
 	for i := range rows[:min(len(rows), maxReportChanges)] {
@@ -107,7 +107,7 @@ func NewReport(from ReportSources, since, until time.Time) (apitypes.Report, err
 	return r, nil
 }
 
-// reportKey is a receiver with one of its groups, or of its integrations.
+// key identifies a group or an integration of a receiver.
 type reportKey struct{ receiver, of string }
 
 // groupCount counts the notifications of a group by integration.
@@ -116,16 +116,16 @@ type groupCount struct {
 	last model.Millis
 }
 
-// reportCounter is what is known after some rows.
+// counter accumulates history entries, from newest to oldest.
 type reportCounter struct {
 	from, to model.Millis
 	groups   map[reportKey]*groupCount
 	failed   map[reportKey]*apitypes.ReportFailure
-	// works are the integrations that took something later than what is read now.
+	// works holds the integrations with a success that is newer than the current entry.
 	works map[reportKey]bool
 }
 
-// read counts the rows of the history, from the newest to the first that is too old.
+// read counts history entries until it reaches one from before the period.
 func (n *reportCounter) read(deliveries func(model.HistoryQuery) ([]model.Delivery, error), r *apitypes.Report) error {
 	n.works = make(map[reportKey]bool)
 	q := model.HistoryQuery{NoPings: true, Limit: pageRows}
@@ -179,7 +179,7 @@ func (n *reportCounter) count(d *model.Delivery, r *apitypes.Report) {
 	g.last = max(g.last, d.At)
 }
 
-// result lists what was counted, the most first.
+// fill stores the totals in r, highest counts first.
 func (n *reportCounter) result(r *apitypes.Report) {
 	groups := make([]apitypes.ReportGroup, 0, len(n.groups))
 	for at, g := range n.groups {

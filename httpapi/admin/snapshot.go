@@ -45,11 +45,11 @@ type Backups interface {
 	SetSchedule(context.Context, model.Actor, model.BackupSchedule) error
 }
 
-// maxSnapshotBytes bounds a backup that is sent here.
+// maxSnapshotBytes limits the size of an uploaded backup.
 const maxSnapshotBytes = 4 << 30
 
-// RestorePath is where backups are sent to, below Path: its bodies have a bound of
-// their own, because they are kept in a file and not in memory.
+// RestorePath is the path, below Path, to which backups are uploaded. It is exempt from the usual
+// body limit, because the upload is written to a file.
 const RestorePath = "/snapshot/restore"
 
 func (a *snapshotAPI) getSnapshot(c echo.Context) error {
@@ -61,11 +61,11 @@ func (a *snapshotAPI) getSnapshot(c echo.Context) error {
 	w.Header().Set(echo.HeaderContentType, echo.MIMEOctetStream)
 	w.Header().Set(echo.HeaderContentDisposition, `attachment; filename="tocsin.snapshot"`)
 	giveTime(w)
-	a.logger.Info("A backup is made", "from", c.RealIP())
+	a.logger.Info("Streaming backup", "from", c.RealIP())
 	err = a.backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPaced(w, backupPace()), stale)
 	if err != nil && w.Committed {
-		// The file ends too early, which who reads it notices.
-		a.logger.Error("A backup was broken off", "from", c.RealIP(), "err", err)
+		// The client detects the truncated file.
+		a.logger.Error("Failed to stream backup", "from", c.RealIP(), "err", err)
 		return nil
 	}
 	if err != nil {
@@ -92,16 +92,16 @@ func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
 		return err
 	}
 	if !o.DryRun {
-		a.logger.Warn("A backup was restored", "cluster", done.Cluster, "index", done.Index, "changes", done.Changes, "from", c.RealIP())
+		a.logger.Warn("Restored backup", "cluster", done.Cluster, "index", done.Index, "changes", done.Changes, "from", c.RealIP())
 	}
 	respond.JSON(c.Response(), http.StatusOK, done)
 	return nil
 }
 
-// snapshotTime is what a backup may take on its way.
+// transferTimeout limits the upload or download of a backup.
 const snapshotTime = time.Hour
 
-// giveTime gives a request more time than requests get, where the server can.
+// extendDeadlines gives a request transferTimeout to complete, if the server supports deadlines.
 func giveTime(w http.ResponseWriter) {
 	until := time.Now().Add(snapshotTime)
 	rc := http.NewResponseController(w)
@@ -125,7 +125,7 @@ func (a *snapshotAPI) setSchedule(c echo.Context) error {
 	return a.getSchedule(c)
 }
 
-// flag reads a parameter that is true or false; without one it is false.
+// boolParam parses a boolean query parameter, which defaults to false.
 func flag(c echo.Context, name string) (bool, error) {
 	text := c.QueryParam(name)
 	if text == "" {
@@ -133,40 +133,39 @@ func flag(c echo.Context, name string) (bool, error) {
 	}
 	on, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, badRequest(name+" must be true or false", "leave it out for false")
+		return false, badRequest(name+" must be true or false", "the default is false")
 	}
 	return on, nil
 }
 
-// pace is what is asked of a client that takes a backup. While one is sent, the state is held
-// as it is, and what changes meanwhile takes room on the disk: a client that does not read
-// must not have that for as long as a request may take.
+// pace is the minimum speed at which a client must download a backup. During a download the state
+// is pinned, so concurrent changes take extra disk space. A client that stops reading must not be
+// able to pin it for long.
 //
-// The other way would be to keep the backup in a file first. Then a node whose disk
-// is full could not be saved from, and the secrets would lie on the disk twice.
+// Writing the backup to a file first would avoid this. But then a node with a full disk could not
+// be backed up, and the secrets would be on disk twice.
 type pace struct {
-	// stall is how long a piece may take; after start the client has to have
-	// taken rate bytes a second on the average.
+	// stall limits the time for one chunk. After start, the client must average rate bytes per
+	// second.
 	stall, start time.Duration
 	rate         int64
-	// limit bounds the whole.
+	// limit is the maximum total duration.
 	limit time.Duration
 }
 
-// backupPace is for a line of half a megabit.
+// backupPace returns a pace that a link of 0.5 Mbit/s can sustain.
 func backupPace() pace {
 	return pace{stall: 20 * time.Second, start: time.Minute, rate: 64 << 10, limit: snapshotTime}
 }
 
-// pieceBytes is what is written at a time, so that the deadline of one is not for
-// more than that.
+// chunkBytes is the size of each write, and thus the amount of data that one deadline covers.
 const pieceBytes = 64 << 10
 
-// paced is a writer that gives a client time for as long as it keeps the pace.
-// Where the server has no deadlines, such as in memory, it is none.
+// pacedWriter extends the write deadline as long as the client keeps the pace. It enforces nothing
+// if the underlying writer has no deadlines.
 type paced struct {
 	http.ResponseWriter
-	pace
+	pace    pace
 	rc      *http.ResponseController
 	began   time.Time
 	written int64
@@ -176,7 +175,7 @@ func newPaced(w http.ResponseWriter, p pace) *paced {
 	return &paced{ResponseWriter: w, pace: p, rc: http.NewResponseController(w), began: time.Now()}
 }
 
-// Write sends b, or breaks off when the client is too slow.
+// Write sends b, and fails if the client is too slow.
 func (p *paced) Write(b []byte) (n int, err error) {
 	for len(b) > 0 {
 		piece := b[:min(len(b), pieceBytes)]
@@ -191,12 +190,12 @@ func (p *paced) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// until is by when the next piece has to be taken.
+// deadline returns the time by which the next chunk must be written.
 func (p *paced) until(now time.Time) time.Time {
-	end := now.Add(p.stall)
+	end := now.Add(p.pace.stall)
 	for _, other := range []time.Time{
-		p.began.Add(p.start + time.Duration(float64(p.written)/float64(p.rate)*float64(time.Second))),
-		p.began.Add(p.limit),
+		p.began.Add(p.pace.start + time.Duration(float64(p.written)/float64(p.pace.rate)*float64(time.Second))),
+		p.began.Add(p.pace.limit),
 	} {
 		if other.Before(end) {
 			end = other

@@ -1,14 +1,3 @@
-// Package intake is the door through which posted alerts come in, for both
-// versions of Alertmanager's API: it reads a request's body, has it decoded,
-// counts what it holds, and hands the valid alerts on.
-//
-// It must not wait for the cluster, for a peer or for a disk. It knows neither
-// the answers' shapes (those are the APIs') nor what becomes of the alerts.
-//
-// Under overload it sheds refreshes that can wait, and answers large posts later; see throttle.
-//
-// Silences is where changes of silences come in, which do wait for the cluster. Config is
-// what the APIs need of the active configuration.
 package intake
 
 import (
@@ -35,33 +24,33 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Decoder reads a body of posted alerts. *alert.Decoder is one.
+// Decoder decodes a body of posted alerts. *alert.Decoder implements it.
 type Decoder interface {
 	Decode(body []byte, at alert.Arrival) (alert.Batch, error)
 }
 
-// Dispatcher takes the alerts. It must not wait for anything but memory, nor keep the slice.
-// *dispatcher.Dispatcher is one.
+// Dispatcher receives the alerts. Post must not block on I/O or retain the slice.
+// *dispatcher.Dispatcher implements it.
 type Dispatcher interface {
 	Post([]alert.Alert) alert.PutResult
 }
 
-// Options are what a Door is made of.
+// Options configures an Ingester.
 type Options struct {
 	Decoder    Decoder
 	Dispatcher Dispatcher
-	// Changes remembers where alerts came from; nil: nobody does.
+	// Changes records where alerts came from. It may be nil.
 	Changes *event.History
 	// Losses counts the alerts that are dropped or repaired; it may be nil.
 	Losses *Losses
-	// Config is the active configuration; nil before the first.
+	// Config returns the active configuration, or nil if there is none yet.
 	Config     func() *Config
 	Registerer prometheus.Registerer
 	Logger     *slog.Logger
 	Now        func() time.Time
 }
 
-// Door takes posted alerts in. It is safe for concurrent use.
+// Ingester accepts posted alerts. It is safe for concurrent use.
 type Door struct {
 	opts     Options
 	throttle throttle
@@ -69,7 +58,7 @@ type Door struct {
 	invalid  *prometheus.CounterVec
 }
 
-// New makes a door and registers its metrics.
+// New returns an Ingester and registers its metrics.
 func New(opts Options) *Door {
 	f := promauto.With(opts.Registerer)
 	d := &Door{
@@ -91,10 +80,10 @@ func New(opts Options) *Door {
 	return d
 }
 
-// Take reads the body of r and hands its valid alerts on, even if others are
-// not valid: what is wrong with those is in the batch, whose Alerts are nil. The error is one of
-// reading, or the decoder's *alert.BodyError; then nothing was taken. version
-// is the API's, "v1" or "v2".
+// Ingest reads the body of r and dispatches its valid alerts, even if others are invalid. The
+// returned batch describes the invalid ones; its Alerts field is nil. If Ingest returns an error,
+// which is a read error or an *alert.BodyError, no alert was accepted. version is the API version,
+// "v1" or "v2".
 func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	span := tracing.StartFromRequest(r, tracing.SpanPostAlerts)
 	defer span.End()
@@ -118,8 +107,8 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	span.SetInt(tracing.AttrAlerts, len(batch.Alerts))
 	span.SetInt(tracing.AttrInvalid, batch.Rejected())
 	if len(batch.Invalid) > 0 {
-		d.opts.Logger.Warn("Some of the posted alerts were refused", "refused", batch.Rejected(),
-			"taken", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
+		d.opts.Logger.Warn("Rejected some posted alerts", "rejected", batch.Rejected(),
+			"accepted", len(batch.Alerts), "from", r.RemoteAddr, "api", version, "err", batch.Invalid[0])
 		d.opts.Losses.note(model.LossInvalid, batch.Rejected(), host(r.RemoteAddr), batch.Invalid[0].Error())
 	}
 	d.lose(r, model.LossRepaired, batch.Repaired, batch.FirstRepair)
@@ -127,20 +116,21 @@ func (d *Door) Take(r *http.Request, version string) (alert.Batch, error) {
 	return batch, nil
 }
 
-// Refused records that a POST of alerts was refused as a whole. Take calls it for its own errors.
+// RecordRejected records that a POST of alerts was rejected as a whole. Ingest calls it for its own
+// errors.
 func (d *Door) Refused(r *http.Request, err error) {
 	d.lose(r, model.LossRequest, 1, err.Error())
 }
 
-// lose counts n losses, and logs them unless that was done for the same reason a moment ago.
+// recordLoss counts n losses, and logs them at most once per lossLogInterval for each reason.
 func (d *Door) lose(r *http.Request, reason model.LossReason, n int, example string) {
 	if n > 0 && d.opts.Losses.note(reason, n, host(r.RemoteAddr), example) {
 		d.opts.Logger.Warn("Posted alerts were dropped or repaired", "reason", reason, "count", n, "from", r.RemoteAddr, "example", fmt.Sprintf("%.*s", maxExample, example))
 	}
 }
 
-// dropped accounts for the valid alerts that the store did not take. An alert over a limit does
-// not fail the request, as in Alertmanager.
+// recordDrops accounts for the valid alerts that the store did not accept. As in Alertmanager, an
+// alert over a limit does not fail the request.
 func (d *Door) dropped(r *http.Request, drops []alert.Drop, b *alert.Batch) {
 	var byName, byTeam struct {
 		count int
@@ -164,7 +154,7 @@ func (d *Door) dropped(r *http.Request, drops []alert.Drop, b *alert.Batch) {
 	}
 }
 
-// post decodes the body and hands its alerts on, when it is its turn.
+// post waits for the throttle, then decodes the body and dispatches its alerts.
 func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 	now := arrived(r, d.opts.Now())
 	leave, overloaded := d.throttle.enter(len(room.body))
@@ -183,7 +173,7 @@ func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 	return batch, err
 }
 
-// host is an address without its port.
+// host returns address without its port.
 func host(address string) string {
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		return host
@@ -198,11 +188,10 @@ func (d *Door) resolveTimeout() time.Duration {
 	return DefaultResolveTimeout
 }
 
-// firstRead is what is allocated for a body at once, whatever length it claims
-// to have.
+// maxPreallocBytes limits the memory allocated for a body in advance, whatever its Content-Length.
 const firstRead = 1 << 20
 
-// room is the memory of one request, which later ones use again.
+// requestBuffers holds the memory of one request, for reuse by later ones.
 type room struct {
 	body   []byte
 	alerts []alert.Alert
@@ -217,7 +206,8 @@ func (r *room) release() {
 	}
 }
 
-// read is io.ReadAll into body, with one allocation at most for a known, usual length.
+// readBody is io.ReadAll into body. It allocates at most once for a known length up to
+// maxPreallocBytes.
 func read(r *http.Request, body []byte) ([]byte, error) {
 	size := min(max(r.ContentLength, 0), firstRead)
 	body = slices.Grow(body[:0], int(size)+1)
@@ -236,8 +226,8 @@ func read(r *http.Request, body []byte) ([]byte, error) {
 	}
 }
 
-// Complaint is what is wrong with the batch's invalid alerts, one a line, for
-// the answer; empty if there are none.
+// FormatErrors returns the errors of the batch's invalid alerts, one per line, or "" if there are
+// none.
 func Complaint(b *alert.Batch) string {
 	switch {
 	case len(b.Invalid) == 0:
@@ -249,25 +239,24 @@ func Complaint(b *alert.Batch) string {
 	}
 }
 
-// A process that stood still finds in its sockets what its sources have said
-// meanwhile. Read as if it had come just then, an alert that was to fire for some
-// minutes more counts as over, although its source has repeated it to others since
-// (I17). When it came the kernel knows.
-
 type connKey struct{}
 
-// WithConn is for http.Server.ConnContext: Take needs the connection to learn when
-// a request came.
+// WithConn implements http.Server.ConnContext. Ingest needs the connection to learn when a request
+// arrived.
 func WithConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// arrived is when the last of the request that has been read just now, at now, came
-// to this machine: now, unless it has lain there for long. The kernel's word is no
-// better than a few milliseconds, and posts that are read at once are to be in the
-// order in which they are read. Over HTTP/2 the kernel's word is of
-// the last data on the connection, be it of another request or a ping: what has lain
-// there may then count as new, as all would if the kernel was not asked.
+// arrivalTime returns when the last byte of r reached this machine. r must have been read just now.
+//
+// A process that was suspended finds old requests in its sockets. If they were dated now, an alert
+// whose end has passed meanwhile would count as resolved, although its source has since resent it
+// to other nodes (I17). The kernel records when the data arrived.
+//
+// The kernel's timestamp is accurate only to a few milliseconds, so it is used only for late
+// requests. That keeps timely requests in the order in which they are read. Over HTTP/2 the
+// timestamp is that of the latest data on the connection, which may be another request or a ping. A
+// late request may then count as new.
 func arrived(r *http.Request, now time.Time) time.Time {
 	c, _ := r.Context().Value(connKey{}).(net.Conn)
 	if t, ok := c.(*tls.Conn); ok {
@@ -284,18 +273,18 @@ func arrived(r *http.Request, now time.Time) time.Time {
 }
 
 const (
-	// smallBody is the size up to which a post does not wait, in bytes. So a page from a quiet
-	// source passes a flood from another.
+	// smallBodyBytes is the size up to which a request never waits, so that an alert from a quiet
+	// source overtakes a flood from another.
 	smallBody = 16 << 10
-	// shedAfter is the wait from which on the node counts as overloaded.
+	// shedDelay is the wait from which the node counts as overloaded.
 	shedAfter = 100 * time.Millisecond
-	// maxWait ends the wait, so that one costly post cannot hold up all others. It is less than
-	// alert.Late.
+	// waitTimeout ends the wait, so that one expensive request cannot hold up all others. It is
+	// less than alert.LateThreshold.
 	maxWait = 500 * time.Millisecond
 )
 
-// throttle lets large posts take turns on all processors but one, which is left for
-// notifications. Those that wait are bounded by the server's limit on bodies.
+// throttle limits large requests to all CPUs but one, which is left for notifications. The server's
+// limit on bodies also limits how many requests wait.
 type throttle struct {
 	turns        chan struct{}
 	waited, shed prometheus.Counter
@@ -305,15 +294,15 @@ func newThrottle(f promauto.Factory) throttle {
 	return throttle{
 		turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 		waited: f.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_posts_wait_seconds_total", Help: "How long POSTs of alerts waited for others.",
+			Name: "tocsin_alert_posts_wait_seconds_total", Help: "Total time that POSTs of alerts waited for their turn.",
 		}),
 		shed: f.NewCounter(prometheus.CounterOpts{
-			Name: "tocsin_alert_refreshes_shed_total", Help: "Refreshes that were skipped under overload, because the alert's end was still far.",
+			Name: "tocsin_alert_refreshes_shed_total", Help: "Total number of refreshes skipped under overload, for alerts that were not about to expire.",
 		}),
 	}
 }
 
-// enter waits for the turn of a body of so many bytes. The caller must call leave.
+// acquire waits until a body of the given size may be processed. The caller must call release.
 func (t *throttle) enter(size int) (leave func(), overloaded bool) {
 	leave = func() {}
 	if size <= smallBody {
@@ -330,32 +319,26 @@ func (t *throttle) enter(size int) (leave func(), overloaded bool) {
 	return leave, waited >= shedAfter
 }
 
-// AlertmanagerVersion is that of the Alertmanager whose API, configuration and
-// templates a node has: the one in go.mod. Clients choose by it how they speak, and
-// some speak to no older one.
+// AlertmanagerVersion is the version of Alertmanager in go.mod, whose API, configuration and
+// templates Tocsin implements. Clients use it to select features, and some reject older versions.
 const AlertmanagerVersion = "0.35.1"
 
-// Config is what the HTTP side needs of the active configuration. It is made
-// once per version, shared and immutable.
+// Config is the part of the active configuration that the APIs need. It is immutable.
 type Config struct {
 	Rev uint64
-	// Original is the configuration as YAML with all defaults filled in and
-	// all secrets masked. It parses again.
+	// Original is the configuration as valid YAML, with defaults filled in and secrets masked.
 	Original string
-	// Receivers are in the configuration's order, those that no route uses
-	// included.
+	// Receivers lists all receivers in the configuration's order, including unused ones.
 	Receivers []Receiver
-	// ResolveTimeout is how long after its arrival an alert without an end is
-	// over.
+	// ResolveTimeout is the lifetime of an alert that is posted without an end.
 	ResolveTimeout time.Duration
 	Teams          config.Teams
 }
 
-// DefaultResolveTimeout is Alertmanager's, for the time before the first
-// configuration.
+// DefaultResolveTimeout is Alertmanager's default. It applies until a configuration is loaded.
 const DefaultResolveTimeout = 5 * time.Minute
 
-// Receiver is a receiver of the configuration. Labels always hold its name.
+// Receiver is a receiver of the configuration. Labels always includes its name.
 type Receiver struct {
 	Name   string            `json:"name"`
 	Labels map[string]string `json:"labels"`

@@ -17,9 +17,9 @@ import (
 const LossWindow = time.Hour
 
 const (
-	// maxExample bounds the description of a loss, in characters.
+	// maxExample limits the description of a loss, in characters.
 	maxExample = 300
-	// logLossEvery is the shortest time between two log lines about losses with one reason.
+	// lossLogInterval is the minimum time between two log lines for the same reason.
 	logLossEvery = time.Minute
 )
 
@@ -29,7 +29,7 @@ type Losses struct {
 	now      func() time.Time
 	counters map[model.LossReason]prometheus.Counter
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	recent map[model.LossReason]model.Loss
 	logged map[model.LossReason]time.Time
 }
@@ -50,7 +50,7 @@ func NewLosses(now func() time.Time, reg prometheus.Registerer) *Losses {
 	return l
 }
 
-// note records n losses, and reports whether it is time to log them.
+// record counts n losses, and reports whether they should be logged.
 func (l *Losses) note(reason model.LossReason, n int, from, example string) (log bool) {
 	if l == nil {
 		return false

@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// refuseForeign moves the posted alerts that are not the team's to the invalid ones.
+// enforceTeam rejects the alerts in b that do not belong to the caller's team.
 func refuseForeign(ctx context.Context, b *alert.Batch) {
 	t := access.TeamOf(ctx)
 	if t == nil {
@@ -28,8 +28,8 @@ func refuseForeign(ctx context.Context, b *alert.Batch) {
 		}
 		return true
 	})
-	// A team's own cluster may forward HeartbeatLost. That notifies, but must not count as the
-	// loss of a heartbeat here, which would stop everybody's pings.
+	// A team's own cluster may forward HeartbeatLost. That alert notifies, but must not count as a
+	// lost heartbeat of this cluster, which would stop all pings.
 	for i := range b.Alerts {
 		if a := &b.Alerts[i]; a.Annotations.Get(config.LastBeatAnnotation) != "" {
 			kept := a.Annotations.Map()

@@ -37,7 +37,7 @@ func TestNotes(t *testing.T) {
 	if len(p.press(h, "Remove").all("noted")) != 0 {
 		t.Error("the note is still there")
 	}
-	read(t, post(h, "/note?group=none", "comment=x")).says("#toast", "not known")
+	read(t, post(h, "/note?group=none", "comment=x")).says("#toast", "no longer exists")
 	n.records.Fail = model.NoQuorum("")
 	if w := post(h, "/note?group="+id, "comment=typed"); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `value="typed"`) {
 		t.Errorf("without a quorum: %d %s", w.Code, w.Body)
