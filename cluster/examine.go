@@ -34,11 +34,11 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 		wg  sync.WaitGroup
 	)
 	for _, p := range n.Peers.ListPeers() {
-		if p.Self || !p.Member() && !p.Alive || n.Peers.IsOtherIncarnation(p.ID) {
+		if p.Self || !p.IsMember() && !p.Alive || n.Peers.IsOtherIncarnation(p.ID) {
 			continue // a node of another generation would refuse; Status reports it
 		}
 		wg.Go(func() {
-			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.Member() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
+			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.IsMember() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
 			if p.Raft != "" {
 				x.Body, x.Err = n.client.Call(ctx, p.Raft, transport.KindExamine, body)
 			}

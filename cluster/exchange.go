@@ -30,7 +30,7 @@ func (n *Node) ExchangePeers() []ExchangePeer {
 	}
 	var out []ExchangePeer
 	for _, p := range n.Peers.ListPeers() {
-		if p.Self || p.Raft == "" || !p.Member() && (!p.Alive || p.Waiting) {
+		if p.Self || p.Raft == "" || !p.IsMember() && (!p.Alive || p.Waiting) {
 			continue
 		}
 		out = append(out, ExchangePeer{ID: p.ID, Address: p.Raft, Alive: p.Alive})

@@ -74,7 +74,7 @@ func TestKeysAreReplacedUnderLoad(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second)
-		for i, kind := range []model.KeyKind{model.KeyGossip, model.KeyAuthority, model.KeyCertificates, model.KeyGossip} {
+		for i, kind := range []model.KeyKind{model.KeyGossip, model.KeyCA, model.KeyCertificates, model.KeyGossip} {
 			before, issued := using(nodes[0], kind), nodes[1].CA.Security(ctx).Certificate.Issued
 			if err := nodes[i%3].CA.RotateKeys(ctx, operator, kind); err != nil {
 				r.Fatalf("rotate %s: %v", kind, err)
@@ -135,7 +135,7 @@ func TestReplacedAuthorityHangsUp(t *testing.T) {
 			}
 			open[protocol] = c
 		}
-		if err := a.CA.RotateKeys(context.Background(), operator, model.KeyAuthority); err != nil {
+		if err := a.CA.RotateKeys(context.Background(), operator, model.KeyCA); err != nil {
 			r.Fatal(err)
 		}
 		r.untilAtRest(a)
@@ -157,7 +157,7 @@ func TestReplacementWaitsForMembersThatAreAway(t *testing.T) {
 		away := raftPeers(nodes, leaderOf(nodes...))[0]
 		rest := raftPeers(nodes, away)
 		away.stop()
-		for _, kind := range []model.KeyKind{model.KeyAuthority, model.KeyGossip} {
+		for _, kind := range []model.KeyKind{model.KeyCA, model.KeyGossip} {
 			if err := rest[0].CA.RotateKeys(context.Background(), operator, kind); err != nil {
 				r.Fatal(err)
 			}

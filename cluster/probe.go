@@ -32,7 +32,7 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 	defer cancel()
 	var out []ProbeResult
 	for _, p := range n.Peers.ListPeers() {
-		if !p.Self && (p.Member() || p.Alive) && !n.Peers.IsOtherIncarnation(p.ID) {
+		if !p.Self && (p.IsMember() || p.Alive) && !n.Peers.IsOtherIncarnation(p.ID) {
 			out = append(out, ProbeResult{Peer: p})
 		}
 	}

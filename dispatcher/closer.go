@@ -110,7 +110,7 @@ func (d *delivery) gateCloser(v *view, s Situation, base *model.Entry) Situation
 	s.Firing, s.Muted, s.Resolved = nil, s.Muted.Union(s.Firing), s.Resolved.Intersect(known)
 	// A node that is out of sync with its peers may lack an alert that still fires (I17).
 	unsure := !base.Must.SubsetOf(s.Resolved) && d.dispatcher.liveness.ignoreTimeouts(d.dispatcher.mode(), time.Now())
-	if known.Meets(s.Muted) || unsure || slices.ContainsFunc(d.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
+	if known.Intersects(s.Muted) || unsure || slices.ContainsFunc(d.dispatcher.storedRecords(known), func(r *alert.Record) bool { return d.alertInUse(v, r) }) {
 		s.Resolved = nil
 	}
 	return s

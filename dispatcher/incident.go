@@ -25,7 +25,7 @@ func (d *delivery) withMutedEnds(s Situation, base *model.Entry) Situation {
 	if len(s.EndedMuted) == 0 || len(s.Firing) > 0 || s.StaleView || !d.resolvesMuted() {
 		return s
 	}
-	if known := base.Must.Union(base.Maybe); !known.Meets(s.Muted) {
+	if known := base.Must.Union(base.Maybe); !known.Intersects(s.Muted) {
 		s.exempt = known.Intersect(s.EndedMuted)
 		s.Resolved, s.EndedMuted = s.Resolved.Union(s.exempt), s.EndedMuted.Minus(s.exempt)
 	}

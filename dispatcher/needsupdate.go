@@ -64,7 +64,7 @@ func NeedsUpdate(e *model.Entry, s Situation) model.Reason {
 	if len(s.Firing) == 0 {
 		return reasonForEmpty(e, s)
 	}
-	if s.SendResolved && (s.Resolved.Meets(e.Maybe) || !s.Resolved.SubsetOf(e.Resolved)) {
+	if s.SendResolved && (s.Resolved.Intersects(e.Maybe) || !s.Resolved.SubsetOf(e.Resolved)) {
 		return model.ReasonSomeResolved
 	}
 	repeat := model.Millis(s.Repeat.Milliseconds())
@@ -100,7 +100,7 @@ func reasonForEmpty(e *model.Entry, s Situation) model.Reason {
 	if s.Resolved.SubsetOf(e.Resolved) {
 		open = open.Minus(s.EndedMuted)
 	}
-	if len(open) > 0 || s.Resolved.Meets(e.Maybe) {
+	if len(open) > 0 || s.Resolved.Intersects(e.Maybe) {
 		return model.ReasonAllResolved
 	}
 	return model.ReasonNone

@@ -57,7 +57,7 @@ func (d *delivery) partnerWait(dec *decision) time.Time {
 		turn := &dec.state.turn
 		turn.partnerSince = cmp.Or(turn.partnerSince, dec.now)
 		due := turn.partnerSince
-		if dec.base.Open() && !d.opts.Partner.Failing(d.key) {
+		if dec.base.IsOpen() && !d.opts.Partner.Failing(d.key) {
 			due = due.Add(d.group.route.GroupInterval) // the partner's group ticks at other times
 		}
 		until = earlier(due, lastContact).Add(d.run.setup.Extensions.Partner.After)
@@ -95,7 +95,7 @@ func (d *delivery) withUnreported(v *view, base model.Entry) model.Entry {
 			firing = append(firing, h)
 		}
 	}
-	return ledger.MaybeDelivered(base, model.CauseApart, firing, resolved)
+	return ledger.MaybeDelivered(base, model.CausePartition, firing, resolved)
 }
 
 // withoutOutdated holds back alerts whose state predates this node's start and contradicts a later

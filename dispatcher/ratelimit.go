@@ -107,7 +107,7 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 	}
 	// Messages that resolve an alert are neither counted nor limited.
 	delivered := base.Stamp != counted.stamp
-	resolved := d.integration.SendResolved() && counted.must.Meets(base.Resolved)
+	resolved := d.integration.SendResolved() && counted.must.Intersects(base.Resolved)
 	if delivered && !resolved && l.applies(v, base.Must, counted.must) {
 		dec.limit.delivered, dec.limit.stamp = true, base.Stamp
 	}
@@ -115,7 +115,7 @@ func (d *delivery) checkRateLimit(v *view, dec *decision) {
 		*counted = countedMessage{stamp: base.Stamp, must: base.Must}
 	}
 
-	resolves := d.integration.SendResolved() && dec.resolved.Meets(base.Must.Union(base.Maybe))
+	resolves := d.integration.SendResolved() && dec.resolved.Intersects(base.Must.Union(base.Maybe))
 	if dec.reason == model.ReasonNone || dec.reason == model.ReasonDoubt || resolves ||
 		!l.applies(v, dec.firing, base.Must) || l.isExemptRepeatDue(v, dec) {
 		return

@@ -150,7 +150,7 @@ func (g *group) formerKeys() []string {
 func (d *delivery) keyUnder(group string) model.DeliveryKey {
 	key := model.DeliveryKey{Group: group, Receiver: d.group.route.Receiver, Integration: d.key.Integration}
 	if d.stage != nil {
-		return key.Further(d.stage.Receiver)
+		return key.Via(d.stage.Receiver)
 	}
 	return key
 }

@@ -69,7 +69,7 @@ func (n *node) teller(known *acks) *why.Explainer {
 					rows = append(rows, o.Delivery)
 				}
 			}
-			rows = slices.DeleteFunc(rows, func(d model.Delivery) bool { return d.Outcome == 0 || !q.Picks(&d) })
+			rows = slices.DeleteFunc(rows, func(d model.Delivery) bool { return d.Outcome == 0 || !q.Matches(&d) })
 			slices.SortStableFunc(rows, func(a, b model.Delivery) int {
 				return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Key.Integration, a.Key.Integration))
 			})

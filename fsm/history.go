@@ -32,7 +32,7 @@ func (m *Machine) History(q model.HistoryQuery) ([]model.Delivery, error) {
 			if err != nil {
 				return err
 			}
-			if q.Picks(d) {
+			if q.Matches(d) {
 				rows = append(rows, *d)
 			}
 			if len(rows) == rowsOf(q.Limit) {
@@ -138,7 +138,7 @@ type auditRef struct {
 	done bool
 }
 
-func refTo(a *model.AuditRow) auditRef {
+func refTo(a *model.AuditEntry) auditRef {
 	return auditRef{a.Seq, a.Token, a.Outcome == command.CodeOK.String()}
 }
 
@@ -153,14 +153,14 @@ func (s *stage) signed(c command.Signed) command.Result {
 		return r
 	}
 	s.v.auditSeq++
-	s.addAudit(model.AuditRow{
+	s.addAudit(model.AuditEntry{
 		Seq: s.v.auditSeq, Index: s.index, Stamp: s.stamp, Token: c.Token, Who: c.Who, Node: c.Node,
 		Action: c.Action, Target: c.Target, Outcome: r.Code.String(), Detail: c.Detail,
 	})
 	return r
 }
 
-func (s *stage) addAudit(a model.AuditRow) {
+func (s *stage) addAudit(a model.AuditEntry) {
 	s.mixValue('a', &a)
 	s.fail(s.tx.PutAudit(&a))
 	recent := s.v.recent[max(0, len(s.v.recent)+1-auditMemory):]
@@ -197,15 +197,15 @@ func (v *View) HasDone(t model.Token) bool {
 
 // Audit reads rows of the audit from the file, newest first. It looks at row
 // after row until it has enough: not for a hot path.
-func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditRow, error) {
+func (m *Machine) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	limit := rowsOf(q.Limit)
-	var rows []model.AuditRow
+	var rows []model.AuditEntry
 	err := m.state.View(func(tx *store.Tx) error {
 		for a, err := range tx.Audit(q.Before) {
 			if err != nil {
 				return err
 			}
-			if q.Picks(a) {
+			if q.Matches(a) {
 				rows = append(rows, *a)
 			}
 			if len(rows) == limit {

@@ -223,7 +223,7 @@ func (n *naive) settles(s model.Settlement, stamp model.Millis) command.Code {
 	case n.claim != nil && n.claim.token == s.Token:
 		last = n.rev == n.claim.rev
 		n.claim = nil
-		beside = model.CauseApart
+		beside = model.CausePartition
 	case lapsed >= 0:
 		last = n.claim == nil && n.moved == n.lapsed[lapsed].rev+1
 		n.lapsed = slices.Delete(slices.Clone(n.lapsed), lapsed, lapsed+1)
@@ -363,7 +363,7 @@ func (n *naive) merges(o model.Overlay) command.Code {
 	}, o.Must, o.Maybe, o.Resolved)
 	n.lines = append(slices.Clone(n.lines), l)
 	if lines := n.together(); len(lines) > 1 {
-		n.doubt(model.CauseApart, differ(lines...))
+		n.doubt(model.CausePartition, differ(lines...))
 	} else {
 		n.cause, n.doubts = model.CauseNone, nil
 	}

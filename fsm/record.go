@@ -122,7 +122,7 @@ func (s *stage) expireSilence(c command.ExpireSilence) command.Result {
 	if !exists {
 		return command.Result{Code: command.CodeNotFound, Detail: "there is no such silence"}
 	}
-	if old.Over(c.At) {
+	if old.IsOver(c.At) {
 		return command.Result{Code: command.CodeOK, Rev: old.Rev}
 	}
 	ended := *old

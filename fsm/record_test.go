@@ -100,7 +100,7 @@ func TestAudit(t *testing.T) {
 	}
 	sign(30, "t3", "local", command.Note("node.remove", "n3", "dead"))
 	sign(40, "t3", "local", command.Note("node.remove", "n3", "dead"))
-	want := []model.AuditRow{
+	want := []model.AuditEntry{
 		{
 			Seq: 3, Index: 3, Stamp: 30, Token: token("t3"), Who: model.Actor{Name: "local", Address: "10.0.0.1"}, Node: "n2",
 			Action: "node.remove", Target: "n3", Outcome: "ok", Detail: "dead",

@@ -125,30 +125,48 @@ func (f *fakes) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedA
 	}
 }
 
-func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView                   { return nil }
-func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook                     { return nil }
-func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time)            { return nil, until }
-func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool)                     { return nil, 0, false }
-func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)                            { return r }
-func (f *fakes) Silence(string) (*model.Silence, bool)                                  { return nil, false }
-func (f *fakes) Silences() iter.Seq[*model.Silence]                                     { return func(func(*model.Silence) bool) {} }
-func (f *fakes) WriteSilence(context.Context, model.Actor, silence.Change) error        { return nil }
-func (f *fakes) Active() *model.ConfigVersion                                           { return nil }
-func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)                     { return nil, false, nil }
-func (f *fakes) History(int) ([]*model.ConfigVersion, error)                            { return nil, nil }
-func (f *fakes) DifferingFile() string                                                  { return "" }
-func (f *fakes) Masked(*model.ConfigVersion) (string, error)                            { return "", nil }
-func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems            { return nil }
+func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView { return nil }
+
+func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook { return nil }
+
+func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time) { return nil, until }
+
+func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool) { return nil, 0, false }
+func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)        { return r }
+func (f *fakes) Silence(string) (*model.Silence, bool) { return nil, false }
+
+func (f *fakes) Silences() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} }
+
+func (f *fakes) WriteSilence(context.Context, model.Actor, silence.Change) error { return nil }
+
+func (f *fakes) Active() *model.ConfigVersion { return nil }
+
+func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error) { return nil, false, nil }
+
+func (f *fakes) History(int) ([]*model.ConfigVersion, error) { return nil, nil }
+
+func (f *fakes) DifferingFile() string { return "" }
+
+func (f *fakes) Masked(*model.ConfigVersion) (string, error) { return "", nil }
+
+func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
+
 func (f *fakes) AddPeer(context.Context, model.Actor, model.NodeID, string, bool) error { return nil }
 func (f *fakes) ProbeAll(context.Context)                                               {}
 func (f *fakes) Autopilot() (a model.Autopilot)                                         { return a }
-func (f *fakes) SetAutopilot(context.Context, model.Actor, model.Autopilot) error       { return nil }
-func (f *fakes) Audit(model.AuditQuery) ([]model.AuditRow, error)                       { return nil, nil }
-func (f *fakes) Entries() iter.Seq[*model.Entry]                                        { return func(func(*model.Entry) bool) {} }
-func (f *fakes) Schedule() (s model.BackupSchedule, l model.LastBackup)                 { return s, l }
-func (f *fakes) SetSchedule(context.Context, model.Actor, model.BackupSchedule) error   { return nil }
-func (f *fakes) Write(context.Context, model.Actor, io.Writer, bool) error              { return nil }
-func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)                { return nil, nil }
+func (f *fakes) SetAutopilot(context.Context, model.Actor, model.Autopilot) error { return nil }
+
+func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return nil, nil }
+
+func (f *fakes) Entries() iter.Seq[*model.Entry] { return func(func(*model.Entry) bool) {} }
+
+func (f *fakes) Schedule() (s model.BackupSchedule, l model.LastBackup) { return s, l }
+
+func (f *fakes) SetSchedule(context.Context, model.Actor, model.BackupSchedule) error { return nil }
+
+func (f *fakes) Write(context.Context, model.Actor, io.Writer, bool) error { return nil }
+
+func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error) { return nil, nil }
 
 func (f *fakes) SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	return nil, nil

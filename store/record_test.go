@@ -36,7 +36,7 @@ func TestRestoreRecords(t *testing.T) {
 			}
 		}
 		for seq := uint64(1); seq <= 3; seq++ {
-			if err := tx.PutAudit(&model.AuditRow{Seq: seq, Action: "a.b"}); err != nil {
+			if err := tx.PutAudit(&model.AuditEntry{Seq: seq, Action: "a.b"}); err != nil {
 				return err
 			}
 		}

@@ -300,7 +300,7 @@ func (s *Summary) count(bucket string, key, value []byte) (err error) {
 	case "records":
 		err = wire.Decode(value, new(model.Record))
 	case "audit":
-		err = wire.Decode(value, new(model.AuditRow))
+		err = wire.Decode(value, new(model.AuditEntry))
 	}
 	if err != nil {
 		return fmt.Errorf("%w: a record of %s: %w", ErrDamaged, bucket, err)

@@ -33,7 +33,7 @@ func (m *historyModel) Update(t *rapid.T) {
 	err := m.state.Update(func(tx *store.Tx) error {
 		for _, seq := range rapid.SliceOfN(rapid.Uint64Range(1, 12), 1, 5).Draw(t, "rows") {
 			// The neighbouring buckets must not show up in the history.
-			noError(t, errors.Join(tx.PutNode(model.Node{ID: "n"}), tx.PutAudit(&model.AuditRow{Seq: seq})))
+			noError(t, errors.Join(tx.PutNode(model.Node{ID: "n"}), tx.PutAudit(&model.AuditEntry{Seq: seq})))
 			if rows[seq] = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "id"); rows[seq] == "" {
 				delete(rows, seq)
 				noError(t, tx.DeleteDelivery(seq))

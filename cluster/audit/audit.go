@@ -16,7 +16,7 @@ import (
 
 // Reader returns stored entries. *fsm.Machine implements it.
 type Reader interface {
-	Audit(q model.AuditQuery) ([]model.AuditRow, error)
+	Audit(q model.AuditQuery) ([]model.AuditEntry, error)
 }
 
 // Proposer appends commands to the Raft log. *consensus.Raft implements it.
@@ -47,12 +47,12 @@ const (
 const recordTimeout = 3 * time.Second
 
 // Audit returns the entries that match q, newest first.
-func (l *Log) Audit(q model.AuditQuery) ([]model.AuditRow, error) {
+func (l *Log) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	actions := []string{q.Action}
 	if strings.Contains(q.Action, ".") {
 		actions = append(actions, q.Action+suffixRefused, q.Action+suffixFailed)
 	}
-	var entries []model.AuditRow
+	var entries []model.AuditEntry
 	for _, action := range actions {
 		q.Action = action
 		more, err := l.reader.Audit(q)
@@ -61,7 +61,7 @@ func (l *Log) Audit(q model.AuditQuery) ([]model.AuditRow, error) {
 		}
 		entries = append(entries, more...)
 	}
-	slices.SortFunc(entries, func(x, y model.AuditRow) int { return cmp.Compare(y.Seq, x.Seq) })
+	slices.SortFunc(entries, func(x, y model.AuditEntry) int { return cmp.Compare(y.Seq, x.Seq) })
 	entries = entries[:min(len(entries), q.Limit)]
 	for i := range entries {
 		e := &entries[i]

@@ -48,7 +48,7 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 			return ErrRotationInProgress
 		}
 		cmd = command.PutRecord{Record: model.RecordPKI, Name: recordGossip, BaseRev: rev, Body: next.Encode()}
-	case model.KeyAuthority:
+	case model.KeyCA:
 		next, err := withNewAuthority(a, ca.opts.Machine.View().Cluster(), ca.opts.Now())
 		if err != nil {
 			return err
@@ -100,7 +100,7 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 	s.Join = ca.JoinPolicy()
 	a, _, _ := ca.authorities()
 	if bundle, signer, err := a.Open(); err == nil && signer != nil && len(bundle) > 0 {
-		s.AuthorityEnds = model.At(signer.Certificate.NotAfter)
+		s.CAEnds = model.At(signer.Certificate.NotAfter)
 	}
 	gossip, _ := ca.gossipRing()
 	var all []memberKeys
@@ -108,7 +108,7 @@ func (ca *CA) Security(ctx context.Context) model.Security {
 		all = ca.fetchMemberKeys(ctx)
 	}
 	s.Keys = append(s.Keys,
-		ringStatus(model.KeyAuthority, a.Ring, all, func(m memberKeys) pki.Report { return m.keys.Authorities }),
+		ringStatus(model.KeyCA, a.Ring, all, func(m memberKeys) pki.Report { return m.keys.Authorities }),
 		ringStatus(model.KeyGossip, gossip, all, func(m memberKeys) pki.Report { return m.keys.Gossip }))
 	return s
 }
@@ -242,7 +242,7 @@ func (ca *CA) advanceKeys(t *consensus.Term) error {
 	if !changed {
 		return nil
 	}
-	return ca.putKeys(t, model.KeyAuthority, recordAuthorities, rev, next, pki.Authorities{Ring: next, Fresh: a.Fresh}.Encode())
+	return ca.putKeys(t, model.KeyCA, recordAuthorities, rev, next, pki.Authorities{Ring: next, Fresh: a.Fresh}.Encode())
 }
 
 // putKeys puts the next step into the state.

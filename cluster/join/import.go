@@ -182,11 +182,11 @@ func (im *joinImport) writes(ctx context.Context, token string, selected func(id
 func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []importWrite) {
 	for _, s := range im.from.silences {
 		have, exists := v.Silence(s.ID)
-		if !selected(s.ID) || s.Over(now) && (!exists || have.Over(now)) {
+		if !selected(s.ID) || s.IsOver(now) && (!exists || have.IsOver(now)) {
 			continue
 		}
 		count := &im.report.Silences
-		if s.Over(now) {
+		if s.IsOver(now) {
 			count = new(int) // the import expires the cluster's copy
 		}
 		if exists && (have.UpdatedAt >= s.UpdatedAt || fsm.SameSilence(have, s)) {

@@ -91,7 +91,7 @@ func finalEntries(v *fsm.View, sends []model.Send, overlays []model.Overlay) []m
 		if e.Claim != nil {
 			e, _ = rules.Expire(e, model.Expiry{Key: key, Token: e.Claim.Token})
 		}
-		if e.Open() || len(e.Resolved) > 0 {
+		if e.IsOpen() || len(e.Resolved) > 0 {
 			out = append(out, e)
 		}
 	}

@@ -44,7 +44,7 @@ func (h *History) unmergedDeliveries(q model.HistoryQuery) []model.Delivery {
 		}
 		d := o.Delivery
 		d.Seq, d.Degraded = 0, true
-		if d.Outcome != 0 && q.Picks(&d) {
+		if d.Outcome != 0 && q.Matches(&d) {
 			out = append(out, d)
 		}
 	}

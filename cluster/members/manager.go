@@ -111,7 +111,7 @@ func (m *Manager) FindPeer(idOrName string) (model.NodeID, error) {
 	var named []model.NodeID
 	for _, p := range m.peers.ListPeers() {
 		switch {
-		case !p.Member() || idOrName == "":
+		case !p.IsMember() || idOrName == "":
 		case string(p.ID) == idOrName:
 			return p.ID, nil
 		case p.Name == idOrName:

@@ -236,7 +236,7 @@ func (l *Link) Status() (*model.PartnerStatus, Terms) {
 	r := s.theirs.Load()
 	status := &model.PartnerStatus{Name: s.config.Load().Name, ClockAhead: r.ahead.Seconds()}
 	if r.whole {
-		status.Heard = model.At(l.opts.Now().Add(-time.Since(r.heard)))
+		status.LastContact = model.At(l.opts.Now().Add(-time.Since(r.heard)))
 	}
 	if failure := s.failure.Load(); failure != nil {
 		status.Error = *failure

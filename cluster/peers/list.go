@@ -59,12 +59,12 @@ func finishPeerList(s *model.Status) {
 func fillLags(peers []model.Peer) {
 	var newest uint64
 	for i := range peers {
-		if p := &peers[i]; p.Member() && p.Alive {
+		if p := &peers[i]; p.IsMember() && p.Alive {
 			newest = max(newest, p.Applied)
 		}
 	}
 	for i := range peers {
-		if p := &peers[i]; p.Member() && p.Applied > 0 {
+		if p := &peers[i]; p.IsMember() && p.Applied > 0 {
 			lag := int64(max(newest, p.Applied) - p.Applied)
 			p.Lag = &lag
 		}

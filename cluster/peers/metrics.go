@@ -87,7 +87,7 @@ func (m *lagMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- m.desc }
 func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 	own, used := m.ps.opts.Machine.View().Index(), make(map[string]bool)
 	for _, p := range m.ps.ListPeers() {
-		if p.Self || !p.Member() || p.Applied == 0 {
+		if p.Self || !p.IsMember() || p.Applied == 0 {
 			continue
 		}
 		name := cmp.Or(p.Name, string(p.ID))

@@ -219,7 +219,7 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	var late atomic.Bool
 	var wg sync.WaitGroup
 	for _, p := range ps.ListPeers() {
-		if p.Self || p.Raft == "" || !p.Member() && (!p.Alive || ps.opts.TLS && p.Waiting) {
+		if p.Self || p.Raft == "" || !p.IsMember() && (!p.Alive || ps.opts.TLS && p.Waiting) {
 			continue
 		}
 		wg.Go(func() {

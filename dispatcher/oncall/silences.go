@@ -108,7 +108,7 @@ func (s *Silences) Expire(ctx context.Context, caller Caller, id string) error {
 			return err
 		}
 		now := model.MillisOf(s.now())
-		if known.Over(now) {
+		if known.IsOver(now) {
 			return staleErr // the cluster may have extended it
 		}
 		return s.store.WriteSilence(ctx, caller.Actor, silence.Change{ID: id, Expire: id, At: now})

@@ -218,7 +218,7 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	var out []MissedResolved
 	for e := range in.Entries {
 		// Forwarded alerts expire at the target.
-		if !e.Open() || notify.IsForward(e.Key.Integration) {
+		if !e.IsOpen() || notify.IsForward(e.Key.Integration) {
 			continue
 		}
 		if lost := before.resolves(e).Minus(after.resolves(e)); len(lost) > 0 {

@@ -128,7 +128,7 @@ func readRule(s *model.Silence) (calendar, time.Duration, error) {
 // applyRule checks the rule of want, and gives a new rule its first window. If the rule stays
 // that of existing, the times stay as the client says: it changes this one window.
 func applyRule(existing, want *model.Silence, now time.Time) error {
-	same := existing != nil && !existing.Over(model.Millis(now.UnixMilli()))
+	same := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
 	if same && len(want.Annotations) == 0 { // its client may know no annotations
 		for _, name := range ruleNames {
 			annotate(want, name, existing.Annotation(name))

@@ -161,7 +161,7 @@ func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newI
 		return Change{ID: want.ID, Put: want, BaseRev: existing.Rev}, nil
 	}
 	p := Change{At: at}
-	if existing != nil && !existing.Over(at) {
+	if existing != nil && !existing.IsOver(at) {
 		p.Expire = existing.ID
 	}
 	want.ID, want.StartsAt = newID(), max(want.StartsAt, at)

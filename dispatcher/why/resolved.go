@@ -233,7 +233,7 @@ func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
 	for e := range t.opts.Entries() {
 		var key model.DeliveryKey
 		key.Receiver, key.Group = e.Key.Routed()
-		if at := model.AtMillis(e.Stamp).Time; !e.Open() && at.After(last[key]) && mayHold(route.ParseKeyLabels(key.Group), ms) {
+		if at := model.AtMillis(e.Stamp).Time; !e.IsOpen() && at.After(last[key]) && mayHold(route.ParseKeyLabels(key.Group), ms) {
 			last[key] = at
 		}
 	}

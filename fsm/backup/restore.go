@@ -84,17 +84,17 @@ func (p *Plan) silences(living, backup *fsm.View, now model.Millis) {
 		is, there := living.Silence(s.ID)
 		switch {
 		case there && sameSilence(is, s):
-		case there && is.Over(now) && s.Over(now):
+		case there && is.IsOver(now) && s.IsOver(now):
 		case there:
 			p.put(s, is.Rev)
 			p.Changed++
-		case !s.Over(now):
+		case !s.IsOver(now):
 			p.put(s, 0)
 			p.Created++
 		}
 	}
 	for s := range living.Silences() {
-		if _, there := backup.Silence(s.ID); !there && !s.Over(now) {
+		if _, there := backup.Silence(s.ID); !there && !s.IsOver(now) {
 			p.Commands = append(p.Commands, command.ExpireSilence{ID: s.ID, At: now})
 			p.Expired++
 		}

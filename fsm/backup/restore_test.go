@@ -225,7 +225,7 @@ func judge(t *rapid.T, before, after, backup *fsm.View, same bool) {
 	for _, v := range [][2]*fsm.View{{backup, after}, {after, backup}} {
 		for s := range v[0].Silences() {
 			other, ok := v[1].Silence(s.ID)
-			if live := !s.Over(2001); live && (!ok || other.Comment != s.Comment || other.EndsAt != s.EndsAt) {
+			if live := !s.IsOver(2001); live && (!ok || other.Comment != s.Comment || other.EndsAt != s.EndsAt) {
 				t.Fatalf("silence %s is not the same: %+v, %+v", s.ID, s, other)
 			}
 		}

@@ -36,7 +36,7 @@ func Import(e, other model.Entry, from model.ClusterID) (model.Overlay, bool) {
 		return model.Overlay{}, false
 	}
 	o.Must, o.Maybe, o.Resolved, o.Stamp, o.Data = all.must, all.maybe, all.resolved, all.stamp, all.data
-	o.Doubt = doubt.Without(all.must).With(model.CauseApart, all.maybe.Minus(doubt.Alerts))
+	o.Doubt = doubt.Without(all.must).With(model.CausePartition, all.maybe.Minus(doubt.Alerts))
 	return o, true
 }
 

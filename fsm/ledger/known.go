@@ -43,7 +43,7 @@ func knownOf(e *model.Entry) known {
 	return known{e.Must, e.Maybe, e.Resolved, e.Stamp, e.Data}
 }
 
-func (k known) putInto(e *model.Entry) {
+func (k known) storeIn(e *model.Entry) {
 	e.Must, e.Maybe, e.Resolved = k.must, k.maybe, k.resolved
 	e.Stamp, e.Data = k.stamp, k.data
 }
@@ -90,7 +90,7 @@ func (k known) notSent(firing model.AlertSet) known {
 
 // Delivered returns e after a notification has arrived.
 func Delivered(e model.Entry, firing, resolved model.AlertSet) model.Entry {
-	knownOf(&e).delivered(firing, resolved).putInto(&e)
+	knownOf(&e).delivered(firing, resolved).storeIn(&e)
 	e.Doubt = e.Doubt.Without(firing, resolved)
 	return e
 }
@@ -98,7 +98,7 @@ func Delivered(e model.Entry, firing, resolved model.AlertSet) model.Entry {
 // MaybeDelivered returns e after a notification that may have arrived. why is the cause of the
 // doubt.
 func MaybeDelivered(e model.Entry, why model.Cause, firing, resolved model.AlertSet) model.Entry {
-	knownOf(&e).maybeDelivered(firing, resolved).putInto(&e)
+	knownOf(&e).maybeDelivered(firing, resolved).storeIn(&e)
 	e.Doubt = e.Doubt.With(why, firing.Union(resolved))
 	return e
 }
@@ -106,7 +106,7 @@ func MaybeDelivered(e model.Entry, why model.Cause, firing, resolved model.Alert
 // NotSent returns e after a notification that was certainly not sent. Its firing alerts are added
 // to Maybe, so that they still get a resolved notification.
 func NotSent(e model.Entry, firing model.AlertSet) model.Entry {
-	knownOf(&e).notSent(firing).putInto(&e)
+	knownOf(&e).notSent(firing).storeIn(&e)
 	return e
 }
 
@@ -189,7 +189,7 @@ func WithSettlement(e model.Entry, s model.Settlement) model.Entry {
 
 // withKnown returns e with the receiver's knowledge taken from f, as a single branch.
 func withKnown(e model.Entry, f *model.Entry) model.Entry {
-	knownOf(f).putInto(&e)
+	knownOf(f).storeIn(&e)
 	e.Doubt, e.Branches = f.Doubt, nil
 	return e
 }
@@ -202,6 +202,6 @@ func Stamped(e model.Entry, stamp model.Millis) model.Entry {
 		}
 		return cmp.Or(was, stamp)
 	}
-	e.Changed, e.Opened, e.Failing = stamp, since(e.Opened, e.Open()), since(e.Failing, e.Attempt > 0)
+	e.Changed, e.Opened, e.Failing = stamp, since(e.Opened, e.IsOpen()), since(e.Failing, e.Attempt > 0)
 	return e
 }

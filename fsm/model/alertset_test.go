@@ -44,7 +44,7 @@ func TestAlertSetAlgebra(t *testing.T) {
 		if got, want := a.SubsetOf(b), len(a.Minus(b)) == 0; got != want {
 			t.Fatalf("%v subset of %v: %v", a, b, got)
 		}
-		if got, want := a.Meets(b), len(a.Intersect(b)) > 0; got != want {
+		if got, want := a.Intersects(b), len(a.Intersect(b)) > 0; got != want {
 			t.Fatalf("%v meets %v: %v", a, b, got)
 		}
 		for h := range model.AlertHash(21) {

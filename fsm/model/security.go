@@ -29,9 +29,9 @@ type Security struct {
 	Own  bool       `json:"own_certificates"`
 	Join JoinPolicy `json:"join"`
 	// Certificate is this node's certificate, or nil if it has none.
-	Certificate   *Certificate `json:"certificate,omitempty"`
-	AuthorityEnds Time         `json:"authority_ends,omitzero"`
-	Keys          []KeyStatus  `json:"keys"`
+	Certificate *Certificate `json:"certificate,omitempty"`
+	CAEnds      Time         `json:"authority_ends,omitzero"`
+	Keys        []KeyStatus  `json:"keys"`
 }
 
 // Certificate describes the validity of a certificate. If the operator provides it, only Ends is
@@ -59,7 +59,7 @@ type KeyKind string
 // The kinds.
 const (
 	KeyGossip       KeyKind = "gossip"
-	KeyAuthority    KeyKind = "ca"
+	KeyCA           KeyKind = "ca"
 	KeyCertificates KeyKind = "certs"
 )
 

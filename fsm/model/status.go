@@ -43,8 +43,8 @@ type NodeStatus struct {
 	Next    string `json:"-"`
 	// Joining is set if the node is a member but still lacks its vote, or the state that the leader
 	// had when the node started. SeesCluster is set if a waiting node has discovered a cluster.
-	Joining      bool `json:"-"`
-	HearsCluster bool `json:"-"`
+	Joining     bool `json:"-"`
+	SeesCluster bool `json:"-"`
 	// NoCluster describes how a node without a cluster sends notifications, and what it is waiting
 	// for.
 	NoCluster string `json:"no_cluster,omitempty"`
@@ -161,7 +161,7 @@ type Peer struct {
 func (p *Peer) DisplayName() string { return cmp.Or(p.Name, string(p.ID)) }
 
 // IsMember reports whether the node is in the Raft configuration.
-func (p *Peer) Member() bool { return p.Role != RoleOutside }
+func (p *Peer) IsMember() bool { return p.Role != RoleOutside }
 
 // Role is a node's role in Raft.
 type Role string
@@ -368,8 +368,8 @@ type PartnerStatus struct {
 	Name string `json:"name"`
 	// LastContact is when the partner last responded, or zero if it has not since this node
 	// started. Error is the reason why the last exchange failed.
-	Heard Time   `json:"heard,omitzero"`
-	Error string `json:"error,omitempty"`
+	LastContact Time   `json:"heard,omitzero"`
+	Error       string `json:"error,omitempty"`
 	// Groups is the number of groups that the partner normally notifies for. TakenOver is set if it
 	// has been unreachable for so long that these groups no longer wait for it.
 	Groups    int  `json:"groups"`
@@ -383,10 +383,10 @@ type PartnerStatus struct {
 func (p *PartnerStatus) String() string {
 	text := p.Name + " is connected"
 	switch {
-	case p.Heard.IsZero():
+	case p.LastContact.IsZero():
 		text = p.Name + " has not responded since this node started"
 	case p.Error != "" || p.TakenOver:
-		text = p.Name + " last responded at " + p.Heard.UTC().Format("2006-01-02 15:04:05 UTC")
+		text = p.Name + " last responded at " + p.LastContact.UTC().Format("2006-01-02 15:04:05 UTC")
 	}
 	if p.TakenOver {
 		return fmt.Sprintf("%s; groups taken over from it: %d", text, p.Groups)

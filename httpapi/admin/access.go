@@ -148,7 +148,7 @@ func (a *accessAPI) setAccess(c echo.Context) error {
 // Audit is what people changed, as this node's state has it.
 type Audit interface {
 	// Audit is at most q.Limit rows, newest first.
-	Audit(q model.AuditQuery) ([]model.AuditRow, error)
+	Audit(q model.AuditQuery) ([]model.AuditEntry, error)
 }
 
 func (a *accessAPI) getAudit(c echo.Context) error {

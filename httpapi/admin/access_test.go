@@ -53,7 +53,7 @@ func TestAccess(t *testing.T) {
 func TestAudit(t *testing.T) {
 	n := newNode(t)
 	n.expect(t, "GET", "/audit", "", 200, `{"audit":[]}`)
-	n.fake.auditRows = []model.AuditRow{{
+	n.fake.auditRows = []model.AuditEntry{{
 		Seq: 3, Index: 9, Stamp: model.Millis(now.UnixMilli()), Who: model.Actor{Name: "token:ann", Address: "10.0.0.9"}, Node: "id-b",
 		Action: "silence.create", Target: "5a", Outcome: "ok", Detail: "disk",
 	}}

@@ -43,7 +43,7 @@ func newNode(t *testing.T) *node {
 		Node: model.NodeStatus{
 			ID: "id-a", Name: "a", State: model.StateFollower, Ready: true, Started: model.At(now.Add(-time.Hour)),
 			Term: 7, Committed: 42, Applied: 41, StateHash: "0000000000000abc", ConfigRev: 2, PendingDeliveries: 1,
-			Next: "secret", Joining: true, HearsCluster: true, LastIndex: 9,
+			Next: "secret", Joining: true, SeesCluster: true, LastIndex: 9,
 		},
 		Cluster: model.ClusterStatus{ID: "c1", Enabled: true, Status: "ready", Quorum: model.Quorum{Held: true, Reachable: 2, Voters: 3}},
 		Peers: []model.Peer{
@@ -118,7 +118,7 @@ type fake struct {
 	query    model.HistoryQuery
 
 	auditQuery model.AuditQuery
-	auditRows  []model.AuditRow
+	auditRows  []model.AuditEntry
 
 	plan     plan.Plan
 	objects  []config.InvalidError
@@ -248,7 +248,7 @@ func (f *fake) SetAutopilot(_ context.Context, _ model.Actor, a model.Autopilot)
 	return f.refuse
 }
 
-func (f *fake) Audit(q model.AuditQuery) ([]model.AuditRow, error) {
+func (f *fake) Audit(q model.AuditQuery) ([]model.AuditEntry, error) {
 	f.auditQuery = q
 	return f.auditRows, f.refuse
 }

@@ -69,7 +69,7 @@ type ReportSources struct {
 	// Deliveries and Audit return entries, newest first. If Audit is nil, the report lists no
 	// changes.
 	Deliveries func(model.HistoryQuery) ([]model.Delivery, error)
-	Audit      func(model.AuditQuery) ([]model.AuditRow, error)
+	Audit      func(model.AuditQuery) ([]model.AuditEntry, error)
 	Silences   iter.Seq[*model.Silence]
 }
 

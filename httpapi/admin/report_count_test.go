@@ -56,9 +56,9 @@ func TestMake(t *testing.T) {
 	var asked model.AuditQuery
 	r, err := admin.NewReport(admin.ReportSources{
 		Deliveries: history(rows),
-		Audit: func(q model.AuditQuery) ([]model.AuditRow, error) {
+		Audit: func(q model.AuditQuery) ([]model.AuditEntry, error) {
 			asked = q
-			return []model.AuditRow{{Stamp: at(-time.Hour), Who: model.Actor{Name: "ann"}, Action: "silence.create", Outcome: "ok"}}, nil
+			return []model.AuditEntry{{Stamp: at(-time.Hour), Who: model.Actor{Name: "ann"}, Action: "silence.create", Outcome: "ok"}}, nil
 		},
 		Silences: silences(
 			&model.Silence{ID: "later", StartsAt: at(-time.Hour), EndsAt: at(2 * time.Hour)},

@@ -76,7 +76,7 @@ func checkPartner(f *report, n *Facts) {
 	case p == nil:
 	case p.Error != "":
 		f.fail(CheckPartner, node, p.Name+" is unreachable: "+p.Error, "run `tocsin status` there, and check partner.to and the token: `tocsin help two-sites`")
-	case p.Heard.IsZero():
+	case p.LastContact.IsZero():
 		f.unknown(CheckPartner, node, p.Name+" has not responded yet", "try again in a few seconds")
 	case !p.Mutual:
 		f.fail(CheckPartner, node, p.Name+" has no partner, so it notifies this cluster's alerts, too", "add partner to its tocsin.yml")

@@ -43,7 +43,7 @@ func TestPartner(t *testing.T) {
 		"warn: in neither":       func(p *doctor.Partner) { p.HomeInNeither = "{}" },
 		"warn: 1m0s off":         func(p *doctor.Partner) { p.ClockAhead = -60 },
 	} {
-		p := &doctor.Partner{PartnerStatus: model.PartnerStatus{Heard: model.AtMillis(1)}, Mutual: true, SameRoutes: true}
+		p := &doctor.Partner{PartnerStatus: model.PartnerStatus{LastContact: model.AtMillis(1)}, Mutual: true, SameRoutes: true}
 		change(p)
 		wantOneCheck(t, &doctor.Facts{Partner: p}, doctor.CheckPartner, want)
 	}

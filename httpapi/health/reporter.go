@@ -207,7 +207,7 @@ func (r *Reporter) Ready() error {
 	}
 	switch s.Node.State {
 	case model.StateWaiting:
-		if !pages || s.Node.HearsCluster {
+		if !pages || s.Node.SeesCluster {
 			return fmt.Errorf("%w: it waits for %s", errWaiting, cmp.Or(s.Node.Waiting, "the others"))
 		}
 	case model.StateRemoved, model.StateLeftBehind:

@@ -110,7 +110,7 @@ func newNodeRow(peer *model.Peer) nodeRow {
 
 func describeRole(peer *model.Peer) string {
 	switch {
-	case !peer.Member():
+	case !peer.IsMember():
 		return "not a member"
 	case peer.Role == model.RoleLeader:
 		return "leader"

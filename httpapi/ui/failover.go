@@ -23,7 +23,7 @@ func otherNodes(s *model.Status) []string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		host, port, _ := net.SplitHostPort(p.API)
-		if _, err := strconv.ParseUint(port, 10, 16); !p.Self && p.Member() && err == nil && hostPattern.MatchString(host) && len(out) < maxNodes {
+		if _, err := strconv.ParseUint(port, 10, 16); !p.Self && p.IsMember() && err == nil && hostPattern.MatchString(host) && len(out) < maxNodes {
 			out = append(out, p.API)
 		}
 	}

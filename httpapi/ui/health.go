@@ -24,7 +24,7 @@ func clusterHealth(s *model.Status) health {
 	up, all := 0, 0
 	var down []string
 	for _, p := range s.Peers {
-		if !p.Member() && !p.Self {
+		if !p.IsMember() && !p.Self {
 			continue
 		}
 		all++

@@ -56,7 +56,7 @@ type node struct {
 	versions  []*model.ConfigVersion
 	history   []model.Delivery // newest first
 	entries   []*model.Entry
-	rows      []model.AuditRow
+	rows      []model.AuditEntry
 	// role is what who asks may do, refused what the cluster answers to changes, undo the
 	// address that takes the last one back.
 	role    access.Role
@@ -236,7 +236,7 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 	return &g.Alerts[0]
 }
 
-func (n *node) audit(model.AuditQuery) ([]model.AuditRow, error) { return n.rows, nil }
+func (n *node) audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.rows, nil }
 
 // suppress holds an alert back.
 func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {

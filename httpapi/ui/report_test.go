@@ -15,7 +15,7 @@ func TestReport(t *testing.T) {
 	n.history = []model.Delivery{
 		row(model.OutcomeSent, time.Hour, ""), row(model.OutcomeFailed, 2*time.Hour, "503 <b>down</b>"), row(model.OutcomeSent, 20*time.Hour, ""),
 	}
-	n.rows = []model.AuditRow{{Stamp: millis(-time.Hour), Who: model.Actor{Name: "token:ann"}, Action: "config.apply", Outcome: "ok", Detail: "new team"}}
+	n.rows = []model.AuditEntry{{Stamp: millis(-time.Hour), Who: model.Actor{Name: "token:ann"}, Action: "config.apply", Outcome: "ok", Detail: "new team"}}
 	p := n.page(t, "/report")
 	p.says("head", "1 notification for 1 group.")
 	p.says("#noisiest", "team 1 time 60 min ago")

@@ -25,7 +25,7 @@ func (l *viewBuilder) resolvedGroups() []resolvedGroup {
 	var newest []resolvedGroup
 	at := make(map[string]int)
 	for e := range l.ui.opts.Entries() {
-		if e.Open() || len(e.Resolved) == 0 || e.Stamp < since {
+		if e.IsOpen() || len(e.Resolved) == 0 || e.Stamp < since {
 			continue
 		}
 		id := why.GroupID(e.Key.Routed())

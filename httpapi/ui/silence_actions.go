@@ -50,7 +50,7 @@ func (u *UI) renewSilence(c echo.Context) error {
 	}
 	want := *s
 	want.EndsAt = parseMillis(c.QueryParam("end"))
-	if now := model.MillisOf(u.opts.Now()); s.Over(now) {
+	if now := model.MillisOf(u.opts.Now()); s.IsOver(now) {
 		want.ID, want.StartsAt = "", now
 	}
 	want.StartsAt = cmp.Or(parseMillis(c.QueryParam("start")), want.StartsAt)

@@ -128,7 +128,7 @@ const (
 // silenceSectionOf returns the section that lists s. A repeating silence between two windows is pending.
 func silenceSectionOf(s *model.Silence, now model.Millis) int {
 	switch state := s.State(now); {
-	case state == model.SilenceExpired && s.Over(now):
+	case state == model.SilenceExpired && s.IsOver(now):
 		return sectionExpired
 	case state != model.SilenceActive:
 		return sectionPending

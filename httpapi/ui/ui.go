@@ -59,7 +59,7 @@ type Options struct {
 	Entries    Entries
 	Heartbeats func() model.Heartbeats
 	// Audit returns audit entries, newest first.
-	Audit    func(model.AuditQuery) ([]model.AuditRow, error)
+	Audit    func(model.AuditQuery) ([]model.AuditEntry, error)
 	Status   func() model.Status
 	Sessions Sessions
 	// Prefix is the route prefix, without a trailing slash.

@@ -72,7 +72,7 @@ func probeMember(ctx context.Context, id model.ClusterID, m *recovery.Member) (a
 		case err == nil && st.Cluster.ID == id && st.Cluster.Quorum.Held:
 			a.quorum, a.members = &st.Cluster.Quorum, make(map[model.NodeID]bool)
 			for i := range st.Peers {
-				a.members[st.Peers[i].ID] = st.Peers[i].Member()
+				a.members[st.Peers[i].ID] = st.Peers[i].IsMember()
 			}
 			return a, true
 		case err == nil && st.Cluster.ID == id:

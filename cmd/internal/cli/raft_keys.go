@@ -50,7 +50,7 @@ func (con *console) printSecurity(s model.Security) error {
 		t.row("Between nodes", "TLS")
 		t.row("To join", formatJoinPolicy(s.Join))
 		t.row("This node's certificate expires", formatTime(own.Ends)+", renewed on "+formatTime(own.Due))
-		t.row("The CA expires", formatTime(s.AuthorityEnds))
+		t.row("The CA expires", formatTime(s.CAEnds))
 		for _, k := range s.Keys {
 			t.row("In use: "+string(k.Kind), formatKeyStatus(k))
 		}

@@ -78,7 +78,7 @@ func peerState(p *model.Peer) string {
 // peerMode returns the mode in which p sends notifications.
 func peerMode(p *model.Peer) string {
 	switch {
-	case !p.Alive || !p.Member():
+	case !p.Alive || !p.IsMember():
 		return "-"
 	case p.Degraded:
 		return "degraded"

@@ -229,7 +229,7 @@ func (c *checker) checkI4(was, is *model.Entry) {
 	if was.Claim != nil && (is.Claim == nil || is.Claim.Token != was.Claim.Token) && !c.over[was.Claim.Token] {
 		c.w.violate("I4", "%s %s: the claim %s of %s is gone and nothing ended it", is.Key.Receiver, is.Key.Group, was.Claim.Token, was.Claim.Node)
 	}
-	if is.Must.Meets(is.Maybe) {
+	if is.Must.Intersects(is.Maybe) {
 		c.w.violate("I8", "%s %s: must %v meets maybe %v", is.Key.Receiver, is.Key.Group, is.Must, is.Maybe)
 	}
 }

@@ -236,7 +236,7 @@ func (r *receiver) read(q *http.Request) (receipt, bool) {
 				rec.key, rec.apart = e.Key, len(node.Cluster().Offline.Overlays(e.Key)) > 0
 				if e.Claim != nil && e.Claim.Node == node.Cluster().ID() {
 					rec.claim = e.Claim
-					rec.apart = rec.apart || e.Doubt.About(e.Claim.Resolved) == model.CauseApart
+					rec.apart = rec.apart || e.Doubt.About(e.Claim.Resolved) == model.CausePartition
 				}
 			}
 		}
