@@ -50,10 +50,10 @@ func (r *rig) isOut(n *node, members ...*node) {
 // What people read of a node that is refused.
 const (
 	joins   = ""
-	secrets = "not enough of the secrets"
-	admit   = "nobody has admitted its address"
+	secrets = "too few of the secrets"
+	admit   = "has not been admitted"
 	// unsure: it is let in, and does not believe the cluster.
-	unsure = "is it of the right cluster?"
+	unsure = "is it in the right cluster?"
 )
 
 // TestWhoMayJoin: the rows of the table in enroll.Proof, at a cluster whose nodes name
@@ -158,7 +158,7 @@ func TestStrangerAmongFounders(t *testing.T) {
 			r.until(15*time.Second, "two are ready", func() bool { return a.isReady() && b.isReady() })
 			time.Sleep(20 * time.Second)
 			r.isOut(stranger, a, b)
-			if s := stranger.Status().Node.Waiting; !strings.Contains(s, "refuses this node") {
+			if s := stranger.Status().Node.Waiting; !strings.Contains(s, "enrollment refused") {
 				r.Errorf("the stranger waits for %q", s)
 			}
 			stopAll(a, b, stranger)
@@ -256,7 +256,7 @@ func TestAdmit(t *testing.T) {
 			r.Errorf("it waits for %q", s)
 		}
 		did, err := a.Members.Admit(context.Background(), operator, b.RaftAddress())
-		if err != nil || !strings.Contains(did, "has founded a cluster") {
+		if err != nil || !strings.Contains(did, "bootstrapped a new cluster") {
 			r.Fatalf("admit: %q, %v", did, err)
 		}
 		r.until(10*time.Second, "both are ready", func() bool { return a.isReady() && b.isReady() })
@@ -277,7 +277,7 @@ func TestAFounderDiesWithItsList(t *testing.T) {
 				var founder *node
 				r.until(10*time.Second, "one founds", func() bool {
 					for _, n := range all {
-						if strings.Contains(r.log(n.i), "founding a new cluster") {
+						if strings.Contains(r.log(n.i), "Bootstrapping a new cluster") {
 							founder = n
 						}
 					}
@@ -348,7 +348,7 @@ func TestGuessesAreFew(t *testing.T) {
 		<-a.Ready()
 		b := r.start(2, passwords("winter"), peers(1, 2))
 		time.Sleep(3 * time.Minute)
-		if n := strings.Count(r.log(1), "the passwords do not match"); n < 5 || n > 14 {
+		if n := strings.Count(r.log(1), "Passwords of joining node do not match"); n < 5 || n > 14 {
 			r.Errorf("%d wrong passwords in three minutes, want ten and one a minute at most", n)
 		}
 		r.isOut(b, a)

@@ -12,11 +12,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// askTimeout is the timeout of AskVoters.
 const askTimeout = 5 * time.Second
 
-// AskVoters passes body to Options.Question of every other live voter, and returns the objections,
-// ordered by name. A voter that does not answer has none, because a dead node must not block a change.
+// AskVoters passes body to Options.Question on every other live voter, and returns the objections,
+// ordered by name. A voter that does not respond within five seconds does not object, because a
+// dead node must not block a change.
 func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -38,7 +38,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 			case errors.As(err, &refusal):
 				objection.Err = errors.New(refusal.Message)
 			case err != nil:
-				n.log.Warn("a voter could not be asked", "node", m.Meta.Name, "err", err)
+				n.log.Warn("Failed to query voter", "node", m.Meta.Name, "err", err)
 				return
 			case len(reason) == 0:
 				return
@@ -53,7 +53,7 @@ func (n *Node) AskVoters(ctx context.Context, body []byte) []model.Objection {
 	return out
 }
 
-// handleQuestion answers another node's AskVoters.
+// handleQuestion serves another node's AskVoters.
 func (n *Node) handleQuestion(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Question == nil {
 		return nil, nil

@@ -26,7 +26,7 @@ const (
 
 // checksumRequest is the body of transport.KindChecksum. The response is a model.ComparedNode.
 type checksumRequest struct {
-	// Node is the member that is meant. Another node may have taken over its address.
+	// Node is the intended recipient. Another node may now have its address.
 	Node  model.NodeID `json:"node"`
 	Index uint64       `json:"index"`
 }

@@ -11,22 +11,22 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Examination is another member's health report, or the error of asking for it.
+// Examination is another node's health report, or the error from requesting it.
 type Examination struct {
 	ID   model.NodeID
 	Name string
-	// Removed: it is no member any more, and still runs.
+	// Removed is set if the node was removed from the cluster but is still running.
 	Removed bool
-	// Body is what its Options.Examine gave.
+	// Body is the result of the node's Options.Examine.
 	Body []byte
 	Err  error
 }
 
-// errNoAddress says that a member's address is not known.
-var errNoAddress = errors.New("it is not known where it is")
+// errNoAddress means that a member's address is unknown.
+var errNoAddress = errors.New("address unknown")
 
-// Examine asks all other members for their health, including those that gossip does not see, and waits
-// until ctx ends at most. body is passed to their Options.Examine. The results are ordered by name.
+// Examine passes body to Options.Examine on all other members, including those that gossip does not
+// see. It returns the results ordered by name, once all have responded or ctx ends.
 func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	var (
 		mu  sync.Mutex // guards out
@@ -35,7 +35,7 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	)
 	for _, p := range n.Peers.ListPeers() {
 		if p.Self || !p.IsMember() && !p.Alive || n.Peers.IsOtherIncarnation(p.ID) {
-			continue // a node of another generation would refuse; Status reports it
+			continue // a node of another incarnation would refuse; Status reports it
 		}
 		wg.Go(func() {
 			x := Examination{ID: p.ID, Name: p.Name, Removed: !p.IsMember() && n.CA.IsRemoved(p.ID), Err: errNoAddress}
@@ -52,10 +52,10 @@ func (n *Node) Examine(ctx context.Context, body []byte) []Examination {
 	return out
 }
 
-// handleExamine answers another node's Examine.
+// handleExamine serves another node's Examine.
 func (n *Node) handleExamine(ctx context.Context, body []byte) ([]byte, error) {
 	if n.opts.Examine == nil {
-		return nil, transport.Refusef("this node does not tell how it is")
+		return nil, transport.Refusef("this node does not provide health reports")
 	}
 	return n.opts.Examine(ctx, body)
 }

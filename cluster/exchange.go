@@ -11,14 +11,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The node gives the alert exchange its peers and connections. Package exchange owns the protocol.
+// Node provides the peers and connections for the alert exchange. Package exchange implements the
+// protocol.
 
 // ExchangePeer is another node that alerts are exchanged with.
 type ExchangePeer struct {
 	ID model.NodeID
-	// Address is host:port of its port between nodes.
+	// Address is the node's advertised Raft address.
 	Address string
-	// Alive: gossip sees it. One that gossip does not see may still be reached.
+	// Alive is set if the node is known to be alive. Other nodes may still be reachable.
 	Alive bool
 }
 
@@ -38,20 +39,21 @@ func (n *Node) ExchangePeers() []ExchangePeer {
 	return out
 }
 
-// ExchangeListener accepts the connections of DialExchange, from Run on. It refuses other clusters,
-// but not other generations of this one. The caller closes it before it opens another.
+// ExchangeListener returns a listener for the connections of DialExchange, which arrive once Run
+// has started. It refuses other clusters, but not other incarnations of this one. The caller must
+// close it before opening another.
 func (n *Node) ExchangeListener() net.Listener {
 	return n.port.Listen(transport.ProtocolExchange)
 }
 
-// DialExchange opens a connection to the ExchangeListener of another node.
-// Errors: transport.ErrOtherCluster, and those of the network.
+// DialExchange connects to the ExchangeListener of another node. It returns
+// transport.ErrOtherCluster if that node belongs to another cluster.
 func (n *Node) DialExchange(ctx context.Context, address string) (net.Conn, error) {
 	return n.port.Dial(ctx, "", address, transport.ProtocolExchange)
 }
 
-// SwapOverlays is offline.Deliveries.Swap. It does nothing across generations, or if one of the two
-// nodes was removed: only gossip carries overlays then.
+// SwapOverlays exchanges all overlays with the node at address. It does nothing if that node is in
+// another incarnation, or if either node was removed; only gossip carries overlays then.
 func (n *Node) SwapOverlays(ctx context.Context, address string) error {
 	err := n.Offline.Swap(ctx, address)
 	if errors.Is(err, peers.ErrOtherIncarnation) || errors.Is(err, pki.ErrRemoved) {

@@ -35,7 +35,7 @@ func TestJoiningNodeKeepsItsLog(t *testing.T) {
 		})
 		c := r.start(3, peers(1, 2), func(o *cluster.Options) { o.Disk = firstApply(cutOff) })
 		r.until(20*time.Second, "it joins", c.isReady)
-		if said := r.log(3); strings.Contains(said, "empty raft log") {
+		if said := r.log(3); strings.Contains(said, "empty Raft log") {
 			t.Errorf("it has set its log aside:\n%s", said)
 		}
 		stopAll(a, b, c)

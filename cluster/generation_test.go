@@ -86,7 +86,7 @@ func TestGossipSendsNobodyBack(t *testing.T) {
 			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind || n.sees()["stranger"] != model.IncarnationNewer {
 				r.Errorf("node %d is %s and sees %v", n.i, n.Status().Node.State, n.sees())
 			}
-			if got := strings.Count(r.log(n.i), "gossip shows a node of a newer generation"); got != 1 {
+			if got := strings.Count(r.log(n.i), "Gossip shows a newer incarnation"); got != 1 {
 				r.Errorf("node %d says %d times that it does not reach the newer generation, want once", n.i, got)
 			}
 		}

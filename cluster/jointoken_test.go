@@ -62,7 +62,7 @@ func TestJoinTokens(t *testing.T) {
 			if s := n.Status(); s.Node.State != model.StateWaiting || !strings.Contains(s.Node.Next, "tocsin raft token create") {
 				r.Errorf("node %d is %s and waits for %q", i, s.Node.State, s.Node.Waiting)
 			}
-			if lines := linesOf(r.log(1), "refused a node that wants to join", ip(i)); len(lines) != 1 || !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want) {
+			if lines := linesOf(r.log(1), "Refused a joining node", ip(i)); len(lines) != 1 || !strings.Contains(strings.ReplaceAll(lines[0], `\"`, `"`), c.want) {
 				r.Errorf("the log of the member has %q, want %q", lines, c.want)
 			}
 			n.stop()
@@ -157,7 +157,7 @@ func TestAWaitingNodeIsToldToJoin(t *testing.T) {
 			"another cluster's":   {lost, a.RaftAddress(), wrong.Text(), consensus.ErrRefused, "the join token is wrong"},
 			"at itself":           {lost, lost.RaftAddress(), token.Text(), members.ErrJoinSelf, ""},
 			"at nobody":           {lost, ip(88) + ":9094", token.Text(), consensus.ErrRefused, ip(88)},
-			"a member of another": {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data folder"},
+			"a member of another": {other, a.RaftAddress(), token.Text(), members.ErrAlreadyMember, "empty data directory"},
 		} {
 			if did, err := c.node.Members.JoinAt(ctx, c.address, c.token); !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
 				r.Errorf("%s: %q, %v", name, did, err)

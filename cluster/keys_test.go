@@ -262,11 +262,11 @@ func TestKeysThatCannotBeReadAreSaidOnce(t *testing.T) {
 		}
 		put(pki.Authorities{Ring: pki.Ring{Items: []pki.Item{{ID: "x", Public: []byte("no certificate")}}, Using: "x"}}.Encode())
 		time.Sleep(10 * time.Minute)
-		if said := strings.Count(r.log(1), "the replacement of keys does not go on"); said != 1 {
+		if said := strings.Count(r.log(1), "Failed to advance key rotation"); said != 1 {
 			r.Errorf("said %d times in ten minutes, want once", said)
 		}
 		put(whole.Body)
-		r.until(time.Minute, "it goes on", func() bool { return strings.Contains(r.log(1), "the replacement of keys goes on") })
+		r.until(time.Minute, "it goes on", func() bool { return strings.Contains(r.log(1), "Key rotation resumed") })
 		stopAll(a)
 	})
 }

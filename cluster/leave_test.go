@@ -40,7 +40,7 @@ func TestLeave(t *testing.T) {
 				r.Errorf("once more: %v", err)
 			}
 		}
-		if _, err := nodes[0].leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "no cluster left") {
+		if _, err := nodes[0].leave(true); !errors.Is(err, consensus.ErrRefused) || !strings.Contains(err.Error(), "would destroy the cluster") {
 			r.Errorf("the last one: %v", err)
 		}
 		stopAll(all...)

@@ -22,106 +22,105 @@ import (
 	"tocsin/store"
 )
 
-// Options configure a node. A field that names no default is required.
+// Options configure a Node. DataDir and Machine are required.
 type Options struct {
-	// DataDir is the folder for the node's identity and its raft folder. It
-	// must exist and be used by one process at a time.
+	// DataDir holds the node's identity and its Raft directory. It must exist, and only one process
+	// may use it at a time.
 	DataDir string
-	// Name is for people, and a new node replaces the dead member of its name. It need not
-	// be unique. Default: the node ID.
+	// Name is the display name, and defaults to the node ID. It need not be unique, but a new node
+	// replaces a dead member of the same name.
 	Name string
-	// Version is the program's version, for the others to see.
+	// Version is the program version that is published to other nodes.
 	Version string
-	// ClusterLabel keeps gossip of separate clusters apart on one network;
-	// all nodes of a cluster have the same. May be empty.
+	// ClusterLabel separates the gossip of different clusters on one network. All nodes of a
+	// cluster must have the same label, which may be empty.
 	ClusterLabel string
 
-	// GossipBind is host:port for all that goes between nodes: TCP, and UDP for
-	// gossip, which works without. Empty switches clustering off: one voter, no
-	// gossip, Raft on a free loopback port.
+	// GossipBind is the host:port of the cluster port: TCP for all traffic between nodes, and
+	// optionally UDP for gossip. Empty disables clustering: the node is the only voter, there is no
+	// gossip, and Raft listens on a free loopback port.
 	GossipBind string
-	// GossipAdvertise is the advertised IP:port. Default: detected.
+	// GossipAdvertise is the advertised IP:port. By default it is detected.
 	GossipAdvertise string
-	// Peers are host:port of the other nodes; this node may be among them.
-	// Package bootstrap says how they make a cluster.
+	// Peers lists the host:port of the other nodes, and may include this node. Package bootstrap
+	// describes how they form a cluster.
 	Peers []string
-	// BootstrapExpect is how many nodes are to found the cluster; 0: all that Peers
-	// name, and this one.
+	// BootstrapExpect is the number of initial members. Zero means this node and all of Peers.
 	BootstrapExpect int
-	// Join is the pending join of a node that has left its own cluster; see Node.PrepareJoin. Such a
-	// node never bootstraps a cluster by itself. Default: none.
+	// Join is the pending join of a node that has left its own cluster; see
+	// members.Manager.PrepareJoin. Such a node never bootstraps a cluster by itself.
 	Join datadir.Join
 
-	// RaftBind is a second host:port, advertised for all traffic but gossip. GossipBind still accepts
-	// that traffic, for nodes that know only that address. Default: none.
+	// RaftBind is an optional second host:port, advertised for all traffic except gossip.
+	// GossipBind still accepts that traffic, from nodes that know only that address.
 	RaftBind string
-	// RaftAdvertise is the advertised host:port. Default: the gossip address, or its host with the
-	// port of RaftBind.
+	// RaftAdvertise is the advertised host:port. It defaults to the gossip address or, with
+	// RaftBind, to the gossip host and that port.
 	RaftAdvertise string
 	// APIAddress is the advertised host:port or URL of the HTTP API.
 	APIAddress string
 
-	// Gossip are the timings of the --cluster.* flags; zero fields take
-	// Alertmanager's defaults.
+	// Gossip holds the timings of the --cluster.* flags. Zero fields take Alertmanager's defaults.
 	Gossip gossip.Timing
-	// Timing are Raft's and the claims' timings; zero fields take defaults.
+	// Timing holds the timings of Raft and of claims. Zero fields take defaults.
 	Timing consensus.Timing
-	// Retention is how long expired silences, idle ledger entries and the
-	// delivery history are kept. Default 120 h.
+	// Retention is how long expired silences, idle ledger entries and the delivery history are
+	// kept. It defaults to 120 hours.
 	Retention time.Duration
 
-	// Question answers another node's AskVoters; a non-empty result or an error is an objection. Nil never objects. It must
-	// return soon after ctx ends.
+	// Question serves another node's AskVoters; a non-empty result or an error is an objection. If it is nil, this node
+	// never objects. It must return soon after ctx ends.
 	Question func(ctx context.Context, body []byte) (objection []byte, err error)
 
-	// Examine answers another node's Examine. Nil refuses. It must return soon
-	// after ctx ends.
+	// Examine serves another node's Examine. If it is nil, such requests are refused. It must
+	// return soon after ctx ends.
 	Examine func(ctx context.Context, body []byte) ([]byte, error)
 
-	// Authorize returns an error if the state does not permit a silence or acknowledgement that who
-	// made without a quorum; the change is then dropped. Nil permits all. It must not block.
-	Authorize func(who model.Actor, made model.Millis) error
+	// Authorize returns an error if the state does not permit a silence or acknowledgement that
+	// actor made without a quorum; the change is then dropped. If it is nil, all changes are
+	// permitted. It must not block.
+	Authorize func(actor model.Actor, made model.Millis) error
 
-	State   *store.State
+	// Machine is the replicated state machine.
 	Machine *fsm.Machine
-	Local   *store.Local
+	// Local persists overlays. If it is nil, they are kept only in memory.
+	Local *store.Local
 
-	Logger     *slog.Logger          // default: discard
-	Registerer prometheus.Registerer // nil: no metrics
-	// Now is the machine's wall clock; default time.Now. Only Node.Now reads it.
+	Logger     *slog.Logger          // defaults to no logging
+	Registerer prometheus.Registerer // defaults to no metrics
+	// Now returns the machine's wall clock, and defaults to time.Now. Node.Now corrects it.
 	Now func() time.Time
-	// Elapsed is a monotonic clock that includes the time the machine was suspended: clock.SinceBoot.
-	// Default: that of package time, which may not include it.
+	// Elapsed reads a monotonic clock that keeps running while the machine is suspended, such as
+	// clock.SinceBoot. It defaults to Go's monotonic clock, which may stop.
 	Elapsed func() time.Duration
 
 	Security   Security
 	Transports Transports
-	Disk       consensus.DiskFaults // fails or delays Raft's writes; default none
-	LogLimit   int64                // for tests: the Raft log is cut above so many bytes
+	Disk       consensus.DiskFaults // if set, fails or delays Raft's writes
+	LogLimit   int64                // for tests: the size in bytes above which the Raft log is compacted
 }
 
-// Transports replace the network, for tests. Nil fields mean the real one.
+// Transports replace the network in tests. Nil fields mean the real network.
 type Transports struct {
-	// Stream and Packets are what GossipBind would open; without Packets there is no
-	// gossip. Dial reaches others.
+	// Stream and Packets replace the sockets of GossipBind. Without Packets there is no gossip.
 	Stream  net.Listener
 	Packets net.PacketConn
 	Dial    transport.DialFunc
-	// Resolve finds the addresses of a host name.
+	// Resolve looks up the addresses of a host name.
 	Resolve gossip.ResolveFunc
 }
 
-// ErrBadOptions says that options contradict each other or are incomplete.
-var ErrBadOptions = errors.New("bad cluster options")
+// ErrBadOptions means that the options are incomplete or contradict each other.
+var ErrBadOptions = errors.New("invalid cluster options")
 
 func (o *Options) setDefaults() error {
 	switch {
 	case o.DataDir == "":
-		return fmt.Errorf("%w: no data folder", ErrBadOptions)
+		return fmt.Errorf("%w: no data directory", ErrBadOptions)
 	case o.Machine == nil:
 		return fmt.Errorf("%w: no state machine", ErrBadOptions)
 	case o.GossipBind == "" && len(o.Peers) > 0:
-		return fmt.Errorf("%w: peers are given but clustering is off", ErrBadOptions)
+		return fmt.Errorf("%w: peers are given but clustering is disabled", ErrBadOptions)
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -133,21 +132,20 @@ func (o *Options) setDefaults() error {
 	return o.Timing.SetDefaults()
 }
 
-// Security configures how nodes authenticate each other. With the zero value, addresses alone decide
-// who may join.
+// Security configures how nodes authenticate each other. With the zero value, addresses alone
+// decide which nodes may join.
 type Security struct {
-	// JoinToken lets this node into a closed cluster, or founds one; nil: none.
+	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
-	// Own are the operator's own certificates, used instead of the cluster's.
+	// Own holds certificates that the operator supplies instead of the cluster's CA.
 	Own *pki.Own
-	// OverInjected switches TLS on over injected transports, too, which have
-	// none otherwise. For tests.
+	// OverInjected enables TLS over Options.Transports, which otherwise have none. It is for tests.
 	OverInjected bool
 	// Proofs is enroll.Options.Proofs.
 	Proofs func() (active, file *enroll.Proof)
 }
 
-// wantsTLS reports whether there is to be TLS.
+// wantsTLS reports whether the nodes use TLS.
 func (o *Options) wantsTLS() bool {
 	return o.Transports.Stream == nil || o.Security.OverInjected
 }

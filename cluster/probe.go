@@ -10,23 +10,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ProbeResult holds the results of probing another node; nil means reachable. GossipTCP is probed only if it
-// differs from Raft's address.
+// ProbeResult holds the results of probing another node. A nil error means reachable. GossipTCP is
+// probed only if its address differs from the Raft address.
 type ProbeResult struct {
 	Peer                          model.Peer
 	RaftTCP, GossipTCP, GossipUDP error
 }
 
-// probeTimeout is the timeout of the probes. One of probePings pings must be answered.
+// probeTimeout limits ProbePeers. UDP counts as reachable if one of probePings pings succeeds.
 const (
 	probeTimeout = 3 * time.Second
 	probePings   = 3
 )
 
-// errNoPong says that no ping over udp was answered.
-var errNoPong = errors.New("no answer to a ping")
+// errNoPong means that no UDP ping got a response.
+var errNoPong = errors.New("no response to ping")
 
-// ProbePeers probes all other members, with a TCP connection and with gossip's pings.
+// ProbePeers tests TCP and UDP connectivity to all other members.
 func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -56,7 +56,7 @@ func (n *Node) ProbePeers(ctx context.Context) []ProbeResult {
 	return out
 }
 
-// probeTCP connects and hangs up.
+// probeTCP opens and closes a TCP connection.
 func probeTCP(ctx context.Context, address string) error {
 	if address == "" {
 		return errNoAddress

@@ -10,10 +10,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// readyTimeout is when a member without a leader counts as ready.
+// readyTimeout is how long a member waits for a leader before it counts as ready anyway.
 const readyTimeout = 5 * time.Second
 
-// awaitReady closes ready; Ready says when.
+// awaitReady closes n.ready under the conditions documented at Ready.
 func (n *Node) awaitReady(ctx context.Context) {
 	deadline := time.Time{}
 	for !n.Peers.IsLeftBehind() {
@@ -23,12 +23,13 @@ func (n *Node) awaitReady(ctx context.Context) {
 			if deadline.IsZero() {
 				deadline = time.Now().Add(readyTimeout)
 			}
-			// The record comes first: the state grants no claim to a node that it does not know.
+			// Write the record first, because the state machine grants no claims to an unknown
+			// node.
 			if n.Raft.IsInSync(ctx) && n.putRecord(ctx) {
 				break
 			}
 			if n.identity.Get().Cluster != "" && time.Now().After(deadline) {
-				n.log.Warn("this node is a member, but finds no leader; it goes on with the state that it has")
+				n.log.Warn("No leader found; continuing with the local state")
 				break
 			}
 		}
@@ -62,7 +63,7 @@ func (n *Node) LacksState() bool {
 // recordInterval is how often a node checks its record in the replicated state.
 const recordInterval = time.Second
 
-// maintainRecord keeps this node's record in the replicated state up to date, so that the others
+// maintainRecord keeps this node's record in the replicated state up to date, so that other nodes
 // know its name and addresses without gossip.
 func (n *Node) maintainRecord(ctx context.Context) {
 	for clock.Sleep(ctx, recordInterval) {
@@ -83,7 +84,7 @@ func (n *Node) putRecord(ctx context.Context) bool {
 	}
 	if _, err := n.Raft.Propose(ctx, command.PutNode{Node: want}); err != nil {
 		if ctx.Err() == nil {
-			n.log.Debug("this node's record is not up to date yet", "err", err)
+			n.log.Debug("Failed to update this node's record", "err", err)
 		}
 		return false
 	}

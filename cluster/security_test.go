@@ -40,7 +40,7 @@ func TestOpenClusterSpeaksTLSFromTheFirstMinute(t *testing.T) {
 		}
 		b.put("after")
 		r.sameState(a, b)
-		if !strings.Contains(r.log(2), "it is at the address of a peer") {
+		if !strings.Contains(r.log(2), `trusted_by="peer address"`) {
 			r.Errorf("the newcomer does not say whom it trusts and why:\n%s", r.log(2))
 		}
 		stopAll(b, a)
@@ -86,7 +86,7 @@ func TestEmptyNodesWithOneTokenFormAClosedCluster(t *testing.T) {
 			!strings.Contains(s.Node.Next, "--cluster.join-token-file") {
 			r.Errorf("a node without a token waits for %q", s.Node.Waiting)
 		}
-		if said := strings.Count(r.log(1), "refused a node that wants to join"); said < 1 || said > 2 {
+		if said := strings.Count(r.log(1), "Refused a joining node"); said < 1 || said > 2 {
 			r.Errorf("the cluster said %d times that it refused two nodes:\n%s", said, r.log(1))
 		}
 		if strings.Contains(r.log(1), "Refused gossip") {

@@ -70,7 +70,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 			if q.Held || !q.Elsewhere || q.Voters != 3 || n.sees()[b.ID()] != model.IncarnationNewer {
 				r.Errorf("node %d: %+v, %v; want no quorum but one elsewhere, of a newer generation", n.i, q, n.sees())
 			}
-			if got := strings.Count(r.log(n.i), "takes no part in its cluster any more"); got != 1 {
+			if got := strings.Count(r.log(n.i), "Cluster was recovered without this node"); got != 1 {
 				r.Errorf("node %d says %d times that it has stepped back, want once", n.i, got)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -87,7 +87,7 @@ func TestTheOlderGenerationStepsBack(t *testing.T) {
 		if s.Node.State != model.StateLeader || s.Node.Term != term || began == nil || began.Number != 2 || began.By != "am2" || !strings.HasPrefix(did.Incarnation, "2 (") {
 			r.Errorf("the recovered node is %s in term %d (it was %d), in generation %+v; the recovery said %s", s.Node.State, s.Node.Term, term, began, did.Incarnation)
 		}
-		if !strings.Contains(r.log(2), "still in an older generation") || b.has("x") {
+		if !strings.Contains(r.log(2), "from an older incarnation") || b.has("x") {
 			r.Error("the recovered node does not name the older ones, or has what they were told")
 		}
 		a.stop()
@@ -143,7 +143,7 @@ func TestTwoSurvivorsThatLead(t *testing.T) {
 		both := []*node{a, b}
 		for i, n := range both {
 			other := both[1-i]
-			if got := strings.Count(r.log(i+1), "there are two clusters"); got != 1 {
+			if got := strings.Count(r.log(i+1), "Two separate clusters"); got != 1 {
 				r.Errorf("node %d says %d times in the first minute that there are two clusters, want once", i+1, got)
 			}
 			if n.Status().Node.State != model.StateLeader || n.sees()[other.ID()] != model.IncarnationUnrelated {
@@ -179,7 +179,7 @@ func TestAWaitingNodeIsNoSecondCluster(t *testing.T) {
 		<-c.Ready()
 		time.Sleep(2 * time.Minute)
 		for i := 1; i <= 3; i++ {
-			if strings.Contains(r.log(i), "there are two clusters") {
+			if strings.Contains(r.log(i), "Two separate clusters") {
 				r.Errorf("node %d says that there are two clusters", i)
 			}
 		}
@@ -317,7 +317,7 @@ func TestFoundedBesideTheLivingCluster(t *testing.T) {
 			if !n.Peers.Quorum().Held || n.Status().Node.State == model.StateLeftBehind {
 				r.Errorf("node %d is %s", n.i, n.Status().Node.State)
 			}
-			if got := strings.Count(r.log(n.i), "there are two clusters"); got < 1 || got > 3 {
+			if got := strings.Count(r.log(n.i), "Two separate clusters"); got < 1 || got > 3 {
 				r.Errorf("node %d says %d times that there are two clusters", n.i, got)
 			}
 		}

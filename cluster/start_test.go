@@ -101,7 +101,7 @@ func TestNodeWithPeersNeverFormsAClusterAlone(t *testing.T) {
 		if s.Node.State != model.StateWaiting || n.isReady() {
 			r.Errorf("state %s, ready %v, want waiting", s.Node.State, n.isReady())
 		}
-		if !strings.Contains(s.Node.Waiting, "no answer from 10.0.0.2") {
+		if !strings.Contains(s.Node.Waiting, "no response from 10.0.0.2") {
 			r.Errorf("waiting for %q, which does not say who is missing", s.Node.Waiting)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -165,7 +165,7 @@ func TestTwoOfThreeExpectedWait(t *testing.T) {
 		}
 		c := r.start(3, peers(1, 2, 3), expect(3))
 		r.until(10*time.Second, "ready", func() bool { return a.isReady() && b.isReady() && c.isReady() })
-		if log := r.log(1) + r.log(2); strings.Contains(log, "the quorum is out of reach") {
+		if log := r.log(1) + r.log(2); strings.Contains(log, "Quorum lost") {
 			r.Error("a quorum is called lost that there never was")
 		}
 		stopAll(a, b, c)

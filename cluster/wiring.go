@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"net"
 	"time"
 
@@ -9,19 +8,17 @@ import (
 	"tocsin/cluster/enroll"
 	"tocsin/cluster/gossip"
 	"tocsin/cluster/members"
-	"tocsin/cluster/offline"
 	"tocsin/cluster/peers"
 	"tocsin/cluster/pki"
 	"tocsin/cluster/transport"
 	"tocsin/fsm/model"
 )
 
-// dialTimeout is the timeout for opening a connection. It is short because TCP backs off: a new attempt
-// finds a restored link sooner.
+// dialTimeout is short because TCP backs off: a new attempt notices a restored link sooner.
 const dialTimeout = 2 * time.Second
 
-// wire creates the parts of the node and wires them. Some depend on each other; they call each
-// other only from Run on.
+// wire creates the node's parts. Where a part needs one that is created after it, it gets a
+// closure, which it does not call before wire returns.
 func (n *Node) wire(listeners []net.Listener) error {
 	known := func(host string) bool { return n.Peers.IsKnownHost(host) }
 	dialer := transport.Dialer{Dial: n.opts.Transports.Dial, Timeout: dialTimeout}
@@ -68,7 +65,7 @@ func (n *Node) wire(listeners []net.Listener) error {
 	n.Ledger = n.Raft.Ledger()
 	n.enrollClient = enroll.NewClient(n.CA, n.opts.Name, dialer)
 	n.Members = members.New(members.Options{
-		Self: n.self, Name: n.opts.Name, Version: n.opts.Version, DataDir: n.opts.DataDir, ClusterLabel: n.opts.ClusterLabel,
+		Self: n.self, Name: n.opts.Name, DataDir: n.opts.DataDir, ClusterLabel: n.opts.ClusterLabel,
 		BootstrapExpect: n.opts.BootstrapExpect, Join: n.opts.Join, HasPeers: len(n.opts.Peers) > 0, BootstrapAlone: n.stateLost,
 		ElectionTimeout: n.opts.Timing.ElectionTimeout,
 		Machine:         n.opts.Machine, Identity: n.identity, Files: n.files, Dialer: dialer, Port: n.port, Client: n.client,
@@ -90,65 +87,13 @@ func (n *Node) staticMeta() gossip.Meta {
 	}
 }
 
-// raftPeers lets Raft ask Peers, which is made after it.
+// raftPeers gives Raft access to Node.Peers, which is created after it.
 type raftPeers struct{ n *Node }
 
 // Address implements consensus.Others.
-func (o raftPeers) Address(id model.NodeID) string { return o.n.Peers.Address(id) }
+func (p raftPeers) Address(id model.NodeID) string { return p.n.Peers.Address(id) }
 
 // CanLead implements consensus.Others.
-func (o raftPeers) CanLead(id model.NodeID) bool {
-	return o.n.Peers.CanLead(id) && !o.n.isOutvoted(id)
-}
-
-func (n *Node) openOffline() (err error) {
-	opts := offline.Options{
-		Self: n.self, Machine: n.opts.Machine, Ledger: offlineLedger{n.Raft, n.Peers}, Peers: offlinePeers{n.Peers, n.client}, Logger: n.log,
-		Authorize: n.opts.Authorize,
-	}
-	if n.opts.Local != nil {
-		opts.File = n.opts.Local
-	}
-	n.Offline, err = offline.Open(opts)
-	return err
-}
-
-// offlineLedger is Raft as an offline.Ledger.
-type offlineLedger struct {
-	*consensus.Raft
-	peers *peers.Peers
-}
-
-// HasQuorum implements offline.Ledger. A node that has just reconnected does not know the live claims,
-// so it merges nothing until it has caught up.
-func (l offlineLedger) HasQuorum() bool { return l.Raft.HasQuorum() && !l.peers.IsBehind() }
-
-// HasMember implements offline.Ledger.
-func (l offlineLedger) HasMember(id model.NodeID) bool {
-	cfg, _ := l.Configuration()
-	return cfg.Has(id)
-}
-
-// offlinePeers are Peers as offline.Peers.
-type offlinePeers struct {
-	*peers.Peers
-	client *transport.Client
-}
-
-// Spread implements offline.Peers.
-func (p offlinePeers) Spread(name string, message []byte) {
-	if g := p.Gossip(); g != nil {
-		_ = g.Broadcast(name, message)
-	}
-}
-
-// Send implements offline.Peers.
-func (p offlinePeers) Send(ctx context.Context, address string, overlay []byte) error {
-	_, err := p.client.Call(ctx, address, transport.KindOverlay, overlay)
-	return err
-}
-
-// Swap implements offline.Peers.
-func (p offlinePeers) Swap(ctx context.Context, address string, all []byte) ([]byte, error) {
-	return p.client.Call(ctx, address, transport.KindOverlays, all)
+func (p raftPeers) CanLead(id model.NodeID) bool {
+	return p.n.Peers.CanLead(id) && !p.n.isOutvoted(id)
 }

@@ -6,16 +6,17 @@ import (
 	"tocsin/fsm/model"
 )
 
-// ErrNotReady says that a founder has not heard of the others so far. The next try will do.
-var ErrNotReady = errors.New("this node does not see all of the founders yet")
+// ErrNotReady means that a node has not discovered all proposed members yet. The proposer should
+// retry.
+var ErrNotReady = errors.New("this node has not discovered all initial members yet")
 
-// Proposal is the list of nodes that found a cluster.
+// Proposal names a new cluster and its initial members.
 type Proposal struct {
 	Cluster model.ClusterID `json:"cluster"`
-	Voters  []Voter         `json:"voters"` // ascending by ID; the first asks the others
+	Voters  []Voter         `json:"voters"` // ordered by ID; the first is the proposer
 }
 
-// Voter is one of them, with the address of its port between nodes.
+// Voter is an initial member and its Raft address.
 type Voter struct {
 	ID      model.NodeID `json:"id"`
 	Address string       `json:"address"`

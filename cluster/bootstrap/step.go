@@ -1,22 +1,3 @@
-// Package bootstrap decides what a node does that has no cluster yet: join one, found
-// one with its peers, or wait. It owns that rule and the form in which nodes tell each
-// other who they are meanwhile. It must not know how they are asked, what proves that a
-// peer may be trusted, or how Raft is started: it is given answers and returns the next
-// step, and it has no clock.
-//
-// What holds:
-//
-//   - Nobody founds while a peer has a cluster, or may have one that differs in who is
-//     to found it: a peer that is not given this node stops the founding.
-//   - From one list of peers never two clusters with a quorum arise, as long as the
-//     disks are kept. A founder can die after it has written who the voters are; then
-//     others found without it. A node belongs to the founding that it took part in last:
-//     it has that one's certificate, and gives no vote to another. So an earlier attempt
-//     can only come back to life with nodes that were left out of the later one, and these
-//     are fewer than a quorum (see Enough). That is why two of three nodes found a cluster
-//     without the third, and why three of five do not.
-//   - A node whose log has an entry of a leader takes part in no other founding, because that
-//     entry may be committed. A log with only the list of voters binds nobody.
 package bootstrap
 
 import (
@@ -27,53 +8,54 @@ import (
 	"time"
 )
 
-// Step is what a node without a cluster does next.
+// Step is the next action of a node without a cluster. Exactly one of Join, Bootstrap and Wait is
+// set.
 type Step struct {
-	// Join are members of a cluster to join at.
+	// Join lists members of an existing cluster to join at.
 	Join []Peer
-	// Bootstrap are the voters of a new cluster, this node first: it is to found it.
+	// Bootstrap lists the voters of the cluster that this node should propose, with this node
+	// first.
 	Bootstrap []Peer
-	// Wait is what the node waits for, in words; "" if it has something to do. Advice is
-	// what a person can do about it, "" if there is no more to say than that the peers
-	// have to be there.
+	// Wait completes the sentence "the node is waiting for …". Advice is for the operator, and may
+	// be empty.
 	Wait, Advice string
-	// Enough: there are enough to found without the rest, after some patience.
+	// Enough is set if enough nodes are available to bootstrap, if necessary after GraceDelay.
 	Enough bool
 }
 
-// Next is the next step of a node that sees v.
+// Next returns the next step of a node with view v.
 func (v View) Next() Step {
 	if members := v.members(); len(members) > 0 {
 		return Step{Join: members}
 	}
 	if !v.Self.Empty {
-		return Step{Wait: "a peer that has a cluster; this node may not found one" + v.describeMissing()}
+		return Step{Wait: "a peer that has a cluster, because this node may not bootstrap one" + v.describeMissing()}
 	}
 	if p, ok := v.findOneSidedPeer(); ok {
-		return Step{Wait: p.Address + ", which finds this node behind none of its own peers", Advice: v.adviseAddPeer(p.Address)}
+		return Step{Wait: p.Address + ", which does not have this node among its peers", Advice: v.adviseAddPeer(p.Address)}
 	}
 	candidates, initial, all := v.Candidates(), v.InitialMembers(), v.ExpectedSize()
 	step := Step{Enough: initial != nil}
 	switch {
 	case !step.Enough && v.isEnough(len(candidates)):
-		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are there%s", len(candidates), all, v.describeMissing())
-		step.Advice = "name all nodes with --cluster.peer on each of them, and open that port between them"
+		step.Wait = fmt.Sprintf("its peers to reach each other: %d of %d nodes are available%s", len(candidates), all, v.describeMissing())
+		step.Advice = "list all nodes with --cluster.peer on each node, and open the cluster port between them"
 	case !step.Enough:
-		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are there%s", len(candidates), all, v.describeMissing()), v.adviseOnUntrusted()
+		step.Wait, step.Advice = fmt.Sprintf("more nodes: %d of %d nodes are available%s", len(candidates), all, v.describeMissing()), v.adviseOnUntrusted()
 	case all == 1 && v.Expect == 0 && v.EnoughFor < AloneDelay:
-		step.Wait = "other nodes: its peers lead to this node only"
+		step.Wait = "other nodes: its peers resolve only to this node"
 	case len(initial) < all && v.EnoughFor < GraceDelay:
-		step.Wait = fmt.Sprintf("the missing nodes, for %v at most before the cluster is founded without them: %d of %d nodes are there%s", GraceDelay, len(initial), all, v.describeMissing())
+		step.Wait = fmt.Sprintf("the missing nodes, for at most %v before bootstrapping without them: %d of %d nodes are available%s", GraceDelay, len(initial), all, v.describeMissing())
 	case initial[0].Node.ID != v.Self.ID:
-		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to found the cluster", initial[0].Address)
+		step.Wait = fmt.Sprintf("%s, which has the lowest ID, to bootstrap the cluster", initial[0].Address)
 	default:
 		step.Bootstrap = initial[:min(len(initial), all)]
 	}
 	return step
 }
 
-// findOneSidedPeer is a trusted peer that could found a cluster, but does not know this node
-// although it knows its own peers.
+// findOneSidedPeer returns a trusted peer that could bootstrap a cluster and has polled its own
+// peers, but did not find this node among them.
 func (v View) findOneSidedPeer() (Peer, bool) {
 	if v.Expect > 0 {
 		return Peer{}, false
@@ -86,7 +68,7 @@ func (v View) findOneSidedPeer() (Peer, bool) {
 	return Peer{}, false
 }
 
-// rootCause is the last reason that an error names.
+// rootCause formats the innermost error of err as a parenthesized suffix.
 func rootCause(err error) string {
 	if err == nil {
 		return ""
@@ -97,9 +79,9 @@ func rootCause(err error) string {
 	return " (" + err.Error() + ")"
 }
 
-// untrustedPeers are the peers that have shown nothing. apart are those of them that find this node
-// behind none of their own peers: they may have the same to show, and do not show it to a node
-// that they were not given.
+// untrustedPeers returns the addresses of the peers that responded without a proof. The unaware
+// peers do not have this node among their own peers: they may have the same secrets, but prove them
+// only to configured peers.
 func (v View) untrustedPeers() (unproven, unaware []string) {
 	for _, p := range v.Peers {
 		switch {
@@ -113,7 +95,7 @@ func (v View) untrustedPeers() (unproven, unaware []string) {
 	return unproven, unaware
 }
 
-// describeMissing names the peers that keep this node waiting, and why.
+// describeMissing lists the peers that keep this node waiting, with the reasons.
 func (v View) describeMissing() string {
 	var unreachable []string
 	for _, p := range v.Peers {
@@ -124,21 +106,21 @@ func (v View) describeMissing() string {
 	unproven, unaware := v.untrustedPeers()
 	var out string
 	for _, group := range []struct {
-		what string
-		who  []string
+		label     string
+		addresses []string
 	}{
-		{"no answer from ", unreachable},
-		{"not given this node's address: ", unaware},
-		{"not shown to have " + v.RequiredProof + ": ", unproven},
+		{"no response from ", unreachable},
+		{"not configured with this node's address: ", unaware},
+		{"no proof of " + v.RequiredProof + ": ", unproven},
 	} {
-		if len(group.who) > 0 {
-			out += "; " + group.what + strings.Join(group.who, ", ")
+		if len(group.addresses) > 0 {
+			out += "; " + group.label + strings.Join(group.addresses, ", ")
 		}
 	}
 	return out
 }
 
-// adviseOnUntrusted is what to do about strangers.
+// adviseOnUntrusted returns advice about untrusted peers, or "" if there are none.
 func (v View) adviseOnUntrusted() string {
 	switch unproven, unaware := v.untrustedPeers(); {
 	case len(unaware) > 0:
@@ -150,15 +132,15 @@ func (v View) adviseOnUntrusted() string {
 	}
 }
 
-// adviseAddPeer is how others get to know this node.
+// adviseAddPeer returns advice on how to make other nodes aware of this node.
 func (v View) adviseAddPeer(others string) string {
-	return fmt.Sprintf("start %s with --cluster.peer=%s, too, or open that port to it", others, v.Self.Address)
+	return fmt.Sprintf("add --cluster.peer=%s on %s, or open the cluster port between them", v.Self.Address, others)
 }
 
 const (
-	// GraceDelay is how long enough founders wait for the rest.
+	// GraceDelay is how long a sufficient set of nodes waits for the remaining ones.
 	GraceDelay = 10 * time.Second
-	// AloneDelay is how long a node whose peers are only itself waits for the
-	// name to lead to others as well.
+	// AloneDelay is how long a node whose peers resolve only to itself waits for them to resolve to
+	// other nodes too.
 	AloneDelay = time.Minute
 )

@@ -37,21 +37,21 @@ func TestNext(t *testing.T) {
 	}{
 		"all are there":                           {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c)}}, "found a,b,c"},
 		"another has the lowest ID":               {bootstrap.View{Self: b, Peers: []bootstrap.Peer{trusted(a), trusted(c)}}, "a:9094, which has the lowest ID"},
-		"one is down, first":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for 10s at most before the cluster is founded without them: 2 of 3 nodes are there; no answer from c:9094"},
+		"one is down, first":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}}, "for at most 10s before bootstrapping without them: 2 of 3 nodes are available; no response from c:9094"},
 		"one is down, after 10 s":                 {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c:9094")}, EnoughFor: bootstrap.GraceDelay}, "found a,b"},
-		"two are down":                            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are there; no answer from b:9094, c:9094"},
+		"two are down":                            {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094"), down("c:9094")}, EnoughFor: time.Hour}, "1 of 3 nodes are available; no response from b:9094, c:9094"},
 		"one of two is down":                      {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, EnoughFor: time.Hour}, "1 of 2 nodes"},
 		"two of five are down":                    {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(c), down("d"), down("e")}, EnoughFor: time.Hour}, "3 of 5 nodes"},
 		"somebody has a cluster":                  {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(member), trusted(c)}}, "join b"},
-		"a stranger is no partner":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are there; no answer from c; not shown to have the same file: b:9094"},
-		"nor is one that was not given this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are there; not given this node's address: b:9094"},
-		"a peer does not name this node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which finds this node behind none"},
+		"a stranger is no partner":                {bootstrap.View{Self: a, Peers: []bootstrap.Peer{stranger, down("c")}, EnoughFor: time.Hour, RequiredProof: "the same file"}, "1 of 3 nodes are available; no response from c; no proof of the same file: b:9094"},
+		"nor is one that was not given this node": {bootstrap.View{Self: a, Peers: []bootstrap.Peer{{Address: "b:9094", Node: empty("b", "b")}}, RequiredProof: "the same file"}, "1 of 2 nodes are available; not configured with this node's address: b:9094"},
+		"a peer does not name this node":          {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(empty("b", "b", "c")), trusted(c)}, EnoughFor: time.Hour}, "b:9094, which does not have this node among its peers"},
 		"two addresses of one node":               {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), trusted(b), down("c")}, EnoughFor: time.Hour}, "found a,b"},
-		"only itself, at first":                   {bootstrap.View{Self: a}, "its peers lead to this node only"},
+		"only itself, at first":                   {bootstrap.View{Self: a}, "its peers resolve only to this node"},
 		"only itself, after a minute":             {bootstrap.View{Self: a, EnoughFor: bootstrap.AloneDelay}, "found a"},
 		"one is to be enough":                     {bootstrap.View{Self: a, Peers: []bootstrap.Peer{down("b:9094")}, Expect: 1}, "found a"},
 		"a count that was said":                   {bootstrap.View{Self: a, Peers: []bootstrap.Peer{trusted(b), down("c"), down("d")}, Expect: 3, EnoughFor: time.Hour}, "2 of 3 nodes"},
-		"it has a log":                            {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not found one"},
+		"it has a log":                            {bootstrap.View{Self: bootstrap.Node{ID: "a"}, Peers: []bootstrap.Peer{trusted(b)}, EnoughFor: time.Hour}, "may not bootstrap one"},
 	} {
 		if got := said(test.view.Next()); !strings.Contains(got, test.want) {
 			t.Errorf("%s: %q, want %q", name, got, test.want)

@@ -8,52 +8,53 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Node is what a node answers when it is asked who it is.
+// Node is a node's description of itself, in response to a discovery request.
 type Node struct {
 	ID model.NodeID `json:"id"`
-	// Address is where the others reach it, as it tells them.
+	// Address is the node's advertised Raft address.
 	Address string `json:"address"`
-	// Cluster is the one that it is a member of, "" while it has none.
+	// Cluster is the cluster that the node is a member of, if any.
 	Cluster model.ClusterID `json:"cluster,omitempty"`
-	// Empty: it has no Raft log and may vote, so it can found a cluster.
+	// Empty is set if the node has no Raft log, so that it can bootstrap a cluster.
 	Empty bool `json:"empty,omitempty"`
-	// Peers are the nodes that answer behind the peers that it was given.
+	// Peers lists the node itself and its configured peers that responded. It is nil before the
+	// node's first poll.
 	Peers []model.NodeID `json:"peers,omitempty"`
-	// Commands is the newest command version that it knows.
+	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands,omitempty"`
 }
 
-// Peer is one of the addresses that a node was given as its peers.
+// Peer is the result of querying one configured peer address.
 type Peer struct {
-	// Address is the address, or the name where it has none.
+	// Address is the resolved address, or the configured name if it did not resolve.
 	Address string
-	// Node is what was answered there; its ID is "" where nothing was, and Err says why.
+	// Node is the response. If there was none, its ID is empty and Err may hold the reason.
 	Node Node
 	Err  error
-	// Trusted: the peer has shown that it has the same configuration, or there is
-	// nothing that it would have to show.
+	// Trusted is set if the peer proved that it has the same configuration or token, or if there is
+	// nothing to prove.
 	Trusted bool
 }
 
-// View is what a node without a cluster sees.
+// View holds everything that a node without a cluster knows about its peers.
 type View struct {
 	Self Node
-	// Peers has no address that leads to this node itself.
+	// Peers excludes this node's own addresses.
 	Peers []Peer
-	// RequiredProof is what peers have to show, in words, and Prove what to do where they have not.
+	// RequiredProof describes the proof that peers must give, and ProofAdvice is the advice if they
+	// do not.
 	RequiredProof, ProofAdvice string
-	// Expect is how many nodes are to found the cluster, if somebody said so; 0: all
-	// peers and this node.
+	// Expect is the configured number of initial members. Zero means all peers and this node.
 	Expect int
-	// EnoughFor is for how long there have been enough to found (see Step.Enough).
+	// EnoughFor is how long Step.Enough has been true.
 	EnoughFor time.Duration
 }
 
-// IsEnough reports whether some of all nodes may found a cluster without the rest: if the
-// rest is fewer than a quorum of such a cluster.
+// IsEnough reports whether some out of all nodes may bootstrap a cluster without the rest. They may
+// if the rest are fewer than a quorum of that cluster.
 func IsEnough(some, all int) bool { return all-some < some/2+1 }
 
-// ExpectedSize is how many nodes there are to be.
+// ExpectedSize returns the number of nodes that the cluster should have.
 func (v View) ExpectedSize() int {
 	if v.Expect > 0 {
 		return v.Expect
@@ -61,7 +62,8 @@ func (v View) ExpectedSize() int {
 	return len(v.respondersByID()) + v.countUnreachable() + 1
 }
 
-// respondersByID has the answers, each node once: two addresses may lead to the same.
+// respondersByID returns the peers that responded, ordered by ID. A node with two addresses appears
+// once.
 func (v View) respondersByID() []Peer {
 	out := slices.DeleteFunc(slices.Clone(v.Peers), func(p Peer) bool { return p.Node.ID == "" })
 	slices.SortStableFunc(out, func(a, b Peer) int { return cmp.Compare(a.Node.ID, b.Node.ID) })
@@ -77,13 +79,12 @@ func (v View) countUnreachable() (n int) {
 	return n
 }
 
-// members are the peers that have a cluster.
+// members returns the peers that have a cluster.
 func (v View) members() []Peer {
 	return slices.DeleteFunc(v.respondersByID(), func(p Peer) bool { return p.Node.Cluster == "" })
 }
 
-// Candidates are the nodes that this one can found a cluster with, itself included,
-// ascending by ID.
+// Candidates returns this node and the peers that it can bootstrap a cluster with, ordered by ID.
 func (v View) Candidates() []Peer {
 	out := slices.DeleteFunc(v.respondersByID(), func(p Peer) bool {
 		return !p.Trusted || !p.Node.Empty || !slices.Contains(p.Node.Peers, v.Self.ID)
@@ -93,12 +94,12 @@ func (v View) Candidates() []Peer {
 	return out
 }
 
-// InitialMembers returns enough partners that all reach each other, ascending by ID; nil if there are
-// too few. Of several such sets it picks the one with the lowest IDs. So all nodes of the lowest
-// set agree on who founds, whichever other links are cut.
+// InitialMembers returns a sufficient set of candidates that all reach each other, ordered by ID,
+// or nil if there is none. Among several such sets it picks the one with the lowest IDs, so that
+// all nodes of that set agree on the proposer whichever other links are down.
 func (v View) InitialMembers() []Peer { return v.extend(nil, v.Candidates()) }
 
-// extend completes a set of founders from candidates, each of which reaches all that are chosen.
+// extend completes the set chosen from candidates, each of which reaches all chosen nodes.
 func (v View) extend(chosen, candidates []Peer) []Peer {
 	if !v.isEnough(len(chosen) + len(candidates)) {
 		return nil
@@ -116,7 +117,7 @@ func (v View) extend(chosen, candidates []Peer) []Peer {
 	return v.extend(chosen, rest)
 }
 
-// isEnough reports whether so many nodes may found the cluster.
+// isEnough reports whether some nodes are enough to bootstrap the cluster.
 func (v View) isEnough(some int) bool {
 	return some >= v.ExpectedSize() || v.Expect == 0 && IsEnough(some, v.ExpectedSize())
 }

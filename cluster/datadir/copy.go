@@ -10,7 +10,7 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// CopyTree copies a file or a folder, synced.
+// CopyTree copies a file or a directory tree, and syncs each file. It does not overwrite files.
 func CopyTree(to, from string) error {
 	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

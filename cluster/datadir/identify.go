@@ -13,20 +13,21 @@ import (
 	"tocsin/fsm"
 )
 
-// The node's ID is in node.json. The Raft log has it as well, beside the votes that the node
-// gave, and so does its certificate. So a node.json that is missing, damaged or copied from
-// another node is written again, and no node votes twice under one ID.
+// A node's ID is stored in node.json, in the Raft log next to the node's votes, and in its
+// certificate. A node.json that is missing, damaged or copied from another node can therefore be
+// rewritten, and no node votes twice under one ID.
 
-// identitySources has the places that name the node in its data folder. Empty fields name none.
+// identitySources holds the places in a data directory that name the node. Any of them may be
+// empty.
 type identitySources struct {
 	file        Identity
-	fileErr     error // of the file
+	fileErr     error // from reading file
 	log         consensus.Contents
 	certificate pki.Name
 }
 
-// readIdentitySources reads them. It returns errors of the disk and of permissions; a damaged
-// file is no error.
+// readIdentitySources reads the sources in dir. A missing or damaged identity file is not an error,
+// but is recorded in fileErr.
 func readIdentitySources(dir string, log consensus.Contents) (identitySources, error) {
 	src := identitySources{log: log}
 	src.file, src.fileErr = LoadIdentity(dir)
@@ -35,12 +36,12 @@ func readIdentitySources(dir string, log consensus.Contents) (identitySources, e
 	}
 	b, err := os.ReadFile(filepath.Join(dir, CredentialsFile))
 	if err == nil {
-		src.certificate, _ = pki.NameIn(b) // what is no certificate names nobody
+		src.certificate, _ = pki.NameIn(b) // an invalid certificate names no node
 	}
 	return src, nil
 }
 
-// resolve decides which node it is. The ID is empty if the sources name none or contradict
+// resolve returns the node's identity. Its ID is empty if the sources name no node or contradict
 // each other.
 func (src identitySources) resolve(m *fsm.Machine) Identity {
 	v := m.View()
@@ -49,7 +50,7 @@ func (src identitySources) resolve(m *fsm.Machine) Identity {
 	case file != "" && (log == file || log == ""):
 		return src.file
 	case log != "" && src.log.Last == 0 && src.log.Snapshot.Index == 0:
-		// It may have promised to found a cluster with others, and not know it any more.
+		// The node may have forgotten a promise to bootstrap a cluster.
 		return Identity{Cluster: v.Cluster()}
 	case log != "" && (certified == log || certified == "" && file == ""):
 		return Identity{
@@ -58,7 +59,7 @@ func (src identitySources) resolve(m *fsm.Machine) Identity {
 			HasOthers: slices.ContainsFunc(src.log.Servers, func(s consensus.Server) bool { return s.ID != log }),
 		}
 	case file != "" && certified == file:
-		return src.file // the raft folder was copied from another node
+		return src.file // the Raft directory was copied from another node
 	}
 	if _, known := v.Node(certified); log == "" && known {
 		return Identity{ID: certified, Cluster: v.Cluster(), Member: true}
@@ -66,10 +67,10 @@ func (src identitySources) resolve(m *fsm.Machine) Identity {
 	return Identity{Cluster: v.Cluster()}
 }
 
-// checkFile is why node.json cannot be used, nil if it can.
+// checkFile returns an error if node.json is unusable or differs from id.
 func (src identitySources) checkFile(id Identity) error {
 	if src.fileErr == nil && src.file != id {
-		return fmt.Errorf("%s names node %s, and the raft log node %s", IdentityFile, src.file.ID, src.log.Node)
+		return fmt.Errorf("%s names node %s, but the Raft log names node %s", IdentityFile, src.file.ID, src.log.Node)
 	}
 	return src.fileErr
 }
@@ -78,7 +79,7 @@ func (src identitySources) checkFile(id Identity) error {
 var ErrNoNode = errors.New("the directory contains no node data")
 
 // ReadIdentity determines the identity of the stopped node in dir from the same sources as
-// Start.Identify, but writes nothing. It returns ErrNoNode if they do not identify a node.
+// Startup.Identify, but writes nothing. It returns ErrNoNode if they do not identify a node.
 func ReadIdentity(dir string, raft consensus.Contents, m *fsm.Machine) (Identity, error) {
 	src, err := readIdentitySources(dir, raft)
 	if err != nil {

@@ -7,34 +7,34 @@ import (
 	"time"
 )
 
-// retryInterval is the pause after an identity could not be written.
+// retryInterval is the delay after a failure to save the identity.
 const retryInterval = time.Second
 
-// IdentityStore has the identity of a node that runs, and writes it when it has changed. A disk that
-// hangs holds up nobody who reads it. All methods may be called from several goroutines.
+// IdentityStore holds the identity of a running node and saves it in the background, so that a hung
+// disk blocks no reader. It is safe for concurrent use.
 type IdentityStore struct {
 	dir   string
 	log   *slog.Logger
 	dirty chan struct{}
 
 	writing sync.Mutex // held while the file is written
-	mu      sync.Mutex // guards identity; nothing else is locked while it is held
+	mu      sync.Mutex // guards current; no other lock is taken while it is held
 	current Identity
 }
 
-// NewIdentityStore keeps id, which is in dir already.
+// NewIdentityStore returns a store for id, which must already be saved in dir.
 func NewIdentityStore(dir string, id Identity, log *slog.Logger) *IdentityStore {
 	return &IdentityStore{dir: dir, log: log, dirty: make(chan struct{}, 1), current: id}
 }
 
-// Get is the identity as it is now, in the file or not.
+// Get returns the current identity, which may not be saved yet.
 func (s *IdentityStore) Get() Identity {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current
 }
 
-// Update changes the identity. Run writes it soon; Save writes it at once.
+// Update applies change to the identity. Run saves the result soon; call Save to wait for the disk.
 func (s *IdentityStore) Update(change func(*Identity)) {
 	s.mu.Lock()
 	before := s.current
@@ -46,14 +46,15 @@ func (s *IdentityStore) Update(change func(*Identity)) {
 	}
 }
 
-// Save writes the identity as it is now. Errors are those of the disk.
+// Save writes the current identity to disk.
 func (s *IdentityStore) Save() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	return s.Get().Save(s.dir)
 }
 
-// Run writes the identity when it has changed, until ctx ends and the last change is written.
+// Run saves the identity after each change, and retries after errors. When ctx ends, it saves any
+// pending change and returns.
 func (s *IdentityStore) Run(ctx context.Context) {
 	for {
 		select {
@@ -67,7 +68,7 @@ func (s *IdentityStore) Run(ctx context.Context) {
 			return
 		}
 		if err := s.Save(); err != nil {
-			s.log.Warn("the node's identity could not be kept; it will be tried again", "err", err)
+			s.log.Warn("Failed to save node identity; will retry", "err", err)
 			select {
 			case <-time.After(retryInterval):
 				s.markDirty()

@@ -23,13 +23,14 @@ type JoinPhase string
 
 // The phases, in order.
 const (
-	// JoinAdmitted: the cluster has admitted the node, which still has its old files.
+	// JoinAdmitted means that the cluster has admitted the node, which still has its old files.
 	JoinAdmitted JoinPhase = "admitted"
-	// JoinMoved: the old files are in Join.KeptIn.
+	// JoinMoved means that the old files are in Join.KeptIn.
 	JoinMoved JoinPhase = "moved"
-	// JoinImporting: the node has its new identity. It has yet to become a member and import its data.
+	// JoinImporting means that the node has its new identity, but has yet to become a member and
+	// import its data.
 	JoinImporting JoinPhase = "importing"
-	// JoinDone: the cluster has the node's data.
+	// JoinDone means that the cluster has the node's data.
 	JoinDone JoinPhase = "done"
 )
 
@@ -56,8 +57,8 @@ type Join struct {
 // IsPending reports whether the join has begun and is not done.
 func (j Join) IsPending() bool { return j.Phase != "" && j.Phase != JoinDone }
 
-// LoadJoin reads JoinFile in dir. It returns the zero Join if there is none. Errors:
-// store.ErrDamaged, and those of the disk.
+// LoadJoin reads JoinFile in dir. It returns the zero Join if there is none, and store.ErrDamaged
+// if the file is malformed.
 func LoadJoin(dir string) (Join, error) {
 	path := filepath.Join(dir, JoinFile)
 	b, err := os.ReadFile(path)
@@ -85,7 +86,7 @@ func (j Join) Save(dir string) error {
 
 // ResumeJoin advances an admitted join to phase JoinImporting: it moves the files of the old
 // cluster aside and gives the node its new identity. It returns the join, which is the zero Join if
-// there never was one. Errors: store.ErrLocked, and those of LoadJoin and of the disk.
+// there never was one. It fails with store.ErrLocked if the node is running.
 func ResumeJoin(dir string) (Join, error) {
 	j, err := LoadJoin(dir)
 	if err == nil && j.Phase == JoinAdmitted {

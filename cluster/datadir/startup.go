@@ -13,32 +13,29 @@ import (
 	"tocsin/store"
 )
 
-// What to do with a data folder whose Raft log is damaged or missing.
+// Startup checks and repairs a data directory before the node starts. Call Identify, then Repair.
 //
-// Such a node may have voted, or acknowledged entries, and not know it any more.
-// Under its old ID it could vote twice in one term. So it sets the folder aside
-// and joins again under a new ID, as a node without a vote. Only a node that was
-// alone has nobody to contradict: it goes on from its state, or from its newest
-// snapshot.
-
-// Startup is a node that is about to start. Identify comes first, then Repair.
+// A node whose Raft log is damaged or missing may have forgotten votes or acknowledged entries, so
+// under its old ID it could vote twice in one term. It therefore sets the log aside and rejoins
+// under a new ID, as a non-voter. The exception is a node that was the only member: it continues
+// from its state or from its newest snapshot.
 type Startup struct {
-	Dir     string // its data folder
+	Dir     string // the data directory
 	Raft    consensus.Files
 	Machine *fsm.Machine
-	// HasPeers: it was told to look for other nodes.
+	// HasPeers is set if the node is configured to form a cluster with other nodes.
 	HasPeers bool
 	Now      func() time.Time
 	Logger   *slog.Logger
 
 	identity Identity
-	isNewID  bool // it has just been given its ID
+	isNewID  bool // Identify has just generated the ID
 	raft     consensus.Contents
-	damage   error // of the raft folder
+	damage   error // from reading the Raft directory
 }
 
-// Identify says who the node is, and writes that down where the file does not say it.
-// Nobody but this node may use the folder.
+// Identify determines the node's identity, and rewrites the identity file if it is missing or
+// wrong. No other process may use the directory.
 func (s *Startup) Identify() (Identity, error) {
 	if err := s.Raft.CreateDir(); err != nil {
 		return Identity{}, err
@@ -65,13 +62,13 @@ func (s *Startup) Identify() (Identity, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s.identity, err
 	}
-	s.Logger.Error("the file of this node's identity is missing or damaged, and is written again", "cause", problem, "set_aside", aside, "id", s.identity.ID)
+	s.Logger.Error("Identity file is missing or damaged; rewriting it", "cause", problem, "set_aside", aside, "id", s.identity.ID)
 	return s.identity, s.identity.Save(s.Dir)
 }
 
-// Repair makes sure that Raft can start on its folder; it would panic on a damaged one. id
-// is what Identify has said. It returns who the node is from now on; fresh: nothing of its
-// state is left, and it has to found its cluster again, alone.
+// Repair ensures that Raft can start, since it would panic on a damaged log. id is the result of
+// Identify. Repair returns the identity to use from now on. fresh is set if the node was alone and
+// has lost all state, so that it must bootstrap its cluster again.
 func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	s.identity = id
 	lost := s.damage
@@ -86,12 +83,12 @@ func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	}
 	aside, err := store.SetAside(s.Raft.Dir, s.Now())
 	if err != nil {
-		return s.identity, false, fmt.Errorf("set the raft folder aside: %w", err)
+		return s.identity, false, fmt.Errorf("move the Raft directory aside: %w", err)
 	}
 	if err := s.Raft.CreateDir(); err != nil {
 		return s.identity, false, err
 	}
-	s.Logger.Error("the raft log of this node is lost and was set aside", "cause", lost, "set_aside", aside)
+	s.Logger.Error("Raft log is lost and was set aside", "cause", lost, "set_aside", aside)
 	if s.wasAlone(s.raft) {
 		return s.rebuildAlone(s.raft, aside)
 	}
@@ -99,38 +96,39 @@ func (s *Startup) Repair(id Identity) (_ Identity, fresh bool, err error) {
 	return id, false, err
 }
 
-// replay brings the state file up to the log; Raft would do that only when it has a leader. It
-// returns an error if the state needs a snapshot that is damaged: then Raft can never start.
+// replay applies the committed log entries to the state, which Raft would do only once it has a
+// leader. It returns an error only if the state needs a damaged snapshot, in which case Raft can
+// never start.
 func (s *Startup) replay() error {
 	_, err := s.Raft.Replay(s.Machine, s.raft, s.raft.Committed)
 	if err == nil || errors.Is(err, store.ErrDamaged) {
 		return err
 	}
-	s.Logger.Warn("the raft log could not be replayed; the state may be old until there is a quorum", "err", err)
+	s.Logger.Warn("Failed to replay the Raft log; the state may be stale until there is a quorum", "err", err)
 	return nil
 }
 
-// checkComplete says what the folder lacks, nil if it is complete.
+// checkComplete returns an error if the Raft log is incomplete or belongs to another node.
 func (s *Startup) checkComplete(raft consensus.Contents) error {
 	applied := s.Machine.View().Index()
 	snapshot := raft.Snapshot.Index
 	switch {
 	case !raft.HasLog && (applied > 0 || snapshot > 0 || s.identity.Member):
-		return errors.New("the raft log is missing")
+		return errors.New("the Raft log is missing")
 	case raft.Node != s.identity.ID && (raft.Node != "" || raft.Last > 0):
-		return fmt.Errorf("the raft log is that of node %q", raft.Node)
+		return fmt.Errorf("the Raft log belongs to node %q", raft.Node)
 	case max(raft.Last, snapshot) < applied:
-		return fmt.Errorf("the raft log ends at %d, before the state, which has applied %d", max(raft.Last, snapshot), applied)
+		return fmt.Errorf("the Raft log ends at index %d, but the state has applied %d", max(raft.Last, snapshot), applied)
 	case raft.Last > 0 && raft.First > snapshot+1:
-		return fmt.Errorf("the raft log begins at %d, but the newest snapshot ends at %d", raft.First, snapshot)
+		return fmt.Errorf("the Raft log begins at index %d, but the newest snapshot ends at %d", raft.First, snapshot)
 	case raft.Last == 0 && snapshot == 0 && s.identity.Member:
-		return errors.New("the raft log is empty")
+		return errors.New("the Raft log is empty")
 	default:
 		return nil
 	}
 }
 
-// wasAlone reports whether nobody else can have been a member.
+// wasAlone reports whether this node was certainly the only member.
 func (s *Startup) wasAlone(raft consensus.Contents) bool {
 	if s.identity.HasOthers {
 		return false
@@ -151,7 +149,7 @@ func (s *Startup) wasAlone(raft consensus.Contents) bool {
 	return !s.isNewID && !s.HasPeers
 }
 
-// assignNewID gives the node a new ID, under which it joins its cluster again.
+// assignNewID gives the node a new ID, under which it rejoins its cluster.
 func (s *Startup) assignNewID() (Identity, error) {
 	old := s.identity
 	if s.isNewID {
@@ -161,27 +159,27 @@ func (s *Startup) assignNewID() (Identity, error) {
 	if err := id.Save(s.Dir); err != nil {
 		return old, err
 	}
-	s.Logger.Warn("this node joins its cluster again under a new ID, because under the old one it might vote twice",
+	s.Logger.Warn("Rejoining the cluster under a new ID to avoid voting twice",
 		"old", old.ID, "new", id.ID)
 	return id, nil
 }
 
-// rebuildAlone rebuilds the log of a cluster of one from the state, or from the
-// newest snapshot in aside if the state is lost too.
+// rebuildAlone rebuilds the log of a single-node cluster from the state or, if the state is lost
+// too, from the newest snapshot in aside.
 func (s *Startup) rebuildAlone(raft consensus.Contents, aside string) (id Identity, fresh bool, err error) {
 	if s.Machine.View().Index() == 0 && raft.Snapshot.ID != "" {
 		if err := (consensus.Files{Dir: aside, Logger: s.Raft.Logger}).Restore(s.Machine, raft.Snapshot.ID); err != nil {
-			s.Logger.Error("the newest snapshot cannot be restored", "err", err)
+			s.Logger.Error("Failed to restore the newest snapshot", "err", err)
 		}
 	}
 	id = s.identity
 	index := s.Machine.View().Index()
 	if index == 0 {
 		id.Member = false
-		s.Logger.Error("nothing of the state is left; this node starts over. Configuration and silences have to be given again")
+		s.Logger.Error("All state is lost; starting over without the stored configuration and silences")
 		return id, true, id.Save(s.Dir)
 	}
-	s.Logger.Warn("this node was alone in its cluster and goes on from its state; what it had acknowledged after that, if anything, is lost",
+	s.Logger.Warn("Rebuilding the single-node cluster from its state; any later writes are lost",
 		"index", index)
 	return id, false, s.Raft.Rebuild(s.Machine, id.ID, max(raft.Term, s.Machine.View().Term())+1)
 }

@@ -13,8 +13,8 @@ import (
 	"tocsin/store"
 )
 
-// IsUnwritable reports whether err says that a file could not be written because its file system is
-// full, read-only or failing, or because permission is denied.
+// IsUnwritable reports whether err means that a file could not be written because its file system
+// is full, read-only or failing, or because permission is denied.
 func IsUnwritable(err error) bool {
 	causes := []error{store.ErrDiskFull, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, fs.ErrPermission}
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
@@ -34,12 +34,12 @@ type TempCopy struct {
 	copied map[string]fs.FileInfo
 }
 
-// NewTempCopy copies the files and the Raft directory of original into a new directory with mode 0700,
-// below the first of parents that has room. cause is the error that made the copy necessary. Copies
-// that earlier processes left behind are removed.
+// NewTempCopy copies the files and the Raft directory of original into a new directory with mode
+// 0700, below the first of parents that has enough space. cause is the error that made the copy
+// necessary. Copies that earlier processes left behind are removed.
 //
-// It fails if original cannot be read, or if it does not exist and permission to create it was denied:
-// both are mistakes in the installation, and not faults of a disk.
+// It fails if original cannot be read, or if it does not exist and permission to create it was
+// denied. Both are installation mistakes rather than disk failures.
 func NewTempCopy(original string, cause error, parents ...string) (*TempCopy, error) {
 	original, err := filepath.Abs(original)
 	if err != nil {
@@ -72,7 +72,7 @@ func RemoveTempCopies(original string, parents ...string) {
 	for _, parent := range parents {
 		old, _ := filepath.Glob(filepath.Join(parent, tempPattern(original)))
 		for _, dir := range old {
-			_ = os.RemoveAll(dir) // It may be another user's.
+			_ = os.RemoveAll(dir) // It may belong to another user.
 		}
 	}
 }
@@ -86,8 +86,8 @@ func tempPattern(original string) string {
 	return fmt.Sprintf("tocsin-%x-*", sum[:6])
 }
 
-// copyDir copies the regular files in the original's subdirectory dir, and the Raft directory with
-// all that is in it. Other directories hold backups and old data, which a node does not need.
+// copyDir copies the regular files in the original's subdirectory dir, and the whole Raft
+// directory. Other directories hold backups and old data, which a node does not need.
 func (c *TempCopy) copyDir(dir string) error {
 	entries, err := os.ReadDir(filepath.Join(c.Original, dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -123,7 +123,7 @@ func (c *TempCopy) BeforeApply() error { return c.cause }
 // probeBytes is how much Probe writes: enough to create the files of a new node.
 const probeBytes = 4 << 20
 
-// Probe returns nil if the original directory has room, and the named files can be written.
+// Probe returns nil if the original directory has free space and the named files can be written.
 // Files that do not exist are skipped.
 func (c *TempCopy) Probe(names ...string) error {
 	if err := os.MkdirAll(c.Original, 0o700); err != nil {
@@ -146,8 +146,8 @@ func (c *TempCopy) Probe(names ...string) error {
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
 }
 
-// Close copies the named files back to the original directory, and removes the copy. It leaves an
-// original alone if that has changed since the copy was made. The files must be closed.
+// Close copies the named files back to the original directory, and removes the copy. It does not
+// overwrite an original that has changed since the copy was made. The files must be closed.
 func (c *TempCopy) Close(names ...string) error {
 	var errs []error
 	for _, name := range names {

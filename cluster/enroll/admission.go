@@ -12,20 +12,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Who may join without a join token. A node that shows that it knows most secrets of the
-// configuration is let in: there is nothing left to hide from it. If the configuration has too few
-// secrets for that, the address counts: this node connects back to the newcomer, at an address that
-// an operator or the configuration has named.
+// A node without a join token is admitted if it proves that it knows most secrets of the
+// configuration, since there is then nothing left to hide from it. If the configuration has too few
+// secrets for that, the address decides: the server connects back to the applicant, at an address
+// that an operator has admitted or configured.
 
-// applicant is a node that asks to join.
+// applicant is a node that has sent an enrollment request.
 type applicant struct {
 	conn     *conn
 	request  request
 	envelope envelope
 }
 
-// admitWithoutToken decides whether a node with neither token nor certificate may join. how is the
-// reason; by is what this node proves in return. Errors: *notKnownError, pki.ErrTokenNeeded.
+// admitWithoutToken applies the join policy to an applicant with neither token nor certificate. It
+// returns the credential that this node proves in return, and the reason for admission. A refusal
+// is an *unprovenError or pki.ErrTokenNeeded.
 func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	switch srv.ca.JoinPolicy().Require {
 	case model.RequireNothing:
@@ -38,40 +39,40 @@ func (srv *Server) admitWithoutToken(ctx context.Context, c applicant) (cred cre
 	}
 }
 
-// authenticate reports how a node has shown that it belongs to the cluster. The table is in the
-// documentation of Proof.
+// authenticate checks that an applicant belongs to the cluster, by the rules in the documentation
+// of Proof. Its results are those of admitWithoutToken.
 func (srv *Server) authenticate(ctx context.Context, c applicant) (cred credential, reason string, err error) {
 	active, _ := srv.ca.proofs.get()
 	if active == nil {
 		return cred, "", errNoConfiguration
 	}
 	cred, count, total := srv.countSecrets(c)
-	known := 2*count > total
+	proven := 2*count > total
 	switch {
-	case known && total > 1:
-		return cred, "it has the configuration", nil
+	case proven && total > 1:
+		return cred, "configuration secrets", nil
 	case srv.isAdmitted(c.request) && srv.verifyAddress(ctx, c):
-		return cred, "its address was admitted", srv.bindAdmittedAddress(ctx, c.request)
-	case total > 0 && !known:
-		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, c, known, total), count, total)
+		return cred, "admitted address", srv.bindAdmittedAddress(ctx, c.request)
+	case total > 0 && !proven:
+		return cred, "", fmt.Errorf("%w (it knows %d of %d)", srv.explainRefusal(ctx, c, proven, total), count, total)
 	case total == 0 && active.Guarded:
-		return cred, "", srv.explainRefusal(ctx, c, known, total)
+		return cred, "", srv.explainRefusal(ctx, c, proven, total)
 	case srv.isExpected(ctx, c):
-		return cred, "it is at a known address", nil
+		return cred, "known address", nil
 	case !srv.ca.JoinPolicy().OpenUntil.IsZero():
-		return cred, "the cluster is new, and was founded by a node without peers", srv.recordUnproven(ctx, c, known)
+		return cred, "open period of a new cluster", srv.recordUnproven(ctx, c, proven)
 	}
-	return cred, "", srv.explainRefusal(ctx, c, known, total)
+	return cred, "", srv.explainRefusal(ctx, c, proven, total)
 }
 
-// explainRefusal is the reason for refusing a newcomer that recognise did not recognise.
-func (srv *Server) explainRefusal(ctx context.Context, c applicant, known bool, total int) error {
+// explainRefusal returns the error for an applicant that failed authenticate.
+func (srv *Server) explainRefusal(ctx context.Context, c applicant, proven bool, total int) error {
 	e := &unprovenError{reason: reasonSecrets, address: c.request.Address}
 	active, _ := srv.ca.proofs.get()
 	switch {
 	case srv.isAdmitted(c.request):
 		e.reason = reasonUnreachable
-	case total > 0 && !known:
+	case total > 0 && !proven:
 	case !srv.isKnownAddress(ctx, e.address):
 		e.reason = reasonNotAdmitted
 	case !srv.verifyAddress(ctx, c):
@@ -82,9 +83,10 @@ func (srv *Server) explainRefusal(ctx context.Context, c applicant, known bool, 
 	return e
 }
 
-// countSecrets counts the secrets that a newcomer knows: of the active configuration, or of this node's own
-// file, which may be about to replace it. by proves the same secrets.
-func (srv *Server) countSecrets(c applicant) (cred credential, known, total int) {
+// countSecrets returns how many of the total secrets an applicant knows, and a credential that
+// proves the same secrets. It tries the active configuration and then this node's own file, which
+// may be about to replace it.
+func (srv *Server) countSecrets(c applicant) (cred credential, proven, total int) {
 	switch {
 	case c.conn.agreed != nil:
 		return credential{key: c.conn.agreed, passwords: true}, 1, 1
@@ -99,17 +101,16 @@ func (srv *Server) countSecrets(c applicant) (cred credential, known, total int)
 		keys := pki.NewSharedKeys(p.Secrets)
 		count := keys.Proven(c.envelope.Shared, c.conn.other, c.conn.binding, c.envelope.Body)
 		if cred.shared == nil || 2*count > len(keys) {
-			cred, known, total = credential{shared: keys}, count, len(keys)
+			cred, proven, total = credential{shared: keys}, count, len(keys)
 		}
-		if 2*known > total {
+		if 2*proven > total {
 			break
 		}
 	}
-	return cred, known, total
+	return cred, proven, total
 }
 
-// isKnownAddress reports whether an address is that of a peer that this node was given, or of a
-// member.
+// isKnownAddress reports whether address belongs to a configured peer or to another member.
 func (srv *Server) isKnownAddress(ctx context.Context, address string) bool {
 	if srv.peers.Gossip() != nil && srv.isPeerAddress(ctx, address) {
 		return !srv.peers.IsOwnAddress(address)
@@ -118,8 +119,8 @@ func (srv *Server) isKnownAddress(ctx context.Context, address string) bool {
 	return up && slices.ContainsFunc(cfg.Servers, func(s consensus.Server) bool { return s.Address == address && s.ID != srv.self })
 }
 
-// isPeerAddress reports whether the name of a peer resolves to an address. It looks the name up
-// again if needed: a replaced machine often has another address.
+// isPeerAddress reports whether a configured peer resolves to address. If none does, it resolves
+// the names again, because a replaced machine often has a new address.
 func (srv *Server) isPeerAddress(ctx context.Context, address string) bool {
 	named, _, _ := srv.peers.Gossip().PeerAddresses()
 	if !slices.Contains(named, address) && srv.lookups.Allow() {
@@ -135,27 +136,28 @@ func (srv *Server) isAdmitted(req request) bool {
 	})
 }
 
-// isExpected reports whether a newcomer is at a known or admitted address, and answers there.
+// isExpected reports whether an applicant has a known or admitted address, and listens there.
 func (srv *Server) isExpected(ctx context.Context, c applicant) bool {
 	return (srv.isKnownAddress(ctx, c.request.Address) || srv.isAdmitted(c.request)) && srv.verifyAddress(ctx, c)
 }
 
-// verifyAddress connects back to the address that a newcomer has given, once a connection. The source
-// address of the newcomer's own connection proves nothing: it may be forwarded.
+// verifyAddress reports whether the applicant listens at the address that it advertises. It
+// connects back at most once per connection. The source address of the applicant's own connection
+// proves nothing, because it may be forwarded.
 func (srv *Server) verifyAddress(ctx context.Context, c applicant) bool {
 	if c.conn.addressVerified == nil {
 		key, err := srv.keyAt(ctx, c.request.Address)
 		if err != nil {
-			srv.log.Info("a node that wants to join does not answer at its address",
+			srv.log.Info("Joining node does not respond at its advertised address",
 				"node", truncate(string(c.request.Node)), "address", c.request.Address, "err", err)
 		}
-		is := err == nil && len(c.conn.tls.PeerCertificates) > 0 && key.Equal(c.conn.tls.PeerCertificates[0].PublicKey)
-		c.conn.addressVerified = &is
+		ok := err == nil && len(c.conn.tls.PeerCertificates) > 0 && key.Equal(c.conn.tls.PeerCertificates[0].PublicKey)
+		c.conn.addressVerified = &ok
 	}
 	return *c.conn.addressVerified
 }
 
-// keyAt is the key of the node that listens at an address.
+// keyAt returns the public key of the node that listens at address.
 func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey, error) {
 	c, err := certificateAt(ctx, srv.dialer, address, transport.ProtocolEnroll)
 	if err != nil {
@@ -168,8 +170,8 @@ func (srv *Server) keyAt(ctx context.Context, address string) (*ecdsa.PublicKey,
 	return key, nil
 }
 
-// authorize decides whether a node gets a certificate. It returns what this node proves in return, and
-// the reason.
+// authorize decides whether a node gets a certificate. It returns the credential that this node
+// proves in return, and the reason for admission.
 func (srv *Server) authorize(ctx context.Context, from applicant, node model.NodeID) (credential, string, error) {
 	if srv.ca.IsRemoved(node) {
 		return credential{}, "", fmt.Errorf("%w: %s", pki.ErrRemoved, node)
@@ -178,8 +180,8 @@ func (srv *Server) authorize(ctx context.Context, from applicant, node model.Nod
 		key, err := srv.useToken(ctx, from, node)
 		return credential{key: key}, "join token " + token, err
 	}
-	if shown := from.conn.tls; len(shown.PeerCertificates) > 0 {
-		if name, err := srv.ca.opts.Trust.Vet(shown); err == nil {
+	if presented := from.conn.tls; len(presented.PeerCertificates) > 0 {
+		if name, err := srv.ca.opts.Trust.Vet(presented); err == nil {
 			if name.Node != node && srv.hasMember(node) {
 				return credential{}, "", errIsMember
 			}
@@ -187,8 +189,9 @@ func (srv *Server) authorize(ctx context.Context, from applicant, node model.Nod
 			return cred, "certificate of node " + string(name.Node), nil
 		}
 	}
-	// A node that is behind may still know secrets or a policy that the cluster has replaced. Only a
-	// member that has lost its certificate cannot wait, because the quorum may depend on it.
+	// A server that is behind may still accept secrets or a policy that the cluster has replaced,
+	// so the applicant must wait. The exception is a member that has lost its certificate, because
+	// the quorum may depend on it.
 	if !srv.raft.IsInSync(ctx) && (srv.raft.HasQuorum() || !srv.hasMember(node)) {
 		return credential{}, "", errBehind
 	}
@@ -199,8 +202,8 @@ func (srv *Server) authorize(ctx context.Context, from applicant, node model.Nod
 	return cred, reason, err
 }
 
-// checkID refuses a member's ID to a newcomer, unless it is that member and has lost its
-// certificate, or that member is unreachable.
+// checkID refuses an applicant that uses a member's ID, unless it is that member or that member is
+// unreachable.
 func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeID) error {
 	if !srv.hasMember(node) {
 		return nil
@@ -214,11 +217,11 @@ func (srv *Server) checkID(ctx context.Context, from applicant, node model.NodeI
 
 func (srv *Server) hasMember(id model.NodeID) bool {
 	cfg, up := srv.raft.Configuration()
-	return !up || cfg.Has(id) // while Raft is down here, that is not known
+	return !up || cfg.Has(id) // assume so while Raft is down
 }
 
-// useToken checks a join token and records its use. For an unknown token it catches up first, because
-// another node may just have created it.
+// useToken checks a join token and records its use. If the token is unknown, it first catches up
+// with the leader, because another node may just have created it.
 func (srv *Server) useToken(ctx context.Context, from applicant, node model.NodeID) (*pki.TokenKey, error) {
 	req := from.request
 	if _, ok := srv.tokenRecord(req.Token); !ok {
@@ -227,7 +230,7 @@ func (srv *Server) useToken(ctx context.Context, from applicant, node model.Node
 	for {
 		r, ok := srv.tokenRecord(req.Token)
 		if !ok {
-			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked, or is of another cluster", pki.ErrWrongToken, req.Token)
+			return nil, fmt.Errorf("%w: the cluster has no token %.12q; it was revoked or belongs to another cluster", pki.ErrWrongToken, req.Token)
 		}
 		a, err := pki.ParseAdmission(r.Body)
 		if err != nil {
@@ -242,16 +245,16 @@ func (srv *Server) useToken(ctx context.Context, from applicant, node model.Node
 			return nil, err
 		}
 		if own, _, _ := srv.ca.authorities(); a.Void(own) {
-			return nil, pki.ErrTokenVoid // the node would not trust this authority
+			return nil, pki.ErrTokenVoid // the applicant would not trust the current CA
 		}
 		if len(next.Used) == len(a.Used) && next.Used[len(next.Used)-1] == a.Used[len(a.Used)-1] {
-			return &key, nil // a retry of the same node
+			return &key, nil // a retry by the same node
 		}
 		done, err := srv.ca.putRecord(ctx, model.RecordJoinToken, req.Token, r.Rev, next.Encode())
 		if err != nil || done {
 			return &key, err
 		}
-		// Another node has used the token meanwhile: retry.
+		// Another node used the token meanwhile. Try again.
 	}
 }
 

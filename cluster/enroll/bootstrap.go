@@ -20,15 +20,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The authority of a cluster that is being founded. The founder makes it, gives
-// every other founder its certificate when that has promised to take part, and
-// puts it into the state as soon as there is one.
+// The node that proposes a new cluster creates its CA, issues a certificate to each initial member
+// that has promised to take part, and writes the CA to the replicated state once there is a leader.
 
-// errTokenOfExistingCluster says that a join token cannot found a cluster.
-var errTokenOfExistingCluster = errors.New("the join token is of a cluster that is there; name one of its nodes with --cluster.peer, " +
-	"or found a new cluster with a token of `tocsin raft token create --offline`")
+// errTokenOfExistingCluster means that the join token is tied to a CA, and so cannot bootstrap a
+// cluster.
+var errTokenOfExistingCluster = errors.New("the join token belongs to an existing cluster; name one of its nodes with --cluster.peer, " +
+	"or bootstrap a new cluster with a token from `tocsin raft token create --offline`")
 
-// bootstrapAuthority is the authority of the cluster that this node founds.
+// bootstrapAuthority returns the CA of the cluster that this node bootstraps, creating it on first
+// use.
 func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.Authority, error) {
 	if t := ca.opts.JoinToken; t != nil && !t.Authority.IsZero() {
 		return nil, errTokenOfExistingCluster
@@ -46,7 +47,8 @@ func (ca *CA) bootstrapAuthority(cluster model.ClusterID) (*pki.Authority, error
 	return a, nil
 }
 
-// IssueOwnCertificate gives the founder its own certificate.
+// IssueOwnCertificate issues this node's certificate for a cluster that it is about to bootstrap.
+// It does nothing if the node already has one, or if the CA is disabled.
 func (ca *CA) IssueOwnCertificate(cluster model.ClusterID) error {
 	if ca.IsDisabled() {
 		return nil
@@ -71,20 +73,20 @@ func (ca *CA) IssueOwnCertificate(cluster model.ClusterID) error {
 	})
 }
 
-// initialGossipRing returns the new cluster's first ring, with this node's own gossip key.
+// initialGossipRing returns a new cluster's key ring, which holds this node's own gossip key.
 func (ca *CA) initialGossipRing() pki.Ring {
 	ring, _ := pki.Ring{}.Add(ca.gossipKey)
 	return ring
 }
 
-// Invite gets another founder's promise and gives it its certificate. at is the address where it
-// answered.
-func (cl *Client) Invite(ctx context.Context, at string, v bootstrap.Voter, f bootstrap.Proposal) error {
+// Invite obtains the promise of initial member v, which listens at address, and issues its
+// certificate.
+func (cl *Client) Invite(ctx context.Context, address string, v bootstrap.Voter, f bootstrap.Proposal) error {
 	a, err := cl.ca.bootstrapAuthority(f.Cluster)
 	if err != nil {
 		return err
 	}
-	e, closeConn, err := cl.dial(ctx, at)
+	e, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -93,9 +95,9 @@ func (cl *Client) Invite(ctx context.Context, at string, v bootstrap.Voter, f bo
 	if err != nil {
 		return err
 	}
-	promised, known, err := e.roundTrip(request{Kind: kindInvite, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Proposal: &f}, cred)
+	promised, proven, err := e.roundTrip(request{Kind: kindInvite, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Proposal: &f}, cred)
 	if err == nil {
-		err = cred.require(known)
+		err = cred.require(proven)
 	}
 	if err != nil {
 		return err
@@ -117,8 +119,8 @@ func (cl *Client) Invite(ctx context.Context, at string, v bootstrap.Voter, f bo
 	return err
 }
 
-// checkBootstrapGrant verifies a founder's grant. The authority is trusted because of the token or, without
-// one, because of this node's promise.
+// checkBootstrapGrant verifies the proposer's grant. The new CA is trusted because of the join
+// token or, without one, because of this node's promise.
 func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluster model.ClusterID) (pki.Grant, error) {
 	bundle, err := pki.ParseBundle(g.Bundle)
 	if err != nil {
@@ -126,21 +128,21 @@ func (ca *CA) checkBootstrapGrant(g *grantMessage, key *ecdsa.PrivateKey, cluste
 	}
 	c, err := x509.ParseCertificate(g.Certificate)
 	if err != nil {
-		return pki.Grant{}, fmt.Errorf("read the certificate: %w", err)
+		return pki.Grant{}, fmt.Errorf("parse certificate: %w", err)
 	}
 	name, err := bundle.Vet([]*x509.Certificate{c}, pki.Vetting{Cluster: cluster, Now: ca.opts.Now()})
 	if err != nil {
 		return pki.Grant{}, err
 	}
 	if name.Node != ca.opts.Self || !key.PublicKey.Equal(c.PublicKey) {
-		return pki.Grant{}, fmt.Errorf("%w: the certificate is for somebody else", pki.ErrBadRequest)
+		return pki.Grant{}, fmt.Errorf("%w: the certificate was issued for another node", pki.ErrBadRequest)
 	}
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip}, nil
 }
 
-// InitState writes a new cluster's authority, gossip keys, join policy and founders' token to the state.
-// If the proposer is gone, the leader lacks its authority's key: it creates a second authority and
-// trusts both.
+// InitState writes a new cluster's CA, gossip key, join policy and bootstrap token to the
+// replicated state, unless they are already there. A leader other than the proposer lacks the key
+// of the proposer's CA, so it creates a second CA and trusts both.
 func (ca *CA) InitState(t *consensus.Term) error {
 	switch {
 	case ca.opts.Trust == nil:
@@ -167,26 +169,25 @@ func (ca *CA) InitState(t *consensus.Term) error {
 	}
 	if token != nil && token.Authority.IsZero() {
 		cmds = append(cmds, command.PutRecord{
-			Record: model.RecordJoinToken, Name: token.ID.String(), Body: pki.AdmissionOf(*token, 0, "the founders", ca.opts.Now()).Encode(),
+			Record: model.RecordJoinToken, Name: token.ID.String(), Body: pki.AdmissionOf(*token, 0, "bootstrap", ca.opts.Now()).Encode(),
 		})
 	}
 	if _, err := t.Propose(t.Context(), cmds...); err != nil {
-		return fmt.Errorf("put the cluster's authority into the state: %w", err)
+		return fmt.Errorf("store the cluster CA: %w", err)
 	}
-	ca.opts.Logger.Info("the cluster has its authority", "authority", a.Using, "to_join", policy.Require)
+	ca.opts.Logger.Info("Created the cluster CA", "ca", a.Using, "join_requires", policy.Require)
 	ca.Sync()
 	return nil
 }
 
-// initGossipKey puts the first key of the gossip into the state, where the certificates are the
-// operator's.
+// initGossipKey writes the first gossip key of a cluster with external certificates.
 func (ca *CA) initGossipKey(t *consensus.Term) error {
 	if ring, _ := ca.gossipRing(); len(ring.Items) > 0 {
 		return nil
 	}
 	ring := ca.initialGossipRing()
 	if _, err := t.Propose(t.Context(), command.PutRecord{Record: model.RecordPKI, Name: recordGossip, Body: ring.Encode()}); err != nil {
-		return fmt.Errorf("put the key of the gossip into the state: %w", err)
+		return fmt.Errorf("store the gossip key: %w", err)
 	}
 	ca.Sync()
 	return nil
@@ -214,7 +215,7 @@ func (ca *CA) initialAuthorities() (pki.Authorities, error) {
 	return a, nil
 }
 
-// DeleteCertificate deletes the certificate of an aborted cluster. Errors are those of the disk.
+// DeleteCertificate deletes the certificate of an aborted bootstrap from memory and disk.
 func (ca *CA) DeleteCertificate() error {
 	if ca.opts.Trust == nil {
 		return nil
@@ -227,8 +228,6 @@ func (ca *CA) DeleteCertificate() error {
 	return nil
 }
 
-// The side of the other founders.
-
 // handleInvite gives the proposer this node's promise, and accepts a certificate from it.
 func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
 	e, req := from.conn, from.request
@@ -237,7 +236,7 @@ func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
 		return err
 	}
 	if req.Proposal == nil || len(req.Proposal.Voters) == 0 || req.Proposal.Voters[0].ID != req.Node {
-		return fmt.Errorf("%w: it names no founders", pki.ErrBadRequest)
+		return fmt.Errorf("%w: the proposal is missing or was not made by the sender", pki.ErrBadRequest)
 	}
 	if err := srv.bootstrapper.Promise(*req.Proposal); err != nil {
 		return err
@@ -251,20 +250,20 @@ func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
 		return err
 	}
 	if err := e.send(response{Node: string(srv.self), CSR: csr}, cred); err != nil {
-		return nil // it is gone
+		return nil // the proposer disconnected
 	}
-	var take request
-	s, err := e.receive(&take)
+	var next request
+	s, err := e.receive(&next)
 	if err != nil {
 		return nil
 	}
 	if err := cred.require(e.provesCredential(s, cred)); err != nil {
 		return err
 	}
-	if take.Kind != kindGrant || take.Grant == nil {
-		return fmt.Errorf("%w: it gives no certificate", pki.ErrBadRequest)
+	if next.Kind != kindGrant || next.Grant == nil {
+		return fmt.Errorf("%w: the proposer sent no certificate", pki.ErrBadRequest)
 	}
-	g, err := srv.ca.checkBootstrapGrant(take.Grant, own, req.Proposal.Cluster)
+	g, err := srv.ca.checkBootstrapGrant(next.Grant, own, req.Proposal.Cluster)
 	if err != nil {
 		return err
 	}
@@ -274,32 +273,32 @@ func (srv *Server) handleInvite(ctx context.Context, from applicant) error {
 	return e.send(response{Node: string(srv.self)}, cred)
 }
 
-// installBootstrapGrant takes the certificate of a new cluster, unless this node has a Raft log by
-// now: another founder may have been faster.
+// installBootstrapGrant installs the certificate of a new cluster, unless another proposer was
+// faster.
 func (srv *Server) installBootstrapGrant(g pki.Grant, cluster model.ClusterID, from string) error {
 	if !srv.bootstrapper.IsPromised(cluster) {
-		return transport.Refusef("this node is part of another cluster now")
+		return transport.Refusef("this node has joined another cluster meanwhile")
 	}
 	return srv.ca.installGrant(g, nil, srv.ca.opts.JoinToken, from)
 }
 
-// authenticateProposer makes sure that two founders have the same token or, without one, the same
-// configuration.
+// authenticateProposer checks that the proposer has the same join token as this node or, without
+// tokens, the same configuration.
 func (srv *Server) authenticateProposer(ctx context.Context, from applicant) (credential, error) {
-	t, shown := srv.ca.opts.JoinToken, from.request.Token
+	t, presented := srv.ca.opts.JoinToken, from.request.Token
 	switch {
-	case t == nil && shown == "":
+	case t == nil && presented == "":
 		cred, _, err := srv.authenticate(ctx, from)
 		return cred, err
 	case t == nil:
-		return credential{}, fmt.Errorf("%w: node %s has join token %.12s, and this one none; give all founders the same --cluster.join-token-file",
-			pki.ErrTokenNeeded, from.request.Node, shown)
-	case shown == "":
+		return credential{}, fmt.Errorf("%w: node %s has join token %.12s, but this node has none; give all initial members the same --cluster.join-token-file",
+			pki.ErrTokenNeeded, from.request.Node, presented)
+	case presented == "":
 		return credential{}, pki.ErrTokenNeeded
 	}
 	cred := srv.ca.proofs.credential(t)
-	if shown != t.ID.String() || !from.conn.provesCredential(from.envelope, cred) {
-		return credential{}, fmt.Errorf("%w: the founders have different ones", pki.ErrWrongToken)
+	if presented != t.ID.String() || !from.conn.provesCredential(from.envelope, cred) {
+		return credential{}, fmt.Errorf("%w: the initial members have different tokens", pki.ErrWrongToken)
 	}
 	return cred, nil
 }

@@ -1,17 +1,3 @@
-// Package enroll is this node's part in the cluster's certificate authority: it decides which nodes may
-// join, gives them their certificates, and keeps the authority, the join tokens and the gossip keys, all
-// of which are records of the replicated state.
-//
-// A node without a certificate asks a member for one (ask.go), which answers (door.go). The newcomer
-// needs a join token, or shows that it has the cluster's configuration (admission.go, Proof). A node that
-// founds a cluster makes its authority and gives the other founders their certificates (found.go).
-// Certificates, authorities and gossip keys follow the state (records.go, keys.go).
-//
-// Any member signs certificates, because all have the authority's key in their state; only the use of a
-// token goes through the log. If only the leader signed, a cluster without a quorum could never renew
-// expired certificates.
-//
-// It must not know how members are added, nor how a connection is vetted (packages transport and pki).
 package enroll
 
 import (
@@ -29,22 +15,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Options configure a CA. All fields are required unless they say otherwise.
+// Options configure a CA. Fields are required unless noted otherwise.
 type Options struct {
 	Self     model.NodeID
 	DataDir  string
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
-	// HasPeers: this node was given peers, so it does not found a cluster that is open at first.
+	// HasPeers is set if the node was started with --cluster.peer. A cluster that it bootstraps
+	// then has no open period.
 	HasPeers bool
-	// JoinToken lets this node into a closed cluster, or founds one; may be nil.
+	// JoinToken is the optional token with which this node joins or bootstraps a cluster.
 	JoinToken *pki.Token
-	// Proofs returns the proofs of the active configuration and of this node's own file; each is nil
-	// until it is loaded. It must not block, and may be called from several goroutines. If the field
+	// Proofs returns the secrets of the active configuration and of this node's own file; each is
+	// nil until it is loaded. It must not block, and must be safe for concurrent use. If the field
 	// is nil, there is nothing to prove.
 	Proofs func() (active, file *Proof)
 
-	// Trust is nil where there is no TLS. Then nobody enrols.
+	// Trust is nil if the nodes do not use TLS, which disables enrollment.
 	Trust    *pki.Trust
 	Refusals *pki.Refusals
 	Port     *transport.Port
@@ -52,42 +39,43 @@ type Options struct {
 	Raft     *consensus.Raft
 	Peers    Peers
 
-	// Now is the corrected wall clock.
+	// Now returns the corrected wall clock.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// Peers is what a CA needs to know of the other nodes.
+// Peers is the part of peers.Peers that enrollment uses.
 type Peers interface {
-	// Gossip is nil when clustering is off.
+	// Gossip returns nil if clustering is disabled.
 	Gossip() *gossip.Gossip
-	// Members are the nodes that were heard of, dead ones included.
+	// Members returns all known nodes, including dead ones.
 	Members() []gossip.Member
-	// Address returns a node's advertised address, "" if it is not known.
+	// Address returns a node's advertised address, or "" if it is unknown.
 	Address(id model.NodeID) string
-	// IsOwnAddress reports whether this node listens at an address.
+	// IsOwnAddress reports whether this node listens at address.
 	IsOwnAddress(address string) bool
-	// IsKnownHost is for transport.ConnLimit.
+	// IsKnownHost reports whether host belongs to a member or a configured peer.
 	IsKnownHost(host string) bool
 }
 
-// CA is this node's part in the cluster's certificate authority. All methods may be called from
-// several goroutines.
+// CA is this node's copy of the cluster's certificate authority. It keeps the node's certificate
+// and gossip keys in sync with the replicated state, rotates keys, and manages join tokens and the
+// join policy. It is safe for concurrent use.
 type CA struct {
 	opts   Options
 	proofs proofSource
-	// gossipKey is the key of this node's gossip while it has no cluster, and of the cluster that
-	// it may found.
+	// gossipKey encrypts this node's gossip while it has no cluster. It becomes the key of a
+	// cluster that this node bootstraps.
 	gossipKey pki.Item
 	guesses   guessLimit    // shared by Client and Server
-	changed   chan struct{} // the state's records have changed
+	changed   chan struct{} // signaled when the replicated records change
 
-	mu           sync.Mutex     // guards the rest
-	bootstrapCA  *pki.Authority // of the cluster that is being founded
+	mu           sync.Mutex     // guards the fields below
+	bootstrapCA  *pki.Authority // the CA of the cluster being bootstrapped
 	gossipReport pki.Report     // the gossip keys that this node uses
 }
 
-// NewCA makes a CA. Nothing runs before Run.
+// NewCA returns a CA. Nothing runs before Run.
 func NewCA(opts Options) *CA {
 	return &CA{
 		opts: opts, proofs: opts.Proofs, gossipKey: pki.NewGossipKey(opts.Now()),
@@ -95,13 +83,14 @@ func NewCA(opts Options) *CA {
 	}
 }
 
-// address is where others reach this node.
+// address returns this node's advertised address.
 func (ca *CA) address() string { return ca.opts.Peers.Address(ca.opts.Self) }
 
-// cluster is the one that this node belongs to, "" if it is not known.
+// cluster returns the cluster in this node's identity, or "".
 func (ca *CA) cluster() model.ClusterID { return ca.opts.Identity.Get().Cluster }
 
-// Cluster is the cluster that this node has a certificate of or, without one, belongs to.
+// Cluster returns the cluster that issued this node's certificate or, if it has none, the cluster
+// in its identity.
 func (ca *CA) Cluster() model.ClusterID {
 	if ca.opts.Trust != nil && ca.opts.Trust.Cluster() != "" {
 		return ca.opts.Trust.Cluster()
@@ -109,11 +98,12 @@ func (ca *CA) Cluster() model.ClusterID {
 	return ca.cluster()
 }
 
-// IsDisabled reports whether the cluster has no authority of its own: there is no TLS, or the
-// certificates are the operator's.
+// IsDisabled reports whether the cluster has no CA of its own, because TLS is off or the operator
+// supplies the certificates.
 func (ca *CA) IsDisabled() bool { return ca.opts.Trust == nil || ca.opts.Trust.External() }
 
-// Run follows the state and enrols other nodes until ctx ends.
+// Run calls Sync whenever the replicated records change, and at least once a minute, until ctx
+// ends.
 func (ca *CA) Run(ctx context.Context) {
 	if ca.opts.Trust == nil {
 		return
@@ -122,14 +112,14 @@ func (ca *CA) Run(ctx context.Context) {
 	ca.runSync(ctx)
 }
 
-// HasNoCertificate reports whether this node has no certificate yet, so that members refuse its
-// connections.
+// HasNoCertificate reports whether this node has yet to enroll. Members refuse its connections
+// until it does.
 func (ca *CA) HasNoCertificate() bool {
 	return ca.opts.Trust != nil && !ca.opts.Trust.External() && ca.opts.Trust.Cluster() == ""
 }
 
-// UsesExternalCertificates reports whether the nodes have the operator's certificates, so that tokens
-// and the configuration let nobody in.
+// UsesExternalCertificates reports whether the operator supplies the certificates. Join tokens and
+// configuration secrets then admit no node.
 func (ca *CA) UsesExternalCertificates() bool {
 	return ca.opts.Trust != nil && ca.opts.Trust.External()
 }

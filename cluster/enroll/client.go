@@ -15,19 +15,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The client side of enrolment. The member must prove the same as this node: the join token, or most
-// secrets of the configuration. That keeps a node out of the wrong cluster. With neither, the node
-// trusts its configured peers.
-
-// enrollTimeout bounds enrolling at one member.
+// enrollTimeout limits one enrollment connection.
 const enrollTimeout = 5 * time.Second
 
-// errRefused says that a member did not enrol this node. Its text is the
-// member's.
-var errRefused = errors.New("it refuses this node")
+// errRefused wraps a server's reason for not enrolling this node.
+var errRefused = errors.New("enrollment refused")
 
-// Client requests certificates from other nodes, and asks them to identify themselves. It is safe for
-// concurrent use.
+// Client requests certificates from other nodes, and asks them to describe themselves. It is safe
+// for concurrent use.
+//
+// Authentication is mutual: the server must prove the same join token, or most of the same
+// configuration secrets. This keeps a node out of the wrong cluster. A node with neither trusts its
+// configured peers.
 type Client struct {
 	ca     *CA
 	self   model.NodeID
@@ -42,8 +41,8 @@ func NewClient(ca *CA, name string, dialer transport.Dialer) *Client {
 	return &Client{ca: ca, self: ca.opts.Self, name: name, trust: ca.opts.Trust, token: ca.opts.JoinToken, dialer: dialer}
 }
 
-// NeedsCertificate reports whether this node has to enrol before it can join
-// the cluster that it sees, "" if that is not known.
+// NeedsCertificate reports whether this node must enroll before it can join the cluster seen, which
+// is empty if unknown.
 func (cl *Client) NeedsCertificate(seen model.ClusterID) bool {
 	if cl.ca.IsDisabled() {
 		return false
@@ -56,14 +55,15 @@ func (cl *Client) NeedsCertificate(seen model.ClusterID) bool {
 	case own != "":
 		return has != own
 	default:
-		// Its certificate may be of a cluster that it never joined.
+		// The certificate may come from a cluster that the node never joined.
 		return seen != "" && has != seen && !cl.ca.opts.Identity.Get().Member
 	}
 }
 
-// EnrollAtAny tries the given members one after the other, and returns the one that enrolled this node.
+// EnrollAtAny tries the given addresses in order, and returns the one that enrolled this node. Its
+// error reads as an event that the node is waiting for.
 func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (at string, err error) {
-	err = errors.New("no member is known")
+	err = errors.New("the address of a member")
 	for _, address := range members {
 		if address == cl.ca.address() {
 			continue
@@ -79,7 +79,7 @@ func (cl *Client) EnrollAtAny(ctx context.Context, members []string) (at string,
 	return "", err
 }
 
-// Enroll gets this node its certificate from the member at address.
+// Enroll obtains a certificate from the member at address and installs it. token may be nil.
 func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) error {
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
@@ -95,7 +95,7 @@ func (cl *Client) Enroll(ctx context.Context, address string, token *pki.Token) 
 	return cl.ca.installGrant(g, members, token, address)
 }
 
-// requestGrant asks for a certificate with the given name, whose cluster is empty if any will do. It
+// requestGrant requests a certificate for the name want, whose cluster is empty if any will do. It
 // returns the verified grant and the members' gossip addresses.
 func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.Grant, members []string, err error) {
 	key, err := pki.NewKey()
@@ -111,21 +111,21 @@ func (cl *Client) requestGrant(e *conn, token *pki.Token, want pki.Name) (g pki.
 		return g, nil, err
 	}
 	req := request{Kind: kindJoin, Node: want.Node, Name: cl.name, Address: cl.ca.address(), Cluster: want.Cluster, CSR: csr}
-	a, known, err := e.roundTrip(req, cred)
+	resp, proven, err := e.roundTrip(req, cred)
 	if err == nil {
-		err = cred.require(known)
+		err = cred.require(proven)
 	}
 	if err != nil {
 		return g, nil, err
 	}
-	if a.Grant == nil {
-		return g, nil, fmt.Errorf("%w: the answer has no certificate", errRefused)
+	if resp.Grant == nil {
+		return g, nil, fmt.Errorf("%w: the response has no certificate", errRefused)
 	}
-	g, err = cl.checkGrant(e, a.Grant, key, token, want)
-	return g, a.Grant.Members, err
+	g, err = cl.checkGrant(e, resp.Grant, key, token, want)
+	return g, resp.Grant.Members, err
 }
 
-// dial opens an enrolment connection, and returns the function that closes it.
+// dial opens an enrollment connection, and returns a function that closes it.
 func (cl *Client) dial(ctx context.Context, address string) (*conn, func(), error) {
 	c, err := cl.dialer.Connect(ctx, address, transport.ProtocolEnroll)
 	if err != nil {
@@ -155,16 +155,16 @@ func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, to
 	pinned := cl.trust.Bundle()
 	vetting := pki.Vetting{Cluster: cluster, Now: cl.ca.opts.Now()}
 	if token != nil && !token.Authority.IsZero() && !bundle.Has(token.Authority) {
-		return pki.Grant{}, fmt.Errorf("%w: its authority is not the one there; the token is of another cluster, or the authority was replaced since",
+		return pki.Grant{}, fmt.Errorf("%w: it does not match the remote CA; the token belongs to another cluster, or the CA has been rotated",
 			pki.ErrWrongToken)
 	}
 	if own := want.Cluster; own != "" && own != cluster {
-		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, that is cluster %s", transport.ErrOtherCluster, own, cluster)
+		return pki.Grant{}, fmt.Errorf("%w: this node belongs to cluster %s, the remote node to cluster %s", transport.ErrOtherCluster, own, cluster)
 	}
 	if _, err := bundle.Vet(e.tls.PeerCertificates, vetting); err != nil {
 		return pki.Grant{}, err
 	}
-	// A node that knows its cluster accepts another authority only with a token.
+	// A node that knows its cluster accepts a different CA only with a token.
 	if token == nil && want.Cluster != "" && pinned.Cluster() == cluster {
 		if _, err := pinned.Vet(e.tls.PeerCertificates, vetting); err != nil {
 			return pki.Grant{}, err
@@ -172,14 +172,14 @@ func (cl *Client) checkGrant(e *conn, g *grantMessage, key *ecdsa.PrivateKey, to
 	}
 	c, err := x509.ParseCertificate(g.Certificate)
 	if err != nil {
-		return pki.Grant{}, fmt.Errorf("read the certificate: %w", err)
+		return pki.Grant{}, fmt.Errorf("parse certificate: %w", err)
 	}
 	name, err := bundle.Vet([]*x509.Certificate{c}, vetting)
 	if err != nil {
-		return pki.Grant{}, fmt.Errorf("the certificate that was given: %w", err)
+		return pki.Grant{}, fmt.Errorf("verify the issued certificate: %w", err)
 	}
 	if name.Node != want.Node || !key.PublicKey.Equal(c.PublicKey) {
-		return pki.Grant{}, fmt.Errorf("%w: the certificate that was given is for somebody else", errRefused)
+		return pki.Grant{}, fmt.Errorf("%w: the certificate was issued for another node", errRefused)
 	}
 	return pki.Grant{Certificate: c, Key: key, Bundle: bundle, Gossip: g.Gossip, Rev: g.Rev}, nil
 }
@@ -197,8 +197,8 @@ func certificateAt(ctx context.Context, dialer transport.Dialer, address, protoc
 	return s.PeerCertificates[0], nil
 }
 
-// Identify reads the node and cluster ID from the certificate at an address. A node of another cluster
-// logs this as a refused connection.
+// Identify returns the node and cluster IDs from the certificate at address, or empty IDs if there
+// is none. A node of another cluster logs the attempt as a refused connection.
 func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, model.ClusterID) {
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
@@ -208,42 +208,42 @@ func (cl *Client) Identify(ctx context.Context, address string) (model.NodeID, m
 	}
 	name, err := pki.NameOf(c)
 	if err != nil {
-		return "", "" // it has no cluster yet
+		return "", "" // the node has no cluster yet
 	}
 	return name.Node, name.Cluster
 }
 
-// Describe asks who the node at an address is. trusted reports whether it has proven the same token or
-// configuration, or there is nothing to prove.
-func (cl *Client) Describe(ctx context.Context, address string) (actor bootstrap.Node, trusted bool, err error) {
+// Describe asks the node at address to describe itself. trusted is set if it proved the same token
+// or configuration, or if there is nothing to prove.
+func (cl *Client) Describe(ctx context.Context, address string) (node bootstrap.Node, trusted bool, err error) {
 	e, closeConn, err := cl.dial(ctx, address)
 	if err != nil {
-		return actor, false, err
+		return node, false, err
 	}
 	defer closeConn()
 	cred, err := cl.prove(e, cl.token)
 	if err != nil {
-		return actor, false, err
+		return node, false, err
 	}
-	a, known, err := e.roundTrip(request{Kind: kindDescribe, Node: cl.self, Address: cl.ca.address()}, cred)
-	if err != nil || a.Description == nil {
-		return actor, false, err
+	resp, proven, err := e.roundTrip(request{Kind: kindDescribe, Node: cl.self, Address: cl.ca.address()}, cred)
+	if err != nil || resp.Description == nil {
+		return node, false, err
 	}
-	return *a.Description, cred.require(known) == nil && (known || cl.ca.proofs.isEmpty()), nil
+	return *resp.Description, cred.require(proven) == nil && (proven || cl.ca.proofs.isEmpty()), nil
 }
 
-// Errors of EnrolElsewhere.
+// Errors of EnrollElsewhere.
 var (
 	// ErrSelf reports that the node at the address has this node's ID.
-	ErrSelf = errors.New("the node there has this node's ID")
+	ErrSelf = errors.New("the remote node has this node's ID")
 	// ErrOwnCluster reports that the node at the address belongs to this node's cluster.
-	ErrOwnCluster = errors.New("the node there belongs to this node's cluster")
+	ErrOwnCluster = errors.New("the remote node belongs to this node's cluster")
 )
 
 // EnrollElsewhere obtains a certificate for the ID node from a member of another cluster, under the
-// same admission rules as Enrol. This node's own certificate stays in use. It returns the new
-// trust and the content of its credentials file. If the CA is off, the trust is this node's own
-// and the content is nil. A nil token means Options.JoinToken.
+// same admission rules as Enroll. This node's own certificate stays in use. It returns the new
+// trust and the content of its credentials file. If the CA is disabled, it returns this node's own
+// trust and nil. A nil token means Options.JoinToken.
 func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pki.Token, node model.NodeID) (trust *pki.Trust, credentials []byte, err error) {
 	if cl.ca.IsDisabled() {
 		return cl.trust, nil, nil
@@ -277,7 +277,8 @@ func (cl *Client) EnrollElsewhere(ctx context.Context, address string, token *pk
 	return trust, credentials, err
 }
 
-// CheckReachable reports an error if no node accepts connections at address. The node need not be a member.
+// CheckReachable returns an error if no node accepts connections at address. The node need not be a
+// member.
 func (cl *Client) CheckReachable(ctx context.Context, address string) error {
 	protocol := transport.ProtocolEnroll
 	if cl.ca.IsDisabled() {

@@ -2,7 +2,7 @@ package enroll
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// trustMetrics report when certificates expire, and how many connections were refused.
+// trustMetrics reports when certificates expire, and how many connections were refused.
 type trustMetrics struct {
 	ca      *CA
 	expiry  *prometheus.Desc
@@ -14,19 +14,19 @@ func (ca *CA) Metrics() prometheus.Collector {
 	return &trustMetrics{
 		ca: ca,
 		expiry: prometheus.NewDesc("tocsin_certificate_expiry_timestamp_seconds",
-			"When a certificate between nodes ends, in seconds since 1970: this node's own, and that of the authority in use.", []string{"kind"}, nil),
+			"Expiry time of this node's certificate and of the active CA certificate, in seconds since the Unix epoch.", []string{"kind"}, nil),
 		refused: prometheus.NewDesc("tocsin_node_connections_refused_total",
-			"Times that this node refused another one, or something else, on the port between nodes, or was refused.", nil, nil),
+			"Total number of connections on the cluster port that this node refused, or that a peer refused from it.", nil, nil),
 	}
 }
 
-// Describe sends the metrics' descriptions.
+// Describe implements prometheus.Collector.
 func (m *trustMetrics) Describe(ch chan<- *prometheus.Desc) {
 	ch <- m.expiry
 	ch <- m.refused
 }
 
-// Collect sends the metrics. What is not known is left out.
+// Collect implements prometheus.Collector. It omits certificates that do not exist yet.
 func (m *trustMetrics) Collect(ch chan<- prometheus.Metric) {
 	if m.ca.opts.Trust == nil {
 		return

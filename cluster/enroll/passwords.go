@@ -8,22 +8,22 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// One password comparison per guessInterval may fail, with a burst of maxGuesses.
+// At most one password comparison may fail per guessInterval, with a burst of maxGuesses.
 const (
 	guessInterval = time.Minute
 	maxGuesses    = 10
 )
 
-// guessLimit limits password comparisons. A guess is taken before the other side can learn anything,
-// and given back if it was right, so parallel or abandoned connections gain nothing. The zero value
-// is ready, and safe for concurrent use.
+// guessLimit rate-limits password comparisons. A guess is taken before the other side can learn
+// anything, and refunded if it was right, so parallel or abandoned connections gain nothing. The
+// zero value is ready to use, and safe for concurrent use.
 type guessLimit struct {
 	mu sync.Mutex
 	// fullAt is when all guesses are available again.
 	fullAt time.Time
 }
 
-// take uses up a guess, and reports whether there was one.
+// take consumes a guess, and reports whether one was available.
 func (g *guessLimit) take() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -48,7 +48,7 @@ func (g *guessLimit) isAvailable() bool {
 	return g.isAvailableLocked()
 }
 
-// isAvailableLocked is available for a caller that holds g.mu.
+// isAvailableLocked implements isAvailable. The caller must hold g.mu.
 func (g *guessLimit) isAvailableLocked() bool {
 	return time.Until(g.fullAt) <= (maxGuesses-1)*guessInterval
 }
@@ -57,9 +57,9 @@ func (g *guessLimit) isAvailableLocked() bool {
 // guessing. A participant gets one guess per connection, so attempts are rate-limited and allowed only
 // from known addresses.
 
-// prove returns what this node proves on a connection that it has opened. With only passwords, that is
-// a key which both sides derive from them. There is no key if the other side declines, or after too
-// many failed attempts.
+// prove returns the credential that this node proves on an outgoing connection. If the
+// configuration has only passwords, that is a key that both sides derive from them. The credential
+// has no key if the server declines, or after too many failed attempts.
 func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 	cred := cl.ca.proofs.credential(token)
 	active, _ := cl.ca.proofs.get()
@@ -72,11 +72,11 @@ func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 	}
 	pace := pki.NewPace(active.Passwords, e.binding)
 	req := request{Kind: kindAgree, Node: cl.self, Name: cl.name, Address: cl.ca.address(), Share: pace.Share()}
-	a, _, err := e.roundTrip(req, credential{})
-	if err != nil || len(a.Share) == 0 {
+	resp, _, err := e.roundTrip(req, credential{})
+	if err != nil || len(resp.Share) == 0 {
 		return cred, err
 	}
-	key, err := pace.Agree(pki.SideAsking, a.Share)
+	key, err := pace.Agree(pki.SideAsking, resp.Share)
 	// The next message lets the other side test its guess, even if it never responds.
 	if err == nil && cl.ca.guesses.take() {
 		cred.key, cred.onMatch = &key, sync.OnceFunc(cl.ca.guesses.refund)
@@ -84,10 +84,10 @@ func (cl *Client) prove(e *conn, token *pki.Token) (credential, error) {
 	return cred, err
 }
 
-// handleKeyAgreement answers prove. It declines if this node has better proofs than passwords, or if the newcomer
-// is not at an expected address.
+// handleKeyAgreement is the server side of prove. It declines if this node has stronger secrets
+// than passwords, or if the applicant is not at an expected address.
 func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error {
-	a := response{Node: string(srv.self)}
+	resp := response{Node: string(srv.self)}
 	active, _ := srv.ca.proofs.get()
 	if active != nil && active.Passwords != "" && len(active.Secrets) == 0 && srv.ca.guesses.isAvailable() &&
 		(!srv.ca.JoinPolicy().OpenUntil.IsZero() || srv.isExpected(ctx, from)) {
@@ -96,13 +96,13 @@ func (srv *Server) handleKeyAgreement(ctx context.Context, from applicant) error
 		if err != nil {
 			return err
 		}
-		from.conn.agreed, a.Share = &key, pace.Share()
+		from.conn.agreed, resp.Share = &key, pace.Share()
 	}
-	return from.conn.send(a, credential{})
+	return from.conn.send(resp, credential{})
 }
 
-// checkPasswords verifies the proof that follows agree. Unless the proof is right, it forgets the
-// key, so that no response tells the newcomer anything about its guess.
+// checkPasswords verifies the proof that follows the key agreement. If the proof is wrong, it
+// discards the key, so that no response reveals anything about the guess.
 func (srv *Server) checkPasswords(from applicant) {
 	c := from.conn
 	if c.agreed == nil {
@@ -113,7 +113,7 @@ func (srv *Server) checkPasswords(from applicant) {
 			srv.ca.guesses.refund()
 			return
 		}
-		srv.log.Info("the passwords do not match those of a node that wants to join", "address", c.RemoteAddr())
+		srv.log.Info("Passwords of joining node do not match", "address", c.RemoteAddr())
 	}
 	c.agreed, c.wrongPasswords = nil, true
 }

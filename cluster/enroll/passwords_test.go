@@ -24,11 +24,11 @@ func TestParallelGuessesShareTheLimit(t *testing.T) {
 		conn.agreed = &right
 		from := applicant{conn: &conn, envelope: envelope{Proof: key.Proof(isClient.own, isClient.binding, nil)}}
 		d.checkPasswords(from)
-		cred, known, _ := d.countSecrets(from)
-		if known == 0 && cred.key != nil {
+		cred, proven, _ := d.countSecrets(from)
+		if proven == 0 && cred.key != nil {
 			t.Error("the response would let a wrong guess be tested")
 		}
-		return known == 1
+		return proven == 1
 	}
 	for range 3 * maxGuesses {
 		if !guess(right) {

@@ -14,7 +14,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The cluster's policy on who may join.
+// A cluster that a node without peers bootstrapped starts with an open period, in which nodes may
+// join without proof if the configuration has too few secrets. The period ends after openTTL, or
+// once the cluster has openMembers members.
 
 const (
 	openTTL      = time.Hour
@@ -24,12 +26,12 @@ const (
 )
 
 var (
-	// ErrRequirement says that there is no such requirement.
-	ErrRequirement = model.Errorf(model.ErrInvalid, "nodes can be required to have a token, the configuration or nothing")
-	// ErrAdmitPolicy says that an admitted address would make no difference.
-	ErrAdmitPolicy = model.Errorf(model.ErrInvalid, "addresses count only where nodes join by their configuration; see `tocsin raft token require`")
-	// ErrTooManyAdmitted says that maxAdmitted addresses are admitted already.
-	ErrTooManyAdmitted = model.Errorf(model.ErrLimit, "too many addresses are admitted already; they expire after an hour")
+	// ErrRequirement means that a join requirement is unknown.
+	ErrRequirement = model.Errorf(model.ErrInvalid, "the join requirement must be a token, the configuration or nothing")
+	// ErrAdmitPolicy means that admitting an address has no effect under the current policy.
+	ErrAdmitPolicy = model.Errorf(model.ErrInvalid, "addresses can be admitted only while nodes join by their configuration; see `tocsin raft token require`")
+	// ErrTooManyAdmitted means that the limit of 64 admitted addresses is reached.
+	ErrTooManyAdmitted = model.Errorf(model.ErrLimit, "too many addresses are admitted; they expire after an hour")
 )
 
 func encodePolicy(p model.JoinPolicy) []byte {
@@ -40,8 +42,9 @@ func encodePolicy(p model.JoinPolicy) []byte {
 	return b
 }
 
-// JoinPolicy returns the cluster's policy. An unreadable policy requires a token. OpenUntil is zero
-// once it has ended, or if the secrets alone decide. Unproven lists only nodes that are still unconfirmed.
+// JoinPolicy returns the effective join policy. An unreadable policy requires a token. OpenUntil is
+// zero once the open period has ended, or if the secrets alone decide. Unproven lists only the
+// nodes that still need confirmation.
 func (ca *CA) JoinPolicy() model.JoinPolicy {
 	p, _ := ca.joinPolicy()
 	p.Unproven = ca.stillUnproven(p.Unproven)
@@ -54,10 +57,10 @@ func (ca *CA) JoinPolicy() model.JoinPolicy {
 	return p
 }
 
-// openUntil returns the end of a new cluster's open hour; zero if that is over.
+// openUntil returns the end of the open period, or zero if it is over.
 func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 	if r, ok := incarnation.FromState(state); ok && r.Backup && r.Incarnation.Number() != p.ClosedIn {
-		// It was founded again from a backup, also by a node without peers.
+		// A cluster restored from a backup also starts on a node without peers.
 		p.OpenUntil = r.Incarnation.StartedAt().Add(openTTL).UTC()
 	}
 	if p.Require != model.RequireConfiguration || !now.Before(p.OpenUntil) {
@@ -66,8 +69,8 @@ func openUntil(p model.JoinPolicy, state *fsm.View, now time.Time) time.Time {
 	return p.OpenUntil
 }
 
-// CloseIfComplete ends the open hour for good if that many members complete the cluster, so that it
-// stays closed when one leaves. Errors: those of Propose.
+// CloseIfComplete ends the open period permanently if the cluster is about to have enough members,
+// so that it stays closed when one leaves. Errors are those of consensus.Raft.Propose.
 func (ca *CA) CloseIfComplete(ctx context.Context, members int) error {
 	if p, _ := ca.joinPolicy(); ca.IsDisabled() || members < openMembers || openUntil(p, ca.opts.Machine.View(), ca.opts.Now()).IsZero() {
 		return nil
@@ -87,7 +90,7 @@ func (ca *CA) joinPolicy() (p model.JoinPolicy, rev uint64) {
 	return p, r.Rev
 }
 
-// initialPolicy returns the policy of a cluster that this node founds.
+// initialPolicy returns the policy of a cluster that this node bootstraps.
 func (ca *CA) initialPolicy() model.JoinPolicy {
 	if ca.opts.JoinToken != nil {
 		return model.JoinPolicy{Require: model.RequireToken}
@@ -99,8 +102,9 @@ func (ca *CA) initialPolicy() model.JoinPolicy {
 	return p
 }
 
-// Require sets what nodes need to join, and reports whether that is a change. Errors: ErrRequirement,
-// ErrOwnCertificates, ErrKeysChanging, and those of Propose.
+// Require sets the proof that nodes need to join, and reports whether it changed. A change ends the
+// open period and drops all admitted addresses. It returns ErrRequirement, ErrExternalCertificates,
+// ErrRotationInProgress on a concurrent change, or an error of consensus.Raft.Propose.
 func (ca *CA) Require(ctx context.Context, actor model.Actor, requirement model.Requirement) (changed bool, err error) {
 	if !slices.Contains([]model.Requirement{model.RequireToken, model.RequireConfiguration, model.RequireNothing}, requirement) {
 		return false, ErrRequirement
@@ -116,8 +120,9 @@ func (ca *CA) Require(ctx context.Context, actor model.Actor, requirement model.
 	return true, ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.require", string(requirement), ""))
 }
 
-// AdmitAddress lets the node at an address join within the next hour, and returns what it did. Errors:
-// ErrAdmitPolicy, ErrTooManyAdmitted, ErrOwnCertificates, ErrKeysChanging, and those of Propose.
+// AdmitAddress allows the node at address to join within the next hour, and returns a message for
+// the operator. It returns ErrAdmitPolicy, ErrTooManyAdmitted, ErrExternalCertificates,
+// ErrRotationInProgress on a concurrent change, or an error of consensus.Raft.Propose.
 func (ca *CA) AdmitAddress(ctx context.Context, actor model.Actor, address string) (message string, err error) {
 	if _, err := ca.requireAuthorities(); err != nil {
 		return "", err
@@ -140,7 +145,7 @@ func policyCommand(p model.JoinPolicy, rev uint64) command.PutRecord {
 	return command.PutRecord{Record: model.RecordPolicy, Name: recordJoin, BaseRev: rev, Body: encodePolicy(p)}
 }
 
-// updatePolicy changes the policy in the state, and retries on conflicts.
+// updatePolicy applies change to the replicated policy, and retries on conflicts.
 func (ca *CA) updatePolicy(ctx context.Context, change func(*model.JoinPolicy)) error {
 	for {
 		p, rev := ca.joinPolicy()
@@ -152,7 +157,7 @@ func (ca *CA) updatePolicy(ctx context.Context, change func(*model.JoinPolicy)) 
 	}
 }
 
-// bindAdmittedAddress binds an admitted address to the node that joins there.
+// bindAdmittedAddress binds an admitted address to the first node that joins from it.
 func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
 	return srv.ca.updatePolicy(ctx, func(p *model.JoinPolicy) {
 		for i := range p.Admitted {
@@ -163,14 +168,14 @@ func (srv *Server) bindAdmittedAddress(ctx context.Context, req request) error {
 	})
 }
 
-// A node is unproven if it joined a new, open cluster without any proof. The status lists it until an
-// operator confirms it.
+// A node is unproven if it joined during the open period without any proof. The status lists it
+// until an operator confirms it.
 
-// recordUnproven records an unproven node, unless it listens on this machine's loopback: a local user
-// has full access anyway.
-func (srv *Server) recordUnproven(ctx context.Context, c applicant, known bool) error {
+// recordUnproven records an unproven node, unless it listens on this machine's loopback interface:
+// a local user has full access anyway.
+func (srv *Server) recordUnproven(ctx context.Context, c applicant, proven bool) error {
 	at, err := netip.ParseAddrPort(c.request.Address)
-	if known || err == nil && at.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
+	if proven || err == nil && at.Addr().IsLoopback() && srv.verifyAddress(ctx, c) {
 		return nil
 	}
 	return srv.ca.updatePolicy(ctx, func(p *model.JoinPolicy) {
@@ -180,8 +185,8 @@ func (srv *Server) recordUnproven(ctx context.Context, c applicant, known bool) 
 	})
 }
 
-// stillUnproven leaves out this node, those that were removed or left behind by a recovery, and those
-// at an address that this node was given with --cluster.peer.
+// stillUnproven returns the nodes of all that still need confirmation. It omits this node, nodes
+// that were removed or left behind by a recovery, and members listed in --cluster.peer.
 func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	if len(all) == 0 {
 		return nil
@@ -199,13 +204,14 @@ func (ca *CA) stillUnproven(all []model.Unproven) []model.Unproven {
 	})
 }
 
-// Confirm confirms an unproven member, and returns what it did. name is for messages.
+// Confirm marks an unproven member as trusted, and returns a message for the operator, which refers
+// to the member by name.
 func (ca *CA) Confirm(ctx context.Context, actor model.Actor, id model.NodeID, name string) (message string, err error) {
 	p, rev := ca.joinPolicy()
 	left := slices.DeleteFunc(slices.Clone(p.Unproven), func(u model.Unproven) bool { return u.Node == id })
 	if len(left) == len(p.Unproven) {
-		return "nothing to do: node " + name + " is a member, and nothing is in doubt", nil
+		return "nothing to do: node " + name + " is a member and needs no confirmation", nil
 	}
 	p.Unproven = left
-	return "node " + name + " is taken for yours", ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.admit", name, ""))
+	return "node " + name + " is confirmed", ca.changeRecord(ctx, actor, command.As(policyCommand(p, rev), "cluster.admit", name, ""))
 }

@@ -7,35 +7,34 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// errUnprovenPeer says that a peer has not proven this node's configuration, so this node does not
+// errUnprovenPeer means that a peer did not prove this node's configuration, so this node will not
 // join it.
-var errUnprovenPeer = errors.New("the node there has not shown that it has this node's configuration; is it of the right cluster?")
+var errUnprovenPeer = errors.New("the remote node did not prove that it has this node's configuration; is it in the right cluster?")
 
-// Proof holds the secrets by which nodes prove a configuration. Shared and immutable. It
-// decides which nodes may join without a token:
+// Proof holds the secrets with which nodes prove that they have the same configuration. It is
+// shared and immutable. The secrets determine which nodes may join without a token:
 //
-//	secrets            may join
-//	two or more        who knows more than half of them
-//	one                who knows it, and is at a known address
-//	only passwords     who knows them all, and is at a known address
-//	nothing            who is at a known address
+//	configuration has    a joining node must
+//	two or more secrets  know more than half of them
+//	one secret           know it, and be at a known address
+//	only passwords       know them all, and be at a known address
+//	nothing              be at a known address
 type Proof struct {
-	// Secrets are the values that nobody can guess. Sorted, each once, pki.MaxShared
-	// at most.
+	// Secrets are values that cannot be guessed: sorted, unique, and at most pki.MaxShared.
 	Secrets []string
-	// Passwords are what people have chosen, as one text; "" if there are none. They can
-	// be guessed, so the two sides compare them with pki.Pace.
+	// Passwords holds all human-chosen passwords as one string, or is empty. They can be guessed,
+	// so nodes compare them with pki.Pace.
 	Passwords string
-	// Guarded reports whether the configuration has anything that is worth
-	// stealing, also where none of it is among Secrets.
+	// Guarded is set if the configuration contains anything worth stealing, even if none of it
+	// qualifies for Secrets.
 	Guarded bool
 }
 
-// proofSource are Options.Proofs.
+// proofSource is the type of Options.Proofs.
 type proofSource func() (active, file *Proof)
 
 // get returns the proofs of the active configuration and of this node's own file. Until the cluster
-// has a version, the file is the active one. Both are nil before anything is loaded.
+// has a configuration, the file is the active one. Both are nil before anything is loaded.
 func (p proofSource) get() (active, file *Proof) {
 	if p == nil {
 		return &Proof{}, nil
@@ -53,20 +52,21 @@ func (p proofSource) isEmpty() bool {
 	return active != nil && len(active.Secrets) == 0 && !active.Guarded
 }
 
-// credential is what a node shows on a connection: that it knows a join token or, without
-// one, the secrets of its configuration.
+// credential is the knowledge that a node proves on a connection: a join token or, without one, the
+// secrets of its configuration.
 type credential struct {
 	token  *pki.Token
 	key    *pki.TokenKey
 	shared pki.SharedKeys
-	// passwords: both sides must prove the same passwords; key is nil if the exchange did not happen.
+	// passwords is set if both sides must prove the same passwords. key is then nil if the key
+	// agreement did not take place.
 	passwords bool
-	// onMatch, if set, is called when the other side proves key. It gives the guess back.
+	// onMatch, if set, is called when the other side proves key. It refunds the guess.
 	onMatch func()
 }
 
-// credential returns what this node proves: the token, else its secrets. Passwords need their own exchange:
-// see CA.prove.
+// credential returns a credential for token or, if token is nil, for the configuration's secrets.
+// Passwords need their own exchange; see Client.prove.
 func (p proofSource) credential(token *pki.Token) credential {
 	if token != nil {
 		key := token.Key()
@@ -78,16 +78,16 @@ func (p proofSource) credential(token *pki.Token) credential {
 	return credential{}
 }
 
-// require returns an error if the other side owes a proof and has not given it. Errors:
-// pki.ErrWrongToken, errNotKnownHere.
-func (p credential) require(known bool) error {
+// require returns pki.ErrWrongToken or errUnprovenPeer if the other side had to prove the
+// credential and did not.
+func (p credential) require(proven bool) error {
 	switch {
-	case known:
+	case proven:
 		return nil
 	case p.passwords:
 		return errUnprovenPeer
 	case p.key != nil:
-		return fmt.Errorf("%w: the node there does not know its secret; is it of the right cluster?", pki.ErrWrongToken)
+		return fmt.Errorf("%w: the remote node does not know its secret; is it in the right cluster?", pki.ErrWrongToken)
 	case len(p.shared) > 0:
 		return errUnprovenPeer
 	default:
@@ -95,8 +95,9 @@ func (p credential) require(known bool) error {
 	}
 }
 
-// RequiredProof describes what other founders must prove, and what to do if they do not.
-func (cl *Client) RequiredProof() (what, next string) {
+// RequiredProof describes the proof that other initial members must give, and advice for the
+// operator if they do not.
+func (cl *Client) RequiredProof() (proof, advice string) {
 	const copyFile = "give all nodes the same --config.file"
 	active, _ := cl.ca.proofs.get()
 	switch {
@@ -107,8 +108,8 @@ func (cl *Client) RequiredProof() (what, next string) {
 	case len(active.Secrets) == 0 && active.Passwords != "":
 		return "the same passwords in --config.file", copyFile
 	case len(active.Secrets) == 0:
-		return "a join token, which they need because the configuration has no secret to know a node by",
-			"run `tocsin raft admit` on this node with the address of each"
+		return "a join token, which they need because the configuration has no secret that identifies a node",
+			"run `tocsin raft admit` on this node with the address of each peer"
 	default:
 		return "most of the secrets in this node's --config.file", copyFile
 	}

@@ -15,87 +15,87 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Enrolment has its own protocol on the port between nodes, because a new node has no certificate yet.
-// Messages are JSON, so that newer nodes can add fields. Each carries proofs that its sender knows the
-// join token or the secrets of the configuration.
+// Enrollment has its own protocol on the cluster port, because a new node has no certificate yet.
+// Messages are JSON, so that newer versions can add fields. Each message carries proofs that its
+// sender knows the join token or the secrets of the configuration.
 
 const maxMessageBytes = 64 << 10
 
 // The kinds of requests.
 const (
-	kindJoin     = "join" // a newcomer asks a member
-	kindInvite   = "form" // a founder asks another
-	kindGrant    = "take" // and gives it its certificate
-	kindDescribe = "who"  // a node without a cluster asks a peer who it is
-	// kindAgree comes first where both sides have only passwords to prove.
+	kindJoin     = "join" // a new node requests a certificate from a member
+	kindInvite   = "form" // the proposer of a cluster requests a promise
+	kindGrant    = "take" // the proposer then sends the certificate
+	kindDescribe = "who"  // a node without a cluster discovers a peer
+	// kindAgree precedes another request if both sides have only passwords to prove.
 	kindAgree = "agree"
 )
 
-// request is a request.
+// request is a message from a Client.
 type request struct {
 	Kind string       `json:"kind"`
 	Node model.NodeID `json:"node"`
 	Name string       `json:"name,omitempty"`
-	// Address is where the node can be called back.
+	// Address is the client's advertised address, to which the server may connect back.
 	Address string `json:"address,omitempty"`
-	// Cluster is the one that the node belongs to, if it does to any.
+	// Cluster is the client's cluster, if it has one.
 	Cluster model.ClusterID `json:"cluster,omitempty"`
 	// Token is the ID of the join token, if there is one.
 	Token string `json:"token,omitempty"`
-	// Share is for enrolAgree, and in its answer: see pki.Pace.
+	// Share is the client's part of the key agreement, for kindAgree; see pki.Pace.
 	Share []byte `json:"share,omitempty"`
-	// CSR is for a certificate, in DER.
+	// CSR is a DER-encoded certificate request, for kindJoin.
 	CSR []byte `json:"request,omitempty"`
-	// Proposal is for enrolForm; Grant for enrolTake.
+	// Proposal is set for kindInvite, and Grant for kindGrant.
 	Proposal *bootstrap.Proposal `json:"founders,omitempty"`
 	Grant    *grantMessage       `json:"grant,omitempty"`
 }
 
-// response is a response or a refusal.
+// response is a message from a Server. It is a refusal if Refused or Reason is set.
 type response struct {
 	Refused      string `json:"refused,omitempty"`
-	Advice       string `json:"next,omitempty"`  // what to do about it
-	Busy         bool   `json:"busy,omitempty"`  // asking later may help
-	OtherCluster bool   `json:"other,omitempty"` // the node is of another cluster
-	// Reason is set if the node is refused for lack of proof.
+	Advice       string `json:"next,omitempty"`  // advice for the operator
+	Busy         bool   `json:"busy,omitempty"`  // a later retry may succeed
+	OtherCluster bool   `json:"other,omitempty"` // the client belongs to another cluster
+	// Reason is set if the client is refused for lack of proof.
 	Reason refusalReason `json:"lacks,omitempty"`
 	Node   string        `json:"node,omitempty"`
 	Share  []byte        `json:"share,omitempty"`
-	// Description is the answer to enrolWho.
+	// Description is the response to kindDescribe.
 	Description *bootstrap.Node `json:"who,omitempty"`
 	Grant       *grantMessage   `json:"grant,omitempty"`
-	// CSR is a founder's certificate request.
+	// CSR is the server's certificate request, in response to kindInvite.
 	CSR []byte `json:"request,omitempty"`
 }
 
-// grantMessage is a certificate, with all else that a node needs to connect.
+// grantMessage holds a certificate and everything else that a node needs to connect.
 type grantMessage struct {
 	Certificate []byte   `json:"certificate"`
 	Bundle      [][]byte `json:"bundle"`
 	Gossip      pki.Ring `json:"gossip"`
-	// Rev is that of pki.Grant.
+	// Rev is pki.Grant.Rev.
 	Rev uint64 `json:"rev,omitempty"`
 	// Members are the gossip addresses of the cluster's nodes.
 	Members []string `json:"members,omitempty"`
 }
 
-// conn is a connection on which a node enrols.
+// conn is an enrollment connection.
 type conn struct {
 	net.Conn
 	tls     tls.ConnectionState
 	binding []byte
 	own     pki.Side
 	other   pki.Side
-	// agreed is the key that both sides have if they know the same passwords; nil before
-	// they have tried.
+	// agreed is the key that both sides derive if they know the same passwords. It is nil before
+	// the key agreement.
 	agreed *pki.TokenKey
-	// wrongPasswords: the newcomer has tried, and has not proven that key.
+	// wrongPasswords is set if the applicant failed to prove that key.
 	wrongPasswords bool
-	// addressVerified is whether the newcomer answers at its address; nil before it was asked.
+	// addressVerified caches the result of Server.verifyAddress.
 	addressVerified *bool
 }
 
-// newConn wraps c, as the client (asks) or as the server.
+// newConn wraps a connection whose TLS handshake is complete.
 func newConn(c net.Conn, isClient bool) (*conn, error) {
 	s, ok := transport.TLSState(c)
 	if !ok {
@@ -103,32 +103,32 @@ func newConn(c net.Conn, isClient bool) (*conn, error) {
 	}
 	binding, err := pki.Binding(s)
 	if err != nil {
-		return nil, fmt.Errorf("bind a proof to the connection: %w", err)
+		return nil, fmt.Errorf("compute TLS channel binding: %w", err)
 	}
-	e := &conn{Conn: c, tls: s, binding: binding, own: pki.SideAnswering, other: pki.SideAsking}
+	ec := &conn{Conn: c, tls: s, binding: binding, own: pki.SideAnswering, other: pki.SideAsking}
 	if isClient {
-		e.own, e.other = e.other, e.own
+		ec.own, ec.other = ec.other, ec.own
 	}
-	return e, nil
+	return ec, nil
 }
 
-// envelope is a message and what its sender proves: the join token, or the secrets of its
-// configuration.
+// envelope is a message together with its sender's proofs of the join token or of the
+// configuration's secrets.
 type envelope struct {
 	Body   json.RawMessage `json:"body"`
 	Proof  []byte          `json:"proof,omitempty"`
 	Shared [][]byte        `json:"shared,omitempty"`
 }
 
-// send sends v with the proofs of by.
-func (e *conn) send(v any, cred credential) error {
+// send writes v with proofs of cred.
+func (ec *conn) send(v any, cred credential) error {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	s := envelope{Body: body, Shared: cred.shared.Proofs(e.own, e.binding, body)}
+	s := envelope{Body: body, Shared: cred.shared.Proofs(ec.own, ec.binding, body)}
 	if cred.key != nil {
-		s.Proof = cred.key.Proof(e.own, e.binding, body)
+		s.Proof = cred.key.Proof(ec.own, ec.binding, body)
 	}
 	b, err := json.Marshal(s)
 	if err != nil {
@@ -137,14 +137,14 @@ func (e *conn) send(v any, cred credential) error {
 	if len(b) > maxMessageBytes {
 		return errors.New("message too long")
 	}
-	_, err = e.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
+	_, err = ec.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
 	return err
 }
 
 // receive reads a message into v, and returns it with its unverified proofs.
-func (e *conn) receive(v any) (envelope, error) {
+func (ec *conn) receive(v any) (envelope, error) {
 	var head [4]byte
-	if _, err := io.ReadFull(e, head[:]); err != nil {
+	if _, err := io.ReadFull(ec, head[:]); err != nil {
 		return envelope{}, err
 	}
 	n := binary.BigEndian.Uint32(head[:])
@@ -152,7 +152,7 @@ func (e *conn) receive(v any) (envelope, error) {
 		return envelope{}, errors.New("message too long")
 	}
 	b := make([]byte, n)
-	if _, err := io.ReadFull(e, b); err != nil {
+	if _, err := io.ReadFull(ec, b); err != nil {
 		return envelope{}, err
 	}
 	var s envelope
@@ -162,42 +162,41 @@ func (e *conn) receive(v any) (envelope, error) {
 	return s, json.Unmarshal(s.Body, v)
 }
 
-// provesKey reports whether the sender of s knows the token.
-func (e *conn) provesKey(s envelope, key pki.TokenKey) bool {
-	return key.Proves(s.Proof, e.other, e.binding, s.Body)
+// provesKey reports whether the sender of s knows key.
+func (ec *conn) provesKey(s envelope, key pki.TokenKey) bool {
+	return key.Proves(s.Proof, ec.other, ec.binding, s.Body)
 }
 
-// provesCredential reports whether the sender of s knows what by proves: the same token, or most of
-// the same secrets.
-func (e *conn) provesCredential(s envelope, cred credential) bool {
+// provesCredential reports whether the sender of s knows the token of cred, or most of its secrets.
+func (ec *conn) provesCredential(s envelope, cred credential) bool {
 	if cred.key != nil {
-		return e.provesKey(s, *cred.key)
+		return ec.provesKey(s, *cred.key)
 	}
-	return 2*cred.shared.Proven(s.Shared, e.other, e.binding, s.Body) > len(cred.shared)
+	return 2*cred.shared.Proven(s.Shared, ec.other, ec.binding, s.Body) > len(cred.shared)
 }
 
-// roundTrip sends q and reads the answer. known reports whether the other side has proven the same as this
-// one. Errors: errEnrolRefused, which may wrap a *notKnownError, and transport.ErrOtherCluster.
-func (e *conn) roundTrip(req request, cred credential) (a response, known bool, err error) {
+// roundTrip sends req and reads the response. proven is set if the server proved cred too. A refusal
+// is transport.ErrOtherCluster or errRefused, which may wrap an *unprovenError.
+func (ec *conn) roundTrip(req request, cred credential) (resp response, proven bool, err error) {
 	if cred.token != nil {
 		req.Token = cred.token.ID.String()
 	}
-	if err := e.send(req, cred); err != nil {
-		return a, false, fmt.Errorf("ask for a certificate: %w", err)
+	if err := ec.send(req, cred); err != nil {
+		return resp, false, fmt.Errorf("send enrollment request: %w", err)
 	}
-	s, err := e.receive(&a)
-	if known = err == nil && e.provesCredential(s, cred); known && cred.onMatch != nil {
+	s, err := ec.receive(&resp)
+	if proven = err == nil && ec.provesCredential(s, cred); proven && cred.onMatch != nil {
 		cred.onMatch()
 	}
 	switch {
 	case err != nil:
-		return a, false, fmt.Errorf("hear the answer: %w", err)
-	case a.OtherCluster:
-		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, a.Refused), a.Advice)
-	case a.Reason != "":
-		return a, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{a.Reason, req.Address})
-	case a.Refused != "":
-		return a, false, pki.WithAdvice(fmt.Errorf("%w: %s", errRefused, a.Refused), a.Advice)
+		return resp, false, fmt.Errorf("read enrollment response: %w", err)
+	case resp.OtherCluster:
+		return resp, false, pki.WithAdvice(fmt.Errorf("%w: %s", transport.ErrOtherCluster, resp.Refused), resp.Advice)
+	case resp.Reason != "":
+		return resp, false, fmt.Errorf("%w: %w", errRefused, &unprovenError{resp.Reason, req.Address})
+	case resp.Refused != "":
+		return resp, false, pki.WithAdvice(fmt.Errorf("%w: %s", errRefused, resp.Refused), resp.Advice)
 	}
-	return a, known, nil
+	return resp, proven, nil
 }

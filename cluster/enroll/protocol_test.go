@@ -39,9 +39,9 @@ func TestImpostorIsNotBelieved(t *testing.T) {
 			done <- c.answer(server)
 		}()
 		cred := credential{token: &token, key: &key}
-		_, known, err := isClient.roundTrip(request{Kind: kindJoin}, cred)
+		_, proven, err := isClient.roundTrip(request{Kind: kindJoin}, cred)
 		if err == nil {
-			err = cred.require(known)
+			err = cred.require(proven)
 		}
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)

@@ -10,7 +10,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The records of the kind model.RecordPKI, and of model.RecordPolicy.
+// Names of the replicated records. recordJoin is a model.RecordPolicy; the others are
+// model.RecordPKI.
 const (
 	recordAuthorities = "authorities"
 	recordGossip      = "gossip"
@@ -18,7 +19,7 @@ const (
 	recordJoin        = "join"
 )
 
-// authorities returns the state's authorities and their revision; false if it has none.
+// authorities returns the CAs in the replicated state, their revision, and whether there are any.
 func (ca *CA) authorities() (pki.Authorities, uint64, bool) {
 	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordAuthorities)
 	if !ok {
@@ -26,16 +27,16 @@ func (ca *CA) authorities() (pki.Authorities, uint64, bool) {
 	}
 	a, err := pki.ParseAuthorities(rec.Body)
 	if err != nil {
-		ca.opts.Logger.Error("the cluster's authorities cannot be read", "err", err)
+		ca.opts.Logger.Error("Failed to read the cluster CA", "err", err)
 		return pki.Authorities{}, rec.Rev, false
 	}
 	return a, rec.Rev, true
 }
 
-// IsInitialized reports whether the state has an authority, so that others can join.
+// IsInitialized reports whether the replicated state has a CA, so that other nodes can join.
 func (ca *CA) IsInitialized() bool { _, _, ok := ca.authorities(); return ok }
 
-// gossipRing returns the state's gossip keys, which may be none, and their revision.
+// gossipRing returns the gossip keys in the replicated state, if any, and their revision.
 func (ca *CA) gossipRing() (pki.Ring, uint64) {
 	rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordGossip)
 	if !ok {
@@ -43,13 +44,13 @@ func (ca *CA) gossipRing() (pki.Ring, uint64) {
 	}
 	ring, err := pki.ParseRing(rec.Body)
 	if err != nil {
-		ca.opts.Logger.Error("the keys of the gossip cannot be read", "err", err)
+		ca.opts.Logger.Error("Failed to read the gossip keys", "err", err)
 	}
 	return ring, rec.Rev
 }
 
-// putRecord writes a record if its revision is base (0 for a new one). It reports false on a
-// conflict.
+// putRecord writes a record if its revision is base, which is 0 for a new record. It returns false
+// on a conflict.
 func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string, base uint64, body []byte) (done bool, err error) {
 	results, err := ca.opts.Raft.Propose(ctx, command.PutRecord{Record: kind, Name: name, BaseRev: base, Body: body})
 	if err != nil {
@@ -65,7 +66,7 @@ func (ca *CA) putRecord(ctx context.Context, kind model.RecordKind, name string,
 	}
 }
 
-// requireAuthorities returns the cluster's authorities, or why it has none.
+// requireAuthorities returns the cluster's CAs, or an error that explains why there are none.
 func (ca *CA) requireAuthorities() (pki.Authorities, error) {
 	if ca.IsDisabled() {
 		return pki.Authorities{}, ErrExternalCertificates
@@ -77,7 +78,7 @@ func (ca *CA) requireAuthorities() (pki.Authorities, error) {
 	return a, nil
 }
 
-// changeRecord proposes cmds in the name of who. On a conflict it returns ErrKeysChanging.
+// changeRecord proposes cmds on behalf of actor. It returns ErrRotationInProgress on a conflict.
 func (ca *CA) changeRecord(ctx context.Context, actor model.Actor, cmds ...command.Command) error {
 	results, err := ca.opts.Raft.ProposeAs(ctx, actor, cmds...)
 	if err != nil {

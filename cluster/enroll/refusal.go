@@ -13,11 +13,12 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Members and newcomers show the same text for a refusal, in their logs and their status. Only its
-// kind is sent.
+// Server and applicant show the same text for a refusal, in their logs and status. Only the
+// refusalReason is sent.
 
-// refusalReason is the kind of a refusal. It never includes a count: an attacker must not learn that some
-// guesses were right. That all were right is no secret, because members then prove theirs.
+// refusalReason classifies a refusal. It never includes a count, because an attacker must not learn
+// that some guesses were right. That all were right is no secret, because the server then proves
+// its own.
 type refusalReason string
 
 const (
@@ -26,37 +27,38 @@ const (
 	reasonUnreachable refusalReason = "answer"
 )
 
-// unprovenError says that a newcomer has not shown that it belongs to the cluster.
+// unprovenError means that an applicant did not prove that it belongs to the cluster.
 type unprovenError struct {
 	reason refusalReason
-	// address is where the newcomer says that it is.
+	// address is the applicant's advertised address, which is untrusted.
 	address string
 }
 
 func (e *unprovenError) Error() string {
 	switch e.reason {
 	case reasonNotAdmitted:
-		return fmt.Sprintf("the cluster's configuration has too few secrets to know a node by them alone, and nobody has admitted its address %s", sanitizeAddress(e.address))
+		return fmt.Sprintf("the cluster's configuration has too few secrets to identify a node, and the node's address %s has not been admitted", sanitizeAddress(e.address))
 	case reasonUnreachable:
-		return fmt.Sprintf("it does not answer at its address %s", sanitizeAddress(e.address))
+		return fmt.Sprintf("the node does not respond at its address %s", sanitizeAddress(e.address))
 	default:
-		return "its --config.file has not enough of the secrets that the cluster's configuration has"
+		return "the node's --config.file has too few of the secrets in the cluster's configuration"
 	}
 }
 
-// Next is for pki.Next.
+// Next returns advice for the operator; see pki.Next.
 func (e *unprovenError) Next() string {
 	switch e.reason {
 	case reasonNotAdmitted:
 		return fmt.Sprintf("run `tocsin raft admit %s` on a member", sanitizeAddress(e.address))
 	case reasonUnreachable:
-		return "let members reach it there, or start it with --cluster.advertise-address=IP:PORT"
+		return "make that address reachable from the members, or start the node with --cluster.advertise-address=IP:PORT"
 	default:
 		return "copy the file from a member; or run `tocsin raft token create` on a member, and `tocsin raft join ADDRESS --join-token-file FILE` on the node"
 	}
 }
 
-// sanitizeAddress sanitises an untrusted address, because operators copy it into a command.
+// sanitizeAddress returns s if it is a plain IP:port, and a placeholder otherwise, because
+// operators copy it into a shell.
 func sanitizeAddress(s string) string {
 	if a, err := netip.ParseAddrPort(s); err == nil && a.Addr().Zone() == "" {
 		return a.String()
@@ -64,47 +66,46 @@ func sanitizeAddress(s string) string {
 	return "IP:PORT"
 }
 
-// refusedNode is a node that this one has refused, and when it asked last.
+// refusedNode is the latest refusal of one applicant.
 type refusedNode struct {
-	model.RefusedNode
-	id model.NodeID
-	at time.Time
+	status model.RefusedNode
+	id     model.NodeID
+	at     time.Time
 }
 
 const (
 	// refusedTTL is how long the status lists a refused node. Such a node retries within seconds.
 	refusedTTL = 30 * time.Second
-	// maxRefused bounds that list.
+	// maxRefused limits the length of that list.
 	maxRefused = 8
 )
 
-// refusedNodes are those that were refused lately. The zero value is ready.
+// refusedNodes holds the recent refusals. The zero value is ready to use.
 type refusedNodes struct {
-	mu        sync.Mutex // guards at
+	mu        sync.Mutex // guards byAddress
 	byAddress map[string]refusedNode
 }
 
-// add records that a newcomer was refused.
+// add records that an applicant was refused.
 func (r *refusedNodes) add(c applicant, err error) {
-	node := refusedNode{id: c.request.Node, at: time.Now()}
-	node.Address = sanitizeAddress(c.request.Address)
-	if _, bad := netip.ParseAddrPort(node.Address); bad != nil {
+	node := model.RefusedNode{Address: sanitizeAddress(c.request.Address)}
+	if _, err := netip.ParseAddrPort(node.Address); err != nil {
 		node.Address, _, _ = net.SplitHostPort(c.conn.RemoteAddr().String())
 	}
 	node.Reason, node.Next = pki.Explain(err)
-	node.Reason = cmp.Or(node.Reason, "see the log of the node that refuses it")
+	node.Reason = cmp.Or(node.Reason, "see the log of the node that refused it")
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.prune()
 	if r.byAddress == nil {
 		r.byAddress = make(map[string]refusedNode)
 	}
-	if _, known := r.byAddress[node.Address]; known || len(r.byAddress) < maxRefused {
-		r.byAddress[node.Address] = node
+	if _, listed := r.byAddress[node.Address]; listed || len(r.byAddress) < maxRefused {
+		r.byAddress[node.Address] = refusedNode{status: node, id: c.request.Node, at: time.Now()}
 	}
 }
 
-// prune drops expired entries. r.mu is held.
+// prune drops expired entries. The caller must hold r.mu.
 func (r *refusedNodes) prune() {
 	for address, node := range r.byAddress {
 		if time.Since(node.at) > refusedTTL {
@@ -120,14 +121,15 @@ func (r *refusedNodes) list(isMember func(model.NodeID) bool) (all []model.Refus
 	r.prune()
 	for _, node := range r.byAddress {
 		if !isMember(node.id) {
-			all = append(all, node.RefusedNode)
+			all = append(all, node.status)
 		}
 	}
 	slices.SortFunc(all, func(a, b model.RefusedNode) int { return cmp.Compare(a.Address, b.Address) })
 	return all
 }
 
-// Refused returns the nodes that were refused recently.
+// Refused returns up to eight nodes that were refused in the last 30 seconds and have not joined
+// since.
 func (srv *Server) Refused() []model.RefusedNode {
 	cfg, _ := srv.raft.Configuration()
 	return srv.refused.list(cfg.Has)

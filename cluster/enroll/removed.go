@@ -18,7 +18,7 @@ func (ca *CA) Removed() map[model.NodeID]time.Time {
 	var out map[model.NodeID]time.Time
 	if rec, ok := ca.opts.Machine.View().Record(model.RecordPKI, recordRemoved); ok {
 		if err := json.Unmarshal(rec.Body, &out); err != nil {
-			ca.opts.Logger.Error("the list of removed nodes cannot be read", "err", err)
+			ca.opts.Logger.Error("Failed to read the list of removed nodes", "err", err)
 		}
 	}
 	return out
@@ -30,15 +30,16 @@ func (ca *CA) IsRemoved(id model.NodeID) bool {
 	return ok
 }
 
-// maxRemovals bounds the list of removed nodes, so that its record fits model.MaxRecordBytes; the
-// oldest are dropped. Entries never expire: a removed node that still runs has the authority's key,
-// and can renew its own certificate.
+// maxRemovals limits the list of removed nodes so that its record fits model.MaxRecordBytes; the
+// oldest entries are dropped. Entries never expire, because a removed node that keeps running has
+// the CA's key and can renew its own certificate.
 const maxRemovals = 256
 
-// SetRemoved adds a node to the list of removed nodes, or takes it off.
+// SetRemoved adds a node to the list of removed nodes, or deletes it from the list. The caller must
+// serialize calls.
 func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID, removed bool) error {
 	list := ca.Removed()
-	if _, is := list[id]; is == removed {
+	if _, listed := list[id]; listed == removed {
 		return nil
 	}
 	next := maps.Clone(list)
@@ -54,12 +55,12 @@ func (ca *CA) SetRemoved(ctx context.Context, t *consensus.Term, id model.NodeID
 	if err != nil {
 		return err
 	}
-	// The leader alone changes it, one change at a time.
+	// Any revision will do: only the leader writes this record, one change at a time.
 	_, err = t.Propose(ctx, command.PutRecord{Record: model.RecordPKI, Name: recordRemoved, BaseRev: model.AnyRev, Body: body})
 	return err
 }
 
-// trimRemovals leaves at most keep nodes in a list: those removed last.
+// trimRemovals deletes all but the keep most recent entries of list.
 func trimRemovals(list map[model.NodeID]time.Time, keep int) {
 	if len(list) <= keep {
 		return

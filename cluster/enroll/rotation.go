@@ -17,22 +17,24 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A rotation adds a key to a pki.Ring. The leader advances the ring one step when all members report
-// the previous step. An unreachable member blocks the rotation until it returns or is removed.
+// A rotation adds a key to a pki.Ring. The leader advances the ring by one step once all members
+// have reported the previous step. An unreachable member blocks the rotation until it returns or is
+// removed.
 
-// ErrKeyKind says that there is no such kind of keys.
-var ErrKeyKind = model.Errorf(model.ErrInvalid, "there is no such kind of keys")
+// ErrKeyKind means that a model.KeyKind is unknown.
+var ErrKeyKind = model.Errorf(model.ErrInvalid, "unknown kind of key")
 
-// rotationInterval is how often the leader tries to advance a rotation. After errors it backs off up to
-// keysPause.
+// rotationInterval is how often the leader tries to advance a rotation. After errors it backs off
+// to maxRotationInterval.
 const (
 	rotationInterval    = 300 * time.Millisecond
 	maxRotationInterval = 30 * time.Second
-	keyReportTimeout    = time.Second // for the members' answers
+	keyReportTimeout    = time.Second // limits the wait for the members' reports
 )
 
-// RotateKeys begins to replace keys of a kind. Errors: ErrKeyKind,
-// ErrOwnCertificates, ErrKeysChanging, and those of Propose.
+// RotateKeys starts to rotate the keys of the given kind, and returns before the rotation
+// completes. It returns ErrKeyKind, ErrExternalCertificates, ErrRotationInProgress, or an error of
+// consensus.Raft.Propose.
 func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyKind) error {
 	a, err := ca.requireAuthorities()
 	if err != nil {
@@ -63,7 +65,7 @@ func (ca *CA) RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyK
 	return ca.changeRecord(ctx, actor, command.As(cmd, "keys.rotate", string(kind), ""))
 }
 
-// withNewAuthority adds a new authority to a, to replace the one in use.
+// withNewAuthority returns a with a new CA that will replace the active one.
 func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time) (pki.Authorities, error) {
 	fresh, err := pki.NewAuthority(cluster, now)
 	if err != nil {
@@ -80,8 +82,8 @@ func withNewAuthority(a pki.Authorities, cluster model.ClusterID, now time.Time)
 	return pki.Authorities{Ring: ring, Fresh: a.Fresh}, nil
 }
 
-// Security returns the status of certificates, keys and the join policy. During a rotation it asks all
-// members.
+// Security returns the status of the certificates, keys and join policy. During a rotation it
+// queries all members, which takes up to a second.
 func (ca *CA) Security(ctx context.Context) model.Security {
 	s := model.Security{TLS: ca.opts.Trust != nil, Keys: []model.KeyStatus{}}
 	if ca.opts.Trust == nil {
@@ -147,13 +149,13 @@ func (ca *CA) ownKeys() nodeKeys {
 	return nodeKeys{Node: ca.opts.Self, Authorities: ca.opts.Trust.Report(), Gossip: gossip}
 }
 
-// memberKeys is a member's report; keys is zero if it did not answer.
+// memberKeys is a member's report. keys is zero if the member did not respond.
 type memberKeys struct {
 	name string
 	keys nodeKeys
 }
 
-// fetchMemberKeys asks all members in parallel, for keysTime at most.
+// fetchMemberKeys queries all members in parallel, for at most keyReportTimeout.
 func (ca *CA) fetchMemberKeys(ctx context.Context) []memberKeys {
 	cfg, up := ca.opts.Raft.Configuration()
 	if !up {
@@ -196,8 +198,8 @@ func reportsOf(all []memberKeys, report func(memberKeys) pki.Report) []pki.Repor
 	return out
 }
 
-// RunRotation is a duty of the leader: it advances rotations, and rotates the authority before it
-// expires.
+// RunRotation advances key rotations until the leader's term ends. It also rotates the CA before
+// its certificate expires.
 func (ca *CA) RunRotation(t *consensus.Term) {
 	if ca.IsDisabled() {
 		return
@@ -210,13 +212,13 @@ func (ca *CA) RunRotation(t *consensus.Term) {
 			return
 		case err == nil:
 			if lastErr != "" {
-				ca.opts.Logger.Info("the replacement of keys goes on")
+				ca.opts.Logger.Info("Key rotation resumed")
 			}
 			wait, lastErr = rotationInterval, ""
 		default:
 			if err.Error() != lastErr {
 				lastErr = err.Error()
-				ca.opts.Logger.Warn("the replacement of keys does not go on; it is tried again, ever less often, and said again when the reason is another", "err", err)
+				ca.opts.Logger.Warn("Failed to advance key rotation; retrying with backoff", "err", err)
 			}
 			wait = min(2*wait, maxRotationInterval)
 		}
@@ -245,21 +247,21 @@ func (ca *CA) advanceKeys(t *consensus.Term) error {
 	return ca.putKeys(t, model.KeyCA, recordAuthorities, rev, next, pki.Authorities{Ring: next, Fresh: a.Fresh}.Encode())
 }
 
-// putKeys puts the next step into the state.
+// putKeys writes the next step of a rotation to the replicated state.
 func (ca *CA) putKeys(t *consensus.Term, kind model.KeyKind, record string, rev uint64, next pki.Ring, body []byte) error {
 	_, err := t.Propose(t.Context(), command.PutRecord{Record: model.RecordPKI, Name: record, BaseRev: rev, Body: body})
 	if err != nil {
 		return err
 	}
 	if next.Changing() {
-		ca.opts.Logger.Info("all nodes accept the new key; it is used from now on", "kind", kind, "using", next.Using)
+		ca.opts.Logger.Info("All nodes accept the new key; switching to it", "kind", kind, "using", next.Using)
 	} else {
-		ca.opts.Logger.Info("all nodes use the new key; the old one is dropped", "kind", kind, "using", next.Using)
+		ca.opts.Logger.Info("All nodes use the new key; dropping the old key", "kind", kind, "using", next.Using)
 	}
 	return nil
 }
 
-// renewAuthority replaces an authority that is past two thirds of its life.
+// renewAuthority starts to rotate a CA that is past two thirds of its lifetime.
 func (ca *CA) renewAuthority(t *consensus.Term, a pki.Authorities, rev uint64) error {
 	_, signer, err := a.Open()
 	if err != nil || signer != nil && ca.opts.Now().Before(pki.Due(signer.Certificate)) {
@@ -269,10 +271,10 @@ func (ca *CA) renewAuthority(t *consensus.Term, a pki.Authorities, rev uint64) e
 	if err != nil {
 		return err
 	}
-	ca.opts.Logger.Warn("the cluster's authority grows old, and is replaced", "authority", a.Using)
+	ca.opts.Logger.Warn("Rotating the cluster CA before it expires", "ca", a.Using)
 	_, err = t.Propose(t.Context(), command.PutRecord{Record: model.RecordPKI, Name: recordAuthorities, BaseRev: rev, Body: next.Encode()})
 	return err
 }
 
-// HandleKeys is this node's answer to transport.KindKeys.
+// HandleKeys serves transport.KindKeys with a report of the keys that this node accepts and uses.
 func (ca *CA) HandleKeys() ([]byte, error) { return json.Marshal(ca.ownKeys()) }

@@ -21,18 +21,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The server side of enrolment. Every member can sign certificates, because its state has the
-// authority's key. Only the use of a token needs a quorum.
-
-// maxConcurrentEnrollments bounds the nodes that enrol here at a time; see transport.ConnLimit.
+// maxConcurrentEnrollments limits the open enrollment connections; see transport.ConnLimit.
 const maxConcurrentEnrollments = 64
 
 var (
-	errNoCA     = errors.New("this node does not hold the cluster's authority yet")
+	errNoCA     = errors.New("this node does not have the cluster CA yet")
 	errBehind   = errors.New("this node has no quorum, or is behind the cluster")
-	errIsMember = errors.New("a member has that ID already")
-	// errNoConfiguration says that this node cannot check a newcomer's proofs yet.
-	errNoConfiguration = errors.New("this node has loaded no configuration yet")
+	errIsMember = errors.New("a member already has this ID")
+	// errNoConfiguration means that this node cannot check an applicant's proofs yet.
+	errNoConfiguration = errors.New("this node has not loaded a configuration yet")
 )
 
 // Server admits new nodes: it checks their proofs against the join policy and signs their
@@ -100,7 +97,7 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 	}
 	from, err := srv.readRequest(ctx, e)
 	if err != nil {
-		return // it is gone
+		return // the client disconnected
 	}
 	limit.Pin(c, true)
 	err = srv.handleRequest(ctx, from)
@@ -110,19 +107,19 @@ func (srv *Server) serveConn(ctx context.Context, c net.Conn, limit *transport.C
 	}
 	busy := errors.Is(err, errNoCA) || errors.Is(err, errBehind) || errors.Is(err, errNoConfiguration) || errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, bootstrap.ErrNotReady)
 	if !busy {
-		srv.ca.opts.Refusals.Say("refused a node that wants to join", c.RemoteAddr(), err, "node", truncate(string(from.request.Node)), "name", truncate(from.request.Name))
+		srv.ca.opts.Refusals.Say("Refused a joining node", c.RemoteAddr(), err, "node", truncate(string(from.request.Node)), "name", truncate(from.request.Name))
 		if from.request.Kind == kindJoin {
 			srv.refused.add(from, err)
 		}
 	}
-	// A newcomer with the right passwords gets the proof, so that a refusal does not cost it a guess.
+	// An applicant with the right passwords gets the proof, so that the refusal does not cost it a
+	// guess.
 	if e.send(refusalResponse(err, busy), credential{key: e.agreed}) == nil {
 		transport.Linger(c)
 	}
 }
 
-// readRequest reads a node's request. If the nodes have only passwords to prove, they agree on a key
-// first.
+// readRequest reads an applicant's request, after the key agreement if there is one.
 func (srv *Server) readRequest(ctx context.Context, e *conn) (from applicant, err error) {
 	from.conn = e
 	if from.envelope, err = e.receive(&from.request); err != nil || from.request.Kind != kindAgree {
@@ -140,7 +137,7 @@ func (srv *Server) readRequest(ctx context.Context, e *conn) (from applicant, er
 
 func (srv *Server) handleRequest(ctx context.Context, from applicant) error {
 	if strings.ContainsFunc(from.request.Name, unicode.IsControl) {
-		return errors.New("its name has a control character: give it another with --cluster.peer-name")
+		return errors.New("the node's name contains a control character; set another with --cluster.peer-name")
 	}
 	switch from.request.Kind {
 	case kindDescribe:
@@ -150,11 +147,11 @@ func (srv *Server) handleRequest(ctx context.Context, from applicant) error {
 	case kindInvite:
 		return srv.handleInvite(ctx, from)
 	default:
-		return fmt.Errorf("unknown question %q; is this node older than the one that asks?", from.request.Kind)
+		return fmt.Errorf("unknown request %q; this node may be running an older version", from.request.Kind)
 	}
 }
 
-// refusalResponse returns the answer to a refused node.
+// refusalResponse converts err to a response.
 func refusalResponse(err error, busy bool) response {
 	if e, ok := errors.AsType[*unprovenError](err); ok {
 		return response{Reason: e.reason}
@@ -162,7 +159,7 @@ func refusalResponse(err error, busy bool) response {
 	return response{Refused: err.Error(), Advice: pki.Next(err), Busy: busy, OtherCluster: errors.Is(err, pki.ErrOtherCluster)}
 }
 
-// maxLoggedBytes bounds untrusted text in the log, in bytes.
+// maxLoggedBytes limits untrusted text in the log.
 const maxLoggedBytes = 64
 
 func truncate(s string) string {
@@ -172,8 +169,8 @@ func truncate(s string) string {
 	return s[:maxLoggedBytes] + "…"
 }
 
-// handleDescribe answers enrolWho. The certificate shows who this node is anyway; proofs go only to a node
-// that has sent valid ones.
+// handleDescribe serves kindDescribe. Any node gets the description, since the certificate reveals
+// this node's identity anyway. Only a node that sent valid proofs gets proofs in return.
 func (srv *Server) handleDescribe(from applicant) error {
 	cred, _, _ := srv.countSecrets(from)
 	if from.request.Token != "" {
@@ -182,11 +179,12 @@ func (srv *Server) handleDescribe(from applicant) error {
 	if !from.conn.provesCredential(from.envelope, cred) {
 		cred = credential{}
 	}
-	actor := srv.bootstrapper.Describe()
-	return from.conn.send(response{Node: string(srv.self), Description: &actor}, cred)
+	node := srv.bootstrapper.Describe()
+	return from.conn.send(response{Node: string(srv.self), Description: &node}, cred)
 }
 
-// proofOfToken proves a token that somebody names, if this node knows it.
+// proofOfToken returns a credential for the token with the given ID. It is empty if this node does
+// not know the token.
 func (srv *Server) proofOfToken(id string) credential {
 	if t := srv.ca.opts.JoinToken; t != nil && t.ID.String() == id {
 		key := t.Key()
@@ -202,7 +200,7 @@ func (srv *Server) proofOfToken(id string) credential {
 	return credential{}
 }
 
-// handleJoin gives a node its certificate, if it may have one.
+// handleJoin issues a certificate to an applicant that is allowed to join.
 func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
 	req := from.request
 	r, err := pki.ParseRequest(req.CSR)
@@ -214,7 +212,7 @@ func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
 		return errNoCA
 	}
 	if own := srv.ca.cluster(); req.Cluster != "" && req.Cluster != own {
-		return fmt.Errorf("%w: node %s belongs to cluster %s, this is cluster %s", pki.ErrOtherCluster, r.Node, req.Cluster, own)
+		return fmt.Errorf("%w: node %s belongs to cluster %s, but this is cluster %s", pki.ErrOtherCluster, r.Node, req.Cluster, own)
 	}
 	bundle, signer, err := a.Open()
 	if err != nil {
@@ -232,11 +230,11 @@ func (srv *Server) handleJoin(ctx context.Context, from applicant) error {
 		return err
 	}
 	grant := srv.newGrant(c, bundle, rev)
-	srv.log.Info("gave a node its certificate", "node", r.Node, "name", truncate(req.Name), "address", from.conn.RemoteAddr(), "how", reason)
+	srv.log.Info("Issued a certificate", "node", r.Node, "name", truncate(req.Name), "address", from.conn.RemoteAddr(), "admitted_by", reason)
 	return from.conn.send(response{Node: string(srv.self), Grant: grant}, cred)
 }
 
-// newGrant adds the authorities, gossip keys and member addresses to a certificate.
+// newGrant combines a certificate with the CAs, gossip keys and member addresses.
 func (srv *Server) newGrant(c *x509.Certificate, bundle pki.Bundle, rev uint64) *grantMessage {
 	g := &grantMessage{Certificate: c.Raw, Bundle: bundle.Raw(), Rev: rev}
 	g.Gossip, _ = srv.ca.gossipRing()
@@ -250,12 +248,12 @@ func (srv *Server) newGrant(c *x509.Certificate, bundle pki.Bundle, rev uint64) 
 
 const maxGrantMembers = 16
 
-// Bootstrapper is what a CA needs to know of the cluster that this node may found.
+// Bootstrapper is the part of members.Manager that a Server uses before the node has a cluster.
 type Bootstrapper interface {
-	// Describe is what this node answers a peer that has no cluster.
+	// Describe returns this node's response to a discovery request.
 	Describe() bootstrap.Node
-	// Promise promises to take part in a new cluster, or says why not.
+	// Promise accepts a proposal to bootstrap a cluster, or returns the reason for refusing it.
 	Promise(bootstrap.Proposal) error
-	// IsPromised reports whether this node is still free to take part in it.
+	// IsPromised reports whether the promise for a cluster still holds.
 	IsPromised(model.ClusterID) bool
 }

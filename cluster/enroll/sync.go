@@ -10,12 +10,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A member follows the authorities, the gossip keys and the removed nodes in the replicated state.
-
 // renewalCheckInterval is how often a node checks whether its certificate is due for renewal.
 const renewalCheckInterval = time.Minute
 
-// Sync updates this node's certificate, gossip keys and list of removed nodes from its state.
+// Sync updates this node's certificate, gossip keys and list of removed nodes from the replicated
+// state.
 func (ca *CA) Sync() {
 	if ca.opts.Trust == nil {
 		return
@@ -29,14 +28,14 @@ func (ca *CA) Sync() {
 		if a, rev, ok := ca.authorities(); ok {
 			ring, _ := ca.gossipRing()
 			if _, err := ca.opts.Trust.Follow(a, rev, ring); err != nil {
-				ca.opts.Logger.Error("this node's certificate cannot be kept up; it will be tried again", "err", err)
+				ca.opts.Logger.Error("Failed to update this node's certificate; will retry", "err", err)
 			}
 		}
 	}
 	ca.applyGossipKeys()
 }
 
-// observe wakes runFollow when records change.
+// observe wakes runSync when records change.
 func (ca *CA) observe(c fsm.Change) {
 	if !c.Records {
 		return
@@ -47,7 +46,7 @@ func (ca *CA) observe(c fsm.Change) {
 	}
 }
 
-// runSync follows the state until ctx ends.
+// runSync implements Run.
 func (ca *CA) runSync(ctx context.Context) {
 	wait := renewalCheckInterval
 	for {
@@ -68,21 +67,21 @@ func (ca *CA) runSync(ctx context.Context) {
 	}
 }
 
-// installGrant saves a verified grant and starts to use it.
+// installGrant saves a verified grant, starts to use it, and introduces the members to gossip.
 func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from string) error {
 	if err := ca.opts.Trust.Adopt(g); err != nil {
-		return fmt.Errorf("keep the certificate: %w", err)
+		return fmt.Errorf("save certificate: %w", err)
 	}
-	reason := "it has this node's configuration"
+	reason := "configuration secrets"
 	switch {
 	case token != nil:
 		reason = token.String()
 	case ca.proofs.isEmpty():
-		reason = "it is at the address of a peer, and the configuration has no secret to know it by"
+		reason = "peer address"
 	}
 	authority := g.Bundle.Signer(g.Certificate)
-	ca.opts.Logger.Info("this node has its certificate", "cluster", g.Bundle.Cluster(), "from", from,
-		"authority", pki.FingerprintOf(authority), "how", reason, "ends", g.Certificate.NotAfter)
+	ca.opts.Logger.Info("Received a certificate", "cluster", g.Bundle.Cluster(), "from", from,
+		"ca", pki.FingerprintOf(authority), "trusted_by", reason, "expires", g.Certificate.NotAfter)
 	ca.applyGossipKeys()
 	if ca.opts.Peers.Gossip() != nil {
 		ca.opts.Peers.Gossip().AddSeeds(members)
@@ -90,9 +89,9 @@ func (ca *CA) installGrant(g pki.Grant, members []string, token *pki.Token, from
 	return nil
 }
 
-// GossipKeys returns the gossip keys, the primary one first: from the state, else from the grant. A
-// node with neither uses a key of its own (shared is false), which becomes the key of a cluster that it
-// founds.
+// GossipKeys returns the gossip keys, with the primary key first. They come from the replicated
+// state or, before that has any, from the grant. A node with neither uses a key of its own, and
+// shared is false.
 func (ca *CA) GossipKeys() (keys [][]byte, shared bool) {
 	ring, _ := ca.gossipRing()
 	if len(ring.Items) == 0 {
@@ -122,7 +121,7 @@ func (ca *CA) applyGossipKeys() {
 	if ca.opts.Peers.Gossip() != nil {
 		keys, shared := ca.GossipKeys()
 		if err := ca.opts.Peers.Gossip().SetKeys(keys, shared); err != nil {
-			ca.opts.Logger.Error("gossip cannot use its keys", "err", err)
+			ca.opts.Logger.Error("Failed to set the gossip keys", "err", err)
 			return
 		}
 	}

@@ -12,27 +12,29 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxJoinTokens limits the number of join tokens in a cluster, including expired ones.
-const MaxJoinTokens = 256
+// maxJoinTokens limits the number of join tokens in a cluster, including expired ones.
+const maxJoinTokens = 256
 
 var (
-	// ErrExternalCertificates says that the nodes have the operator's certificates,
-	// so that the cluster has neither tokens nor keys of its own.
-	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "the nodes have certificates of your own (--cluster.tls-config), so the cluster has no authority and no join tokens")
-	// ErrRotationInProgress says that a rotation is in progress.
-	ErrRotationInProgress = model.Errorf(model.ErrConflict, "a replacement is under way; `tocsin raft keys show` says what it waits for")
-	// ErrTooManyTokens says that the cluster has MaxJoinTokens tokens already.
-	ErrTooManyTokens = model.Errorf(model.ErrLimit, "there are too many join tokens; revoke some")
+	// ErrExternalCertificates means that the operator supplies the certificates, so the cluster has
+	// no CA or join tokens of its own.
+	ErrExternalCertificates = model.Errorf(model.ErrInvalid, "the nodes use external certificates (--cluster.tls-config), so the cluster has no CA and no join tokens")
+	// ErrRotationInProgress means that a key rotation is in progress, or that another change to the
+	// same record came first.
+	ErrRotationInProgress = model.Errorf(model.ErrConflict, "a key rotation is in progress; see `tocsin raft keys show`")
+	// ErrTooManyTokens means that the cluster already has maxJoinTokens tokens.
+	ErrTooManyTokens = model.Errorf(model.ErrLimit, "too many join tokens; revoke some")
 )
 
-// CreateJoinToken makes a token for a number of nodes, 0 for any, that expires
-// after ttl. Errors: ErrOwnCertificates, ErrTooManyTokens, and those of Propose.
+// CreateJoinToken creates a token that expires after ttl and admits up to uses nodes, or any number
+// if uses is 0. Only this result contains the token's text. It returns ErrExternalCertificates,
+// ErrTooManyTokens, or an error of consensus.Raft.Propose.
 func (ca *CA) CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, uses int) (model.JoinToken, error) {
 	a, err := ca.requireAuthorities()
 	if err != nil {
 		return model.JoinToken{}, err
 	}
-	if ca.opts.Machine.View().RecordCount(model.RecordJoinToken) >= MaxJoinTokens {
+	if ca.opts.Machine.View().RecordCount(model.RecordJoinToken) >= maxJoinTokens {
 		return model.JoinToken{}, ErrTooManyTokens
 	}
 	_, signer, err := a.Open()
@@ -61,14 +63,14 @@ func describeToken(id string, a pki.Admission) model.JoinToken {
 	return out
 }
 
-// JoinTokens returns the cluster's tokens, the newest first.
+// JoinTokens returns the cluster's tokens, newest first and without their secrets.
 func (ca *CA) JoinTokens() []model.JoinToken {
 	out := []model.JoinToken{}
 	own, _, _ := ca.authorities()
 	for r := range ca.opts.Machine.View().Records(model.RecordJoinToken) {
 		a, err := pki.ParseAdmission(r.Body)
 		if err != nil {
-			ca.opts.Logger.Error("a join token cannot be read", "token", r.Name, "err", err)
+			ca.opts.Logger.Error("Failed to read join token", "token", r.Name, "err", err)
 			continue
 		}
 		t := describeToken(r.Name, a)
@@ -81,7 +83,7 @@ func (ca *CA) JoinTokens() []model.JoinToken {
 	return out
 }
 
-// RevokeJoinToken drops a token and reports whether there was one.
+// RevokeJoinToken deletes a token and reports whether it existed.
 func (ca *CA) RevokeJoinToken(ctx context.Context, actor model.Actor, id string) (found bool, err error) {
 	if _, ok := ca.opts.Machine.View().Record(model.RecordJoinToken, id); !ok {
 		return false, nil

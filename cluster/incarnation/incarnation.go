@@ -1,18 +1,3 @@
-// Package incarnation tells the generations of a cluster apart.
-//
-// A cluster stays in one generation as long as every state follows from the one before by
-// its log. A recovery ends that: one node is made the only voter, or the cluster is founded
-// again from a backup. It begins a new generation under the same cluster ID, which lacks what
-// other nodes may have acknowledged. Nodes of the old generation must not go on beside it.
-//
-// Which of two generations is newer is a pure function of the two, so both sides decide the
-// same. A generation that follows another is newer. If neither follows the other, neither is
-// newer, whatever their numbers and times: both may have data that the other lacks, and a
-// person has to choose. A generation remembers only the last MaxKept that it follows. To one
-// that was forgotten it is unrelated, not newer, which is the safe side.
-//
-// The package knows the record with the generation in the replicated state, and no files or
-// protocols.
 package incarnation
 
 import (
@@ -27,34 +12,35 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxHistory is how many IDs a generation has: its own and those of the generations before it. It
-// keeps the wire form below 64 bytes, because gossip has 512 for all.
+// MaxHistory is the maximum number of IDs in an Incarnation: its own and those of its ancestors. It
+// keeps the encoding below 64 bytes, because all gossip metadata must fit in 512.
 const MaxHistory = 6
 
-// idBytes is the length of an ID: four bytes of Unix seconds, four at random.
+// idBytes is the length of an ID: four bytes of Unix seconds and four random bytes.
 const idBytes = 8
 
-// id names a generation. The ID of the first one is all zeros, so it need not be sent where
-// no cluster was ever recovered.
+// id identifies an incarnation. The first incarnation has the zero ID, so a cluster that was never
+// recovered need not send it.
 type id [idBytes]byte
 
-// Incarnation is one generation of a cluster. The zero value is the first.
+// Incarnation is one incarnation of a cluster. The zero value is the first.
 type Incarnation struct {
-	number uint64 // minus 1
-	ids    []id   // its own and those before it, newest first; nil: the first
+	number uint64 // Number minus 1
+	ids    []id   // its own and its ancestors', newest first; nil for the first incarnation
 }
 
-// ErrMalformed says that bytes are no generation.
-var ErrMalformed = errors.New("malformed generation of a cluster")
+// ErrMalformed means that an encoded incarnation is invalid.
+var ErrMalformed = errors.New("malformed cluster incarnation")
 
-// IsFirst reports whether it is the generation that the cluster began with.
+// IsFirst reports whether inc is the incarnation that the cluster began with.
 func (inc Incarnation) IsFirst() bool { return len(inc.ids) == 0 }
 
-// Number counts from 1, for people: two generations may have the same number.
+// Number returns the 1-based number of inc. It is for display only: two incarnations may have the
+// same number.
 func (inc Incarnation) Number() uint64 { return inc.number + 1 }
 
-// StartedAt is when it began, to the second, by the clock of the node that began it; zero for the
-// first generation.
+// StartedAt returns when inc began, to the second, by the clock of the node that began it. It
+// returns zero for the first incarnation.
 func (inc Incarnation) StartedAt() time.Time {
 	if inc.IsFirst() {
 		return time.Time{}
@@ -62,13 +48,14 @@ func (inc Incarnation) StartedAt() time.Time {
 	return time.Unix(int64(binary.BigEndian.Uint32(inc.ids[0][:4])), 0)
 }
 
-// Next returns a new generation that follows l.
+// Next returns a new incarnation that descends from inc.
 func (inc Incarnation) Next(now time.Time) Incarnation {
 	ids := append([]id{newID(now)}, inc.history()...)
 	return Incarnation{number: inc.number + 1, ids: ids[:min(len(ids), MaxHistory)]}
 }
 
-// NextUnrelated returns a new generation that follows none: it did not begin at the end of l.
+// NextUnrelated returns a new incarnation with the next number but no ancestors, for a state that
+// does not continue from the end of inc.
 func (inc Incarnation) NextUnrelated(now time.Time) Incarnation {
 	return Incarnation{number: inc.number + 1, ids: []id{newID(now)}}
 }
@@ -80,7 +67,7 @@ func newID(now time.Time) id {
 	return out
 }
 
-// history is ids, with the ID of the first generation added.
+// history returns inc.ids, or the zero ID for the first incarnation.
 func (inc Incarnation) history() []id {
 	if inc.IsFirst() {
 		return []id{{}}
@@ -88,7 +75,7 @@ func (inc Incarnation) history() []id {
 	return inc.ids
 }
 
-// RelationOf returns how o relates to l.
+// RelationOf returns whether other is the same as inc, newer, older or unrelated.
 func (inc Incarnation) RelationOf(other Incarnation) model.Relation {
 	ours, theirs := inc.history(), other.history()
 	switch {
@@ -103,8 +90,8 @@ func (inc Incarnation) RelationOf(other Incarnation) model.Relation {
 	}
 }
 
-// Encode returns the wire form: the number minus 1 as a varint, then the IDs. It is empty for
-// the first generation, and for a node that is no member.
+// Encode returns the wire form: the number minus 1 as a varint, followed by the IDs. It is empty
+// for the first incarnation.
 func (inc Incarnation) Encode() string {
 	if inc.IsFirst() {
 		return ""
@@ -116,7 +103,7 @@ func (inc Incarnation) Encode() string {
 	return string(b)
 }
 
-// Decode reads what Encode wrote. Error: ErrMalformed.
+// Decode parses the result of Encode. It returns ErrMalformed for invalid input.
 func Decode(s string) (Incarnation, error) {
 	if s == "" {
 		return Incarnation{}, nil
@@ -135,18 +122,18 @@ func Decode(s string) (Incarnation, error) {
 	return inc, nil
 }
 
-// String is for logs and people.
+// String formats inc for logs and messages.
 func (inc Incarnation) String() string {
 	if inc.IsFirst() {
 		return "1 (the first)"
 	}
-	return fmt.Sprintf("%d (%x, begun %s)", inc.Number(), inc.ids[0], inc.StartedAt().UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%d (%x, started %s)", inc.Number(), inc.ids[0], inc.StartedAt().UTC().Format(time.RFC3339))
 }
 
-// encodeHex is the wire form in hexadecimal digits, for what is JSON.
+// encodeHex returns the wire form in hexadecimal, for use in JSON.
 func (inc Incarnation) encodeHex() string { return hex.EncodeToString([]byte(inc.Encode())) }
 
-// DecodeHex reads what Hex wrote. Error: ErrMalformed.
+// DecodeHex parses the wire form in hexadecimal. It returns ErrMalformed for invalid input.
 func DecodeHex(text string) (Incarnation, error) {
 	b, err := hex.DecodeString(text)
 	if err != nil {

@@ -10,28 +10,30 @@ import (
 	"tocsin/fsm/model"
 )
 
-// recordName is the record of model.RecordPolicy that has the generation. The first one has none.
+// recordName names the model.RecordPolicy record that holds a Record. The first incarnation has
+// none.
 const recordName = "line"
 
-// maxLeftBehind bounds how many nodes that were left behind are remembered.
+// maxLeftBehind limits the length of Record.LeftBehind.
 const maxLeftBehind = 256
 
-// Record is how the current generation began, as the replicated state has it.
+// Record is the replicated description of the current incarnation.
 type Record struct {
-	// Text is Generation in its wire form, in hexadecimal digits.
+	// Text is the wire form of Incarnation, in hexadecimal.
 	Text string `json:"line"`
-	// Node and Name are those of the node that began it; Backup: from a backup.
+	// Node and Name identify the node that began the incarnation. Backup is set if it began from a
+	// backup.
 	Node   model.NodeID `json:"node"`
 	Name   string       `json:"name,omitempty"`
 	Backup bool         `json:"backup,omitempty"`
-	// LeftBehind are the members of the generation before. They may come back only under new IDs. They
-	// are listed because a node of the first generation does not send its generation.
+	// LeftBehind lists the members of earlier incarnations, which may return only under new IDs.
+	// The list is needed because a node of the first incarnation sends no incarnation.
 	LeftBehind []model.NodeID `json:"left,omitempty"`
 
 	Incarnation Incarnation `json:"-"`
 }
 
-// FromState returns the generation of a state; ok is false if its record cannot be read.
+// FromState returns the incarnation of v. ok is false if its record cannot be read.
 func FromState(v *fsm.View) (r Record, ok bool) {
 	record, found := v.Record(model.RecordPolicy, recordName)
 	if !found {
@@ -45,16 +47,16 @@ func FromState(v *fsm.View) (r Record, ok bool) {
 	return r, err == nil
 }
 
-// WasRecovered reports whether a state is in another generation than the first.
+// WasRecovered reports whether v belongs to an incarnation other than the first.
 func WasRecovered(v *fsm.View) bool {
 	_, is := v.Record(model.RecordPolicy, recordName)
 	return is
 }
 
-// BeginNext returns the command that begins a new generation after the state v, without its
-// members except r.Node. At the end of a log it follows the generation before. A backup may lack
-// later entries of its generation, so a cluster from a backup follows none; nor does one whose
-// record cannot be read.
+// BeginNext completes r as the incarnation after that of v, and returns the command that stores it.
+// All members except r.Node are left behind. The new incarnation descends from the old one only if
+// it continues from the end of the log. It is unrelated if r.Backup is set, because a backup may
+// lack later entries, or if the old record cannot be read.
 func (r *Record) BeginNext(v *fsm.View, members []model.NodeID, now time.Time) (command.Command, error) {
 	before, ok := FromState(v)
 	if ok && !r.Backup {

@@ -10,8 +10,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// AddPeer adds a member at a Raft address, or changes a member's address. A new member has no vote
-// until it has caught up. Errors: *consensus.NoQuorumError, consensus.ErrRefused.
+// AddPeer adds a member at the given Raft address, or changes the address of an existing member. A
+// new member is a non-voter until it has caught up. AddPeer returns a *consensus.NoQuorumError if
+// there is no leader, and consensus.ErrRefused if the leader refuses.
 func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress string) error {
 	body, err := json.Marshal(joinRequest{ID: id, Address: raftAddress, Cluster: m.identity.Get().Cluster, Commands: m.commandVersionOf(id)})
 	if err != nil {
@@ -21,8 +22,8 @@ func (m *Manager) AddPeer(ctx context.Context, id model.NodeID, raftAddress stri
 	return err
 }
 
-// commandVersionOf returns the command version of a node that is added by hand. The node cannot be asked
-// before it is a member, so the version comes from gossip, or is assumed to be the cluster's.
+// commandVersionOf returns the command version of a node that an operator adds. The node cannot be
+// queried before it is a member, so the version comes from gossip, or defaults to the cluster's.
 func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
 	if peer, ok := m.peers.Member(id); ok && peer.Meta.Commands > 0 {
 		return peer.Meta.Commands
@@ -30,11 +31,12 @@ func (m *Manager) commandVersionOf(id model.NodeID) uint32 {
 	return m.raft.CommandVersion()
 }
 
-// handleJoin adds a node, or changes its address. It is idempotent.
+// handleJoin adds a node as a non-voter, or updates its address. It runs on the leader and is
+// idempotent.
 func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var j joinRequest
 	if err := json.Unmarshal(body, &j); err != nil || j.ID == "" || j.Address == "" {
-		return nil, transport.Refusef("malformed request to join")
+		return nil, transport.Refusef("malformed join request")
 	}
 	if own := m.identity.Get().Cluster; j.Cluster != "" && j.Cluster != own {
 		return nil, transport.Refusef("this is cluster %s, not %s", own, j.Cluster)
@@ -48,7 +50,7 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	if m.departing {
 		return nil, errJoiningOther
 	}
-	if j.Member && m.ca.IsRemoved(j.ID) { // without TLS the port lets it in
+	if j.Member && m.ca.IsRemoved(j.ID) { // without TLS, the transport does not reject removed nodes
 		return nil, transport.Refusef("%v", ErrWasRemoved)
 	}
 	if err := m.checkCommandVersion(j); err != nil {
@@ -70,7 +72,7 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 	err := t.Add(ctx, consensus.Server{ID: j.ID, Address: j.Address})
 	if err == nil {
 		delete(m.expected, j.ID)
-		m.log.Info("node joins the cluster", "node", j.ID, "name", j.Name, "address", j.Address, "replaces", j.Replaces)
+		m.log.Info("Added node to the cluster", "node", j.ID, "name", j.Name, "address", j.Address, "replaces", j.Replaces)
 	}
 	return nil, err
 }
@@ -78,12 +80,12 @@ func (m *Manager) handleJoin(ctx context.Context, t *consensus.Term, body []byte
 // checkCommandVersion refuses a node that is too old to apply the cluster's log.
 func (m *Manager) checkCommandVersion(j joinRequest) error {
 	if have := m.raft.CommandVersion(); j.Commands < have {
-		return transport.Refusef("node %s knows commands up to version %d, and this cluster uses version %d: upgrade it first", j.ID, j.Commands, have)
+		return transport.Refusef("node %s supports commands up to version %d, but this cluster uses version %d; upgrade it first", j.ID, j.Commands, have)
 	}
 	return nil
 }
 
-// setAddress changes a member's address and leaves its vote alone.
+// setAddress changes a member's address without changing whether it votes.
 func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus.Server, to string) error {
 	if s.Address == to {
 		return nil
@@ -92,9 +94,9 @@ func (m *Manager) setAddress(ctx context.Context, t *consensus.Term, s consensus
 	return t.Add(ctx, s)
 }
 
-// removeReplaced removes the members that j replaces: its own former ID, if it lost its log, and a dead
-// member at its address. It never removes a live member. j must answer at the address, so that a false
-// claim cannot remove a member that only restarts.
+// removeReplaced removes the members that the joining node replaces: its own former ID if it lost
+// its log, and a dead member at its address. It never removes a live member. The joining node must
+// respond at the address, so that a false claim cannot remove a member that is only restarting.
 func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, j joinRequest) error {
 	for _, s := range cfg.Servers {
 		if s.ID != j.Replaces && s.Address != j.Address {
@@ -105,15 +107,15 @@ func (m *Manager) removeReplaced(ctx context.Context, t *consensus.Term, cfg con
 			return transport.Refusef("node %s is alive at %s", s.ID, s.Address)
 		}
 		if !m.peers.IsReachable(ctx, j.ID, j.Address) {
-			return transport.Refusef("node %s is a member with this address, and the new one does not answer there", s.ID)
+			return transport.Refusef("member %s has this address, and the joining node does not respond there", s.ID)
 		}
 		if t.Configuration().IsLastVoter(s.ID) {
-			return transport.Refusef("node %s has the only vote", s.ID)
+			return transport.Refusef("node %s is the only voter", s.ID)
 		}
 		if err := m.remove(ctx, t, s.ID); err != nil {
 			return err
 		}
-		m.log.Warn("removed a member whose place a new node takes", "node", s.ID, "address", s.Address, "new_node", j.ID)
+		m.log.Warn("Removed member that a joining node replaces", "node", s.ID, "address", s.Address, "new_node", j.ID)
 	}
 	return nil
 }

@@ -13,17 +13,21 @@ import (
 )
 
 var (
-	// ErrAdmitAddress says that an address cannot be admitted.
-	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "name a member, or the address of a new node as IP:port, as it tells it to others (--cluster.advertise-address)")
-	// ErrPeerHasCluster says that there is a cluster already.
-	ErrPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, and one of its peers has")
+	// ErrAdmitAddress means that the argument of Admit is neither a member nor an IP address and
+	// port.
+	ErrAdmitAddress = model.Errorf(model.ErrInvalid, "expected a member, or the advertised IP:port of a new node (--cluster.advertise-address)")
+	// ErrPeerHasCluster means that Admit would bootstrap a second cluster.
+	ErrPeerHasCluster = model.Errorf(model.ErrInvalid, "this node has no cluster, but one of its peers does")
 )
 
-// Admit lets the node at an address join within the next hour, and returns what it did. A node without
-// a cluster founds one first, because nodes that share no secret cannot found one together. Given a
-// member's ID or name, Admit confirms that member instead. Errors: ErrAdmitAddress, ErrClusterInSight,
-// ErrAmbiguous, *consensus.NoQuorumError, and those of enroll.CA.AdmitAddress.
-func (m *Manager) Admit(ctx context.Context, who model.Actor, address string) (string, error) {
+// Admit allows the node at address to join within the next hour, and returns a message for the
+// operator. If this node has no cluster, Admit first bootstraps one, because nodes that share no
+// secret cannot bootstrap together. Given a member's ID or name instead of an address, Admit
+// confirms that member (see enroll.CA.Confirm).
+//
+// It returns ErrAdmitAddress, ErrPeerHasCluster, ErrAmbiguous, a *consensus.NoQuorumError, or an
+// error of enroll.CA.AdmitAddress.
+func (m *Manager) Admit(ctx context.Context, actor model.Actor, address string) (string, error) {
 	if !m.isEmpty() {
 		if err := m.raft.CatchUp(ctx); err != nil {
 			return "", err
@@ -37,23 +41,24 @@ func (m *Manager) Admit(ctx context.Context, who model.Actor, address string) (s
 		if err != nil {
 			return "", err
 		}
-		return m.ca.Confirm(ctx, who, id, address)
+		return m.ca.Confirm(ctx, actor, id, address)
 	}
 	prefix, err := m.bootstrapAlone(ctx)
 	if err != nil {
 		return "", err
 	}
-	message, err := m.ca.AdmitAddress(ctx, who, address)
+	message, err := m.ca.AdmitAddress(ctx, actor, address)
 	return prefix + message, err
 }
 
-// bootstrapAlone founds a cluster of one, unless this node or a peer has a cluster.
+// bootstrapAlone bootstraps a single-node cluster and waits until it has a CA. It does nothing if
+// this node has a cluster, and fails if a peer has one.
 func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error) {
 	if !m.isEmpty() {
 		return "", nil
 	}
 	if step := m.bootstrapView().Next(); len(step.Join) > 0 {
-		return "", fmt.Errorf("%w: %s has one; admit this node there", ErrPeerHasCluster, step.Join[0].Address)
+		return "", fmt.Errorf("%w: run the command on %s instead", ErrPeerHasCluster, step.Join[0].Address)
 	}
 	m.mu.Lock()
 	m.alone = true
@@ -65,5 +70,5 @@ func (m *Manager) bootstrapAlone(ctx context.Context) (message string, err error
 			return "", m.raft.NoQuorum(ctx.Err())
 		}
 	}
-	return "this node has founded a cluster; ", nil
+	return "bootstrapped a new cluster; ", nil
 }

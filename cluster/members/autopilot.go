@@ -10,29 +10,25 @@ import (
 	"tocsin/fsm/model"
 )
 
-// hasChanged reports whether the members differ from cfg. The duties probe nodes without holding
-// m.turn, so they check this once they hold it.
-func (a *autopilot) hasChanged(cfg consensus.Configuration) bool {
-	return !slices.Equal(cfg.Servers, a.term.Configuration().Servers)
-}
-
-// autopilot are the changes that the leader makes by itself. One goroutine runs them in turn, each with a
-// timeout. Requests of operators and new nodes run in between: see membership.turn.
+// autopilot makes the membership changes that the leader starts by itself, during one term. A
+// single goroutine runs its tasks in turn. Requests from operators and joining nodes run in
+// between, serialized by Manager.changeMu.
 type autopilot struct {
 	m    *Manager
 	term *consensus.Term
 
-	// caughtUpCount counts how often a node without a vote has shown in a row that it has caught up.
+	// caughtUpCount counts the consecutive checks in which each non-voter was caught up.
 	caughtUpCount map[model.NodeID]int
-	// unreachableSince is since when members with the name of a new one do not answer.
+	// unreachableSince records when members that share a new node's name stopped responding.
 	unreachableSince map[model.NodeID]time.Time
-	// deadSince is since when each dead member has been dead.
+	// deadSince records when this leader first saw each member dead.
 	deadSince map[model.NodeID]time.Time
-	// betterLeaderSince is since when another voter reaches more of the others than this node.
+	// betterLeaderSince is when another voter began to reach more voters than this node.
 	betterLeaderSince time.Time
 }
 
-// RunAutopilot runs the duties until the term ends.
+// RunAutopilot runs the leader's periodic tasks until the term ends: it promotes, replaces and
+// removes members, raises the command version, and transfers leadership to a better suited voter.
 func (m *Manager) RunAutopilot(t *consensus.Term) {
 	a := autopilot{
 		m: m, term: t,
@@ -40,7 +36,7 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 	}
 	m.recordPendingRemovals(t.Context(), t)
 	began := time.Now()
-	due := []struct {
+	tasks := []struct {
 		after, every time.Duration
 		do           func(ctx context.Context)
 		next         time.Time
@@ -52,8 +48,8 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 		{every: cleanupInterval, do: a.cleanUp, after: cleanupInterval},
 	}
 	for clock.Sleep(t.Context(), promoteInterval) {
-		for i := range due {
-			d := &due[i]
+		for i := range tasks {
+			d := &tasks[i]
 			if now := time.Now(); now.Sub(began) >= d.after && !now.Before(d.next) {
 				d.next = now.Add(d.every)
 				d.do(t.Context())
@@ -62,5 +58,11 @@ func (m *Manager) RunAutopilot(t *consensus.Term) {
 	}
 }
 
-// changeTimeout bounds a change that the leader makes by itself.
+// changeTimeout limits each change that the autopilot makes.
 const changeTimeout = 5 * time.Second
+
+// hasChanged reports whether the current members differ from cfg. The autopilot probes nodes
+// without holding changeMu, so it must check this after taking the lock.
+func (a *autopilot) hasChanged(cfg consensus.Configuration) bool {
+	return !slices.Equal(cfg.Servers, a.term.Configuration().Servers)
+}

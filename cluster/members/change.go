@@ -10,33 +10,31 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Changes of members that people ask for. The leader makes them, and answers what it did, also
-// when there was nothing to do.
-
-// Op is the kind of a MemberChange.
+// Op is the kind of a Change.
 type Op string
 
-// The operations.
+// The operations on a member.
 const (
-	OpRemove  Op = "remove"  // take it out of the cluster
-	OpPromote Op = "promote" // give it a vote
-	OpDemote  Op = "demote"  // take its vote until it is promoted
-	OpAddress Op = "address" // change the address of its port between nodes
+	OpRemove  Op = "remove"  // remove the member from the cluster
+	OpPromote Op = "promote" // make it a voter
+	OpDemote  Op = "demote"  // make it a non-voter until it is promoted
+	OpAddress Op = "address" // change its Raft address
 )
 
-// Change is one change of one member.
+// Change is an operator's request to change one member.
 type Change struct {
 	Op   Op           `json:"verb"`
 	Node model.NodeID `json:"node"`
 	// Address is the new address, for OpAddress.
 	Address string `json:"address,omitempty"`
-	// Force makes the change although the quorum would be lost, or the node reports another
-	// address.
+	// Force applies the change even if it would cost the quorum, or if the node advertises a
+	// different address.
 	Force bool `json:"force,omitempty"`
 }
 
-// ChangeMember has the leader change a member, and returns what was done. Errors:
-// *consensus.NoQuorumError, consensus.ErrRefused with the reason and what to do.
+// ChangeMember asks the leader to apply c, and returns a message for the operator. A change that is
+// already in effect succeeds. ChangeMember returns a *consensus.NoQuorumError if there is no
+// leader, and consensus.ErrRefused with the reason if the leader refuses.
 func (m *Manager) ChangeMember(ctx context.Context, c Change) (message string, err error) {
 	body, err := json.Marshal(c)
 	if err != nil {
@@ -44,17 +42,17 @@ func (m *Manager) ChangeMember(ctx context.Context, c Change) (message string, e
 	}
 	b, err := m.raft.CallLeader(ctx, transport.KindChangeMember, body, m.handleChange)
 	if err != nil && c.Op == OpRemove && c.Node == m.self && m.WasRemoved() {
-		// The others close the connections of a removed node, perhaps before the response has arrived.
+		// Members close their connections to a removed node, possibly before the response arrives.
 		return "removed " + m.nameAndID(m.self), nil
 	}
 	return string(b), err
 }
 
-// handleChange changes a member while this node leads.
+// handleChange applies a Change. It runs on the leader.
 func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var c Change
 	if err := json.Unmarshal(body, &c); err != nil || c.Node == "" {
-		return nil, transport.Refusef("malformed request to change a member")
+		return nil, transport.Refusef("malformed member change request")
 	}
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()
@@ -62,9 +60,9 @@ func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []by
 	s, ok := cfg.Find(c.Node)
 	if !ok {
 		if c.Op == OpRemove {
-			return fmt.Appendf(nil, "node %s is no member of the cluster: nothing to do", c.Node), nil
+			return fmt.Appendf(nil, "node %s is not a member of the cluster: nothing to do", c.Node), nil
 		}
-		return nil, transport.Refusef("node %s is no member of the cluster; `tocsin raft list-peers` shows who is", c.Node)
+		return nil, transport.Refusef("node %s is not a member of the cluster; see `tocsin raft list-peers`", c.Node)
 	}
 	var message string
 	var err error
@@ -78,34 +76,34 @@ func (m *Manager) handleChange(ctx context.Context, t *consensus.Term, body []by
 	case OpAddress:
 		message, err = m.changeMemberAddress(ctx, t, cfg, s, c)
 	default:
-		return nil, transport.Refusef("unknown change %q of a member; is the leader older than the node that asks?", c.Op)
+		return nil, transport.Refusef("unknown member change %q; the leader may be running an older version", c.Op)
 	}
 	if err != nil {
 		return nil, err
 	}
-	m.log.Warn("a member was changed by hand", "verb", string(c.Op), "node", c.Node, "did", message)
+	m.log.Warn("Operator changed a member", "op", string(c.Op), "node", c.Node, "result", message)
 	return []byte(message), nil
 }
 
 func (m *Manager) changeMemberAddress(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name, to := m.nameAndID(s.ID), c.Address
 	if to == "" {
-		return "", transport.Refusef("no address is given")
+		return "", transport.Refusef("address is missing")
 	}
 	for _, o := range cfg.Servers {
 		if o.Address == to && o.ID != s.ID {
-			return "", transport.Refusef("%s has the address %s: change that one first", m.nameAndID(o.ID), to)
+			return "", transport.Refusef("%s already has the address %s; change its address first", m.nameAndID(o.ID), to)
 		}
 	}
 	if s.Address == to {
-		return fmt.Sprintf("%s has the address %s already: nothing to do", name, to), nil
+		return fmt.Sprintf("%s already has the address %s: nothing to do", name, to), nil
 	}
 	if peer, ok := m.peers.Member(s.ID); ok && peer.Alive && peer.Meta.Raft != "" && peer.Meta.Raft != c.Address && !c.Force {
-		return "", transport.Refusef("%s is there and says that its address is %s: start it with --raft.advertise-address=%s, and the cluster follows by itself", name, peer.Meta.Raft, to)
+		return "", transport.Refusef("%s is running and advertises %s; restart it with --raft.advertise-address=%s, and the cluster updates the address automatically", name, peer.Meta.Raft, to)
 	}
-	was := s.Address
+	old := s.Address
 	if err := m.setAddress(ctx, t, s, to); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s is looked for at %s from now on, not at %s", name, to, was), nil
+	return fmt.Sprintf("changed the address of %s from %s to %s", name, old, to), nil
 }

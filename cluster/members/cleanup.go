@@ -14,7 +14,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The default and the bounds of Autopilot.
+// The record, defaults and limits of model.Autopilot.
 const (
 	autopilotRecord  = "settings"
 	defaultDeadAfter = 24 * time.Hour
@@ -23,29 +23,30 @@ const (
 	cleanupInterval  = 5 * time.Second
 )
 
-// ErrAutopilot says that the autopilot's settings are out of range.
-var ErrAutopilot = model.Errorf(model.ErrInvalid, "bad autopilot settings")
+// ErrAutopilot means that an autopilot setting is out of range.
+var ErrAutopilot = model.Errorf(model.ErrInvalid, "invalid autopilot settings")
 
-// autopilotSettings returns the autopilot's settings in a state.
+// autopilotSettings returns the settings stored in v, or the defaults.
 func autopilotSettings(v *fsm.View) model.Autopilot {
 	settings := model.Autopilot{DeadAfterSeconds: int64(defaultDeadAfter / time.Second), MinQuorum: defaultMinQuorum}
 	if r, ok := v.Record(model.RecordAutopilot, autopilotRecord); ok {
-		_ = json.Unmarshal(r.Body, &settings) // the defaults stay where it cannot be read
+		_ = json.Unmarshal(r.Body, &settings) // an unreadable record leaves the defaults
 	}
 	return settings
 }
 
-// Autopilot returns the settings in this node's state.
+// Autopilot returns the autopilot settings from this node's state.
 func (m *Manager) Autopilot() model.Autopilot { return autopilotSettings(m.opts.Machine.View()) }
 
-// SetAutopilot changes the settings, in the name of who. Errors: ErrAutopilot,
-// those of Propose.
+// SetAutopilot replaces the autopilot settings on behalf of actor. It returns ErrAutopilot unless
+// DeadAfterSeconds is between 10 minutes and 366 days and MinQuorum is between 1 and 99. Other
+// errors are those of consensus.Raft.Propose.
 func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings model.Autopilot) error {
 	switch {
 	case settings.DeadAfterSeconds < int64(minDeadAfter/time.Second) || settings.DeadAfterSeconds > 366*24*3600:
-		return fmt.Errorf("%w: a member must be gone for 10 minutes at least, and a year at most, before it is removed", ErrAutopilot)
+		return fmt.Errorf("%w: the delay before a dead member is removed must be between 10 minutes and one year", ErrAutopilot)
 	case settings.MinQuorum < 1 || settings.MinQuorum > 99:
-		return fmt.Errorf("%w: the least number of voters must be from 1 to 99", ErrAutopilot)
+		return fmt.Errorf("%w: the minimum number of voters must be between 1 and 99", ErrAutopilot)
 	}
 	body, err := json.Marshal(settings)
 	if err != nil {
@@ -59,8 +60,8 @@ func (m *Manager) SetAutopilot(ctx context.Context, actor model.Actor, settings 
 	return err
 }
 
-// cleanUp removes one member that has been dead for long, if the settings allow it. Each new leader
-// counts that time from zero.
+// cleanUp removes at most one member that has been dead for long enough, if cleanup is enabled.
+// Each new leader measures that time from zero.
 func (a *autopilot) cleanUp(ctx context.Context) {
 	settings, cfg := a.m.Autopilot(), a.term.Configuration()
 	alive := a.trackDead(cfg)
@@ -73,18 +74,18 @@ func (a *autopilot) cleanUp(ctx context.Context) {
 			continue
 		}
 		if reason := a.reasonToKeep(ctx, cfg, s, settings, alive); reason != "" {
-			a.m.log.Debug("a dead member stays", "node", s.ID, "why", reason)
+			a.m.log.Debug("Keeping dead member", "node", s.ID, "reason", reason)
 			continue
 		}
 		if a.removeDead(ctx, cfg, s) {
-			a.m.log.Warn("the autopilot removed a member that was gone; to let it come back, start it with an empty data folder",
-				"node", s.ID, "address", s.Address, "gone_for", time.Since(since).Round(time.Second))
+			a.m.log.Warn("Autopilot removed a dead member; to add it again, start it with an empty data directory",
+				"node", s.ID, "address", s.Address, "dead_for", time.Since(since).Round(time.Second))
 		}
-		return // one at a time: cfg is out of date
+		return // cfg is stale now
 	}
 }
 
-// trackDead records since when members are dead, and returns the live ones.
+// trackDead updates a.deadSince and returns the live members.
 func (a *autopilot) trackDead(cfg consensus.Configuration) (alive []consensus.Server) {
 	for _, s := range cfg.Servers {
 		if a.m.peers.IsAlive(s.ID) {
@@ -97,8 +98,7 @@ func (a *autopilot) trackDead(cfg consensus.Configuration) (alive []consensus.Se
 	return alive
 }
 
-// reasonToKeep returns why a dead member must stay, or "": too few voters would be left, the live ones
-// would have no quorum, or a node is still catching up.
+// reasonToKeep returns the reason why the dead member s cannot be removed, or "" if it can.
 func (a *autopilot) reasonToKeep(ctx context.Context, cfg consensus.Configuration, s consensus.Server, settings model.Autopilot, alive []consensus.Server) string {
 	voters, reachable := 0, 0
 	for _, o := range cfg.Servers {
@@ -116,15 +116,15 @@ func (a *autopilot) reasonToKeep(ctx context.Context, cfg consensus.Configuratio
 	}
 	switch {
 	case s.Voter && voters < settings.MinQuorum:
-		return fmt.Sprintf("%d voters would be left, and %d are wanted", voters, settings.MinQuorum)
+		return fmt.Sprintf("%d voters would remain, but the minimum is %d", voters, settings.MinQuorum)
 	case reachable <= voters/2:
-		return "those that are there would be no quorum"
+		return "the live voters would have no quorum"
 	}
 	return ""
 }
 
-// removeDead removes a dead member unless cfg is out of date, and reports whether it did. The caller
-// retries.
+// removeDead removes the dead member s unless cfg is stale, and reports whether it did. The
+// autopilot retries on its next round.
 func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration, s consensus.Server) bool {
 	a.m.changeMu.Lock()
 	defer a.m.changeMu.Unlock()
@@ -136,7 +136,7 @@ func (a *autopilot) removeDead(ctx context.Context, cfg consensus.Configuration,
 	err := a.m.remove(ctx, a.term, s.ID)
 	var refusal *transport.RemoteError
 	if errors.As(err, &refusal) && a.term.Context().Err() == nil {
-		a.m.log.Warn("removing a dead member failed; it will be tried again", "node", s.ID, "err", err)
+		a.m.log.Warn("Failed to remove dead member; will retry", "node", s.ID, "err", err)
 	}
 	return err == nil && a.term.Context().Err() == nil
 }

@@ -14,35 +14,35 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A node without a cluster asks its peers who they are, on the port between nodes. It cannot rely on
-// gossip, which is not authenticated yet and whose UDP port may be closed.
+// A node without a cluster discovers its peers by querying them on the cluster port. It cannot rely
+// on gossip, which is not authenticated yet and whose UDP port may be blocked.
 
 const (
-	// discoveryInterval is the time between two rounds of requests; after censusOften it grows to
-	// censusRarely. censusTime is the timeout of a round.
+	// discoveryInterval is the time between two polls. It grows to slowDiscoveryInterval after
+	// slowDiscoveryDelay. discoveryTimeout limits one poll.
 	discoveryInterval     = 500 * time.Millisecond
 	slowDiscoveryInterval = 3 * time.Second
 	slowDiscoveryDelay    = time.Minute
 	discoveryTimeout      = 2 * time.Second
 )
 
-// discovery holds the peers' latest answers.
+// discovery polls the configured peers and keeps their latest responses.
 type discovery struct {
 	peers    *peers.Peers
 	ca       *enroll.CA
 	enroller *enroll.Client
 	client   *transport.Client
 
-	mu        sync.Mutex // guards the rest
-	startedAt time.Time  // when the peers were asked first
+	mu        sync.Mutex // guards the fields below
+	startedAt time.Time  // time of the first poll
 	polledAt  time.Time
 	results   []bootstrap.Peer
-	// enoughSince is since when there are enough peers to found a cluster; zero: there are
-	// not.
+	// enoughSince is when enough peers for a bootstrap became available. It is zero while there are
+	// too few.
 	enoughSince time.Time
 }
 
-// poll asks all peers, if it is time to.
+// poll queries all peers, unless the last poll is too recent.
 func (d *discovery) poll(ctx context.Context) {
 	if d.peers.Gossip() == nil {
 		return
@@ -57,9 +57,9 @@ func (d *discovery) poll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	results := make([]bootstrap.Peer, 0, len(addresses)+len(unresolved))
-	for _, settings := range addresses {
-		if !d.peers.IsOwnAddress(settings) {
-			results = append(results, bootstrap.Peer{Address: settings})
+	for _, address := range addresses {
+		if !d.peers.IsOwnAddress(address) {
+			results = append(results, bootstrap.Peer{Address: address})
 		}
 	}
 	var wg sync.WaitGroup
@@ -69,8 +69,8 @@ func (d *discovery) poll(ctx context.Context) {
 	wg.Wait()
 	for i := range results {
 		if d.peers.IsSelf(results[i].Node.ID) {
-			// This address is forwarded back to this node. Count it as a peer that is down, so that
-			// the majority does not shrink.
+			// The address is forwarded back to this node. Count it as a peer that is down, so that
+			// the required majority does not shrink.
 			results[i].Node = bootstrap.Node{}
 		}
 	}
@@ -82,7 +82,7 @@ func (d *discovery) poll(ctx context.Context) {
 	d.polledAt, d.results = time.Now(), results
 }
 
-// isDue reports whether it is time to ask the peers. c.mu is held.
+// isDue reports whether the next poll is due. The caller must hold d.mu.
 func (d *discovery) isDue() bool {
 	if d.startedAt.IsZero() {
 		d.startedAt = time.Now()
@@ -93,20 +93,20 @@ func (d *discovery) isDue() bool {
 	return time.Since(d.polledAt) >= discoveryInterval
 }
 
-// describePeer asks who a peer is, and notes whether that may be trusted.
+// describePeer queries the peer at p.Address and fills in the rest of p.
 func (d *discovery) describePeer(ctx context.Context, p *bootstrap.Peer) {
 	if !d.ca.IsDisabled() {
 		p.Node, p.Trusted, p.Err = d.enroller.Describe(ctx, p.Address)
 		return
 	}
-	// The handshake has verified the operator's certificate, so the answer is trusted.
+	// The TLS handshake has verified the operator's certificate, so the response is trusted.
 	var b []byte
 	if b, p.Err = d.client.Call(ctx, p.Address, transport.KindIdentify, nil); p.Err == nil {
 		p.Trusted, p.Err = true, json.Unmarshal(b, &p.Node)
 	}
 }
 
-// lastResponse is what a peer answered last, while this node had no cluster.
+// lastResponse returns a peer's response to the last poll, or the zero Node.
 func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,7 +118,7 @@ func (d *discovery) lastResponse(id model.NodeID) bootstrap.Node {
 	return bootstrap.Node{}
 }
 
-// ids are the peers that have answered, nil if none was asked yet.
+// ids returns the IDs of the peers that responded. It returns nil only before the first poll.
 func (d *discovery) ids() (out []model.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -134,7 +134,7 @@ func (d *discovery) ids() (out []model.NodeID) {
 	return out
 }
 
-// view combines the peers' answers with this node's own.
+// view combines the peers' responses with this node's own description.
 func (d *discovery) view(self bootstrap.Node, expect int) bootstrap.View {
 	v := bootstrap.View{Self: self, Expect: expect}
 	v.RequiredProof, v.ProofAdvice = d.enroller.RequiredProof()
@@ -147,7 +147,7 @@ func (d *discovery) view(self bootstrap.Node, expect int) bootstrap.View {
 	return v
 }
 
-// setEnough records since when there are enough peers to found a cluster.
+// setEnough records whether enough peers for a bootstrap are available.
 func (d *discovery) setEnough(enough bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

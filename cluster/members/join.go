@@ -19,19 +19,16 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A node becomes a member in one of two ways: it founds a cluster alone, or it asks its peers and does
-// what package bootstrap decides.
-
 const (
 	reconcileInterval = 200 * time.Millisecond
 	joinTimeout       = 3 * time.Second
-	// maxEnrollDelay bounds the backoff of a node that gets no certificate. Each attempt costs
-	// every member a TLS handshake.
+	// maxEnrollDelay limits the backoff after a failed enrollment. Each attempt costs every member
+	// a TLS handshake.
 	maxEnrollDelay = time.Second
 )
 
-// Run makes this node a member, then keeps its address in the Raft configuration right, until ctx
-// ends.
+// Run makes this node a member by joining or bootstrapping a cluster, and then keeps its address in
+// the Raft configuration up to date. It returns when ctx ends.
 func (m *Manager) Run(ctx context.Context) {
 	for {
 		m.SaveClusterID()
@@ -44,12 +41,13 @@ func (m *Manager) Run(ctx context.Context) {
 	}
 }
 
+// reconcile takes the next step toward membership, and records why the node is waiting.
 func (m *Manager) reconcile(ctx context.Context, cfg consensus.Configuration) {
 	switch member := cfg.Has(m.self); {
 	case m.opts.Port.IsReportedRemoved() && !m.raft.HasQuorum(), m.identity.Get().Member && !member:
 		m.waiting.set(waitReason{
-			"this node was removed from the cluster; it sends notifications only while it hears of no node with a quorum",
-			"stop this node; to let it join again, start it with an empty data folder and --cluster.peer",
+			"this node was removed from the cluster; it sends notifications only while it cannot reach a node with a quorum",
+			"stop this node; to add it again, start it with an empty data directory and --cluster.peer",
 		}, true)
 	case !member:
 		m.waiting.set(m.joinOrBootstrap(ctx), false)
@@ -70,19 +68,21 @@ func (m *Manager) reconcile(ctx context.Context, cfg consensus.Configuration) {
 	}
 }
 
-// SaveClusterID saves the cluster's ID in the identity as soon as the state has it.
+// SaveClusterID copies the cluster ID from the replicated state, if it has one, to the node's
+// identity.
 func (m *Manager) SaveClusterID() {
 	if id := m.opts.Machine.View().Cluster(); id != "" {
 		m.identity.Update(func(to *datadir.Identity) { to.Cluster, to.Bootstrapping = id, "" })
 	}
 }
 
-// MarkMember records that this node is a member, so that it can detect its removal later.
+// MarkMember records in the node's identity that it is a member, so that it can detect its removal
+// later.
 func (m *Manager) MarkMember() {
 	m.identity.Update(func(to *datadir.Identity) { to.Member, to.Replaces = true, "" })
 }
 
-// joinOrBootstrap makes one attempt to join or found a cluster, and returns what the node waits for.
+// joinOrBootstrap makes one attempt to join or bootstrap a cluster.
 func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	m.mu.Lock()
 	via := m.via
@@ -97,7 +97,7 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 			for _, address := range m.opts.Join.Gossip {
 				members = append(members, bootstrap.Peer{Address: address})
 			}
-			// An unreachable member can use up the time of the whole attempt.
+			// Shuffle, because one unreachable member can use up the whole timeout.
 			rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		}
 		return m.joinMembers(ctx, members)
@@ -113,8 +113,8 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 		return m.joinMembers(ctx, step.Join)
 	case own != "":
 		return waitReason{
-			fmt.Sprintf("a member of cluster %s, whose Raft log this node has lost", own),
-			"name its nodes with --cluster.peer; if there are none, stop this node and run `tocsin raft recover`",
+			fmt.Sprintf("a member of cluster %s, because this node has lost its Raft log", own),
+			"list the members with --cluster.peer; if none is left, stop this node and run `tocsin raft recover`",
 		}
 	case step.Bootstrap != nil:
 		return m.bootstrapWith(ctx, step.Bootstrap)
@@ -123,8 +123,8 @@ func (m *Manager) joinOrBootstrap(ctx context.Context) waitReason {
 	}
 }
 
-// membersOf returns the members of this node's cluster, from its peers and from gossip. Gossip is
-// needed because the first node of a cluster may have no peers.
+// membersOf returns the nodes of cluster own among the discovered peers and the gossip members.
+// Gossip is needed because the first node of a cluster may have no configured peers.
 func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer) []bootstrap.Peer {
 	out := slices.DeleteFunc(peers, func(p bootstrap.Peer) bool { return p.Node.Cluster != own })
 	for _, peer := range seen {
@@ -135,8 +135,7 @@ func membersOf(own model.ClusterID, seen []gossip.Member, peers []bootstrap.Peer
 	return out
 }
 
-// joinMembers gets a certificate if needed, asks the given members to add this node, and returns what
-// it waits for.
+// joinMembers enrolls if necessary, and then asks the given members to add this node.
 func (m *Manager) joinMembers(ctx context.Context, members []bootstrap.Peer) waitReason {
 	via := make([]string, len(members))
 	for i, peer := range members {
@@ -162,9 +161,9 @@ type joinRequest struct {
 	Address  string          `json:"address"`
 	Cluster  model.ClusterID `json:"cluster,omitempty"`
 	Replaces model.NodeID    `json:"replaces,omitempty"`
-	// Member: its own log has listed it as a member.
+	// Member is set if the node's own log has ever listed it as a member.
 	Member bool `json:"member,omitempty"`
-	// Commands is the newest command version that it knows.
+	// Commands is the newest command version that the node supports.
 	Commands uint32 `json:"commands"`
 }
 
@@ -176,8 +175,8 @@ func (m *Manager) encodeJoinRequest() ([]byte, error) {
 	})
 }
 
-// requestJoin asks each member to add this node, and follows redirects to the leader. It always returns what
-// the node waits for next.
+// requestJoin asks each address in via to add this node, and follows redirects to the leader. It
+// never returns nil: even after a success, the error names the event that the node waits for next.
 func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -193,7 +192,7 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 		asked[via[i]] = true
 		_, callErr := m.client.Call(ctx, via[i], transport.KindJoin, body)
 		if callErr == nil {
-			return errors.New("the leader's log, after it has added this node")
+			return errors.New("the leader, which has added this node, to replicate its log")
 		}
 		var refusal *transport.RemoteError
 		final := errors.As(callErr, &refusal) && refusal.Code == transport.CodeRefused
@@ -207,19 +206,19 @@ func (m *Manager) requestJoin(ctx context.Context, via []string) error {
 	return err
 }
 
-// explainJoinError explains why a member did not add this node.
+// explainJoinError turns a member's error into an event to wait for.
 func explainJoinError(at string, err error) error {
 	var r *transport.RemoteError
 	if errors.As(err, &r) && r.Code == transport.CodeNotLeader && r.Message == "" {
 		return pki.WithAdvice(
-			fmt.Errorf("a quorum of the cluster, which adds no node without one: %s knows no leader", at),
-			"start the members that are missing; if most of them are gone for good, `tocsin help recover`")
+			fmt.Errorf("a quorum, which the cluster needs to add a node: %s knows no leader", at),
+			"start the missing members; if most of them are permanently lost, see `tocsin help recover`")
 	}
-	return fmt.Errorf("a leader that adds this node; %s: %w", at, err)
+	return fmt.Errorf("a leader to add this node; %s: %w", at, err)
 }
 
-// repeatJoin asks again to be added, if a new member has lost its leader. The entry that added it
-// may never have been committed; then no later leader knows of this node.
+// repeatJoin sends the join request again if a new member has lost its leader. The entry that added
+// the node may never have been committed, in which case no later leader knows about it.
 func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
 	if _, recorded := m.opts.Machine.View().Node(m.self); recorded || cfg.IsVoter(m.self) || m.raft.HasQuorum() {
 		return
@@ -228,13 +227,14 @@ func (m *Manager) repeatJoin(ctx context.Context, cfg consensus.Configuration) {
 	for _, id := range cfg.Voters() {
 		via = append(via, m.raft.Address(id))
 	}
-	// A voter that is out of reach uses up the time of the whole attempt.
+	// Shuffle, because one unreachable voter can use up the whole timeout.
 	rand.Shuffle(len(via), func(i, j int) { via[i], via[j] = via[j], via[i] })
-	waits := m.requestJoin(ctx, via)
-	m.log.Debug("this node has asked again to be added", "waits_for", waits)
+	reason := m.requestJoin(ctx, via)
+	m.log.Debug("Repeated join request", "waiting_for", reason)
 }
 
-// correctAddress sends this node's address to the leader if the Raft configuration has another.
+// correctAddress sends this node's address to the leader if the Raft configuration has a different
+// one.
 func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuration) {
 	s, _ := cfg.Find(m.self)
 	if s.Address == m.address() {
@@ -247,13 +247,13 @@ func (m *Manager) correctAddress(ctx context.Context, cfg consensus.Configuratio
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	if _, err = m.raft.CallLeader(ctx, transport.KindJoin, body, m.handleJoin); err != nil {
-		m.log.Debug("the cluster does not know this node's new address yet", "err", err)
+		m.log.Debug("Failed to update this node's address in the cluster", "err", err)
 		return
 	}
-	m.log.Info("the cluster knows this node's new address", "old", s.Address, "new", m.address())
+	m.log.Info("Updated this node's address in the cluster", "old", s.Address, "new", m.address())
 }
 
-// setJoinAddress sets the member to join at. Gossip need not see it.
+// setJoinAddress makes Run join at address instead of at a discovered peer.
 func (m *Manager) setJoinAddress(address string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,21 +12,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The errors of JoinAt.
+// Errors of JoinAt and PrepareJoin.
 var (
-	// ErrJoinSelf says that a node was asked to join its own address.
-	ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; name another node's port between nodes")
-	// ErrAlreadyMember says that a node shares its cluster with other nodes.
-	ErrAlreadyMember = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data folder")
-	// ErrWasRemoved says that the node was removed from its cluster.
-	ErrWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data folder")
+	// ErrJoinSelf means that the address is this node's own.
+	ErrJoinSelf = model.Errorf(model.ErrInvalid, "that is this node's own address; use the cluster address of another node")
+	// ErrAlreadyMember means that this node shares a cluster with other nodes.
+	ErrAlreadyMember = model.Errorf(model.ErrInvalid, "this node is a member of a cluster with other nodes; to move it, run `tocsin leave` and start it with an empty data directory")
+	// ErrWasRemoved means that this node was removed from its cluster.
+	ErrWasRemoved = model.Errorf(model.ErrInvalid, "this node was removed from its cluster; stop it and start it with an empty data directory")
 )
 
-// JoinAt joins the cluster of the node at address, and returns what it did once this node is a member.
-// The only member of a cluster uses PrepareJoin instead.
-// A member whose certificate is no longer trusted gets a new one. The call may be repeated. text is a
-// join token, or empty if none is needed. Errors: ErrJoinSelf, ErrIsMemberOf, ErrWasRemoved,
-// consensus.ErrRefused with the other node's reason, and those of package pki.
+// JoinAt joins the cluster of the node at address. It blocks until this node is a member or ctx
+// ends, and returns a message for the operator. tokenText is a join token, or empty if none is
+// needed. The call is idempotent, and gives a member whose certificate is no longer trusted a new
+// one. The only member of a cluster must use PrepareJoin instead.
+//
+// It returns ErrJoinSelf, ErrAlreadyMember, ErrWasRemoved, consensus.ErrRefused with the other
+// node's reason, or an error of pki.ParseToken.
 func (m *Manager) JoinAt(ctx context.Context, address, tokenText string) (string, error) {
 	token, err := parseJoinToken(tokenText)
 	if err != nil {
@@ -47,13 +49,13 @@ func (m *Manager) JoinAt(ctx context.Context, address, tokenText string) (string
 	for !m.raft.IsMember() {
 		if !clock.Sleep(ctx, consensus.QuorumInterval/2) {
 			event, _ := m.WaitingFor()
-			return "", fmt.Errorf("%w: this node has its certificate, but is no member yet: it waits for %s", consensus.ErrRefused, event)
+			return "", fmt.Errorf("%w: this node has a certificate but is not a member yet: it is waiting for %s", consensus.ErrRefused, event)
 		}
 	}
 	return fmt.Sprintf("this node is a member of cluster %s now", m.ca.Cluster()), nil
 }
 
-// parseJoinToken returns nil for an empty text.
+// parseJoinToken parses a join token. It returns nil if tokenText is empty.
 func parseJoinToken(tokenText string) (*pki.Token, error) {
 	if tokenText == "" {
 		return nil, nil
@@ -65,27 +67,27 @@ func parseJoinToken(tokenText string) (*pki.Token, error) {
 	return &t, nil
 }
 
-// renewAt is JoinAt of a node that is or was a member.
+// renewAt implements JoinAt for a node that is or was a member.
 func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token) (string, error) {
 	known := false
 	for _, p := range m.peers.ListPeers() {
 		known = known || p.Raft == address
 	}
-	if !known { // the address may be a host name; only nodes of this cluster answer
+	if !known { // address may be a host name; only nodes of this cluster respond
 		callCtx, cancel := context.WithTimeout(ctx, joinTimeout)
-		who, err := describeNode(callCtx, m.client, address)
+		node, err := describeNode(callCtx, m.client, address)
 		cancel()
-		if who.ID == m.self {
+		if node.ID == m.self {
 			return "", ErrJoinSelf
 		}
 		cfg, _ := m.raft.Configuration()
-		known = err == nil && cfg.Has(who.ID)
+		known = err == nil && cfg.Has(node.ID)
 	}
 	switch {
 	case !m.raft.IsMember():
 		return "", ErrWasRemoved
 	case known && m.raft.HasQuorum():
-		return fmt.Sprintf("nothing to do: this node is a member of cluster %s already", m.identity.Get().Cluster), nil
+		return fmt.Sprintf("nothing to do: this node is already a member of cluster %s", m.identity.Get().Cluster), nil
 	case m.ca.IsDisabled() || token == nil:
 		return "", fmt.Errorf("%w (%s)", ErrAlreadyMember, m.identity.Get().Cluster)
 	}
@@ -96,7 +98,7 @@ func (m *Manager) renewAt(ctx context.Context, address string, token *pki.Token)
 	if err != nil {
 		return "", explainEnrollError(address, err)
 	}
-	return fmt.Sprintf("this node is a member of cluster %s already, and has a new certificate now", m.identity.Get().Cluster), nil
+	return fmt.Sprintf("this node is already a member of cluster %s, and now has a new certificate", m.identity.Get().Cluster), nil
 }
 
 func explainEnrollError(address string, err error) error {

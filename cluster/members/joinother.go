@@ -21,24 +21,24 @@ import (
 // The only member of a cluster may join another cluster. Two Raft logs cannot be merged, so the
 // node joins under a new ID with an empty log:
 //
-//  1. While it still runs its own cluster, it enrols in the other one and asks that leader whether
-//     it would add the node. A refusal changes nothing.
+//  1. While it still runs its own cluster, it enrolls in the other cluster and checks that the
+//     leader there would add it. A refusal changes nothing.
 //  2. It writes datadir.JoinFile, which commits it to the join.
-//  3. Its owner closes it, calls datadir.ResumeJoin, and opens it with Options.Join. From
-//     there on it joins like any new node.
+//  3. The caller closes the node, calls datadir.ResumeJoin, and opens it again with Options.Join.
+//     From then on it joins like any new node.
 
 const (
-	// prepareTimeout is the timeout of step 1.
+	// prepareTimeout limits step 1.
 	prepareTimeout = 15 * time.Second
-	// expectedTTL is how long a leader waits for a node that passed step 1. Meanwhile the leader does
-	// not join another cluster itself.
+	// expectedTTL is how long a leader waits for a node that passed step 1. Meanwhile the leader
+	// does not join another cluster itself.
 	expectedTTL = time.Minute
-	// maxExpected bounds the nodes that a leader waits for.
+	// maxExpected limits the number of nodes that a leader waits for.
 	maxExpected = 64
 )
 
 var (
-	// ErrClusteringDisabled reports that a node has no cluster port.
+	// ErrClusteringDisabled means that this node has no cluster port.
 	ErrClusteringDisabled = model.Errorf(model.ErrInvalid, "clustering is disabled on this node; restart it without the empty --cluster.listen-address")
 
 	errJoiningOther = transport.Refusef("that node is joining another cluster itself; join a member of that cluster instead")
@@ -48,7 +48,7 @@ var (
 // gossip addresses.
 type joinCheck struct {
 	joinRequest
-	// From is the cluster that the node will leave, Label its --cluster.label.
+	// From is the cluster that the node will leave, and Label is its --cluster.label.
 	From  model.ClusterID `json:"from"`
 	Label string          `json:"label,omitempty"`
 }
@@ -71,11 +71,11 @@ func (m *Manager) IsAlone() bool {
 }
 
 // PrepareJoin commits this node, the only member of its cluster, to joining the cluster of the node
-// at r.Address. After it succeeds the node keeps working but adds no members, and the caller must
+// at r.Address. After it succeeds, the node keeps working but adds no members, and the caller must
 // restart it. After an error the node is unchanged. Calls must not overlap.
 //
-// Errors: ErrClusteringOff, ErrJoinSelf, ErrIsMemberOf, consensus.ErrRefused with the reason, those of package
-// pki and of the disk.
+// It returns ErrClusteringDisabled, ErrJoinSelf, ErrAlreadyMember, consensus.ErrRefused with the
+// reason, an error of pki.ParseToken, or a disk error.
 func (m *Manager) PrepareJoin(ctx context.Context, r model.JoinRequest) (datadir.Join, error) {
 	token, err := parseJoinToken(r.Token)
 	switch {
@@ -125,8 +125,8 @@ func (m *Manager) nextID() (model.NodeID, error) {
 	return m.identity.Get().NextID, m.identity.Save()
 }
 
-// requestAdmission enrols in the cluster at j.Address and asks its leader whether it would add this node. It
-// completes j and returns the cluster's ID.
+// requestAdmission enrolls in the cluster at j.Address and checks that its leader would add this
+// node. It fills in j.Credentials and j.Gossip, and returns the cluster's ID.
 func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *pki.Token) (model.ClusterID, error) {
 	trust, credentials, err := m.enroller.EnrollElsewhere(ctx, j.Address, token, j.Node)
 	if err != nil {
@@ -145,7 +145,7 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 	case node.Cluster == own:
 		return "", enroll.ErrOwnCluster
 	case node.Cluster == "":
-		return "", errors.New("the node there is not a member of a cluster")
+		return "", errors.New("the remote node is not a member of a cluster")
 	}
 	body, err := json.Marshal(joinCheck{
 		joinRequest: joinRequest{ID: j.Node, Name: m.opts.Name, Address: m.address(), Commands: m.opts.Machine.Knows()},
@@ -162,7 +162,7 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 	refusal, refused := errors.AsType[*transport.RemoteError](err)
 	switch {
 	case err != nil && !refused:
-		return "", pki.WithAdvice(fmt.Errorf("the node there advertises %s: %w", node.Address, err), adviseAddress)
+		return "", pki.WithAdvice(fmt.Errorf("the remote node advertises %s: %w", node.Address, err), adviseAddress)
 	case refused && refusal.Code == transport.CodeNotLeader && refusal.Message == "":
 		return "", errors.New("the cluster has no leader; start its missing members")
 	case refused && refusal.Code == transport.CodeNotLeader:
@@ -176,7 +176,7 @@ func (m *Manager) requestAdmission(ctx context.Context, j *datadir.Join, token *
 
 const adviseAddress = "open the cluster port in the firewall, or restart the node with --cluster.advertise-address=IP:PORT"
 
-// guestClient returns a client that introduces itself as the node id, which has no cluster yet.
+// guestClient returns an RPC client that introduces itself as node id, without a cluster.
 func (m *Manager) guestClient(id model.NodeID, trust *pki.Trust) *transport.Client {
 	dialer := m.opts.Dialer
 	if trust != nil {
@@ -207,7 +207,8 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	}
 	m.pruneExpected()
 	for _, e := range m.expected {
-		// If two nodes join each other, each expects the other. The greater cluster ID moves.
+		// If two nodes join each other, each expects the other. The node with the greater cluster
+		// ID moves.
 		if e.from != target || m.identity.Get().Cluster < target {
 			return fmt.Errorf("%w: node %s is joining this node's cluster; if that join has failed, retry in a minute", consensus.ErrRefused, e.name)
 		}
@@ -222,7 +223,7 @@ func (m *Manager) commitJoin(j datadir.Join, target model.ClusterID) error {
 	return nil
 }
 
-// pruneExpected drops the nodes that did not join in time. The caller must hold m.turn.
+// pruneExpected drops the nodes that did not join in time. The caller must hold m.changeMu.
 func (m *Manager) pruneExpected() {
 	for id, e := range m.expected {
 		if time.Now().After(e.until) {
@@ -231,14 +232,15 @@ func (m *Manager) pruneExpected() {
 	}
 }
 
-// handleJoinCheck reports whether takeJoin would add a node, without adding it.
+// handleJoinCheck checks that handleJoin would add a node, without adding it. It runs on the
+// leader.
 func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body []byte) ([]byte, error) {
 	var c joinCheck
 	if err := json.Unmarshal(body, &c); err != nil || c.ID == "" || c.Address == "" {
-		return nil, transport.Refusef("malformed request to join")
+		return nil, transport.Refusef("malformed join request")
 	}
 	if c.Label != m.opts.ClusterLabel {
-		return nil, transport.Refusef("the cluster has --cluster.label=%q, and the joining node has %q", m.opts.ClusterLabel, c.Label)
+		return nil, transport.Refusef("the cluster has --cluster.label=%q, but the joining node has %q", m.opts.ClusterLabel, c.Label)
 	}
 	if err := m.checkCommandVersion(c.joinRequest); err != nil {
 		return nil, err
@@ -249,7 +251,7 @@ func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body [
 	for _, s := range t.Configuration().Servers {
 		switch {
 		case s.ID == c.ID:
-			return nil, transport.Refusef("node %s is a member already; remove it with `tocsin raft remove-peer`", c.ID)
+			return nil, transport.Refusef("node %s is already a member; remove it with `tocsin raft remove-peer`", c.ID)
 		case s.Address == c.Address && (s.ID == m.self || m.peers.IsReachable(ctx, s.ID, s.Address)):
 			return nil, transport.Refusef("member %s is alive at the joining node's address %s", s.ID, s.Address)
 		}
@@ -266,7 +268,7 @@ func (m *Manager) handleJoinCheck(ctx context.Context, t *consensus.Term, body [
 	return json.Marshal(gossip)
 }
 
-// addExpected keeps this node in its cluster until the node of c has joined.
+// addExpected keeps this node from leaving its cluster until the checked node has joined.
 func (m *Manager) addExpected(c joinCheck) error {
 	m.changeMu.Lock()
 	defer m.changeMu.Unlock()

@@ -15,9 +15,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A leader hands over before it stops, so that the other nodes need no election timeout.
-
-// HandOver has another node lead before this one stops.
+// HandOver transfers leadership before this node stops, so that the other nodes need not wait for
+// an election timeout. It blocks for at most four seconds.
 func (m *Manager) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
@@ -25,11 +24,10 @@ func (m *Manager) HandOver(ctx context.Context) {
 	m.raft.HandOver(ctx)
 }
 
-// handOverTimeout is the timeout of handOver.
 const handOverTimeout = 4 * time.Second
 
-// awaitNextVoters waits until recently added nodes have their votes, if the remaining voters would have
-// no quorum otherwise.
+// awaitNextVoters waits until recently added nodes are promoted, if the remaining voters would
+// otherwise have no quorum.
 func (m *Manager) awaitNextVoters(ctx context.Context) {
 	for m.raft.IsLeader() {
 		cfg, _ := m.raft.Configuration()
@@ -45,7 +43,8 @@ func (m *Manager) awaitNextVoters(ctx context.Context) {
 	}
 }
 
-// countRemainingVoters is how many voters there are, and how many are alive when this node has stopped.
+// countRemainingVoters returns the number of voters, and how many of them stay alive when this node
+// stops.
 func (m *Manager) countRemainingVoters() (voters, remaining int) {
 	for _, id := range m.raft.Voters() {
 		voters++
@@ -56,29 +55,28 @@ func (m *Manager) countRemainingVoters() (voters, remaining int) {
 	return voters, remaining
 }
 
-// WarnQuorumLost logs that the remaining nodes have no quorum. If all stop at the same time, as on one
-// machine, it logs nothing.
+// WarnQuorumLost logs a warning if stopping this node leaves the other nodes without a quorum. It
+// logs nothing if all nodes stop together.
 func (m *Manager) WarnQuorumLost() {
 	if voters, remaining := m.countRemainingVoters(); remaining > 0 && remaining <= voters/2 {
-		m.log.Warn("the nodes that stay behind have no quorum until this one or another is back: they page, but silences last an hour at most, and the configuration cannot be changed",
-			"voters", voters, "staying", remaining)
+		m.log.Warn("Remaining nodes have no quorum; they still send notifications, but new silences last at most one hour and the configuration cannot be changed",
+			"voters", voters, "remaining", remaining)
 	}
 }
 
-// A network may be broken between two nodes only, or in one direction only. If the leader
-// cannot reach a follower, that follower has no quorum although it reaches all other nodes.
-// So a leader hands over to a voter that reaches more voters than it does.
+// A link may be broken between just two nodes, or in just one direction. A follower that the leader
+// cannot reach has no quorum even if it reaches all other nodes. The leader therefore transfers
+// leadership to a voter that reaches more voters than it does.
 const (
 	rebalanceInterval = time.Second
-	// rebalanceDelay is how long another voter must have reached more: longer than a restart of
-	// the unreachable node takes, shorter than --cluster.peer-timeout.
+	// rebalanceDelay is how long the other voter must have been better connected. It is longer than
+	// a restart of the unreachable node, and shorter than --cluster.peer-timeout.
 	rebalanceDelay = 3 * time.Second
-	// minTransferInterval is the least time between two handovers for this reason.
+	// minTransferInterval is the minimum time between two transfers by the autopilot.
 	minTransferInterval = 30 * time.Second
-	// firstRebalanceDelay is for how long a new leader does not know yet which nodes it reaches: as long as a
-	// probe is valid, because a node that does not answer may not have been probed yet.
+	// firstRebalanceDelay gives a new leader time to probe all nodes.
 	firstRebalanceDelay = peers.ProbeTTL
-	// rebalanceTimeout bounds one handover.
+	// rebalanceTimeout limits one transfer.
 	rebalanceTimeout = 4 * time.Second
 )
 
@@ -95,15 +93,16 @@ func (a *autopilot) rebalance(ctx context.Context) {
 	if time.Since(a.betterLeaderSince) < rebalanceDelay || !a.allowTransfer() {
 		return
 	}
-	a.m.log.Warn("this node does not reach all voters; one that reaches more is to lead", "node", better)
+	a.m.log.Warn("Transferring leadership to a node that reaches more voters", "node", better)
 	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout)
 	defer cancel()
 	if err := a.term.Transfer(ctx, better); err != nil && a.term.Context().Err() == nil {
-		a.m.log.Warn("another node could not be made leader", "node", better, "err", err)
+		a.m.log.Warn("Failed to transfer leadership", "node", better, "err", err)
 	}
 }
 
-// allowTransfer reports whether the last such handover is long enough ago, and records a new one.
+// allowTransfer reports whether minTransferInterval has passed since the last transfer. If so, it
+// restarts the interval.
 func (a *autopilot) allowTransfer() bool {
 	a.m.mu.Lock()
 	defer a.m.mu.Unlock()
@@ -128,10 +127,11 @@ func (a *autopilot) resignIfOutvoted(ctx context.Context) {
 	}
 }
 
-// TransferLeadership makes another voter lead; to = "" leaves the choice to the
-// leader. It returns when this node knows the new leader, and tries again where
-// the old one is elected once more. Errors: *consensus.NoQuorumError, consensus.ErrUnknownPeer,
-// consensus.ErrRefused.
+// TransferLeadership makes the voter to the leader. If to is empty, the current leader chooses. It
+// retries if the old leader is elected again, and returns once this node knows the new leader.
+//
+// It returns consensus.ErrUnknownPeer if to is not a voter, consensus.ErrRefused if the leader
+// refuses, and a *consensus.NoQuorumError if no new leader is known within five seconds.
 func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
@@ -144,19 +144,17 @@ func (m *Manager) TransferLeadership(ctx context.Context, to model.NodeID) error
 			return err
 		}
 		for end := time.Now().Add(2 * m.opts.ElectionTimeout); time.Now().Before(end); {
-			now, _ := m.raft.Leader()
-			if now != "" && (to == "" && now != old || now == to) && m.peers.Quorum().Held {
+			leader, _ := m.raft.Leader()
+			if leader != "" && (to == "" && leader != old || leader == to) && m.peers.Quorum().Held {
 				return nil
 			}
 			if !clock.Sleep(ctx, transferPollInterval) {
-				return m.raft.NoQuorum(errors.New("leadership was handed over, but the new leader was not heard of yet"))
+				return m.raft.NoQuorum(errors.New("leadership was transferred, but the new leader has not contacted this node yet"))
 			}
 		}
 	}
 }
 
-// transferTimeout is the timeout of a leadership transfer; transferLook is how often its result is
-// polled.
 const (
 	transferTimeout      = 5 * time.Second
 	transferPollInterval = 20 * time.Millisecond
@@ -166,5 +164,5 @@ func (m *Manager) handleTransfer(ctx context.Context, t *consensus.Term, body []
 	if to := model.NodeID(body); to != m.self {
 		return nil, t.Transfer(ctx, to)
 	}
-	return nil, nil // it leads already
+	return nil, nil // this node is already the leader
 }

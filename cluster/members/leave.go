@@ -14,11 +14,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// drainTimeout is how long a leaving node may take to finish its notifications: the lifetime of a claim.
+// drainTimeout limits how long a leaving node waits for its notifications. It equals the lifetime
+// of a claim.
 const drainTimeout = 10 * time.Second
 
-// CheckLeave returns an error if this node cannot leave its cluster now. force allows it even if the
-// others lose their quorum. Errors: ErrNotMember, consensus.ErrRefused with the reason and what to do.
+// CheckLeave returns nil if this node can leave its cluster now. With force, it may leave even if
+// the remaining nodes lose their quorum. The error is ErrNotMember, or consensus.ErrRefused with
+// the reason and advice.
 func (m *Manager) CheckLeave(force bool) error {
 	cfg, _ := m.raft.Configuration()
 	self, _ := cfg.Find(m.self)
@@ -26,12 +28,12 @@ func (m *Manager) CheckLeave(force bool) error {
 	case !m.raft.IsMember() || m.WasRemoved():
 		return ErrNotMember
 	case cfg.IsLastVoter(m.self):
-		return fmt.Errorf("%w: this node has the only vote: without it there would be no cluster left. "+
-			"To end the cluster, stop the node; to move it, let another node join first", consensus.ErrRefused)
+		return fmt.Errorf("%w: this node is the only voter, so leaving would destroy the cluster. "+
+			"To shut the cluster down, stop the node; to move it, add another node first", consensus.ErrRefused)
 	case !m.raft.HasQuorum():
 		_, missing := m.countOtherVoters(cfg, m.self)
-		return fmt.Errorf("%w: without a quorum no node can leave. Bring back %s first; "+
-			"if they are gone for good, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
+		return fmt.Errorf("%w: a node cannot leave without a quorum. Bring back %s first; "+
+			"if they are permanently lost, see `tocsin help recover`", consensus.ErrRefused, strings.Join(missing, " or "))
 	}
 	var refusal *transport.RemoteError
 	if errors.As(m.checkQuorumWithout(cfg, self, force, "removing"), &refusal) {
@@ -40,9 +42,9 @@ func (m *Manager) CheckLeave(force bool) error {
 	return nil
 }
 
-// Leave removes this node from its cluster and returns what it did. It first finishes its
-// notifications and hands over leadership, so that no receiver is notified twice. On an error the node
-// stays a member. Errors: those of MayLeave, *consensus.NoQuorumError.
+// Leave removes this node from its cluster and returns a message for the operator. It first
+// finishes its notifications and transfers leadership, so that no receiver is notified twice. After
+// an error, which is one of CheckLeave or ChangeMember, the node remains a member.
 func (m *Manager) Leave(ctx context.Context, force bool) (message string, err error) {
 	if err := m.CheckLeave(force); err != nil {
 		return "", err
@@ -56,13 +58,14 @@ func (m *Manager) Leave(ctx context.Context, force bool) (message string, err er
 	m.awaitDrained(ctx)
 	if m.raft.IsLeader() {
 		if err := m.TransferLeadership(ctx, ""); err != nil {
-			return "", fmt.Errorf("have another node lead: %w", err)
+			return "", fmt.Errorf("transfer leadership: %w", err)
 		}
 	}
 	return m.ChangeMember(ctx, Change{Op: OpRemove, Node: m.self, Force: force})
 }
 
-// awaitDrained waits until this node has no claim any more, and nothing to merge.
+// awaitDrained waits, for at most drainTimeout, until this node holds no claims and has no overlays
+// to merge.
 func (m *Manager) awaitDrained(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
@@ -70,7 +73,7 @@ func (m *Manager) awaitDrained(ctx context.Context) {
 	}
 }
 
-// hasClaim reports whether a node has a claim.
+// hasClaim reports whether node id holds a claim.
 func hasClaim(v *fsm.View, id model.NodeID) bool {
 	for e := range v.Claims() {
 		if e.Claim != nil && e.Claim.Node == id {

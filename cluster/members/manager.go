@@ -74,21 +74,21 @@ type Manager struct {
 
 	waiting   waitState
 	discovery discovery
-	// enrollDelay grows with each failed attempt to get a certificate. Only seek uses it.
+	// enrollDelay grows with each failed attempt to enroll. Only the goroutine of Run uses it.
 	enrollDelay time.Duration
-	// changeMu is held while members are changed: one change at a time.
+	// changeMu serializes membership changes.
 	changeMu consensus.ChanMutex
 	// expected holds the nodes that are about to join this cluster. departing is set once this node
-	// is committed to joining another. Both are guarded by turn.
+	// is committed to joining another cluster. Both are guarded by changeMu.
 	expected  map[model.NodeID]expectedNode
 	departing bool
 
-	mu            sync.Mutex      // guards the rest
-	proposedID    model.ClusterID // see ownCluster; new at each start
+	mu            sync.Mutex      // guards the fields below
+	proposedID    model.ClusterID // the cluster ID that this node would bootstrap; new at each start
 	promise       promise
-	via           string    // a member to join at, seen by gossip or not
-	alone         bool      // may form a cluster alone
-	lastRebalance time.Time // when it last transferred leadership to a node that is better suited
+	via           string    // address of a member to join at, which gossip need not know
+	alone         bool      // whether to bootstrap a single-node cluster despite peers
+	lastRebalance time.Time // last leadership transfer by the autopilot, in any term
 }
 
 // New returns a Manager. Nothing runs before Run.
@@ -102,11 +102,11 @@ func New(opts Options) *Manager {
 	}
 }
 
-// address is where others reach this node.
+// address returns this node's advertised Raft address.
 func (m *Manager) address() string { return m.peers.Address(m.self) }
 
-// FindPeer returns the member with this ID or, if there is none, with this name. Errors:
-// consensus.ErrUnknownPeer, ErrAmbiguous.
+// FindPeer returns the ID of the member with the given ID or, failing that, the given name. It
+// returns consensus.ErrUnknownPeer if no member matches, and ErrAmbiguous if several have the name.
 func (m *Manager) FindPeer(idOrName string) (model.NodeID, error) {
 	var named []model.NodeID
 	for _, p := range m.peers.ListPeers() {
@@ -128,17 +128,17 @@ func (m *Manager) FindPeer(idOrName string) (model.NodeID, error) {
 	}
 }
 
-// Handle handles another node's requests about members. ok is false for all other requests.
+// Handle serves the RPCs about membership. ok is false for any other kind of request.
 func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response []byte, ok bool, err error) {
 	handler := map[uint8]func(context.Context, *consensus.Term, []byte) ([]byte, error){
 		transport.KindJoin: m.handleJoin, transport.KindTransfer: m.handleTransfer, transport.KindChangeMember: m.handleChange,
 		transport.KindCheckJoin: m.handleJoinCheck,
 	}[kind]
 	switch t := m.raft.Term(); {
-	case kind == transport.KindBootstrap: // of a node that has the operator's certificate
+	case kind == transport.KindBootstrap: // sent instead of an invitation if the CA is disabled
 		var f bootstrap.Proposal
 		if json.Unmarshal(body, &f) != nil {
-			return nil, true, transport.Refusef("malformed list of founders")
+			return nil, true, transport.Refusef("malformed bootstrap proposal")
 		}
 		return nil, true, m.Promise(f)
 	case kind == transport.KindIdentify:
@@ -155,13 +155,13 @@ func (m *Manager) Handle(ctx context.Context, kind uint8, body []byte) (response
 }
 
 var (
-	// ErrAmbiguous says that several nodes have the name that was given.
-	ErrAmbiguous = model.Errorf(model.ErrInvalid, "several nodes have that name; give an ID")
-	// ErrNotMember says that this node is in no cluster.
-	ErrNotMember = model.Errorf(model.ErrInvalid, "this node is no member of a cluster; to stop it, stop its service")
+	// ErrAmbiguous means that several members have the given name.
+	ErrAmbiguous = model.Errorf(model.ErrInvalid, "ambiguous node name; use the node ID")
+	// ErrNotMember means that this node does not belong to a cluster.
+	ErrNotMember = model.Errorf(model.ErrInvalid, "this node is not a member of a cluster; to stop it, stop its service")
 )
 
-// nameAndID is how messages name a node.
+// nameAndID formats a node for messages, as "node NAME (ID)" or "node ID".
 func (m *Manager) nameAndID(id model.NodeID) string {
 	if name := m.peers.NameOf(id); name != "" && name != string(id) {
 		return fmt.Sprintf("node %s (%s)", name, id)

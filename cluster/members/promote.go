@@ -13,15 +13,15 @@ import (
 	"tocsin/fsm/model"
 )
 
-// A new member gets its vote when it has reported twice in a row that it has caught up. The leader
-// asks at the member's Raft address, so a mistyped address never becomes a voter. The member that it
-// replaces is removed first.
+// A new member is promoted after it has reported twice in a row that it has caught up. The leader
+// asks at the member's Raft address, so a mistyped address never becomes a voter. If the new member
+// replaces an old one, the old one is removed first.
 const (
 	promoteInterval = 150 * time.Millisecond
 	promoteChecks   = 2
 )
 
-// promoteNext gives a vote to the first node that has caught up.
+// promoteNext promotes the first non-voter that has caught up.
 func (a *autopilot) promoteNext(ctx context.Context) {
 	cfg := a.term.Configuration()
 	for _, s := range cfg.Servers {
@@ -45,17 +45,18 @@ func (a *autopilot) promoteNext(ctx context.Context) {
 		} else {
 			a.promote(ctx, cfg, s)
 		}
-		return // cfg is out of date
+		return // cfg is stale now
 	}
 }
 
-// isPromotable reports whether a node is there, and was neither demoted nor started without a vote.
+// isPromotable reports whether a node is alive, has not been demoted, has a working disk and is not
+// stopping.
 func (m *Manager) isPromotable(id model.NodeID) bool {
 	peer, ok := m.peers.Member(id)
 	return ok && peer.Alive && !m.IsDemoted(id) && peer.Meta.Has(gossip.FlagVoter) && !peer.Meta.Has(gossip.FlagStorageFailed) && !peer.Meta.Has(gossip.FlagDraining)
 }
 
-// promote gives s its vote, unless it was demoted meanwhile or cfg is out of date.
+// promote makes s a voter, unless it has been demoted meanwhile or cfg is stale.
 func (a *autopilot) promote(ctx context.Context, cfg consensus.Configuration, s consensus.Server) {
 	a.m.changeMu.Lock()
 	defer a.m.changeMu.Unlock()
@@ -65,11 +66,11 @@ func (a *autopilot) promote(ctx context.Context, cfg consensus.Configuration, s 
 	s.Voter = true
 	if err := a.term.Add(ctx, s); err != nil {
 		if ctx.Err() == nil {
-			a.m.log.Warn("giving a node its vote failed", "node", s.ID, "err", err)
+			a.m.log.Warn("Failed to promote node to voter", "node", s.ID, "err", err)
 		}
 		return
 	}
-	a.m.log.Info("node has caught up and votes from now on", "node", s.ID, "address", s.Address)
+	a.m.log.Info("Promoted node to voter", "node", s.ID, "address", s.Address)
 }
 
 func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consensus.Server) (string, error) {
@@ -78,40 +79,40 @@ func (m *Manager) promoteMember(ctx context.Context, t *consensus.Term, s consen
 		return "", err
 	}
 	if s.Voter {
-		return name + " votes already: nothing to do", nil
+		return name + " is already a voter: nothing to do", nil
 	}
 	peer, ok := m.peers.Member(s.ID)
 	switch {
 	case !ok || !peer.Alive:
-		return name + " is not there now; it gets its vote when it is back and has caught up", nil
+		return name + " is not reachable; it will be promoted when it is back and has caught up", nil
 	case !m.isPromotable(s.ID):
-		return "", transport.Refusef("%s does not want a vote now: it is stopping, its disk has failed, or it was started without one", name)
+		return "", transport.Refusef("%s cannot be promoted now: it is stopping, or its disk has failed", name)
 	case !t.IsCaughtUp(ctx, s):
-		return name + " gets its vote as soon as it has caught up", nil
+		return name + " will be promoted as soon as it has caught up", nil
 	}
 	s.Voter = true
 	if err := t.Add(ctx, s); err != nil {
 		return "", err
 	}
-	return name + " votes from now on", nil
+	return name + " is now a voter", nil
 }
 
 func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg consensus.Configuration, s consensus.Server, c Change) (string, error) {
 	name := m.nameAndID(s.ID)
 	switch {
 	case !s.Voter && m.IsDemoted(s.ID):
-		return name + " has no vote: nothing to do", nil
+		return name + " is already a non-voter: nothing to do", nil
 	case cfg.IsLastVoter(s.ID):
-		return "", transport.Refusef("%s has the only vote: promote another node first", name)
+		return "", transport.Refusef("%s is the only voter; promote another node first", name)
 	case s.ID == m.self:
-		return "", transport.Refusef("%s leads: have another node lead first with `tocsin raft transfer-leadership`", name)
+		return "", transport.Refusef("%s is the leader; run `tocsin raft transfer-leadership` first", name)
 	}
 	if s.Voter {
 		if err := m.checkQuorumWithout(cfg, s, c.Force, "demoting"); err != nil {
 			return "", err
 		}
 	}
-	// Update the list first: otherwise the node would get its vote back at once.
+	// Record the demotion first, or the autopilot would promote the node again at once.
 	if err := m.setDemoted(ctx, t, s.ID, true); err != nil {
 		return "", err
 	}
@@ -120,13 +121,13 @@ func (m *Manager) demoteMember(ctx context.Context, t *consensus.Term, cfg conse
 			return "", err
 		}
 	}
-	return name + " has no vote from now on, and gets none before it is promoted", nil
+	return name + " is now a non-voter, and remains one until it is promoted", nil
 }
 
-// demotedRecord is the record that lists the demoted nodes.
+// demotedRecord names the record that lists the demoted nodes.
 const demotedRecord = "voteless"
 
-// demotedNodes are the nodes that were demoted and not promoted since.
+// demotedNodes returns the nodes that were demoted and have not been promoted since.
 func (m *Manager) demotedNodes() map[model.NodeID]bool {
 	out := make(map[model.NodeID]bool)
 	r, ok := m.opts.Machine.View().Record(model.RecordAutopilot, demotedRecord)
@@ -135,7 +136,7 @@ func (m *Manager) demotedNodes() map[model.NodeID]bool {
 	}
 	var ids []model.NodeID
 	if err := json.Unmarshal(r.Body, &ids); err != nil {
-		m.log.Error("the list of nodes without a vote cannot be read", "err", err)
+		m.log.Error("Failed to read the list of demoted nodes", "err", err)
 	}
 	for _, id := range ids {
 		out[id] = true
@@ -146,7 +147,7 @@ func (m *Manager) demotedNodes() map[model.NodeID]bool {
 // IsDemoted reports whether a node was demoted and has not been promoted since.
 func (m *Manager) IsDemoted(id model.NodeID) bool { return m.demotedNodes()[id] }
 
-// setDemoted adds a node to that list, or removes it.
+// setDemoted adds a node to the list of demoted nodes, or removes it from the list.
 func (m *Manager) setDemoted(ctx context.Context, t *consensus.Term, id model.NodeID, on bool) error {
 	listed := m.demotedNodes()
 	if listed[id] == on {

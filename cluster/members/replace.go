@@ -7,33 +7,33 @@ import (
 	"tocsin/cluster/consensus"
 )
 
-// A node that comes back with an empty data folder has a new ID, so it is a new member. It replaces the
-// member of the same name, if that one is unreachable. Only then does it get its vote; otherwise each such
-// restart would add a voter that never comes back.
+// A node that returns with an empty data directory has a new ID, so it is a new member. If the
+// member of the same name is unreachable, the new node replaces it, and is promoted only
+// afterwards. Otherwise each such restart would leave behind a voter that never returns.
 
-// replaceDelay is how long a member must be out of reach before a new one replaces it. A
-// machine that only restarts keeps its place.
+// replaceDelay is how long a member must be unreachable before a new node replaces it, so that a
+// machine that only reboots stays a member.
 const replaceDelay = time.Minute
 
-// presence is whether a member is alive.
+// presence describes whether a member is alive.
 type presence int
 
 const (
 	presenceDead        presence = iota
-	presenceUnreachable          // it does not answer the leader, and may come back
+	presenceUnreachable          // does not respond to the leader, but may come back
 	presenceAlive
 )
 
-// sameNameMember is a member with the name of a new one.
+// sameNameMember is a member that has the same name as a new node.
 type sameNameMember struct {
-	consensus.Server
-	presence
+	server   consensus.Server
+	presence presence
 }
 
-// chooseReplaced returns the member that a new one replaces next, of all that have its name; nil if there is none.
-// wait: one of them may be alive.
+// chooseReplaced returns the member that a new node replaces next, or nil if there is none. wait is
+// set if the decision must be postponed because a member may still be alive.
 //
-// If another living node has the name, or if two voters had it, the name proves nothing, and nobody is
+// If a live node has the name, or if two voters had it, the name proves nothing and no voter is
 // removed.
 func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
 	voters := 0
@@ -43,19 +43,19 @@ func chooseReplaced(same []sameNameMember) (next *consensus.Server, wait bool) {
 			return nil, false
 		case s.presence == presenceUnreachable:
 			wait = true
-		case s.Voter:
+		case s.server.Voter:
 			voters++
 		}
 	}
 	for i := range same {
-		if s := &same[i]; !wait && (!s.Voter || voters == 1) {
-			return &s.Server, false
+		if s := &same[i]; !wait && (!s.server.Voter || voters == 1) {
+			return &s.server, false
 		}
 	}
 	return nil, wait
 }
 
-// sameNameMembers returns the other members with the name of s.
+// sameNameMembers returns the other members that have the same name as s.
 func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configuration, s consensus.Server) (same []sameNameMember) {
 	name := a.m.peers.NameOf(s.ID)
 	for _, o := range cfg.Servers {
@@ -66,7 +66,7 @@ func (a *autopilot) sameNameMembers(ctx context.Context, cfg consensus.Configura
 	return same
 }
 
-// presenceOf probes a member: gossip takes seconds to notice a dead one.
+// presenceOf probes a member directly, because gossip takes seconds to notice a dead node.
 func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence {
 	if s.ID == a.m.self || a.m.peers.IsReachable(ctx, s.ID, a.m.raft.Address(s.ID)) {
 		delete(a.unreachableSince, s.ID)
@@ -83,13 +83,13 @@ func (a *autopilot) presenceOf(ctx context.Context, s consensus.Server) presence
 	return presenceDead
 }
 
-// replace removes a dead member for a new one of its name.
+// replace removes a dead member in favor of a new node with the same name.
 func (a *autopilot) replace(ctx context.Context, cfg consensus.Configuration, old, replacement consensus.Server) {
 	if err := a.m.checkQuorumWithout(cfg, old, false, "replacing"); err != nil {
-		a.m.log.Debug("a dead member is not replaced yet", "node", old.ID, "new_node", replacement.ID, "err", err)
+		a.m.log.Debug("Cannot replace dead member yet", "node", old.ID, "new_node", replacement.ID, "err", err)
 		return
 	}
 	if a.removeDead(ctx, cfg, old) {
-		a.m.log.Warn("removed a member that is gone: a new node of its name replaces it", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
+		a.m.log.Warn("Removed dead member that a new node with the same name replaces", "node", old.ID, "address", old.Address, "new_node", replacement.ID)
 	}
 }

@@ -9,8 +9,9 @@ import (
 	"tocsin/cluster/pki"
 )
 
-// waitReason is what a node without a cluster waits for (on), and what an operator can do about it (next,
-// may be empty). The zero value means that the node does not wait.
+// waitReason explains why a node has no cluster. event completes the sentence "the node is waiting
+// for …", and the optional advice is for the operator. The zero value means that the node is not
+// waiting.
 type waitReason struct{ event, advice string }
 
 func waitFor(err error) waitReason {
@@ -20,11 +21,11 @@ func waitFor(err error) waitReason {
 	return waitReason{err.Error(), pki.Next(err)}
 }
 
-// waitState holds the reason why a node has no cluster.
+// waitState holds the current waitReason.
 type waitState struct {
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	reason  waitReason
-	removed bool // it was a member
+	removed bool // whether the node was removed from its cluster
 }
 
 func (w *waitState) set(reason waitReason, removed bool) {
@@ -33,7 +34,7 @@ func (w *waitState) set(reason waitReason, removed bool) {
 	w.reason, w.removed = reason, removed
 }
 
-// WasRemoved reports whether this node has found out that it was removed from its cluster.
+// WasRemoved reports whether this node has learned that it was removed from its cluster.
 func (m *Manager) WasRemoved() bool {
 	m.waiting.mu.Lock()
 	defer m.waiting.mu.Unlock()

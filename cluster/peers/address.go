@@ -9,7 +9,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// GossipAddress is the address that gossip advertises, "" when clustering is off.
+// GossipAddress returns this node's advertised gossip address, or "" if clustering is disabled.
 func (ps *Peers) GossipAddress() string {
 	if ps.gossip == nil {
 		return ""
@@ -17,8 +17,8 @@ func (ps *Peers) GossipAddress() string {
 	return ps.gossip.Address()
 }
 
-// Address is where a node says that its port between nodes is, this one included; "" if it is not
-// heard of.
+// Address returns the Raft address that a node advertises, or "" if the node is unknown. id may be
+// this node's ID.
 func (ps *Peers) Address(id model.NodeID) string {
 	if id == ps.self {
 		return ps.address
@@ -27,7 +27,7 @@ func (ps *Peers) Address(id model.NodeID) string {
 	return m.Meta.Raft
 }
 
-// IsOwnAddress reports whether this node listens at an address.
+// IsOwnAddress reports whether this node listens at address.
 func (ps *Peers) IsOwnAddress(address string) bool {
 	if address == ps.address || address == ps.GossipAddress() {
 		return true
@@ -36,13 +36,14 @@ func (ps *Peers) IsOwnAddress(address string) bool {
 	return err == nil && listensAt(ps.opts.Bind, address, interfaces)
 }
 
-// listensAt reports whether who listens at bind on a machine with these interfaces listens
-// at address. All of 127.0.0.0/8 is the machine itself: Debian has its name at 127.0.1.1.
+// listensAt reports whether a socket bound to bind, on a machine with the given interfaces, accepts
+// connections to address through a wildcard. All of 127.0.0.0/8 is local: Debian maps the host name
+// to 127.0.1.1.
 func listensAt(bind, address string, interfaces []net.Addr) bool {
 	host, port, err := net.SplitHostPort(address)
 	bound, own, boundErr := net.SplitHostPort(bind)
 	if err != nil || boundErr != nil || port != own || bound != "" && !net.ParseIP(bound).IsUnspecified() {
-		return false // it listens at one address only
+		return false // not a wildcard on that port
 	}
 	at := net.ParseIP(host)
 	return at.IsLoopback() || slices.ContainsFunc(interfaces, func(a net.Addr) bool {
@@ -51,21 +52,19 @@ func listensAt(bind, address string, interfaces []net.Addr) bool {
 	})
 }
 
-// transport.ConnLimit reserves half of its places for the machines of members and peers.
-
-// knownHosts are the addresses of those machines, without ports.
+// knownHosts caches the hosts of members and configured peers, for which transport.ConnLimit
+// reserves half of its slots.
 type knownHosts struct {
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	updatedAt time.Time
 	set       map[string]bool
 }
 
-// knownHostsTTL is how long they are cached: during a flood of connections they are needed
-// all the time.
+// knownHostsTTL is how long the hosts are cached. A flood of connections looks them up constantly.
 const knownHostsTTL = time.Second
 
-// IsKnownHost reports whether a member, or a peer that this node was given, is at an address.
-// Gossip does not count: strangers may take part in it.
+// IsKnownHost reports whether host, an address without a port, belongs to a member or a configured
+// peer. Nodes known only through gossip do not count, because they may be untrusted.
 func (ps *Peers) IsKnownHost(host string) bool {
 	ps.hosts.mu.Lock()
 	defer ps.hosts.mu.Unlock()

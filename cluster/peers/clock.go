@@ -7,22 +7,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The times of the clocks.
 const (
-	// clockSettleTimeout bounds how long a starting node waits for the others' clocks.
+	// clockSettleTimeout limits how long a starting node waits for the other nodes' clocks.
 	clockSettleTimeout = 2 * time.Second
-	// minLoggedSkew is the smallest skew that is logged, skewLoggedEvery how often while it lasts.
+	// A skew above minLoggedSkew is logged every skewLogInterval while it lasts.
 	minLoggedSkew   = time.Second
 	skewLogInterval = 10 * time.Minute
 )
 
-// ClockSettled is closed when the other nodes' clocks have been asked once, as
-// far as there are any, or two seconds after Run has begun. Before that this
-// machine's clock may be wrong without this node's knowing it.
+// ClockSettled returns a channel that is closed once the other nodes' clocks have been sampled, or
+// two seconds after Run began. Until then this machine's clock may be wrong without the node
+// knowing it.
 func (ps *Peers) ClockSettled() <-chan struct{} { return ps.clockSettled }
 
-// compareClocks compares the voters' clocks; a node that is in no cluster yet
-// compares those of all that it sees.
+// compareClocks compares the voters' clocks or, if this node has no cluster, the clocks of all
+// nodes that it sees.
 func (ps *Peers) compareClocks() clock.Verdict {
 	voters := ps.opts.Raft.Voters()
 	isVoter := make(map[model.NodeID]bool, len(voters))
@@ -32,7 +31,7 @@ func (ps *Peers) compareClocks() clock.Verdict {
 	return ps.opts.Clock.Judge(len(voters), func(id model.NodeID) bool { return len(voters) == 0 || isVoter[id] })
 }
 
-// skewLog says when this machine's clock is off, and when it is not any more.
+// skewLog logs when this machine's clock goes wrong, and when it recovers.
 type skewLog struct {
 	warned    bool
 	corrected bool
@@ -44,7 +43,7 @@ func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
 	if v.Corrected != l.corrected {
 		l.corrected, l.at = v.Corrected, time.Time{}
 		if !v.Corrected {
-			ps.log.Info("this machine's clock agrees with the other nodes' again and counts from now on")
+			ps.log.Info("Local clock agrees with the other nodes; using it again")
 		}
 	}
 	off, clocks := s.Skew.Abs() > minLoggedSkew, s.Clocks
@@ -55,7 +54,7 @@ func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
 	}
 	if !off {
 		if l.warned {
-			ps.log.Info("this machine's clock is right again")
+			ps.log.Info("Local clock is correct again")
 		}
 		l.warned, l.at = false, time.Time{}
 		return
@@ -70,15 +69,15 @@ func (l *skewLog) observe(ps *Peers, v clock.Verdict) {
 func (l *skewLog) warn(ps *Peers, v clock.Verdict, s clock.Standing) {
 	switch {
 	case v.Corrected:
-		ps.log.Warn("this machine's clock is wrong by what most nodes' clocks say; this node goes by theirs. Set it, and see why it is not kept right (NTP)",
+		ps.log.Warn("Local clock disagrees with most nodes; using their time instead. Check NTP",
 			"ahead_by", s.Skew.Round(time.Millisecond), "clocks", s.Clocks)
 	case s.Clocks == 2:
 		for id, p := range s.Peers {
-			ps.log.Warn("this node's clock and another's differ, and there is no third to say which is right",
-				"node", id, "it_is_ahead_by", p.Offset.Round(time.Millisecond))
+			ps.log.Warn("Clocks of two nodes differ, and there is no third node to decide which is right",
+				"node", id, "node_ahead_by", p.Offset.Round(time.Millisecond))
 		}
 	default:
-		ps.log.Warn("this machine's clock is off by what most nodes' clocks say; see why it is not kept right (NTP)",
+		ps.log.Warn("Local clock is skewed relative to most nodes. Check NTP",
 			"ahead_by", s.Skew.Round(time.Millisecond), "clocks", s.Clocks)
 	}
 }

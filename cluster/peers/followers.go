@@ -8,24 +8,25 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Only the leader knows which voters count for the quorum: gossip may still see a node that
-// answers no heartbeat. The leader sends the list in its answers to probes, so a follower has
-// it two seconds late.
+// Only the leader knows which voters count toward the quorum, because gossip may still see a node
+// that ignores heartbeats. The leader includes the list in its probe responses, so a follower's
+// copy is up to two seconds old.
 
-// localFollowers are the voters that answer this node as their leader, itself included; none
-// while it does not lead.
+// localFollowers returns the voters that follow this node, including itself. It returns none unless
+// this node is the leader.
 func (ps *Peers) localFollowers() []model.NodeID {
 	return slices.DeleteFunc(ps.opts.Raft.ReachableVoters(), func(id model.NodeID) bool { return id != ps.self && !ps.respondsToProbes(id) })
 }
 
-// respondsToProbes reports whether a node answers probes. A heartbeat whose packets are dropped
-// fails late, so heartbeats alone do not show it. A node that was not probed yet counts.
+// respondsToProbes reports whether a node responds to probes, or has not been probed yet.
+// Heartbeats alone are not enough, because one whose packets are dropped fails only after a long
+// timeout.
 func (ps *Peers) respondsToProbes(id model.NodeID) bool {
 	s, ok := ps.probes.get(id)
 	return !ok || s.respondedAt.IsZero() && s.goneSince.IsZero() || s.isAlive()
 }
 
-// followers are the voters that answer the leader. ok is false where this node does not know.
+// followers returns the voters that follow the leader, and whether they are known.
 func (ps *Peers) followers() (of []model.NodeID, ok bool) {
 	leader, _ := ps.opts.Raft.Leader()
 	switch {
@@ -36,7 +37,7 @@ func (ps *Peers) followers() (of []model.NodeID, ok bool) {
 	default:
 		s, known := ps.probes.get(leader)
 		if !known || time.Since(s.respondedAt) > ProbeTTL || len(s.followers) == 0 {
-			return nil, false // no answer yet, or an older release
+			return nil, false // no response yet, or an older version
 		}
 		of = slices.Clone(s.followers)
 		if !slices.Contains(of, ps.self) {
@@ -46,30 +47,30 @@ func (ps *Peers) followers() (of []model.NodeID, ok bool) {
 	return of, len(of) > 0
 }
 
-// countFollowers counts the voters that answer the leader, and marks the others as
-// Unanswering. Without a leader, or without its list, it counts the voters that answered
-// recently, but no more than seen.
+// countFollowers returns the number of voters that follow the leader, and marks the other voters in
+// peers as Unanswering. If the leader's list is unknown, it returns the number of voters that
+// responded recently, but at most seen.
 func (ps *Peers) countFollowers(seen int, peers []model.Peer) int {
 	of, ok := ps.followers()
 	if !ok {
 		return min(seen, countResponsiveVoters(peers))
 	}
-	resp := 0
+	n := 0
 	for i := range peers {
 		p := &peers[i]
 		switch {
 		case !p.Voter:
 		case slices.Contains(of, p.ID):
-			resp++
+			n++
 		default:
 			p.Unanswering = true
 		}
 	}
-	return resp
+	return n
 }
 
-// BetterLeader is a voter that reaches all voters that this node reaches and
-// more; "" if there is none.
+// BetterLeader returns a voter that reaches every voter that this node reaches, and at least one
+// more. It returns "" if there is none.
 func (ps *Peers) BetterLeader() model.NodeID {
 	reached := map[model.NodeID]bool{ps.self: true}
 	voters := ps.opts.Raft.Voters()
@@ -93,7 +94,8 @@ func (ps *Peers) BetterLeader() model.NodeID {
 	return ""
 }
 
-// reachesMore reports whether the probed node reaches all nodes in reached and more voters.
+// reachesMore reports whether the probed node id reaches all voters in reached, and at least one
+// more.
 func (p probe) reachesMore(id model.NodeID, reached map[model.NodeID]bool, voters []model.NodeID) bool {
 	sees := map[model.NodeID]bool{id: true}
 	for _, o := range p.reaches {

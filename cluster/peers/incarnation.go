@@ -12,22 +12,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The generation of the cluster that this node is in (see package incarnation). The replicated
-// state has it, so a joining node gets it before it is a member.
+// A node's incarnation (see package incarnation) is in the replicated state, so a joining node has
+// it before it becomes a member.
 //
-// Nodes of two generations exchange alerts, so that none is missed, and nothing else: each
-// refuses the other in the hello. A member that gets a hello from a newer generation steps back:
-// it takes no part in Raft any more, and sends notifications only while it reaches no node with
-// a quorum. If neither generation follows the other, both go on and log that until a person
-// chooses.
+// Nodes of different incarnations exchange alerts, so that none is missed, and refuse all other
+// connections in the hello. A member that receives a hello from a newer incarnation retires: it
+// leaves Raft, and sends notifications only while it cannot reach a node with a quorum. If neither
+// incarnation descends from the other, both continue and log errors until an operator chooses one.
 //
-// A hello without a generation is from a node of the first generation, or from no member.
+// A hello without an incarnation comes from the first incarnation, or from a non-member.
 
-// ErrOtherIncarnation says that a node of another generation was met.
-var ErrOtherIncarnation = errors.New("is of another generation of this cluster")
+// ErrOtherIncarnation means that a node belongs to another incarnation of this cluster.
+var ErrOtherIncarnation = errors.New("belongs to another incarnation of this cluster")
 
-// currentIncarnation is the generation that this node is a member in; false if it is no member, or
-// if its state does not say.
+// currentIncarnation returns this node's incarnation. It returns false if the node is not a member,
+// or if its state has no readable incarnation.
 func (ps *Peers) currentIncarnation() (incarnation.Record, bool) {
 	v := ps.opts.Machine.View()
 	if !ps.opts.Identity.Get().Member || v.Cluster() == "" {
@@ -36,31 +35,32 @@ func (ps *Peers) currentIncarnation() (incarnation.Record, bool) {
 	return incarnation.FromState(v)
 }
 
-// incarnationStatus is the generation for people, nil for the first.
+// incarnationStatus describes this node's incarnation for the status. It returns nil for the first
+// incarnation.
 func (ps *Peers) incarnationStatus() *model.Incarnation {
-	sd, ok := ps.currentIncarnation()
-	if !ok || sd.Incarnation.IsFirst() {
+	rec, ok := ps.currentIncarnation()
+	if !ok || rec.Incarnation.IsFirst() {
 		return nil
 	}
 	return &model.Incarnation{
-		Number: sd.Incarnation.Number(), Begun: model.At(sd.Incarnation.StartedAt()),
-		By: cmp.Or(sd.Name, ps.NameOf(sd.Node), string(sd.Node)), FromBackup: sd.Backup,
+		Number: rec.Incarnation.Number(), Begun: model.At(rec.Incarnation.StartedAt()),
+		By: cmp.Or(rec.Name, ps.NameOf(rec.Node), string(rec.Node)), FromBackup: rec.Backup,
 	}
 }
 
-// Hello is what this node says of itself when a connection begins.
+// Hello returns the message with which this node introduces itself on a new connection.
 func (ps *Peers) Hello() transport.Hello {
 	id := ps.opts.Identity.Get()
 	h := transport.Hello{Node: ps.self, Name: ps.opts.Self.Name, Cluster: id.Cluster, Bootstrap: id.Bootstrapping}
-	if sd, ok := ps.currentIncarnation(); ok {
-		h.Incarnation = hex.EncodeToString([]byte(sd.Incarnation.Encode()))
+	if rec, ok := ps.currentIncarnation(); ok {
+		h.Incarnation = hex.EncodeToString([]byte(rec.Incarnation.Encode()))
 	}
 	return h
 }
 
-// CheckHello returns ErrOtherGeneration if the node that sent h is in another generation; why is the
-// reason in the words of that node. If its generation is newer, this node steps back. alertsOnly: the
-// connection is only for alerts, which all generations exchange.
+// CheckHello returns ErrOtherIncarnation if the sender of h belongs to another incarnation, unless
+// the connection is for alerts only. reason is the explanation to send back, worded from the
+// sender's point of view. If the sender's incarnation is newer, this node retires.
 func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) (reason string, err error) {
 	own, ok := ps.currentIncarnation()
 	if !ok || h.Cluster == "" || h.Cluster != ps.opts.Identity.Get().Cluster {
@@ -72,7 +72,8 @@ func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) 
 	case err != nil:
 		relation = model.IncarnationUnrelated
 	case h.Incarnation == "" && !own.Incarnation.IsFirst() && !h.OtherIncarnation && !slices.Contains(own.LeftBehind, h.Node):
-		// It is no member yet, or in the first generation; then it refuses this node by itself.
+		// The sender is not a member yet, or is in the first incarnation and will refuse this node
+		// itself.
 		return "", nil
 	}
 	if relation == model.IncarnationSame {
@@ -82,20 +83,20 @@ func (ps *Peers) CheckHello(h transport.Hello, address string, alertsOnly bool) 
 	if alertsOnly {
 		return "", nil
 	}
-	reason = fmt.Sprintf("it is in generation %v of this cluster, and this node in another; see `tocsin doctor` and `tocsin help recover`", own.Incarnation)
-	return reason, fmt.Errorf("node %s (%s) %w: it is on %v, this one on %v", h.Node, h.Name, ErrOtherIncarnation, theirs, own.Incarnation)
+	reason = fmt.Sprintf("it belongs to incarnation %v of this cluster, and this node to another; see `tocsin doctor` and `tocsin help recover`", own.Incarnation)
+	return reason, fmt.Errorf("node %s (%s) %w: it is in incarnation %v, this node in %v", h.Node, h.Name, ErrOtherIncarnation, theirs, own.Incarnation)
 }
 
 // IsLeftBehind reports whether the cluster was recovered without this node.
 func (ps *Peers) IsLeftBehind() bool { return ps.supersededBy.Load() != nil }
 
-// isMember reports whether a node is a member, as far as is known.
+// isMember reports whether a node is in this node's Raft configuration.
 func (ps *Peers) isMember(id model.NodeID) bool {
 	cfg, _ := ps.opts.Raft.Configuration()
 	return cfg.Has(id)
 }
 
-// IsOtherIncarnation reports whether a node was met that is in another generation.
+// IsOtherIncarnation reports whether a node was recently seen in another incarnation.
 func (ps *Peers) IsOtherIncarnation(id model.NodeID) bool { return ps.split.isOtherIncarnation(id) }
 
-var errLeftBehind = errors.New("the cluster was recovered without this node, which is still in an older generation of it; see `tocsin help recover`")
+var errLeftBehind = errors.New("the cluster was recovered without this node, which is still in an older incarnation; see `tocsin help recover`")

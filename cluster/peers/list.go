@@ -11,7 +11,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// FillStatus adds to a status what this node knows of the others. It needs no leader.
+// FillStatus adds the peers, the quorum and the incarnation to s. It works without a leader.
 func (ps *Peers) FillStatus(s *model.Status) {
 	s.Peers = ps.ListPeers()
 	s.Cluster.Enabled, s.Cluster.Quorum = ps.gossip != nil, ps.Quorum()
@@ -23,8 +23,8 @@ func (ps *Peers) FillStatus(s *model.Status) {
 	finishPeerList(s)
 }
 
-// AbsentPeers are those of the given peers that no node was found at. Members that are down are
-// left out: they are shown by name.
+// AbsentPeers returns the entries of given at which no node was found. It omits members that are
+// down, because the status lists them by name.
 func (ps *Peers) AbsentPeers(given []string, members []model.Peer) (out []string) {
 	if ps.gossip == nil {
 		return nil
@@ -38,8 +38,8 @@ func (ps *Peers) AbsentPeers(given []string, members []model.Peer) (out []string
 	return out
 }
 
-// finishPeerList puts the peers in the order for people, names the leader, and adds what takes a
-// look at all of them. LastSeen is only for those that are not there now.
+// finishPeerList sorts s.Peers by name and fills in the leader and the lags. It clears LastSeen for
+// responsive nodes.
 func finishPeerList(s *model.Status) {
 	slices.SortFunc(s.Peers, func(a, b model.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	for i := range s.Peers {
@@ -54,8 +54,8 @@ func finishPeerList(s *model.Status) {
 	fillLags(s.Peers)
 }
 
-// fillLags compares members with living members only: what a node outside counts is another
-// log, and nobody lacks what only a dead one had.
+// fillLags sets each member's lag behind the most advanced live member. A non-member's index refers
+// to another log, and entries that only a dead member had are not missing.
 func fillLags(peers []model.Peer) {
 	var newest uint64
 	for i := range peers {
@@ -71,9 +71,8 @@ func fillLags(peers []model.Peer) {
 	}
 }
 
-// countResponsiveVoters counts the voters that have shown lately that they are there. Gossip
-// takes up to ten seconds to miss one that does not, such as a process that stands
-// still.
+// countResponsiveVoters counts the voters that were seen recently. Gossip takes up to ten seconds
+// to notice an unresponsive node, such as a suspended process.
 func countResponsiveVoters(peers []model.Peer) int {
 	contact := 0
 	for i := range peers {
@@ -84,14 +83,13 @@ func countResponsiveVoters(peers []model.Peer) int {
 	return contact
 }
 
-// isUnresponsive reports whether a node that counts as alive has not been heard for
-// longer than it should take, in a cluster of size nodes, of which gossip asks one
-// a second.
+// isUnresponsive reports whether a node has been silent for longer than expected in a cluster of
+// size nodes, where gossip pings one node per second.
 func isUnresponsive(p *model.Peer, size int) bool {
 	return !p.Self && time.Since(p.LastSeen.Time) > max(5*time.Second, 2*time.Duration(size)*time.Second)
 }
 
-// roleOf is the part of a member.
+// roleOf returns a member's role.
 func roleOf(p *model.Peer, leader model.NodeID) model.Role {
 	switch {
 	case p.ID == leader:
@@ -103,8 +101,8 @@ func roleOf(p *model.Peer, leader model.NodeID) model.Role {
 	}
 }
 
-// ListPeers are the nodes of the cluster as this node sees them: the members by
-// Raft and those that only gossip sees, ordered by ID. It needs no leader.
+// ListPeers returns the Raft members and the nodes that only gossip knows, ordered by ID. It works
+// without a leader.
 func (ps *Peers) ListPeers() []model.Peer {
 	peers := make(map[model.NodeID]*model.Peer)
 	at := func(id model.NodeID) *model.Peer {
@@ -140,8 +138,7 @@ func (ps *Peers) ListPeers() []model.Peer {
 	return out
 }
 
-// fillFromState adds what the replicated state knows of members that gossip may not
-// see.
+// fillFromState adds the members' replicated records, which cover members that gossip does not see.
 func fillFromState(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 	for id, p := range peers {
 		r, ok := view.Node(id)
@@ -153,7 +150,7 @@ func fillFromState(view *fsm.View, peers map[model.NodeID]*model.Peer) {
 	}
 }
 
-// fillContacts adds what the nodes said when they last answered.
+// fillContacts adds the time and the applied index of each node's last probe response.
 func (s *probes) fillContacts(peers map[model.NodeID]*model.Peer) {
 	for id, p := range peers {
 		if last, ok := s.get(id); ok {
@@ -162,7 +159,7 @@ func (s *probes) fillContacts(peers map[model.NodeID]*model.Peer) {
 	}
 }
 
-// fillClocks adds how the clocks stand.
+// fillClocks adds each node's clock skew.
 func fillClocks(s clock.Standing, self model.NodeID, peers map[model.NodeID]*model.Peer) {
 	fill := func(p *model.Peer, skew time.Duration, corrected bool) {
 		if p != nil {
@@ -178,7 +175,7 @@ func fillClocks(s clock.Standing, self model.NodeID, peers map[model.NodeID]*mod
 	}
 }
 
-// fillFromMeta adds what the node says of itself.
+// fillFromMeta adds the metadata that a node publishes.
 func fillFromMeta(p *model.Peer, m gossip.Meta) {
 	p.Name, p.API, p.Version = cmp.Or(m.Name, p.Name), cmp.Or(m.API, p.API), cmp.Or(m.Version, p.Version)
 	p.Raft = cmp.Or(m.Raft, p.Raft)

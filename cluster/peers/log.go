@@ -7,13 +7,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// WithNodeNames is a logger that says the name of a node beside its ID, wherever an
-// attribute is one. nameOf gives "" for a node without a name.
-func WithNodeNames(to *slog.Logger, nameOf func(model.NodeID) string) *slog.Logger {
-	return slog.New(&namingHandler{to.Handler(), nameOf})
+// WithNodeNames returns a logger that prints each model.NodeID attribute as "name (ID)". nameOf
+// returns "" for an unknown node.
+func WithNodeNames(logger *slog.Logger, nameOf func(model.NodeID) string) *slog.Logger {
+	return slog.New(&namingHandler{logger.Handler(), nameOf})
 }
 
-// namingHandler is a slog.Handler that names nodes.
+// namingHandler is a slog.Handler that adds names to node IDs.
 type namingHandler struct {
 	slog.Handler
 	nameOf func(model.NodeID) string
@@ -43,7 +43,7 @@ func (h *namingHandler) WithGroup(name string) slog.Handler {
 	return &namingHandler{h.Handler.WithGroup(name), h.nameOf}
 }
 
-// annotate is a with the name of the node that it is about, if it is about one.
+// annotate adds the node's name to a if its value is a node ID.
 func (h *namingHandler) annotate(a slog.Attr) slog.Attr {
 	if id, ok := a.Value.Any().(model.NodeID); ok {
 		return slog.String(a.Key, h.describe(id))
@@ -51,7 +51,7 @@ func (h *namingHandler) annotate(a slog.Attr) slog.Attr {
 	return a
 }
 
-// describe is "name (ID)", or the ID alone.
+// describe returns "name (ID)", or the ID alone if the node has no other name.
 func (h *namingHandler) describe(id model.NodeID) string {
 	if name := h.nameOf(id); name != "" && name != string(id) {
 		return name + " (" + string(id) + ")"

@@ -7,24 +7,25 @@ import (
 	"tocsin/fsm"
 )
 
-// localState are what this node says of itself to the others.
+// localState holds the parts of this node's metadata that its owner sets.
 type localState struct {
-	mu        sync.Mutex // guards the rest
-	configRev *uint64    // config version; nil until ConfigLoaded
+	mu        sync.Mutex // guards the fields below
+	configRev *uint64    // loaded configuration version; nil until ConfigLoaded
 	draining  bool
-	sending   bool // takes turns
+	sending   bool // set by EnableSending
 }
 
-// ConfigLoaded announces which version of the configuration this node runs. Until it is called, that is
-// the version in the state machine. A node that does not run the cluster's version ranks last.
+// ConfigLoaded publishes the configuration version that this node runs. Until the first call, the
+// version in the state machine is published. A node that does not run the cluster's version ranks
+// last.
 func (ps *Peers) ConfigLoaded(rev uint64) { ps.updateLocal(func() { ps.local.configRev = &rev }) }
 
-// EnableSending lets this node send from now on. Until it is called the node ranks last everywhere: it
-// may not have all alerts yet.
+// EnableSending includes this node in the ranking. Until then it ranks last on all nodes, because
+// it may not have all alerts yet.
 func (ps *Peers) EnableSending() { ps.updateLocal(func() { ps.local.sending = true }) }
 
-// SetDraining has the others send in place of this node from now on, or not any more; it goes on
-// serving.
+// SetDraining sets whether the other nodes send notifications in place of this node. A draining
+// node keeps serving requests.
 func (ps *Peers) SetDraining(draining bool) { ps.updateLocal(func() { ps.local.draining = draining }) }
 
 func (ps *Peers) updateLocal(change func()) {
@@ -41,7 +42,7 @@ func (ps *Peers) isDraining() bool {
 	return ps.local.draining
 }
 
-// currentRev is the cluster's version of the configuration.
+// currentRev returns the cluster's configuration version, or 0.
 func currentRev(m *fsm.Machine) uint64 {
 	if c := m.View().Config(); c != nil {
 		return c.Rev
@@ -49,7 +50,7 @@ func currentRev(m *fsm.Machine) uint64 {
 	return 0
 }
 
-// Meta are what this node publishes about itself now.
+// Meta returns this node's current metadata.
 func (ps *Peers) Meta() gossip.Meta {
 	m, id, held := ps.opts.Self, ps.opts.Identity.Get(), ps.opts.Raft.HasQuorum()
 	m.Raft, m.Cluster, m.ConfigRev = ps.address, id.Cluster, currentRev(ps.opts.Machine)
@@ -76,13 +77,13 @@ func (ps *Peers) Meta() gossip.Meta {
 	return m
 }
 
-// PublishMeta publishes this node's changed facts by gossip.
+// PublishMeta gossips this node's metadata if it has changed.
 func (ps *Peers) PublishMeta() {
 	if ps.gossip == nil {
 		return
 	}
 	meta := ps.Meta()
 	if err := ps.gossip.UpdateMeta(func(m *gossip.Meta) { *m = meta }); err != nil {
-		ps.log.Error("cannot publish this node's state", "err", err)
+		ps.log.Error("Failed to publish node metadata", "err", err)
 	}
 }

@@ -8,21 +8,21 @@ import (
 	"tocsin/cluster/clock"
 )
 
-// Metrics are those of the other nodes, for a registry.
+// Metrics returns the collectors for voters, replication lag, split clusters and clocks.
 func (ps *Peers) Metrics() []prometheus.Collector {
 	gauge := func(name, help string, f func() int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(f()) })
 	}
 	return []prometheus.Collector{
-		gauge("tocsin_raft_voters", "Voters of the cluster.", func() int { return len(ps.opts.Raft.Voters()) }),
-		gauge("tocsin_raft_voters_reachable", "Voters that answer the leader; while there is none, those that are seen.", func() int {
+		gauge("tocsin_raft_voters", "Number of voters in the cluster.", func() int { return len(ps.opts.Raft.Voters()) }),
+		gauge("tocsin_raft_voters_reachable", "Number of voters that respond to the leader or, without a leader, to this node.", func() int {
 			alive, _ := ps.countVoters()
 			return ps.countFollowers(alive, ps.ListPeers())
 		}),
-		gauge("tocsin_cluster_rivals", "Reachable nodes that have this cluster's ID but belong to a second cluster.", func() int {
+		gauge("tocsin_cluster_rivals", "Number of reachable nodes that have this cluster's ID but belong to a second cluster.", func() int {
 			return len(ps.splitClusterNodes())
 		}),
-		gauge("tocsin_cluster_left_behind", "1 if the cluster was recovered without this node, which takes no part in it any more.", func() int {
+		gauge("tocsin_cluster_left_behind", "Whether the cluster was recovered without this node, which therefore no longer takes part in it.", func() int {
 			if ps.IsLeftBehind() {
 				return 1
 			}
@@ -32,7 +32,7 @@ func (ps *Peers) Metrics() []prometheus.Collector {
 	}
 }
 
-// clockMetrics reports the clocks' skew, at each scrape.
+// clockMetrics reports clock skew.
 type clockMetrics struct {
 	clock                *clock.Clock
 	peer, own, corrected *prometheus.Desc
@@ -41,20 +41,20 @@ type clockMetrics struct {
 func newClockMetrics(c *clock.Clock) *clockMetrics {
 	return &clockMetrics{
 		clock:     c,
-		peer:      prometheus.NewDesc("tocsin_clock_skew_seconds", "By how much another node's wall clock is ahead of this machine's.", []string{"peer"}, nil),
-		own:       prometheus.NewDesc("tocsin_clock_own_skew_seconds", "By how much this machine's wall clock is ahead of the median of the nodes' clocks; 0 where fewer than three are compared.", nil, nil),
-		corrected: prometheus.NewDesc("tocsin_clock_corrected", "1 if this node goes by the other nodes' clocks because its own is wrong.", nil, nil),
+		peer:      prometheus.NewDesc("tocsin_clock_skew_seconds", "How far another node's wall clock is ahead of this machine's, in seconds.", []string{"peer"}, nil),
+		own:       prometheus.NewDesc("tocsin_clock_own_skew_seconds", "How far this machine's wall clock is ahead of the median of all nodes, in seconds; 0 if fewer than three clocks are compared.", nil, nil),
+		corrected: prometheus.NewDesc("tocsin_clock_corrected", "Whether this node uses the other nodes' time because its own clock is wrong.", nil, nil),
 	}
 }
 
-// Describe is for the registry.
+// Describe implements prometheus.Collector.
 func (m *clockMetrics) Describe(ch chan<- *prometheus.Desc) {
 	ch <- m.peer
 	ch <- m.own
 	ch <- m.corrected
 }
 
-// Collect is for the registry.
+// Collect implements prometheus.Collector.
 func (m *clockMetrics) Collect(ch chan<- prometheus.Metric) {
 	s, corrected := m.clock.Standing(), 0.0
 	if s.Corrected {
@@ -67,8 +67,7 @@ func (m *clockMetrics) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(m.corrected, prometheus.GaugeValue, corrected)
 }
 
-// lagMetrics reports how far behind this node's state those of the other members
-// are, at each scrape.
+// lagMetrics reports how far the other members' states are behind this node's.
 type lagMetrics struct {
 	ps   *Peers
 	desc *prometheus.Desc
@@ -76,14 +75,14 @@ type lagMetrics struct {
 
 func newLagMetrics(ps *Peers) *lagMetrics {
 	return &lagMetrics{ps, prometheus.NewDesc("tocsin_raft_peer_lag_entries",
-		"How many log entries another member's state lacks that this node's has, when it was last asked.", []string{"peer"}, nil)}
+		"Number of log entries by which another member was behind this node at its last probe.", []string{"peer"}, nil)}
 }
 
-// Describe is for the registry.
+// Describe implements prometheus.Collector.
 func (m *lagMetrics) Describe(ch chan<- *prometheus.Desc) { ch <- m.desc }
 
-// Collect gives one series a member of which something is known, by name, or by
-// ID where two have the same name.
+// Collect implements prometheus.Collector. It labels each member with its name, or with its ID if
+// the name is taken.
 func (m *lagMetrics) Collect(ch chan<- prometheus.Metric) {
 	own, used := m.ps.opts.Machine.View().Index(), make(map[string]bool)
 	for _, p := range m.ps.ListPeers() {

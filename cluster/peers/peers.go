@@ -1,17 +1,3 @@
-// Package peers is what this node knows of the others, and what it publishes about itself: who is alive,
-// whose turn it is to send, whether there is a quorum here or elsewhere, and whose clock is right.
-//
-// A node finds out by gossip and by probes over TCP whether another is alive (probe.go). So
-// UDP or TCP may be blocked, and a killed node is noticed at once. Only the leader knows which
-// voters count for the quorum. A node that regains its quorum sends nothing before its state
-// is up to date and the clocks are compared (quorum.go).
-//
-// A recovery begins a new generation of the cluster (generation.go). Nodes of two generations
-// exchange only alerts. The older one steps back; if neither is older, both report that the
-// cluster is split.
-//
-// It must not change who is a member, nor propose anything. It serves I10: all nodes that see the same
-// others compute the same ranks (rank.go), and I16 by the clock that it corrects (clock.go).
 package peers
 
 import (
@@ -30,14 +16,13 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Options say how a Peers is made. All fields are needed.
+// Options configure Peers. All fields are required.
 type Options struct {
-	// Self is what this node always says of itself: its ID, name, version, API address, and
-	// whether it votes.
+	// Self is the constant part of this node's metadata: its ID, name, version and API address.
 	Self gossip.Meta
-	// Bind is host:port of the port between nodes; "" when clustering is off.
+	// Bind is the host:port of the cluster port, or empty if clustering is disabled.
 	Bind string
-	// TLS: nodes speak only with those that have a certificate.
+	// TLS is set if nodes accept connections only from nodes with a certificate.
 	TLS      bool
 	Identity *datadir.IdentityStore
 	Machine  *fsm.Machine
@@ -48,35 +33,34 @@ type Options struct {
 	HasNoCertificate func() bool
 	// WasRemoved reports whether this node was removed from its cluster.
 	WasRemoved func() bool
-	// Changed is called when the quorum is lost or regained, and when this node is in step after
-	// that. It must not block.
+	// Changed is called when the quorum is lost or regained, and again when this node has caught up
+	// after regaining it. It must not block.
 	Changed func()
 	Logger  *slog.Logger
 }
 
-// Peers is what this node knows of the others, and what it publishes. All methods may be called
-// from several goroutines.
+// Peers tracks the other nodes and publishes this node's metadata. It is safe for concurrent use.
 type Peers struct {
 	local   localState
 	opts    Options
 	self    model.NodeID
 	log     *slog.Logger
-	address string         // of this node's port, as advertised
-	gossip  *gossip.Gossip // nil when clustering is off
+	address string         // this node's advertised Raft address
+	gossip  *gossip.Gossip // nil if clustering is disabled
 
 	probes       *probes
 	hosts        knownHosts
 	split        splitDetector
-	supersededBy atomic.Pointer[sighting] // the node that this one was left behind by
+	supersededBy atomic.Pointer[sighting] // the node that revealed a newer incarnation
 	ranks        atomic.Pointer[candidates]
 	clockSettled chan struct{}
-	behind       atomic.Bool   // has a quorum again and is not in step yet
-	regained     chan struct{} // it has a quorum again
+	behind       atomic.Bool   // has regained the quorum but not caught up yet
+	regained     chan struct{} // signaled when the quorum is regained
 	loss         lossLog
 	lastHeld     atomic.Pointer[heldQuorum]
 }
 
-// New makes a Peers that knows nobody yet.
+// New returns a Peers. Call Start and then Run.
 func New(opts Options) *Peers {
 	ps := &Peers{
 		opts: opts, self: opts.Self.ID, log: opts.Logger,
@@ -86,15 +70,16 @@ func New(opts Options) *Peers {
 	return ps
 }
 
-// Start begins to gossip, unless g is nil, and advertises this node's address.
-// It comes before Run and all other methods.
+// Start sets this node's gossip and advertised Raft address, and publishes its metadata. g is nil
+// if clustering is disabled. Start must be called before Run, and before the Peers is shared
+// between goroutines.
 func (ps *Peers) Start(g *gossip.Gossip, address string) {
 	ps.gossip, ps.address = g, address
 	ps.PublishMeta()
 	ps.refreshRanks()
 }
 
-// Run follows the other nodes until ctx ends.
+// Run runs gossip and tracks the other nodes until ctx ends.
 func (ps *Peers) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	if ps.gossip != nil {
@@ -108,7 +93,7 @@ func (ps *Peers) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// watchGossip follows gossip.
+// watchGossip refreshes the quorum and ranks after each gossip event.
 func (ps *Peers) watchGossip(ctx context.Context) {
 	for {
 		select {
@@ -120,7 +105,7 @@ func (ps *Peers) watchGossip(ctx context.Context) {
 	}
 }
 
-// pollQuorum looks at the quorum at short intervals.
+// pollQuorum refreshes the quorum, ranks and metadata periodically.
 func (ps *Peers) pollQuorum(ctx context.Context) {
 	last := ""
 	for clock.Sleep(ctx, consensus.QuorumInterval) {
@@ -128,32 +113,33 @@ func (ps *Peers) pollQuorum(ctx context.Context) {
 		ps.PublishMeta()
 		_, at := ps.opts.Raft.Leader()
 		if last != "" && at != last {
-			// What waits for the old leader's answer may never get it; the new one can be asked now.
+			// Abort the calls to the old leader, which may never respond, so that they are retried
+			// with the new one.
 			ps.opts.Client.Disconnect(last)
 		}
 		last = at
 	}
 }
 
-// Gossip is nil when clustering is off.
+// Gossip returns this node's gossip, or nil if clustering is disabled.
 func (ps *Peers) Gossip() *gossip.Gossip { return ps.gossip }
 
-// CanLead reports whether a node is alive and fit to lead.
+// CanLead reports whether a node is alive, has a quorum and a working disk, and is not stopping.
 func (ps *Peers) CanLead(id model.NodeID) bool {
 	m, ok := ps.Member(id)
 	return ok && m.Alive && m.Meta.Flags&(gossip.FlagDraining|gossip.FlagStorageFailed|gossip.FlagDegraded) == 0
 }
 
-// IsSelf reports whether that is this node.
+// IsSelf reports whether id is this node's ID.
 func (ps *Peers) IsSelf(id model.NodeID) bool { return id == ps.self }
 
-// IsAlive reports whether a node is there; this one always is.
+// IsAlive reports whether a node is alive. This node always is.
 func (ps *Peers) IsAlive(id model.NodeID) bool {
 	m, ok := ps.Member(id)
 	return id == ps.self || ok && m.Alive
 }
 
-// NameOf is what people call a node, as far as this one has heard; "" if not.
+// NameOf returns a node's name, or "" if it is unknown.
 func (ps *Peers) NameOf(id model.NodeID) string {
 	if id == ps.self {
 		return ps.opts.Self.Name

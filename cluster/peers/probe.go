@@ -15,54 +15,56 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Nodes find out in two ways which others are alive: by gossip, and by probes, which are
-// requests over TCP that every node sends to every other. So either UDP or TCP may be blocked.
+// Liveness comes from two sources: gossip, and probes, which are TCP requests that every node sends
+// to every other. Either UDP or TCP may therefore be blocked.
 //
-// A node that answers probes is alive, whatever gossip says. A node that refuses connections
-// and does not answer gossip's pings either is gone, at once; gossip alone would take seconds.
-// A probe that times out proves nothing: then gossip decides.
+// A node that responds to probes is alive, whatever gossip reports. A node that refuses connections
+// and ignores gossip's pings is dead at once; gossip alone would take seconds. A probe that times
+// out proves nothing, so gossip decides.
 const (
 	probeInterval = 2 * time.Second
-	// minProbeInterval is the least pause between two rounds of probes.
+	// minProbeInterval is the minimum time between two rounds of probes.
 	minProbeInterval = 100 * time.Millisecond
-	// probeTimeout bounds one probe. The clock accepts no slower answer either.
+	// probeTimeout limits one probe. Package clock discards slower samples too.
 	probeTimeout  = time.Second
 	probeAttempts = 3
-	// ProbeTTL is how long after its last answer a node counts as alive.
+	// ProbeTTL is how long a node counts as alive after its last response to a probe.
 	ProbeTTL = 6 * time.Second
-	// reachableReportTTL is how long after its last answer this node reports another one as
-	// reachable. It is shorter than ProbeValidFor because the report arrives late.
+	// reachableReportTTL is how long after its last response a node is reported to others as
+	// reachable. It is shorter than ProbeTTL because the report itself arrives late.
 	reachableReportTTL = 3 * time.Second
 	probeRecordTTL     = 10 * time.Minute
-	// lostPingsBeforeGone is how many of gossip's pings must get lost before a node is gone.
+	// lostPingsBeforeGone is the number of gossip pings that must be lost before a node counts as
+	// dead.
 	lostPingsBeforeGone = 3
 )
 
-// probes has the newest probe of each other node.
+// probes holds the latest probe result for each other node.
 type probes struct {
-	connectionBroke chan struct{} // has the next round of probes begin early
+	connectionBroke chan struct{} // starts the next round of probes early
 
 	mu   sync.Mutex // guards byID
 	byID map[model.NodeID]probe
 }
 
-// probe is what the probes of one node have shown.
+// probe is the latest result of probing one node.
 type probe struct {
 	meta        gossip.Meta
-	reaches     []model.NodeID // the nodes that answer its probes
-	respondedAt time.Time      // zero if it never did
-	// applied is the applied index that it reported, 0 if it reported none.
+	reaches     []model.NodeID // the nodes that respond to its probes
+	respondedAt time.Time      // zero if it has never responded
+	// applied is the applied index that the node reported, or 0.
 	applied uint64
-	// followers are the voters that follow it, if it leads.
+	// followers lists the voters that follow the node, if it is the leader.
 	followers []model.NodeID
-	goneSince time.Time // when it refused connections and pings; zero if it did not
+	goneSince time.Time // when it began to refuse connections and ignore pings, or zero
 }
 
 func newProbes() *probes {
 	return &probes{connectionBroke: make(chan struct{}, 1), byID: make(map[model.NodeID]probe)}
 }
 
-// ConnectionLost must be called when a connection to another node broke. It does not block.
+// ConnectionLost starts a round of probes early. Call it when a connection to another node breaks.
+// It does not block.
 func (ps *Peers) ConnectionLost() {
 	select {
 	case ps.probes.connectionBroke <- struct{}{}:
@@ -70,7 +72,7 @@ func (ps *Peers) ConnectionLost() {
 	}
 }
 
-// recordResponse stores an answer and reports whether the node's facts or its liveness changed.
+// recordResponse stores a response and reports whether the node's metadata or liveness changed.
 func (p *probes) recordResponse(id model.NodeID, a probeResponse) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +81,7 @@ func (p *probes) recordResponse(id model.NodeID, a probeResponse) (changed bool)
 	return old.meta != a.meta || !old.goneSince.IsZero() || now.Sub(old.respondedAt) > ProbeTTL
 }
 
-// recordGone stores that a node is gone.
+// recordGone marks a node as dead.
 func (p *probes) recordGone(id model.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,7 +90,7 @@ func (p *probes) recordGone(id model.NodeID) {
 	p.byID[id] = v
 }
 
-// recentResponders lists the nodes that this one reports as reachable.
+// recentResponders returns the nodes that this node reports as reachable.
 func (p *probes) recentResponders() []model.NodeID {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,7 +103,7 @@ func (p *probes) recentResponders() []model.NodeID {
 	return out
 }
 
-// prune deletes the probes of nodes that have been gone for long.
+// prune deletes the results of nodes that have been silent for probeRecordTTL.
 func (p *probes) prune() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -119,10 +121,10 @@ func (p *probes) get(id model.NodeID) (probe, bool) {
 	return v, ok
 }
 
-// isAlive reports whether the node answered recently and has not gone since.
+// isAlive reports whether the node responded recently and has not been found dead since.
 func (p probe) isAlive() bool { return p.goneSince.IsZero() && time.Since(p.respondedAt) < ProbeTTL }
 
-// apply corrects what gossip says about a member by what the probe has shown.
+// apply corrects gossip's view of a member with the probe result.
 func (p probe) apply(m gossip.Member) gossip.Member {
 	if p.respondedAt.After(m.Updated) {
 		m.Meta = p.meta
@@ -136,8 +138,8 @@ func (p probe) apply(m gossip.Member) gossip.Member {
 	return m
 }
 
-// Members are the nodes that gossip or the probes know, dead ones included; none when
-// clustering is off.
+// Members returns the nodes known from gossip or probes, including this node and dead ones. It
+// returns nil if clustering is disabled.
 func (ps *Peers) Members() []gossip.Member {
 	if ps.gossip == nil {
 		return nil
@@ -160,7 +162,7 @@ func (ps *Peers) Members() []gossip.Member {
 	return out
 }
 
-// Member is the member with that ID.
+// Member returns the node with the given ID, as Members would.
 func (ps *Peers) Member(id model.NodeID) (gossip.Member, bool) {
 	if ps.gossip == nil || id == "" {
 		return gossip.Member{}, false
@@ -208,13 +210,13 @@ func (ps *Peers) runProbes(ctx context.Context) {
 	}
 }
 
-// ProbeAll probes all nodes at the same time, and compares their clocks. overdue: a node that
-// still counts as alive did not answer in time. The next round then starts early, so that two
-// lost packets in a row on a lossy network do not make the node count as dead.
+// ProbeAll probes all nodes in parallel and compares their clocks. overdue is set if a node that
+// still counts as alive timed out. The next round should then start early, so that two lost packets
+// in a row do not make the node count as dead.
 func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	ps.probes.prune()
 	if ps.opts.HasNoCertificate() {
-		return false // nobody would answer
+		return false // no node would accept the connection
 	}
 	var late atomic.Bool
 	var wg sync.WaitGroup
@@ -224,7 +226,7 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 		}
 		wg.Go(func() {
 			reacted := ps.probeNode(ctx, p.ID, p.Raft)
-			ps.compareClocks() // now, because other nodes may take longer
+			ps.compareClocks() // without waiting for slower nodes
 			if reacted {
 				return
 			}
@@ -237,9 +239,9 @@ func (ps *Peers) ProbeAll(ctx context.Context) (overdue bool) {
 	return late.Load()
 }
 
-// probeNode probes one node. It repeats the probe after a slow answer, because the first one
-// may include the time to connect and is then useless for the clock, and after a failure.
-// Two refused connections mean that the node may be gone. It returns false after a timeout.
+// probeNode probes one node, and returns false if the probe timed out. It retries after a failure,
+// and after a slow response, which may include the time to connect and is then useless as a clock
+// sample. After two refused connections it checks whether the node is dead.
 func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string) (reacted bool) {
 	refusals := 0
 	for range probeAttempts {
@@ -275,8 +277,8 @@ func (ps *Peers) probeNode(ctx context.Context, id model.NodeID, address string)
 	return true
 }
 
-// checkGone decides whether a node that refuses connections is gone. If it still answers
-// gossip's pings, only its port is blocked.
+// checkGone marks a node that refuses connections as dead, unless it responds to gossip's pings, in
+// which case only its TCP port is blocked.
 func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 	if s, _ := ps.probes.get(id); !s.goneSince.IsZero() {
 		return
@@ -285,20 +287,20 @@ func (ps *Peers) checkGone(ctx context.Context, id model.NodeID) {
 		return
 	}
 	ps.probes.recordGone(id)
-	ps.log.Info("a node is gone: nobody listens on its port, and gossip gets no answer", "node", id)
+	ps.log.Info("Node is down: it refuses connections and ignores pings", "node", id)
 	ps.Refresh()
 }
 
-// probeResponse is the answer to a probe (transport.KindState).
+// probeResponse is the response to transport.KindState.
 type probeResponse struct {
 	Clock clock.Report `json:"clock"`
-	// Meta are gossip.Meta, encoded.
+	// Meta is the node's encoded gossip.Meta.
 	Meta []byte `json:"facts"`
-	// Reaches are the nodes that answer its own probes.
+	// Reaches lists the nodes that respond to the node's own probes.
 	Reaches []model.NodeID `json:"sees,omitempty"`
-	// Applied is the index of the newest log entry that has changed its state.
+	// Applied is the index of the last log entry that changed the node's state.
 	Applied uint64 `json:"applied,omitempty"`
-	// Followers are the voters that follow it, if it leads.
+	// Followers lists the voters that follow the node, if it is the leader.
 	Followers []model.NodeID `json:"follow,omitempty"`
 
 	meta gossip.Meta
@@ -319,7 +321,7 @@ func (ps *Peers) sendProbe(ctx context.Context, address string) (probeResponse, 
 	return s, err
 }
 
-// HandleProbe is this node's answer to a probe.
+// HandleProbe serves transport.KindState.
 func (ps *Peers) HandleProbe() ([]byte, error) {
 	meta, err := ps.Meta().Encode()
 	if err != nil {
@@ -331,14 +333,15 @@ func (ps *Peers) HandleProbe() ([]byte, error) {
 	})
 }
 
-// IsReachable reports whether a node answers a probe or, if its port is blocked, a ping.
+// IsReachable reports whether a node responds to a probe at address or, failing that, to a gossip
+// ping.
 func (ps *Peers) IsReachable(ctx context.Context, id model.NodeID, address string) bool {
 	a, err := ps.sendProbe(ctx, address)
 	return err == nil && a.meta.ID == id || ps.gossip != nil && ps.gossip.Ping(id, lostPingsBeforeGone)
 }
 
-// HasTakenAddress reports whether a node answers at the address of an old one, which does not answer
-// any more. That shows at once that the old one is gone. After a cut gossip may need 20 seconds.
+// HasTakenAddress reports whether node id responds at address while node old no longer does. This
+// proves at once that old is gone; after a partition, gossip may take 20 seconds to notice.
 func (ps *Peers) HasTakenAddress(ctx context.Context, id, old model.NodeID, address string) bool {
 	a, err := ps.sendProbe(ctx, address)
 	return err == nil && a.meta.ID == id && !ps.IsReachable(ctx, old, address)

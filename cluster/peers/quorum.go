@@ -12,7 +12,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Quorum is how the node sees its cluster now. A loss may show a millisecond late.
+// Quorum returns this node's current view of the quorum. The voter counts may be a millisecond old.
 func (ps *Peers) Quorum() model.Quorum {
 	if last := ps.lastHeld.Load(); last != nil && time.Since(last.at) < heldQuorumTTL && ps.opts.Raft.HasQuorum() {
 		return last.quorum
@@ -20,7 +20,8 @@ func (ps *Peers) Quorum() model.Quorum {
 	ps.refreshQuorum()
 	q := model.Quorum{Held: ps.opts.Raft.HasQuorum()}
 	if lost := ps.opts.Raft.WithoutQuorumFor(); !q.Held {
-		// The wall clock may have been set or corrected since.
+		// Derive the time from a duration, because the wall clock may have been set or corrected
+		// since.
 		q.LostAt = model.At(ps.opts.Clock.Now().Add(-lost))
 	}
 	q.Reachable, q.Voters = ps.countVoters()
@@ -34,10 +35,10 @@ func (ps *Peers) Quorum() model.Quorum {
 	return q
 }
 
-// quorumElsewhere reports whether a majority of the voters says that it has a leader. Then this node
-// is cut off from Raft, but not, or not yet noticeably, from gossip, which needs five to ten seconds
-// to miss a node. heard is when that majority last showed that it is alive. A node of another
-// generation that has a quorum counts as well, because it sends notifications.
+// quorumElsewhere reports whether a majority of the voters claims to have a leader, and when that
+// majority was last seen alive. This node is then partitioned from Raft but not from gossip, or
+// gossip has not noticed yet, which takes five to ten seconds. A node of another incarnation that
+// has a quorum counts too, because it sends notifications.
 func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	if contact, ok := ps.split.quorumInOtherIncarnation(); ok {
 		return contact, true
@@ -59,12 +60,12 @@ func (ps *Peers) quorumElsewhere() (contact time.Time, ok bool) {
 	return with[len(voters)/2], true
 }
 
-// quorumReportTTL is how long a member's last report is valid for a node that has not joined. Such a node has
-// only gossip, which alone takes half a minute to miss a member.
+// quorumReportTTL is how long a non-member trusts a member's report of a quorum. A non-member has
+// only gossip, which takes half a minute to notice a dead node.
 const quorumReportTTL = 10 * time.Second
 
-// quorumOfMembers is quorumElsewhere for a node that is not a member, and so does not know the voters:
-// one member that reports a quorum is enough.
+// quorumOfMembers implements quorumElsewhere for a non-member, which does not know the voters. One
+// member that reports a quorum is enough.
 func (ps *Peers) quorumOfMembers() (contact time.Time, ok bool) {
 	for _, m := range ps.Members() {
 		if at := ps.lastContact(m); m.Alive && !m.Self && m.Meta.Has(gossip.FlagQuorum) && at.After(contact) {
@@ -74,8 +75,7 @@ func (ps *Peers) quorumOfMembers() (contact time.Time, ok bool) {
 	return contact, time.Since(contact) < quorumReportTTL
 }
 
-// lastContact is when a member last showed that it is alive: by answering a probe or a ping, or by new
-// facts.
+// lastContact returns when a node last responded to a probe or a ping, or published new metadata.
 func (ps *Peers) lastContact(m gossip.Member) time.Time {
 	at := m.Updated
 	if m.Acked.After(at) {
@@ -87,16 +87,16 @@ func (ps *Peers) lastContact(m gossip.Member) time.Time {
 	return at
 }
 
-// heldQuorum is an answer of Quorum under a quorum.
+// heldQuorum caches a result of Quorum while the quorum is held.
 type heldQuorum struct {
 	quorum model.Quorum
 	at     time.Time
 }
 
-// heldQuorumTTL is how long that answer is used again. Each notification asks several times.
+// heldQuorumTTL is how long that result is reused. Each notification calls Quorum several times.
 const heldQuorumTTL = time.Millisecond
 
-// countVoters is how many voters are alive, and how many there are.
+// countVoters returns the number of live voters and the number of all voters.
 func (ps *Peers) countVoters() (alive, voters int) {
 	all := ps.opts.Raft.Voters()
 	for _, id := range all {
@@ -107,8 +107,7 @@ func (ps *Peers) countVoters() (alive, voters int) {
 	return alive, len(all)
 }
 
-// Refresh checks whether there is a quorum now, informs the other nodes when that has changed, and
-// computes the ranks again.
+// Refresh checks for a quorum, publishes any change, and recomputes the ranks.
 func (ps *Peers) Refresh() {
 	ps.logQuorum(ps.refreshQuorum())
 	ps.refreshRanks()
@@ -122,7 +121,7 @@ func (ps *Peers) refreshQuorum() (held bool) {
 	if held {
 		ps.quorumRegained()
 	} else {
-		ps.behind.Store(false) // of what, is not known now
+		ps.behind.Store(false) // there is no leader to catch up with
 	}
 	ps.opts.Changed()
 	ps.PublishMeta()
@@ -130,17 +129,18 @@ func (ps *Peers) refreshQuorum() (held bool) {
 	return held
 }
 
-// lossLogDelay is how long a loss must last before it is logged: longer than an election.
+// lossLogDelay is how long the quorum must be lost before that is logged. It is longer than an
+// election.
 const lossLogDelay = 5 * time.Second
 
-// lossLog has whether a loss of the quorum was logged, and when this node was last no member.
+// lossLog holds the state of logQuorum.
 type lossLog struct {
-	mu            sync.Mutex // guards the rest
+	mu            sync.Mutex // guards the fields below
 	logged        bool
 	lastNonMember time.Time
 }
 
-// set stores whether a loss was logged, and returns the value before.
+// set records whether a loss has been logged, and returns the previous value.
 func (l *lossLog) set(logged bool) (was bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,7 +148,7 @@ func (l *lossLog) set(logged bool) (was bool) {
 	return was
 }
 
-// memberFor is for how long this node has been a member.
+// memberFor returns how long this node has been a member without interruption.
 func (l *lossLog) memberFor(isMember bool) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,26 +158,25 @@ func (l *lossLog) memberFor(isMember bool) time.Duration {
 	return time.Since(l.lastNonMember)
 }
 
-// logQuorum logs a loss that lasts longer than an election, and its end.
+// logQuorum logs a loss of the quorum that outlasts an election, and its end.
 func (ps *Peers) logQuorum(held bool) {
 	member := ps.loss.memberFor(ps.isMember(ps.self))
 	switch {
 	case held && ps.loss.set(false):
-		ps.log.Info("there is a quorum again")
+		ps.log.Info("Quorum regained")
 	case !held && min(ps.opts.Raft.WithoutQuorumFor(), member) > lossLogDelay && !ps.isDraining() && !ps.loss.set(true):
 		alive, voters := ps.countVoters()
-		// That notifications are sent without one the dispatcher says, when it
-		// comes to that.
-		ps.log.Info("the quorum is out of reach: silences last an hour at most, and the configuration cannot be changed", "voters", voters, "reachable", alive)
+		// The dispatcher logs when it starts to send notifications without a quorum.
+		ps.log.Info("Quorum lost; new silences last at most one hour and the configuration cannot be changed", "voters", voters, "reachable", alive)
 	}
 }
 
-// A node that regains its quorum does not know yet which notifications were sent meanwhile. It sends
-// none before its state has everything that the leader's had when the quorum came back. Otherwise it
-// would ask for claims that others settled long ago. Nor does it send any before it has compared the
-// clocks. A node that started alone could not, and a wrong clock mutes too much or too little.
+// A node that regains its quorum does not know which notifications were sent meanwhile. It sends
+// none until it has applied everything that the leader had when the quorum returned, or it would
+// request claims that other nodes settled long ago. It also waits until it has compared clocks,
+// which a node that started alone could not do, because a wrong clock mutes too much or too little.
 
-// quorumRegained is called when there is a quorum again.
+// quorumRegained marks this node as behind, and wakes runCatchUp.
 func (ps *Peers) quorumRegained() {
 	ps.behind.Store(true)
 	select {
@@ -186,10 +185,10 @@ func (ps *Peers) quorumRegained() {
 	}
 }
 
-// IsBehind reports whether this node has a quorum again, and is not in step yet.
+// IsBehind reports whether this node has regained the quorum but has not caught up yet.
 func (ps *Peers) IsBehind() bool { return ps.behind.Load() }
 
-// runCatchUp waits, each time that the quorum is regained, until this node is up to date again.
+// runCatchUp catches up each time the quorum is regained, and then clears ps.behind.
 func (ps *Peers) runCatchUp(ctx context.Context) {
 	for {
 		select {

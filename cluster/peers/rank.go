@@ -9,19 +9,23 @@ import (
 	"tocsin/fsm/model"
 )
 
-// candidates are the nodes that may send, computed at every change so that Rank only has to hash.
+// candidates holds the nodes that may send notifications. It is recomputed on every change, so that
+// Rank only has to hash.
 type candidates struct {
 	senders []model.NodeID
-	self    bool           // this node is one of senders
-	ahead   int            // nodes that come before all senders
-	voters  []model.NodeID // by Raft, as last known
+	self    bool           // whether this node is one of senders
+	ahead   int            // number of nodes that rank before all senders
+	voters  []model.NodeID // from the Raft configuration
 }
 
-// Rank is this node's position, from 0, among the nodes that may send for key, and how many there are.
-// All nodes that see the same others compute the same ranks. With a quorum these are the reachable
-// voters that have one too and run the current configuration; if none does, all reachable voters.
-// Without a quorum they are all reachable nodes that have none either, and nodes that report a quorum
-// come before them. A node that is not among them ranks last.
+// Rank returns this node's zero-based position in the order in which nodes send for key, and the
+// number of nodes in that order. Nodes with the same view of the cluster compute the same order
+// (I10).
+//
+// With a quorum, the senders are the reachable voters that also have a quorum and run the current
+// configuration or, if there are none, all reachable voters. Without a quorum, the senders are the
+// reachable nodes that have none either, and nodes that report a quorum come before them. A node
+// that is not a sender ranks last.
 func (ps *Peers) Rank(key model.DeliveryKey) (rank, of int) {
 	c := ps.ranks.Load()
 	if len(c.senders) <= 1 && c.self {
@@ -43,7 +47,8 @@ func (ps *Peers) Rank(key model.DeliveryKey) (rank, of int) {
 	return c.ahead + rank, c.ahead + of
 }
 
-// weight is the node's hash for the key: the highest sends first.
+// weight returns the rendezvous hash of a node and a key. The node with the highest weight sends
+// first.
 func weight(id model.NodeID, key model.DeliveryKey) uint64 {
 	var d xxhash.Digest
 	d.Reset()
@@ -83,8 +88,8 @@ func (ps *Peers) refreshRanks() {
 	ps.ranks.Store(next)
 }
 
-// aliveSenders are the facts of the nodes that are alive and may send, without those that are stopping,
-// starting, or not members yet.
+// aliveSenders returns the metadata of the live nodes, except those that are starting, stopping or
+// not in a cluster yet.
 func (ps *Peers) aliveSenders() []gossip.Meta {
 	own := ps.Meta()
 	var out []gossip.Meta

@@ -14,8 +14,8 @@ import (
 	"tocsin/fsm/model"
 )
 
-// incarnationOf returns the generation of a node that gossip shows, and how it relates to this
-// node's; Same if one of the two is in none.
+// incarnationOf returns the incarnation of a gossip member, and its relation to own. The relation
+// is IncarnationSame if m is not a member of this cluster.
 func (sd *splitDetector) incarnationOf(own incarnation.Record, m *gossip.Member) (incarnation.Incarnation, model.Relation) {
 	if m.Meta.Incarnation == "" && own.Incarnation.IsFirst() {
 		return incarnation.Incarnation{}, model.IncarnationSame
@@ -34,9 +34,9 @@ func (sd *splitDetector) incarnationOf(own incarnation.Record, m *gossip.Member)
 	return theirs, own.Incarnation.RelationOf(theirs)
 }
 
-// quorumInOtherIncarnation reports whether a node of another generation has a quorum. That node
-// sends notifications if it gets this node's alerts, so one that is reachable only by gossip does
-// not count. heard is when it last showed that it is alive.
+// quorumInOtherIncarnation reports whether a node of another incarnation has a quorum, and when it
+// was last seen alive. That node sends notifications only if it receives this node's alerts, so a
+// node that is reachable only by gossip does not count.
 func (sd *splitDetector) quorumInOtherIncarnation() (contact time.Time, ok bool) {
 	own, known := sd.ps.currentIncarnation()
 	if !known {
@@ -53,34 +53,36 @@ func (sd *splitDetector) quorumInOtherIncarnation() (contact time.Time, ok bool)
 	return contact, ok
 }
 
-// retire ends this node's part in Raft: its cluster was recovered without it.
+// retire takes this node out of Raft, because its cluster was recovered without it.
 func (sd *splitDetector) retire(newer sighting) {
 	if !sd.ps.supersededBy.CompareAndSwap(nil, &newer) {
 		return
 	}
 	own, _ := sd.ps.currentIncarnation()
-	sd.ps.log.Error("this node takes no part in its cluster any more, because the cluster was recovered without it; it pages only while it reaches none of the others. "+
-		"Stop it, run `tocsin raft recover --rejoin`, and start it with --cluster.peer naming a node of the newer generation",
-		"our_generation", own.Incarnation.String(), "newer_generation", newer.Incarnation.String(), "node", newer.ID, "address", cmp.Or(sd.ps.Address(newer.ID), newer.Address))
+	sd.ps.log.Error("Cluster was recovered without this node; leaving Raft and notifying only while no other node is reachable",
+		"incarnation", own.Incarnation.String(), "newer_incarnation", newer.Incarnation.String(),
+		"node", newer.ID, "address", cmp.Or(sd.ps.Address(newer.ID), newer.Address),
+		"hint", "stop this node, run `tocsin raft recover --rejoin`, and start it with --cluster.peer set to a node of the newer incarnation")
 	sd.ps.opts.Raft.Retire(errLeftBehind)
 }
 
-// sighting is a node that has this one's cluster ID, but belongs to a second cluster
-// of the same ID. Either the cluster was recovered without one of the two, so that they are
-// on different generations, or data folders were copied: then both have a quorum, and neither is a
-// member of the other's cluster.
+// sighting describes a node that has this node's cluster ID but belongs to a second cluster. Either
+// the cluster was recovered without one of the two nodes, so that their incarnations differ, or
+// data directories were copied. In that case both nodes have a quorum, and neither is a member of
+// the other's cluster.
 type sighting struct {
 	ID   model.NodeID
 	Name string
-	// Address is that of its port between nodes, or the one that it connected from.
+	// Address is the node's Raft address, or the address that it connected from.
 	Address     string
 	Incarnation incarnation.Incarnation
-	// Relation is how its generation relates to this node's generation; Same for copied data folders.
+	// Relation relates its incarnation to this node's. It is IncarnationSame for copied data
+	// directories.
 	Relation model.Relation
-	// Quorum: it reports that it has a quorum.
+	// Quorum is set if the node reports a quorum.
 	Quorum bool
 
-	byHello bool // known from its hello, which has fewer facts than gossip
+	byHello bool // seen in a hello, which carries less information than gossip
 }
 
 func (v *sighting) status() model.SplitClusterNode {
@@ -90,7 +92,7 @@ func (v *sighting) status() model.SplitClusterNode {
 	}
 }
 
-// splitDetector has the nodes of a split cluster that were met recently.
+// splitDetector tracks the recently seen nodes of a second cluster with the same ID.
 type splitDetector struct {
 	ps *Peers
 
@@ -98,28 +100,28 @@ type splitDetector struct {
 	byID map[model.NodeID]*splitNode
 }
 
-// splitNode is a splitClusterNode with the times at which it was first and last met, and at
-// which that was logged. helloAt is the time of its last hello, zero if only gossip shows it.
+// splitNode is the latest sighting of a node, with the times at which it was first seen, last seen
+// and last logged. helloAt is the time of its last hello, or zero if only gossip shows it.
 type splitNode struct {
-	sighting
+	seen                           sighting
 	first, last, loggedAt, helloAt time.Time
 }
 
 const (
-	// splitConfirmDelay is how long a node of the same generation must look like that before it
-	// counts: a node that is being added or removed does for a moment. A newer generation has as
-	// long to send its hello.
+	// splitConfirmDelay is how long a node of the same incarnation must appear split before it
+	// counts, because a node that is being added or removed briefly does. A node of a newer
+	// incarnation has the same time to send its hello.
 	splitConfirmDelay = 10 * time.Second
-	// splitNodeTTL is how long a node counts after it was last met.
+	// splitNodeTTL is how long a node is remembered after it was last seen.
 	splitNodeTTL = 15 * time.Second
-	// splitLogInterval is how often a node is logged, maxSplitNodes how many are remembered.
+	// splitLogInterval is how often each node is logged.
 	splitLogInterval = 10 * time.Minute
 	maxSplitNodes    = 64
 )
 
-// record stores that a node was met. If it is in a newer generation and has sent a hello, this node
-// steps back. Gossip alone is not enough for that: it reports nodes for a while after they are
-// gone, and its members need not be reachable for alerts.
+// record stores a sighting. A hello from a newer incarnation makes this node retire. Gossip alone
+// is not enough, because it reports nodes for a while after they are gone, and alerts may not reach
+// them.
 func (sd *splitDetector) record(v sighting) {
 	if v.Relation == model.IncarnationNewer && v.byHello {
 		sd.retire(v)
@@ -136,11 +138,11 @@ func (sd *splitDetector) record(v sighting) {
 			sd.byID = make(map[model.NodeID]*splitNode)
 		}
 		sd.byID[v.ID] = m
-	case m.Relation != v.Relation:
+	case m.seen.Relation != v.Relation:
 		m.first, m.loggedAt = now, time.Time{}
 	}
-	if !v.byHello || m.byHello || m.ID == "" || m.Relation != v.Relation {
-		m.sighting = v
+	if !v.byHello || m.seen.byHello || m.seen.ID == "" || m.seen.Relation != v.Relation {
+		m.seen = v
 	}
 	m.last = now
 	if v.byHello {
@@ -148,7 +150,7 @@ func (sd *splitDetector) record(v sighting) {
 	}
 }
 
-// refresh adds the nodes that gossip shows, forgets old ones, and logs the others.
+// refresh records the nodes that gossip shows, drops expired nodes, and logs the rest.
 func (sd *splitDetector) refresh() {
 	for _, v := range sd.findInGossip() {
 		sd.record(v)
@@ -158,7 +160,7 @@ func (sd *splitDetector) refresh() {
 	now := time.Now()
 	for id, m := range sd.byID {
 		switch {
-		case now.Sub(m.last) > splitNodeTTL || m.Relation == model.IncarnationSame && now.Sub(m.last) > 2*splitInterval:
+		case now.Sub(m.last) > splitNodeTTL || m.seen.Relation == model.IncarnationSame && now.Sub(m.last) > 2*splitInterval:
 			delete(sd.byID, id)
 		case m.shouldLog(now, sd.ps.IsLeftBehind()) && (m.loggedAt.IsZero() || now.Sub(m.loggedAt) >= splitLogInterval):
 			m.loggedAt = now
@@ -167,43 +169,43 @@ func (sd *splitDetector) refresh() {
 	}
 }
 
-// isConfirmed reports whether the node was seen for long enough.
+// isConfirmed reports whether the node has been seen for long enough to be reported.
 func (m *splitNode) isConfirmed(now time.Time) bool {
-	return m.Relation != model.IncarnationSame || now.Sub(m.first) >= splitConfirmDelay
+	return m.seen.Relation != model.IncarnationSame || now.Sub(m.first) >= splitConfirmDelay
 }
 
-// shouldLog reports whether the node is worth a log line. steppedBack: this node has stepped
-// back, and has logged the reason.
+// shouldLog reports whether to log the node. retired is set if this node has retired, and so has
+// already logged the newer incarnation.
 func (m *splitNode) shouldLog(now time.Time, retired bool) bool {
-	if m.Relation == model.IncarnationNewer {
+	if m.seen.Relation == model.IncarnationNewer {
 		return !retired && now.Sub(m.first) >= splitConfirmDelay
 	}
 	return m.isConfirmed(now)
 }
 
-func (m *splitNode) log(to *slog.Logger) {
-	args := []any{"node", m.ID, "address", m.Address, "its_generation", m.Incarnation.String()}
-	switch m.Relation {
+func (m *splitNode) log(logger *slog.Logger) {
+	args := []any{"node", m.seen.ID, "address", m.seen.Address, "incarnation", m.seen.Incarnation.String()}
+	switch m.seen.Relation {
 	case model.IncarnationNewer:
-		to.Error("gossip shows a node of a newer generation of this cluster, which was recovered without this node, but the two do not reach each other on the port between nodes: "+
-			"both generations go on, and notifications may be duplicated. Open that port between them, and this node steps back; see `tocsin help recover`", args...)
+		logger.Error("Gossip shows a newer incarnation of this cluster, but its cluster port is unreachable; notifications may be duplicated",
+			append(args, "hint", "open the cluster port between the two nodes, so that this node retires; see `tocsin help recover`")...)
 	case model.IncarnationOlder:
-		to.Error("refused a node that is still in an older generation of this cluster, which was recovered without it. "+
-			"Stop it, run `tocsin raft recover --rejoin` there, and start it with --cluster.peer naming this one", args...)
+		logger.Error("Refused a node from an older incarnation of this cluster",
+			append(args, "hint", "stop that node, run `tocsin raft recover --rejoin` there, and start it with --cluster.peer set to this node")...)
 	default:
-		to.Error("there are two clusters of this ID: this node and another both go on from the same past, and neither is a member of the other's cluster; "+
-			"notifications are duplicated. Stop all nodes of the one that has less, run `tocsin raft recover --rejoin` there, and start them with --cluster.peer naming the other", args...)
+		logger.Error("Two separate clusters have this cluster ID; notifications are duplicated",
+			append(args, "hint", "stop all nodes of the cluster with less data, run `tocsin raft recover --rejoin` on them, and start them with --cluster.peer set to the other cluster")...)
 	}
 }
 
-// list returns the nodes that count, by name.
+// list returns the confirmed nodes, ordered by name.
 func (sd *splitDetector) list() []model.SplitClusterNode {
 	sd.mu.Lock()
 	defer sd.mu.Unlock()
 	var out []model.SplitClusterNode
 	for _, m := range sd.byID {
 		if m.isConfirmed(time.Now()) {
-			out = append(out, m.status())
+			out = append(out, m.seen.status())
 		}
 	}
 	slices.SortFunc(out, func(a, b model.SplitClusterNode) int {
@@ -212,15 +214,16 @@ func (sd *splitDetector) list() []model.SplitClusterNode {
 	return out
 }
 
-// isOtherIncarnation reports whether a node was met that is in another generation.
+// isOtherIncarnation reports whether a node was recently seen in another incarnation.
 func (sd *splitDetector) isOtherIncarnation(id model.NodeID) bool {
 	sd.mu.Lock()
 	defer sd.mu.Unlock()
 	m := sd.byID[id]
-	return m != nil && m.Relation != model.IncarnationSame
+	return m != nil && m.seen.Relation != model.IncarnationSame
 }
 
-// hasRecentHello reports whether a node has sent a hello recently. Alerts take the same way.
+// hasRecentHello reports whether a node has sent a hello recently, which shows that alerts can
+// reach it.
 func (sd *splitDetector) hasRecentHello(id model.NodeID) bool {
 	sd.mu.Lock()
 	defer sd.mu.Unlock()
@@ -228,7 +231,7 @@ func (sd *splitDetector) hasRecentHello(id model.NodeID) bool {
 	return m != nil && time.Since(m.helloAt) < ProbeTTL
 }
 
-// findInGossip returns the nodes of a split cluster that gossip shows.
+// findInGossip returns the nodes of a second cluster that gossip shows.
 func (sd *splitDetector) findInGossip() (out []sighting) {
 	own, known := sd.ps.currentIncarnation()
 	if !known {
@@ -249,7 +252,7 @@ func (sd *splitDetector) findInGossip() (out []sighting) {
 	return out
 }
 
-// splitInterval is how often gossip is searched for nodes of a split cluster.
+// splitInterval is how often gossip is searched for nodes of a second cluster.
 const splitInterval = time.Second
 
 func (sd *splitDetector) run(ctx context.Context) {
@@ -258,5 +261,5 @@ func (sd *splitDetector) run(ctx context.Context) {
 	}
 }
 
-// splitClusterNodes are the nodes of a second cluster of the same ID that were met lately.
+// splitClusterNodes returns the recently seen nodes of a second cluster with the same ID.
 func (ps *Peers) splitClusterNodes() []model.SplitClusterNode { return ps.split.list() }

@@ -15,33 +15,30 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// Errors of folders.
-var (
-	// ErrDirInUse says that a folder belongs to a node already.
-	ErrDirInUse = errors.New("the folder holds a node's data already")
-)
+// ErrDirInUse means that a directory already belongs to a node.
+var ErrDirInUse = errors.New("the directory already contains a node's data")
 
-// BootstrapResult describes a cluster that was founded from a backup.
+// BootstrapResult describes a cluster that was bootstrapped from a backup.
 type BootstrapResult struct {
 	Cluster model.ClusterID
-	// Node is the ID of its first node.
+	// Node is the ID of its only member.
 	Node model.NodeID
-	// Index and StateHash are those of the backup, before the first command of the new generation.
+	// Index and StateHash describe the backup, before the first command of the new incarnation.
 	Index, StateHash uint64
-	// Doubted counts records of notifications that are now uncertain, Nodes the nodes of the old
-	// cluster that are forgotten.
+	// Doubted counts the ledger entries that were marked uncertain. Nodes counts the old members
+	// that were dropped.
 	Doubted, Nodes int
 }
 
-// Bootstrap makes an empty folder that of the first node of a cluster. The cluster continues from a
-// backup, under the same cluster ID. The node is new and the only one; the others join with
-// empty folders. On an error the folder is as before.
+// Bootstrap initializes an empty directory from a backup, as the only member of a new incarnation
+// of the backup's cluster. The node gets a new ID; other nodes join it with empty data directories.
+// The files are moved into place only once they are complete.
 //
-// Errors: ErrFolderUsed, those of store.State.Restore and of the disk.
+// It returns ErrDirInUse, an error of store.State.Restore or d.Permit, or a disk error.
 func (d DataDir) Bootstrap(state io.Reader) (BootstrapResult, error) {
 	out, err := d.bootstrap(state)
 	if err != nil {
-		return BootstrapResult{}, fmt.Errorf("found a cluster in %s: %w", d.Path, err)
+		return BootstrapResult{}, fmt.Errorf("bootstrap a cluster in %s: %w", d.Path, err)
 	}
 	return out, nil
 }
@@ -52,7 +49,7 @@ func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
 	}
 	for _, name := range []string{datadir.IdentityFile, datadir.StateFile, datadir.LocalFile, datadir.RaftDir} {
 		if _, err := os.Lstat(filepath.Join(d.Path, name)); !errors.Is(err, fs.ErrNotExist) {
-			return out, errors.Join(fmt.Errorf("%w: there is %s", ErrDirInUse, name), err)
+			return out, errors.Join(fmt.Errorf("%w: %s exists", ErrDirInUse, name), err)
 		}
 	}
 	work := filepath.Join(d.Path, ".founding")
@@ -63,7 +60,7 @@ func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
 	if out, err = d.bootstrapIn(work, state); err != nil {
 		return out, err
 	}
-	// The identity comes last: a folder without one belongs to no node.
+	// Move the identity last, because a directory without one belongs to no node.
 	for _, name := range []string{datadir.RaftDir, datadir.StateFile, datadir.IdentityFile} {
 		if err := os.Rename(filepath.Join(work, name), filepath.Join(d.Path, name)); err != nil {
 			return out, err
@@ -72,7 +69,7 @@ func (d DataDir) bootstrap(state io.Reader) (out BootstrapResult, err error) {
 	return out, errors.Join(d.chown(), atomicfile.SyncDir(d.Path))
 }
 
-// bootstrapIn makes the files of the first node in a folder of their own.
+// bootstrapIn creates the node's files in the scratch directory dir.
 func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return out, err
@@ -91,7 +88,7 @@ func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, 
 	}
 	v := m.View()
 	if v.Cluster() == "" {
-		return out, errors.New("the backup is of no cluster: it was made before there was one")
+		return out, errors.New("the backup was made before its node had a cluster")
 	}
 	out = BootstrapResult{Cluster: v.Cluster(), Index: v.Index(), StateHash: v.StateHash()}
 	var members []Member
@@ -112,7 +109,7 @@ func (d DataDir) bootstrapIn(dir string, state io.Reader) (out BootstrapResult, 
 	if err != nil {
 		return out, err
 	}
-	note := auditedCommand{command: begin, action: "cluster.found", node: out.Node, detail: "from a backup; forgotten: " + formatMembers(members, out.Node)}
+	note := auditedCommand{command: begin, action: "cluster.found", node: out.Node, detail: "from a backup; dropped members: " + formatMembers(members, out.Node)}
 	if err := d.apply(m, append(cmds, d.withAudit(note))); err != nil {
 		return out, err
 	}

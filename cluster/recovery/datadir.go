@@ -22,17 +22,17 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// DataDir is the data folder of a node that does not run. Its methods are for one
-// goroutine, and refuse a folder that is in use.
+// DataDir is the data directory of a stopped node. Its methods fail with store.ErrLocked if the
+// node is running, and are not safe for concurrent use.
 type DataDir struct {
 	Path   string
-	Now    func() time.Time // nil: time.Now
-	Logger *slog.Logger     // nil: nothing is logged
-	// Actor is who does it, for the audit entry that MakeOnlyVoter and Found write into the state.
-	// Without a name there is none.
+	Now    func() time.Time // defaults to time.Now
+	Logger *slog.Logger     // defaults to no logging
+	// Actor is recorded in the audit entry that MakeOnlyVoter and Bootstrap write. If it has no
+	// name, they write none.
 	Actor model.Actor
-	// Permit is called by Found with the backup's cluster and nodes, before any file is kept. An
-	// error aborts. Nil permits everything.
+	// Permit, if set, is called by Bootstrap with the backup's cluster and members before any file
+	// is moved into place. An error aborts the bootstrap.
 	Permit func(model.ClusterID, []Member) error
 }
 
@@ -53,7 +53,7 @@ func idsOf(members []Member) []model.NodeID {
 	return out
 }
 
-// stoppedNode is a node that does not run, with its state open.
+// stoppedNode is a stopped node whose state file is open.
 type stoppedNode struct {
 	identity datadir.Identity
 	machine  *fsm.Machine
@@ -61,7 +61,7 @@ type stoppedNode struct {
 	close    func() error
 }
 
-// open opens the state in a folder.
+// open opens the state file in dir.
 func (d DataDir) open(dir string) (*stoppedNode, error) {
 	log := d.Logger
 	if log == nil {
@@ -89,7 +89,7 @@ func (d DataDir) now() time.Time {
 	return d.Now()
 }
 
-// apply applies commands as log entries that follow the state.
+// apply applies cmds directly to the state, as if they were the next log entries.
 func (d DataDir) apply(m *fsm.Machine, cmds []command.Command) error {
 	for _, batch := range backup.Batches(cmds) {
 		b, err := command.Encode(command.Envelope{Stamp: model.Millis(d.now().UnixMilli()), Commands: batch})
@@ -102,7 +102,7 @@ func (d DataDir) apply(m *fsm.Machine, cmds []command.Command) error {
 			return err
 		}
 	}
-	return m.Sync() // no log has them
+	return m.Sync() // they are in no log
 }
 
 // auditedCommand is a command with its audit entry.
@@ -112,8 +112,8 @@ type auditedCommand struct {
 	node           model.NodeID
 }
 
-// withAudit returns the command with its audit entry, in the name of f.By. No node runs, so the
-// state is the only place to record it.
+// withAudit attaches an audit entry by d.Actor to the command. No node is running, so the state is
+// the only place to record it.
 func (d DataDir) withAudit(c auditedCommand) command.Command {
 	if d.Actor.Name == "" {
 		return c.command
@@ -123,7 +123,7 @@ func (d DataDir) withAudit(c auditedCommand) command.Command {
 	return command.SignedBy(d.Actor, c.node, token, command.As(c.command, c.action, string(c.node), c.detail))
 }
 
-// formatMembers names the members except one, for people.
+// formatMembers lists the names and IDs of all members but one.
 func formatMembers(members []Member, except model.NodeID) string {
 	var names []string
 	for _, m := range members {
@@ -131,11 +131,11 @@ func formatMembers(members []Member, except model.NodeID) string {
 			names = append(names, strings.TrimSpace(m.Name+" "+string(m.ID)))
 		}
 	}
-	return cmp.Or(strings.Join(names, ", "), "nobody")
+	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// chown gives the files to the owner of the folder. Root may have created them for the
-// service's user.
+// chown gives all files to the owner of the directory, in case root created them for the service's
+// user.
 func (d DataDir) chown() error {
 	info, err := os.Stat(d.Path)
 	if err != nil {
@@ -150,22 +150,22 @@ func (d DataDir) chown() error {
 	})
 }
 
-func (f DataDir) exists(name string) bool {
-	_, err := os.Lstat(filepath.Join(f.Path, name))
+func (d DataDir) exists(name string) bool {
+	_, err := os.Lstat(filepath.Join(d.Path, name))
 	return err == nil
 }
 
-// backUp copies files into a new folder beside them, and returns its path.
-func (f DataDir) backUp(names ...string) (string, error) {
-	dir := filepath.Join(f.Path, "before-recovery-"+f.now().UTC().Format("20060102T150405.000Z"))
+// backUp copies the named files into a new subdirectory, and returns its path.
+func (d DataDir) backUp(names ...string) (string, error) {
+	dir := filepath.Join(d.Path, "before-recovery-"+d.now().UTC().Format("20060102T150405.000Z"))
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
 	for _, name := range names {
-		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(f.Path, name))
+		err := datadir.CopyTree(filepath.Join(dir, name), filepath.Join(d.Path, name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("keep %s: %w", name, err)
+			return "", fmt.Errorf("back up %s: %w", name, err)
 		}
 	}
-	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(f.Path))
+	return dir, errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(d.Path))
 }

@@ -4,5 +4,5 @@ package recovery
 
 import "io/fs"
 
-// ownerOf knows no owners here.
+// ownerOf reports no owner on systems other than Unix.
 func ownerOf(fs.FileInfo) (uid, gid int, ok bool) { return 0, 0, false }

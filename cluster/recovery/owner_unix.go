@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// ownerOf is who owns a file.
+// ownerOf returns the user and group that own a file.
 func ownerOf(info fs.FileInfo) (uid, gid int, ok bool) {
 	s, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {

@@ -13,33 +13,34 @@ import (
 	"tocsin/store/atomicfile"
 )
 
-// Result is what a recovery did.
+// Result describes the outcome of MakeOnlyVoter or Rejoin.
 type Result struct {
 	NodeState
-	// NothingToDo: the recovery was done before.
+	// NothingToDo is set if the recovery had already been done.
 	NothingToDo bool `json:"nothing_to_do,omitempty"`
-	// Backup is the folder with a copy of the previous files.
+	// Backup is the directory that holds a copy of the previous files.
 	Backup string `json:"kept_in,omitempty"`
-	// Replayed counts log entries that the state did not have yet; some of them may never have
-	// been acknowledged. Doubted counts records of notifications that are now uncertain.
+	// Replayed counts the log entries that were applied to the state; some may never have been
+	// acknowledged. Doubted counts the ledger entries that were marked uncertain.
 	Replayed int `json:"replayed"`
 	Doubted  int `json:"doubted"`
-	// NewID is the node's new ID, if it is to join as a new node.
+	// NewID is the node's ID after Rejoin.
 	NewID model.NodeID `json:"new_node_id,omitempty"`
 }
 
-// MakeOnlyVoter makes the node the only voter of its cluster, with everything in its log. It
-// may be repeated after an interruption, and does nothing if the node is the only voter.
-func (f DataDir) MakeOnlyVoter() (Result, error) {
-	out, err := f.makeOnlyVoter()
+// MakeOnlyVoter applies the node's whole log and makes it the only voter of a new incarnation of
+// its cluster. It may be repeated after an interruption, and does nothing if the node is already
+// the only voter.
+func (d DataDir) MakeOnlyVoter() (Result, error) {
+	out, err := d.makeOnlyVoter()
 	if err != nil {
-		return out, fmt.Errorf("recover %s: %w", f.Path, err)
+		return out, fmt.Errorf("recover %s: %w", d.Path, err)
 	}
 	return out, nil
 }
 
-func (f DataDir) makeOnlyVoter() (out Result, err error) {
-	n, s, raft, err := f.openAndInspect()
+func (d DataDir) makeOnlyVoter() (out Result, err error) {
+	n, s, raft, err := d.openAndInspect()
 	if err != nil {
 		return out, err
 	}
@@ -52,7 +53,7 @@ func (f DataDir) makeOnlyVoter() (out Result, err error) {
 	if s.Cluster == "" || s.LastIndex == 0 {
 		return out, fmt.Errorf("%w: this node was never a member of a cluster", datadir.ErrNoNode)
 	}
-	if out.Backup, err = f.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+	if out.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
 		return out, err
 	}
 	if out.Replayed, err = n.raft.Replay(n.machine, raft, raft.Last); err != nil {
@@ -60,16 +61,16 @@ func (f DataDir) makeOnlyVoter() (out Result, err error) {
 	}
 	cmds, doubted := backup.ForNewCluster(n.machine.View())
 	next := incarnation.Record{Node: s.Node, Name: s.Name}
-	begin, err := next.BeginNext(n.machine.View(), idsOf(s.Members), f.now())
+	begin, err := next.BeginNext(n.machine.View(), idsOf(s.Members), d.now())
 	if err != nil {
 		return out, err
 	}
 	out.Incarnation = next.Incarnation.String()
-	cmds = append(cmds, f.withAudit(auditedCommand{
+	cmds = append(cmds, d.withAudit(auditedCommand{
 		command: begin, action: "cluster.recover", node: s.Node,
-		detail: "the only voter, in generation " + out.Incarnation + "; left behind: " + formatMembers(s.Members, s.Node),
+		detail: "the only voter, in incarnation " + out.Incarnation + "; left behind: " + formatMembers(s.Members, s.Node),
 	}))
-	if err := f.apply(n.machine, cmds); err != nil {
+	if err := d.apply(n.machine, cmds); err != nil {
 		return out, err
 	}
 	out.Doubted = doubted
@@ -83,26 +84,25 @@ func (f DataDir) makeOnlyVoter() (out Result, err error) {
 		return out, err
 	}
 	n.identity.Member, n.identity.HasOthers, n.identity.Replaces = true, false, ""
-	return out, errors.Join(n.identity.Save(f.Path), f.chown())
+	return out, errors.Join(n.identity.Save(d.Path), d.chown())
 }
 
-// Rejoin makes the node leave its old cluster, so that it joins the recovered one as a new
-// node. It keeps a copy of the old files, and the notifications sent without a quorum, which
-// are merged later.
-func (f DataDir) Rejoin() (Result, error) {
-	out, err := f.rejoin()
+// Rejoin resets the node, so that it joins the recovered cluster under a new ID. It backs up the
+// old files, and keeps the node's overlays, which are merged later.
+func (d DataDir) Rejoin() (Result, error) {
+	out, err := d.rejoin()
 	if err != nil {
-		return out, fmt.Errorf("recover %s: %w", f.Path, err)
+		return out, fmt.Errorf("recover %s: %w", d.Path, err)
 	}
 	return out, nil
 }
 
-func (f DataDir) rejoin() (out Result, err error) {
-	if id, err := datadir.LoadIdentity(f.Path); err == nil && id.Replaces != "" && !f.exists(datadir.StateFile) && !f.exists(datadir.RaftDir) {
+func (d DataDir) rejoin() (out Result, err error) {
+	if id, err := datadir.LoadIdentity(d.Path); err == nil && id.Replaces != "" && !d.exists(datadir.StateFile) && !d.exists(datadir.RaftDir) {
 		out.NothingToDo, out.NewID = true, id.ID
 		return out, nil
 	}
-	n, s, _, err := f.openAndInspect()
+	n, s, _, err := d.openAndInspect()
 	if err != nil {
 		return out, err
 	}
@@ -111,13 +111,13 @@ func (f DataDir) rejoin() (out Result, err error) {
 		return out, err
 	}
 	out.NodeState = s
-	if out.Backup, err = f.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
+	if out.Backup, err = d.backUp(datadir.IdentityFile, datadir.StateFile, datadir.RaftDir); err != nil {
 		return out, err
 	}
 	next := datadir.Identity{ID: datadir.NewNodeID(), Cluster: id.Cluster, Replaces: id.ID, HasOthers: true}
 	out.NewID = next.ID
-	if err := next.Save(f.Path); err != nil {
+	if err := next.Save(d.Path); err != nil {
 		return out, err
 	}
-	return out, errors.Join(os.RemoveAll(filepath.Join(f.Path, datadir.RaftDir)), os.Remove(filepath.Join(f.Path, datadir.StateFile)), atomicfile.SyncDir(f.Path), f.chown())
+	return out, errors.Join(os.RemoveAll(filepath.Join(d.Path, datadir.RaftDir)), os.Remove(filepath.Join(d.Path, datadir.StateFile)), atomicfile.SyncDir(d.Path), d.chown())
 }

@@ -75,7 +75,6 @@ func (n *Node) clusterOptions() cluster.Options {
 		Question:        n.vote,
 		Examine:         n.examineForPeer,
 		Authorize:       n.authorizeWaiting(),
-		State:           n.state,
 		Machine:         n.machine,
 		Local:           n.local,
 		Logger:          n.opts.Logger,

@@ -108,7 +108,7 @@ func TestLeave(t *testing.T) {
 			}
 		}
 		w = others[0].do(http.MethodPost, "/api/tocsin/v1/raft/leave?force=true", "")
-		if w.Code != http.StatusUnprocessableEntity || !strings.Contains(w.Body.String(), "has the only vote") || isClosed(others[0].Left()) {
+		if w.Code != http.StatusUnprocessableEntity || !strings.Contains(w.Body.String(), "is the only voter") || isClosed(others[0].Left()) {
 			t.Errorf("the last one: %d %s", w.Code, w.Body)
 		}
 	})

@@ -215,7 +215,7 @@ func TestFounderLosesEverything(t *testing.T) {
 	if !back {
 		t.Error("the founder does not show the cluster's silence after 30 s")
 	}
-	if strings.Contains(founder.Log.Text(), "a new cluster is founded") || strings.Contains(founder.Log.Text(), "forming a new cluster") {
+	if strings.Contains(founder.Log.Text(), "Bootstrapped a new cluster") || strings.Contains(founder.Log.Text(), "Bootstrapping a new cluster") {
 		t.Error("the founder formed a second cluster")
 	}
 	c.AwaitMembers(t, 3, 15*time.Second)

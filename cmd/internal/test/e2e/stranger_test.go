@@ -184,7 +184,7 @@ func TestReplayedJoin(t *testing.T) {
 			t.Errorf("an answer has the secret %s", secret)
 		}
 	}
-	if line, said := first.Log.WaitAfter(mark, 0, testkit.Containing("gave a node its certificate")); said {
+	if line, said := first.Log.WaitAfter(mark, 0, testkit.Containing("Issued a certificate")); said {
 		t.Errorf("who replayed a join has a certificate: %s", line)
 	}
 	s.unknown("nobody", 2)
@@ -258,7 +258,7 @@ func TestNothingToStealYet(t *testing.T) {
 			}
 		}
 	}
-	if _, said := first.Log.Wait(0, testkit.Containing("gave a node its certificate", "second", "without peers")); !said {
+	if _, said := first.Log.Wait(0, testkit.Containing("Issued a certificate", "second", "open period")); !said {
 		t.Error("the log does not say how the second joined")
 	}
 	fourth := s.stranger("fourth", 22)

@@ -1,0 +1,23 @@
+// Package members decides which nodes are members of the cluster.
+//
+// # Becoming a member
+//
+// A node without a cluster polls its peers (discovery.go). Package bootstrap decides from their
+// responses whether it joins a cluster (join.go), bootstraps one (bootstrap.go) or waits. An operator
+// can also name a member to join at (joinat.go). The only member of a cluster may abandon it for
+// another cluster (joinother.go).
+//
+// A node that has lost its Raft log joins under a new ID, because it may have voted under the old
+// one. It sends the old ID along, so that the leader can remove the voter that will never return.
+//
+// # Changing members
+//
+// The leader adds, removes, promotes and demotes members on request (add.go, change.go). Its autopilot
+// (autopilot.go) promotes nodes that have caught up, replaces a dead member with a new node of the same
+// name, removes long-dead members if that is enabled, and transfers leadership to a better connected
+// voter.
+//
+// A removed node that keeps running still passes its alerts to the members, and sends notifications
+// only while it cannot reach a node with a quorum. The members refuse all its other requests. It still
+// has the CA's key, so the CA must be rotated to lock out a compromised node.
+package members

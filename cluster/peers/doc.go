@@ -1,0 +1,13 @@
+// Package peers maintains this node's view of the other nodes: which are alive, whether there is a
+// quorum here or elsewhere, in which order they send notifications, and whose clock is right.
+//
+// Liveness combines gossip with TCP probes, so either UDP or TCP may be blocked, and a killed node is
+// noticed at once. A node that regains its quorum sends nothing until it has caught up and compared
+// clocks.
+//
+// After a recovery, nodes of different incarnations exchange only alerts. The older node retires; if
+// neither is older, both report that the cluster is split.
+//
+// The package never changes membership or proposes a command. It upholds I10 (nodes with the same view
+// compute the same ranks) and, by correcting the clock, I16; see `tocsin help invariants`.
+package peers
