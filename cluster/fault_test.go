@@ -57,7 +57,7 @@ func TestCutOffLeaderStepsDownAndComesBack(t *testing.T) {
 		if q := old.Peers.Quorum(); q.Held || q.LostAt.IsZero() || q.Voters != 3 {
 			r.Errorf("the cut off node sees %+v", q)
 		}
-		r.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && q.CutOff() })
+		r.until(30*time.Second, "gossip notices", func() bool { q := old.Peers.Quorum(); return q.Reachable == 1 && mayHaveQuorumElsewhere(q) })
 		r.until(consensus.QuorumInterval, "the lonely node is first of one", func() bool { rank, of := old.Peers.Rank(key("x")); return rank == 0 && of == 1 })
 		// A write there is refused at once, with what a client needs.
 		started := time.Now()

@@ -183,7 +183,7 @@ func TestWithoutTCP(t *testing.T) {
 		r.block(clustertest.TCP, nodes...)
 		r.until(5*time.Second, "all are degraded, and not cut off", func() bool {
 			for _, n := range nodes {
-				if q := n.Peers.Quorum(); q.Held || q.CutOff() {
+				if q := n.Peers.Quorum(); q.Held || mayHaveQuorumElsewhere(q) {
 					return false
 				}
 			}
@@ -192,7 +192,7 @@ func TestWithoutTCP(t *testing.T) {
 		for range 300 {
 			time.Sleep(100 * time.Millisecond)
 			for _, n := range nodes {
-				if q := n.Peers.Quorum(); q.Held || q.Reachable != 3 || q.CutOff() {
+				if q := n.Peers.Quorum(); q.Held || q.Reachable != 3 || mayHaveQuorumElsewhere(q) {
 					t.Fatalf("node %d: %+v", n.i, q)
 				}
 			}
@@ -222,7 +222,7 @@ func TestWithoutTCPOnOneNode(t *testing.T) {
 		r.block(clustertest.TCP, lost, rest[1])
 		r.until(5*time.Second, "it knows", func() bool { return !lost.Peers.Quorum().Held })
 		for range 300 {
-			if q := lost.Peers.Quorum(); q.Held || !q.CutOff() {
+			if q := lost.Peers.Quorum(); q.Held || !mayHaveQuorumElsewhere(q) {
 				t.Fatalf("the node without Raft: %+v", q)
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -383,4 +383,9 @@ func TestQuorumIsLostWhenItWasLastSure(t *testing.T) {
 			}
 		}
 	})
+}
+
+// mayHaveQuorumElsewhere reports whether the other voters have a quorum, or could form one unseen.
+func mayHaveQuorumElsewhere(q model.Quorum) bool {
+	return q.Elsewhere || q.Voters-q.Reachable > q.Voters/2
 }

@@ -12,24 +12,24 @@ import (
 	"testing"
 )
 
-// What applies the log must be the same on every node and in every year. So it
-// has no clock, no chance, no environment, and nothing whose meaning may change
-// with a library: I5.
+// Applying the log must give the same result on every node and in every release (I5). So the state
+// machine uses no clock, randomness or environment, and no library whose behavior may change.
 func TestPurity(t *testing.T) {
 	banned := []string{
 		"time", "math/rand", "math/rand/v2", "crypto/rand", "os", "net", "regexp", "text/template", "runtime",
 		"encoding/json", "encoding/gob", "gopkg.in/yaml.v3", "github.com/google/uuid", "hash/maphash", "unique",
 	}
-	// The vocabulary says since when there is no quorum, until when nodes may join, and what
-	// a node says of itself; nothing that is applied holds any of it.
-	allowed := map[string]string{"model/overlay.go": "time", "model/record.go": "time", "model/status.go": "time"}
+	// These files define types of the API that contain times. No command contains those types.
+	allowed := map[string]string{
+		"model/backup.go": "time", "model/error.go": "time", "model/joinpolicy.go": "time", "model/quorum.go": "time", "model/time.go": "time",
+	}
 	files := 0
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		// Backups are made and read beside the log: what they lead to is commands.
-		if strings.HasPrefix(path, "backup/") {
+		// These packages only propose commands; they do not apply them.
+		if strings.HasPrefix(path, "backup/") || strings.HasPrefix(path, "fsmtest/") {
 			return nil
 		}
 		files++
@@ -51,7 +51,7 @@ func TestPurity(t *testing.T) {
 				t.Errorf("%s starts a goroutine at byte %d", path, g.Pos())
 			}
 			if s, ok := n.(*ast.SelectorExpr); ok && allowed[path] != "" && s.Sel.Name == "Now" {
-				t.Errorf("%s looks at the clock", path)
+				t.Errorf("%s reads the clock", path)
 			}
 			return true
 		})
@@ -61,6 +61,6 @@ func TestPurity(t *testing.T) {
 		t.Fatal(err)
 	}
 	if files < 20 {
-		t.Errorf("only %d files were looked at", files)
+		t.Errorf("only %d files were checked", files)
 	}
 }

@@ -1,26 +1,3 @@
-// Package ledger defines how claims, settlements and overlays change a ledger entry.
-//
-// The rules are pure functions of an entry and a command: [Grant], [Settle], [Release], [Expire]
-// and [Merge]. They use neither a clock nor randomness, and uphold I4, I5, I6 and I8; see `tocsin
-// help invariants`.
-//
-// An entry records which alerts the receiver was certainly last notified of as firing (must), and
-// which it may have been (maybe). Every rule preserves
-//
-//	must ⊆ notified as firing ⊆ must ∪ maybe
-//
-// for a notification that arrived, for one that may have arrived, and for concurrent notifications
-// whose senders did not know of each other. In particular:
-//
-//   - A failed attempt puts its alerts in doubt, just as an expiry does. A receiver that timed out
-//     may still have accepted the notification, and if that resolved an alert, must would be wrong.
-//   - If an overlay or a late settlement changes the entry during a claim, the claim's settlement is
-//     joined with it, because the order of arrival is unknown. Claim.Rev detects this case.
-//   - A late settlement of an expired claim counts in full if nothing was sent after it.
-//   - Overlays are joined according to what their senders knew, not the order in which they arrive.
-//   - An overlay that reports a notification sent under a claim also settles that claim.
-//   - Resolved alerts are remembered, up to a limit, even after the group has ended. A node that
-//     still holds an old resolved alert therefore does not send it again.
 package ledger
 
 import (

@@ -76,16 +76,3 @@ func TestDeliveryKeyOrder(t *testing.T) {
 		t.Error("keys are not ordered by group, receiver, integration")
 	}
 }
-
-func TestCutOff(t *testing.T) {
-	for q, want := range map[model.Quorum]bool{
-		{Voters: 3, Reachable: 2}: false,
-		{Voters: 3, Reachable: 1}: true,
-		{Voters: 4, Reachable: 2}: false,
-		{Voters: 1, Reachable: 1}: false,
-	} {
-		if q.CutOff() != want {
-			t.Errorf("%+v: %v", q, q.CutOff())
-		}
-	}
-}

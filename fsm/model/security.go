@@ -1,26 +1,5 @@
 package model
 
-// JoinToken describes a token that admits nodes to the cluster.
-type JoinToken struct {
-	ID        string `json:"id"`
-	Created   Time   `json:"created,omitzero"`
-	CreatedBy string `json:"created_by,omitempty"`
-	Expires   Time   `json:"expires,omitzero"` // zero if it never expires
-	Expired   bool   `json:"expired,omitempty"`
-	// Void is set if the CA that the token pins has been replaced.
-	Void bool      `json:"void,omitempty"`
-	Uses int       `json:"uses"` // 0 means unlimited
-	Used []JoinUse `json:"used"`
-	// Text is the secret token itself. It is set only in the response that creates it.
-	Text string `json:"token,omitempty"`
-}
-
-// JoinUse records that a node has joined with a token.
-type JoinUse struct {
-	Node NodeID `json:"node"`
-	At   Time   `json:"at"`
-}
-
 // Security describes how the nodes authenticate each other, as seen by one node. It contains no
 // secrets.
 type Security struct {
@@ -62,15 +41,3 @@ const (
 	KeyCA           KeyKind = "ca"
 	KeyCertificates KeyKind = "certs"
 )
-
-// Autopilot holds the settings for removing dead members automatically. Nodes that have caught up
-// are promoted to voters regardless of these settings.
-type Autopilot struct {
-	// Cleanup enables the removal. It is off by default, because a removed node must be restarted
-	// with an empty data directory.
-	Cleanup bool `json:"cleanup_dead_servers"`
-	// DeadAfterSeconds is how long a member must be unreachable before it is removed.
-	DeadAfterSeconds int64 `json:"dead_after_seconds"`
-	// MinQuorum is the minimum number of voters that must remain.
-	MinQuorum int `json:"min_quorum"`
-}

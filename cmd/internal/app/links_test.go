@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tocsin/cluster/clustertest"
+	"tocsin/fsm/model"
 )
 
 // block stops a protocol between all nodes, both ways.
@@ -74,7 +75,7 @@ func TestWithoutTCP(t *testing.T) {
 		l.live(30*time.Second, names("a", 8)...)
 		l.live(2*time.Minute, append(names("a", 8), names("b", 8)...)...)
 		for _, n := range l.nodes {
-			if q := n.Cluster().Peers.Quorum(); q.Held || q.CutOff() {
+			if q := n.Cluster().Peers.Quorum(); q.Held || mayHaveQuorumElsewhere(q) {
 				t.Errorf("%s: %+v", n.ip, q)
 			}
 			if !degraded(n) {
@@ -181,4 +182,9 @@ func shortCuts(t *testing.T, whom string, lasts time.Duration) {
 	for i := range n {
 		s.told(fmt.Sprintf("A%d", i), "firing", 1, 1)
 	}
+}
+
+// mayHaveQuorumElsewhere reports whether the other voters have a quorum, or could form one unseen.
+func mayHaveQuorumElsewhere(q model.Quorum) bool {
+	return q.Elsewhere || q.Voters-q.Reachable > q.Voters/2
 }

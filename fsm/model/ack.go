@@ -1,0 +1,39 @@
+package model
+
+import "tocsin/fsm/wire"
+
+// Ack is an acknowledgement: a user is working on some firing alerts, so their notifications are
+// not repeated. Unlike a silence, it does not suppress notifications about new or resolved alerts.
+type Ack struct {
+	// ID is the name of its record.
+	ID string `cbor:"1,keyasint,omitempty"`
+	// By is the user who is working on the alerts.
+	By      string `cbor:"2,keyasint,omitempty"`
+	Comment string `cbor:"3,keyasint,omitempty"`
+	// At is when it was created, and Until when it expires if its alerts are still firing.
+	At    Millis `cbor:"4,keyasint,omitempty"`
+	Until Millis `cbor:"5,keyasint,omitempty"`
+	// Alerts holds up to MaxAckAlerts alerts that were firing at At.
+	Alerts AlertSet `cbor:"6,keyasint,omitempty"`
+	// Newest is the latest start time among Alerts. An alert with a later start has resolved and
+	// fired again, and is not acknowledged.
+	Newest Millis `cbor:"7,keyasint,omitempty"`
+	// Team is the team of the token that wrote it, if any.
+	Team string `cbor:"8,keyasint,omitempty"`
+}
+
+// Limits that keep an acknowledgement within MaxRecordBytes.
+const (
+	MaxAckAlerts = 7000
+	// MaxAckText limits the combined size of By and Comment, in bytes.
+	MaxAckText = 4000
+)
+
+// Record encodes a as a record.
+func (a *Ack) Record() Record { return Record{Kind: RecordAck, Name: a.ID, Body: wire.Encode(a)} }
+
+// AckOf decodes a record of kind RecordAck.
+func AckOf(r Record) (*Ack, error) {
+	a := &Ack{}
+	return a, wire.Decode(r.Body, a)
+}

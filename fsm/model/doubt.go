@@ -1,0 +1,73 @@
+package model
+
+// Doubt lists the alerts for which a notification may be a duplicate, and the cause (I3). It omits
+// alerts that are in Entry.Maybe for other reasons: those that the last notification did not
+// mention, and those for which nothing was ever transmitted. It is immutable.
+type Doubt struct {
+	// Cause applies to the most recently added alerts. It is CauseNone if Alerts is empty.
+	Cause  Cause    `cbor:"1,keyasint,omitempty"`
+	Alerts AlertSet `cbor:"2,keyasint,omitempty"`
+}
+
+// With returns d with alerts added for cause c.
+func (d Doubt) With(c Cause, alerts AlertSet) Doubt {
+	if len(alerts) == 0 {
+		return d
+	}
+	return Doubt{c, d.Alerts.Union(alerts)}
+}
+
+// Without returns d after a notification about the given alerts has been delivered.
+func (d Doubt) Without(notified ...AlertSet) Doubt {
+	for _, s := range notified {
+		if len(d.Alerts) > 0 {
+			d.Alerts = d.Alerts.Minus(s)
+		}
+	}
+	if len(d.Alerts) == 0 {
+		return Doubt{}
+	}
+	return d
+}
+
+// About returns the reason why a notification about alerts may be a duplicate, or CauseNone.
+func (d Doubt) About(alerts AlertSet) Cause {
+	if !alerts.Intersects(d.Alerts) {
+		return CauseNone
+	}
+	return d.Cause
+}
+
+// Cause is the reason why a notification may be a duplicate.
+type Cause uint8
+
+// The causes.
+const (
+	CauseNone Cause = iota
+	// CauseFailed means that an attempt failed after part of the request had been transmitted.
+	CauseFailed
+	// CauseExpired means that the sender's claim expired before it reported an outcome.
+	CauseExpired
+	// CausePartition means that nodes sent without a quorum, unaware of each other.
+	CausePartition
+	// CauseRestored means that the ledger was restored from a backup.
+	CauseRestored
+)
+
+// String describes c, and returns "" for CauseNone.
+func (c Cause) String() string {
+	switch c {
+	case CauseNone:
+		return ""
+	case CauseFailed:
+		return "an earlier attempt failed, but may have arrived"
+	case CauseExpired:
+		return "an earlier sender did not report the outcome"
+	case CausePartition:
+		return "nodes sent without a quorum, unaware of each other"
+	case CauseRestored:
+		return "notifications sent since the restored backup are unknown"
+	default:
+		return "unknown"
+	}
+}

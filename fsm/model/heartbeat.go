@@ -1,0 +1,79 @@
+package model
+
+import (
+	"maps"
+	"slices"
+)
+
+// Heartbeats lists the heartbeats that a cluster expects and the pings that it sends.
+type Heartbeats struct {
+	Heartbeats []Heartbeat `json:"heartbeats"`
+	Pings      []Ping      `json:"pings"`
+}
+
+// Heartbeat is one source of a heartbeat.
+type Heartbeat struct {
+	Name string `json:"name"`
+	// Labels distinguishes the sources of one heartbeat.
+	Labels map[string]string `json:"labels,omitempty"`
+	// After is how long the source may be silent before it counts as lost.
+	After Seconds `json:"after_seconds"`
+	// Last is when the last beat was received, or zero, and From is its sender.
+	Last Time   `json:"last,omitzero"`
+	From string `json:"from,omitempty"`
+	Lost bool   `json:"lost"`
+}
+
+// Source returns the name and labels in the form that `tocsin heartbeat forget` accepts.
+func (h Heartbeat) Source() string {
+	text := h.Name
+	for _, name := range slices.Sorted(maps.Keys(h.Labels)) {
+		text += " " + name + "=" + h.Labels[name]
+	}
+	return text
+}
+
+// State returns a short description of the heartbeat's state.
+func (h Heartbeat) State() string {
+	switch {
+	case h.Lost:
+		return "lost"
+	case h.Last.IsZero():
+		return "not received yet"
+	default:
+		return "ok"
+	}
+}
+
+// Ping describes a receiver that is notified at regular intervals, so that it can raise an alarm
+// when the notifications stop.
+type Ping struct {
+	Receiver string  `json:"receiver"`
+	Every    Seconds `json:"every_seconds"`
+	// Last is when the last ping was delivered, or zero. Failing is set if an attempt has failed
+	// since.
+	Last    Time `json:"last,omitzero"`
+	Failing bool `json:"failing,omitempty"`
+	// Held is the reason why no pings are being sent, if any.
+	Held string `json:"held,omitempty"`
+}
+
+// State returns a short description of the ping's state.
+func (p Ping) State() string {
+	switch {
+	case p.Held != "":
+		return "held: " + p.Held
+	case p.Failing:
+		return "failing"
+	case p.Last.IsZero():
+		return "not sent yet"
+	default:
+		return "ok"
+	}
+}
+
+// PingName is the alertname of pings, and PingGroup their group key in the ledger.
+const (
+	PingName  = "TocsinPing"
+	PingGroup = `{alertname="` + PingName + `"}:{alertname="` + PingName + `"}`
+)

@@ -1,0 +1,32 @@
+package model
+
+// HistoryQuery selects entries of the delivery history. An empty field matches everything. Group
+// also matches the group's escalations and fallbacks.
+type HistoryQuery struct {
+	Group, Receiver, Integration string
+	Node                         NodeID
+	Outcome                      Outcome
+	// NoPings omits successful pings, which would crowd out everything else. It has no effect if
+	// Group or Receiver is set.
+	NoPings bool
+	// Before selects entries with a lower Seq. Pass the last Seq of one page to get the next.
+	Before uint64
+	// Limit is the maximum number of entries.
+	Limit int
+}
+
+// Matches reports whether d matches q, ignoring Before and Limit.
+func (q *HistoryQuery) Matches(d *Delivery) bool {
+	if d.Key.Group == PingGroup && d.Outcome == OutcomeSent && q.Group == "" && q.Receiver == "" && q.NoPings {
+		return false
+	}
+	receiver, group := d.Key.Receiver, d.Key.Group
+	if q.Group != "" && q.Group != group {
+		receiver, group = d.Key.Routed()
+	}
+	return (q.Group == "" || q.Group == group) &&
+		(q.Receiver == "" || q.Receiver == receiver) &&
+		(q.Integration == "" || q.Integration == d.Key.Integration) &&
+		(q.Node == "" || q.Node == d.Node) &&
+		(q.Outcome == 0 || q.Outcome == d.Outcome)
+}

@@ -1,0 +1,35 @@
+package model
+
+// Incarnation describes how the current incarnation of a cluster began. Each recovery starts a new
+// one.
+type Incarnation struct {
+	Number uint64 `json:"number"` // 1 for the original cluster
+	Begun  Time   `json:"begun,omitzero"`
+	// By is the node that became the only voter, or on which the backup was restored.
+	By         string `json:"by,omitempty"`
+	FromBackup bool   `json:"from_backup,omitempty"`
+}
+
+// SplitClusterNode is a node that has this cluster's ID but belongs to a separate cluster.
+type SplitClusterNode struct {
+	ID   NodeID `json:"id"`
+	Name string `json:"name,omitempty"`
+	// Address is the node's cluster address, if known.
+	Address     string      `json:"address,omitempty"`
+	Incarnation Incarnation `json:"line"`
+	// Relation compares its incarnation with this node's. It is IncarnationSame if the node has a
+	// separate quorum within the same incarnation.
+	Relation Relation `json:"relation"`
+	Quorum   bool     `json:"quorum,omitempty"`
+}
+
+// Relation describes how another incarnation relates to this one.
+type Relation string
+
+// The relations.
+const (
+	IncarnationSame      Relation = "same"
+	IncarnationNewer     Relation = "newer" // it descends from this one
+	IncarnationOlder     Relation = "older" // this one descends from it
+	IncarnationUnrelated Relation = "apart" // neither descends from the other
+)

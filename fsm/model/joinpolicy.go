@@ -1,0 +1,48 @@
+package model
+
+import "time"
+
+// Requirement is what a node without a certificate must present to join.
+type Requirement string
+
+const (
+	// RequireToken requires a join token.
+	RequireToken Requirement = "token"
+	// RequireConfiguration requires a join token, or the secrets of the cluster's configuration.
+	RequireConfiguration Requirement = "configuration"
+	// RequireNothing admits any node that can reach the cluster port.
+	RequireNothing Requirement = "nothing"
+)
+
+// JoinPolicy determines which nodes may join.
+type JoinPolicy struct {
+	Require Requirement `json:"require"`
+	// OpenUntil ends the initial period in which nodes may join from any address, unless the
+	// cluster has enough members sooner. It is zero if there is no such period. It exists because a
+	// node that bootstraps without peers knows no addresses.
+	OpenUntil time.Time `json:"open_until,omitzero"`
+	// ClosedIn is the number of the incarnation that ended the period by reaching enough members. A
+	// cluster that is bootstrapped from a backup has a higher number, and is open again.
+	ClosedIn uint64 `json:"closed_in,omitempty"`
+	// Admitted lists the addresses that an operator has admitted.
+	Admitted []Admitted `json:"admitted,omitempty"`
+	// Unproven lists the nodes that joined during the open period without credentials.
+	Unproven []Unproven `json:"unproven,omitempty"`
+}
+
+// Admitted is an address from which one node may join.
+type Admitted struct {
+	Address string    `json:"address"`
+	Until   time.Time `json:"until"`
+	By      string    `json:"by,omitempty"`
+	// Node is the node that has joined from the address, if any. It may repeat its request.
+	Node NodeID `json:"node,omitempty"`
+}
+
+// Unproven is a node that joined without credentials.
+type Unproven struct {
+	Node    NodeID    `json:"node"`
+	Name    string    `json:"name,omitempty"`
+	Address string    `json:"address"`
+	At      time.Time `json:"at"`
+}

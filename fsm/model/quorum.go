@@ -1,0 +1,24 @@
+package model
+
+import "time"
+
+// Quorum is a node's current view of its cluster's quorum.
+type Quorum struct {
+	// Held is set if the node has had contact with a leader within the election timeout, or is
+	// itself the leader with a valid lease.
+	Held bool `json:"held"`
+	// LostAt is the last time at which the quorum certainly existed, slightly before Held became
+	// false. It is zero while Held is set.
+	LostAt Time `json:"lost_at,omitzero"`
+	// Reachable is the number of voters known to be alive, including this node if it votes. Voters
+	// is the total.
+	Reachable int `json:"reachable"`
+	Voters    int `json:"voters"`
+	// Elsewhere is set if a reachable majority of the voters, not including this node, reports
+	// having a leader. If this node is not a member yet and knows no voters, one member's report is
+	// enough.
+	Elsewhere bool `json:"-"`
+	// ElsewhereAt is the time of the last such report, or zero. It matters because a node is
+	// noticed to be unreachable only after some seconds.
+	ElsewhereAt time.Time `json:"-"`
+}

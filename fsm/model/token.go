@@ -1,0 +1,45 @@
+package model
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+)
+
+// Token identifies a proposal. The proposer chooses it in advance, so a proposal with an unknown
+// outcome can be looked up, or repeated without being applied twice.
+type Token [16]byte
+
+// ErrBadToken reports text that is not a valid token.
+var ErrBadToken = errors.New("not a token of 32 hexadecimal digits")
+
+// ParseToken parses the result of [Token.String].
+func ParseToken(s string) (Token, error) {
+	var t Token
+	if len(s) != 2*len(t) {
+		return Token{}, fmt.Errorf("parse token %q: %w", s, ErrBadToken)
+	}
+	if _, err := hex.Decode(t[:], []byte(s)); err != nil {
+		return Token{}, fmt.Errorf("parse token %q: %w", s, ErrBadToken)
+	}
+	return t, nil
+}
+
+// IsZero reports whether t is unset.
+func (t Token) IsZero() bool { return t == Token{} }
+
+// String returns t as 32 lowercase hexadecimal digits.
+func (t Token) String() string { return hex.EncodeToString(t[:]) }
+
+// MarshalText implements [encoding.TextMarshaler].
+func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (t *Token) UnmarshalText(b []byte) error {
+	p, err := ParseToken(string(b))
+	if err != nil {
+		return err
+	}
+	*t = p
+	return nil
+}
