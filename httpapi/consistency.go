@@ -19,7 +19,7 @@ import (
 func (s *Server) catchUp(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		if s.needsCurrentState(c) {
-			if err := s.opts.CatchUp(c.Request().Context()); err != nil {
+			if err := s.svc.CatchUp(c.Request().Context()); err != nil {
 				return err
 			}
 		}
@@ -32,7 +32,7 @@ func (s *Server) needsCurrentState(c echo.Context) bool {
 	switch {
 	case !s.gate.Routed(c):
 		return false
-	case access.Remote(c.Request().Context()) && s.opts.LacksState != nil && s.opts.LacksState():
+	case access.Remote(c.Request().Context()) && s.svc.LacksState != nil && s.svc.LacksState():
 		return true
 	case method == http.MethodGet || method == http.MethodHead:
 		return strings.HasPrefix(route, "/api/") && c.QueryParam("consistent") == "true"

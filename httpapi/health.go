@@ -32,7 +32,7 @@ func (s *Server) healthy(c echo.Context) error { return writeText(c, http.Status
 
 // ready reports whether the node can accept alerts.
 func (s *Server) ready(c echo.Context) error {
-	if err := s.opts.Ready(); err != nil {
+	if err := s.svc.Ready(); err != nil {
 		return writeText(c, http.StatusServiceUnavailable, fmt.Sprintf("Not ready: %v.\n", err))
 	}
 	return writeText(c, http.StatusOK, "OK")
@@ -40,7 +40,7 @@ func (s *Server) ready(c echo.Context) error {
 
 // quorum reports whether the cluster can accept writes through this node.
 func (s *Server) quorum(c echo.Context) error {
-	st := s.opts.Status().Cluster
+	st := s.svc.Status().Cluster
 	leader := st.LeaderName()
 	if !st.Quorum.Held {
 		r := model.NoQuorum(leader)
@@ -52,7 +52,7 @@ func (s *Server) quorum(c echo.Context) error {
 }
 
 func (s *Server) reload(c echo.Context) error {
-	if err := s.opts.Reload(c.Request().Context()); err != nil {
+	if err := s.svc.Reload(c.Request().Context()); err != nil {
 		status := http.StatusInternalServerError
 		// Alertmanager responds to every failed reload with 500. A conflict and a missing quorum
 		// get their own status, because the file is not at fault.

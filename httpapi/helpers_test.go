@@ -22,15 +22,20 @@ import (
 	"tocsin/dispatcher/plan"
 	"tocsin/dispatcher/route"
 	"tocsin/dispatcher/silence"
+	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/intake"
 )
 
 // node is a server with fakes around it.
 type node struct {
+	losses *intake.Losses
+	// elapsed advances the clock of losses.
+	elapsed  time.Duration
 	opts     httpapi.Options
 	registry *prometheus.Registry
 	status   model.Status
@@ -58,22 +63,31 @@ func newNode(t *testing.T, change func(*httpapi.Options)) *node {
 	}
 	store := alert.NewStore(alert.Options{})
 	f := &fakes{store: store}
-	catchUp := func(ctx context.Context) error { return n.opts.CatchUp(ctx) }
-	n.opts = httpapi.Options{
+	catchUp := func(ctx context.Context) error { return n.opts.Services.CatchUp(ctx) }
+	svc := &backend.Services{
 		CatchUp: func(context.Context) error { return nil },
-		Alerts:  store, Dispatcher: f, Decoder: alert.NewDecoder(alert.DecoderOptions{}),
+		Alerts:  store, Dispatcher: f,
 		Notes:    oncall.NewNotes(func() ack.RecordView { return n.records }, n.records, time.Now),
 		Acks:     oncall.NewAcks(ack.NewIndex(func() ack.RecordView { return n.records }, slog.New(slog.DiscardHandler)), n.records, catchUp, time.Now),
 		Silences: oncall.NewSilences(f, catchUp, 0, time.Now),
-		Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Admit: fakeTrust{}.Admit, Join: fakeTrust{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Keys: n.keys,
-		Config:     func() *intake.Config { return nil },
-		Status:     func() model.Status { return n.status },
-		Revision:   func() uint64 { return 0 },
-		Reload:     func(context.Context) error { n.reloads++; return n.reload },
-		Ready:      func() error { return n.ready },
-		Gatherer:   n.registry,
-		Registerer: n.registry,
+		Versions: f, Planner: f, Members: f, Joining: fakeTrust{}, Admit: fakeTrust{}.Admit, Join: fakeTrust{}.Join, Ledger: f, Backups: f, Audit: f, Receivers: f, Heartbeats: noHeartbeats{}, Access: n.keys,
+		Config:   func() *backend.Config { return nil },
+		Status:   func() model.Status { return n.status },
+		Revision: func() uint64 { return 0 },
+		Reload:   func(context.Context) error { n.reloads++; return n.reload },
+		Ready:    func() error { return n.ready },
 	}
+	logger := slog.New(slog.DiscardHandler)
+	n.losses = intake.NewLosses(func() time.Time { return time.Now().Add(n.elapsed) }, nil)
+	svc.Ingester = intake.New(intake.Options{
+		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: f, Losses: n.losses, ResolveTimeout: svc.ResolveTimeout,
+		Registerer: n.registry, Logger: logger, Now: time.Now,
+	})
+	svc.Why = why.New(why.Options{
+		Dispatcher: f, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
+		History: f.Deliveries, Entries: f.Entries, Losses: n.losses.Recent, Status: svc.Status, Logger: logger, Now: time.Now,
+	})
+	n.opts = httpapi.Options{Services: svc, Gatherer: n.registry, Registerer: n.registry}
 	if change != nil {
 		change(&n.opts)
 	}
@@ -125,48 +139,35 @@ func (f *fakes) Describer(now time.Time) func(*alert.Record) dispatcher.GroupedA
 	}
 }
 
-func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView { return nil }
-
-func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook { return nil }
-
+func (f *fakes) Groups(dispatcher.GroupFilter) []dispatcher.GroupView        { return nil }
+func (f *fakes) Outlook(*dispatcher.GroupView) []dispatcher.Outlook          { return nil }
 func (f *fakes) MutingIntervals(*route.Route) (by []string, until time.Time) { return nil, until }
 
 func (f *fakes) InhibitedBy(*alert.Alert) (*alert.Alert, int, bool) { return nil, 0, false }
 func (f *fakes) RunningConfig() (r dispatcher.RunningConfig)        { return r }
-func (f *fakes) Silence(string) (*model.Silence, bool) { return nil, false }
+func (f *fakes) Silence(string) (*model.Silence, bool)              { return nil, false }
 
-func (f *fakes) Silences() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} }
-
+func (f *fakes) Silences() iter.Seq[*model.Silence]                              { return func(func(*model.Silence) bool) {} }
 func (f *fakes) WriteSilence(context.Context, model.Actor, silence.Change) error { return nil }
+func (f *fakes) Active() *model.ConfigVersion                                    { return nil }
+func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error)              { return nil, false, nil }
 
-func (f *fakes) Active() *model.ConfigVersion { return nil }
-
-func (f *fakes) Version(uint64) (*model.ConfigVersion, bool, error) { return nil, false, nil }
-
-func (f *fakes) History(int) ([]*model.ConfigVersion, error) { return nil, nil }
-
-func (f *fakes) DifferingFile() string { return "" }
-
-func (f *fakes) Masked(*model.ConfigVersion) (string, error) { return "", nil }
-
-func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems { return nil }
-
-func (f *fakes) AddPeer(context.Context, model.Actor, model.NodeID, string, bool) error { return nil }
-func (f *fakes) ProbeAll(context.Context)                                               {}
-func (f *fakes) Autopilot() (a model.Autopilot)                                         { return a }
+func (f *fakes) History(int) ([]*model.ConfigVersion, error)                      { return nil, nil }
+func (f *fakes) DifferingFile() string                                            { return "" }
+func (f *fakes) Masked(*model.ConfigVersion) (string, error)                      { return "", nil }
+func (f *fakes) Check(context.Context, *model.ConfigVersion) config.Problems      { return nil }
+func (f *fakes) AddPeer(context.Context, model.Actor, model.NodeID, string) error { return nil }
+func (f *fakes) ProbeAll(context.Context)                                         {}
+func (f *fakes) Autopilot() (a model.Autopilot)                                   { return a }
 func (f *fakes) SetAutopilot(context.Context, model.Actor, model.Autopilot) error { return nil }
-
-func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return nil, nil }
+func (f *fakes) Audit(model.AuditQuery) ([]model.AuditEntry, error)               { return nil, nil }
 
 func (f *fakes) Entries() iter.Seq[*model.Entry] { return func(func(*model.Entry) bool) {} }
 
-func (f *fakes) Schedule() (s model.BackupSchedule, l model.LastBackup) { return s, l }
-
+func (f *fakes) Schedule() (s model.BackupSchedule, l model.LastBackup)               { return s, l }
 func (f *fakes) SetSchedule(context.Context, model.Actor, model.BackupSchedule) error { return nil }
-
-func (f *fakes) Write(context.Context, model.Actor, io.Writer, bool) error { return nil }
-
-func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error) { return nil, nil }
+func (f *fakes) Write(context.Context, model.Actor, io.Writer, bool) error            { return nil }
+func (f *fakes) Deliveries(model.HistoryQuery) ([]model.Delivery, error)              { return nil, nil }
 
 func (f *fakes) SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error) {
 	return nil, nil

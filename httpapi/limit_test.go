@@ -95,7 +95,7 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 		for i := range alerts {
 			alerts[i] = alert.FromLabels(alert.NewLabels(map[string]string{"a": fmt.Sprint(i), "b": long}))
 		}
-		o.Dispatcher.(*fakes).store.Put(time.Now(), alerts)
+		o.Services.Dispatcher.(*fakes).store.Put(time.Now(), alerts)
 	})
 	address := serve(t, n)
 	path := filepath.Join(t.TempDir(), "admin.sock")

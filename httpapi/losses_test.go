@@ -30,18 +30,17 @@ func TestEveryLossIsRecorded(t *testing.T) {
 			{`[` + good + strings.Repeat(" ", 1000) + `]`, 413, 0, model.LossRequest},
 		} {
 			now := time.Now()
-			losses := intake.NewLosses(func() time.Time { return now }, nil)
-			n := newNode(t, func(o *httpapi.Options) { o.Losses, o.Web.MaxBodyBytes = losses, 1000 })
-			store := n.opts.Alerts.(*alert.Store)
+			n := newNode(t, func(o *httpapi.Options) { o.Web.MaxBodyBytes = 1000 })
+			store := n.opts.Services.Alerts.(*alert.Store)
 			store.SetTeamLimits(now, []alert.TeamLimit{{Name: "db", Max: 1, Owns: func(ls alert.Labels) bool { return ls.Get("team") == "db" }}})
 			what := fmt.Sprintf("%s %.60s", path, c.body)
 			if w := n.do("POST", path, c.body); w.Code != c.status || store.Len() != c.taken {
 				t.Errorf("%s: got %d %s, and %d alerts were taken", what, w.Code, w.Body, store.Len())
 			}
-			if got := losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
+			if got := n.losses.Recent(); len(got) != 1 || got[0].Reason != c.reason || got[0].Count != 1 || got[0].Example == "" {
 				t.Errorf("%s: losses are %+v", what, got)
 			}
-			if now = now.Add(intake.LossWindow); len(losses.Recent()) > 0 {
+			if n.elapsed = intake.LossWindow; len(n.losses.Recent()) > 0 {
 				t.Errorf("%s: the loss is never forgotten", what)
 			}
 		}
@@ -49,10 +48,9 @@ func TestEveryLossIsRecorded(t *testing.T) {
 }
 
 func TestWrongContentTypeIsRecorded(t *testing.T) {
-	losses := intake.NewLosses(time.Now, nil)
-	n := newNode(t, func(o *httpapi.Options) { o.Losses = losses })
+	n := newNode(t, nil)
 	n.server.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/api/v2/alerts", strings.NewReader("[]")))
-	if got := losses.Recent(); len(got) != 1 || !strings.Contains(got[0].Example, "unsupported media type") {
+	if got := n.losses.Recent(); len(got) != 1 || !strings.Contains(got[0].Example, "unsupported media type") {
 		t.Errorf("losses are %+v", got)
 	}
 }

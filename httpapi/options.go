@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,17 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/event"
-	"tocsin/dispatcher/oncall"
-	"tocsin/dispatcher/why"
-	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
-	"tocsin/httpapi/admin"
-	"tocsin/httpapi/intake"
-	"tocsin/httpapi/ui"
-	v2 "tocsin/httpapi/v2"
+	"tocsin/httpapi/backend"
 )
 
 // DefaultMaxBodyBytes is the default of Web.MaxBodyBytes.
@@ -32,80 +21,17 @@ const DefaultMaxBodyBytes = 32 << 20
 // DefaultMaxConnections is the default of Web.MaxConnections.
 const DefaultMaxConnections = 4096
 
-// Dispatcher says where alerts stand and takes posted ones in.
-type Dispatcher interface {
-	v2.Dispatcher
-	why.Dispatcher
-	// Post must not wait for anything but memory.
-	Post([]alert.Alert) alert.PutResult
-}
-
-// Options are what a Server is made of.
+// Options configures a Server. Only Services is required.
 type Options struct {
-	Web Web
+	Web      Web
+	Services *backend.Services
 
-	// Alerts are the alerts in memory: *alert.Store is one. Needed.
-	Alerts v2.Alerts
-	// Dispatcher says where alerts stand and takes posted ones in:
-	// *dispatcher.Dispatcher is one. Needed.
-	Dispatcher Dispatcher
-	// Decoder reads posted alerts: *alert.Decoder is one. Needed.
-	Decoder intake.Decoder
-	// Silences, Acks and Notes are required.
-	Silences *oncall.Silences
-	Acks     *oncall.Acks
-	Notes    *oncall.Notes
-	// Config is the active configuration, nil before the first; Status is the
-	// node and its cluster as it sees them now. Both are asked at each request, so
-	// they must be cheap. Both are needed.
-	Config func() *intake.Config
-	Status func() model.Status
-	// Versions, Planner, Members, Ledger, Backups, Audit and Receivers serve the admin API.
-	// All are needed.
-	Versions  admin.Versions
-	Planner   admin.Planner
-	Members   admin.Members
-	Joining   admin.Joining
-	Admit     admin.AdmitFunc
-	Join      admin.JoinFunc
-	Ledger    admin.Ledger
-	Backups   admin.Backups
-	Audit     admin.Audit
-	Receivers admin.Receivers
-	// Heartbeats serves the admin API and the Cluster page. Needed.
-	Heartbeats admin.Heartbeats
-	// CatchUp waits until this node's state includes every acknowledged write. Its error
-	// is a *model.Error, or that of access.Reauthorize, which it calls afterwards. Needed.
-	CatchUp func(context.Context) error
-	// LacksState reports whether this node has joined a cluster but does not have its access policy
-	// yet. It must not block. Nil means never.
-	LacksState func() bool
-	// Keys are the API tokens, and what those without one may do. Needed.
-	Keys *access.Store
-	// Losses counts the posted alerts that are dropped or repaired; it may be nil.
-	Losses *intake.Losses
-	// Posts remembers who posts alerts without a token; nil: nobody does.
-	Posts *access.PosterLog
-	// Changes remembers what changed about alerts; nil: nobody does.
-	Changes *event.History
-
-	// Revision is for ui.Options. Needed.
-	Revision func() uint64
-	// Partner is that of admin.Options.
-	Partner func(sums []byte) (any, error)
-	// Doctor gathers the facts that admin's GET /doctor returns; nil: none.
-	Doctor func(context.Context) any
-	// Reload is POST /-/reload; its error is shown to the caller. Needed.
-	Reload func(context.Context) error
-	// Ready says why this node cannot take alerts; nil: it can. Needed.
-	Ready func() error
-
-	// Gatherer serves /metrics; nil: there is no such path.
+	// Gatherer serves /metrics. If it is nil, there is no such route.
 	Gatherer prometheus.Gatherer
-	// Registerer takes the HTTP metrics; nil: none.
+	// Registerer registers the HTTP metrics.
 	Registerer prometheus.Registerer
 	Logger     *slog.Logger
-	// Now is the wall clock; nil means time.Now.
+	// Now returns the current time. It defaults to time.Now.
 	Now func() time.Time
 }
 
@@ -142,21 +68,14 @@ type Web struct {
 var ErrOptions = errors.New("invalid HTTP server options")
 
 func (o *Options) validate() error {
-	for name, missing := range map[string]bool{
-		"Alerts": o.Alerts == nil, "Dispatcher": o.Dispatcher == nil, "Decoder": o.Decoder == nil, "Notes": o.Notes == nil,
-		"Silences": o.Silences == nil, "Acks": o.Acks == nil, "Config": o.Config == nil,
-		"Status": o.Status == nil, "Versions": o.Versions == nil, "Planner": o.Planner == nil, "Members": o.Members == nil, "Joining": o.Joining == nil,
-		"Ledger": o.Ledger == nil, "Backups": o.Backups == nil, "Audit": o.Audit == nil, "Receivers": o.Receivers == nil, "Heartbeats": o.Heartbeats == nil, "Keys": o.Keys == nil, "Reload": o.Reload == nil, "Revision": o.Revision == nil, "Ready": o.Ready == nil,
-		"CatchUp": o.CatchUp == nil,
-	} {
-		if missing {
-			return fmt.Errorf("%w: %s is not set", ErrOptions, name)
-		}
+	if o.Services == nil {
+		return fmt.Errorf("%w: Services is not set", ErrOptions)
 	}
-	if _, err := o.Web.origin(); err != nil {
-		return err
+	if err := o.Services.Validate(); err != nil {
+		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	return nil
+	_, err := o.Web.origin()
+	return err
 }
 
 func (o Options) withDefaults() Options {
@@ -200,47 +119,4 @@ func (w *Web) origin() (*regexp.Regexp, error) {
 		return nil, fmt.Errorf("%w: CORS origin: %w", ErrOptions, err)
 	}
 	return re, nil
-}
-
-func (o *Options) v2(door *intake.Door) v2.Options {
-	return v2.Options{
-		Alerts: o.Alerts, Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.Silences,
-		Ingester: door, Status: o.Status, Config: o.Config,
-		Logger: o.Logger, Now: o.Now,
-	}
-}
-
-func (o *Options) teams() config.Teams {
-	if c := o.Config(); c != nil {
-		return c.Teams
-	}
-	return nil
-}
-
-func (o *Options) admin() admin.Options {
-	return admin.Options{
-		Status: o.Status, Doctor: o.Doctor, Members: o.Members, Joining: o.Joining, Admit: o.Admit, Join: o.Join, Backups: o.Backups,
-		Versions: o.Versions, Planner: o.Planner, Teams: o.teams, Receivers: o.Receivers, Heartbeats: o.Heartbeats,
-		Groups: o.Dispatcher.Groups, Acks: o.Acks, Notes: o.Notes, Why: o.why(), Silences: o.Silences.Silences,
-		Ledger: o.Ledger, Partner: o.Partner, Audit: o.Audit, Keys: o.Keys, Posts: o.Posts,
-		Now: o.Now, Logger: o.Logger,
-	}
-}
-
-// why gives the same story to the pages and to the API.
-func (o *Options) why() *why.Explainer {
-	return why.New(why.Options{
-		Dispatcher: o.Dispatcher, Silence: o.Silences.Silence, Acks: o.Acks.Of, History: o.Ledger.Deliveries, Entries: o.Ledger.Entries, Changes: o.Changes,
-		Notes: o.Notes.Of, Teams: o.teams, Losses: o.Losses.Recent, Status: o.Status, Logger: o.Logger, Now: o.Now,
-	})
-}
-
-func (o *Options) ui(gate ui.Sessions) ui.Options {
-	return ui.Options{
-		Notes:      o.Notes,
-		Why:        o.why(),
-		Dispatcher: o.Dispatcher, Silences: o.Silences, Silencer: o.Silences, Acks: o.Acks, Status: o.Status, Versions: o.Versions, Planner: o.Planner, Receivers: o.Receivers, Sessions: gate,
-		History: o.Ledger.Deliveries, Audit: o.Audit.Audit, Heartbeats: o.Heartbeats.List,
-		Entries: o.Ledger.Entries, Prefix: o.Web.prefix(), Revision: o.Revision, Logger: o.Logger, Now: o.Now,
-	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/admin"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/ui"
 	v2 "tocsin/httpapi/v2"
 )
@@ -16,6 +16,7 @@ import (
 // Server serves all HTTP requests of a node. It is safe for concurrent use.
 type Server struct {
 	opts    Options
+	svc     *backend.Services
 	prefix  string
 	echo    *echo.Echo
 	metrics *metrics
@@ -26,7 +27,6 @@ type Server struct {
 	connLimit     *connLimit
 	errorHandlers []errorHandler
 	gate          *access.Gate
-	door          *intake.Door
 	ui            *ui.UI
 	servers       serverSet
 }
@@ -40,6 +40,7 @@ func New(opts Options) (*Server, error) {
 	opts = opts.withDefaults()
 	s := &Server{
 		opts:    opts,
+		svc:     opts.Services,
 		prefix:  opts.Web.prefix(),
 		echo:    echo.New(),
 		metrics: newMetrics(opts.Registerer),
@@ -65,7 +66,7 @@ func (s *Server) chain(limit *getLimit) http.Handler {
 	if d := s.opts.Web.Timeout; d > 0 {
 		h = http.TimeoutHandler(h, d, fmt.Sprintf("Exceeded configured timeout of %v.\n", d))
 	}
-	h = newBodyLimits(s.opts.Web.MaxBodyBytes, s.prefix, s.door.Refused).wrap(h)
+	h = newBodyLimits(s.opts.Web.MaxBodyBytes, s.prefix, s.svc.Ingester.Refused).wrap(h)
 	return withCleanPath(s.prefix, s.metrics.wrap(s.recoverPanics(h)))
 }
 
@@ -80,8 +81,9 @@ func (s *Server) addRoutes() error {
 	}
 	e.Use(s.rejectOptions)
 	s.gate = access.NewGate(access.Options{
-		Store: s.opts.Keys, WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix, Posters: s.opts.Posts,
-		Teams: s.opts.teams, Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
+		Store: s.svc.Access, Posters: s.svc.Posters, Teams: s.svc.Teams,
+		WebConfigFile: s.opts.Web.ConfigFile, CookieDomain: s.opts.Web.CookieDomain, Prefix: s.prefix,
+		Now: s.opts.Now, Logger: s.opts.Logger, Registerer: s.opts.Registerer,
 	})
 	e.Use(s.gate.Middleware, s.catchUp)
 
@@ -100,25 +102,21 @@ func (s *Server) addRoutes() error {
 }
 
 func (s *Server) routeAPIs(root *echo.Group) error {
-	s.door = intake.New(intake.Options{
-		Decoder: s.opts.Decoder, Dispatcher: s.opts.Dispatcher, Changes: s.opts.Changes, Config: s.opts.Config,
-		Losses: s.opts.Losses, Registerer: s.opts.Registerer, Logger: s.opts.Logger, Now: s.opts.Now,
-	})
-	two := v2.New(s.opts.v2(s.door))
-	one := &apiV1{door: s.door, status: s.opts.Status, config: s.opts.Config, logger: s.opts.Logger}
-	own := admin.New(s.opts.admin())
-	page, err := ui.New(s.opts.ui(s.gate))
-	if err != nil {
+	logger, now := s.opts.Logger, s.opts.Now
+
+	v2API := v2.New(s.svc, logger, now)
+	v2API.Register(root.Group("/api/v2"))
+	v1API := &apiV1{svc: s.svc, logger: logger}
+	v1API.register(root.Group("/api/v1"))
+	adminAPI := admin.New(s.svc, logger, now)
+	adminAPI.Register(root.Group(admin.Path))
+	s.errorHandlers = []errorHandler{{"/api/v2", v2API.HandleError}, {admin.Path, adminAPI.HandleError}}
+
+	var err error
+	if s.ui, err = ui.New(s.svc, s.gate, s.prefix, logger, now); err != nil {
 		return err
 	}
-	two.Register(root.Group("/api/v2"))
-	one.register(root.Group("/api/v1"))
-	own.Register(root.Group(admin.Path))
-	page.Register(root)
-	s.ui = page
-	s.errorHandlers = []errorHandler{
-		{"/api/v2", two.HandleError}, {admin.Path, own.HandleError},
-	}
+	s.ui.Register(root)
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/httpapi"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
 func TestOptionsAreChecked(t *testing.T) {
@@ -97,7 +97,7 @@ func TestSuperfluousSlashes(t *testing.T) {
 func TestVersions(t *testing.T) {
 	n := newNode(t, nil)
 	for target, want := range map[string]string{
-		"/api/v2/status": `"version":"` + intake.AlertmanagerVersion + `"`, "/api/v1/status": `"version":"` + intake.AlertmanagerVersion + `"`,
+		"/api/v2/status": `"version":"` + backend.AlertmanagerVersion + `"`, "/api/v1/status": `"version":"` + backend.AlertmanagerVersion + `"`,
 		"/api/tocsin/v1/status": `"version":"1.2.3"`, "/": "Tocsin 1.2.3",
 	} {
 		if body := get(n, target).Body.String(); !strings.Contains(body, want) {
@@ -144,7 +144,7 @@ func alertsThatWait(t *testing.T, change func(*httpapi.Options)) (n *node, arriv
 	t.Helper()
 	arrived, release := make(chan struct{}, 64), make(chan struct{})
 	n = newNode(t, func(o *httpapi.Options) {
-		f := o.Dispatcher.(*fakes)
+		f := o.Services.Dispatcher.(*fakes)
 		f.status = func() {
 			arrived <- struct{}{}
 			<-release
@@ -208,7 +208,7 @@ func TestTimeout(t *testing.T) {
 
 func TestDefectsAreAnswered(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
-		f := o.Dispatcher.(*fakes)
+		f := o.Services.Dispatcher.(*fakes)
 		f.status = func() { panic("BUG: made up") }
 		f.store.Put(time.Now(), []alert.Alert{alert.FromLabels(alert.NewLabels(map[string]string{"a": "b"}))})
 	})
@@ -226,7 +226,7 @@ func TestDefectsAreAnswered(t *testing.T) {
 
 func TestAnswersThatHaveBegunAreBrokenOff(t *testing.T) {
 	n := newNode(t, func(o *httpapi.Options) {
-		f, asked := o.Dispatcher.(*fakes), 0
+		f, asked := o.Services.Dispatcher.(*fakes), 0
 		f.status = func() {
 			if asked++; asked == 1000 {
 				panic("BUG: made up")

@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
 // A team's admin asks at every route. What passes here is tried with another team's
@@ -20,7 +20,7 @@ func TestTeamTokenAtEveryRoute(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, func(o *httpapi.Options) {
 		o.Web.Pprof = true
-		o.Config = func() *intake.Config { return &intake.Config{Teams: config.Teams{"db": {Name: "db"}}} }
+		o.Services.Config = func() *backend.Config { return &backend.Config{Teams: config.Teams{"db": {Name: "db"}}} }
 	})
 	passes := regexp.MustCompile(`^(/api/v./alerts|/api/v2/silence.*|/silence(s|-expire|-extend|-renew|-skip)|/ack(-end)?|/note(-remove)?|/api/tocsin/v1/(acks|notes|audit)(/:id)?)$`)
 	for _, team := range []string{"db", "gone"} {

@@ -9,6 +9,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"tocsin/fsm/model"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/intake"
 	"tocsin/httpapi/respond"
 )
@@ -21,10 +22,7 @@ import (
 // Content-Type of a request. The cluster status appears twice: as "clusterStatus", as in those
 // versions, and as "cluster", which many guides use.
 type apiV1 struct {
-	door   *intake.Door
-	status func() model.Status
-	// config returns the active configuration, or nil if there is none yet.
-	config func() *intake.Config
+	svc    *backend.Services
 	logger *slog.Logger
 }
 
@@ -61,7 +59,7 @@ func writeV1Error(w http.ResponseWriter, status int, errorType, text string) err
 
 func (a *apiV1) postAlerts(c echo.Context) error {
 	disableCaching(c)
-	batch, err := a.door.Take(c.Request(), "v1")
+	batch, err := a.svc.Ingester.Take(c.Request(), "v1")
 	if err != nil {
 		if status, text, ok := respond.BodyError(err); ok {
 			return writeV1Error(c.Response(), status, "bad_data", text)
@@ -113,11 +111,11 @@ type (
 
 func (a *apiV1) getStatus(c echo.Context) error {
 	disableCaching(c)
-	status := a.status()
+	status := a.svc.Status()
 	st := v1Status{VersionInfo: status.Build, Uptime: status.Node.Started.UTC(), ClusterStatus: newV1Cluster(&status)}
-	st.VersionInfo.Version = intake.AlertmanagerVersion
+	st.VersionInfo.Version = backend.AlertmanagerVersion
 	st.Cluster = st.ClusterStatus
-	if cfg := a.config(); cfg != nil {
+	if cfg := a.svc.Config(); cfg != nil {
 		st.ConfigYAML = cfg.Original
 		if err := yaml.Unmarshal([]byte(cfg.Original), &st.ConfigJSON); err != nil {
 			a.logger.Error("Failed to parse the active configuration", "err", err)

@@ -15,6 +15,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/intake"
 )
 
@@ -23,7 +24,7 @@ var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
 type node struct {
 	store   *alert.Store
 	status  model.Status
-	config  *intake.Config
+	config  *backend.Config
 	handler http.Handler
 }
 
@@ -43,19 +44,19 @@ func newNode(t *testing.T) *node {
 				{ID: "id-c", Name: "c", Gossip: "10.0.0.3:9094"},
 			},
 		},
-		config: &intake.Config{
+		config: &backend.Config{
 			Original:       "global:\n  smtp_auth_password: <secret>\nroute:\n  receiver: default\n  group_by: [alertname]\nreceivers:\n- name: default\n",
 			ResolveTimeout: time.Minute,
 		},
 	}
-	cfg := func() *intake.Config { return n.config }
-	api := &apiV1{
-		door: intake.New(intake.Options{
-			Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: n, Config: cfg,
-			Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now },
-		}),
-		status: func() model.Status { return n.status }, config: cfg, logger: slog.New(slog.DiscardHandler),
-	}
+	cfg := func() *backend.Config { return n.config }
+	logger := slog.New(slog.DiscardHandler)
+	svc := &backend.Services{Status: func() model.Status { return n.status }, Config: cfg}
+	svc.Ingester = intake.New(intake.Options{
+		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: n, ResolveTimeout: svc.ResolveTimeout,
+		Logger: logger, Now: func() time.Time { return now },
+	})
+	api := &apiV1{svc: svc, logger: logger}
 	e := echo.New()
 	api.register(e.Group("/api/v1"))
 	n.handler = e
@@ -123,7 +124,7 @@ func TestStatus(t *testing.T) {
 	cluster := `{"name":"a","status":"ready","peers":[{"name":"a","address":"10.0.0.1:9094"},{"name":"b","address":"10.0.0.2:9094"}]}`
 	want := `{"status":"success","data":{"configYAML":"global:\n  smtp_auth_password: <secret>\nroute:\n  receiver: default\n  group_by: [alertname]\nreceivers:\n- name: default\n",` +
 		`"configJSON":{"global":{"smtp_auth_password":"<secret>"},"receivers":[{"name":"default"}],"route":{"group_by":["alertname"],"receiver":"default"}},` +
-		`"versionInfo":{"version":"` + intake.AlertmanagerVersion + `","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":""},"uptime":"2026-11-21T01:03:04.567Z",` +
+		`"versionInfo":{"version":"` + backend.AlertmanagerVersion + `","revision":"","branch":"","buildUser":"","buildDate":"","goVersion":""},"uptime":"2026-11-21T01:03:04.567Z",` +
 		`"clusterStatus":` + cluster + `,"cluster":` + cluster + `}}` + "\n"
 	if w.Code != 200 || w.Body.String() != want {
 		t.Errorf("got %d\n%s\nwant\n%s", w.Code, w.Body, want)

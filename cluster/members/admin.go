@@ -33,10 +33,7 @@ func NewAdmin(m *Manager, log *audit.Log, stop func()) *Admin {
 }
 
 // AddPeer makes a node a member. voter must be true.
-func (a *Admin) AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string, voter bool) error {
-	if !voter {
-		return model.Errorf(model.ErrInvalid, "a non-voter cannot be added manually: a new member gets its vote once it has caught up")
-	}
+func (a *Admin) AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string) error {
 	return a.runAudited(ctx, actor, command.Note("node.add", string(id), raftAddress), adminChangeTimeout, func(ctx context.Context) error {
 		return a.manager.AddPeer(ctx, id, raftAddress)
 	})

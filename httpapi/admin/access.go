@@ -10,25 +10,13 @@ import (
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher/config"
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
-// accessAPI serves API tokens, the access policy and the audit.
-type accessAPI struct {
-	status func() model.Status
-	audit  Audit
-	keys   *access.Store
-	posts  *access.PosterLog
-	now    func() time.Time
-	teams  func() config.Teams
-}
-
-func registerAccess(g *echo.Group, o *Options) {
-	a := &accessAPI{status: o.Status, audit: o.Audit, keys: o.Keys, posts: o.Posts, now: o.Now, teams: o.Teams}
+func (a *API) registerAccess(g *echo.Group) {
 	g.GET("/audit", a.getAudit, noStore)
 	g.GET("/access", a.getAccess, noStore)
 	g.PUT("/access", a.setAccess, noStore)
@@ -37,25 +25,25 @@ func registerAccess(g *echo.Group, o *Options) {
 	g.DELETE("/tokens/:name", a.revokeToken, noStore)
 }
 
-func (a *accessAPI) tokenOf(t *access.Token) apitypes.Token {
+func (a *API) tokenOf(t *access.Token) apitypes.Token {
 	return apitypes.Token{
 		Name: t.Name, Role: t.Role.String(), Team: t.Team, ID: t.ID, Created: model.AtMillis(t.Created), CreatedBy: t.CreatedBy,
 		Expires: model.AtMillis(t.Expires), Expired: t.Expired(a.now()),
 	}
 }
 
-func (a *accessAPI) getTokens(c echo.Context) error {
+func (a *API) getTokens(c echo.Context) error {
 	out := struct {
 		Tokens []apitypes.Token `json:"tokens"`
 	}{[]apitypes.Token{}}
-	for _, t := range a.keys.Tokens() {
+	for _, t := range a.svc.Access.Tokens() {
 		out.Tokens = append(out.Tokens, a.tokenOf(&t))
 	}
 	respond.JSON(c.Response(), http.StatusOK, out)
 	return nil
 }
 
-func (a *accessAPI) createToken(c echo.Context) error {
+func (a *API) createToken(c echo.Context) error {
 	var n apitypes.CreateTokenRequest
 	if err := readBody(c, &n); err != nil {
 		return err
@@ -67,10 +55,10 @@ func (a *accessAPI) createToken(c echo.Context) error {
 	if n.TTL < 0 || n.TTL > int64(access.MaxTTL.Seconds()) {
 		return badRequest("ttl_seconds must be between 0 (never expires) and 100 years", "")
 	}
-	if n.Team != "" && a.teams()[n.Team] == nil {
+	if n.Team != "" && a.svc.Teams()[n.Team] == nil {
 		return errNoTeam
 	}
-	t, secret, err := a.keys.Create(c.Request().Context(), access.TokenSpec{
+	t, secret, err := a.svc.Access.Create(c.Request().Context(), access.TokenSpec{
 		Name: n.Name, Role: role, Team: n.Team, TTL: time.Duration(n.TTL) * time.Second,
 	})
 	switch {
@@ -89,9 +77,9 @@ func (a *accessAPI) createToken(c echo.Context) error {
 	return nil
 }
 
-func (a *accessAPI) revokeToken(c echo.Context) error {
+func (a *API) revokeToken(c echo.Context) error {
 	name := c.Param("name")
-	found, err := a.keys.Revoke(c.Request().Context(), name)
+	found, err := a.svc.Access.Revoke(c.Request().Context(), name)
 	if err != nil {
 		return err
 	}
@@ -101,17 +89,17 @@ func (a *accessAPI) revokeToken(c echo.Context) error {
 	return a.getTokens(c)
 }
 
-func (a *accessAPI) getAccess(c echo.Context) error {
-	p := a.keys.Policy()
+func (a *API) getAccess(c echo.Context) error {
+	p := a.svc.Access.Policy()
 	respond.JSON(c.Response(), http.StatusOK, apitypes.AccessPolicy{
-		Anonymous: p.Anonymous.String(), Loopback: !p.LoopbackOff, Tokens: len(a.keys.Tokens()),
-		CutOff: a.posts.BlockedBy(p), Refused: a.posts.Refused(),
+		Anonymous: p.Anonymous.String(), Loopback: !p.LoopbackOff, Tokens: len(a.svc.Access.Tokens()),
+		CutOff: a.svc.Posters.BlockedBy(p), Refused: a.svc.Posters.Refused(),
 	})
 	return nil
 }
 
 // setAccess changes the fields of the policy that the request sets.
-func (a *accessAPI) setAccess(c echo.Context) error {
+func (a *API) setAccess(c echo.Context) error {
 	var set apitypes.SetAccessRequest
 	if err := readBody(c, &set); err != nil {
 		return err
@@ -126,7 +114,7 @@ func (a *accessAPI) setAccess(c echo.Context) error {
 			return badRequest(err.Error(), "")
 		}
 	}
-	err := a.keys.ChangePolicy(c.Request().Context(), func(p *access.Policy) {
+	err := a.svc.Access.ChangePolicy(c.Request().Context(), func(p *access.Policy) {
 		if set.Anonymous != nil {
 			p.Anonymous = role
 		}
@@ -145,22 +133,16 @@ func (a *accessAPI) setAccess(c echo.Context) error {
 	return a.getAccess(c)
 }
 
-// Audit is what people changed, as this node's state has it.
-type Audit interface {
-	// Audit is at most q.Limit rows, newest first.
-	Audit(q model.AuditQuery) ([]model.AuditEntry, error)
-}
-
-func (a *accessAPI) getAudit(c echo.Context) error {
+func (a *API) getAudit(c echo.Context) error {
 	q, err := auditQueryOf(c)
 	if err != nil {
 		return err
 	}
-	rows, err := a.audit.Audit(q)
+	rows, err := a.svc.Audit.Audit(q)
 	if err != nil {
 		return err
 	}
-	names := nodeNames(a.status().Peers)
+	names := nodeNames(a.svc.Status().Peers)
 	out := struct {
 		Audit []apitypes.AuditEntry `json:"audit"`
 	}{make([]apitypes.AuditEntry, 0, len(rows))}

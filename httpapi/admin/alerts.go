@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/labstack/echo/v4"
-	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/ack"
@@ -24,17 +23,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// alertsAPI serves acknowledgements, notes and explanations of alerts.
-type alertsAPI struct {
-	groups func(dispatcher.GroupFilter) []dispatcher.GroupView
-	acks   *oncall.Acks
-	notes  *oncall.Notes
-	why    Why
-	now    func() time.Time
-}
-
-func registerAlerts(g *echo.Group, o *Options) {
-	a := &alertsAPI{groups: o.Groups, acks: o.Acks, notes: o.Notes, why: o.Why, now: o.Now}
+func (a *API) registerAlerts(g *echo.Group) {
 	g.GET("/acks", a.getAcks, noStore)
 	g.POST("/acks", a.addAck, noStore)
 	g.DELETE("/acks/:id", a.endAck, noStore)
@@ -47,7 +36,7 @@ func registerAlerts(g *echo.Group, o *Options) {
 // maxAckedAlerts limits the alerts listed for one acknowledgement.
 const maxAcked = 20
 
-func (a *alertsAPI) getAcks(c echo.Context) error {
+func (a *API) getAcks(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
@@ -60,18 +49,18 @@ func (a *alertsAPI) getAcks(c echo.Context) error {
 }
 
 // currentAcks returns the acknowledgements whose alerts are still firing, newest first.
-func (a *alertsAPI) currentAcks() []apitypes.Ack {
+func (a *API) currentAcks() []apitypes.Ack {
 	out := []apitypes.Ack{}
 	at := make(map[string]int)
 	seen := make(map[model.AlertHash]struct{})
 	now := a.now()
-	for _, g := range a.groups(dispatcher.GroupFilter{}) {
+	for _, g := range a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}) {
 		for _, x := range g.Alerts {
 			if _, twice := seen[x.Hash]; twice {
 				continue
 			}
 			seen[x.Hash] = struct{}{}
-			for _, k := range a.acks.Of(x.Alert, now) {
+			for _, k := range a.svc.Acks.Of(x.Alert, now) {
 				i, known := at[k.ID]
 				if !known {
 					i = len(out)
@@ -101,7 +90,7 @@ func addAckedAlert(k *apitypes.Ack, x *alert.Alert) {
 	k.Alerts = append(k.Alerts, shown)
 }
 
-func (a *alertsAPI) addAck(c echo.Context) error {
+func (a *API) addAck(c echo.Context) error {
 	var n apitypes.CreateAckRequest
 	if err := readBody(c, &n); err != nil {
 		return err
@@ -111,12 +100,12 @@ func (a *alertsAPI) addAck(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	alerts := notifying(a.groups(dispatcher.GroupFilter{}), chosen)
+	alerts := notifying(a.svc.Dispatcher.Groups(dispatcher.GroupFilter{}), chosen)
 	if len(n.Fingerprints) > 0 && shareFingerprint(alerts) {
 		return badRequest("two different alerts have one of these fingerprints", "select the alert with matchers")
 	}
 	by := cmp.Or(n.By, access.SignedIn(access.Actor(ctx)))
-	made, err := a.acks.Add(ctx, access.Caller(ctx), by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
+	made, err := a.svc.Acks.Add(ctx, access.Caller(ctx), by, n.Comment, alerts, time.Duration(n.TTL)*time.Second)
 	switch {
 	case errors.Is(err, ack.ErrInvalid) && len(alerts) == 0:
 		return &fault{http.StatusNotFound, faultBody{Error: err.Error(), Hint: "silenced, inhibited and muted alerts cannot be acknowledged; `tocsin alert query -asi` lists all alerts"}}
@@ -161,8 +150,8 @@ func ackFilter(n *apitypes.CreateAckRequest) (func(*dispatcher.GroupView, *alert
 	}, nil
 }
 
-func (a *alertsAPI) endAck(c echo.Context) error {
-	err := a.acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
+func (a *API) endAck(c echo.Context) error {
+	err := a.svc.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "no such acknowledgement: " + c.Param("id"), Hint: "it may have ended with its alerts; GET acks lists them"}}
 	}
@@ -194,12 +183,12 @@ func noteOf(n *model.Note) apitypes.Note {
 	return apitypes.Note{ID: n.ID, By: n.By, Text: n.Text, At: model.AtMillis(n.At), Groups: n.Groups, About: n.About}
 }
 
-func (a *alertsAPI) getNotes(c echo.Context) error {
+func (a *API) getNotes(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
 	}
-	all, out := a.notes.All(), []apitypes.Note{}
+	all, out := a.svc.Notes.All(), []apitypes.Note{}
 	for _, n := range slices.Backward(all[max(0, len(all)-limit):]) {
 		out = append(out, noteOf(n))
 	}
@@ -207,7 +196,7 @@ func (a *alertsAPI) getNotes(c echo.Context) error {
 	return nil
 }
 
-func (a *alertsAPI) addNote(c echo.Context) error {
+func (a *API) addNote(c echo.Context) error {
 	var n apitypes.CreateNoteRequest
 	if err := readBody(c, &n); err != nil {
 		return err
@@ -217,7 +206,7 @@ func (a *alertsAPI) addNote(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	made, err := a.notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
+	made, err := a.svc.Notes.Add(ctx, access.Caller(ctx), cmp.Or(n.By, access.SignedIn(access.Actor(ctx))), n.Text, stories...)
 	if errors.Is(err, oncall.ErrInvalidNote) {
 		return badRequest(err.Error(), "")
 	}
@@ -229,7 +218,7 @@ func (a *alertsAPI) addNote(c echo.Context) error {
 }
 
 // findStories returns the timelines of the groups that a note is for.
-func (a *alertsAPI) storiesOf(matchers []string) ([]*timeline.Story, error) {
+func (a *API) storiesOf(matchers []string) ([]*timeline.Story, error) {
 	ms, err := match.Parse(matchers)
 	if err != nil {
 		return nil, badRequest("invalid matcher: "+err.Error(), `a matcher looks like alertname="DiskFull"`)
@@ -251,8 +240,8 @@ func (a *alertsAPI) storiesOf(matchers []string) ([]*timeline.Story, error) {
 	return stories, nil
 }
 
-func (a *alertsAPI) removeNote(c echo.Context) error {
-	err := a.notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
+func (a *API) removeNote(c echo.Context) error {
+	err := a.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.Param("id"))
 	if errors.Is(err, model.ErrNotFound) {
 		return &fault{http.StatusNotFound, faultBody{Error: "no such note: " + c.Param("id"), Hint: "`tocsin note list` shows the IDs"}}
 	}
@@ -262,13 +251,7 @@ func (a *alertsAPI) removeNote(c echo.Context) error {
 	return c.NoContent(http.StatusNoContent)
 }
 
-// Why explains why somebody was notified of the alerts that all matchers match, or why no one
-// was. *why.Explainer is one.
-type Why interface {
-	Ask([]*labels.Matcher) timeline.Answer
-}
-
-func (a *alertsAPI) getWhy(c echo.Context) error {
+func (a *API) getWhy(c echo.Context) error {
 	ms, err := match.Parse(c.QueryParams()["filter"])
 	if err != nil {
 		return badRequest(err.Error(), `pass filter=NAME="VALUE" once for each matcher`)

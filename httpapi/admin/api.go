@@ -1,83 +1,53 @@
 package admin
 
 import (
-	"context"
-	"iter"
 	"log/slog"
 	"strconv"
 	"time"
 
 	"github.com/labstack/echo/v4"
+	"github.com/prometheus/alertmanager/pkg/labels"
 
-	"tocsin/dispatcher"
-	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/oncall"
-	"tocsin/fsm/model"
-	"tocsin/httpapi/access"
+	"tocsin/dispatcher/why/timeline"
 	"tocsin/httpapi/apitypes"
+	"tocsin/httpapi/backend"
 )
 
 // Path is the base path of the API, below the route prefix.
 const Path = "/api/tocsin/v1"
 
-// Options are what an API is made of; all but Partner, Doctor and Posts are needed.
-type Options struct {
-	Status   func() model.Status
-	Versions Versions
-	Planner  Planner
-	Members  Members
-	Joining  Joining
-	Admit    AdmitFunc
-	Join     JoinFunc
-	Ledger   Ledger
-	Backups  Backups
-	// Groups are the groups of alerts that fire, Acks takes acknowledgements of these.
-	Groups func(dispatcher.GroupFilter) []dispatcher.GroupView
-	Acks   *oncall.Acks
-	Notes  *oncall.Notes
-	Why    Why
-	// Partner makes the report for a partner cluster that has the parts with these sums; nil:
-	// there is none. Its error says why this node cannot.
-	Partner func(sums []byte) (any, error)
-	// Doctor gathers the facts of all nodes, a list that becomes JSON; nil:
-	// there are none.
-	Doctor     func(context.Context) any
-	Audit      Audit
-	Receivers  Receivers
-	Heartbeats Heartbeats
-	// Silences are all silences, as this node's state has them.
-	Silences func() iter.Seq[*model.Silence]
-	// Keys are the API tokens.
-	Keys *access.Store
-	// Posts knows who posts alerts without a token; may be nil.
-	Posts *access.PosterLog
-	// Now is the wall clock by which tokens expire.
-	Now    func() time.Time
-	Logger *slog.Logger
-	// Teams are those of the running configuration.
-	Teams func() config.Teams
+// API serves Tocsin's own API. It is safe for concurrent use.
+type API struct {
+	svc    *backend.Services
+	why    explainer
+	logger *slog.Logger
+	now    func() time.Time
 }
 
-// API is Tocsin's own API. It is safe for concurrent use.
-type API struct{ opts Options }
+// explainer is the part of *why.Explainer that the API uses.
+type explainer interface {
+	Ask([]*labels.Matcher) timeline.Answer
+}
 
-// New makes an API.
-func New(opts Options) *API { return &API{opts: opts} }
+// New returns an API that calls svc. now is the clock by which tokens and acknowledgements expire.
+func New(svc *backend.Services, logger *slog.Logger, now func() time.Time) *API {
+	return &API{svc: svc, why: svc.Why, logger: logger, now: now}
+}
 
-// Register adds the API's routes to g, which is the group of its base path. Who
-// may ask what is in the table of package access.
+// Register adds the routes to g, the group of the API's base path. Package access defines the role
+// that each route requires.
 func (a *API) Register(g *echo.Group) {
-	registerNode(g, &a.opts)
-	registerAlerts(g, &a.opts)
-	registerConfig(g, &a.opts)
-	registerMembers(g, &a.opts)
-	registerJoining(g, &a.opts)
-	registerAccess(g, &a.opts)
-	registerLedger(g, &a.opts)
-	registerReceivers(g, &a.opts)
-	registerReport(g, &a.opts)
-	registerSnapshot(g, &a.opts)
-	registerHeartbeats(g, &a.opts)
+	a.registerNode(g)
+	a.registerAlerts(g)
+	a.registerConfig(g)
+	a.registerMembers(g)
+	a.registerJoining(g)
+	a.registerAccess(g)
+	a.registerLedger(g)
+	a.registerReceivers(g)
+	a.registerReport(g)
+	a.registerSnapshot(g)
+	a.registerHeartbeats(g)
 }
 
 func noStore(next echo.HandlerFunc) echo.HandlerFunc {

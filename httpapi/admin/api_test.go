@@ -161,7 +161,7 @@ func TestMembers(t *testing.T) {
 	n := newNode(t)
 	for _, tc := range []struct{ method, target, body string }{
 		{"POST", "/raft/peers", `{"id":"id-e","address":"10.0.0.5:9094"}`},
-		{"POST", "/raft/peers", `{"id":"id-f","address":"[::1]:9094","voter":false}`},
+		{"POST", "/raft/peers", `{"id":"id-f","address":"[::1]:9094"}`},
 		{"DELETE", "/raft/peers/id-c", ""},
 		{"DELETE", "/raft/peers/c?force=true", ""},
 		{"POST", "/raft/peers/c/promote", ""},
@@ -177,7 +177,7 @@ func TestMembers(t *testing.T) {
 			t.Errorf("%v: got %d %s", tc, w.Code, w.Body)
 		}
 	}
-	want := "[add id-e 10.0.0.5:9094 voter add id-f [::1]:9094 learner remove id-c  false remove c  true promote c  false demote c  false address c [::1]:9094 false transfer  transfer id-a leave false leave true]"
+	want := "[add id-e 10.0.0.5:9094 add id-f [::1]:9094 remove id-c  false remove c  true promote c  false demote c  false address c [::1]:9094 false transfer  transfer id-a leave false leave true]"
 	if got := fmt.Sprint(n.fake.members); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

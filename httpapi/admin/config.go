@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-	"log/slog"
 	"net/http"
 	"strconv"
 
@@ -14,38 +12,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Versions are the versions of the configuration.
-type Versions interface {
-	// Active is the version in force; nil before the first.
-	Active() *model.ConfigVersion
-	// Version finds any version that is kept.
-	Version(rev uint64) (*model.ConfigVersion, bool, error)
-	// History is at most limit versions, newest first.
-	History(limit int) ([]*model.ConfigVersion, error)
-	// Masked is the version's YAML with its secrets masked.
-	Masked(*model.ConfigVersion) (string, error)
-	// DifferingFile is the path of this node's configuration file if it says
-	// something else than the version in force; else empty.
-	DifferingFile() string
-	// Check finds what is wrong with a version of which only texts are set.
-	Check(context.Context, *model.ConfigVersion) config.Problems
-	// Apply makes v the active version, if the active one is baseRev (0: any),
-	// and returns its number once this node runs it. Errors: *config.InvalidError, a
-	// *model.Error, or one that wraps a sentinel of package answer.
-	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
-}
-
-// configAPI serves the versions of the configuration.
-type configAPI struct {
-	versions  Versions
-	planner   Planner
-	receivers Receivers
-	logger    *slog.Logger
-	teams     func() config.Teams
-}
-
-func registerConfig(g *echo.Group, o *Options) {
-	a := &configAPI{versions: o.Versions, planner: o.Planner, receivers: o.Receivers, logger: o.Logger, teams: o.Teams}
+func (a *API) registerConfig(g *echo.Group) {
 	g.GET("/config", a.getConfig, noStore)
 	g.GET("/config/history", a.getHistory, noStore)
 	g.GET("/config/diff", a.getDiff, noStore)
@@ -61,15 +28,15 @@ func registerConfig(g *echo.Group, o *Options) {
 // errNoConfig is returned if the cluster has no configuration yet.
 var errNoConfig = model.Errorf(model.ErrNotFound, "there is no configuration yet")
 
-func (a *configAPI) getConfig(c echo.Context) error {
-	v := a.versions.Active()
+func (a *API) getConfig(c echo.Context) error {
+	v := a.svc.Versions.Active()
 	if v == nil {
 		return errNoConfig
 	}
-	return a.answerVersion(c, v, a.versions.DifferingFile())
+	return a.answerVersion(c, v, a.svc.Versions.DifferingFile())
 }
 
-func (a *configAPI) getVersion(c echo.Context) error {
+func (a *API) getVersion(c echo.Context) error {
 	rev, err := strconv.ParseUint(c.Param("rev"), 10, 64)
 	if err != nil {
 		return badRequest("rev must be a version number", "GET config/history lists them")
@@ -81,8 +48,8 @@ func (a *configAPI) getVersion(c echo.Context) error {
 	return a.answerVersion(c, v, "")
 }
 
-func (a *configAPI) version(rev uint64) (*model.ConfigVersion, error) {
-	v, ok, err := a.versions.Version(rev)
+func (a *API) version(rev uint64) (*model.ConfigVersion, error) {
+	v, ok, err := a.svc.Versions.Version(rev)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +59,8 @@ func (a *configAPI) version(rev uint64) (*model.ConfigVersion, error) {
 	return v, nil
 }
 
-func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
-	masked, err := a.versions.Masked(v)
+func (a *API) answerVersion(c echo.Context, v *model.ConfigVersion, differingFile string) error {
+	masked, err := a.svc.Versions.Masked(v)
 	if err != nil {
 		return err
 	}
@@ -115,20 +82,20 @@ func (a *configAPI) answerVersion(c echo.Context, v *model.ConfigVersion, differ
 	return nil
 }
 
-func (a *configAPI) meta(v *model.ConfigVersion) apitypes.ConfigVersion {
-	active := a.versions.Active()
+func (a *API) meta(v *model.ConfigVersion) apitypes.ConfigVersion {
+	active := a.svc.Versions.Active()
 	return apitypes.ConfigVersion{
 		Rev: v.Rev, Hash: v.Hash(), Active: active != nil && active.Rev == v.Rev,
 		Author: v.Author, Comment: v.Comment, At: model.AtMillis(v.Stamp),
 	}
 }
 
-func (a *configAPI) getHistory(c echo.Context) error {
+func (a *API) getHistory(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
 	}
-	versions, err := a.versions.History(limit)
+	versions, err := a.svc.Versions.History(limit)
 	if err != nil {
 		return err
 	}
@@ -144,7 +111,7 @@ func (a *configAPI) getHistory(c echo.Context) error {
 
 // getDiff compares two versions. "to" defaults to the active version, and "from" to the one before
 // "to".
-func (a *configAPI) getDiff(c echo.Context) error {
+func (a *API) getDiff(c echo.Context) error {
 	to, err := a.versionParam(c, "to")
 	if err != nil {
 		return err
@@ -168,10 +135,10 @@ func (a *configAPI) getDiff(c echo.Context) error {
 
 // versionParam returns the version that a query parameter names, or the active version if it is
 // absent.
-func (a *configAPI) versionParam(c echo.Context, name string) (*model.ConfigVersion, error) {
+func (a *API) versionParam(c echo.Context, name string) (*model.ConfigVersion, error) {
 	text := c.QueryParam(name)
 	if text == "" {
-		if v := a.versions.Active(); v != nil {
+		if v := a.svc.Versions.Active(); v != nil {
 			return v, nil
 		}
 		return nil, errNoConfig
@@ -184,8 +151,8 @@ func (a *configAPI) versionParam(c echo.Context, name string) (*model.ConfigVers
 }
 
 // previousVersion returns the version before v, or nil if v is the oldest that is retained.
-func (a *configAPI) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
-	all, err := a.versions.History(apitypes.MaxLimit)
+func (a *API) before(v *model.ConfigVersion) (*model.ConfigVersion, error) {
+	all, err := a.svc.Versions.History(apitypes.MaxLimit)
 	if err != nil {
 		return nil, err
 	}

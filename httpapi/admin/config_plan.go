@@ -1,40 +1,29 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/labstack/echo/v4"
 
 	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/plan"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/apitypes"
 	"tocsin/httpapi/respond"
 )
 
-// Planner says what would change if the cluster ran another version.
-type Planner interface {
-	// Plan looks at a version of which only texts are set, and that Check found
-	// nothing wrong with.
-	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
-	// Objections are the voters that could not load the version, with why.
-	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
-}
-
 // planConfig responds with the effects of a proposal, without applying it.
-func (a *configAPI) planConfig(c echo.Context) error {
+func (a *API) planConfig(c echo.Context) error {
 	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
-	active := a.versions.Active()
+	active := a.svc.Versions.Active()
 	v, err := a.proposed(&p, active)
 	if err != nil {
 		return err
 	}
 	out := apitypes.ConfigPlan{BaseRev: revOf(active), Moves: []apitypes.RoutingChange{}, Notifications: []apitypes.PlannedNotification{}, MissedResolved: []apitypes.MissedResolved{}}
-	if out.Problems = a.versions.Check(c.Request().Context(), v); len(out.Problems) > 0 {
+	if out.Problems = a.svc.Versions.Check(c.Request().Context(), v); len(out.Problems) > 0 {
 		respond.JSON(c.Response(), http.StatusOK, out)
 		return nil
 	}
@@ -43,10 +32,10 @@ func (a *configAPI) planConfig(c echo.Context) error {
 	}
 	out.FileWarnings = proposalWarnings(&p, v)
 	out.Changes = out.ConfigDiff.Text != "" || len(out.ConfigDiff.Secrets) > 0
-	for _, o := range a.planner.Objections(c.Request().Context(), v) {
+	for _, o := range a.svc.Planner.Objections(c.Request().Context(), v) {
 		out.Objections = append(out.Objections, apitypes.NodeProblems{Node: o.Node, Problems: o.Problems})
 	}
-	found, err := a.planner.Plan(c.Request().Context(), v)
+	found, err := a.svc.Planner.Plan(c.Request().Context(), v)
 	if err != nil {
 		return err
 	}

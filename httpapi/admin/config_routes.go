@@ -32,7 +32,7 @@ func RouteOf(r *route.Route) apitypes.Route {
 	return out
 }
 
-func (a *configAPI) getRoutes(c echo.Context) error {
+func (a *API) getRoutes(c echo.Context) error {
 	v, tree, err := a.routes(c)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func TakenBy(tree *route.Tree, labels alert.Labels) (out apitypes.RouteTestResul
 const maxLabels = 128
 
 // testRoutes responds with the routes and receivers that the given labels match.
-func (a *configAPI) testRoutes(c echo.Context) error {
+func (a *API) testRoutes(c echo.Context) error {
 	labels, err := labelParams(c.QueryParams()["label"])
 	if err != nil {
 		return err
@@ -71,8 +71,8 @@ func (a *configAPI) testRoutes(c echo.Context) error {
 	}
 	out := TakenBy(tree, labels)
 	out.Rev = v
-	if active := a.versions.Active(); active != nil && active.Rev == v {
-		integrations := a.receivers.RunningConfig().Integrations
+	if active := a.svc.Versions.Active(); active != nil && active.Rev == v {
+		integrations := a.svc.Receivers.RunningConfig().Integrations
 		for i := range out.Routes {
 			out.Routes[i].Integrations = integrations[out.Routes[i].Receiver]
 		}
@@ -100,7 +100,7 @@ func labelParams(texts []string) (alert.Labels, error) {
 
 // routingTree returns the revision and the routing tree of the version in the query parameter
 // "rev".
-func (a *configAPI) routes(c echo.Context) (uint64, *route.Tree, error) {
+func (a *API) routes(c echo.Context) (uint64, *route.Tree, error) {
 	v, err := a.versionParam(c, "rev")
 	if err != nil {
 		return 0, nil, err

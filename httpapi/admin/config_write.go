@@ -32,31 +32,31 @@ const (
 var errNoTeam = badRequest("tocsin.yml has no such team", "add it under teams and apply that file first: `tocsin help teams`")
 
 // readProposal decodes the request body. A team's token may propose only that team's file.
-func (a *configAPI) readProposal(c echo.Context, p *apitypes.ConfigProposal) error {
+func (a *API) readProposal(c echo.Context, p *apitypes.ConfigProposal) error {
 	if err := readBody(c, p); err != nil {
 		return err
 	}
 	if t := access.TeamOf(c.Request().Context()); t != nil && p.Team != t.Name {
 		return access.TeamError(t, "it changes only the team's file, with --team "+t.Name)
 	}
-	if p.Team != "" && a.teams()[p.Team] == nil {
+	if p.Team != "" && a.svc.Teams()[p.Team] == nil {
 		return errNoTeam
 	}
 	return nil
 }
 
-func (a *configAPI) checkConfig(c echo.Context) error {
+func (a *API) checkConfig(c echo.Context) error {
 	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
 	}
-	v, err := a.proposed(&p, a.versions.Active())
+	v, err := a.proposed(&p, a.svc.Versions.Active())
 	if err != nil {
 		return err
 	}
 	out := struct {
 		Problems config.Problems `json:"problems"`
-	}{a.versions.Check(c.Request().Context(), v)}
+	}{a.svc.Versions.Check(c.Request().Context(), v)}
 	if out.Problems == nil {
 		out.Problems = config.Problems{}
 	}
@@ -64,7 +64,7 @@ func (a *configAPI) checkConfig(c echo.Context) error {
 	return nil
 }
 
-func (a *configAPI) applyConfig(c echo.Context) error {
+func (a *API) applyConfig(c echo.Context) error {
 	var p apitypes.ConfigProposal
 	if err := a.readProposal(c, &p); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (a *configAPI) applyConfig(c echo.Context) error {
 	}
 	change.BaseRev = base
 	ctx := c.Request().Context()
-	v, changed, err := rollout.Submit(ctx, a.versions, access.Actor(ctx), change)
+	v, changed, err := rollout.Submit(ctx, a.svc.Versions, access.Actor(ctx), change)
 	if base != 0 && errors.Is(err, model.ErrConflict) {
 		return a.overtaken(base)
 	}
@@ -109,12 +109,12 @@ const overtakers = 20
 
 // conflictError returns the error for a change based on an outdated version. It lists the versions
 // since base.
-func (a *configAPI) overtaken(base uint64) error {
-	versions, err := a.versions.History(overtakers)
+func (a *API) overtaken(base uint64) error {
+	versions, err := a.svc.Versions.History(overtakers)
 	if err != nil {
 		return err
 	}
-	active := revOf(a.versions.Active())
+	active := revOf(a.svc.Versions.Active())
 	f := &fault{http.StatusConflict, faultBody{
 		Error: fmt.Sprintf("version %d is active, not %d", active, base),
 		Hint:  fmt.Sprintf("review the changes with `tocsin config diff %d %d`, then base the change on version %d", base, active, active),
@@ -141,12 +141,12 @@ func revOf(v *model.ConfigVersion) uint64 {
 }
 
 // proposed returns the version that results from applying p to active, which may be nil.
-func (a *configAPI) proposed(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
+func (a *API) proposed(p *apitypes.ConfigProposal, active *model.ConfigVersion) (*model.ConfigVersion, error) {
 	change, err := changeOf(p)
 	if err != nil {
 		return nil, err
 	}
-	return change.Build(a.versions, active)
+	return change.Build(a.svc.Versions, active)
 }
 
 // parseChange validates p and converts it to a change.

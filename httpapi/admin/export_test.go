@@ -18,3 +18,6 @@ func (p *paced) Until(now time.Time, written int64) time.Time {
 	p.written = written
 	return p.until(now)
 }
+
+// SetExplainer replaces the service behind GET /why.
+func (a *API) SetExplainer(e explainer) { a.why = e }

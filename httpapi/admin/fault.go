@@ -56,14 +56,14 @@ func (a *API) faultOf(err error, c echo.Context) *fault {
 		}}
 	case public:
 		if e.Temporary() {
-			a.opts.Logger.Warn("Cluster did not accept write", "path", c.Path(), "from", c.RealIP(), "err", e, "cause", e.Cause)
+			a.logger.Warn("Cluster did not accept write", "path", c.Path(), "from", c.RealIP(), "err", e, "cause", e.Cause)
 		}
 		respond.SetRetryAfter(c.Response(), e)
 		return &fault{respond.Status(e.Kind), faultBody{Error: e.Message, Hint: cmp.Or(e.Hint, defaultHints[e.Kind])}}
 	case errors.As(err, &he):
 		return routing(he, c)
 	default:
-		a.opts.Logger.Error("Request failed", "path", c.Path(), "from", c.RealIP(), "err", err)
+		a.logger.Error("Request failed", "path", c.Path(), "from", c.RealIP(), "err", err)
 		return &fault{http.StatusInternalServerError, faultBody{Error: "internal error", Hint: "see the node's log"}}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
 	"tocsin/httpapi/admin"
+	"tocsin/httpapi/backend"
 )
 
 var now = time.Date(2026, 11, 21, 2, 3, 4, 567_000_000, time.UTC)
@@ -59,17 +60,16 @@ func newNode(t *testing.T) *node {
 	keys := access.NewStore(access.StoreOptions{
 		Records: func() access.Records { return &n.records }, Writer: &n.records, Now: func() time.Time { return now },
 	})
-	api := admin.New(admin.Options{
-		Audit: n.fake, Receivers: n.fake, Why: n.fake, Keys: keys, Now: func() time.Time { return now },
+	api := admin.New(&backend.Services{
+		Audit: n.fake, Receivers: n.fake, Access: keys,
 		Status: func() model.Status { return n.status }, Versions: n.fake, Planner: n.fake, Members: n.fake, Joining: &n.trust, Admit: n.trust.Admit, Join: n.trust.Join, Ledger: n.fake, Backups: n.fake,
-		Silences: func() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} },
-		Groups:   func(dispatcher.GroupFilter) []dispatcher.GroupView { return n.groups },
+		Silences: oncall.NewSilences(noSilences{}, nil, 0, nil), Dispatcher: fakeDispatcher{groups: &n.groups},
 		Acks: oncall.NewAcks(
 			ack.NewIndex(func() ack.RecordView { return &n.records }, slog.New(slog.DiscardHandler)),
 			&n.records, func(context.Context) error { return nil }, func() time.Time { return now },
 		),
-		Logger: slog.New(slog.DiscardHandler),
-	})
+	}, slog.New(slog.DiscardHandler), func() time.Time { return now })
+	api.SetExplainer(n.fake)
 	e := echo.New()
 	e.IPExtractor = echo.ExtractIPDirect()
 	e.HTTPErrorHandler = api.HandleError
@@ -215,12 +215,8 @@ func (f *fake) Apply(_ context.Context, _ model.Actor, v *model.ConfigVersion, b
 	return 3, f.refuse
 }
 
-func (f *fake) AddPeer(_ context.Context, _ model.Actor, id model.NodeID, address string, voter bool) error {
-	role := "learner"
-	if voter {
-		role = "voter"
-	}
-	f.members = append(f.members, "add "+string(id)+" "+address+" "+role)
+func (f *fake) AddPeer(_ context.Context, _ model.Actor, id model.NodeID, address string) error {
+	f.members = append(f.members, "add "+string(id)+" "+address)
 	return f.refuse
 }
 
@@ -277,3 +273,16 @@ func version(rev uint64, yaml string) *model.ConfigVersion {
 	v.SHA256 = v.Sum()
 	return v
 }
+
+// noSilences is a silence store that is empty.
+type noSilences struct{ oncall.SilenceStore }
+
+func (noSilences) Silences() iter.Seq[*model.Silence] { return func(func(*model.Silence) bool) {} }
+
+// fakeDispatcher provides groups and nothing else.
+type fakeDispatcher struct {
+	backend.Dispatcher
+	groups *[]dispatcher.GroupView
+}
+
+func (d fakeDispatcher) Groups(dispatcher.GroupFilter) []dispatcher.GroupView { return *d.groups }

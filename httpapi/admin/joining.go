@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-	"log/slog"
 	"net"
 	"net/http"
 	"time"
@@ -15,37 +13,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Joining says who may join the cluster, and by what the nodes know each other, and has this
-// node join one.
-type Joining interface {
-	JoinTokens() []model.JoinToken
-	// CreateJoinToken makes a token for uses nodes; 0 = any number.
-	CreateJoinToken(ctx context.Context, who model.Actor, ttl time.Duration, uses int) (model.JoinToken, error)
-	RevokeJoinToken(ctx context.Context, who model.Actor, id string) (found bool, err error)
-	// JoinPolicy is who may join now.
-	JoinPolicy() model.JoinPolicy
-	Require(ctx context.Context, who model.Actor, what model.Requirement) (changed bool, err error)
-	Security(ctx context.Context) model.Security
-	// RotateKeys begins to replace keys.
-	RotateKeys(ctx context.Context, who model.Actor, kind model.KeyKind) error
-}
-
-// AdmitFunc allows one node at address to join the cluster, and returns a message for the operator.
-type AdmitFunc func(ctx context.Context, actor model.Actor, address string) (message string, err error)
-
-// JoinFunc makes this node join a cluster. It is idempotent.
-type JoinFunc func(ctx context.Context, r model.JoinRequest) (model.JoinResult, error)
-
-// joiningAPI serves join tokens, the join policy and the keys between nodes.
-type joiningAPI struct {
-	admitNode   AdmitFunc
-	joinCluster JoinFunc
-	joining     Joining
-	logger      *slog.Logger
-}
-
-func registerJoining(g *echo.Group, o *Options) {
-	a := &joiningAPI{joining: o.Joining, admitNode: o.Admit, joinCluster: o.Join, logger: o.Logger}
+func (a *API) registerJoining(g *echo.Group) {
 	g.POST("/raft/join", a.join, noStore)
 	g.GET("/raft/tokens", a.getJoinTokens, noStore)
 	g.POST("/raft/tokens", a.createJoinToken, noStore)
@@ -56,15 +24,15 @@ func registerJoining(g *echo.Group, o *Options) {
 	g.POST("/raft/keys/rotate", a.rotateKeys, noStore)
 }
 
-func (a *joiningAPI) getJoinTokens(c echo.Context) error {
+func (a *API) getJoinTokens(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		model.JoinPolicy
 		Tokens []model.JoinToken `json:"tokens"`
-	}{a.joining.JoinPolicy(), a.joining.JoinTokens()})
+	}{a.svc.Joining.JoinPolicy(), a.svc.Joining.JoinTokens()})
 	return nil
 }
 
-func (a *joiningAPI) createJoinToken(c echo.Context) error {
+func (a *API) createJoinToken(c echo.Context) error {
 	n := apitypes.CreateJoinTokenRequest{TTL: 3600, Uses: 1}
 	if c.Request().ContentLength != 0 {
 		if err := readBody(c, &n); err != nil {
@@ -78,7 +46,7 @@ func (a *joiningAPI) createJoinToken(c echo.Context) error {
 		return badRequest("uses must be between 1 and 1000, or 0 for unlimited", "")
 	}
 	ctx := c.Request().Context()
-	t, err := a.joining.CreateJoinToken(ctx, access.Actor(ctx), time.Duration(n.TTL)*time.Second, n.Uses)
+	t, err := a.svc.Joining.CreateJoinToken(ctx, access.Actor(ctx), time.Duration(n.TTL)*time.Second, n.Uses)
 	if err != nil {
 		return err
 	}
@@ -87,9 +55,9 @@ func (a *joiningAPI) createJoinToken(c echo.Context) error {
 	return nil
 }
 
-func (a *joiningAPI) revokeJoinToken(c echo.Context) error {
+func (a *API) revokeJoinToken(c echo.Context) error {
 	ctx := c.Request().Context()
-	found, err := a.joining.RevokeJoinToken(ctx, access.Actor(ctx), c.Param("id"))
+	found, err := a.svc.Joining.RevokeJoinToken(ctx, access.Actor(ctx), c.Param("id"))
 	if err != nil {
 		return err
 	}
@@ -99,7 +67,7 @@ func (a *joiningAPI) revokeJoinToken(c echo.Context) error {
 	return a.getJoinTokens(c)
 }
 
-func (a *joiningAPI) setJoinPolicy(c echo.Context) error {
+func (a *API) setJoinPolicy(c echo.Context) error {
 	var p struct {
 		Require model.Requirement `json:"require"`
 	}
@@ -107,7 +75,7 @@ func (a *joiningAPI) setJoinPolicy(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	changed, err := a.joining.Require(ctx, access.Actor(ctx), p.Require)
+	changed, err := a.svc.Joining.Require(ctx, access.Actor(ctx), p.Require)
 	if err != nil {
 		return err
 	}
@@ -115,7 +83,7 @@ func (a *joiningAPI) setJoinPolicy(c echo.Context) error {
 	return nil
 }
 
-func (a *joiningAPI) admit(c echo.Context) error {
+func (a *API) admit(c echo.Context) error {
 	var p struct {
 		Address string `json:"address"`
 	}
@@ -123,7 +91,7 @@ func (a *joiningAPI) admit(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	did, err := a.admitNode(ctx, access.Actor(ctx), p.Address)
+	did, err := a.svc.Admit(ctx, access.Actor(ctx), p.Address)
 	if err != nil {
 		return err
 	}
@@ -135,7 +103,7 @@ func (a *joiningAPI) admit(c echo.Context) error {
 // maxTokenBytes limits each token in a join request.
 const maxJoinText = 1024
 
-func (a *joiningAPI) join(c echo.Context) error {
+func (a *API) join(c echo.Context) error {
 	var j model.JoinRequest
 	if err := readBody(c, &j); err != nil {
 		return err
@@ -149,7 +117,7 @@ func (a *joiningAPI) join(c echo.Context) error {
 	if len(j.ImportToken) > maxJoinText {
 		return badRequest("import_token is not an API token", "")
 	}
-	result, err := a.joinCluster(c.Request().Context(), j)
+	result, err := a.svc.Join(c.Request().Context(), j)
 	if err != nil {
 		return err
 	}
@@ -158,12 +126,12 @@ func (a *joiningAPI) join(c echo.Context) error {
 	return nil
 }
 
-func (a *joiningAPI) getSecurity(c echo.Context) error {
-	respond.JSON(c.Response(), http.StatusOK, a.joining.Security(c.Request().Context()))
+func (a *API) getSecurity(c echo.Context) error {
+	respond.JSON(c.Response(), http.StatusOK, a.svc.Joining.Security(c.Request().Context()))
 	return nil
 }
 
-func (a *joiningAPI) rotateKeys(c echo.Context) error {
+func (a *API) rotateKeys(c echo.Context) error {
 	var r struct {
 		Kind model.KeyKind `json:"kind"`
 	}
@@ -171,7 +139,7 @@ func (a *joiningAPI) rotateKeys(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context()
-	if err := a.joining.RotateKeys(ctx, access.Actor(ctx), r.Kind); err != nil {
+	if err := a.svc.Joining.RotateKeys(ctx, access.Actor(ctx), r.Kind); err != nil {
 		return err
 	}
 	a.logger.Info("Started key rotation", "kind", r.Kind, "from", c.RealIP())

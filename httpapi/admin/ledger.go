@@ -2,7 +2,6 @@ package admin
 
 import (
 	"encoding/base64"
-	"iter"
 	"net/http"
 	"strconv"
 
@@ -13,24 +12,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Ledger is what was sent to receivers, as this node's state has it.
-type Ledger interface {
-	Entries() iter.Seq[*model.Entry]
-	// Deliveries are rows of the history, newest first. On the first page
-	// stand before them, with Seq 0, those that were sent without a quorum and
-	// are in no history yet.
-	Deliveries(model.HistoryQuery) ([]model.Delivery, error)
-}
-
-// ledgerAPI serves the notification history, to people and to a partner cluster.
-type ledgerAPI struct {
-	status  func() model.Status
-	ledger  Ledger
-	partner func(sums []byte) (any, error)
-}
-
-func registerLedger(g *echo.Group, o *Options) {
-	a := &ledgerAPI{status: o.Status, ledger: o.Ledger, partner: o.Partner}
+func (a *API) registerLedger(g *echo.Group) {
 	g.GET("/deliveries", a.getDeliveries, noStore)
 	g.GET(PartnerPath, a.getPartnerReport, noStore)
 	g.GET("/ledger", a.getLedger, noStore)
@@ -63,19 +45,19 @@ func keyOf(k model.DeliveryKey) apitypes.DeliveryKey {
 	return apitypes.DeliveryKey{Receiver: k.Receiver, Integration: k.Integration, Group: k.Group}
 }
 
-func (a *ledgerAPI) getDeliveries(c echo.Context) error {
+func (a *API) getDeliveries(c echo.Context) error {
 	q, err := deliveryQuery(c)
 	if err != nil {
 		return err
 	}
-	rows, err := a.ledger.Deliveries(q)
+	rows, err := a.svc.Ledger.Deliveries(q)
 	if err != nil {
 		return err
 	}
 	out := struct {
 		Deliveries []apitypes.Delivery `json:"deliveries"`
 	}{[]apitypes.Delivery{}}
-	names := nodeNames(a.status().Peers)
+	names := nodeNames(a.svc.Status().Peers)
 	for _, d := range rows {
 		out.Deliveries = append(out.Deliveries, apitypes.Delivery{
 			Seq: d.Seq, ID: d.ID, DeliveryKey: keyOf(d.Key), Node: d.Node, NodeName: names[d.Node], Outcome: d.Outcome.String(),
@@ -124,7 +106,7 @@ func deliveryQuery(c echo.Context) (model.HistoryQuery, error) {
 	return q, nil
 }
 
-func (a *ledgerAPI) getLedger(c echo.Context) error {
+func (a *API) getLedger(c echo.Context) error {
 	limit, err := limitOf(c)
 	if err != nil {
 		return err
@@ -134,7 +116,7 @@ func (a *ledgerAPI) getLedger(c echo.Context) error {
 		More    bool        `json:"more"`
 	}{Entries: []entryJSON{}}
 	wanted := ledgerFilter(c)
-	for e := range a.ledger.Entries() {
+	for e := range a.svc.Ledger.Entries() {
 		if !wanted(e) {
 			continue
 		}
@@ -176,15 +158,15 @@ func entryOf(e *model.Entry) entryJSON {
 // PartnerPath is the path, below Path, from which a partner cluster fetches this cluster's report.
 const PartnerPath = "/partner/report"
 
-func (a *ledgerAPI) getPartnerReport(c echo.Context) error {
-	if a.partner == nil {
+func (a *API) getPartnerReport(c echo.Context) error {
+	if a.svc.Partner == nil {
 		return echo.ErrNotFound
 	}
 	sums, err := base64.RawURLEncoding.DecodeString(c.QueryParam("sums"))
 	if err != nil {
 		return badRequest("sums is not base64url", "omit it for the first page")
 	}
-	report, err := a.partner(sums)
+	report, err := a.svc.Partner(sums)
 	if err != nil {
 		return &fault{http.StatusServiceUnavailable, faultBody{Error: err.Error(), Hint: "try another node"}}
 	}

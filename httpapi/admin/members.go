@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -18,33 +17,7 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// Members changes who is in the cluster. Errors are as with Versions.Apply;
-// model.ErrNotFound is for a node that is not there.
-type Members interface {
-	AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string, voter bool) error
-	// ChangePeer changes a member, which is named by its ID or name, and says
-	// what was done.
-	ChangePeer(ctx context.Context, actor model.Actor, idOrName string, change model.PeerChange) (did string, err error)
-	// TransferLeadership makes another voter lead and says what was done; to =
-	// "" leaves the choice to Raft.
-	TransferLeadership(ctx context.Context, actor model.Actor, to model.NodeID) (did string, err error)
-	// Leave takes this node out of the cluster, stops it, and says what was done.
-	Leave(ctx context.Context, actor model.Actor, force bool) (did string, err error)
-	// ProbeAll asks all nodes how they are, so that the next answer about them is current.
-	ProbeAll(ctx context.Context)
-	Autopilot() model.Autopilot
-	SetAutopilot(context.Context, model.Actor, model.Autopilot) error
-}
-
-// membersAPI serves the members of the cluster.
-type membersAPI struct {
-	status  func() model.Status
-	members Members
-	logger  *slog.Logger
-}
-
-func registerMembers(g *echo.Group, o *Options) {
-	a := &membersAPI{status: o.Status, members: o.Members, logger: o.Logger}
+func (a *API) registerMembers(g *echo.Group) {
 	g.GET("/raft/peers", a.listPeers, noStore)
 	g.POST("/raft/peers", a.addPeer, noStore)
 	g.DELETE("/raft/peers/:id", a.changePeer("remove"), noStore)
@@ -57,25 +30,18 @@ func registerMembers(g *echo.Group, o *Options) {
 	g.PUT("/raft/autopilot", a.setAutopilot, noStore)
 }
 
-func (a *membersAPI) getPeers(c echo.Context) error {
+func (a *API) getPeers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Peers []model.Peer `json:"peers"`
-	}{a.status().Peers})
+	}{a.svc.Status().Peers})
 	return nil
-}
-
-// addPeerRequest is the body of POST /raft/peers.
-type NewPeer struct {
-	ID      model.NodeID `json:"id"`
-	Address string       `json:"address"`
-	Voter   *bool        `json:"voter"`
 }
 
 // maxIDBytes limits the length of a node's ID or name.
 const maxID = 128
 
-func (a *membersAPI) addPeer(c echo.Context) error {
-	var p NewPeer
+func (a *API) addPeer(c echo.Context) error {
+	var p apitypes.AddPeerRequest
 	if err := readBody(c, &p); err != nil {
 		return err
 	}
@@ -85,8 +51,7 @@ func (a *membersAPI) addPeer(c echo.Context) error {
 	if _, _, err := net.SplitHostPort(p.Address); err != nil {
 		return badRequest("address is not host:port", "use the node's Raft address")
 	}
-	voter := p.Voter == nil || *p.Voter
-	if err := a.members.AddPeer(c.Request().Context(), access.Actor(c.Request().Context()), p.ID, p.Address, voter); err != nil {
+	if err := a.svc.Members.AddPeer(c.Request().Context(), access.Actor(c.Request().Context()), p.ID, p.Address); err != nil {
 		return err
 	}
 	a.logger.Info("Added node to cluster", "id", p.ID, "address", p.Address, "from", c.RealIP())
@@ -96,15 +61,15 @@ func (a *membersAPI) addPeer(c echo.Context) error {
 // probeTimeout limits how long a listing waits for the nodes to be probed.
 const lookWithin = 1500 * time.Millisecond
 
-func (a *membersAPI) listPeers(c echo.Context) error {
+func (a *API) listPeers(c echo.Context) error {
 	ctx, cancel := context.WithTimeout(c.Request().Context(), lookWithin)
 	defer cancel()
-	a.members.ProbeAll(ctx)
+	a.svc.Members.ProbeAll(ctx)
 	return a.getPeers(c)
 }
 
 // changePeer returns the handler that applies verb to a member.
-func (a *membersAPI) changePeer(verb string) echo.HandlerFunc {
+func (a *API) changePeer(verb string) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		id, err := url.PathUnescape(c.Param("id"))
 		if err != nil || id == "" || len(id) > maxID {
@@ -119,7 +84,7 @@ func (a *membersAPI) changePeer(verb string) echo.HandlerFunc {
 				return err
 			}
 		}
-		did, err := a.members.ChangePeer(c.Request().Context(), access.Actor(c.Request().Context()), id, change)
+		did, err := a.svc.Members.ChangePeer(c.Request().Context(), access.Actor(c.Request().Context()), id, change)
 		if err != nil {
 			return err
 		}
@@ -146,12 +111,12 @@ func newAddress(c echo.Context) (string, error) {
 const maxAddress = 300
 
 // writeChangeResult responds with the result of a change and the current members.
-func (a *membersAPI) answerDid(c echo.Context, did string) error {
-	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: did, Peers: a.status().Peers})
+func (a *API) answerDid(c echo.Context, did string) error {
+	respond.JSON(c.Response(), http.StatusOK, apitypes.ChangeResult{Message: did, Peers: a.svc.Status().Peers})
 	return nil
 }
 
-func (a *membersAPI) transferLeadership(c echo.Context) error {
+func (a *API) transferLeadership(c echo.Context) error {
 	var to struct {
 		ID model.NodeID `json:"id"`
 	}
@@ -160,7 +125,7 @@ func (a *membersAPI) transferLeadership(c echo.Context) error {
 			return err
 		}
 	}
-	did, err := a.members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), to.ID)
+	did, err := a.svc.Members.TransferLeadership(c.Request().Context(), access.Actor(c.Request().Context()), to.ID)
 	if err != nil {
 		return err
 	}
@@ -168,12 +133,12 @@ func (a *membersAPI) transferLeadership(c echo.Context) error {
 	return a.answerDid(c, did)
 }
 
-func (a *membersAPI) leave(c echo.Context) error {
+func (a *API) leave(c echo.Context) error {
 	force, err := flag(c, "force")
 	if err != nil {
 		return err
 	}
-	did, err := a.members.Leave(c.Request().Context(), access.Actor(c.Request().Context()), force)
+	did, err := a.svc.Members.Leave(c.Request().Context(), access.Actor(c.Request().Context()), force)
 	if err != nil {
 		return err
 	}
@@ -181,17 +146,17 @@ func (a *membersAPI) leave(c echo.Context) error {
 	return a.answerDid(c, did)
 }
 
-func (a *membersAPI) getAutopilot(c echo.Context) error {
-	respond.JSON(c.Response(), http.StatusOK, a.members.Autopilot())
+func (a *API) getAutopilot(c echo.Context) error {
+	respond.JSON(c.Response(), http.StatusOK, a.svc.Members.Autopilot())
 	return nil
 }
 
-func (a *membersAPI) setAutopilot(c echo.Context) error {
+func (a *API) setAutopilot(c echo.Context) error {
 	var s model.Autopilot
 	if err := readBody(c, &s); err != nil {
 		return err
 	}
-	if err := a.members.SetAutopilot(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
+	if err := a.svc.Members.SetAutopilot(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
 		return err
 	}
 	a.logger.Info("Changed autopilot settings", "cleanup", s.Cleanup, "dead_after_seconds", s.DeadAfterSeconds, "min_quorum", s.MinQuorum, "from", c.RealIP())

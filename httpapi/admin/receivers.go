@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"net/http"
@@ -18,23 +17,9 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// receiversAPI serves the receivers and their tests.
-type receiversAPI struct {
-	receivers Receivers
-}
-
-func registerReceivers(g *echo.Group, o *Options) {
-	a := &receiversAPI{receivers: o.Receivers}
+func (a *API) registerReceivers(g *echo.Group) {
 	g.GET("/receivers", a.getReceivers, noStore)
 	g.POST("/receivers/:name/test", a.testReceiver, noStore)
-}
-
-// Receivers are those of the active configuration.
-type Receivers interface {
-	RunningConfig() dispatcher.RunningConfig
-	// SendTest sends a test message, and has the audit say so. Errors: those of
-	// dispatcher.Dispatcher.Try.
-	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
 }
 
 // listReceivers returns the receivers in the order in which routes use them, followed by those that
@@ -62,16 +47,16 @@ func ReceiversOf(running dispatcher.RunningConfig) []apitypes.Receiver {
 	return out
 }
 
-func (a *receiversAPI) getReceivers(c echo.Context) error {
+func (a *API) getReceivers(c echo.Context) error {
 	respond.JSON(c.Response(), http.StatusOK, struct {
 		Receivers []apitypes.Receiver `json:"receivers"`
-	}{ReceiversOf(a.receivers.RunningConfig())})
+	}{ReceiversOf(a.svc.Receivers.RunningConfig())})
 	return nil
 }
 
 // testReceiver sends a test notification. Like silences, it requires only the operator role: it
 // changes nothing, and on-call engineers need it.
-func (a *receiversAPI) testReceiver(c echo.Context) error {
+func (a *API) testReceiver(c echo.Context) error {
 	var body apitypes.TestReceiverRequest
 	if c.Request().ContentLength != 0 {
 		if err := readBody(c, &body); err != nil {
@@ -87,7 +72,7 @@ func (a *receiversAPI) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, name); err != nil {
 		return err
 	}
-	tried, err := a.receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
+	tried, err := a.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: name, By: access.Actor(ctx).Name, Resolved: body.Resolved})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver):
 		return &fault{http.StatusNotFound, faultBody{Error: dispatcher.ErrNoReceiver.Error(), Hint: "`tocsin receiver list` shows them"}}
@@ -117,46 +102,33 @@ func triedOf(t *dispatcher.TestResult) apitypes.TestResult {
 	return out
 }
 
-// Heartbeats are those of the active configuration. Errors: those of heartbeat.Watcher.
-type Heartbeats interface {
-	List() model.Heartbeats
-	// Beat records that a heartbeat was called from an address.
-	Beat(name, from string) error
-	// Forget stops watching the sources that have the labels, and has the audit say so.
-	Forget(ctx context.Context, actor model.Actor, name string, labels map[string]string) ([]model.Heartbeat, error)
+func (a *API) registerHeartbeats(g *echo.Group) {
+	g.GET("/heartbeats", a.getHeartbeats, noStore)
+	g.POST("/heartbeats/:name", a.postHeartbeat, noStore)
+	g.POST("/heartbeats/:name/forget", a.forgetHeartbeat, noStore)
 }
 
-// heartbeatsAPI serves the routes below /heartbeats.
-type heartbeatsAPI struct{ of Heartbeats }
-
-func registerHeartbeats(g *echo.Group, o *Options) {
-	h := heartbeatsAPI{o.Heartbeats}
-	g.GET("/heartbeats", h.list, noStore)
-	g.POST("/heartbeats/:name", h.beat, noStore)
-	g.POST("/heartbeats/:name/forget", h.forget, noStore)
-}
-
-func (h heartbeatsAPI) list(c echo.Context) error {
-	all := h.of.List()
+func (a *API) getHeartbeats(c echo.Context) error {
+	all := a.svc.Heartbeats.List()
 	respond.JSON(c.Response(), http.StatusOK, model.Heartbeats{
 		Heartbeats: append([]model.Heartbeat{}, all.Heartbeats...), Pings: append([]model.Ping{}, all.Pings...),
 	})
 	return nil
 }
 
-func (h heartbeatsAPI) beat(c echo.Context) error {
-	if err := h.of.Beat(c.Param("name"), c.RealIP()); err != nil {
+func (a *API) postHeartbeat(c echo.Context) error {
+	if err := a.svc.Heartbeats.Beat(c.Param("name"), c.RealIP()); err != nil {
 		return heartbeatFault(err)
 	}
 	return c.NoContent(http.StatusNoContent)
 }
 
-func (h heartbeatsAPI) forget(c echo.Context) error {
+func (a *API) forgetHeartbeat(c echo.Context) error {
 	var body apitypes.ForgetHeartbeatRequest
 	if err := readBody(c, &body); err != nil {
 		return err
 	}
-	gone, err := h.of.Forget(c.Request().Context(), access.Actor(c.Request().Context()), c.Param("name"), body.Labels)
+	gone, err := a.svc.Heartbeats.Forget(c.Request().Context(), access.Actor(c.Request().Context()), c.Param("name"), body.Labels)
 	if err != nil {
 		return heartbeatFault(err)
 	}

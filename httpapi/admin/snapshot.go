@@ -1,10 +1,7 @@
 package admin
 
 import (
-	"context"
 	"errors"
-	"io"
-	"log/slog"
 	"net/http"
 	"strconv"
 	"time"
@@ -17,32 +14,11 @@ import (
 	"tocsin/httpapi/respond"
 )
 
-// snapshotAPI serves backups and their schedule.
-type snapshotAPI struct {
-	backups Backups
-	logger  *slog.Logger
-}
-
-func registerSnapshot(g *echo.Group, o *Options) {
-	a := &snapshotAPI{backups: o.Backups, logger: o.Logger}
+func (a *API) registerSnapshot(g *echo.Group) {
 	g.GET("/snapshot", a.getSnapshot, noStore)
 	g.POST(RestorePath, a.restoreSnapshot, noStore)
 	g.GET("/snapshot/schedule", a.getSchedule, noStore)
 	g.PUT("/snapshot/schedule", a.setSchedule, noStore)
-}
-
-// Backups makes backups of the state and brings them back. Errors are as with
-// Versions.Apply.
-type Backups interface {
-	// Write streams a backup to w. It is as new as the leader's state at the time
-	// of the call; stale: as new as this node's. An error before the first byte
-	// can still be reported.
-	Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error
-	// Restore reads a whole backup from r before it changes anything.
-	Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error)
-	// Schedule is how nodes back up by themselves, Last how this node did.
-	Schedule() (model.BackupSchedule, model.LastBackup)
-	SetSchedule(context.Context, model.Actor, model.BackupSchedule) error
 }
 
 // maxSnapshotBytes limits the size of an uploaded backup.
@@ -52,7 +28,7 @@ const maxSnapshotBytes = 4 << 30
 // body limit, because the upload is written to a file.
 const RestorePath = "/snapshot/restore"
 
-func (a *snapshotAPI) getSnapshot(c echo.Context) error {
+func (a *API) getSnapshot(c echo.Context) error {
 	stale, err := flag(c, "stale")
 	if err != nil {
 		return err
@@ -62,7 +38,7 @@ func (a *snapshotAPI) getSnapshot(c echo.Context) error {
 	w.Header().Set(echo.HeaderContentDisposition, `attachment; filename="tocsin.snapshot"`)
 	giveTime(w)
 	a.logger.Info("Streaming backup", "from", c.RealIP())
-	err = a.backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPaced(w, backupPace()), stale)
+	err = a.svc.Backups.Write(c.Request().Context(), access.Actor(c.Request().Context()), newPaced(w, backupPace()), stale)
 	if err != nil && w.Committed {
 		// The client detects the truncated file.
 		a.logger.Error("Failed to stream backup", "from", c.RealIP(), "err", err)
@@ -75,7 +51,7 @@ func (a *snapshotAPI) getSnapshot(c echo.Context) error {
 	return err
 }
 
-func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
+func (a *API) restoreSnapshot(c echo.Context) (err error) {
 	var o model.RestoreOptions
 	for name, to := range map[string]*bool{"force": &o.Force, "dry_run": &o.DryRun, "api_tokens": &o.Tokens} {
 		if *to, err = flag(c, name); err != nil {
@@ -84,7 +60,7 @@ func (a *snapshotAPI) restoreSnapshot(c echo.Context) (err error) {
 	}
 	giveTime(c.Response())
 	body := http.MaxBytesReader(c.Response(), c.Request().Body, maxSnapshotBytes)
-	done, err := a.backups.Restore(c.Request().Context(), access.Actor(c.Request().Context()), body, o)
+	done, err := a.svc.Backups.Restore(c.Request().Context(), access.Actor(c.Request().Context()), body, o)
 	if status, text, ok := respond.BodyError(err); ok {
 		return &fault{status, faultBody{Error: text}}
 	}
@@ -108,18 +84,18 @@ func giveTime(w http.ResponseWriter) {
 	_ = errors.Join(rc.SetReadDeadline(until), rc.SetWriteDeadline(until))
 }
 
-func (a *snapshotAPI) getSchedule(c echo.Context) error {
-	s, last := a.backups.Schedule()
+func (a *API) getSchedule(c echo.Context) error {
+	s, last := a.svc.Backups.Schedule()
 	respond.JSON(c.Response(), http.StatusOK, apitypes.ScheduleStatus{BackupSchedule: s, Last: last})
 	return nil
 }
 
-func (a *snapshotAPI) setSchedule(c echo.Context) error {
+func (a *API) setSchedule(c echo.Context) error {
 	var s model.BackupSchedule
 	if err := readBody(c, &s); err != nil {
 		return err
 	}
-	if err := a.backups.SetSchedule(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
+	if err := a.svc.Backups.SetSchedule(c.Request().Context(), access.Actor(c.Request().Context()), s); err != nil {
 		return err
 	}
 	return a.getSchedule(c)

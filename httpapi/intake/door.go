@@ -17,7 +17,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/config"
 	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/tcptime"
 	"tocsin/dispatcher/tracing"
@@ -43,11 +42,11 @@ type Options struct {
 	Changes *event.History
 	// Losses counts the alerts that are dropped or repaired; it may be nil.
 	Losses *Losses
-	// Config returns the active configuration, or nil if there is none yet.
-	Config     func() *Config
-	Registerer prometheus.Registerer
-	Logger     *slog.Logger
-	Now        func() time.Time
+	// ResolveTimeout returns the lifetime of an alert that is posted without an end.
+	ResolveTimeout func() time.Duration
+	Registerer     prometheus.Registerer
+	Logger         *slog.Logger
+	Now            func() time.Time
 }
 
 // Ingester accepts posted alerts. It is safe for concurrent use.
@@ -160,7 +159,7 @@ func (d *Door) post(r *http.Request, room *room) (alert.Batch, error) {
 	leave, overloaded := d.throttle.enter(len(room.body))
 	defer leave()
 	batch, err := d.opts.Decoder.Decode(room.body, alert.Arrival{
-		Now: now, ResolveTimeout: d.resolveTimeout(), Overloaded: overloaded, Buffer: room.alerts,
+		Now: now, ResolveTimeout: d.opts.ResolveTimeout(), Overloaded: overloaded, Buffer: room.alerts,
 	})
 	room.alerts = batch.Alerts
 	refuseForeign(r.Context(), &batch)
@@ -179,13 +178,6 @@ func host(address string) string {
 		return host
 	}
 	return address
-}
-
-func (d *Door) resolveTimeout() time.Duration {
-	if c := d.opts.Config(); c != nil {
-		return c.ResolveTimeout
-	}
-	return DefaultResolveTimeout
 }
 
 // maxPreallocBytes limits the memory allocated for a body in advance, whatever its Content-Length.
@@ -317,29 +309,4 @@ func (t *throttle) enter(size int) (leave func(), overloaded bool) {
 	waited := time.Since(began)
 	t.waited.Add(waited.Seconds())
 	return leave, waited >= shedAfter
-}
-
-// AlertmanagerVersion is the version of Alertmanager in go.mod, whose API, configuration and
-// templates Tocsin implements. Clients use it to select features, and some reject older versions.
-const AlertmanagerVersion = "0.35.1"
-
-// Config is the part of the active configuration that the APIs need. It is immutable.
-type Config struct {
-	Rev uint64
-	// Original is the configuration as valid YAML, with defaults filled in and secrets masked.
-	Original string
-	// Receivers lists all receivers in the configuration's order, including unused ones.
-	Receivers []Receiver
-	// ResolveTimeout is the lifetime of an alert that is posted without an end.
-	ResolveTimeout time.Duration
-	Teams          config.Teams
-}
-
-// DefaultResolveTimeout is Alertmanager's default. It applies until a configuration is loaded.
-const DefaultResolveTimeout = 5 * time.Minute
-
-// Receiver is a receiver of the configuration. Labels always includes its name.
-type Receiver struct {
-	Name   string            `json:"name"`
-	Labels map[string]string `json:"labels"`
 }

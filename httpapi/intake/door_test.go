@@ -29,7 +29,7 @@ func newDoor(reg prometheus.Registerer) (*intake.Door, *taken) {
 	k := &taken{}
 	return intake.New(intake.Options{
 		Decoder: alert.NewDecoder(alert.DecoderOptions{}), Dispatcher: k,
-		Config: func() *intake.Config { return nil }, Registerer: reg,
+		ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Registerer: reg,
 		Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 	}), k
 }

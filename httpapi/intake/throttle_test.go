@@ -29,7 +29,7 @@ func TestOverloadShedsOnlyRefreshesThatCanWait(t *testing.T) {
 		s, start := slowStore{alert.NewStore(alert.Options{})}, time.Now()
 		door := intake.New(intake.Options{
 			Decoder:    alert.NewDecoder(alert.DecoderOptions{Stored: s, IsVital: func(a *alert.Alert) bool { return a.Name() == "heartbeat" }}),
-			Dispatcher: s, Config: func() *intake.Config { return nil }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+			Dispatcher: s, ResolveTimeout: func() time.Duration { return 5 * time.Minute }, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		})
 		one := func(name, summary string, minutes time.Duration) string {
 			return fmt.Sprintf(`{"labels":{"alertname":%q},"annotations":{"summary":%q},"startsAt":"1999-01-01T00:00:00Z","endsAt":%q}`,

@@ -29,7 +29,7 @@ func (l *viewBuilder) hasUnattended(views []dispatcher.GroupView) bool {
 }
 
 func (l *viewBuilder) acksOf(a *dispatcher.GroupedAlert) []*model.Ack {
-	return l.ui.opts.Acks.Of(a.Alert, l.now)
+	return l.ui.svc.Acks.Of(a.Alert, l.now)
 }
 
 // offerAck shows who has acknowledged a row's groups, and adds the button to acknowledge or
@@ -38,7 +38,7 @@ func (l *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 	var first *model.Ack
 	one := true
 	for _, g := range groups {
-		a := l.ui.opts.Why.Ack(g)
+		a := l.ui.svc.Why.Ack(g)
 		if a == nil {
 			if l.canWrite && !r.Held {
 				r.Ack = buildURL("ack", params...)
@@ -107,7 +107,7 @@ func (u *UI) postAck(c echo.Context) error {
 		alerts[i] = a.Alert
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), clip(q.Get("name")), "somebody")
-	created, err := u.opts.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), alerts, 0)
+	created, err := u.svc.Acks.Add(ctx, access.Caller(ctx), by, q.Get("comment"), alerts, 0)
 	if err != nil {
 		return u.showAlertsError(c, err)
 	}
@@ -117,7 +117,7 @@ func (u *UI) postAck(c echo.Context) error {
 
 // endAck ends an acknowledgement.
 func (u *UI) endAck(c echo.Context) error {
-	if err := u.opts.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
+	if err := u.svc.Acks.End(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("ack")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showAlertsError(c, err)
 	}
 	u.cache.invalidate()
@@ -137,12 +137,12 @@ func (u *UI) ackToast(c echo.Context) *toast {
 	if !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	switch a := u.opts.Acks.Get(c.QueryParam("ack")); {
+	switch a := u.svc.Acks.Get(c.QueryParam("ack")); {
 	case c.QueryParam("done") == "stopped":
 		return &toast{"Acknowledgement ended. Notifications resume.", ""}
 	case c.QueryParam("done") == "acked" && a != nil:
 		return &toast{
-			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(u.opts.Now())) + ".",
+			"You are on " + count(len(a.Alerts), "alert") + ". Repeats stop for up to " + timeline.Span(a.Until.Time().Sub(u.now())) + ".",
 			buildURL("ack-end", "ack", a.ID, "group", c.QueryParam("id")),
 		}
 	default:

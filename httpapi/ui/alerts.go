@@ -53,7 +53,7 @@ type section struct {
 
 func (l *viewBuilder) alerts(ctx context.Context, a *alertQuery) alertsBody {
 	chosen := a.search(ctx, l.groups)
-	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: l.activeSilences(), Unready: l.ui.opts.Versions.Active() == nil}
+	b := alertsBody{Query: a, Counts: countAlerts(chosen), Silences: l.activeSilences(), Unready: l.ui.svc.Versions.Active() == nil}
 	b.Counts.Unattended = l.hasUnattended(chosen)
 	b.Silencing = b.Counts.severity(a.Severity)
 	if l.canWrite && a.IsFiltered() && a.State == "" && b.Silencing > 0 {
@@ -125,7 +125,7 @@ func (l *viewBuilder) row(e entry) row {
 
 func (l *viewBuilder) activeSilences() int {
 	n, at := 0, model.MillisOf(l.now)
-	for s := range l.ui.opts.Silences.Silences() {
+	for s := range l.ui.svc.Silences.Silences() {
 		if s.State(at) == model.SilenceActive {
 			n++
 		}
@@ -149,7 +149,7 @@ func (u *UI) showCached(c echo.Context, name string, a *alertQuery) error {
 	ctx := c.Request().Context()
 	who := access.Actor(ctx)
 	key := fmt.Sprint(name, a.PageURL(a.Page), access.May(ctx, access.Operator), hasToken(who), access.SignedIn(who) == "")
-	status := u.opts.Status()
+	status := u.svc.Status()
 	page, err := u.cache.page(key, fmt.Sprint(clusterHealth(&status), otherNodes(&status)), u.currentSnapshot, func(now *snapshot) ([]byte, error) {
 		ctx := context.WithoutCancel(ctx) // other callers may be waiting for this page
 		f := u.builderFor(ctx, now).alertsFrame(ctx, a)

@@ -28,7 +28,7 @@ type viewBuilder struct {
 
 func (u *UI) builderFor(ctx context.Context, snap *snapshot) *viewBuilder {
 	return &viewBuilder{
-		ui: u, now: u.opts.Now(), groups: snap.groups, recent: sync.OnceValue(u.opts.Why.Recent),
+		ui: u, now: u.now(), groups: snap.groups, recent: sync.OnceValue(u.svc.Why.Recent),
 		canWrite: access.May(ctx, access.Operator), canTest: access.MayCall(ctx, access.TestReceiver),
 	}
 }

@@ -60,14 +60,14 @@ func (u *UI) currentSnapshot() *snapshot {
 	s := &u.cache
 	s.snapshotMu.Lock()
 	defer s.snapshotMu.Unlock()
-	rev := u.opts.Revision()
+	rev := u.svc.Revision()
 	if l := s.last; l != nil {
 		if age := time.Since(l.at); age < max(minAge, 5*l.took) || rev == l.rev && age < maxAge {
 			return l
 		}
 	}
 	began := time.Now()
-	groups := u.opts.Dispatcher.Groups(dispatcher.GroupFilter{})
+	groups := u.svc.Dispatcher.Groups(dispatcher.GroupFilter{})
 	s.last = &snapshot{groups: groups, rev: rev, at: began, took: time.Since(began)}
 	return s.last
 }

@@ -33,8 +33,8 @@ type nodeRow struct {
 }
 
 func (u *UI) getCluster(c echo.Context) error {
-	st := u.opts.Status()
-	b := clusterBody{Pending: st.Node.PendingDeliveries, Watched: u.opts.Heartbeats()}
+	st := u.svc.Status()
+	b := clusterBody{Pending: st.Node.PendingDeliveries, Watched: u.svc.Heartbeats.List()}
 	voters, up := 0, 0
 	var down []string
 	for i := range st.Peers {

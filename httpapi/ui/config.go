@@ -46,12 +46,12 @@ const (
 func (u *UI) getConfig(c echo.Context) error { return u.showConfig(c, 0, u.rollbackToast(c)) }
 
 func (u *UI) showConfig(c echo.Context, status int, t *toast) error {
-	versions, err := u.opts.Versions.History(maxVersions)
+	versions, err := u.svc.Versions.History(maxVersions)
 	if err != nil {
 		return fmt.Errorf("read the versions of the configuration: %w", err)
 	}
 	b := configBody{}
-	if active := u.opts.Versions.Active(); active != nil {
+	if active := u.svc.Versions.Active(); active != nil {
 		b.Active = active.Rev
 	}
 	b.To = b.Active
@@ -125,7 +125,7 @@ func (u *UI) version(rev uint64) (*model.ConfigVersion, error) {
 	if rev == 0 {
 		return nil, nil
 	}
-	v, _, err := u.opts.Versions.Version(rev)
+	v, _, err := u.svc.Versions.Version(rev)
 	if err != nil {
 		return nil, fmt.Errorf("read version %d of the configuration: %w", rev, err)
 	}

@@ -30,7 +30,7 @@ func (u *UI) describeError(err error) (int, string) {
 	r, public := model.AsError(err)
 	switch {
 	case public && r.Temporary():
-		u.opts.Logger.Warn("Failed to save change from web UI", "err", err, "cause", r.Cause)
+		u.logger.Warn("Failed to save change from web UI", "err", err, "cause", r.Cause)
 		return http.StatusServiceUnavailable, "Not saved: " + r.Error() + "."
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return http.StatusNotFound, "Not saved: this silence no longer exists."
@@ -45,7 +45,7 @@ func (u *UI) describeError(err error) (int, string) {
 	case errors.Is(err, model.ErrConflict):
 		return http.StatusServiceUnavailable, "Not saved: the silence was changed concurrently. Try again."
 	default:
-		u.opts.Logger.Error("Failed to save change from web UI", "err", err)
+		u.logger.Error("Failed to save change from web UI", "err", err)
 		return http.StatusInternalServerError, "Not saved: see the node's log."
 	}
 }

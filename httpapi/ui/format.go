@@ -53,13 +53,13 @@ func stripControls(text string) string {
 
 // age returns a <time> element with the distance between t and now. The script keeps it up to date.
 func (u *UI) age(t time.Time) template.HTML {
-	return timeTag("", t, timeline.Span(u.opts.Now().Sub(t)))
+	return timeTag("", t, timeline.Span(u.now().Sub(t)))
 }
 
 // clock returns a <time> element with t as a time of day. The script converts it to local time.
 func (u *UI) clock(t time.Time) template.HTML {
 	text := t.UTC().Format("15:04")
-	if u.opts.Now().Sub(t).Abs() > 20*time.Hour {
+	if u.now().Sub(t).Abs() > 20*time.Hour {
 		text = t.UTC().Format("Jan 2 15:04")
 	}
 	return timeTag(` class="at"`, t, text+" UTC")

@@ -83,15 +83,15 @@ func (l *viewBuilder) group(id string) (groupBody, bool) {
 // otherwise from the ledger.
 func (l *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
 	b := groupBody{Row: row{ID: id}, CanWrite: l.canWrite, Gone: true, Why: "What happened"}
-	for _, e := range l.ui.opts.Why.Ended(func(alert.Labels) bool { return true }) {
+	for _, e := range l.ui.svc.Why.Ended(func(alert.Labels) bool { return true }) {
 		if why.GroupID(e.Receiver, e.Group) == id {
-			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), l.ui.opts.Why.OverStory(&e)
+			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), l.ui.svc.Why.OverStory(&e)
 			return b, true
 		}
 	}
-	for e := range l.ui.opts.Entries() {
+	for e := range l.ui.svc.Ledger.Entries() {
 		if why.GroupID(e.Key.Receiver, e.Key.Group) == id {
-			recorded := l.ui.opts.Why.Recorded(e.Key.Receiver, e.Key.Group)
+			recorded := l.ui.svc.Why.Recorded(e.Key.Receiver, e.Key.Group)
 			b.Receiver, b.Row.Title, b.story = clip(e.Key.Receiver), groupTitle(e.Key.Group), recorded.Story
 			return b, true
 		}
@@ -137,16 +137,16 @@ func labelMatchers(labelSet map[string]string, separator string) string {
 
 func (l *viewBuilder) firingGroupBody(g *why.Group) groupBody {
 	b := groupBody{Row: l.groupRow(g), CanWrite: l.canWrite, Receiver: clip(g.Receiver), Description: clip(strings.TrimSpace(g.Lead.Annotations.Get("description")))}
-	out := l.ui.opts.Dispatcher.Outlook(g.GroupView)
+	out := l.ui.svc.Dispatcher.Outlook(g.GroupView)
 	b.Notified = integrationStatuses(b.Receiver, out)
-	for _, e := range l.ui.opts.Dispatcher.Escalations(g.GroupView) {
+	for _, e := range l.ui.svc.Dispatcher.Escalations(g.GroupView) {
 		when := ", after " + timeline.Span(e.Stage.Triggers[0].After) + " without an ack"
 		if e.Stage.Triggers[0].Fallback {
 			when = ", if " + clip(e.Stage.Triggers[0].From) + " fails"
 		}
 		b.Notified = append(b.Notified, integrationStatuses(clip(e.Stage.Receiver)+when, e.Outlooks)...)
 	}
-	b.story, b.Why = l.ui.opts.Why.Story(g), "Why no one was notified"
+	b.story, b.Why = l.ui.svc.Why.Story(g), "Why no one was notified"
 	if slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }) {
 		b.Why = "Why you were notified"
 	}

@@ -30,6 +30,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 	"tocsin/httpapi/access/accesstest"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/ui"
 )
 
@@ -141,7 +142,7 @@ func (n *node) SignOut(*http.Request) *http.Cookie { return &http.Cookie{Name: "
 func (n *node) History(int) ([]*model.ConfigVersion, error) { return n.versions, nil }
 
 // deliveries are the rows that are asked for.
-func (n *node) deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
+func (n *node) Deliveries(q model.HistoryQuery) ([]model.Delivery, error) {
 	same := func(want, have string) bool { return want == "" || want == have }
 	var out []model.Delivery
 	for _, d := range n.history {
@@ -236,7 +237,7 @@ func (n *node) add(labels, summary string, ago time.Duration) *dispatcher.Groupe
 	return &g.Alerts[0]
 }
 
-func (n *node) audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.rows, nil }
+func (n *node) Audit(model.AuditQuery) ([]model.AuditEntry, error) { return n.rows, nil }
 
 // suppress holds an alert back.
 func suppress(a *dispatcher.GroupedAlert, s dispatcher.AlertStatus) {
@@ -252,17 +253,15 @@ func (n *node) handler(tb testing.TB) http.Handler {
 	notes := oncall.NewNotes(func() ack.RecordView { return &n.records }, &n.records, clock)
 	teller := why.New(why.Options{
 		Notes: notes.Of,
-		Acks:  acks.Of, Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Dispatcher: n, Silence: n.Silence, History: n.deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
+		Acks:  acks.Of, Entries: n.Entries, Dispatcher: n, Silence: n.Silence, History: n.Deliveries, Changes: n.changes, Status: func() model.Status { return n.status },
 		Logger: slog.New(slog.DiscardHandler), Now: clock,
 	})
-	p, err := ui.New(ui.Options{
-		Why: teller, Notes: notes, Dispatcher: n, Silences: n, Silencer: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
-		Heartbeats: func() (none model.Heartbeats) { return none },
-		Acks:       oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
-		Versions:   n, Planner: n, Receivers: n, Sessions: n, Revision: n.changed.Load, History: n.deliveries, Audit: n.audit,
-		Entries: func() iter.Seq[*model.Entry] { return slices.Values(n.entries) }, Status: func() model.Status { return n.status },
-		Logger: slog.New(slog.DiscardHandler), Now: clock,
-	})
+	p, err := ui.New(&backend.Services{
+		Why: teller, Notes: notes, Dispatcher: n, Versions: n, Planner: n, Receivers: n, Ledger: n, Audit: n, Heartbeats: noHeartbeats{},
+		Silences: oncall.NewSilences(n, func(context.Context) error { return nil }, 0, clock),
+		Acks:     oncall.NewAcks(acks, &n.records, func(context.Context) error { return nil }, clock),
+		Revision: n.changed.Load, Status: func() model.Status { return n.status },
+	}, n, "", slog.New(slog.DiscardHandler), clock)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -371,3 +370,17 @@ func (p page) says(which string, wants ...string) {
 }
 
 func (n *node) Escalations(*dispatcher.GroupView) []dispatcher.Escalation { return nil }
+
+func (n *node) Entries() iter.Seq[*model.Entry] { return slices.Values(n.entries) }
+
+// The web UI does not call these methods.
+
+func (n *node) Describer(time.Time) func(*alert.Record) dispatcher.GroupedAlert { return nil }
+
+func (n *node) Masked(*model.ConfigVersion) (string, error)                            { return "", nil }
+func (n *node) DifferingFile() string                                                  { return "" }
+func (n *node) Objections(context.Context, *model.ConfigVersion) []config.InvalidError { return nil }
+
+type noHeartbeats struct{ backend.Heartbeats }
+
+func (noHeartbeats) List() model.Heartbeats { return model.Heartbeats{} }

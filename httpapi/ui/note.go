@@ -37,7 +37,7 @@ func (u *UI) postNote(c echo.Context) error {
 		return u.showNoteError(c, errNoGroup)
 	}
 	by := cmp.Or(access.SignedIn(access.Actor(ctx)), c.FormValue("name"))
-	if _, err := u.opts.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
+	if _, err := u.svc.Notes.Add(ctx, access.Caller(ctx), by, c.FormValue("comment"), &g.story); err != nil {
 		return u.showNoteError(c, err)
 	}
 	u.cache.invalidate()
@@ -47,7 +47,7 @@ func (u *UI) postNote(c echo.Context) error {
 var errNoGroup = fmt.Errorf("%w: the group no longer exists", errForm)
 
 func (u *UI) removeNote(c echo.Context) error {
-	if err := u.opts.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
+	if err := u.svc.Notes.Remove(c.Request().Context(), access.Caller(c.Request().Context()), c.QueryParam("note")); err != nil && !errors.Is(err, model.ErrNotFound) {
 		return u.showNoteError(c, err)
 	}
 	u.cache.invalidate()

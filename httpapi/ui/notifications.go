@@ -84,11 +84,11 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 	if b.Outcome == "failed" {
 		q.Outcome = model.OutcomeFailed
 	}
-	rows, err := u.opts.History(q)
+	rows, err := u.svc.Ledger.Deliveries(q)
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
-	counted, err := u.opts.History(model.HistoryQuery{NoPings: true, Limit: countedRows})
+	counted, err := u.svc.Ledger.Deliveries(model.HistoryQuery{NoPings: true, Limit: countedRows})
 	if err != nil {
 		return fmt.Errorf("read the history: %w", err)
 	}
@@ -106,7 +106,7 @@ func (u *UI) showNotifications(c echo.Context, status int, t *toast) error {
 // failing returns the integrations that have notifications waiting for a retry.
 func (l *viewBuilder) failing() []failure {
 	waits := make(map[string]bool)
-	for e := range l.ui.opts.Entries() {
+	for e := range l.ui.svc.Ledger.Entries() {
 		if e.Attempt > 0 {
 			waits[why.GroupID(e.Key.Receiver, e.Key.Group)] = true
 		}
@@ -117,7 +117,7 @@ func (l *viewBuilder) failing() []failure {
 		if !waits[why.GroupID(v.Receiver, v.LedgerKey)] {
 			continue
 		}
-		all := l.ui.opts.Dispatcher.Outlook(v)
+		all := l.ui.svc.Dispatcher.Outlook(v)
 		names := why.IntegrationNames(all)
 		for j := range all {
 			if all[j].Failures > 0 && !all[j].Next.IsZero() {
@@ -139,7 +139,7 @@ func (l *viewBuilder) addFailure(by map[string]*failure, v *dispatcher.GroupView
 	f := by[key]
 	if f == nil {
 		f = &failure{Name: names[i] + " of " + clip(v.Receiver), Next: o.Next}
-		if rows, err := l.ui.opts.History(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
+		if rows, err := l.ui.svc.Ledger.Deliveries(model.HistoryQuery{Receiver: v.Receiver, Integration: o.Integration, Outcome: model.OutcomeFailed, Limit: 1}); err == nil && len(rows) > 0 {
 			f.Error = clip(rows[0].Error)
 		}
 		by[key] = f
@@ -168,7 +168,7 @@ func (f *failure) Waiting() int { return len(f.Groups) + f.More }
 func (b *notificationsBody) countIntegrations(l *viewBuilder, rows []model.Delivery) {
 	type place struct{ receiver, integration string }
 	at := make(map[place]*integrationRow)
-	running := l.ui.opts.Dispatcher.RunningConfig().Integrations
+	running := l.ui.svc.Dispatcher.RunningConfig().Integrations
 	for _, receiver := range slices.Sorted(maps.Keys(running)) {
 		for _, id := range running[receiver] {
 			at[place{receiver, id}] = newIntegrationRow(why.IntegrationName(id), receiver)

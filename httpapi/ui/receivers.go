@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,14 +10,8 @@ import (
 
 	"tocsin/dispatcher"
 	"tocsin/dispatcher/why"
-	"tocsin/fsm/model"
 	"tocsin/httpapi/access"
 )
-
-// Receivers sends test notifications.
-type Receivers interface {
-	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
-}
 
 // testReceiver sends a test notification to a receiver, and shows the result for each integration.
 func (u *UI) testReceiver(c echo.Context) error {
@@ -26,12 +19,12 @@ func (u *UI) testReceiver(c echo.Context) error {
 	if err := access.CheckReceiverTest(ctx, c.QueryParam("receiver")); err != nil {
 		return u.showNotifications(c, http.StatusForbidden, &toast{Text: "Not tested: " + err.Error() + "."})
 	}
-	results, err := u.opts.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
+	results, err := u.svc.Receivers.SendTest(ctx, access.Actor(ctx), dispatcher.TestRequest{Receiver: c.QueryParam("receiver"), By: access.Actor(ctx).Name})
 	switch {
 	case errors.Is(err, dispatcher.ErrNoReceiver), errors.Is(err, dispatcher.ErrTestInProgress):
 		return u.showNotifications(c, http.StatusConflict, &toast{Text: "Not tested: " + err.Error() + "."})
 	case err != nil:
-		u.opts.Logger.Error("Failed to test receiver", "err", err)
+		u.logger.Error("Failed to test receiver", "err", err)
 		return u.showNotifications(c, http.StatusInternalServerError, &toast{Text: "Not tested: see the node's log."})
 	}
 	return u.showNotifications(c, 0, &toast{Text: describeTestResults(results)})

@@ -53,13 +53,13 @@ func (u *UI) show(c echo.Context, name string, f frame) error {
 }
 
 func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
-	status, who := u.opts.Status(), access.Actor(ctx)
-	f.Now, f.Assets, f.User, f.HasToken = u.opts.Now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(who)), hasToken(who)
+	status, who := u.svc.Status(), access.Actor(ctx)
+	f.Now, f.Assets, f.User, f.HasToken = u.now().UTC(), u.assetHash, cmp.Or(f.User, describeUser(who)), hasToken(who)
 	f.NeedsName = access.SignedIn(who) == ""
 	if f.CanWrite = access.May(ctx, access.Operator); access.May(ctx, access.Viewer) { // callers without the viewer role see nothing about the cluster
 		f.Tabs, f.Health, f.Version = tabs, clusterHealth(&status), status.Build.Version
 		for _, n := range otherNodes(&status) {
-			f.Nodes = append(f.Nodes, n+u.opts.Prefix+"/")
+			f.Nodes = append(f.Nodes, n+u.prefix+"/")
 		}
 	}
 	var out bytes.Buffer
@@ -72,7 +72,7 @@ func (u *UI) render(ctx context.Context, name string, f frame) ([]byte, error) {
 // writePage writes a rendered page. A status of 0 means 200, or 304 if the browser's copy is
 // current.
 func (u *UI) writePage(c echo.Context, status int, page *renderedPage) error {
-	h, now := c.Response().Header(), u.opts.Status()
+	h, now := c.Response().Header(), u.svc.Status()
 	h.Set("Cache-Control", "no-store")
 	h.Set("Content-Security-Policy", contentSecurityPolicy(otherNodes(&now)))
 	h.Set("X-Content-Type-Options", "nosniff")

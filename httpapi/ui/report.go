@@ -8,8 +8,8 @@ import (
 
 	"tocsin/dispatcher/why"
 	"tocsin/httpapi/access"
-	"tocsin/httpapi/admin"
 	"tocsin/httpapi/apitypes"
+	"tocsin/httpapi/report"
 )
 
 // reportBody holds the data for report.html.
@@ -45,13 +45,13 @@ func (u *UI) getReport(c echo.Context) error {
 	if n, err := strconv.Atoi(c.QueryParam("hours")); err == nil && n > 0 && n <= maxReportHours {
 		b.Hours = n
 	}
-	from := admin.ReportSources{Deliveries: u.opts.History, Silences: u.opts.Silences.Silences()}
+	from := report.Sources{Deliveries: u.svc.Ledger.Deliveries, Silences: u.svc.Silences.Silences()}
 	if access.MayCall(c.Request().Context(), access.ReadAudit) {
-		from.Audit = u.opts.Audit
+		from.Audit = u.svc.Audit.Audit
 	}
-	now := u.opts.Now()
+	now := u.now()
 	var err error
-	if b.Report, err = admin.NewReport(from, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
+	if b.Report, err = report.Build(from, now.Add(-time.Duration(b.Hours)*time.Hour), now); err != nil {
 		return err
 	}
 	for _, g := range b.Report.Noisiest {

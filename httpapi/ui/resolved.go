@@ -24,7 +24,7 @@ func (l *viewBuilder) resolvedGroups() []resolvedGroup {
 	since := model.MillisOf(l.now.Add(-24 * time.Hour))
 	var newest []resolvedGroup
 	at := make(map[string]int)
-	for e := range l.ui.opts.Entries() {
+	for e := range l.ui.svc.Ledger.Entries() {
 		if e.IsOpen() || len(e.Resolved) == 0 || e.Stamp < since {
 			continue
 		}

@@ -18,11 +18,6 @@ import (
 	"tocsin/httpapi/access"
 )
 
-// Planner predicts the effects of activating a version.
-type Planner interface {
-	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
-}
-
 // rollback describes the effects of rolling back to a version.
 type rollback struct {
 	// Effect is a one-sentence summary. Lines gives the details by receiver.
@@ -38,12 +33,12 @@ const maxEffects = 5
 // planRollback evaluates a rollback to v against the current alerts.
 func (u *UI) planRollback(ctx context.Context, v *model.ConfigVersion, active uint64) rollback {
 	again := rollbackVersion(v)
-	if problems := u.opts.Versions.Check(ctx, again); len(problems) > 0 {
+	if problems := u.svc.Versions.Check(ctx, again); len(problems) > 0 {
 		return rollback{Effect: "This version is no longer valid: " + clip(fmt.Sprint(problems[0]))}
 	}
-	found, err := u.opts.Planner.Plan(ctx, again)
+	found, err := u.svc.Planner.Plan(ctx, again)
 	if err != nil {
-		u.opts.Logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
+		u.logger.Error("Failed to plan rollback", "rev", v.Rev, "err", err)
 		return rollback{Effect: "The effects could not be computed. See the node's log."}
 	}
 	r := rollback{
@@ -156,7 +151,7 @@ func (u *UI) rollBack(c echo.Context) error {
 	}
 	v, who := rollbackVersion(old), access.Actor(c.Request().Context())
 	v.Author = who.Name
-	if _, err = u.opts.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
+	if _, err = u.svc.Versions.Apply(c.Request().Context(), who, v, base); err != nil {
 		status, text := u.describeError(err)
 		if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) {
 			status, text = http.StatusBadRequest, "Not rolled back: "+invalid.Error()+"."

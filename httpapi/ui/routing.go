@@ -56,7 +56,7 @@ const maxRoutes = 500
 
 func (u *UI) getRouting(c echo.Context) error {
 	l := u.newBuilder(c.Request().Context())
-	running := u.opts.Dispatcher.RunningConfig()
+	running := u.svc.Dispatcher.RunningConfig()
 	b := routingBody{Labels: strings.TrimSpace(c.QueryParam("labels"))}
 	var taken []*route.Route
 	if b.Labels != "" && running.Routes != nil {
@@ -118,7 +118,7 @@ func routeMatchers(r *route.Route) []string {
 
 func (l *viewBuilder) routeMatch(r *route.Route, running *dispatcher.RunningConfig) routeMatch {
 	a := routeMatch{Receiver: clip(r.Receiver), To: receiverText(r.Receiver, running), Wait: r.GroupWait, Repeat: r.RepeatInterval}
-	by, until := l.ui.opts.Dispatcher.MutingIntervals(r)
+	by, until := l.ui.svc.Dispatcher.MutingIntervals(r)
 	a.MutedBy, a.Until = clip(strings.Join(by, ", ")), until
 	return a
 }
@@ -133,7 +133,7 @@ func (l *viewBuilder) routeNode(r *route.Route, taken []*route.Route, running *d
 	if names := strings.Join(r.ActiveTimeIntervals, ", "); names != "" {
 		n.Notes = append(n.Notes, "active only in "+clip(names))
 	}
-	if by, _ := l.ui.opts.Dispatcher.MutingIntervals(r); len(by) > 0 {
+	if by, _ := l.ui.svc.Dispatcher.MutingIntervals(r); len(by) > 0 {
 		n.Notes = append(n.Notes, "muted now")
 	}
 	if r.Continue {
@@ -170,7 +170,7 @@ func (l *viewBuilder) ruleRows(running *dispatcher.RunningConfig) []ruleRow {
 		if len(a.Status.InhibitedBy) == 0 {
 			return
 		}
-		if _, rule, ok := l.ui.opts.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
+		if _, rule, ok := l.ui.svc.Dispatcher.InhibitedBy(a.Alert); ok && rule < len(out) {
 			out[rule].Now++
 		}
 	})

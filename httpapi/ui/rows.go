@@ -68,10 +68,10 @@ func (l *viewBuilder) groupLine(g *why.Group) row {
 	r := row{
 		ID: g.ID(), Kind: severityClass(g.Severity), Label: severityLabel(g.Severity), Held: g.Held,
 		Title: alertTitle(g.Lead), More: g.Shown - 1, Where: clip(alert.Location(g.Labels)),
-		Since: alert.Time(g.Lead.StartsAt), Verdict: l.ui.opts.Why.Verdict(g),
+		Since: alert.Time(g.Lead.StartsAt), Verdict: l.ui.svc.Why.Verdict(g),
 		Filter: groupFilter(g.Labels),
 	}
-	r.Again, r.Notes = l.recent().Again(g.Lead.Hash, r.Since), len(l.ui.opts.Notes.Of(r.ID))
+	r.Again, r.Notes = l.recent().Again(g.Lead.Hash, r.Since), len(l.ui.svc.Notes.Of(r.ID))
 	if at := l.recent().SilenceExpired(g.Lead.Hash); !g.Held && l.now.Sub(at) < time.Hour {
 		r.Unsilenced = at
 	}
@@ -223,7 +223,7 @@ func (l *viewBuilder) foldRow(e entry) row {
 		}
 	}
 	for _, g := range e[len(r.Lines):min(len(e), maxLines)] {
-		if verdict := l.ui.opts.Why.Verdict(g); verdict.Failed {
+		if verdict := l.ui.svc.Why.Verdict(g); verdict.Failed {
 			r.Verdict = verdict
 		}
 	}

@@ -37,7 +37,7 @@ func (u *UI) postSignIn(c echo.Context) error {
 	if secret == "" {
 		return u.show(c, "sign-in", frame{Status: http.StatusBadRequest, Title: "Sign in", Body: signInBody{Next: next, Form: true}})
 	}
-	cookie, err := u.opts.Sessions.SignIn(c.Request(), secret)
+	cookie, err := u.sessions.SignIn(c.Request(), secret)
 	if err == nil {
 		c.SetCookie(cookie)
 		return c.Redirect(http.StatusSeeOther, safeRedirect(next))
@@ -50,7 +50,7 @@ func (u *UI) postSignIn(c echo.Context) error {
 }
 
 func (u *UI) signOut(c echo.Context) error {
-	c.SetCookie(u.opts.Sessions.SignOut(c.Request()))
+	c.SetCookie(u.sessions.SignOut(c.Request()))
 	return c.Redirect(http.StatusSeeOther, "./")
 }
 

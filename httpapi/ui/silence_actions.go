@@ -16,11 +16,11 @@ import (
 // expireSilence expires a silence. The next view offers to undo that.
 func (u *UI) expireSilence(c echo.Context) error {
 	id := c.QueryParam("id")
-	s, err := u.opts.Silencer.Current(c.Request().Context(), id)
+	s, err := u.svc.Silences.Current(c.Request().Context(), id)
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	if err := u.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
+	if err := u.svc.Silences.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id); err != nil {
 		return u.showSilenceError(c, err)
 	}
 	u.cache.invalidate()
@@ -29,7 +29,7 @@ func (u *UI) expireSilence(c echo.Context) error {
 
 // extendSilence moves the end of a silence.
 func (u *UI) extendSilence(c echo.Context) error {
-	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
@@ -44,13 +44,13 @@ func (u *UI) extendSilence(c echo.Context) error {
 
 // renewSilence sets the times of a silence, and recreates it if it has expired.
 func (u *UI) renewSilence(c echo.Context) error {
-	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
 	want := *s
 	want.EndsAt = parseMillis(c.QueryParam("end"))
-	if now := model.MillisOf(u.opts.Now()); s.IsOver(now) {
+	if now := model.MillisOf(u.now()); s.IsOver(now) {
 		want.ID, want.StartsAt = "", now
 	}
 	want.StartsAt = cmp.Or(parseMillis(c.QueryParam("start")), want.StartsAt)
@@ -59,10 +59,10 @@ func (u *UI) renewSilence(c echo.Context) error {
 
 // putSilence writes a silence and redirects to the list. done holds the parameters for its toast.
 func (u *UI) putSilence(c echo.Context, want model.Silence, done ...string) error {
-	if err := silence.ValidateTimes(&want, u.opts.Now()); err != nil {
+	if err := silence.ValidateTimes(&want, u.now()); err != nil {
 		return u.showSilenceError(c, err)
 	}
-	id, err := u.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
+	id, err := u.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, false)
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
@@ -71,7 +71,7 @@ func (u *UI) putSilence(c echo.Context, want model.Silence, done ...string) erro
 }
 
 func (u *UI) findSilence(id string) *model.Silence {
-	for s := range u.opts.Silences.Silences() {
+	for s := range u.svc.Silences.Silences() {
 		if s.ID == id {
 			return s
 		}
@@ -81,11 +81,11 @@ func (u *UI) findSilence(id string) *model.Silence {
 
 // skipWindow skips the current or next window of a repeating silence.
 func (u *UI) skipWindow(c echo.Context) error {
-	s, err := u.opts.Silencer.Current(c.Request().Context(), c.QueryParam("id"))
+	s, err := u.svc.Silences.Current(c.Request().Context(), c.QueryParam("id"))
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
-	want, err := silence.Skip(*s, u.opts.Now())
+	want, err := silence.Skip(*s, u.now())
 	if err != nil {
 		return u.showSilenceError(c, err)
 	}
@@ -115,10 +115,10 @@ func (u *UI) silenceToast(c echo.Context) *toast {
 	if c.QueryParam("done") == "" || s == nil || !access.May(c.Request().Context(), access.Operator) {
 		return nil
 	}
-	left := timeline.Span(s.EndsAt.Time().Sub(u.opts.Now()))
+	left := timeline.Span(s.EndsAt.Time().Sub(u.now()))
 	when := "for " + left
-	if start := s.StartsAt.Time(); start.After(u.opts.Now()) {
-		when = "in " + timeline.Span(start.Sub(u.opts.Now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
+	if start := s.StartsAt.Time(); start.After(u.now()) {
+		when = "in " + timeline.Span(start.Sub(u.now())) + ", for " + timeline.Span(s.EndsAt.Time().Sub(start))
 	}
 	undo := buildURL("silence-renew", "id", id, "start", c.QueryParam("start"), "end", end)
 	switch c.QueryParam("done") {

@@ -236,11 +236,11 @@ func (u *UI) createSilence(c echo.Context, q url.Values) (string, error) {
 		return "", fmt.Errorf("%w: enter your name", errForm)
 	}
 	s := newSilence(ms)
-	if err := setTimes(s, q, u.opts.Now()); err != nil {
+	if err := setTimes(s, q, u.now()); err != nil {
 		return "", err
 	}
 	s.CreatedBy, s.Comment = name, comment
-	return u.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
+	return u.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), *s, false)
 }
 
 // setTimes sets the times and the rule of a new silence from its form.

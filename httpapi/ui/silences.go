@@ -144,7 +144,7 @@ func silenceSectionOf(s *model.Silence, now model.Millis) int {
 func (l *viewBuilder) sortedSilences() []*model.Silence {
 	now := model.MillisOf(l.now)
 	var all []*model.Silence
-	for s := range l.ui.opts.Silences.Silences() {
+	for s := range l.ui.svc.Silences.Silences() {
 		if s.Repeats() || now-s.EndsAt < model.Millis(expiredTTL.Milliseconds()) {
 			all = append(all, s)
 		}

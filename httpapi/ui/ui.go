@@ -1,13 +1,11 @@
 package ui
 
 import (
-	"context"
 	"embed"
 	"fmt"
 	"hash/fnv"
 	"html/template"
 	"io/fs"
-	"iter"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -17,59 +15,9 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/labstack/echo/v4/middleware"
 
-	"tocsin/dispatcher/config"
-	"tocsin/dispatcher/oncall"
-	"tocsin/dispatcher/why"
 	"tocsin/dispatcher/why/timeline"
-	"tocsin/fsm/model"
+	"tocsin/httpapi/backend"
 )
-
-// Silences provides the silences in this node's state.
-type Silences interface {
-	Silences() iter.Seq[*model.Silence]
-}
-
-// Versions provides the versions of the configuration.
-type Versions interface {
-	// Active returns the active version, or nil if there is none yet.
-	Active() *model.ConfigVersion
-	// Version returns a retained version.
-	Version(rev uint64) (*model.ConfigVersion, bool, error)
-	// History returns at most limit versions, newest first.
-	History(limit int) ([]*model.ConfigVersion, error)
-	// Check validates a version of which only the texts are set.
-	Check(context.Context, *model.ConfigVersion) config.Problems
-	// Apply makes v the active version if baseRev is the active one. A baseRev of 0 matches any.
-	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
-}
-
-// Options configures the web UI. All fields are required.
-type Options struct {
-	Dispatcher why.Dispatcher
-	// Why explains why a notification was or was not sent.
-	Why        *why.Explainer
-	Silences   Silences
-	Silencer   *oncall.Silences
-	Acks       *oncall.Acks
-	Notes      *oncall.Notes
-	Versions   Versions
-	Planner    Planner
-	Receivers  Receivers
-	History    History
-	Entries    Entries
-	Heartbeats func() model.Heartbeats
-	// Audit returns audit entries, newest first.
-	Audit    func(model.AuditQuery) ([]model.AuditEntry, error)
-	Status   func() model.Status
-	Sessions Sessions
-	// Prefix is the route prefix, without a trailing slash.
-	Prefix string
-	// Revision increases whenever alerts, silences, the configuration or the ledger change. It does
-	// not change merely because time passes.
-	Revision func() uint64
-	Logger   *slog.Logger
-	Now      func() time.Time
-}
 
 //go:embed web
 var embedded embed.FS
@@ -80,7 +28,12 @@ var web fs.FS = embedded
 // UI serves the web UI. Its links are relative, because a proxy may serve it under a path that the
 // node does not know. It is safe for concurrent use.
 type UI struct {
-	opts Options
+	svc      *backend.Services
+	sessions Sessions
+	prefix   string
+	logger   *slog.Logger
+	now      func() time.Time
+
 	// templates is keyed by file name, without the extension.
 	templates map[string]func() *template.Template
 	// assetHash changes with the style sheet and the script, so that browsers can cache them.
@@ -100,9 +53,12 @@ var tabs = []tab{
 	{"Cluster", "cluster"},
 }
 
-// New returns a UI.
-func New(opts Options) (*UI, error) {
-	u := &UI{opts: opts, templates: make(map[string]func() *template.Template)}
+// New returns a UI that calls svc. prefix is the route prefix, without a trailing slash.
+func New(svc *backend.Services, sessions Sessions, prefix string, logger *slog.Logger, now func() time.Time) (*UI, error) {
+	u := &UI{
+		svc: svc, sessions: sessions, prefix: prefix, logger: logger, now: now,
+		templates: make(map[string]func() *template.Template),
+	}
 	for _, name := range []string{"alerts", "group", "comment", "silences", "silence", "notifications", "report", "routing", "config", "cluster", "sign-in", "wall"} {
 		files := []string{"web/frame.html", "web/" + name + ".html"}
 		if name == "wall" {
@@ -180,9 +136,3 @@ func asset(name, contentType string) echo.HandlerFunc {
 		return c.Blob(http.StatusOK, contentType, b)
 	}
 }
-
-// History returns notifications, newest first.
-type History func(model.HistoryQuery) ([]model.Delivery, error)
-
-// Entries yields the entries of the ledger.
-type Entries func() iter.Seq[*model.Entry]

@@ -45,9 +45,9 @@ func (a *API) getAlerts(c echo.Context) error {
 	defer b.release()
 	b.b = append(b.b, '[')
 	first := true
-	ctx, now := c.Request().Context(), a.opts.Now()
-	describe, justBefore := a.opts.Dispatcher.Describer(now), now.Add(-1) // an alert is still listed at the instant it ends
-	for r := range a.opts.Alerts.Candidates(s.filter) {
+	ctx, now := c.Request().Context(), a.now()
+	describe, justBefore := a.svc.Dispatcher.Describer(now), now.Add(-1) // an alert is still listed at the instant it ends
+	for r := range a.svc.Alerts.Candidates(s.filter) {
 		if ctx.Err() != nil {
 			break
 		}
@@ -75,17 +75,17 @@ func (a *API) getAlerts(c echo.Context) error {
 // logDisconnect logs the error, if any, of writing to a client that has disconnected.
 func (a *API) logDisconnect(c echo.Context, err error) {
 	if err != nil {
-		a.opts.Logger.Debug("Client disconnected during response", "path", c.Request().URL.Path, "err", err)
+		a.logger.Debug("Client disconnected during response", "path", c.Request().URL.Path, "err", err)
 	}
 }
 
 func (a *API) postAlerts(c echo.Context) error {
 	c.Response().Header().Set("Cache-Control", "no-store")
 	if err := requireJSONBody(c.Request()); err != nil {
-		a.opts.Ingester.Refused(c.Request(), err)
+		a.svc.Ingester.Refused(c.Request(), err)
 		return err
 	}
-	batch, err := a.opts.Ingester.Take(c.Request(), "v2")
+	batch, err := a.svc.Ingester.Take(c.Request(), "v2")
 	if err != nil {
 		return a.alertsBodyError(c, err)
 	}
@@ -109,6 +109,6 @@ func (a *API) alertsBodyError(c echo.Context, err error) error {
 		return &requestError{Code: int(be.Code), Message: be.Error()}
 	}
 	// The client disconnected.
-	a.opts.Logger.Debug("Failed to read request body", "path", c.Request().URL.Path, "err", err)
+	a.logger.Debug("Failed to read request body", "path", c.Request().URL.Path, "err", err)
 	return requestErrorf(http.StatusBadRequest, "the request's body could not be read to its end")
 }

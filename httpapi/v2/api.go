@@ -1,39 +1,25 @@
 package v2
 
 import (
-	"iter"
 	"log/slog"
-	"net/http"
 	"time"
 
 	"github.com/labstack/echo/v4"
 
-	"tocsin/dispatcher"
-	"tocsin/dispatcher/alert"
-	"tocsin/dispatcher/oncall"
-	"tocsin/fsm/model"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
-// Options configures an API. All fields are required.
-type Options struct {
-	Alerts     Alerts
-	Dispatcher Dispatcher
-	Silences   Silences
-	Silencer   *oncall.Silences
-	Ingester   Ingester
-	Status     func() model.Status
-	// Config returns the active configuration, or nil if there is none yet.
-	Config func() *intake.Config
-	Logger *slog.Logger
-	Now    func() time.Time
+// API serves Alertmanager's API v2. It is safe for concurrent use.
+type API struct {
+	svc    *backend.Services
+	logger *slog.Logger
+	now    func() time.Time
 }
 
-// API serves Alertmanager's API v2. It is safe for concurrent use.
-type API struct{ opts Options }
-
-// New returns an API.
-func New(opts Options) *API { return &API{opts: opts} }
+// New returns an API that calls svc.
+func New(svc *backend.Services, logger *slog.Logger, now func() time.Time) *API {
+	return &API{svc: svc, logger: logger, now: now}
+}
 
 // Register adds the routes to g, the group of the API's base path.
 func (a *API) Register(g *echo.Group) {
@@ -72,34 +58,9 @@ func (a *API) checkContentType(h echo.HandlerFunc) echo.HandlerFunc {
 }
 
 // config returns the active configuration, or an empty one if there is none yet.
-func (a *API) config() *intake.Config {
-	if c := a.opts.Config(); c != nil {
+func (a *API) config() *backend.Config {
+	if c := a.svc.Config(); c != nil {
 		return c
 	}
-	return &intake.Config{ResolveTimeout: intake.DefaultResolveTimeout}
-}
-
-// Alerts provides the alerts in this node's memory. *alert.Store implements it.
-type Alerts interface {
-	// Candidates yields the alerts that may match the filter, ordered by fingerprint.
-	Candidates(alert.Filter) iter.Seq[*alert.Record]
-}
-
-// Dispatcher provides the status and the groups of alerts. *dispatcher.Dispatcher implements it.
-type Dispatcher interface {
-	Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert
-	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
-}
-
-// Silences provides the silences in this node's state.
-type Silences interface {
-	Silence(id string) (*model.Silence, bool)
-	Silences() iter.Seq[*model.Silence]
-}
-
-// Ingester accepts posted alerts. *ingest.Ingester implements it.
-type Ingester interface {
-	Take(r *http.Request, version string) (alert.Batch, error)
-	// RecordRejected records a request that was rejected before Ingest.
-	Refused(r *http.Request, err error)
+	return &backend.Config{}
 }

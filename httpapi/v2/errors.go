@@ -87,7 +87,7 @@ func (a *API) toRequestError(err error, c echo.Context) *requestError {
 	}
 	var he *echo.HTTPError
 	if !errors.As(err, &he) {
-		a.opts.Logger.Error("Request failed", "path", c.Request().URL.Path, "err", err)
+		a.logger.Error("Request failed", "path", c.Request().URL.Path, "err", err)
 		return &requestError{http.StatusInternalServerError, "internal error; see the node's log"}
 	}
 	switch he.Code {

@@ -15,7 +15,7 @@ func (a *API) getGroups(c echo.Context) error {
 		return err
 	}
 	ctx := c.Request().Context() // once the client has disconnected, nothing matches
-	groups := a.opts.Dispatcher.Groups(dispatcher.GroupFilter{
+	groups := a.svc.Dispatcher.Groups(dispatcher.GroupFilter{
 		Receiver: func(name string) bool { return ctx.Err() == nil && s.receivers.matches(name) },
 		Alert: func(al *alert.Alert, st dispatcher.AlertStatus) bool {
 			return ctx.Err() == nil && s.filter.Match(al.Labels) && s.matchesState(&st)

@@ -25,6 +25,7 @@ import (
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/silence"
 	"tocsin/fsm/model"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/intake"
 	v2 "tocsin/httpapi/v2"
 )
@@ -47,7 +48,7 @@ type node struct {
 	disp     *fakeDispatcher
 	silences *fakeSilences
 	status   model.Status
-	config   *intake.Config
+	config   *backend.Config
 	handler  http.Handler
 }
 
@@ -57,9 +58,9 @@ func newNode(tb testing.TB) *node {
 		store:    alert.NewStore(alert.Options{}),
 		silences: &fakeSilences{all: map[string]*model.Silence{}},
 		status:   threeNodes(),
-		config: &intake.Config{
+		config: &backend.Config{
 			Rev: 3, Original: "route:\n  receiver: team-x\n# <secret>\n", ResolveTimeout: 5 * time.Minute,
-			Receivers: []intake.Receiver{
+			Receivers: []backend.Receiver{
 				{Name: "team-x", Labels: map[string]string{"name": "team-x", "owner": "x"}},
 				{Name: "team-y", Labels: map[string]string{"name": "team-y", "owner": "y"}},
 				{Name: "unused", Labels: map[string]string{"name": "unused"}},
@@ -68,16 +69,16 @@ func newNode(tb testing.TB) *node {
 	}
 	n.disp = &fakeDispatcher{store: n.store, status: map[uint64]dispatcher.AlertStatus{}}
 	clock := func() time.Time { return now }
-	cfg := func() *intake.Config { return n.config }
-	door := intake.New(intake.Options{
-		Decoder: alert.NewDecoder(alert.DecoderOptions{Stored: n.store}), Dispatcher: n.disp, Config: cfg, Logger: slog.New(slog.DiscardHandler), Now: clock,
+	cfg := func() *backend.Config { return n.config }
+	logger := slog.New(slog.DiscardHandler)
+	svc := &backend.Services{
+		Alerts: n.store, Dispatcher: n.disp, Status: func() model.Status { return n.status }, Config: cfg,
+		Silences: oncall.NewSilences(n.silences, func(context.Context) error { return nil }, 4000, clock),
+	}
+	svc.Ingester = intake.New(intake.Options{
+		Decoder: alert.NewDecoder(alert.DecoderOptions{Stored: n.store}), Dispatcher: n.disp, ResolveTimeout: svc.ResolveTimeout, Logger: logger, Now: clock,
 	})
-	api := v2.New(v2.Options{
-		Alerts: n.store, Dispatcher: n.disp, Silences: n.silences, Ingester: door,
-		Status: func() model.Status { return n.status }, Config: cfg,
-		Silencer: oncall.NewSilences(n.silences, func(context.Context) error { return nil }, 4000, clock),
-		Logger:   slog.New(slog.DiscardHandler), Now: clock,
-	})
+	api := v2.New(svc, logger, clock)
 	e := echo.New()
 	e.HTTPErrorHandler = api.HandleError
 	api.Register(e.Group("/api/v2"))
@@ -139,6 +140,8 @@ func labelsOf(text string) alert.Labels {
 // fakeDispatcher routes alerts of severity "both" to two receivers, and all
 // others to the first. Alerts are active unless status says otherwise.
 type fakeDispatcher struct {
+	backend.Dispatcher // nil; API v2 calls only the methods below
+
 	store  *alert.Store
 	status map[uint64]dispatcher.AlertStatus
 	groups []dispatcher.GroupView

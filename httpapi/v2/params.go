@@ -12,7 +12,7 @@ import (
 
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/match"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
 // boolParam parses a boolean query parameter as go-openapi does. A missing or empty value is true,
@@ -62,11 +62,11 @@ type receiverFilter struct {
 	name     *regexp.Regexp
 	matchers []*labels.Matcher
 	labels   alert.Filter
-	config   *intake.Config
+	config   *backend.Config
 	cache    map[string]bool
 }
 
-func parseReceiverFilter(q url.Values, c *intake.Config) (*receiverFilter, error) {
+func parseReceiverFilter(q url.Values, c *backend.Config) (*receiverFilter, error) {
 	f := &receiverFilter{config: c, cache: map[string]bool{}}
 	if v := q["receiver"]; len(v) > 0 && v[len(v)-1] != "" {
 		re, err := match.CompileRegexp(v[len(v)-1])

@@ -31,7 +31,7 @@ func (a *API) getSilences(c echo.Context) error {
 	}
 	now := a.nowMillis()
 	var list []*model.Silence
-	for s := range a.opts.Silences.Silences() {
+	for s := range a.svc.Silences.Silences() {
 		if show[s.State(now)] && hasMatchers(s, wanted) {
 			list = append(list, s)
 		}
@@ -50,7 +50,7 @@ func (a *API) getSilence(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	s, ok := a.opts.Silences.Silence(id)
+	s, ok := a.svc.Silences.Silence(id)
 	if !ok {
 		return c.NoContent(http.StatusNotFound)
 	}
@@ -58,7 +58,7 @@ func (a *API) getSilence(c echo.Context) error {
 	return nil
 }
 
-func (a *API) nowMillis() model.Millis { return model.Millis(a.opts.Now().UnixMilli()) }
+func (a *API) nowMillis() model.Millis { return model.Millis(a.now().UnixMilli()) }
 
 // silenceID returns the ID in the path. Like go-openapi, it accepts every form of a UUID.
 func silenceID(c echo.Context) (string, error) {
@@ -112,10 +112,10 @@ func (a *API) postSilence(c echo.Context) error {
 		return err
 	}
 	want := body.silence()
-	if err := silence.ValidateTimes(&want, a.opts.Now()); err != nil {
+	if err := silence.ValidateTimes(&want, a.now()); err != nil {
 		return handlerErrorf(http.StatusBadRequest, "%v", err)
 	}
-	id, err := a.opts.Silencer.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, body.MatcherSets == nil)
+	id, err := a.svc.Silences.Put(c.Request().Context(), access.Caller(c.Request().Context()), want, body.MatcherSets == nil)
 	if err != nil {
 		return a.silenceError(c, err)
 	}
@@ -132,7 +132,7 @@ func (a *API) deleteSilence(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	err = a.opts.Silencer.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id)
+	err = a.svc.Silences.Expire(c.Request().Context(), access.Caller(c.Request().Context()), id)
 	switch {
 	case err == nil:
 		return c.NoContent(http.StatusOK)
@@ -148,7 +148,7 @@ func (a *API) silenceError(c echo.Context, err error) error {
 	e, _ := model.AsError(err)
 	switch {
 	case model.IsTemporary(err):
-		a.opts.Logger.Warn("Failed to write silence", "from", c.RealIP(), "err", e, "cause", e.Cause)
+		a.logger.Warn("Failed to write silence", "from", c.RealIP(), "err", e, "cause", e.Cause)
 		return e
 	case errors.Is(err, silence.ErrNotFound), errors.Is(err, model.ErrNotFound):
 		return handlerErrorf(http.StatusNotFound, "%v", silence.ErrNotFound)
@@ -165,7 +165,7 @@ func (a *API) silenceError(c echo.Context, err error) error {
 		c.Response().Header().Set("Retry-After", "1")
 		return handlerErrorf(http.StatusServiceUnavailable, "the silence was changed concurrently; try again")
 	default:
-		a.opts.Logger.Error("Failed to write silence", "from", c.RealIP(), "err", err)
+		a.logger.Error("Failed to write silence", "from", c.RealIP(), "err", err)
 		return handlerErrorf(http.StatusInternalServerError, "failed to write the silence; see the node's log")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/respond"
 )
 
@@ -42,7 +42,7 @@ type (
 )
 
 func (a *API) getStatus(c echo.Context) error {
-	st := a.opts.Status()
+	st := a.svc.Status()
 	b := st.Build
 	respond.JSON(c.Response(), http.StatusOK, nodeStatus{
 		Cluster: newClusterStatus(&st),
@@ -50,7 +50,7 @@ func (a *API) getStatus(c echo.Context) error {
 		Uptime:  strfmt.DateTime(st.Node.Started.Time),
 		VersionInfo: versionInfo{
 			Branch: b.Branch, BuildDate: b.BuildDate, BuildUser: b.BuildUser,
-			GoVersion: b.GoVersion, Revision: b.Revision, Version: intake.AlertmanagerVersion,
+			GoVersion: b.GoVersion, Revision: b.Revision, Version: backend.AlertmanagerVersion,
 		},
 	})
 	return nil

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/alertmanager/api/v2/models"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
 func TestStatus(t *testing.T) {
@@ -14,7 +14,7 @@ func TestStatus(t *testing.T) {
 	w := n.do("GET", "/api/v2/status", "")
 	want := `{"cluster":{"name":"b","peers":[{"address":"10.0.0.2:9094","name":"b"},{"address":"10.0.0.3:9094","name":"c"}],"status":"ready"},` +
 		`"config":{"original":"route:\n  receiver: team-x\n# <secret>\n"},"uptime":"2026-11-21T01:03:04.567Z",` +
-		`"versionInfo":{"branch":"main","buildDate":"today","buildUser":"me","goVersion":"go1.26","revision":"abc","version":"` + intake.AlertmanagerVersion + `"}}`
+		`"versionInfo":{"branch":"main","buildDate":"today","buildUser":"me","goVersion":"go1.26","revision":"abc","version":"` + backend.AlertmanagerVersion + `"}}`
 	if w.Code != 200 || w.Body.String() != want+"\n" {
 		t.Errorf("got %d\n%s\nwant\n%s", w.Code, w.Body, want)
 	}

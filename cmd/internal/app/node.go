@@ -49,6 +49,7 @@ import (
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/health"
 	"tocsin/httpapi/intake"
 	"tocsin/store"
@@ -87,7 +88,7 @@ type Node struct {
 	exchange  *exchange.Exchange
 	partner   *partner.Link
 	rollout   *rollout.Manager
-	apiConfig atomic.Pointer[intake.Config]
+	apiConfig atomic.Pointer[backend.Config]
 	inherited atomic.Pointer[model.Inherited] // nil: nothing
 	proofs    *proof.Tracker
 	sources   *health.Sources

@@ -14,7 +14,7 @@ import (
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
 // checkFirst looks at the configuration file of a node that has no other
@@ -128,10 +128,10 @@ func (t configTarget) Renumber(c *config.Config) {
 }
 
 // apiConfigOf returns the parts of c that the HTTP API needs.
-func apiConfigOf(c *config.Config) *intake.Config {
-	receivers := make([]intake.Receiver, 0, len(c.ReceiverNames))
+func apiConfigOf(c *config.Config) *backend.Config {
+	receivers := make([]backend.Receiver, 0, len(c.ReceiverNames))
 	for _, r := range c.ReceiverNames {
-		receivers = append(receivers, intake.Receiver{Name: r.Name, Labels: r.Labels})
+		receivers = append(receivers, backend.Receiver{Name: r.Name, Labels: r.Labels})
 	}
-	return &intake.Config{Rev: c.Rev, Original: c.Masked(), Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams}
+	return &backend.Config{Rev: c.Rev, Original: c.Masked(), Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams}
 }

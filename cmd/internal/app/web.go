@@ -25,9 +25,11 @@ import (
 	"tocsin/dispatcher/alert"
 	"tocsin/dispatcher/oncall"
 	"tocsin/dispatcher/rollout"
+	"tocsin/dispatcher/why"
 	"tocsin/fsm/model"
 	"tocsin/httpapi"
 	"tocsin/httpapi/access"
+	"tocsin/httpapi/backend"
 	"tocsin/httpapi/intake"
 )
 
@@ -79,11 +81,9 @@ func (n *Node) openWeb(ctx context.Context) error {
 
 // webOptions are what the HTTP API gets of the rest of the node.
 func (n *Node) webOptions() httpapi.Options {
-	return httpapi.Options{
-		Web:        n.webSettings(),
+	svc := &backend.Services{
 		Alerts:     n.alerts,
 		Dispatcher: n.dispatch,
-		Decoder:    n.decoder(),
 		Silences:   oncall.NewSilences(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
 		Acks:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
 		Notes:      oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now),
@@ -104,17 +104,24 @@ func (n *Node) webOptions() httpapi.Options {
 		Audit:      n.audit,
 		Receivers:  oncall.NewReceivers(n.dispatch, n.audit),
 		Heartbeats: oncall.NewHeartbeats(n.dispatch, n.audit),
-		Keys:       n.keys(),
-		Posts:      n.posts,
-		Losses:     n.losses,
-		Changes:    n.changes,
+		Access:     n.keys(),
+		Posters:    n.posts,
 		Backups:    n.backups,
 		Reload:     n.Reload,
 		Ready:      n.reporter.Ready,
-		Gatherer:   n.opts.Gatherer,
-		Registerer: n.opts.Registerer,
-		Logger:     n.opts.Logger,
-		Now:        n.cluster.Now,
+	}
+	svc.Ingester = intake.New(intake.Options{
+		Decoder: n.decoder(), Dispatcher: n.dispatch, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
+		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
+	})
+	svc.Why = why.New(why.Options{
+		Dispatcher: n.dispatch, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
+		History: svc.Ledger.Deliveries, Entries: svc.Ledger.Entries, Changes: n.changes, Losses: n.losses.Recent,
+		Status: svc.Status, Logger: n.opts.Logger, Now: n.cluster.Now,
+	})
+	return httpapi.Options{
+		Web: n.webSettings(), Services: svc,
+		Gatherer: n.opts.Gatherer, Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	}
 }
 
@@ -304,7 +311,7 @@ func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *super
 // registerBuildInfo adds this program's version, and beside it that of the
 // Alertmanager which clients take it for.
 func registerBuildInfo(r prometheus.Registerer) error {
-	for program, version := range map[string]string{"tocsin": Version(), "alertmanager": intake.AlertmanagerVersion} {
+	for program, version := range map[string]string{"tocsin": Version(), "alertmanager": backend.AlertmanagerVersion} {
 		labels := versioncollector.WithExtraConstLabels(prometheus.Labels{"version": version})
 		if err := r.Register(versioncollector.NewCollector(program, labels)); err != nil {
 			return err

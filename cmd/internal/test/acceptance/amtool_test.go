@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"tocsin/cmd/internal/test/testkit"
-	"tocsin/httpapi/intake"
+	"tocsin/httpapi/backend"
 )
 
 // amtool is Debian's amtool 0.25, pointed at a node.
@@ -317,7 +317,7 @@ func TestAmtoolReadsItsVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := intake.AlertmanagerVersion; !testkit.Tested(t).Oracle && st.VersionInfo.Version != want {
+	if want := backend.AlertmanagerVersion; !testkit.Tested(t).Oracle && st.VersionInfo.Version != want {
 		t.Errorf("the version is %q, want that of the Alertmanager whose API it is, %s", st.VersionInfo.Version, want)
 	}
 	if _, ok := a.node.Metric("tocsin_build_info"); !ok && !testkit.Tested(t).Oracle {

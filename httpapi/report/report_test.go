@@ -1,4 +1,4 @@
-package admin_test
+package report_test
 
 import (
 	"encoding/json"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tocsin/fsm/model"
-	"tocsin/httpapi/admin"
+	"tocsin/httpapi/report"
 )
 
 var until = time.Date(2026, 11, 21, 8, 0, 0, 0, time.UTC)
@@ -54,7 +54,7 @@ func TestMake(t *testing.T) {
 	}
 	at := func(d time.Duration) model.Millis { return model.Millis(until.Add(d).UnixMilli()) }
 	var asked model.AuditQuery
-	r, err := admin.NewReport(admin.ReportSources{
+	r, err := report.Build(report.Sources{
 		Deliveries: history(rows),
 		Audit: func(q model.AuditQuery) ([]model.AuditEntry, error) {
 			asked = q
@@ -90,7 +90,7 @@ func TestMakeReadsOnlyTheTime(t *testing.T) {
 		rows = append(rows, rowAt(i, "disk", "slack", model.OutcomeSent, 1))
 	}
 	calls, all := 0, history(rows)
-	r, err := admin.NewReport(admin.ReportSources{Silences: silences(), Deliveries: func(q model.HistoryQuery) ([]model.Delivery, error) {
+	r, err := report.Build(report.Sources{Silences: silences(), Deliveries: func(q model.HistoryQuery) ([]model.Delivery, error) {
 		calls++
 		return all(q)
 	}}, until.Add(-1500*time.Minute), until)

@@ -1,0 +1,52 @@
+package backend
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"tocsin/fsm/model"
+)
+
+// Members changes the membership of the cluster. A result named message describes the outcome to
+// the operator. A node that is not a member causes model.ErrNotFound.
+type Members interface {
+	// AddPeer adds a node, which becomes a voter once it has caught up.
+	AddPeer(ctx context.Context, actor model.Actor, id model.NodeID, raftAddress string) error
+	ChangePeer(ctx context.Context, actor model.Actor, idOrName string, change model.PeerChange) (message string, err error)
+	// TransferLeadership makes another voter the leader. If to is empty, Raft chooses the voter.
+	TransferLeadership(ctx context.Context, actor model.Actor, to model.NodeID) (message string, err error)
+	// Leave removes this node from the cluster and stops it.
+	Leave(ctx context.Context, actor model.Actor, force bool) (message string, err error)
+	// ProbeAll probes every node, so that the next status is current.
+	ProbeAll(ctx context.Context)
+	Autopilot() model.Autopilot
+	SetAutopilot(context.Context, model.Actor, model.Autopilot) error
+}
+
+// Joining manages which nodes may join the cluster, and the keys that nodes use between them.
+type Joining interface {
+	JoinTokens() []model.JoinToken
+	// CreateJoinToken creates a token that admits uses nodes, or any number if uses is 0.
+	CreateJoinToken(ctx context.Context, actor model.Actor, ttl time.Duration, uses int) (model.JoinToken, error)
+	RevokeJoinToken(ctx context.Context, actor model.Actor, id string) (found bool, err error)
+	JoinPolicy() model.JoinPolicy
+	// Require sets the credential that a node needs in order to join.
+	Require(ctx context.Context, actor model.Actor, r model.Requirement) (changed bool, err error)
+	// Security returns the state of the certificates and gossip keys.
+	Security(ctx context.Context) model.Security
+	// RotateKeys starts a key rotation.
+	RotateKeys(ctx context.Context, actor model.Actor, kind model.KeyKind) error
+}
+
+// Backups saves and restores the replicated state.
+type Backups interface {
+	// Write streams a backup to w. The backup includes every acknowledged write, unless stale is
+	// set: then it has this node's state, and needs no quorum.
+	Write(ctx context.Context, actor model.Actor, w io.Writer, stale bool) error
+	// Restore reads a whole backup from r before it changes anything.
+	Restore(ctx context.Context, actor model.Actor, r io.Reader, o model.RestoreOptions) (model.RestoreResult, error)
+	// Schedule returns the schedule of automatic backups, and the result of this node's last one.
+	Schedule() (model.BackupSchedule, model.LastBackup)
+	SetSchedule(context.Context, model.Actor, model.BackupSchedule) error
+}

@@ -1,0 +1,80 @@
+package backend
+
+import (
+	"context"
+	"time"
+
+	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/plan"
+	"tocsin/fsm/model"
+)
+
+// Versions reads and writes the versions of the configuration.
+type Versions interface {
+	// Active returns the active version, or nil if there is none yet.
+	Active() *model.ConfigVersion
+	// Version returns a retained version, or false if there is none with that revision.
+	Version(rev uint64) (*model.ConfigVersion, bool, error)
+	// History returns at most limit versions, newest first.
+	History(limit int) ([]*model.ConfigVersion, error)
+	// Masked returns the YAML of a version, with its secrets masked.
+	Masked(*model.ConfigVersion) (string, error)
+	// DifferingFile returns the path of this node's configuration file if it differs from the
+	// active version, and otherwise "".
+	DifferingFile() string
+	// Check validates a version of which only the texts are set.
+	Check(context.Context, *model.ConfigVersion) config.Problems
+	// Apply makes v the active version, and returns its revision once this node runs it. It returns
+	// model.ErrConflict unless baseRev is 0 or the active revision, and a *config.InvalidError if a
+	// voter cannot load v.
+	Apply(ctx context.Context, actor model.Actor, v *model.ConfigVersion, baseRev uint64) (uint64, error)
+}
+
+// Planner predicts the effects of activating a version that has passed Versions.Check.
+type Planner interface {
+	// Plan evaluates the version against the current alerts.
+	Plan(context.Context, *model.ConfigVersion) (plan.Plan, error)
+	// Objections returns an error for each voter that cannot load the version.
+	Objections(context.Context, *model.ConfigVersion) []config.InvalidError
+}
+
+// defaultResolveTimeout is Alertmanager's default. It applies until a configuration is loaded.
+const defaultResolveTimeout = 5 * time.Minute
+
+// ResolveTimeout returns the lifetime of an alert that is posted without an end.
+func (s *Services) ResolveTimeout() time.Duration {
+	if c := s.Config(); c != nil {
+		return c.ResolveTimeout
+	}
+	return defaultResolveTimeout
+}
+
+// Teams returns the teams of the active configuration.
+func (s *Services) Teams() config.Teams {
+	if c := s.Config(); c != nil {
+		return c.Teams
+	}
+	return nil
+}
+
+// AlertmanagerVersion is the version of Alertmanager in go.mod, whose API, configuration and
+// templates Tocsin implements. Clients use it to select features, and some reject older versions.
+const AlertmanagerVersion = "0.35.1"
+
+// Config is the part of the active configuration that the APIs need. It is immutable.
+type Config struct {
+	Rev uint64
+	// Original is the configuration as valid YAML, with defaults filled in and secrets masked.
+	Original string
+	// Receivers lists all receivers in the configuration's order, including unused ones.
+	Receivers []Receiver
+	// ResolveTimeout is the lifetime of an alert that is posted without an end.
+	ResolveTimeout time.Duration
+	Teams          config.Teams
+}
+
+// Receiver is a receiver of the configuration. Labels always includes its name.
+type Receiver struct {
+	Name   string            `json:"name"`
+	Labels map[string]string `json:"labels"`
+}

@@ -1,0 +1,19 @@
+package backend_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"tocsin/httpapi/backend"
+)
+
+func TestAlertmanagerVersionIsThatOfItsPackages(t *testing.T) {
+	mod, err := os.ReadFile("../../go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "github.com/prometheus/alertmanager v" + backend.AlertmanagerVersion + "\n"; !strings.Contains(string(mod), want) {
+		t.Errorf("go.mod has another Alertmanager than %s", backend.AlertmanagerVersion)
+	}
+}

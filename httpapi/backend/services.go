@@ -1,0 +1,132 @@
+package backend
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"reflect"
+	"time"
+
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/oncall"
+	"tocsin/dispatcher/why"
+	"tocsin/fsm/model"
+	"tocsin/httpapi/access"
+	"tocsin/httpapi/intake"
+)
+
+// Services holds everything that the HTTP handlers need from the rest of the node. All fields are
+// required unless they are tagged as optional, and must be safe for concurrent use.
+type Services struct {
+	// Alerts and notifications.
+
+	Ingester   *intake.Door
+	Alerts     Alerts
+	Dispatcher Dispatcher
+	Silences   *oncall.Silences
+	Acks       *oncall.Acks
+	Notes      *oncall.Notes
+	Receivers  Receivers
+	Heartbeats Heartbeats
+	Ledger     Ledger
+	Why        *why.Explainer
+	// Revision increases whenever alerts, silences, the configuration or the ledger change. It does
+	// not change merely because time passes.
+	Revision func() uint64
+
+	// The configuration.
+
+	// Config returns the active configuration, or nil if there is none yet. It must be cheap.
+	Config   func() *Config
+	Versions Versions
+	Planner  Planner
+	// Reload reloads the configuration file. The text of its error is shown to the caller.
+	Reload func(context.Context) error
+
+	// The node and its cluster.
+
+	// Status returns the current state of the node and its cluster. It must be cheap.
+	Status func() model.Status
+	// Ready returns the reason why the node cannot accept alerts, or nil.
+	Ready func() error
+	// CatchUp waits until this node's state includes every acknowledged write, and then checks that
+	// the request of ctx is still authorized.
+	CatchUp func(context.Context) error
+	// LacksState reports whether the node has joined a cluster but has not received its access
+	// policy yet. It must not block.
+	LacksState func() bool `backend:"optional"`
+	Members    Members
+	Joining    Joining
+	// Admit allows one node at address to join the cluster, and returns a message for the operator.
+	Admit func(ctx context.Context, actor model.Actor, address string) (message string, err error)
+	// Join makes this node join a cluster. It is idempotent.
+	Join    func(context.Context, model.JoinRequest) (model.JoinResult, error)
+	Backups Backups
+	// Doctor gathers the diagnostic facts of all nodes, as a value that encodes to a JSON array.
+	Doctor func(context.Context) any `backend:"optional"`
+	// Partner returns the report for a partner cluster whose buckets have the given checksums.
+	Partner func(sums []byte) (any, error) `backend:"optional"`
+
+	// Access control.
+
+	Access  *access.Store
+	Posters *access.PosterLog `backend:"optional"`
+	Audit   Audit
+}
+
+// Validate returns an error if a required field is nil.
+func (s *Services) Validate() error {
+	v := reflect.ValueOf(s).Elem()
+	for i := range v.NumField() {
+		if f := v.Type().Field(i); v.Field(i).IsNil() && f.Tag.Get("backend") != "optional" {
+			return fmt.Errorf("service %s is not set", f.Name)
+		}
+	}
+	return nil
+}
+
+// Alerts provides the alerts in this node's memory. *alert.Store implements it.
+type Alerts interface {
+	// Candidates yields the alerts that may match the filter, ordered by fingerprint.
+	Candidates(alert.Filter) iter.Seq[*alert.Record]
+}
+
+// Dispatcher provides the status and the groups of alerts. *dispatcher.Dispatcher implements it.
+type Dispatcher interface {
+	why.Dispatcher
+	// Describer returns a function that computes the status of an alert at now.
+	Describer(now time.Time) func(*alert.Record) dispatcher.GroupedAlert
+}
+
+// Receivers lists and tests the receivers of the active configuration.
+type Receivers interface {
+	RunningConfig() dispatcher.RunningConfig
+	// SendTest sends a test notification and records that in the audit log. It returns
+	// dispatcher.ErrNoReceiver or dispatcher.ErrTestInProgress if nothing was sent.
+	SendTest(context.Context, model.Actor, dispatcher.TestRequest) ([]dispatcher.TestResult, error)
+}
+
+// Heartbeats provides the heartbeats of the active configuration. Its methods return
+// heartbeat.ErrUnknown for a name that is not configured.
+type Heartbeats interface {
+	List() model.Heartbeats
+	// Beat records a heartbeat from the given address.
+	Beat(name, from string) error
+	// Forget stops watching the sources that have the given labels, and returns them.
+	Forget(ctx context.Context, actor model.Actor, name string, labels map[string]string) ([]model.Heartbeat, error)
+}
+
+// Ledger provides this node's copy of the ledger and of the notification history.
+type Ledger interface {
+	Entries() iter.Seq[*model.Entry]
+	// Deliveries returns history entries, newest first. The first page begins with the notifications
+	// that were sent without a quorum and are not merged yet; their Seq is 0.
+	Deliveries(model.HistoryQuery) ([]model.Delivery, error)
+}
+
+// Audit provides this node's copy of the audit log.
+type Audit interface {
+	// Audit returns at most q.Limit entries, newest first.
+	Audit(q model.AuditQuery) ([]model.AuditEntry, error)
+}
