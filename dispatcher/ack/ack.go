@@ -17,27 +17,29 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxDuration is how long an acknowledgement lasts unless it says less: a shift. After that
-// the alerts have to be acknowledged again.
+// MaxDuration is the default and maximum duration of an acknowledgment: one shift. After that, the
+// alerts must be acknowledged again.
 const MaxDuration = 8 * time.Hour
 
-// ErrInvalid says that an acknowledgement cannot be taken; the text that follows says why.
+// ErrInvalid is wrapped by all errors of New, which add the reason.
 var ErrInvalid = errors.New("not acknowledged")
 
-// New acknowledges alerts that fire at now, for a time that may be 0 for MaxAckTime.
+// New returns an acknowledgment of alerts that are firing at now. A duration of 0 means
+// MaxDuration. It accepts 1 to model.MaxAckAlerts alerts, and by and comment may have
+// model.MaxAckText bytes in total.
 func New(by, comment string, alerts []*alert.Alert, lasts time.Duration, now time.Time) (*model.Ack, error) {
 	if lasts == 0 {
 		lasts = MaxDuration
 	}
 	switch {
 	case len(alerts) == 0:
-		return nil, fmt.Errorf("%w: no alert that notifies somebody now was chosen", ErrInvalid)
+		return nil, fmt.Errorf("%w: no firing, unmuted alert was selected", ErrInvalid)
 	case len(alerts) > model.MaxAckAlerts:
-		return nil, fmt.Errorf("%w: these are %d alerts, and %d can be acknowledged together: choose fewer", ErrInvalid, len(alerts), model.MaxAckAlerts)
+		return nil, fmt.Errorf("%w: %d alerts are selected, but the limit is %d: select fewer", ErrInvalid, len(alerts), model.MaxAckAlerts)
 	case lasts < 0 || lasts > MaxDuration:
 		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalid, int(MaxDuration.Hours()))
 	case by == "":
-		return nil, fmt.Errorf("%w: say who you are", ErrInvalid)
+		return nil, fmt.Errorf("%w: a name is required", ErrInvalid)
 	case len(by)+len(comment) > model.MaxAckText:
 		return nil, fmt.Errorf("%w: the name and the comment are longer than %d bytes", ErrInvalid, model.MaxAckText)
 	}
@@ -54,7 +56,7 @@ func New(by, comment string, alerts []*alert.Alert, lasts time.Duration, now tim
 	return a, nil
 }
 
-// newAckID is short enough to be typed.
+// newID returns a random ID that is short enough to type.
 func newAckID() string {
 	var b [5]byte
 	rand.Read(b[:]) // never fails
@@ -65,53 +67,51 @@ func started(a *alert.Alert) model.Millis {
 	return model.Millis(time.Duration(a.StartsAt).Milliseconds())
 }
 
-// RecordView is the replicated records at some index. It is immutable.
+// RecordView is an immutable snapshot of the replicated records.
 type RecordView interface {
-	// RecordRev changes whenever a record does.
+	// RecordRev returns a number that changes whenever a record changes.
 	RecordRev() uint64
 	Records(model.RecordKind) iter.Seq[model.Record]
 }
 
-// Index finds the acknowledgements of an alert, by the newest view. It is safe for
-// concurrent use. While there are none, asking costs next to nothing.
+// Index finds the acknowledgments of an alert in the latest view. It is safe for concurrent use.
 type Index struct {
 	view   func() RecordView
 	logger *slog.Logger
 
-	mu   sync.Mutex // held while read is made again
+	mu   sync.Mutex // held while the snapshot is rebuilt
 	read atomic.Pointer[ackIndex]
 }
 
-// ackIndex holds the acknowledgements of one revision.
+// snapshot holds the acknowledgments of one revision.
 type ackIndex struct {
 	rev uint64
-	// of are those of each alert, the newest first.
-	of map[model.AlertHash][]*model.Ack
-	// byID are all of them.
+	// byAlert holds the acknowledgments of each alert, newest first.
+	of   map[model.AlertHash][]*model.Ack
 	byID map[string]*model.Ack
 }
 
-// NewIndex makes an Acks that calls view at each question, which must be cheap.
+// NewIndex returns an Index over view, which is called for every query and must be cheap.
 func NewIndex(view func() RecordView, logger *slog.Logger) *Index {
-	b := &Index{view: view, logger: logger}
-	b.read.Store(&ackIndex{})
-	return b
+	ix := &Index{view: view, logger: logger}
+	ix.read.Store(&ackIndex{})
+	return ix
 }
 
-// Of returns who works on an alert at now, the newest first; nil if nobody does.
-func (b *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
+// Of returns the acknowledgments that cover a at now, newest first, or nil.
+func (ix *Index) Of(a *alert.Alert, now time.Time) []*model.Ack {
 	var out []*model.Ack
-	for x := range b.current().covering(a, now) {
+	for x := range ix.current().covering(a, now) {
 		out = append(out, x)
 	}
 	return out
 }
 
-// Until returns until when somebody works on an alert that fires at now; the zero time if
-// nobody does.
-func (b *Index) Until(a *alert.Alert, now time.Time) time.Time {
+// Until returns the end of the last acknowledgment that covers a at now, or the zero time if there
+// is none.
+func (ix *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	var last model.Millis
-	for x := range b.current().covering(a, now) {
+	for x := range ix.current().covering(a, now) {
 		last = max(last, x.Until)
 	}
 	if last == 0 {
@@ -120,11 +120,11 @@ func (b *Index) Until(a *alert.Alert, now time.Time) time.Time {
 	return time.UnixMilli(int64(last))
 }
 
-// Get returns the acknowledgement of an ID; nil if there is none.
-func (b *Index) Get(id string) *model.Ack { return b.current().byID[id] }
+// Get returns the acknowledgment with this ID, or nil.
+func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 
-// covering are the acknowledgements of an alert that have not expired. One that ended since
-// and fires again has a later start: nobody has acknowledged that.
+// covering yields the unexpired acknowledgments of a. An alert that has resolved and fired again
+// has a later start, and is no longer covered.
 func (p *ackIndex) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
 	return func(yield func(*model.Ack) bool) {
 		for _, x := range p.of[a.Hash] {
@@ -135,30 +135,31 @@ func (p *ackIndex) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] 
 	}
 }
 
-func (b *Index) current() *ackIndex {
-	if p := b.read.Load(); p.rev == b.view().RecordRev() {
+// current returns the snapshot of the latest view, and rebuilds it if needed.
+func (ix *Index) current() *ackIndex {
+	if p := ix.read.Load(); p.rev == ix.view().RecordRev() {
 		return p
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	// The view is asked again under the lock, so that an older one never replaces a newer.
-	v := b.view()
-	p := b.read.Load()
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	// Get the view again under the lock, so that an older snapshot never replaces a newer one.
+	v := ix.view()
+	p := ix.read.Load()
 	if p.rev == v.RecordRev() {
 		return p
 	}
-	p = b.reading(v)
-	b.read.Store(p)
+	p = ix.reading(v)
+	ix.read.Store(p)
 	return p
 }
 
-func (b *Index) reading(v RecordView) *ackIndex {
+func (ix *Index) reading(v RecordView) *ackIndex {
 	p := &ackIndex{rev: v.RecordRev()}
 	var all []*model.Ack
 	for r := range v.Records(model.RecordAck) {
 		a, err := model.AckOf(r)
 		if err != nil {
-			b.logger.Error("An acknowledgement cannot be read: its alerts are repeated", "id", r.Name, "err", err)
+			ix.logger.Error("Failed to decode acknowledgment; ignoring it", "id", r.Name, "err", err)
 			continue
 		}
 		all = append(all, a)

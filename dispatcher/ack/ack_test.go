@@ -95,11 +95,11 @@ func TestWhatCannotBeAcknowledged(t *testing.T) {
 		lasts       time.Duration
 		want        string
 	}{
-		"nothing":  {"ann", "", nil, 0, "no alert"},
-		"too many": {"ann", "", many, 0, "choose fewer"},
+		"nothing":  {"ann", "", nil, 0, "no firing, unmuted alert"},
+		"too many": {"ann", "", many, 0, "select fewer"},
 		"too long": {"ann", "", many[:1], 9 * time.Hour, "8 hours at most"},
 		"the past": {"ann", "", many[:1], -time.Hour, "8 hours at most"},
-		"nobody":   {"", "", many[:1], 0, "say who you are"},
+		"nobody":   {"", "", many[:1], 0, "a name is required"},
 		"a novel":  {"ann", long, many[:1], 0, "longer than"},
 	} {
 		if _, err := ack.New(c.by, c.comment, c.alerts, c.lasts, ackedAt); !errors.Is(err, ack.ErrInvalid) || !strings.Contains(err.Error(), c.want) {

@@ -12,74 +12,78 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Kind says what changed.
+// Kind is the kind of a Change.
 type Kind uint8
 
-// The kinds.
+// The kinds of changes.
 const (
-	// Received: it came from the address By.
+	// Received means that the alert was posted from the address By.
 	Received Kind = iota + 1
-	// Resolved: its source said that it is over. TimedOut: its source stopped sending it.
+	// Resolved means that its source resolved the alert.
 	Resolved
+	// TimedOut means that its source stopped sending the alert.
 	TimedOut
-	// Silenced: By is the ID of the silence. Inhibited: By says by which rule, and Source are
-	// the labels of the alert that inhibits it. Muted: By are the time intervals.
+	// Silenced means that the silence with the ID By mutes the alert.
 	Silenced
+	// Inhibited means that the alert with the labels Source inhibits it. By explains the rule.
 	Inhibited
+	// Muted means that the time intervals in By mute the alert.
 	Muted
-	// Unmuted: nothing mutes it any more.
+	// Unmuted means that nothing mutes the alert any longer.
 	Unmuted
 )
 
-// Change is one change of an alert. It is immutable.
+// Change is one state change of an alert.
 type Change struct {
 	Kind Kind
-	// At is when it changed, Began when the alert began to fire.
+	// At is the time of the change. StartsAt is when the alert started to fire.
 	At, StartsAt time.Time
 	Hash         model.AlertHash
 	Labels       alert.Labels
 	By           string
 	Source       alert.Labels
-	// Receiver and Group, the ledger's key, are those of the group that noticed it; empty if
-	// the change concerns all groups.
+	// Receiver and Group, a ledger key, identify the group that observed the change. They are empty
+	// if it affects all groups.
 	Receiver, Group string
 }
 
-// size is about how many bytes the change takes. Labels and the group are counted as if no
-// other change had the same: it may keep those of alerts that are gone.
+// size estimates the bytes that the change retains. Labels and the group key count in full even if
+// they are shared, because the change may outlive the alert.
 func (c *Change) size() int {
 	return 200 + len(c.By) + len(c.Group) + c.Labels.Size() + c.Source.Size()
 }
 
-// The bounds of a History.
+// Limits of a History.
 const (
-	// HistoryRetention is how long a change is remembered.
+	// HistoryRetention is how long a change is kept.
 	HistoryRetention = 24 * time.Hour
 	maxBytes         = 16 << 20
 )
 
-// History is the changes of a node. A nil one remembers nothing. It is safe for concurrent use.
+// History holds the recent state changes of a node's alerts. It is safe for concurrent use, and a
+// nil History records nothing.
 type History struct {
 	now     func() time.Time
 	dropped prometheus.Counter
 
-	mu sync.Mutex // guards what follows
-	// pages are the changes, oldest first. What is in a page never changes, so readers need
-	// the lock only for the list.
+	mu sync.Mutex // guards the fields below
+	// chunks holds the changes, oldest first. Entries are never modified, so readers need the lock
+	// only to copy the list.
 	pages []page
 	bytes int
-	// since is from when on nothing is missing. from and last are of the newest post of alerts.
+	// No change after since is missing. lastPost and lastPostFrom describe the latest post of
+	// alerts.
 	since, last time.Time
 	from        string
 }
 
-// page is some changes that are forgotten together.
+// chunk is a batch of changes that are dropped together.
 type page struct {
 	changes []entry
 	bytes   int
 }
 
-// entry is a Change in a third of its size: there is one for nearly every alert.
+// entry stores a Change in a third of its size, because nearly every alert has one.
 type entry struct {
 	at, began int64
 	hash      model.AlertHash
@@ -87,7 +91,7 @@ type entry struct {
 	*cause
 }
 
-// cause is what the changes of one post or one group share.
+// cause holds the fields that the changes of one post or one group share.
 type cause struct {
 	kind                Kind
 	by, receiver, group string
@@ -114,15 +118,15 @@ func (e *entry) change() Change {
 
 const pageLength = 128
 
-// NewHistory makes an empty History.
+// NewHistory returns an empty History. r may be nil.
 func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
 	return &History{now: now, since: now(), dropped: promauto.With(r).NewCounter(prometheus.CounterOpts{
 		Name: "tocsin_alert_changes_dropped_total",
-		Help: "Changes of alerts that this node forgot before their time, because there were too many.",
+		Help: "State changes of alerts that this node dropped early because its history was full.",
 	})}
 }
 
-// Add remembers a change. It waits for nothing but memory.
+// Add records a change. It does no I/O.
 func (m *History) Add(c Change) {
 	if m == nil {
 		return
@@ -139,7 +143,8 @@ func (m *History) Add(c Change) {
 	m.bytes += size
 }
 
-// forget drops pages that are too old, or too many. The caller holds the lock.
+// trim drops the oldest chunks while they are too old or the history is too large. The caller must
+// hold h.mu.
 func (m *History) forget() {
 	old := m.now().Add(-HistoryRetention)
 	for len(m.pages) > 0 {
@@ -160,7 +165,7 @@ func (m *History) forget() {
 	}
 }
 
-// All are the changes of the last 24 hours, in the order in which they were noted.
+// All yields the changes of the last 24 hours, in the order in which they were added.
 func (m *History) All() iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		if m == nil {
@@ -180,7 +185,7 @@ func (m *History) All() iter.Seq[Change] {
 	}
 }
 
-// Since is from when on no change is missing.
+// Since returns the time from which the history is complete.
 func (m *History) Since() time.Time {
 	if m == nil {
 		return time.Time{}
@@ -193,8 +198,8 @@ func (m *History) Since() time.Time {
 	return m.since
 }
 
-// AddPost notes which alerts a post from this address brought: new ones, those that fire
-// again, and those that only other nodes had got before.
+// AddPost records the firing alerts that a post from the given address brought: new alerts, alerts
+// that fire again, and alerts that only other nodes had received so far.
 func (m *History) AddPost(from string, res *alert.PutResult) {
 	if m == nil {
 		return
@@ -218,8 +223,8 @@ func (m *History) AddPost(from string, res *alert.PutResult) {
 	}
 }
 
-// LastPost is when alerts were posted to this node last, and from which address; the zero
-// time if none were since its start.
+// LastPost returns the time and the source address of the latest post to this node. The time is
+// zero if there was none since the start.
 func (m *History) LastPost() (at time.Time, from string) {
 	if m == nil {
 		return time.Time{}, ""
@@ -229,7 +234,7 @@ func (m *History) LastPost() (at time.Time, from string) {
 	return m.last, m.from
 }
 
-// AddEnd notes that an alert resolved, or timed out.
+// AddEnd records that an alert ended. kind is Resolved or TimedOut.
 func (m *History) AddEnd(kind Kind, at time.Time, a *alert.Alert) {
 	m.Add(Change{Kind: kind, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
 }

@@ -58,7 +58,7 @@ func TestIsBounded(t *testing.T) {
 	if left < 10_000 || left > 16_000 {
 		t.Errorf("%d changes of more than 1 kB are kept", left)
 	}
-	want := fmt.Sprintf(`# HELP tocsin_alert_changes_dropped_total Changes of alerts that this node forgot before their time, because there were too many.
+	want := fmt.Sprintf(`# HELP tocsin_alert_changes_dropped_total State changes of alerts that this node dropped early because its history was full.
 # TYPE tocsin_alert_changes_dropped_total counter
 tocsin_alert_changes_dropped_total %d
 `, noted-left)

@@ -20,7 +20,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Group is a group of alerts.
+// Group identifies a group of alerts in an event.
 type Group struct {
 	Key, Receiver string
 	Labels        alert.Labels
@@ -42,7 +42,7 @@ func (r *Recorder) Started(version, build string) {
 	r.record(func() eventrecorder.EventData { return eventrecorder.NewAlertmanagerStartupEvent(version, build) })
 }
 
-// Stopped records its end.
+// Stopped records the shutdown of the process.
 func (r *Recorder) Stopped() {
 	if r == nil {
 		return
@@ -58,7 +58,7 @@ func (r *Recorder) Created(a *alert.Alert) {
 	r.record(func() eventrecorder.EventData { return eventrecorder.NewAlertCreatedEvent(a.ToUpstream()) })
 }
 
-// Grouped records that an alert came into a group.
+// Grouped records that an alert joined a group.
 func (r *Recorder) Grouped(g Group, a *alert.Alert) {
 	if r == nil {
 		return
@@ -130,7 +130,7 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 	}
 }
 
-// Inhibited records that an alert inhibits another at a tick of its group.
+// Inhibited records that the alert with the fingerprint by inhibits a at a tick of its group.
 func (r *Recorder) Inhibited(by uint64, a *alert.Alert) {
 	if r == nil {
 		return
@@ -141,7 +141,7 @@ func (r *Recorder) Inhibited(by uint64, a *alert.Alert) {
 	})
 }
 
-// SilenceSet records a silence that was made or changed through this node.
+// SilenceSet records that a silence was created or updated through this node.
 func (r *Recorder) SilenceSet(s *model.Silence, created bool) {
 	if r == nil {
 		return
@@ -154,7 +154,7 @@ func (r *Recorder) SilenceSet(s *model.Silence, created bool) {
 	})
 }
 
-// SilenceEnded records that a silence was ended through this node.
+// SilenceEnded records that a silence was expired through this node.
 func (r *Recorder) SilenceEnded(id string) {
 	if r == nil {
 		return
@@ -187,28 +187,28 @@ func silenceOf(s *model.Silence) *silencepb.Silence {
 
 func stamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Time()) }
 
-// Recorder writes events down. All methods may be called from several goroutines,
-// and do nothing for nil.
+// Recorder writes events to the configured outputs. It is safe for concurrent use, and the methods
+// of a nil Recorder do nothing.
 type Recorder struct {
 	opts RecorderOptions
 	to   eventrecorder.Recorder
-	// ctx is one in which Alertmanager's package records.
+	// ctx enables recording in Alertmanager's package.
 	ctx context.Context
 }
 
-// RecorderOptions are what a Recorder is made of.
+// RecorderOptions configures a Recorder.
 type RecorderOptions struct {
 	// Instance names this node in every event.
 	Instance string
-	// Dir is what relative paths of files start from.
+	// Dir is the base directory for relative file paths.
 	Dir string
-	// Silence finds a silence by its ID, so that events can show it.
+	// Silence looks up a silence by its ID, so that events can include it.
 	Silence    func(id string) (*model.Silence, bool)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// NewRecorder makes a Recorder without outputs. Close must be called.
+// NewRecorder returns a Recorder without outputs. The caller must call Close.
 func NewRecorder(o RecorderOptions) *Recorder {
 	return &Recorder{
 		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
@@ -216,7 +216,7 @@ func NewRecorder(o RecorderOptions) *Recorder {
 	}
 }
 
-// Apply follows the key event_recorder of a configuration.
+// Apply switches to the outputs in c, the configuration's event_recorder section.
 func (r *Recorder) Apply(c eventrecorder.Config) {
 	if r == nil {
 		return
@@ -230,7 +230,7 @@ func (r *Recorder) Apply(c eventrecorder.Config) {
 	r.to.ApplyConfig(c)
 }
 
-// Close writes what is queued.
+// Close flushes the queued events and closes the outputs.
 func (r *Recorder) Close() error {
 	if r == nil {
 		return nil
@@ -240,7 +240,7 @@ func (r *Recorder) Close() error {
 
 func (r *Recorder) record(build func() eventrecorder.EventData) { r.to.RecordEvent(r.ctx, build) }
 
-// CountOutputs is how many outputs a configuration asks for.
+// CountOutputs returns the number of outputs in c.
 func CountOutputs(c eventrecorder.Config) int {
 	return len(c.FileOutputs) + len(c.WebhookOutputs) + len(c.KafkaOutputs) + len(c.StdoutOutputs)
 }

@@ -15,19 +15,20 @@ import (
 	"tocsin/fsm/model"
 )
 
-// source is one thing that sends a heartbeat.
+// source is one sender of a heartbeat.
 type source struct {
 	of *watched
-	// marker is held in the store. beat is what it said when it was last read.
+	// marker is pinned in the store. beat is its content as last read.
 	marker *alert.Record
 	beat   beat
-	// since is from when its silence counts, by the monotonic clock.
+	// since is the monotonic time from which the source counts as silent.
 	since time.Time
-	// lost are the labels of its alert.
+	// lostLabels are the labels of the alert that is raised when the source is lost.
 	lost alert.Labels
 }
 
-// watched: a heartbeat that was never heard has one source without labels, until it is.
+// isWatched reports whether the source can be lost. A heartbeat that was never received has one
+// placeholder source without labels.
 func (s *source) watched() bool {
 	return s.beat.event == heard || s.beat.event == added && s.of.sources == 0
 }
@@ -41,20 +42,22 @@ func (s *source) status() model.Heartbeat {
 }
 
 const (
-	// stalled is the time between two checks from which on the process counts as suspended.
+	// stallThreshold is the gap between two checks above which the process counts as suspended.
 	stalled = 3 * time.Second
-	// cutOffFactor multiplies the time that a node waits while it is cut off, and for catchUp
-	// after that, in which the beats arrive that it has missed.
+	// partitionFactor multiplies the timeout while the node is partitioned, and for catchUpDelay
+	// afterwards, during which the missed beats arrive.
 	cutOffFactor = 3
 	catchUp      = 5 * time.Second
-	// startGrace bounds how long after a start nothing is lost. A longer time would let restarts
-	// hide that a nightly job is missing.
+	// startGrace is the maximum time after a start in which no source is lost. If it were longer,
+	// restarts could hide that a nightly job is missing.
 	startGrace = 10 * time.Minute
-	// keepForgotten is how long a source is remembered as forgotten, for nodes that are away.
+	// forgottenTTL is how long a forgotten source keeps its marker, so that absent nodes learn of
+	// it.
 	keepForgotten = 7 * 24 * time.Hour
 )
 
-// Check raises and resolves the alerts. Call it every second, once there is a configuration.
+// Check raises and resolves the HeartbeatLost alerts. Call it every second, once there is a
+// configuration.
 func (w *Watcher) Check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -85,8 +88,9 @@ func (w *Watcher) Check() {
 	w.resolveAllBut(lost)
 }
 
-// resume takes a time in which the process was suspended out of the source's silence. If the source
-// became overdue in that time, its beat may have been lost, so it gets as long as after a start.
+// resume excludes a suspension of the process from the source's silence. If the source became
+// overdue during it, its beat may have been lost, so it gets the same grace period as after a
+// start.
 func (s *source) resume(now time.Time, gap time.Duration) {
 	silent := now.Sub(s.since)
 	left := s.of.After - max(0, silent-gap)
@@ -96,7 +100,7 @@ func (s *source) resume(now time.Time, gap time.Duration) {
 	s.since = now.Add(left - s.of.After)
 }
 
-// read takes in the inbox.
+// drainInbox processes the store's changes since the last check.
 func (w *Watcher) read(now time.Time) {
 	w.inboxMu.Lock()
 	in := w.inbox
@@ -118,7 +122,8 @@ func (w *Watcher) read(now time.Time) {
 		}
 		h.since = cmp.Or(h.since, now)
 		if labels := sourceLabels(h.Heartbeat, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
-			// As old as can be, so that it never replaces a beat that another node knows of.
+			// Use the oldest possible timestamp, so that it never replaces a beat that another node
+			// has.
 			a := beat{event: added, at: w.opts.Now()}.marker(labels)
 			a.UpdatedAt = 1
 			w.put(a)
@@ -137,7 +142,7 @@ func (w *Watcher) countSources() {
 	}
 }
 
-// write replaces the marker of a source, also if the clock went back.
+// writeBeat replaces the marker of a source, even if the clock was set back.
 func (w *Watcher) write(labels alert.Labels, b beat) {
 	a := b.marker(labels)
 	a.UpdatedAt = alert.Nanos(b.at)
@@ -154,7 +159,8 @@ func (w *Watcher) put(marker alert.Alert) {
 	}
 }
 
-// adopt reads a marker, and holds it while the configuration has its heartbeat.
+// trackMarker updates a source from its marker, and pins the marker while its heartbeat is
+// configured.
 func (w *Watcher) adopt(marker *alert.Record) {
 	a := marker.Load()
 	h := w.named(a.Labels.Get(nameLabel))
@@ -173,7 +179,7 @@ func (w *Watcher) adopt(marker *alert.Record) {
 	s.of, s.lost = h, lostLabels(h.Heartbeat, a.Labels)
 	if b := beatOf(a); b != s.beat {
 		s.beat, s.since = b, time.Now()
-		if h.since.IsZero() { // it is from before the start
+		if h.since.IsZero() { // the beat is from before the start
 			s.since = s.since.Add(min(0, b.at.Sub(w.opts.Now())))
 		}
 	}
@@ -186,9 +192,9 @@ func (w *Watcher) drop(marker *alert.Record) {
 	}
 }
 
-// loss returns the alert of a source if it fires, and is about the source's last beat. One that
-// is newer than the marker may have overtaken a later marker, or come from a node that was cut
-// off; the times of the beats show which.
+// firingAlert returns the HeartbeatLost alert of s if it fires and refers to the source's last
+// beat, and nil otherwise. An alert that is newer than the marker may have overtaken a later
+// marker, or may come from a partitioned node. The times of the beats distinguish these cases.
 func (w *Watcher) loss(s *source) *alert.Alert {
 	r, ok := w.opts.Store.Get(s.lost.Hash())
 	if !ok {
@@ -204,7 +210,7 @@ func (w *Watcher) loss(s *source) *alert.Alert {
 	return a
 }
 
-// judge reports whether a source is lost, and raises its alert.
+// checkSource reports whether s is lost, and raises or refreshes its alert if so.
 func (w *Watcher) judge(s *source, now time.Time) (lost bool) {
 	wall, cutOff := w.opts.Now(), now.Sub(w.cutOffAt) < catchUp
 	if a := w.loss(s); a != nil {
@@ -220,15 +226,15 @@ func (w *Watcher) judge(s *source, now time.Time) (lost bool) {
 	if now.Sub(s.since) < wait || now.Sub(s.of.since) < min(wait, startGrace) {
 		return false
 	}
-	w.opts.Logger.Warn("heartbeat is lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", cutOff)
+	w.opts.Logger.Warn("Heartbeat lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", cutOff)
 	w.opts.Raise(s.lostAlert(wall, cutOff))
 	return true
 }
 
-// resolveAllBut resolves the alerts of sources that were heard or forgotten, or that the
-// configuration does not have any more. lost has no key for a source that this node has never
-// heard of. While it is cut off it leaves those alone: its configuration may be old, or the
-// marker still on its way.
+// resolveRecovered resolves the alerts of sources that sent a beat, were forgotten, or are no
+// longer configured. lost has no key for a source that this node has never seen. A partitioned node
+// leaves the alerts of such sources alone, because its configuration may be old, or the marker
+// still in transit.
 func (w *Watcher) resolveAllBut(lost map[model.AlertHash]bool) {
 	now := w.opts.Now()
 	for r := range w.raised {
@@ -245,14 +251,14 @@ func (w *Watcher) resolveAllBut(lost map[model.AlertHash]bool) {
 	}
 }
 
-// The labels of a marker, beside those of "by". It has the names of these, too, so the sources
+// The labels of a marker, in addition to the "by" labels. byLabel lists their names, so the sources
 // of a heartbeat are forgotten when its "by" changes.
 const (
 	nameLabel = "__heartbeat__"
 	byLabel   = "__by__"
 )
 
-// sourceLabels are those of the marker for an alert that matches h.
+// sourceLabels returns the labels of the marker for an alert that matches h.
 func sourceLabels(h *config.Heartbeat, of alert.Labels) alert.Labels {
 	m := byValues(h, of)
 	m[nameLabel], m[byLabel] = h.Name, strings.Join(slices.Sorted(slices.Values(h.By)), ",")
@@ -269,17 +275,17 @@ func byValues(h *config.Heartbeat, of alert.Labels) map[string]string {
 	return m
 }
 
-// beat is what a marker says: the last thing that happened to a source.
+// beat is the content of a marker: the last event of a source.
 type beat struct {
 	event event
-	at    time.Time // by the wall clock of the node where it happened
+	at    time.Time // on the wall clock of the node that recorded it
 	from  string
 }
 
 type event string
 
 const (
-	added     event = "added" // to the configuration, and not received yet
+	added     event = "added" // configured, but never received
 	heard     event = "heard"
 	forgotten event = "forgotten"
 )
@@ -293,7 +299,7 @@ func beatOf(marker *alert.Alert) beat {
 	return beat{event(marker.Annotations.Get("event")), at, marker.Annotations.Get("from")}
 }
 
-// String is the value of config.LastBeatAnnotation.
+// String returns the value for config.LastBeatAnnotation.
 func (b beat) String() string {
 	if b.event != heard {
 		return "never"
@@ -301,8 +307,8 @@ func (b beat) String() string {
 	return b.at.Format(time.RFC3339Nano)
 }
 
-// lostLasts is the timeout of the alert. It is resolved by a beat and not by time, so this
-// only has to be longer than any outage of the whole cluster.
+// lostAlertTTL is the timeout of a HeartbeatLost alert. A beat resolves the alert, so this only has
+// to exceed any outage of the whole cluster.
 const lostLasts = 30 * 24 * time.Hour
 
 func lostLabels(h *config.Heartbeat, source alert.Labels) alert.Labels {
@@ -312,7 +318,7 @@ func lostLabels(h *config.Heartbeat, source alert.Labels) alert.Labels {
 	return alert.NewLabels(m)
 }
 
-// lostAlert says that the source was not heard after its last beat.
+// lostAlert returns the HeartbeatLost alert for s.
 func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 	b, a := s.beat, alert.FromLabels(s.lost)
 	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now), alert.Nanos(now), alert.Nanos(now.Add(lostLasts))
@@ -322,7 +328,7 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 		description = strings.TrimSuffix("Last heard at "+at+" from "+b.from, " from ") + "."
 	}
 	if cutOff {
-		description += " The node that says so is cut off from the others, which may still receive it."
+		description += " The reporting node is cut off from the other nodes, which may still receive it."
 	}
 	if strings.Contains(b.from, "://") {
 		a.GeneratorURL = b.from
@@ -334,8 +340,8 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 	return a
 }
 
-// raisedHere reports whether a is the alert of a heartbeat of this cluster, and not one that
-// another has forwarded.
+// isOwnLostAlert reports whether a is a HeartbeatLost alert of this cluster, as opposed to one that
+// another cluster has forwarded.
 func raisedHere(a *alert.Alert) bool {
 	return a.Name() == config.HeartbeatLost && a.Annotations.Get(config.LastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
 }

@@ -1,29 +1,3 @@
-// Package heartbeat raises the alert HeartbeatLost when something that should be heard
-// regularly is not: an alert that always fires, or a job that calls.
-//
-// It owns what was heard when, and the decision that a heartbeat is lost. It must not know
-// routes, receivers, the ledger or other nodes: it reads and writes the node's alert store.
-//
-// # State
-//
-// A heartbeat has a source for each combination of the values of its "by" labels. The last beat
-// of each source is a marker in the alert store (alert.Marker). Nodes exchange and save that
-// store, so a beat needs no quorum, reaches all nodes from any, and survives restarts.
-//
-// Each node decides by itself, and all raise the same alert, so it is notified once. The alert
-// names the last beat before the loss, and only another beat ends it: a process that has just
-// started does not.
-//
-// # No false loss
-//
-// A node counts by its monotonic clock, from when it learned of the last beat. It does not
-// count the time in which its process stood still. After a start, or if they became overdue in
-// that time, it gives sources time to be heard again.
-//
-// While it is cut off from the majority it waits three times as long: the beats may go to the
-// others, or it may be the only survivor.
-//
-// Invariants: I21.
 package heartbeat
 
 import (
@@ -43,10 +17,10 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Options is what a Watcher works with. All are required.
+// Options configures a Watcher. All fields are required.
 type Options struct {
 	Store *alert.Store
-	// Raise puts an alert of this node into the store and into its groups.
+	// Raise stores and groups an alert that this node generated.
 	Raise func(alert.Alert)
 	// Connected reports whether this node receives the alerts that the majority receives.
 	Connected func() bool
@@ -55,14 +29,14 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// MaxSources bounds the sources of one heartbeat. Further ones are not watched, and the log
-// says so.
+// MaxSources is the maximum number of sources per heartbeat. Additional sources are not watched,
+// and a warning is logged.
 const MaxSources = 1000
 
-// Why a heartbeat cannot be called or forgotten.
+// Errors of Beat and Forget.
 var (
 	ErrUnknown   = errors.New("there is no such heartbeat: `tocsin heartbeat list` shows those that are watched")
-	ErrNotCalled = errors.New("this heartbeat has matchers: it is heard by alerts, and cannot be called")
+	ErrNotCalled = errors.New("this heartbeat has matchers: it is fed by alerts, and cannot be called")
 )
 
 // Watcher watches the heartbeats of a configuration. It is safe for concurrent use.
@@ -70,21 +44,24 @@ type Watcher struct {
 	opts    Options
 	watched atomic.Pointer[[]*watched]
 
-	// inbox is filled by updates of the store, also by those that are made under mu.
+	// inbox has its own lock, because the store also reports the updates that are made under mu.
 	inboxMu sync.Mutex
 	inbox   inbox
 
-	mu sync.Mutex // guards what follows
-	// sources are by the hash of their marker; raised are the alerts that may still fire.
+	mu sync.Mutex // guards the fields below
+	// sources is keyed by the hash of the marker. raised holds the HeartbeatLost alerts that may
+	// still fire.
 	sources map[model.AlertHash]*source
 	raised  map[*alert.Record]struct{}
-	// checked is when Check last ran, cutOffAt when it last found the node not connected.
+	// lastCheck is when Check last ran, and lastPartitioned is when it last found the node
+	// disconnected.
 	checked, cutOffAt time.Time
 }
 
-// inbox is what has changed since the last check. It is bounded by the size of the store.
+// inbox collects the changed records between two checks. The size of the store limits it.
 type inbox struct {
-	// own are markers and alerts of heartbeats; beats were posted to this node and match one.
+	// own holds markers and HeartbeatLost alerts. beats holds alerts that were posted to this node
+	// and match a heartbeat.
 	own, beats map[*alert.Record]struct{}
 }
 
@@ -92,11 +69,12 @@ func newInbox() inbox {
 	return inbox{make(map[*alert.Record]struct{}), make(map[*alert.Record]struct{})}
 }
 
-// watched is a heartbeat of the configuration.
+// heartbeat is the state of one configured heartbeat.
 type watched struct {
 	*config.Heartbeat
-	// since is when this process first checked it; sources counts those that were heard and are
-	// not forgotten, full says that there were too many. Guarded by Watcher.mu.
+	// since is when this process first checked the heartbeat. sources counts the sources that have
+	// sent a beat and are not forgotten. full is set once there were too many. All are guarded by
+	// Watcher.mu.
 	since   time.Time
 	sources int
 	full    bool
@@ -108,8 +86,8 @@ func (h *watched) matches(a *alert.Alert) bool {
 	return !h.called() && h.Matchers.Match(a.Labels) && a.Name() != config.HeartbeatLost
 }
 
-// New makes a Watcher that watches nothing before Use. Make it before alerts are put into
-// the store.
+// New returns a Watcher that watches nothing until Apply. It must be called before any alert is
+// stored.
 func New(opts Options) *Watcher {
 	w := &Watcher{opts: opts, inbox: newInbox(), sources: make(map[model.AlertHash]*source), raised: make(map[*alert.Record]struct{})}
 	w.watched.Store(new([]*watched))
@@ -117,8 +95,8 @@ func New(opts Options) *Watcher {
 	return w
 }
 
-// changed notes the updates that concern heartbeats. Only a post to this node is a beat: what
-// another node passes on may be old, and that node passes on its marker as well.
+// onStoreChange queues the updates that concern heartbeats. Only a post to this node counts as a
+// beat: an alert from a peer may be old, and that peer sends its marker too.
 func (w *Watcher) changed(changes []alert.Change, from alert.Origin) {
 	for _, c := range changes {
 		switch a := c.New; {
@@ -134,12 +112,12 @@ func (w *Watcher) changed(changes []alert.Change, from alert.Origin) {
 	}
 }
 
-// Hears reports whether a post of the alert is a beat.
+// IsBeat reports whether a post of a counts as a beat.
 func (w *Watcher) Hears(a *alert.Alert) bool {
 	return slices.ContainsFunc(*w.watched.Load(), func(h *watched) bool { return h.matches(a) })
 }
 
-// Use watches these heartbeats from now on. Those that were watched before keep their counts.
+// Apply sets the heartbeats to watch. Heartbeats that were already watched keep their timers.
 func (w *Watcher) Use(heartbeats []config.Heartbeat) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -174,8 +152,9 @@ func (w *Watcher) named(name string) *watched {
 	return nil
 }
 
-// Beat records that a heartbeat without matchers was called from an address. Like a post of
-// alerts it waits for no disk and no other node. Errors: ErrUnknown, ErrNotCalled.
+// Beat records a call from the given address to a heartbeat without matchers. Like a post of
+// alerts, it waits for neither the disk nor other nodes. The error wraps ErrUnknown or
+// ErrNotCallable.
 func (w *Watcher) Beat(name, from string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -190,13 +169,13 @@ func (w *Watcher) Beat(name, from string) error {
 	}
 }
 
-// hear records the beat of an alert that was posted.
+// recordPost records the beat of a posted alert.
 func (w *Watcher) hear(h *watched, a *alert.Alert) {
 	labels := sourceLabels(h.Heartbeat, a.Labels)
 	if s := w.sources[labels.Hash()]; s == nil || s.beat.event != heard {
 		if h.sources >= MaxSources {
 			if !h.full {
-				w.opts.Logger.Warn("heartbeat has too many sources, and new ones are not watched: use fewer labels in `by`", "heartbeat", h.Name, "limit", MaxSources)
+				w.opts.Logger.Warn("Heartbeat has too many sources; ignoring new ones, use fewer labels in `by`", "heartbeat", h.Name, "limit", MaxSources)
 			}
 			h.full = true
 			return
@@ -205,14 +184,14 @@ func (w *Watcher) hear(h *watched, a *alert.Alert) {
 	}
 	b := beat{event: heard, at: w.opts.Now()}
 	if u, err := url.Parse(a.GeneratorURL); err == nil && u.Host != "" {
-		b.from = u.Scheme + "://" + u.Host // the rest is a query, and may have a password
+		b.from = u.Scheme + "://" + u.Host // the rest of the URL may contain a password
 	}
 	w.write(labels, b)
 }
 
-// Forget stops watching the sources of a heartbeat that have all of the labels, until they are
-// heard again, and returns them. A heartbeat that has no source left is lost when none is heard
-// in its time. Errors: ErrUnknown.
+// Forget stops watching the sources of a heartbeat that have all the given labels, until their next
+// beat, and returns them. A heartbeat without sources is still lost if no beat arrives in time. If
+// no source matches, the error wraps ErrUnknown.
 func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbeat, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -234,7 +213,7 @@ func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbe
 	return sorted(gone), nil
 }
 
-// List returns all sources that are watched, ordered by name and labels.
+// List returns all watched sources, sorted by name and labels.
 func (w *Watcher) List() []model.Heartbeat {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -15,16 +15,15 @@ import (
 	"tocsin/dispatcher/match"
 )
 
-// Inhibitor is the inhibition rules of one configuration. All methods may be
-// called from several goroutines.
+// Inhibitor evaluates the inhibition rules of one configuration. It is safe for concurrent use.
 type Inhibitor struct {
 	rules   []*rule
 	sources *match.Index[int]
 	targets *match.Index[int]
 }
 
-// New compiles the rules. The error says which one is not valid; a
-// configuration that was checked has none.
+// New compiles the rules. It returns an error that names the first invalid rule, which a validated
+// configuration does not have.
 func New(rules []amcommon.InhibitRule) (*Inhibitor, error) {
 	ih := &Inhibitor{}
 	var bySource, byTarget []match.Entry[int]
@@ -41,12 +40,11 @@ func New(rules []amcommon.InhibitRule) (*Inhibitor, error) {
 	return ih, nil
 }
 
-// Len counts the rules.
+// Len returns the number of rules.
 func (ih *Inhibitor) Len() int { return len(ih.rules) }
 
-// Observe files the record as a source where its labels make it one. It must be
-// called for every record that enters the store, and again when its alert fires
-// after it was over; more often does no harm.
+// Observe indexes r under each rule whose source side it matches. It must be called for every
+// record that enters the store, and again whenever a resolved alert fires again. It is idempotent.
 func (ih *Inhibitor) Observe(r *alert.Record) {
 	if len(ih.rules) == 0 {
 		return
@@ -62,20 +60,20 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 	}
 }
 
-// IsTarget reports whether a rule could ever inhibit an alert with these labels.
+// IsTarget reports whether any rule could inhibit an alert with these labels.
 func (ih *Inhibitor) IsTarget(ls alert.Labels) bool {
 	var room [16]int
 	var budget match.Budget
 	return slices.ContainsFunc(ih.targets.AppendCandidates(room[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Exceeded()
 }
 
-// Inhibits is an alert that inhibits a at now, by the first rule that has one.
+// Inhibits returns an alert that inhibits a at now, from the first rule that has one.
 func (ih *Inhibitor) Inhibits(a *alert.Alert, now time.Time) (by *alert.Alert, ok bool) {
 	by, _, ok = ih.Find(a, now)
 	return by, ok
 }
 
-// Find is Inhibits with the place of the rule, from 0.
+// Find is like Inhibits, but also returns the index of the rule.
 func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, number int, ok bool) {
 	if len(ih.rules) == 0 {
 		return nil, 0, false
@@ -90,7 +88,8 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, numbe
 		if rule.sources.empty() || !rule.target.MatchWithin(&budget, a.Labels) {
 			continue
 		}
-		// In doubt the alert is on both sides, so that it cannot inhibit itself.
+		// If matching is too expensive, assume that the alert is on both sides, so that it cannot
+		// inhibit itself.
 		both := rule.source.MatchWithin(&budget, a.Labels) || budget.Exceeded()
 		if by, ok := rule.sources.find(rule.key(text[:0], a.Labels), now, both); ok {
 			return by, i, true
@@ -99,8 +98,8 @@ func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, numbe
 	return nil, 0, false
 }
 
-// Sweep forgets sources that have been over for a while. Without it, sources
-// whose like is never asked for would stay.
+// Sweep drops the sources that resolved more than five minutes ago. Call it periodically: queries
+// only drop the sources that they come across.
 func (ih *Inhibitor) Sweep(now time.Time) {
 	for _, r := range ih.rules {
 		r.sources.sweep(now)
@@ -127,7 +126,7 @@ func newRule(r amcommon.InhibitRule) (*rule, error) {
 	return &rule{source: match.NewSet(source), target: match.NewSet(target), equal: equal, sources: newSources()}, nil
 }
 
-// matchersOf joins the two old forms and the current one.
+// joinMatchers merges the deprecated match and match_re forms with the matchers form.
 func matchersOf(equal map[string]string, regexps amcommon.MatchRegexps, ms amcommon.Matchers) ([]*labels.Matcher, error) {
 	var out []*labels.Matcher
 	add := func(t labels.MatchType, name, value string) error {
@@ -148,8 +147,8 @@ func matchersOf(equal map[string]string, regexps amcommon.MatchRegexps, ms amcom
 	return append(out, ms...), nil
 }
 
-// key appends to b the values of the equal labels; nothing stands for a missing
-// one. A long key is replaced by its hash, because each rule keeps a copy.
+// appendKey appends to b the values of the rule's equal labels, with "" for a missing label. A long
+// key is replaced by its hash, because each rule keeps a copy.
 func (r *rule) key(b []byte, ls alert.Labels) []byte {
 	const longestKey = 256
 	start := len(b)
@@ -163,8 +162,9 @@ func (r *rule) key(b []byte, ls alert.Labels) []byte {
 	return b
 }
 
-// Explain says by which rule, counted from 0, one alert inhibits another, and what is
-// easily overlooked: labels that neither of them has are equal.
+// Explain describes in a sentence how the rule with this index makes source inhibit target. It
+// points out labels that neither alert has, because it is easy to overlook that they count as
+// equal.
 func Explain(rule int, equal []string, target, source alert.Labels) string {
 	text := fmt.Sprintf("By inhibition rule %d", rule+1)
 	if len(equal) == 0 {
@@ -183,23 +183,25 @@ func Explain(rule int, equal []string, target, source alert.Labels) string {
 	return text
 }
 
-// stale is how long a source has been over when it is forgotten.
+// resolvedTTL is how long a resolved source stays indexed. It is long enough for any update in
+// flight to arrive first.
 const stale = 5 * time.Minute
 
-// sources are the source alerts of one rule, by the values of its equal labels.
+// sourceIndex holds the source alerts of one rule, keyed by the values of its equal labels.
 type sources struct {
 	mu      sync.RWMutex
 	buckets map[string]*bucket
 }
 
-// bucket holds the sources with the same values, those that match the rule's
-// target side too apart. hint is a source of each that fired when last asked.
+// bucket holds the sources with one key. Sources that also match the rule's target side are in
+// twoSided.
 type bucket struct {
 	mu    sync.Mutex
 	pure  side
 	mixed side
 }
 
+// recordSet is a set of sources. hint is the source that was firing at the last query.
 type side struct {
 	records map[*alert.Record]struct{}
 	hint    *alert.Record
@@ -207,7 +209,7 @@ type side struct {
 
 func newSources() *sources { return &sources{buckets: make(map[string]*bucket)} }
 
-// add files a record; mixed says that it matches the target side too.
+// add indexes a record. twoSided is true if it also matches the target side.
 func (s *sources) add(key []byte, r *alert.Record, mixed bool) {
 	s.mu.Lock()
 	b := s.buckets[string(key)]
@@ -215,8 +217,7 @@ func (s *sources) add(key []byte, r *alert.Record, mixed bool) {
 		b = &bucket{}
 		s.buckets[string(key)] = b
 	}
-	// The bucket is locked before the map is let go, so that sweep cannot
-	// take it away in between.
+	// Lock the bucket before unlocking the map, so that sweep cannot remove it in between.
 	b.mu.Lock()
 	s.mu.Unlock()
 	defer b.mu.Unlock()
@@ -230,8 +231,8 @@ func (s *sources) add(key []byte, r *alert.Record, mixed bool) {
 	sd.records[r] = struct{}{}
 }
 
-// find is a source that fires at now. pureOnly leaves out those that match the
-// target side too.
+// find returns a source that fires at now. If sourceOnly is set, it skips sources that also match
+// the target side.
 func (s *sources) find(key []byte, now time.Time, pureOnly bool) (*alert.Alert, bool) {
 	s.mu.RLock()
 	b := s.buckets[string(key)]
@@ -267,7 +268,7 @@ func (d *side) find(now time.Time) (*alert.Alert, bool) {
 	return nil, false
 }
 
-// sweep forgets what has been over for a while.
+// sweep drops the sources that resolved more than resolvedTTL ago.
 func (s *sources) sweep(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,6 +281,7 @@ func (s *sources) sweep(now time.Time) {
 	}
 }
 
+// sweep drops the sources that resolved more than resolvedTTL ago, and returns how many remain.
 func (d *side) sweep(now time.Time) int {
 	for r := range d.records {
 		if r.Load().Resolved(now.Add(-stale)) {
@@ -292,7 +294,7 @@ func (d *side) sweep(now time.Time) int {
 	return len(d.records)
 }
 
-// empty reports whether there is no source at all.
+// isEmpty reports whether there are no sources.
 func (s *sources) empty() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

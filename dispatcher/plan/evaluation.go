@@ -18,35 +18,34 @@ import (
 	"tocsin/fsm/model"
 )
 
-// evaluation is where one configuration sends the alerts of one moment.
+// evaluation is the result of routing the current alerts with one configuration.
 type evaluation struct {
 	config *config.Config
-	// alerts are those that fire, places where each goes, in the order of the
-	// routes.
+	// alerts holds the firing alerts, and places their destinations in the order of the routes.
 	alerts map[model.AlertHash]*alert.Alert
 	places map[model.AlertHash][]Place
 	groups map[groupKey]*group
-	// audiences has the same groups by receiver and labels.
+	// audiences indexes the same groups by receiver and labels.
 	audiences map[dispatcher.Audience][]*group
 }
 
-// groupKey names a group within one configuration.
+// groupKey identifies a group within one configuration.
 type groupKey struct{ receiver, ledger string }
 
-// group is the alerts that fire and go to one receiver together.
+// group is a set of firing alerts that are notified together.
 type group struct {
 	route         *route.Route
 	ledgerKey     string
 	audience      dispatcher.Audience
 	firing, muted model.AlertSet
-	example       *alert.Alert // of those that fire
-	// unattended: nobody works on one of those that fire.
+	example       *alert.Alert // one of firing
+	// unacked is set if an alert in firing is not acknowledged.
 	unattended bool
 }
 
-// evaluate routes the records by a configuration; c may be nil, which has no routes.
+// evaluate routes the records with c. A nil c has no routes.
 func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation, error) {
-	p := &evaluation{
+	ev := &evaluation{
 		config: c,
 		alerts: make(map[model.AlertHash]*alert.Alert),
 		places: make(map[model.AlertHash][]Place),
@@ -55,7 +54,7 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 		audiences: make(map[dispatcher.Audience][]*group),
 	}
 	if c == nil {
-		return p, nil
+		return ev, nil
 	}
 	inhibitor, err := inhibit.New(c.InhibitRules)
 	if err != nil {
@@ -64,12 +63,12 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 	for _, r := range records {
 		inhibitor.Observe(r)
 	}
-	p.fill(in, inhibitor, records)
-	return p, nil
+	ev.fill(in, inhibitor, records)
+	return ev, nil
 }
 
-// fill puts the records that fire into their places and groups.
-func (p *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
+// routeAlerts assigns the firing records to their places and groups.
+func (ev *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
 	hours := make(map[*route.Route]string)
 	sets := make(map[*group]*hashes)
 	for _, r := range records {
@@ -77,20 +76,20 @@ func (p *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*al
 		if a.Resolved(in.Now) {
 			continue
 		}
-		p.alerts[a.Hash] = a
+		ev.alerts[a.Hash] = a
 		_, inhibited := inhibitor.Inhibits(a, in.Now)
 		silenced := in.Silenced(a, in.Now)
-		for _, taken := range p.config.Routes.Match(a.Labels) {
+		for _, taken := range ev.config.Routes.Match(a.Labels) {
 			muted, known := hours[taken]
 			if !known {
-				muted = byHours(p.config, taken, in.Now)
+				muted = byHours(ev.config, taken, in.Now)
 				hours[taken] = muted
 			}
 			if inhibited {
 				muted = "inhibition"
 			}
-			p.place(a, taken, muted)
-			p.file(sets, a, taken, muted != "" || silenced, in.Acked(a, in.Now))
+			ev.place(a, taken, muted)
+			ev.file(sets, a, taken, muted != "" || silenced, in.Acked(a, in.Now))
 		}
 	}
 	for g, s := range sets {
@@ -101,20 +100,20 @@ func (p *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*al
 // hashes collects the sets of a group.
 type hashes struct{ firing, muted []model.AlertHash }
 
-func (p *evaluation) place(a *alert.Alert, r *route.Route, muted string) {
-	p.places[a.Hash] = append(p.places[a.Hash], Place{
+func (ev *evaluation) place(a *alert.Alert, r *route.Route, muted string) {
+	ev.places[a.Hash] = append(ev.places[a.Hash], Place{
 		Receiver: r.Receiver, Group: r.GroupKey(r.GroupLabels(a.Labels)), Muted: muted,
 	})
 }
 
-// file puts an alert into its group on a route.
-func (p *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Route, muted, acked bool) {
+// addToGroup adds an alert to its group on route r.
+func (ev *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Route, muted, acked bool) {
 	key := groupKey{r.Receiver, r.LedgerKey(r.GroupLabels(a.Labels))}
-	g := p.groups[key]
+	g := ev.groups[key]
 	if g == nil {
 		g = &group{route: r, ledgerKey: key.ledger, audience: dispatcher.Audience{Receiver: r.Receiver, Labels: r.GroupHash(a.Labels)}}
-		p.audiences[g.audience] = append(p.audiences[g.audience], g)
-		p.groups[key] = g
+		ev.audiences[g.audience] = append(ev.audiences[g.audience], g)
+		ev.groups[key] = g
 		sets[g] = &hashes{}
 	}
 	s := sets[g]
@@ -129,7 +128,8 @@ func (p *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Rout
 	}
 }
 
-// byHours is why a route's time intervals mute it, in Alertmanager's words.
+// intervalMuteReason returns Alertmanager's name for the reason why the time intervals of r mute
+// it, or "".
 func byHours(c *config.Config, r *route.Route, now time.Time) string {
 	if len(r.ActiveTimeIntervals) > 0 {
 		if active, _, err := c.Intervals.Mutes(r.ActiveTimeIntervals, now); err == nil && !active {
@@ -144,8 +144,7 @@ func byHours(c *config.Config, r *route.Route, now time.Time) string {
 	return ""
 }
 
-// notifications returns the notifications that would be sent because of the change,
-// ascending by key.
+// findNotifications returns the notifications that the change would cause, sorted by key.
 func notifications(in *Input, before, after *evaluation) []Notification {
 	var out []Notification
 	open := make(openEntries)
@@ -169,7 +168,7 @@ func notifications(in *Input, before, after *evaluation) []Notification {
 	return out
 }
 
-// due returns why a notification of the group would be due for an integration now.
+// dueReason returns why a notification of the group would be due for an integration now.
 func due(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.Reason {
 	if len(g.firing) == 0 {
 		return model.ReasonNone
@@ -181,11 +180,11 @@ func due(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.R
 	})
 }
 
-// openEntries are the ledger's entries with alerts that were certainly notified as firing.
+// openEntries indexes the ledger entries with alerts that were certainly notified as firing.
 type openEntries map[dispatcher.Audience][]*model.Entry
 
-// known returns what the integration of key knows of a group, under any ledger key.
-func (p *evaluation) known(in *Input, open openEntries, g *group, key model.DeliveryKey) *model.Entry {
+// knownEntry returns what the integration of key knows about a group, under any ledger key.
+func (ev *evaluation) known(in *Input, open openEntries, g *group, key model.DeliveryKey) *model.Entry {
 	var known model.Entry
 	if e, ok := in.Entry(key); ok {
 		known = *e
@@ -196,24 +195,24 @@ func (p *evaluation) known(in *Input, open openEntries, g *group, key model.Deli
 		}
 		var alerts []*alert.Alert
 		for _, h := range g.firing.Intersect(former.Must) {
-			alerts = append(alerts, p.alerts[h])
+			alerts = append(alerts, ev.alerts[h])
 		}
-		known = dispatcher.Inherit(known, former, p.config.Routes, alerts)
+		known = dispatcher.Inherit(known, former, ev.config.Routes, alerts)
 	}
 	return &known
 }
 
-// dueAnyway reports whether the same notification would be sent without the change. p is
-// the evaluation before it.
-func (p *evaluation) dueAnyway(in *Input, open openEntries, g *group, key model.DeliveryKey, i *notify.Integration) bool {
-	return p.has(key.Receiver, key.Integration) && slices.ContainsFunc(p.audiences[g.audience], func(old *group) bool {
+// isDueAnyway reports whether the same notification would be sent without the change. ev is the
+// evaluation of the old configuration.
+func (ev *evaluation) dueAnyway(in *Input, open openEntries, g *group, key model.DeliveryKey, i *notify.Integration) bool {
+	return ev.has(key.Receiver, key.Integration) && slices.ContainsFunc(ev.audiences[g.audience], func(old *group) bool {
 		key.Group = old.ledgerKey
-		return g.firing.SubsetOf(old.firing) && due(in, old, i, p.known(in, open, old, key)) != model.ReasonNone
+		return g.firing.SubsetOf(old.firing) && due(in, old, i, ev.known(in, open, old, key)) != model.ReasonNone
 	})
 }
 
-// missedResolved returns the receivers that were notified of alerts which still fire, and
-// that would never get the resolved notification, ascending by key.
+// findMissedResolved returns the integrations that were notified of alerts that still fire, and
+// would never get the resolved notification, sorted by key.
 func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	var out []MissedResolved
 	for e := range in.Entries {
@@ -229,46 +228,47 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	return out
 }
 
-// resolves returns the firing alerts of an entry whose end its receiver would be notified of.
-func (p *evaluation) resolves(e *model.Entry) model.AlertSet {
+// resolvable returns the firing alerts of an entry for which its receiver would get a resolved
+// notification.
+func (ev *evaluation) resolves(e *model.Entry) model.AlertSet {
 	open := e.Must.Union(e.Maybe)
-	if p.config != nil && p.extensions().ResolvesMuted(e.Key) && closes(p.config.Integrations(e.Key.Receiver), e.Key) {
-		return slices.DeleteFunc(slices.Clone(open), func(h model.AlertHash) bool { return p.alerts[h] == nil })
+	if ev.config != nil && ev.extensions().ResolvesMuted(e.Key) && closes(ev.config.Integrations(e.Key.Receiver), e.Key) {
+		return slices.DeleteFunc(slices.Clone(open), func(h model.AlertHash) bool { return ev.alerts[h] == nil })
 	}
-	if !p.getsResolved(e.Key) {
+	if !ev.getsResolved(e.Key) {
 		return nil
 	}
 	var kept model.AlertSet
-	for _, g := range p.audiences[dispatcher.AudienceOf(e.Key)] {
+	for _, g := range ev.audiences[dispatcher.AudienceOf(e.Key)] {
 		kept = kept.Union(open.Intersect(g.firing.Union(g.muted)))
 	}
 	return kept
 }
 
-func (p *evaluation) integrations(receiver string) []*notify.Integration {
-	if p.config == nil || p.config.Receivers[receiver] == nil {
+func (ev *evaluation) integrations(receiver string) []*notify.Integration {
+	if ev.config == nil || ev.config.Receivers[receiver] == nil {
 		return nil
 	}
-	return p.config.Receivers[receiver].Integrations
+	return ev.config.Receivers[receiver].Integrations
 }
 
-func (p *evaluation) has(receiver, identity string) bool {
-	return slices.ContainsFunc(p.integrations(receiver), func(i *notify.Integration) bool { return i.Identity() == identity })
+func (ev *evaluation) has(receiver, identity string) bool {
+	return slices.ContainsFunc(ev.integrations(receiver), func(i *notify.Integration) bool { return i.Identity() == identity })
 }
 
 // getsResolved reports whether the integration exists and wants resolved notifications.
-func (p *evaluation) getsResolved(key model.DeliveryKey) bool {
+func (ev *evaluation) getsResolved(key model.DeliveryKey) bool {
 	if first, _ := key.Routed(); first != key.Receiver {
-		stages := dispatcher.Stages(p.extensions().Receivers, first)
+		stages := dispatcher.Stages(ev.extensions().Receivers, first)
 		if !slices.ContainsFunc(stages, func(s dispatcher.Stage) bool { return s.Receiver == key.Receiver }) {
 			return false
 		}
 	}
-	return sendsResolved(p.integrations(key.Receiver), key)
+	return sendsResolved(ev.integrations(key.Receiver), key)
 }
 
-// closes reports whether an incident under key is certain to be resolved: by its integration, or
-// because that integration has only gained a twin, which extends its identity.
+// closesIncident reports whether an incident under key is certain to be resolved: by its
+// integration, or because that integration has only gained a twin, which extends its identity.
 func closes(all []*notify.Integration, key model.DeliveryKey) bool {
 	return sendsResolved(all, key) || slices.ContainsFunc(all, func(i *notify.Integration) bool {
 		return strings.HasPrefix(i.Identity(), key.Integration+"-") && i.SendResolved()
@@ -281,13 +281,13 @@ func sendsResolved(all []*notify.Integration, key model.DeliveryKey) bool {
 	})
 }
 
-// warnings says what the changes to tocsin.yml and to keys would do.
+// findWarnings describes the effects of changes to tocsin.yml and to incident keys.
 func warnings(in *Input, before, after *evaluation) []string {
 	return slices.Concat(escalations(in, before, after), heartbeats(before, after), limits(in, before, after), changedKeys(in, before, after))
 }
 
-// changedKeys warns of open incidents whose integration gets another routing key or API key.
-// Nothing tells a rotated key from the key of another service.
+// keyWarnings warns of open incidents whose integration gets another routing key or API key. A
+// rotated key cannot be distinguished from the key of another service.
 func changedKeys(in *Input, before, after *evaluation) (all []string) {
 	open := make(map[string]int)
 	for e := range in.Entries {
@@ -303,15 +303,15 @@ func changedKeys(in *Input, before, after *evaluation) (all []string) {
 	return all
 }
 
-func (p *evaluation) extensions() config.Extensions {
-	if p.config == nil {
+func (ev *evaluation) extensions() config.Extensions {
+	if ev.config == nil {
 		return config.Extensions{}
 	}
-	return p.config.Extensions
+	return ev.config.Extensions
 }
 
-// escalations warns of receivers that would be notified at once: the count towards an
-// escalation does not begin with the configuration.
+// escalationWarnings warns of receivers that would be notified at once, because escalation timers
+// do not restart with a new configuration.
 func escalations(in *Input, before, after *evaluation) (all []string) {
 	groups := make(map[string]int)
 	for key := range after.groups {
@@ -328,21 +328,21 @@ func escalations(in *Input, before, after *evaluation) (all []string) {
 	return all
 }
 
-// escalated returns the receivers that a group would have been escalated to by now.
-func (p *evaluation) escalated(in *Input, key groupKey) (to []string) {
-	g, stages := p.groups[key], dispatcher.Stages(p.extensions().Receivers, key.receiver)
+// escalatedTo returns the receivers that a group would have been escalated to by now.
+func (ev *evaluation) escalated(in *Input, key groupKey) (to []string) {
+	g, stages := ev.groups[key], dispatcher.Stages(ev.extensions().Receivers, key.receiver)
 	if g == nil || len(stages) == 0 {
 		return nil
 	}
 	var entries []model.Entry
-	for _, i := range p.integrations(key.receiver) {
+	for _, i := range ev.integrations(key.receiver) {
 		if e, ok := in.Entry(model.DeliveryKey{Group: key.ledger, Receiver: key.receiver, Integration: i.Identity()}); ok {
 			entries = append(entries, *e)
 		}
 	}
 	var waited time.Duration
 	for _, h := range g.firing {
-		if since := dispatcher.FirstNotified(entries, p.alerts[h]); !since.IsZero() && !in.Acked(p.alerts[h], in.Now) {
+		if since := dispatcher.FirstNotified(entries, ev.alerts[h]); !since.IsZero() && !in.Acked(ev.alerts[h], in.Now) {
 			waited = max(waited, in.Now.Sub(since))
 		}
 	}
@@ -354,7 +354,7 @@ func (p *evaluation) escalated(in *Input, key groupKey) (to []string) {
 	return to
 }
 
-// heartbeats warns of new and changed heartbeats that nothing would keep alive.
+// heartbeatWarnings warns of new and changed heartbeats that nothing would keep alive.
 func heartbeats(before, after *evaluation) (all []string) {
 	alerts := slices.Collect(maps.Values(after.alerts))
 	for _, h := range after.extensions().Heartbeats {
@@ -370,8 +370,8 @@ func heartbeats(before, after *evaluation) (all []string) {
 	return all
 }
 
-// limits says how many messages of the last day were beyond a new or changed limit. The history
-// has no labels, so those that never wait are among them.
+// limitWarnings counts the messages of the last day that exceeded a new or changed limit. The
+// history has no labels, so exempt alerts are counted too.
 func limits(in *Input, before, after *evaluation) (all []string) {
 	policies := after.extensions().Receivers
 	for _, name := range slices.Sorted(maps.Keys(policies)) {

@@ -1,13 +1,3 @@
-// Package plan says what would change if a cluster ran another configuration
-// now: which alerts would go to other receivers, which notifications would be sent, and
-// which receivers would never get a resolved notification.
-//
-// It owns the comparison of two compiled configurations over the alerts of this
-// moment. It must not know where alerts, silences and the ledger come from, nor
-// how a configuration is applied: it is given all of them, and changes none.
-//
-// It evaluates one moment. What is sent in the end also depends on the groups' timers,
-// which a new configuration restarts, on time intervals, and on alerts that come later.
 package plan
 
 import (
@@ -21,21 +11,21 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Plan is what would change. Its lists are in a fixed order.
+// Plan lists the effects of a configuration change. Its slices are in a deterministic order.
 type Plan struct {
 	// Alerts counts the alerts that fire now.
 	Alerts int
-	// Moves are the alerts that would go to other receivers or groups.
+	// Moves lists the alerts that would go to other receivers or groups.
 	Moves []Move
-	// Notifications are those that would be sent because of the change, most of them at
-	// once.
+	// Notifications lists the notifications that the change would cause, mostly at once.
 	Notifications []Notification
-	// MissedResolved are receivers that would never get a resolved notification.
+	// MissedResolved lists the receivers that would never get a resolved notification.
 	MissedResolved []MissedResolved
-	// Added, Removed and Changed are names of receivers; a changed one has other
-	// integrations than before. One that no route names exists, and is unchanged.
+	// Added, Removed and Changed are names of receivers. A receiver has changed if its integrations
+	// differ. A receiver that no route names never counts as changed.
 	Added, Removed, Changed []string
-	// Warnings say what heartbeats, escalations and limits would do, a sentence each.
+	// Warnings describes the effects on heartbeats, escalations, limits and incident keys, in one
+	// sentence each.
 	Warnings []string
 }
 
@@ -44,18 +34,17 @@ func (p *Plan) Empty() bool {
 	return len(p.Moves)+len(p.Notifications)+len(p.MissedResolved)+len(p.Added)+len(p.Removed)+len(p.Changed)+len(p.Warnings) == 0
 }
 
-// Place is where an alert goes: a group of a receiver, and what mutes it there, if
-// anything does.
+// Place is a destination of an alert: a group of a receiver, and what mutes the alert there.
 type Place struct {
 	Receiver string `json:"receiver"`
 	// Group is Alertmanager's group key.
 	Group string `json:"group"`
-	// Muted is "inhibition", "mute_time_interval" or "active_time_interval";
-	// empty if nothing of the configuration mutes it.
+	// Muted is "inhibition", "mute_time_interval" or "active_time_interval". It is empty if the
+	// configuration does not mute the alert.
 	Muted string `json:"muted,omitempty"`
 }
 
-// Move is a number of alerts that go the same way.
+// Move counts the alerts that have the same places before the change, and the same places after it.
 type Move struct {
 	Alerts int
 	// Example is one of them.
@@ -63,17 +52,17 @@ type Move struct {
 	From, To []Place
 }
 
-// Notification is one that would be sent because of the change.
+// Notification is a notification that the change would cause.
 type Notification struct {
 	Key    model.DeliveryKey
 	Reason model.Reason
-	// Firing counts its alerts, Example is one of them.
+	// Firing counts its alerts, and Example is one of them.
 	Firing  int
 	Example alert.Labels
 }
 
-// MissedResolved is a receiver that was notified of Alerts alerts of a group, and would
-// never get the resolved notification.
+// MissedResolved is an integration that was notified of alerts, and would never get their resolved
+// notification.
 type MissedResolved struct {
 	Key    model.DeliveryKey
 	Alerts int
@@ -81,25 +70,26 @@ type MissedResolved struct {
 	Example alert.Labels
 }
 
-// Input is the moment to look at.
+// Input is the state that Compute evaluates.
 type Input struct {
-	// Old is what runs; nil if nothing does. New is what would.
+	// Old is the running configuration, or nil. New is the proposed one.
 	Old, New *config.Config
-	// Alerts are all alerts of the node.
+	// Alerts yields all alerts of the node.
 	Alerts iter.Seq[*alert.Record]
 	// Silenced reports whether a silence mutes an alert at a time.
 	Silenced func(*alert.Alert, time.Time) bool
-	// Acked reports whether somebody works on an alert at a time.
+	// Acked reports whether an alert is acknowledged at a time.
 	Acked func(*alert.Alert, time.Time) bool
-	// Entry is what the ledger knows of a key, Entries all that it knows.
+	// Entry returns one entry of the ledger, and Entries yields all of them.
 	Entry   func(model.DeliveryKey) (*model.Entry, bool)
 	Entries iter.Seq[*model.Entry]
-	// Sent returns the last messages that arrived at a receiver, newest first.
+	// Sent returns the last messages delivered to a receiver, newest first.
 	Sent func(receiver string) []model.Delivery
 	Now  time.Time
 }
 
-// Of compares.
+// Compute returns the effects of replacing in.Old with in.New. It fails only if an inhibition rule
+// does not compile.
 func Of(in Input) (Plan, error) {
 	records := slices.Collect(in.Alerts)
 	before, err := evaluate(&in, in.Old, records)
@@ -119,7 +109,7 @@ func Of(in Input) (Plan, error) {
 	return p, nil
 }
 
-// moves are the alerts whose places differ, those that go the same way together.
+// findMoves returns the alerts whose places differ, grouped by their old and new places.
 func moves(before, after *evaluation) []Move {
 	type way struct{ from, to string }
 	by := make(map[way]*Move)
@@ -159,7 +149,7 @@ func textOf(places []Place) string {
 	return string(out)
 }
 
-// receivers compares the receivers by name.
+// diffReceivers compares the receivers of two configurations by name.
 func receivers(before, after *config.Config) (added, removed, changed []string) {
 	old, now := integrations(before), integrations(after)
 	for name, ids := range now {
@@ -182,8 +172,8 @@ func receivers(before, after *config.Config) (added, removed, changed []string) 
 	return added, removed, changed
 }
 
-// integrations are the identities of each receiver's integrations, in order. A
-// receiver that no route names has none.
+// identitiesByReceiver returns the sorted identities of each receiver's integrations. They are nil
+// for a receiver that no route names.
 func integrations(c *config.Config) map[string][]string {
 	out := make(map[string][]string)
 	if c == nil {

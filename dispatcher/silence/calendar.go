@@ -11,35 +11,35 @@ import (
 	"github.com/teambition/rrule-go"
 )
 
-// calendar says on which days and at what time of day windows begin.
+// calendar computes the days and the time of day at which windows start.
 //
-// The library gets no time zone, only what a clock on the wall shows, written as UTC. It would
-// leave the changes of the clock to time.Date, which does not promise what it makes of them.
+// Package rrule is given wall-clock times labeled as UTC, not a time zone. Otherwise it would leave
+// daylight saving transitions to time.Date, whose result for them is unspecified.
 type calendar struct {
 	rule *rrule.RRule
 	zone *time.Location
-	// until is the latest start; zero: none.
+	// until is the latest start, or zero for no limit.
 	until time.Time
 }
 
-// yearsAhead is added to the dates that the library sees. It searches up to the year 9999 for
-// a day that never comes, such as February 30. Weekdays and leap years repeat every 400 years,
-// so this makes the search twenty times shorter and changes nothing else.
+// yearsAhead is added to all dates that package rrule sees. For a day that never comes, such as
+// February 30, it searches up to the year 9999. Weekdays and leap years repeat every 400 years, so
+// the offset makes that search twenty times shorter and changes nothing else.
 const yearsAhead = 19 * 400
 
-// Bounds of a rule.
+// Limits of a rule.
 const (
 	maxRuleBytes = 200
 	maxInterval  = 1000
 )
 
-// ruleParts are the parts of RFC 5545 that a rule may have. Only read.
+// ruleParts lists the supported parts of an RFC 5545 rule.
 var ruleParts = []string{"FREQ", "INTERVAL", "COUNT", "UNTIL", "BYMONTH", "BYMONTHDAY", "BYDAY", "BYSETPOS", "BYHOUR", "BYMINUTE", "WKST"}
 
-// isRRule tells a rule of RFC 5545 from one such as "tue 22:00".
+// isRRule reports whether text is an RFC 5545 rule, as opposed to the short form "tue 22:00".
 func isRRule(text string) bool { return strings.Contains(text, "=") }
 
-// newCalendar reads a rule that counts from since, in the zone of since.
+// newCalendar parses a rule that starts at since, in the time zone of since.
 func newCalendar(text string, since time.Time) (calendar, error) {
 	if len(text) > maxRuleBytes {
 		return calendar{}, fmt.Errorf("the rule is longer than %d bytes", maxRuleBytes)
@@ -85,7 +85,7 @@ func parseWeekly(text string) (*rrule.ROption, error) {
 	return o, nil
 }
 
-// weekday is the day whose name begins so; -1 if there is none.
+// parseWeekday returns the day whose name starts with name, or -1.
 func weekday(name string) time.Weekday {
 	for day := range time.Saturday + 1 {
 		if len(name) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), name) {
@@ -95,8 +95,8 @@ func weekday(name string) time.Weekday {
 	return -1
 }
 
-// parseRRule takes rules with one window a day at most. The library is slow or wrong for
-// some of the others, and panics at the 53rd Monday of a month.
+// parseRRule parses an RFC 5545 rule with at most one window per day. Package rrule is slow or
+// wrong for some other rules, and panics on the 53rd Monday of a month.
 func parseRRule(text string, zone *time.Location) (*rrule.ROption, error) {
 	text = strings.TrimPrefix(strings.ToUpper(strings.Join(strings.Fields(text), "")), "RRULE:")
 	for part := range strings.SplitSeq(text, ";") {
@@ -113,19 +113,19 @@ func parseRRule(text string, zone *time.Location) (*rrule.ROption, error) {
 	case len(o.Byhour) > 1 || len(o.Byminute) > 1:
 		return nil, errors.New("give one time of day, and add a silence for each other one")
 	case o.Interval > maxInterval:
-		return nil, fmt.Errorf("INTERVAL must be %d at most", maxInterval)
+		return nil, fmt.Errorf("INTERVAL must be at most %d", maxInterval)
 	case strings.Contains(text, "COUNT=") && o.Count < 1:
-		return nil, errors.New("COUNT must be 1 at least")
+		return nil, errors.New("COUNT must be at least 1")
 	case slices.ContainsFunc(o.Byweekday, func(d rrule.Weekday) bool { return d.N() < -5 || d.N() > 5 }):
 		return nil, errors.New("the number in BYDAY must be from -5 to 5")
 	}
 	if len(o.Byhour) == 1 && len(o.Byminute) == 0 {
-		o.Byminute = []int{0} // not the minute at which somebody typed the rule
+		o.Byminute = []int{0} // the default would be the minute at which the rule was created
 	}
 	return o, nil
 }
 
-// starts are the beginnings of all windows, ascending.
+// starts yields the start of every window, in ascending order.
 func (c calendar) starts() iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		next := c.rule.Iterator()
@@ -138,14 +138,14 @@ func (c calendar) starts() iter.Seq[time.Time] {
 	}
 }
 
-// wallOf is what clocks in the zone of t show at t, written as UTC.
+// toWall returns the wall-clock time of t in its zone, labeled as UTC.
 func wallOf(t time.Time) time.Time {
 	_, offset := t.Zone()
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// momentOf is when clocks in a zone show wall. If they show it twice or skip it, the offset
-// from before the change counts, as in RFC 5545.
+// fromWall returns the time at which clocks in zone show wall. If they show it twice or skip it,
+// the offset from before the transition applies, as in RFC 5545.
 func momentOf(wall time.Time, zone *time.Location) time.Time {
 	byOffsetOn := func(day int) time.Time {
 		_, offset := wall.AddDate(0, 0, day).In(zone).Zone()

@@ -15,39 +15,39 @@ import (
 	"tocsin/fsm/model"
 )
 
-// library is all silences of one view, compiled. Immutable. It consists of layers, so
-// that one change among thousands of silences indexes only a few of them again.
+// snapshot holds the compiled silences of one view. It is immutable. It consists of layers, so that
+// one change among thousands of silences re-indexes only a few of them.
 type library struct {
 	rev uint64
 	log *model.SilenceLog
-	// age counts the times at which the revisions of silences went backwards,
-	// as after a restored backup; what was remembered before is void then.
+	// rewinds counts how often the revisions of silences went backwards, as they do when a backup
+	// is restored. Each rewind invalidates the cache.
 	age uint64
-	// top is the largest revision of a silence, count how many there are.
+	// maxRev is the highest revision of a silence, and count is the number of silences.
 	top   uint64
 	count int
-	// removed is the last rev at which a silence was gone.
+	// removedRev is the last rev at which a silence was removed.
 	removed uint64
-	// layers are ordered from the oldest, which is the largest, to the newest. A silence replaces
-	// those with its ID in older layers.
+	// layers is ordered from the oldest and largest to the newest. A silence shadows silences with
+	// the same ID in older layers.
 	layers []layer
 }
 
-// layer is some silences with their index. Immutable.
+// layer is an immutable, indexed set of silences.
 type layer struct {
 	byID  map[string]*compiled
 	index *match.Index[*compiled]
-	// top is their largest revision.
+	// maxRev is the highest revision in the layer.
 	top uint64
 }
 
-// layerRatio is how many times larger a layer is than the next, at least. So 30,000 silences are
-// in four layers at most, and a change indexes about 50 of them on average.
+// layerRatio is the minimum ratio between the sizes of two consecutive layers. 30,000 silences thus
+// need at most four layers, and a change re-indexes about 50 of them on average.
 const layerRatio = 32
 
 func newLibrary() *library { return &library{} }
 
-// get is the silence with this ID, as it is in this library; nil if none.
+// get returns the silence with this ID, or nil.
 func (l *library) get(id string) *compiled {
 	for _, layer := range slices.Backward(l.layers) {
 		if c := layer.byID[id]; c != nil {
@@ -57,8 +57,8 @@ func (l *library) get(id string) *compiled {
 	return nil
 }
 
-// next compiles what changed in v since l. If logged is set, that is only the written silences.
-// Silences that do not compile mute nothing; the error names them.
+// next returns the snapshot of v, and compiles only the silences that have changed. If logged is
+// set, written lists them. Silences that do not compile mute nothing, and are named in the error.
 func (l *library) next(v View, written []*model.Silence, logged bool) (*library, error) {
 	candidates := slices.Values(written)
 	if !logged {
@@ -99,8 +99,8 @@ func (l *library) next(v View, written []*model.Silence, logged bool) (*library,
 	return n, bad
 }
 
-// addLayer returns the layers with a new one of the silences in byID, into which it merges the
-// layers that are not much larger. It takes over byID, and does not change layers.
+// addLayer returns layers plus a new layer with the silences in byID, into which it merges the
+// layers that are not much larger. It takes ownership of byID, and does not modify layers.
 func addLayer(layers []layer, byID map[string]*compiled) []layer {
 	if len(byID) == 0 {
 		return layers
@@ -122,13 +122,13 @@ func addLayer(layers []layer, byID map[string]*compiled) []layer {
 	return append(layers[:n:n], layer{byID, match.NewIndex(entries), top})
 }
 
-// touches reports whether a silence could match the labels.
+// mayMatch reports whether the index has any candidate for the labels.
 func (l *library) touches(ls alert.Labels) bool {
 	return slices.ContainsFunc(l.layers, func(x layer) bool { return x.index.HasCandidates(ls) })
 }
 
-// matching are all silences that match the labels and have not expired at t,
-// ascending by ID, and how many were looked at for that.
+// matching returns the silences that match the labels and have not expired at t, sorted by ID, and
+// the number of silences that it scanned.
 func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, held int) {
 	cands := make([]*compiled, 0, 16)
 	for _, layer := range l.layers {
@@ -137,8 +137,8 @@ func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, 
 	return l.sorted(cands, ls, t)
 }
 
-// unaffected reports whether what was found for the labels in an older library of the same age
-// still holds. It reads only the layers that have changed since.
+// isUnaffected reports whether a cache entry from an older snapshot, with no rewind since, is still
+// valid. It reads only the layers that have changed.
 func (l *library) unaffected(was memo, ls alert.Labels) bool {
 	replaced := func(x layer) bool {
 		return slices.ContainsFunc(was.found, func(c *compiled) bool { return x.byID[c.ID] != nil })
@@ -148,8 +148,8 @@ func (l *library) unaffected(was memo, ls alert.Labels) bool {
 	})
 }
 
-// since is what matching becomes after l replaced an older library of the same
-// age, whose largest revision was top and which found old.
+// matchingSince is like matching, but starts from old, the result of an older snapshot whose
+// highest revision was maxRev. There must have been no rewind since.
 func (l *library) since(old []*compiled, top uint64, ls alert.Labels, t model.Millis) (found []*compiled, held int) {
 	cands := make([]*compiled, 0, 16)
 	for _, layer := range l.layers {
@@ -161,8 +161,8 @@ func (l *library) since(old []*compiled, top uint64, ls alert.Labels, t model.Mi
 	return l.sorted(append(cands, old...), ls, t)
 }
 
-// sorted are those of the candidates that are current, have not expired at t, and
-// match, ascending by ID, without repeats.
+// filter returns the candidates that are current, match, and have not expired at t, sorted by ID
+// and without duplicates.
 func (l *library) sorted(cands []*compiled, ls alert.Labels, t model.Millis) (found []*compiled, held int) {
 	for _, c := range cands {
 		if l.get(c.ID) != c || c.State(t) == model.SilenceExpired {
@@ -177,7 +177,7 @@ func (l *library) sorted(cands []*compiled, ls alert.Labels, t model.Millis) (fo
 	return slices.Compact(found), held
 }
 
-// active are the IDs of those that are active at t.
+// activeIDs returns the IDs of the silences that are active at t.
 func active(cs []*compiled, t model.Millis) []string {
 	var ids []string
 	for _, c := range cs {
@@ -188,14 +188,14 @@ func active(cs []*compiled, t model.Millis) []string {
 	return ids
 }
 
-// compiled is a silence with its matchers compiled. Immutable.
+// compiled is a silence with its compiled matchers. It is immutable.
 type compiled struct {
 	*model.Silence
 	sets []match.Set
 }
 
-// compile never fails altogether: a silence whose matchers do not compile, which
-// Validate lets nobody make, matches nothing.
+// compile compiles the matchers of s. On an error, which Validate rules out, it still returns a
+// silence that matches nothing.
 func compile(s *model.Silence) (*compiled, error) {
 	c := &compiled{Silence: s}
 	var sets []match.Set
@@ -229,8 +229,8 @@ func (c *compiled) match(ls alert.Labels) bool {
 	return slices.ContainsFunc(c.sets, func(s match.Set) bool { return s.Match(ls) })
 }
 
-// memory remembers which silences match which alert. It is bounded: each shard
-// keeps what was asked for lately and, before that, one generation more.
+// matchCache caches the matching silences of each alert. Each shard keeps two generations of
+// entries, and drops the older one when the newer one is full.
 type memory [shards]struct {
 	mu       sync.Mutex
 	cur, old map[model.AlertHash]memo
@@ -238,13 +238,12 @@ type memory [shards]struct {
 
 const (
 	shards = 32
-	// perShard times shards times two is how many alerts are remembered at
-	// most: a million.
+	// maxShardSize limits the cache to 2 * numShards * maxShardSize alerts, about a million.
 	perShard = 16384
 )
 
-// memo is what was found for one alert, in the library of that age and top. What
-// had expired at the time at is not in it.
+// cacheEntry is the result for one alert in the snapshot with these rewinds, rev and maxRev. It
+// omits the silences that had expired at the time at.
 type memo struct {
 	age, rev, top uint64
 	at            model.Millis
@@ -275,8 +274,8 @@ func (m *memory) put(h model.AlertHash, v memo) {
 	s.cur[h] = v
 }
 
-// Matcher returns what reports whether a silence matches an alert with these labels,
-// whatever its times are.
+// Matcher returns a function that reports whether s matches a label set, regardless of the
+// silence's times. If s does not compile, the function matches nothing.
 func Matcher(s *model.Silence) (func(alert.Labels) bool, error) {
 	c, err := compile(s)
 	return c.match, err

@@ -17,35 +17,35 @@ import (
 )
 
 const (
-	// MaxUntilResolved bounds a silence that lasts until its alerts are resolved.
+	// MaxUntilResolved is the maximum duration of a silence that lasts until its alerts resolve.
 	MaxUntilResolved = 7 * 24 * time.Hour
-	// ResolveDelay is how long none of its alerts must have fired.
+	// ResolveDelay is how long all alerts of such a silence must be resolved before it expires.
 	ResolveDelay = 10 * time.Minute
 
-	// maxWindow bounds the length of a window.
+	// maxWindow is the maximum length of a window.
 	maxWindow = 365 * 24 * time.Hour
 	// checkedWindows is how many windows of a new rule are checked for overlaps.
 	checkedWindows = 30
 )
 
-// ruleNames are the annotations of a rule. Only read.
+// ruleAnnotations lists the annotations that make up a rule.
 var ruleNames = []string{model.SilenceRepeat, model.SilenceZone, model.SilenceLength, model.SilenceSince, model.SilenceUntil}
 
-// Window is one time for which a silence that repeats is active.
+// Window is one period in which a repeating silence is active.
 type Window struct{ Start, End time.Time }
 
-// ApplyTo gives a silence the times of the window, as far as it is still to come at now.
+// applyTo sets the times of s to the part of the window that is not before now.
 func (w Window) ApplyTo(s *model.Silence, now time.Time) {
 	s.StartsAt, s.EndsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli())), model.Millis(w.End.UnixMilli())
 }
 
-// IsUntilResolved reports whether a silence expires when its alerts are resolved.
+// IsUntilResolved reports whether s expires when its alerts resolve.
 func IsUntilResolved(s *model.Silence) bool {
 	return s.Annotation(model.SilenceUntil) == model.UntilResolved
 }
 
-// RuleText is the rule of a silence for people: "every tue 22:00 for 2h, Europe/Berlin". It is
-// empty if there is none.
+// RuleText describes the rule of s, for example "every tue 22:00 for 2h, Europe/Berlin". It returns
+// "" if s has no rule.
 func RuleText(s *model.Silence) string {
 	text := s.Annotation(model.SilenceRepeat)
 	switch {
@@ -59,9 +59,8 @@ func RuleText(s *model.Silence) string {
 	return text + " for " + s.Annotation(model.SilenceLength) + ", " + cmp.Or(s.Annotation(model.SilenceZone), "UTC")
 }
 
-// NextWindows are up to n windows that follow the one which the silence holds, and that have not
-// ended at now; n is 1 at least. They are in the zone of the rule. The error says that the rule
-// cannot be read.
+// NextWindows returns up to n windows that follow the current window of s and have not ended at
+// now, in the rule's time zone. n must be at least 1. It returns an error if the rule is invalid.
 func NextWindows(s *model.Silence, now time.Time, n int) ([]Window, error) {
 	if !s.Repeats() {
 		return nil, nil
@@ -71,11 +70,11 @@ func NextWindows(s *model.Silence, now time.Time, n int) ([]Window, error) {
 	})
 }
 
-// ErrLastWindow says that no window follows the one which a silence holds.
+// errLastWindow means that no window follows the current window of a silence.
 var ErrLastWindow = fmt.Errorf("%w: it has no further window, so expire it instead", ErrInvalid)
 
-// Skip is the silence with its next window in place of the one that it holds. Errors:
-// ErrLastWindow, or that the rule cannot be read.
+// Skip returns s advanced to its next window. It returns an error that wraps ErrInvalid if there is
+// no next window, and another error if the rule is invalid.
 func Skip(s model.Silence, now time.Time) (model.Silence, error) {
 	next, err := NextWindows(&s, now, 1)
 	if len(next) == 0 {
@@ -85,7 +84,7 @@ func Skip(s model.Silence, now time.Time) (model.Silence, error) {
 	return s, nil
 }
 
-// windows are the first n of a silence's rule that are wanted.
+// findWindows returns the first n windows of the rule of s for which wanted returns true.
 func windows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, error) {
 	days, length, err := readRule(s)
 	if err != nil {
@@ -102,6 +101,7 @@ func windows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, error
 	return out, nil
 }
 
+// parseRule returns the calendar and the window length of a repeating silence.
 func readRule(s *model.Silence) (calendar, time.Duration, error) {
 	name := s.Annotation(model.SilenceZone)
 	zone, err := time.LoadLocation(name)
@@ -119,17 +119,17 @@ func readRule(s *model.Silence) (calendar, time.Duration, error) {
 	}
 	text := s.Annotation(model.SilenceRepeat)
 	if !isRRule(text) {
-		since = since.Add(-length) // a window that has begun counts
+		since = since.Add(-length) // include a window that has already started
 	}
 	days, err := newCalendar(text, since.In(zone))
 	return days, length, err
 }
 
-// applyRule checks the rule of want, and gives a new rule its first window. If the rule stays
-// that of existing, the times stay as the client says: it changes this one window.
+// applyRule validates the rule of want, and gives a new rule its first window. If the rule is that
+// of existing, the client's times are kept, so that it can change the current window.
 func applyRule(existing, want *model.Silence, now time.Time) error {
 	same := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
-	if same && len(want.Annotations) == 0 { // its client may know no annotations
+	if same && len(want.Annotations) == 0 { // the client may not know about annotations
 		for _, name := range ruleNames {
 			annotate(want, name, existing.Annotation(name))
 		}
@@ -158,8 +158,9 @@ func checkUntil(s *model.Silence, now time.Time) error {
 	return nil
 }
 
-// FirstWindows completes the new rule of s from its times, gives s its first window, and returns
-// that and some that follow. The error says what is wrong with the rule.
+// FirstWindows completes the new rule of s from the silence's times, and sets s to its first
+// window. It returns that window and some of the following ones, or an error if the rule is
+// invalid.
 func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 	from, to := time.UnixMilli(int64(s.StartsAt)).UTC(), time.UnixMilli(int64(s.EndsAt))
 	annotate(s, model.SilenceSince, from.Format(time.RFC3339))
@@ -183,8 +184,8 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 	return all, nil
 }
 
-// annotate gives a silence an annotation that it lacks. The old annotations may be shared, so
-// they are copied.
+// annotate adds an annotation to s, unless s already has it. It copies the annotations, which may
+// be shared.
 func annotate(s *model.Silence, name, value string) {
 	i, found := slices.BinarySearchFunc(s.Annotations, name, func(p model.Pair, name string) int { return cmp.Compare(p.Name, name) })
 	if !found && value != "" {
@@ -192,95 +193,98 @@ func annotate(s *model.Silence, name, value string) {
 	}
 }
 
-// scanEvery is how often the alerts of a silence until resolved are looked for. Resolved alerts
-// stay in the store until its next collection, so one that fires in between is seen as a rule.
+// scanInterval is how often the alerts of until-resolved silences are checked. Resolved alerts stay
+// in the store until its next garbage collection, so an alert that fires between two scans is
+// usually seen.
 const scanEvery = 30 * time.Second
 
-// Scheduler finds the changes that the rules of silences ask for. The leader runs one, and has
-// nothing to hand over: windows follow from the state, and a new Keeper waits ResolvedAfter
-// again. It is for one goroutine.
+// Scheduler computes the changes that the rules of silences call for. The leader runs it. A change
+// of leader hands nothing over: windows follow from the replicated state, and a new Scheduler waits
+// for ResolveDelay again. It is not safe for concurrent use.
 type Scheduler struct {
 	alerts iter.Seq[*alert.Alert]
 	logger *slog.Logger
-	// ruled are the silences with a rule at revision rev.
+	// ruled holds the silences that have a rule, as of revision rev.
 	rev   uint64
 	log   *model.SilenceLog
 	ruled []*model.Silence
-	// fired is when an alert of each silence until resolved last fired, as of scanned.
+	// lastFiring is when an alert of each until-resolved silence last fired, as of lastScan.
 	fired   map[string]time.Time
 	scanned time.Time
 }
 
-// NewScheduler makes a Keeper. Each range over alerts yields those of that moment, resolved ones too.
+// NewScheduler returns a Scheduler. Each iteration over alerts must yield the current alerts,
+// including resolved ones.
 func NewScheduler(alerts iter.Seq[*alert.Alert], logger *slog.Logger) *Scheduler {
 	return &Scheduler{alerts: alerts, logger: logger}
 }
 
-// Due returns silences as they should be at now. Each still has the Rev that it replaces, so
-// that it loses against a person's change. What is not written is due again later.
-func (k *Scheduler) Due(v View, now time.Time) []model.Silence {
-	if k.rev != v.SilenceRev() {
-		k.read(v)
+// Due returns the new versions of the silences that must change at now. Each has the Rev that it
+// replaces, so that it loses against a concurrent change by a user. A change that is not written is
+// returned again later.
+func (sch *Scheduler) Due(v View, now time.Time) []model.Silence {
+	if sch.rev != v.SilenceRev() {
+		sch.read(v)
 	}
 	var due []model.Silence
-	for _, s := range k.ruled {
+	for _, s := range sch.ruled {
 		if s.Repeats() && now.UnixMilli() >= int64(s.EndsAt) {
-			due = append(due, k.advance(s, now))
+			due = append(due, sch.advance(s, now))
 		}
 	}
-	if now.Sub(k.scanned).Abs() >= scanEvery {
-		due = append(due, k.resolved(now)...)
+	if now.Sub(sch.scanned).Abs() >= scanEvery {
+		due = append(due, sch.resolved(now)...)
 	}
 	return due
 }
 
-// read finds the silences with a rule in v. It looks at all silences only if one with a rule may
-// have changed.
-func (k *Scheduler) read(v View) {
+// refresh updates sch.ruled from v. It scans all silences only if one with a rule may have changed.
+func (sch *Scheduler) read(v View) {
 	hasRule := func(s *model.Silence) bool { return s.Repeats() || IsUntilResolved(s) }
-	written, logged := v.SilenceLog().Since(k.log)
-	k.rev, k.log = v.SilenceRev(), v.SilenceLog()
+	written, logged := v.SilenceLog().Since(sch.log)
+	sch.rev, sch.log = v.SilenceRev(), v.SilenceLog()
 	if logged && !slices.ContainsFunc(written, func(s *model.Silence) bool {
-		return hasRule(s) || slices.ContainsFunc(k.ruled, func(old *model.Silence) bool { return old.ID == s.ID })
+		return hasRule(s) || slices.ContainsFunc(sch.ruled, func(old *model.Silence) bool { return old.ID == s.ID })
 	}) {
 		return
 	}
-	k.ruled = nil
+	sch.ruled = nil
 	for s := range v.Silences() {
 		if hasRule(s) {
-			k.ruled = append(k.ruled, s)
+			sch.ruled = append(sch.ruled, s)
 		}
 	}
 }
 
-// advance gives a silence its next window, or takes its rule away if there is none.
-func (k *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
+// advance returns s with its next window, or without its rule if there is no next window.
+func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 	next, err := Skip(*s, now)
 	if err != nil {
 		if !errors.Is(err, ErrLastWindow) {
-			k.logger.Error("A silence does not repeat any more, because its rule cannot be read", "id", s.ID, "err", err)
+			sch.logger.Error("Invalid rule; the silence no longer repeats", "id", s.ID, "err", err)
 		}
 		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return slices.Contains(ruleNames, p.Name) })
 	}
-	// Not now: of two changes the later counts, and a person who expired the silence on a node
-	// that was cut off has to win.
+	// Do not use now: the later of two changes wins, and that must be a user who expired the
+	// silence on a partitioned node.
 	next.UpdatedAt++
 	return next
 }
 
-// resolved expires the silences whose alerts have not fired for ResolvedAfter.
-func (k *Scheduler) resolved(now time.Time) (due []model.Silence) {
-	at, before := model.Millis(now.UnixMilli()), k.fired
-	k.scanned, k.fired = now, make(map[string]time.Time)
-	for _, s := range k.ruled {
+// expireResolved returns expired versions of the silences whose alerts have not fired for
+// ResolveDelay.
+func (sch *Scheduler) resolved(now time.Time) (due []model.Silence) {
+	at, before := model.Millis(now.UnixMilli()), sch.fired
+	sch.scanned, sch.fired = now, make(map[string]time.Time)
+	for _, s := range sch.ruled {
 		if !IsUntilResolved(s) || s.State(at) != model.SilenceActive {
 			continue
 		}
-		k.fired[s.ID] = now
+		sch.fired[s.ID] = now
 		if last, known := before[s.ID]; known {
-			k.fired[s.ID] = k.lastFired(s, last, now)
+			sch.fired[s.ID] = sch.lastFired(s, last, now)
 		}
-		if now.Sub(k.fired[s.ID]) >= ResolveDelay {
+		if now.Sub(sch.fired[s.ID]) >= ResolveDelay {
 			ended := *s
 			ended.EndsAt, ended.UpdatedAt = at, at
 			due = append(due, ended)
@@ -289,13 +293,13 @@ func (k *Scheduler) resolved(now time.Time) (due []model.Silence) {
 	return due
 }
 
-// lastFired is when an alert of the silence last fired, but not before last.
-func (k *Scheduler) lastFired(s *model.Silence, last, now time.Time) time.Time {
+// lastFired returns when an alert that s matches last fired, or last if that is later.
+func (sch *Scheduler) lastFired(s *model.Silence, last, now time.Time) time.Time {
 	matches, err := Matcher(s)
 	if err != nil {
 		return last // it mutes nothing, and the Silencer has logged that
 	}
-	for a := range k.alerts {
+	for a := range sch.alerts {
 		if !matches(a.Labels) {
 			continue
 		}

@@ -16,33 +16,33 @@ import (
 )
 
 var (
-	// ErrInvalid says that a silence cannot be taken; what it is wrapped with
-	// says why, in Alertmanager's words.
+	// ErrInvalid is wrapped by errors about invalid silences, which add the reason in
+	// Alertmanager's words.
 	ErrInvalid = errors.New("invalid silence")
-	// ErrEndBeforeStart says that a silence would end before it starts. The text is the
-	// answer of POST /silences.
+	// ErrEndBeforeStart means that a silence would not end after its start. The text is the
+	// response of POST /silences.
 	//lint:ignore ST1005 clients see it like this
 	ErrEndBeforeStart = errors.New("Failed to create silence: start time must be before end time")
-	// ErrEndInPast says that a silence would have ended already. The text is the
-	// answer of POST /silences.
+	// ErrEndInPast means that a silence would have ended already. The text is the response of POST
+	// /silences.
 	//lint:ignore ST1005 clients see it like this
 	ErrEndInPast = errors.New("Failed to create silence: end time can't be in the past")
 )
 
-// ValidateTimes is what POST /silences checks before anything else. Zero times
-// are as the client sent them: a start of 0 is before any end.
+// ValidateTimes performs the first checks of POST /silences, and returns ErrEndBeforeStart or
+// ErrEndInPast. It applies no defaults, so a start of 0 is before any end.
 func ValidateTimes(s *model.Silence, now time.Time) error {
 	if s.StartsAt >= s.EndsAt {
 		return ErrEndBeforeStart
 	}
-	if time.UnixMilli(int64(s.EndsAt)).Before(now) && s.Annotation(model.SilenceRepeat) == "" { // else it moves to its next window
+	if time.UnixMilli(int64(s.EndsAt)).Before(now) && s.Annotation(model.SilenceRepeat) == "" { // a repeating silence moves to its next window
 		return ErrEndInPast
 	}
 	return nil
 }
 
-// Validate reports what is wrong with a silence, in Alertmanager's words and
-// order. Which label names are valid depends on the process's matcher mode.
+// Validate returns the first problem of s, with Alertmanager's error texts and order of checks.
+// Which label names are valid depends on the process's matcher mode.
 func Validate(s *model.Silence) error {
 	if len(s.MatcherSets) == 0 {
 		return errors.New("at least one matcher set required")
@@ -102,9 +102,8 @@ func validateMatcher(m model.Matcher, work *match.Work) error {
 	return nil
 }
 
-// matchesEmpty is not asked of a negative matcher: as in Alertmanager it counts
-// as selective whatever it excludes, and an expression is searched for without
-// anchors.
+// matchesEmpty reports whether m matches the empty string. As in Alertmanager, a negative matcher
+// never does, and a regular expression is matched without anchors.
 func matchesEmpty(m model.Matcher) bool {
 	switch m.Type {
 	case model.MatchEqual:
@@ -117,30 +116,29 @@ func matchesEmpty(m model.Matcher) bool {
 	}
 }
 
-// Change is what has to be proposed so that a silence becomes what a
-// client wants: Expire, Put, or both.
+// Change lists the commands to propose for a client's request: Put, preceded by Expire if that is
+// set.
 type Change struct {
-	// ID is the silence's ID after the change: what the client is answered.
+	// ID is the silence's ID after the change, for the response.
 	ID string
-	// Expire is the ID of a silence to end first, at At; "" for none.
+	// Expire is the ID of a silence to expire first, at the time At, or "".
 	Expire string
 	At     model.Millis
 	// Put is the silence to write.
 	Put model.Silence
-	// BaseRev is the revision that Put replaces; 0 for a new silence, which
-	// counts against the maximum number of silences.
+	// BaseRev is the revision that Put replaces. It is 0 for a new silence, which counts against
+	// the limit on the number of silences.
 	BaseRev uint64
 }
 
-// ErrNotFound says that no silence has the ID. Its text is the API's.
+// ErrNotFound means that no silence has the ID. The text is part of the API.
 var ErrNotFound = errors.New("silence not found")
 
-// PlanChange says how a silence is created, or changed where want.ID is set.
-// existing is the silence of that ID, nil if there is none. An existing silence
-// keeps its ID as long as the change does not alter what it muted before now;
-// otherwise it is ended, and a new one takes its place. newID makes an ID.
+// PlanChange returns the change that creates want or, if want.ID is set, updates existing. existing
+// is nil if no silence has that ID. A silence keeps its ID unless the update alters what it muted
+// before now. In that case it is expired, and replaced by a silence with an ID from newID.
 //
-// Errors: ErrNotFound, and ErrInvalid with a sentence, in Alertmanager's words.
+// The error is ErrNotFound, or wraps ErrInvalid.
 func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newID func() string) (Change, error) {
 	at := model.Millis(now.UnixMilli())
 	if want.StartsAt == 0 {
@@ -169,7 +167,7 @@ func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newI
 	return p, nil
 }
 
-// keepsID reports whether old can become want in place.
+// canUpdate reports whether old can be changed to want in place.
 func keepsID(old, want *model.Silence, now model.Millis) bool {
 	if !slices.EqualFunc(old.MatcherSets, want.MatcherSets, slices.Equal[[]model.Matcher]) {
 		return false
@@ -184,8 +182,7 @@ func keepsID(old, want *model.Silence, now model.Millis) bool {
 	}
 }
 
-// seconds is the Unix time in whole seconds: clients often send no fractions
-// back.
+// unixSeconds rounds t down to seconds, because clients often drop the fraction.
 func seconds(t model.Millis) int64 {
 	s := int64(t) / 1000
 	if t < 0 && int64(t)%1000 != 0 {
@@ -194,9 +191,10 @@ func seconds(t model.Millis) int64 {
 	return s
 }
 
-// FewAlerts is how many alerts a silence may match without a warning, even if there are no
-// others.
+// FewAlerts is the number of alerts that a silence may match without a warning, even if there are
+// no other alerts.
 const FewAlerts = 10
 
-// MatchesNearlyAll reports whether a silence matches so many of all alerts that it may be a mistake.
+// MatchesNearlyAll reports whether a silence matches so many alerts that it may be a mistake: more
+// than FewAlerts, and at least 90% of all.
 func MatchesNearlyAll(matched, all int) bool { return matched > FewAlerts && matched*10 >= all*9 }

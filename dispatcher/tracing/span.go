@@ -18,7 +18,7 @@ import (
 	oteltrace "go.opentelemetry.io/otel/trace"
 )
 
-// The names of the spans.
+// Span names.
 const (
 	SpanPostAlerts = "post alerts"
 	SpanFlushGroup = "flush group"
@@ -27,7 +27,7 @@ const (
 	SpanSend       = "send"
 )
 
-// The names of the attributes.
+// Attribute names.
 const (
 	AttrAlerts      = "tocsin.alerts"
 	AttrInvalid     = "tocsin.alerts.invalid"
@@ -41,18 +41,17 @@ const (
 	AttrTries       = "tocsin.tries"
 )
 
-// tracer makes spans once an Exporter has been given somewhere to send them.
+// tracer creates spans once an Exporter has an endpoint.
 var tracer = upstream.NewTracer("tocsin")
 
-// Span is a piece of work that takes time; nil while nothing is traced. It
-// belongs to one goroutine, its children to any.
+// Span is a traced operation. It is nil while tracing is off, and the methods of a nil Span do
+// nothing. A Span must be used by one goroutine, but any goroutine may start its children.
 type Span struct {
 	span oteltrace.Span
 	ctx  context.Context
 }
 
-// Start begins a span below parent, which may have ended, or a trace of its own if
-// parent is nil.
+// Start starts a child of parent, which may have ended, or a new trace if parent is nil.
 func Start(parent *Span, name string) *Span {
 	ctx := context.Background()
 	if parent != nil {
@@ -61,7 +60,7 @@ func Start(parent *Span, name string) *Span {
 	return startSpan(ctx, name)
 }
 
-// StartAt begins a trace with a span that began earlier.
+// StartAt starts a new trace whose root span began at the given time.
 func StartAt(began time.Time, name string) *Span {
 	if !Enabled() {
 		return nil
@@ -69,7 +68,7 @@ func StartAt(began time.Time, name string) *Span {
 	return startSpan(context.Background(), name, oteltrace.WithTimestamp(began))
 }
 
-// StartFromRequest begins a span below the one that a request's headers name, if they do.
+// StartFromRequest starts a span for r, as a child of the span in its Traceparent header, if any.
 func StartFromRequest(r *http.Request, name string) *Span {
 	ctx := r.Context()
 	if Enabled() && r.Header.Get("Traceparent") != "" {
@@ -78,8 +77,8 @@ func StartFromRequest(r *http.Request, name string) *Span {
 	return startSpan(ctx, name)
 }
 
-// Enabled reports whether there is somewhere to send spans: then the provider is
-// ours. The tracer alone would allocate to say no.
+// Enabled reports whether tracing is on, which is the case once Exporter.Apply has installed the
+// redacting provider. Unlike the tracer, it does not allocate when tracing is off.
 func Enabled() bool {
 	_, ok := otel.GetTracerProvider().(provider)
 	return ok
@@ -96,49 +95,49 @@ func startSpan(ctx context.Context, name string, opts ...oteltrace.SpanStartOpti
 	return &Span{span, ctx}
 }
 
-// IsRecording reports whether attributes are worth working out.
+// IsRecording reports whether the span records attributes, so that they are worth computing.
 func (s *Span) IsRecording() bool { return s != nil && s.span.IsRecording() }
 
-// SetString, Number and Flag set attributes.
+// SetString sets a string attribute.
 func (s *Span) SetString(name, value string) {
 	if s.IsRecording() {
 		s.span.SetAttributes(attribute.String(name, value))
 	}
 }
 
-// SetInt sets a number.
+// SetInt sets an integer attribute.
 func (s *Span) SetInt(name string, value int) {
 	if s.IsRecording() {
 		s.span.SetAttributes(attribute.Int(name, value))
 	}
 }
 
-// SetBool sets a truth.
+// SetBool sets a boolean attribute.
 func (s *Span) SetBool(name string, value bool) {
 	if s.IsRecording() {
 		s.span.SetAttributes(attribute.Bool(name, value))
 	}
 }
 
-// SetError marks the span as failed. The text must not hold a secret.
+// SetError marks the span as failed. text is exported as is, and must not contain a secret.
 func (s *Span) SetError(text string) {
 	if !s.IsRecording() {
 		return
 	}
-	if d, ok := s.span.(discreetSpan); ok { // always
+	if d, ok := s.span.(discreetSpan); ok { // always true
 		d.Span.SetStatus(codes.Error, text)
 	}
 }
 
-// End ends it. A span may have children after its end.
+// End ends the span. It can still get children afterwards.
 func (s *Span) End() {
 	if s != nil {
 		s.span.End()
 	}
 }
 
-// Context is ctx with the span: Alertmanager's HTTP clients make a child of it and
-// name that to the receiver.
+// Context returns ctx with the span attached. Alertmanager's HTTP clients start a child of it, and
+// propagate that to the receiver.
 func (s *Span) Context(ctx context.Context) context.Context {
 	if s == nil {
 		return ctx
@@ -146,9 +145,8 @@ func (s *Span) Context(ctx context.Context) context.Context {
 	return oteltrace.ContextWithSpan(ctx, s.span)
 }
 
-// Redact is a provider of spans that hold no secret. Alertmanager's HTTP clients make
-// spans, too, with the addresses that they ask, the headers that they send and what is
-// wrong with an answer.
+// Redact wraps p so that its spans contain no secrets. Alertmanager's HTTP clients create spans
+// too, and would record URLs, headers and error texts in them.
 func Redact(p oteltrace.TracerProvider) oteltrace.TracerProvider { return provider{p} }
 
 type provider struct{ oteltrace.TracerProvider }
@@ -175,7 +173,7 @@ type discreetSpan struct {
 	from provider
 }
 
-// open begin the names of attributes that may be exported.
+// allowedPrefixes lists the prefixes of the attributes that may be exported.
 var open = []string{
 	"tocsin.", "error.type", "http.conn.", "http.dns.", "http.local", "http.remote", "http.request.method",
 	"http.response.status_code", "network.", "server.",
@@ -188,7 +186,7 @@ func (s discreetSpan) SetAttributes(all ...attribute.KeyValue) {
 	})...)
 }
 
-// SetStatus implements oteltrace.Span. Span.Failed says why.
+// SetStatus implements oteltrace.Span. It drops the description; only Span.SetError can set one.
 func (s discreetSpan) SetStatus(code codes.Code, _ string) { s.Span.SetStatus(code, "") }
 
 // AddEvent implements oteltrace.Span.
@@ -200,28 +198,28 @@ func (s discreetSpan) RecordError(error, ...oteltrace.EventOption) {}
 // TracerProvider implements oteltrace.Span.
 func (s discreetSpan) TracerProvider() oteltrace.TracerProvider { return s.from }
 
-// Exporter sends the process's spans to where the configuration says. There is one
-// in a process.
+// Exporter sends spans to the configured endpoint. It sets OpenTelemetry's global provider, so a
+// process must have only one.
 type Exporter struct {
 	upstream *upstream.Manager
 	folder   string
 }
 
-// NewExporter makes an exporter that sends nothing yet. Relative paths of
-// certificates start from folder.
+// NewExporter returns an Exporter that sends nothing until Apply. dir is the base directory for
+// relative certificate paths.
 func NewExporter(logger *slog.Logger, folder string) *Exporter {
 	return &Exporter{upstream.NewManager(logger), folder}
 }
 
-// Run returns after Stop.
+// Run blocks until Stop is called.
 func (x *Exporter) Run() { x.upstream.Run() }
 
-// Stop exports what there is, for at most five seconds, and ends Run. It must be
-// called once.
+// Stop flushes the pending spans, for at most five seconds, and ends Run. It must be called exactly
+// once.
 func (x *Exporter) Stop() { x.upstream.Stop() }
 
-// Apply follows the key tracing of a configuration. With an error all stays as it
-// was.
+// Apply switches to c, the configuration's tracing section. On an error, the previous settings stay
+// in effect.
 func (x *Exporter) Apply(c upstream.TracingConfig) error {
 	if c.TLSConfig != nil {
 		own := *c.TLSConfig
@@ -235,7 +233,7 @@ func (x *Exporter) Apply(c upstream.TracingConfig) error {
 	if err := x.upstream.ApplyConfig(c); err != nil {
 		return err
 	}
-	if p, ok := otel.GetTracerProvider().(*tracesdk.TracerProvider); ok { // a new one
+	if p, ok := otel.GetTracerProvider().(*tracesdk.TracerProvider); ok { // ApplyConfig installed a new provider
 		otel.SetTracerProvider(Redact(p))
 	}
 	return nil

@@ -16,11 +16,11 @@ import (
 	"tocsin/fsm/model"
 )
 
-// MaxStories bounds the stories of an answer.
+// MaxStories is the maximum number of stories in a result of Ask.
 const MaxStories = 3
 
-// Ask explains the alerts that all matchers match, the worst group first. What fires comes
-// before what is over; that is included only if nothing fires.
+// Ask explains the alerts that match all matchers, most urgent group first. Resolved alerts are
+// included only if no firing alert matches.
 func (t *Explainer) Ask(ms []*labels.Matcher) timeline.Answer {
 	filter := match.NewFilter(ms)
 	takes := func(a *alert.Alert, _ dispatcher.AlertStatus) bool { return filter.Match(a.Labels) }
@@ -74,8 +74,8 @@ func (t *Explainer) explainEnded(e *Ended) timeline.Explanation {
 	return out
 }
 
-// ended are the groups whose alerts are over: those that the dispatcher still has, and then
-// those that this node remembers.
+// matchingEnded returns the groups whose matching alerts have ended: first those that the
+// dispatcher still has, then those from this node's history.
 func (t *Explainer) ended(filter alert.Filter, takes func(*alert.Alert, dispatcher.AlertStatus) bool) []Ended {
 	var out []Ended
 	seen := make(map[string]bool)
@@ -92,15 +92,16 @@ func (t *Explainer) ended(filter alert.Filter, takes func(*alert.Alert, dispatch
 	return out
 }
 
-// nothing says what is known where no alert was like what somebody asks for: since when, what
-// was dropped and, with hints, what is near and whether alerts come at all.
+// explainNoMatch returns the sentences for a query that matches no alert. They state how far back
+// the history goes and which alerts were dropped. With hints, they also mention similar alerts and
+// whether any alerts arrive at all.
 func (t *Explainer) nothing(ms []*labels.Matcher, hints bool) []string {
 	now := t.opts.Now()
 	if t.opts.Dispatcher.RunningConfig().Routes == nil {
 		return []string{"There is no configuration yet, so no one is notified."}
 	}
 	since, drops := timeline.Clock(t.opts.Changes.Since(), now), t.drops(now)
-	out := []string{"No node has heard of an alert like this since " + since + " UTC."}
+	out := []string{"No node has received an alert like this since " + since + " UTC."}
 	if len(drops) > 0 {
 		out = append([]string{"No alert like this was accepted since " + since + " UTC. It may be among the alerts that this node dropped; `tocsin doctor` says what to do."}, drops...)
 	}
@@ -122,7 +123,7 @@ func (t *Explainer) nothing(ms []*labels.Matcher, hints bool) []string {
 	return out
 }
 
-// drops describes the alerts that this node dropped recently, a sentence for each reason.
+// describeDrops describes the alerts that this node dropped recently, in one sentence per reason.
 func (t *Explainer) drops(now time.Time) (out []string) {
 	if t.opts.Losses == nil {
 		return nil
@@ -145,11 +146,11 @@ func (t *Explainer) drops(now time.Time) (out []string) {
 	return out
 }
 
-// maxNear bounds the values that are shown of a label.
+// maxNearValues is the maximum number of label values that describeNearMisses lists.
 const maxNear = 5
 
-// near finds alerts that all matchers but one match, and says what the label of that one is;
-// empty if there are none.
+// describeNearMisses finds alerts that match all matchers but one, and lists their values for that
+// matcher's label. It returns "" if there are none.
 func (t *Explainer) near(ms []*labels.Matcher) string {
 	values := make([]map[string]struct{}, len(ms))
 	t.opts.Dispatcher.Groups(dispatcher.GroupFilter{Resolved: true, Alert: func(a *alert.Alert, _ dispatcher.AlertStatus) bool {
@@ -181,8 +182,8 @@ func (t *Explainer) near(ms []*labels.Matcher) string {
 	return ""
 }
 
-// onlyMiss is the place of the only matcher that does not match; false if there is none, or
-// more.
+// onlyMiss returns the index of the only matcher that does not match ls. It returns false if there
+// is no such matcher, or several.
 func onlyMiss(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
 	miss := -1
 	for i, m := range ms {
@@ -197,7 +198,7 @@ func onlyMiss(ms []*labels.Matcher, ls alert.Labels) (int, bool) {
 	return miss, miss >= 0
 }
 
-// alike reports whether somebody may have meant one name by the other.
+// isSimilar reports whether one name contains the other, ignoring case.
 func alike(a, b string) bool {
 	a, b = strings.ToLower(a), strings.ToLower(b)
 	return a != "" && b != "" && (strings.Contains(a, b) || strings.Contains(b, a))

@@ -16,8 +16,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// remembered are the changes of an alert since it began to fire the last time, or until it was
-// over if it does not fire, as a group of it sees them.
+// lastFiringChanges returns the changes of an alert's latest firing, as seen by one of its groups.
 func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*event.Change {
 	var own []*event.Change
 	for c := range t.opts.Changes.All() {
@@ -26,7 +25,7 @@ func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*ev
 		}
 		if n := len(own); n > 0 && isOver(own[n-1]) {
 			if isOver(&c) {
-				continue // several groups noticed it
+				continue // several groups observed the same end
 			}
 			own = nil
 		}
@@ -38,14 +37,14 @@ func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*ev
 
 func isOver(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
 
-// held lists what muted an alert, and when nothing did any more.
+// muteSteps describes each time that an alert was muted or unmuted.
 func (t *Explainer) held(all []*event.Change, rt *route.Route) []timeline.Step {
 	var out []timeline.Step
 	for _, c := range all {
 		var s timeline.Step
 		switch c.Kind {
 		case event.Silenced:
-			// The group noticed it at a tick, or when nothing else muted the alert any more.
+			// The group observed the silence at a tick, or when the previous blocker ended.
 			s = t.silenced(c.By)
 			if s.At.IsZero() || s.At.After(c.At) || len(out) > 0 && s.At.Before(out[len(out)-1].At.Time) {
 				s.At = model.At(c.At)
@@ -64,14 +63,14 @@ func (t *Explainer) held(all []*event.Change, rt *route.Route) []timeline.Step {
 			continue
 		}
 		if n := len(out); n > 0 && out[n-1].Kind == s.Kind && out[n-1].Text == s.Text && out[n-1].Silence == s.Silence {
-			continue // it was noticed again, as after a reload
+			continue // observed again, for example after a reload
 		}
 		out = append(out, s)
 	}
 	return out
 }
 
-// freed says that what a step describes has ended.
+// unmutedStep describes the end of the muting that was describes.
 func freed(was *timeline.Step, at time.Time) timeline.Step {
 	s := timeline.Step{At: model.At(at), Kind: timeline.Freed, Text: "Not muted any more"}
 	switch {
@@ -83,7 +82,7 @@ func freed(was *timeline.Step, at time.Time) timeline.Step {
 	return s
 }
 
-// holdNow is what holds a group back now.
+// currentMuteStep describes what mutes a group now.
 func (t *Explainer) holdNow(g *Group) timeline.Step {
 	a, now := g.Lead, t.opts.Now()
 	switch StateOf(a) {
@@ -111,8 +110,8 @@ func (t *Explainer) holdNow(g *Group) timeline.Step {
 	}
 }
 
-// joinHold ends the steps about muting with what holds back now; nil: nothing does. If that
-// is the last one, it gets its end.
+// withCurrentMute appends the current state to the steps from muteSteps. current is nil if nothing
+// mutes the alert. If the last step already describes current, it only gets its end time.
 func joinHold(all []timeline.Step, now *timeline.Step, at time.Time) []timeline.Step {
 	n := len(all)
 	holds := n > 0 && all[n-1].Kind == timeline.Held
@@ -143,10 +142,10 @@ func (t *Explainer) silenced(id string) timeline.Step {
 	return s
 }
 
-// withRule is the comment of an active silence, and what its rule will do.
+// commentWithRule returns the comment of an active silence, followed by what its rule will do.
 func withRule(s *model.Silence, now time.Time) string {
 	rule := silence.RuleText(s)
-	switch next, _ := silence.NextWindows(s, now, 1); { // a rule that cannot be read has no next window
+	switch next, _ := silence.NextWindows(s, now, 1); { // an invalid rule has no next window
 	case rule == "":
 		return s.Comment
 	case silence.IsUntilResolved(s):
@@ -171,10 +170,10 @@ func mutedText(rt *route.Route, by string) string {
 	return "Muted by " + by
 }
 
-// maxDescribed bounds the labels of a description.
+// maxDescribedLabels is the maximum number of labels that describeAlert includes.
 const maxDescribed = 3
 
-// Describe names an alert in a sentence: its name and some labels that distinguish it from others.
+// describeAlert names an alert in a sentence, by its name and a few distinguishing labels.
 func Describe(ls alert.Labels) string {
 	words := []string{"another alert"}
 	if name := ls.Get("alertname"); name != "" {
@@ -188,7 +187,7 @@ func Describe(ls alert.Labels) string {
 	return strings.Join(words, " ")
 }
 
-// Verdict says who was notified of a group, or why no one is.
+// Verdict returns a summary of who was notified about a group, or why no one is.
 func (t *Explainer) Verdict(g *Group) timeline.Verdict {
 	if g.Held {
 		return t.heldBy(g)
@@ -198,7 +197,7 @@ func (t *Explainer) Verdict(g *Group) timeline.Verdict {
 
 const noOneReached = "No one reached: "
 
-// verdictOf puts failures first, then who knows.
+// outlookVerdict summarizes the outlooks of a receiver. Failures take precedence over successes.
 func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
 	if len(all) == 0 {
 		return timeline.Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
@@ -206,7 +205,7 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 	names := IntegrationNames(all)
 	var known, failed []string
 	var last, next time.Time
-	var hangs, retryHangs time.Time // when a send without a response began
+	var hangs, retryHangs time.Time // start of a send that has no response yet
 	sending := false
 	for i := range all {
 		o := &all[i]
@@ -258,7 +257,7 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 	}
 }
 
-// nextTry stands before the time of the next try, if one is to come.
+// nextTryText returns the words before the time of the next attempt, or "" if there is none.
 func nextTry(at time.Time) string {
 	if at.IsZero() {
 		return ""
@@ -266,7 +265,7 @@ func nextTry(at time.Time) string {
 	return "next try in"
 }
 
-// heldBy says what holds a group back.
+// mutedVerdict returns the verdict for a muted group.
 func (t *Explainer) heldBy(g *Group) timeline.Verdict {
 	switch s := g.Lead.Status; StateOf(g.Lead) {
 	case Inhibited:
@@ -293,7 +292,7 @@ func (t *Explainer) heldBy(g *Group) timeline.Verdict {
 	}
 }
 
-// lastSilence is the silence that expires last; nil if none is known.
+// lastSilence returns the silence that expires last, or nil if none is known.
 func (t *Explainer) lastSilence(ids []string) (last *model.Silence) {
 	for _, id := range ids {
 		if s, ok := t.opts.Silence(id); ok && (last == nil || s.EndsAt > last.EndsAt) {

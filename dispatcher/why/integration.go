@@ -8,13 +8,13 @@ import (
 	"tocsin/dispatcher"
 )
 
-// services are the names of integrations that are not just their type with a capital.
-var services = map[string]string{ // only read
+// serviceNames holds the display names that are not simply the capitalized integration type.
+var services = map[string]string{
 	"pagerduty": "PagerDuty", "opsgenie": "OpsGenie", "victorops": "VictorOps", "sns": "SNS", "msteams": "Teams",
 	"msteamsv2": "Teams", "wechat": "WeChat", "rocketchat": "Rocket.Chat", "incidentio": "incident.io", "jira": "Jira",
 }
 
-// IntegrationName is the service of an identity such as "slack/4be1c2".
+// IntegrationName returns the display name for an identity such as "slack/4be1c2".
 func IntegrationName(identity string) string {
 	kind, _, _ := strings.Cut(identity, "/")
 	if name := services[kind]; name != "" || kind == "" {
@@ -23,7 +23,8 @@ func IntegrationName(identity string) string {
 	return strings.ToUpper(kind[:1]) + kind[1:]
 }
 
-// IntegrationNames numbers those of the same service.
+// IntegrationNames returns the display name for each outlook, and numbers integrations of the same
+// service.
 func IntegrationNames(all []dispatcher.Outlook) []string {
 	ids := make([]string, len(all))
 	for i := range all {

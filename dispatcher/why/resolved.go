@@ -18,7 +18,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Ended is a group whose alerts are over, by the one that was over last.
+// Ended is a group whose alerts have ended. It is represented by the alert that ended last.
 type Ended struct {
 	Receiver, Group string
 	// More counts its other alerts.
@@ -26,12 +26,12 @@ type Ended struct {
 
 	last  *event.Change
 	route *route.Route
-	// view is the group while the dispatcher still has it.
+	// view is set while the dispatcher still has the group.
 	view *dispatcher.GroupView
 }
 
-// Ended are the groups with alerts that were over in the last 24 hours, the last first, as
-// far as this node remembers. Their routes are those that such alerts take now.
+// Ended returns the groups with selected alerts that ended in the last 24 hours according to this
+// node's history, most recent first. The alerts are routed by the current configuration.
 func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
 	routes := t.opts.Dispatcher.RunningConfig().Routes
 	if routes == nil {
@@ -61,7 +61,7 @@ func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
 	return out
 }
 
-// ledgerKeys has, for each alert, the ledger entries that mention it.
+// ledgerKeys maps each alert to the ledger entries that mention it.
 type ledgerKeys map[model.AlertHash][]*model.Entry
 
 func (t *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
@@ -79,7 +79,7 @@ func (t *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
 	return keys
 }
 
-// of returns the ledger key of an alert's group on a route. That is a former key if the alert
+// groupKey returns the ledger key of an alert's group on a route. That is a former key if the alert
 // was notified only before a route edit.
 func (k ledgerKeys) of(routes *route.Tree, rt *route.Route, c *event.Change) string {
 	own := rt.LedgerKey(rt.GroupLabels(c.Labels))
@@ -96,8 +96,8 @@ func (k ledgerKeys) of(routes *route.Tree, rt *route.Route, c *event.Change) str
 	return key
 }
 
-// lastChanges are those by which alerts were over, in the order of time. Alerts that fire
-// again are left out.
+// lastEnds returns the changes that ended the selected alerts, oldest first. It omits alerts that
+// fire again.
 func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 	last := make(map[model.AlertHash]*event.Change)
 	for c := range t.opts.Changes.All() {
@@ -121,7 +121,7 @@ func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 	return out
 }
 
-// OverStory is the story of a group whose alerts are over.
+// EndedStory returns the story of a group whose alerts have ended.
 func (t *Explainer) OverStory(e *Ended) timeline.Story {
 	c := e.last
 	running := t.opts.Dispatcher.RunningConfig()
@@ -167,14 +167,14 @@ func (t *Explainer) OverStory(e *Ended) timeline.Story {
 	return s
 }
 
-// StateOver is the state of an alert that does not fire any more.
+// stateOver is the state of an alert that no longer fires.
 const StateOver = "over"
 
-// ending is the end of an alert, with why no one was notified of it until then.
+// endStep describes the end of an alert and, unless it was notified, the reason why not.
 func ending(c *event.Change, notified bool, unnotified string) timeline.Step {
 	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
 	if c.Kind == event.TimedOut {
-		s.Text, s.Note = "Over, because its source stopped sending it", "It did not say that the alert is resolved."
+		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
 	}
 	if !notified {
 		s.Note = strings.TrimSpace(s.Note + " " + unnotified)
@@ -182,7 +182,8 @@ func ending(c *event.Change, notified bool, unnotified string) timeline.Step {
 	return s
 }
 
-// unnotified says why no one was notified while the alert fired; empty if other steps do.
+// unnotifiedReason explains why no one was notified while the alert fired. It returns "" if other
+// steps explain it.
 func (e *Ended) unnotified(holds []timeline.Step, integrations []string) string {
 	lasted := e.last.At.Sub(e.last.StartsAt)
 	switch {
@@ -198,8 +199,8 @@ func (e *Ended) unnotified(holds []timeline.Step, integrations []string) string 
 	}
 }
 
-// endedNow is a group of which everything is over, and that the dispatcher still has: some
-// integration is still to be notified of that.
+// endedFromView returns the Ended for a group whose alerts have all ended, but which the dispatcher
+// keeps until all integrations are notified.
 func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 	e := Ended{Receiver: v.Receiver, Group: v.LedgerKey, More: len(v.Alerts) - 1, route: v.Route, view: v}
 	for i := range v.Alerts {
@@ -216,8 +217,8 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 	return e
 }
 
-// Recorded explains a group that this node does not remember, because its alerts were over
-// before it started: what the delivery history has of it.
+// Recorded explains a group from the delivery history alone. It is for groups whose alerts ended
+// before this node started.
 func (t *Explainer) Recorded(receiver, group string) timeline.Explanation {
 	s := timeline.Story{Labels: route.ParseKeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
 	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
@@ -226,8 +227,8 @@ func (t *Explainer) Recorded(receiver, group string) timeline.Explanation {
 	return timeline.Explanation{Story: s, Verdict: timeline.Verdict{First: "Over", Then: "only the notifications of its group are known"}}
 }
 
-// recorded are the groups in the delivery history that such an alert may have been in, the
-// last that was notified first. Those that still fire hold other alerts.
+// recordedMatches explains the closed groups in the ledger that may have contained a matching
+// alert, most recently notified first. Only the first MaxStories elements are filled in.
 func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
 	last := make(map[model.DeliveryKey]time.Time)
 	for e := range t.opts.Entries() {
@@ -253,8 +254,8 @@ func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
 	return out
 }
 
-// mayHold reports whether a group with these labels may have held an alert that all matchers
-// match. One of them has to be about a label of the group.
+// mayContain reports whether a group with these labels may have contained an alert that matches all
+// matchers. At least one matcher must refer to a label of the group.
 func mayHold(of map[string]string, ms []*labels.Matcher) bool {
 	some := false
 	for _, m := range ms {

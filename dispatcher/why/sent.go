@@ -14,38 +14,40 @@ import (
 	"tocsin/fsm/model"
 )
 
-// The bounds of the notifications in a story: how many are read, and how many are shown at
-// its beginning and its end.
+// A story reads at most maxHistory notifications, and shows the first firstSent and the last
+// lastSent.
 const (
 	maxHistory = 50
 	firstSent  = 2
 	lastSent   = 5
 )
 
-// sendings chooses the notifications of a group.
+// sentQuery selects the notifications of a group.
 type sendings struct {
 	receiver, group string
 	since           time.Time
-	// holds say when an alert was held back: a message that went out then was about others.
+	// holds describes when the alert was muted. A message sent at such a time was about other
+	// alerts.
 	holds []timeline.Step
-	// over is when the alert resolved; a later resolved notification is shown although
-	// the alert was muted. It is zero unless the receiver gets such notifications.
+	// resolvedAt is when the alert resolved. A later resolved notification is shown even if the
+	// alert was muted. It is zero unless the receiver gets such notifications.
 	over time.Time
-	// names are those of the integrations, by identity.
+	// names maps the identities of integrations to their display names.
 	names map[string]string
 }
 
-// sent are notifications, with the failures of an integration until it was notified as one.
+// sentSteps describes the selected notifications. Consecutive failures of an integration are merged
+// into one step.
 func (t *Explainer) sent(q *sendings) []timeline.Step {
 	rows, err := t.opts.History(model.HistoryQuery{Receiver: q.receiver, Group: q.group, Limit: maxHistory})
 	if err != nil {
-		t.opts.Logger.Error("The history of a group cannot be read", "err", err)
+		t.opts.Logger.Error("Failed to read notification history", "err", err)
 		return []timeline.Step{{At: model.At(t.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
 	}
 	var out []timeline.Step
-	tries := make(map[string]int)    // of the failures
-	failed := make(map[string]int)   // the place of the step about them
-	first := make(map[string]string) // the error of the first of them
+	tries := make(map[string]int)    // number of consecutive failures
+	failed := make(map[string]int)   // index of their step
+	first := make(map[string]string) // error of the first failure
 	for _, d := range slices.Backward(rows) {
 		at, id := model.AtMillis(d.At).Time, d.Key.Integration
 		closes := !q.over.IsZero() && !at.Before(q.over) && d.Firing == 0
@@ -78,7 +80,7 @@ func (t *Explainer) sent(q *sendings) []timeline.Step {
 	return shortened(out)
 }
 
-// heldAt reports whether an alert was held back at that time.
+// isMutedAt reports whether the alert was muted at the given time.
 func heldAt(holds []timeline.Step, at time.Time) bool {
 	held := false
 	for i := range holds {
@@ -89,7 +91,7 @@ func heldAt(holds []timeline.Step, at time.Time) bool {
 	return held
 }
 
-// shortened leaves out the middle of a long list.
+// elideMiddle replaces the middle of a long list with one step.
 func shortened(all []timeline.Step) []timeline.Step {
 	left := len(all) - firstSent - lastSent
 	if left < 2 {
@@ -119,14 +121,14 @@ func stepOf(d *model.Delivery, name string) timeline.Step {
 			s.Note += ". " + d.Error
 		}
 	case model.OutcomeExpired:
-		s.Kind, s.Text, s.Note = timeline.Failed, name+" may not have been notified", "The node that was sending did not answer any more. Another one took over."
+		s.Kind, s.Text, s.Note = timeline.Failed, name+" may not have been notified", "The sending node stopped responding. Another node took over."
 	default:
 		s.Kind, s.Text, s.Note = timeline.Failed, name+" failed", d.Error
 	}
 	return s
 }
 
-// MessageText says what a message was about.
+// MessageText summarizes a message, for example "2 firing, 1 resolved".
 func MessageText(d *model.Delivery) string {
 	var parts []string
 	if d.Firing > 0 {
@@ -138,7 +140,7 @@ func MessageText(d *model.Delivery) string {
 	return strings.Join(parts, ", ")
 }
 
-// forwarding is the next post of alerts to another cluster.
+// forwardStep describes the next post of alerts to another cluster.
 func forwarding(o *dispatcher.Outlook) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
 	if o.Notified {
@@ -148,8 +150,8 @@ func forwarding(o *dispatcher.Outlook) timeline.Step {
 	return s
 }
 
-// sentByPartner are the last messages, where the partner cluster has sent them. They are not in
-// this cluster's history.
+// partnerSentSteps describes the last messages that the partner cluster sent, which are not in this
+// cluster's history.
 func sentByPartner(out []dispatcher.Outlook) (steps []timeline.Step) {
 	for i, name := range IntegrationNames(out) {
 		if o := &out[i]; o.Notified && o.Partner.SentLast {
@@ -159,7 +161,7 @@ func sentByPartner(out []dispatcher.Outlook) (steps []timeline.Step) {
 	return steps
 }
 
-// leftToPartner returns the step of the next message, with the partner's part in it.
+// withPartner adds to the step of the next message that the partner will send it, if so.
 func leftToPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name
@@ -168,15 +170,16 @@ func leftToPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step 
 	return s
 }
 
-// further is how a further receiver of a group stands, over all of its integrations.
+// stageStatus summarizes the integrations of one escalation stage.
 type further struct {
 	*dispatcher.Escalation
-	// last is when it was notified, next when it will be for the first time; zero if not.
+	// last is when the stage was last notified, and next is when it first will be. Either may be
+	// zero.
 	last, next time.Time
 	failed     bool
 }
 
-// further returns one for each further receiver.
+// stageStatuses returns the status of each stage of a group.
 func (t *Explainer) further(g *Group) (all []further) {
 	for _, e := range t.opts.Dispatcher.Escalations(g.GroupView) {
 		f := further{Escalation: &e}
@@ -193,7 +196,7 @@ func (t *Explainer) further(g *Group) (all []further) {
 	return all
 }
 
-// escalating are the steps to come about further receivers.
+// escalationSteps describes the upcoming escalations and fallbacks.
 func (t *Explainer) escalating(g *Group) (steps []timeline.Step) {
 	for _, f := range t.further(g) {
 		s := timeline.Step{At: model.At(f.next), Kind: timeline.Next}
@@ -212,8 +215,8 @@ func (t *Explainer) escalating(g *Group) (steps []timeline.Step) {
 	return steps
 }
 
-// withEscalation puts the next further receiver into a verdict, or else the last that was
-// notified. That the group's own receiver failed stays in front.
+// withEscalation adds the next stage to a verdict, or else the last stage that was notified. A
+// failure of the group's own receiver stays in front.
 func (t *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
 	if !v.Failed && v.After == "" {
 		return v // the first notification is still to come
@@ -252,7 +255,7 @@ func limitText(l *config.Limit) string {
 	return fmt.Sprintf("its limit of %d messages in %s", l.Messages, timeline.Span(l.Per))
 }
 
-// limited is the step of a message that waits for the limit of its receiver.
+// rateLimitStep describes a message that waits for the rate limit of its receiver.
 func limited(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
 	return timeline.Step{
 		At: model.At(now), Kind: timeline.Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),

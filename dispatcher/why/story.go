@@ -15,7 +15,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Story is the story of a group with alerts that fire.
+// Story returns the story of a group with firing alerts.
 func (t *Explainer) Story(g *Group) timeline.Story {
 	a, now := g.Lead.Alert, t.opts.Now()
 	out := t.outlook(g)
@@ -25,7 +25,7 @@ func (t *Explainer) Story(g *Group) timeline.Story {
 	}
 	known := t.remembered(a.Hash, g.Receiver, g.LedgerKey)
 	if n := len(known); n > 0 && isOver(known[n-1]) {
-		known = nil // it fires again, and only another node knows since when
+		known = nil // it fires again, and only another node saw that start
 	}
 	began := alert.Time(a.StartsAt)
 	s.Steps = append(received(began, known), t.routed(g.Route, a.Labels, g.Receiver, IntegrationNames(out)))
@@ -62,9 +62,9 @@ func (t *Explainer) Story(g *Group) timeline.Story {
 	return s
 }
 
-// inOrder sorts steps by time. The route and what follows from it come after the alert.
-// If a notification precedes the alert's arrival at this node, as after a restart, the story
-// starts at began, when the alert started firing.
+// sortSteps sorts steps by time, with none before the alert's arrival. If a notification precedes
+// the arrival at this node, as after a restart, the story starts at began, when the alert started
+// firing.
 func inOrder(steps []timeline.Step, began time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
 		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Attended) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
@@ -84,8 +84,8 @@ func inOrder(steps []timeline.Step, began time.Time) []timeline.Step {
 
 func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 
-// outlook is the dispatcher's, but for the alert that stands for the group: one that came
-// after the last message is not notified.
+// leadOutlook returns the group's outlooks from the perspective of its lead alert, which counts as
+// not notified if it joined after the last message.
 func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
 	out := t.opts.Dispatcher.Outlook(g.GroupView)
 	for i := range out {
@@ -96,10 +96,10 @@ func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
 	return out
 }
 
-// soon is how long after its start an alert is received as a rule.
+// usualReceiveDelay is how soon after its start an alert is normally received.
 const soon = time.Minute
 
-// received says when an alert came and from where, as far as this node knows.
+// receivedSteps describes when and from where this node received an alert.
 func received(began time.Time, known []*event.Change) []timeline.Step {
 	i := slices.IndexFunc(known, func(c *event.Change) bool { return c.Kind == event.Received })
 	if i < 0 {
@@ -116,7 +116,7 @@ func received(began time.Time, known []*event.Change) []timeline.Step {
 	return []timeline.Step{s}
 }
 
-// routed is the route that an alert took, and where else it went.
+// routeStep describes the route that an alert took, and its other receivers.
 func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) timeline.Step {
 	s := timeline.Step{Kind: timeline.Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
 	running := t.opts.Dispatcher.RunningConfig()
@@ -146,7 +146,7 @@ func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string
 	return s
 }
 
-// trail is the matchers on the way from one route down to another.
+// pathMatchers returns the matchers on the path from one route down to another.
 func trail(from, to *route.Route) []string {
 	var own []string
 	for _, m := range from.Matchers {
@@ -167,7 +167,7 @@ func nobody(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
 }
 
-// coming is what comes next, if nothing changes until then.
+// upcomingSteps describes the next notifications, assuming that nothing changes.
 func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
 	if len(out) == 0 {
 		return nil
@@ -198,7 +198,7 @@ func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) [
 	return steps
 }
 
-// sending is the step of a send that has no result yet.
+// sendingStep describes a send that has no result yet.
 func sending(name, node string, began, now time.Time) timeline.Step {
 	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified", Note: "By " + node + "."}
 	if waited(began, now) {
@@ -207,10 +207,10 @@ func sending(name, node string, began, now time.Time) timeline.Step {
 	return s
 }
 
-// waited reports whether a send began long enough ago to mention its duration.
+// isSlow reports whether a send began long enough ago to mention its duration.
 func waited(began, now time.Time) bool { return !began.IsZero() && now.Sub(began) >= time.Second }
 
-// sender names the node that sends.
+// nodeName returns the display name of a node.
 func sender(s *model.Status, id model.NodeID) string {
 	for i := range s.Peers {
 		if p := &s.Peers[i]; p.ID == id {
@@ -220,7 +220,7 @@ func sender(s *model.Status, id model.NodeID) string {
 	return "node " + string(id)
 }
 
-// next is the next message to an integration.
+// nextStep describes the next message to an integration.
 func next(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: name + " is notified"}
 	switch {
@@ -241,8 +241,8 @@ func next(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	return s
 }
 
-// Ack returns who works on a group: on all of its alerts that fire. Of several it is the
-// newest one of the alert that stands for the group. Nil: nobody does.
+// Ack returns the newest acknowledgment of the group's lead alert, or nil unless all unmuted alerts
+// of the group are acknowledged.
 func (t *Explainer) Ack(g *Group) *model.Ack {
 	now := t.opts.Now()
 	idle := func(a dispatcher.GroupedAlert) bool {
@@ -251,24 +251,23 @@ func (t *Explainer) Ack(g *Group) *model.Ack {
 	if g.Held || slices.ContainsFunc(g.Alerts, idle) {
 		return nil
 	}
-	if all := t.opts.Acks(g.Lead.Alert, now); len(all) > 0 { // it may have ended since
+	if all := t.opts.Acks(g.Lead.Alert, now); len(all) > 0 { // it may have just expired
 		return all[0]
 	}
 	return nil
 }
 
-// Acked says who works on alerts, and since when.
+// AckVerdict returns the verdict for acknowledged alerts.
 func Acked(a *model.Ack) timeline.Verdict {
 	return timeline.Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
 }
 
-// acked is the step of a story about who works on it.
+// ackStep describes an acknowledgment.
 func acked(a *model.Ack) timeline.Step {
 	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Attended, Text: a.By + " is on it", Note: a.Comment}
 }
 
-// addNotes puts the notes of the group among the steps. Those of an earlier time that it
-// fired come first.
+// addNotes adds the group's notes to the steps of s. Notes from an earlier firing come first.
 func (t *Explainer) addNotes(s *timeline.Story) {
 	for _, n := range t.opts.Notes(GroupID(s.Receiver, s.Group)) {
 		s.Steps = append(s.Steps, timeline.Step{At: model.AtMillis(n.At), Kind: timeline.Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
@@ -276,22 +275,22 @@ func (t *Explainer) addNotes(s *timeline.Story) {
 	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
 }
 
-// Recent is what a list says about the last 24 hours of an alert, as far as this node
-// remembers them. It is only read.
+// Recent summarizes the last 24 hours of each alert for lists, based on this node's history. It is
+// immutable.
 type Recent struct {
-	// began has the start of each time that an alert fired and was over, ascending.
+	// starts holds the start of each past firing of an alert, in ascending order.
 	began map[model.AlertHash][]time.Time
-	// expired is when a silence stopped muting an alert; the zero time while it still does.
+	// expired is when a silence stopped muting an alert, or the zero time while it still does.
 	expired map[model.AlertHash]time.Time
 }
 
-// Recent reads all changes once. Make one for a whole list.
+// Recent scans the whole history, so call it once per list.
 func (t *Explainer) Recent() *Recent {
 	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
 	for c := range t.opts.Changes.All() {
 		switch c.Kind {
 		case event.Resolved, event.TimedOut:
-			// Several groups may notice the same end.
+			// Several groups may observe the same end.
 			if known := r.began[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
 				r.began[c.Hash] = append(known, c.StartsAt)
 			}
@@ -309,8 +308,8 @@ func (t *Explainer) Recent() *Recent {
 	return r
 }
 
-// Again says how often an alert has fired, up to the time that began then: "9th time in
-// 24 h". It is empty for the first time.
+// Again describes how often an alert has fired, up to and including the firing that started at
+// began, for example "9th time in 24 h". It returns "" for the first time.
 func (r *Recent) Again(of model.AlertHash, began time.Time) string {
 	n := 1
 	for _, earlier := range r.began[of] {
@@ -328,6 +327,6 @@ func (r *Recent) Again(of model.AlertHash, began time.Time) string {
 	return fmt.Sprintf("%d%s time in 24 h", n, suffix)
 }
 
-// SilenceExpired is when the silence expired that muted an alert last; the zero time if none
-// has since the alert began.
+// SilenceExpired returns when the last silence that muted an alert expired, or the zero time if
+// none has since the alert started.
 func (r *Recent) SilenceExpired(of model.AlertHash) time.Time { return r.expired[of] }

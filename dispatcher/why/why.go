@@ -1,10 +1,3 @@
-// Package why explains why somebody was notified of an alert, or why no one was: one story in
-// the order of time, with what comes next. The pages, the API and the command line show the
-// same one.
-//
-// It decides nothing. What holds an alert back now and what comes next is asked of the
-// dispatcher, which decides both; what was sent is in the delivery history, and what else
-// changed in event.History. Here are the words, and which of them make up a story.
 package why
 
 import (
@@ -23,33 +16,33 @@ import (
 	"tocsin/fsm/model"
 )
 
-// Dispatcher knows where alerts stand, who was notified and who will be.
-// *dispatcher.Dispatcher is one.
+// Dispatcher provides the state of groups, and their past and future notifications.
+// *dispatcher.Dispatcher implements it.
 type Dispatcher interface {
 	Groups(dispatcher.GroupFilter) []dispatcher.GroupView
 	Outlook(*dispatcher.GroupView) []dispatcher.Outlook
 	Escalations(*dispatcher.GroupView) []dispatcher.Escalation
 	// MutingIntervals returns the time intervals that mute a route now, and until when.
 	MutingIntervals(*route.Route) (by []string, until time.Time)
-	// InhibitedBy returns the alert that inhibits another, and the number of the rule.
+	// InhibitedBy returns the alert that inhibits the given alert, and the index of the rule.
 	InhibitedBy(*alert.Alert) (by *alert.Alert, rule int, ok bool)
 	RunningConfig() dispatcher.RunningConfig
 }
 
-// Options are what a Explainer is made of. All but Changes, Losses and Teams are needed.
+// Options configures an Explainer. Changes, Losses and Teams are optional.
 type Options struct {
 	Dispatcher Dispatcher
-	// Silence finds a silence by its ID.
+	// Silence looks up a silence by its ID.
 	Silence func(id string) (*model.Silence, bool)
-	// Acks returns who works on an alert at a time, the newest first.
+	// Acks returns the acknowledgments that cover an alert at a time, newest first.
 	Acks func(*alert.Alert, time.Time) []*model.Ack
-	// Notes returns the notes of the group with this GroupID, the oldest first.
+	// Notes returns the notes of the group with this GroupID, oldest first.
 	Notes func(group string) []*model.Note
-	// Teams are those of the running configuration.
+	// Teams returns the teams of the running configuration.
 	Teams func() config.Teams
 	// History returns notifications, newest first.
 	History func(model.HistoryQuery) ([]model.Delivery, error)
-	// Entries are what the cluster knows of each receiver.
+	// Entries returns the entries of the ledger.
 	Entries func() iter.Seq[*model.Entry]
 	Changes *event.History
 	// Losses returns the posted alerts that this node recently dropped or repaired.
@@ -59,25 +52,25 @@ type Options struct {
 	Now    func() time.Time
 }
 
-// Explainer builds the stories. It is safe for concurrent use.
+// Explainer builds the stories of alerts. It is safe for concurrent use.
 type Explainer struct{ opts Options }
 
-// New makes a Explainer.
+// New returns an Explainer.
 func New(o Options) *Explainer { return &Explainer{o} }
 
-// Group is a group of alerts with what decides its place among others.
+// Group is a group of alerts with the fields by which lists are sorted.
 type Group struct {
 	*dispatcher.GroupView
-	// Lead is the alert that stands for the group: the newest of the worst.
+	// Lead is the alert that represents the group: the newest of those with the highest severity.
 	Lead     *dispatcher.GroupedAlert
 	Severity alert.Severity
-	// Shown counts the alerts of the kind that the lead is of: firing ones, unless all
-	// are held back.
+	// Shown counts the unmuted alerts, or all alerts if Held is set.
 	Shown int
-	Held  bool
+	// Held is set if all alerts are muted.
+	Held bool
 }
 
-// NewGroup makes a Group of a view that has alerts.
+// NewGroup returns the Group for v, which must have at least one alert.
 func NewGroup(v *dispatcher.GroupView) Group {
 	g := Group{GroupView: v, Held: true}
 	for i := range v.Alerts {
@@ -97,12 +90,12 @@ func NewGroup(v *dispatcher.GroupView) Group {
 	return g
 }
 
-// SeverityOf is how bad an alert is.
+// SeverityOf returns the severity of a.
 func SeverityOf(a *dispatcher.GroupedAlert) alert.Severity {
 	return alert.ParseSeverity(a.Labels.Get(alert.SeverityLabel))
 }
 
-// The states of an alert, as people say them.
+// The states of an alert, as shown to users.
 const (
 	Firing    = "firing"
 	Inhibited = "inhibited"
@@ -110,8 +103,8 @@ const (
 	Silenced  = "silenced"
 )
 
-// StateOf names the first reason why no one is notified, in the order in which the
-// dispatcher looks for them.
+// StateOf returns Firing, or the first reason why a is muted, in the order in which the dispatcher
+// checks them.
 func StateOf(a *dispatcher.GroupedAlert) string {
 	switch s := a.Status; {
 	case s.State != dispatcher.StateSuppressed:
@@ -125,19 +118,19 @@ func StateOf(a *dispatcher.GroupedAlert) string {
 	}
 }
 
-// Name is the alertname that all alerts of the group have; empty if they differ.
+// Name returns the group's alertname label, or "" if it is not grouped by alertname.
 func (g *Group) Name() string { return g.Labels.Get("alertname") }
 
-// GroupID names a group in addresses: a receiver and a key of the ledger. Acknowledgement
-// links use it, so a sender must not be able to construct a group with the ID of another.
+// GroupID returns the ID of a group for use in URLs. Acknowledgment links use it, so a sender of
+// alerts must not be able to construct a group with the ID of another.
 func GroupID(receiver, ledgerKey string) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(receiver+"\xff"+ledgerKey)))
 }
 
-// ID is the group's GroupID.
+// ID returns the group's GroupID.
 func (g *Group) ID() string { return GroupID(g.Receiver, g.LedgerKey) }
 
-// ByUrgency is the order of lists: groups that notify somebody, the worst, the newest.
+// ByUrgency compares groups for sorting: unmuted groups first, then by severity, then newest first.
 func ByUrgency(a, b *Group) int { return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.Key, b.Key)) }
 
 func (g *Group) rank() alert.Rank {

@@ -12,10 +12,10 @@ import (
 	"unicode/utf8"
 )
 
-// width is that of a terminal.
+// width is the assumed width of a terminal.
 const width = 80
 
-// Write writes an answer for a terminal.
+// Write formats a for a terminal.
 func (a *Answer) Write(w io.Writer) error {
 	var b strings.Builder
 	now := a.Now.Time
@@ -29,13 +29,13 @@ func (a *Answer) Write(w io.Writer) error {
 		a.Stories[i].write(&b, now)
 	}
 	if a.More > 0 {
-		fmt.Fprintf(&b, "\nGroups that are not shown: %d. More matchers choose among them.\n", a.More)
+		fmt.Fprintf(&b, "\nGroups that are not shown: %d. Add matchers to narrow the result.\n", a.More)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// Title names the alert of the story by all its labels.
+// Title returns the name and all other labels of the story's alert.
 func (s *Story) Title() string {
 	title := cmp.Or(s.Labels["alertname"], "(no alertname)")
 	for _, name := range slices.Sorted(maps.Keys(s.Labels)) {
@@ -63,7 +63,7 @@ func (s *Explanation) write(b *strings.Builder, now time.Time) {
 	}
 }
 
-// Text is the verdict in sentences.
+// Text formats the verdict as sentences.
 func (v *Verdict) Text(now time.Time) string {
 	text := v.First
 	if v.Then != "" {
@@ -83,7 +83,7 @@ func (v *Verdict) Text(now time.Time) string {
 	return text + "."
 }
 
-// Sentence is what the step says.
+// Sentence formats the step as text.
 func (s *Step) Sentence(now time.Time) string {
 	text := s.Text
 	if s.Kind == Next {
@@ -101,7 +101,7 @@ func (s *Step) Sentence(now time.Time) string {
 	return text + ": " + s.Note
 }
 
-// in ends a sentence about an event that is due after d.
+// formatDue returns the end of a sentence about an event that is due after d.
 func in(d time.Duration) string {
 	if d <= time.Second/2 {
 		return " now"
@@ -109,7 +109,7 @@ func in(d time.Duration) string {
 	return " in " + Span(d)
 }
 
-// Clock is a time for people, in UTC: with its day if that is another.
+// Clock formats t in UTC, with the date if it differs from that of now.
 func Clock(t, now time.Time) string {
 	if t, now = t.UTC(), now.UTC(); t.YearDay() == now.YearDay() && t.Year() == now.Year() {
 		return t.Format("15:04:05")
@@ -117,7 +117,7 @@ func Clock(t, now time.Time) string {
 	return t.UTC().Format("Jan 2 15:04")
 }
 
-// day is a time to come, to the minute.
+// formatDeadline formats a future time in UTC, to the minute.
 func day(t, now time.Time) string {
 	t, now = t.UTC(), now.UTC()
 	switch {
@@ -130,7 +130,7 @@ func day(t, now time.Time) string {
 	}
 }
 
-// Span is a time for people, in one unit.
+// Span formats the absolute value of d in a single unit, for example "5 min".
 func Span(d time.Duration) string {
 	s := d.Abs().Seconds()
 	switch {
@@ -145,10 +145,11 @@ func Span(d time.Duration) string {
 	}
 }
 
-// maxWord bounds a word: an address is whole, a label of 60 kB does not hide the answer.
+// maxWord is the maximum length of a word in runes. It fits a URL, but keeps a 60 kB label from
+// hiding the rest.
 const maxWord = 500
 
-// wrap writes a text behind a first column, on lines that fit a terminal.
+// wrap writes column followed by text, wrapped to width and indented to the end of column.
 func wrap(b *strings.Builder, column, text string) {
 	indent := strings.Repeat(" ", utf8.RuneCountInString(column))
 	line, empty := column, true
