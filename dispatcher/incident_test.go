@@ -91,3 +91,24 @@ func TestOverflowLeavesNoIncidentOpen(t *testing.T) {
 		}
 	})
 }
+
+// After a route split, a closer resolves the former incident once the new groups have finished with
+// its alerts. They never finish for an integration that keeps failing, which must not affect the
+// receiver's other integrations.
+func TestFailingSiblingKeepsNoIncidentOpen(t *testing.T) {
+	withSibling := func(routes string) string {
+		const hook = `{url: "http://localhost/"}`
+		return replaceOnce(incidents(routes), hook, hook+`, {url: "`+failingURL+`"}`)
+	}
+	inBubble(t, 3, withSibling(routeTo("pager", "db|web", "")), func(r *rig) {
+		r.fire(inDB, inWeb)
+		r.until(5 * minute)
+		for _, n := range r.nodes {
+			n.use(1, withSibling(routeTo("pager", "db", "")+routeTo("pager", "web", "")))
+		}
+		r.until(10 * minute)
+		r.resolve(inDB, inWeb)
+		r.until(15 * minute)
+		r.wantsByKey("1 firing a,b; 1 resolved a,b")
+	})
+}
