@@ -27,16 +27,16 @@ var ErrInvalid = errors.New("not acknowledged")
 // New returns an acknowledgment of alerts that are firing at now. A duration of 0 means
 // MaxDuration. It accepts 1 to model.MaxAckAlerts alerts, and by and comment may have
 // model.MaxAckText bytes in total.
-func New(by, comment string, alerts []*alert.Alert, lasts time.Duration, now time.Time) (*model.Ack, error) {
-	if lasts == 0 {
-		lasts = MaxDuration
+func New(by, comment string, alerts []*alert.Alert, duration time.Duration, now time.Time) (*model.Ack, error) {
+	if duration == 0 {
+		duration = MaxDuration
 	}
 	switch {
 	case len(alerts) == 0:
 		return nil, fmt.Errorf("%w: no firing, unmuted alert was selected", ErrInvalid)
 	case len(alerts) > model.MaxAckAlerts:
 		return nil, fmt.Errorf("%w: %d alerts are selected, but the limit is %d: select fewer", ErrInvalid, len(alerts), model.MaxAckAlerts)
-	case lasts < 0 || lasts > MaxDuration:
+	case duration < 0 || duration > MaxDuration:
 		return nil, fmt.Errorf("%w: it can last %d hours at most; a silence can last longer", ErrInvalid, int(MaxDuration.Hours()))
 	case by == "":
 		return nil, fmt.Errorf("%w: a name is required", ErrInvalid)
@@ -44,26 +44,26 @@ func New(by, comment string, alerts []*alert.Alert, lasts time.Duration, now tim
 		return nil, fmt.Errorf("%w: the name and the comment are longer than %d bytes", ErrInvalid, model.MaxAckText)
 	}
 	a := &model.Ack{
-		ID: newAckID(), By: by, Comment: comment,
-		At: model.Millis(now.UnixMilli()), Until: model.Millis(now.Add(lasts).UnixMilli()),
+		ID: newID(), By: by, Comment: comment,
+		At: model.Millis(now.UnixMilli()), Until: model.Millis(now.Add(duration).UnixMilli()),
 	}
 	hashes := make([]model.AlertHash, len(alerts))
 	for i, x := range alerts {
 		hashes[i] = x.Hash
-		a.Newest = max(a.Newest, started(x))
+		a.Newest = max(a.Newest, startMillis(x))
 	}
 	a.Alerts = model.NewAlertSet(hashes...)
 	return a, nil
 }
 
 // newID returns a random ID that is short enough to type.
-func newAckID() string {
+func newID() string {
 	var b [5]byte
 	rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])
 }
 
-func started(a *alert.Alert) model.Millis {
+func startMillis(a *alert.Alert) model.Millis {
 	return model.Millis(time.Duration(a.StartsAt).Milliseconds())
 }
 
@@ -79,22 +79,22 @@ type Index struct {
 	view   func() RecordView
 	logger *slog.Logger
 
-	mu   sync.Mutex // held while the snapshot is rebuilt
-	read atomic.Pointer[ackIndex]
+	mu     sync.Mutex // held while the snapshot is rebuilt
+	latest atomic.Pointer[snapshot]
 }
 
 // snapshot holds the acknowledgments of one revision.
-type ackIndex struct {
+type snapshot struct {
 	rev uint64
 	// byAlert holds the acknowledgments of each alert, newest first.
-	of   map[model.AlertHash][]*model.Ack
-	byID map[string]*model.Ack
+	byAlert map[model.AlertHash][]*model.Ack
+	byID    map[string]*model.Ack
 }
 
 // NewIndex returns an Index over view, which is called for every query and must be cheap.
 func NewIndex(view func() RecordView, logger *slog.Logger) *Index {
 	ix := &Index{view: view, logger: logger}
-	ix.read.Store(&ackIndex{})
+	ix.latest.Store(&snapshot{})
 	return ix
 }
 
@@ -125,10 +125,10 @@ func (ix *Index) Get(id string) *model.Ack { return ix.current().byID[id] }
 
 // covering yields the unexpired acknowledgments of a. An alert that has resolved and fired again
 // has a later start, and is no longer covered.
-func (p *ackIndex) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
+func (snap *snapshot) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] {
 	return func(yield func(*model.Ack) bool) {
-		for _, x := range p.of[a.Hash] {
-			if now.UnixMilli() < int64(x.Until) && started(a) <= x.Newest && !yield(x) {
+		for _, x := range snap.byAlert[a.Hash] {
+			if now.UnixMilli() < int64(x.Until) && startMillis(a) <= x.Newest && !yield(x) {
 				return
 			}
 		}
@@ -136,25 +136,25 @@ func (p *ackIndex) covering(a *alert.Alert, now time.Time) iter.Seq[*model.Ack] 
 }
 
 // current returns the snapshot of the latest view, and rebuilds it if needed.
-func (ix *Index) current() *ackIndex {
-	if p := ix.read.Load(); p.rev == ix.view().RecordRev() {
-		return p
+func (ix *Index) current() *snapshot {
+	if snap := ix.latest.Load(); snap.rev == ix.view().RecordRev() {
+		return snap
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	// Get the view again under the lock, so that an older snapshot never replaces a newer one.
 	v := ix.view()
-	p := ix.read.Load()
-	if p.rev == v.RecordRev() {
-		return p
+	snap := ix.latest.Load()
+	if snap.rev == v.RecordRev() {
+		return snap
 	}
-	p = ix.reading(v)
-	ix.read.Store(p)
-	return p
+	snap = ix.build(v)
+	ix.latest.Store(snap)
+	return snap
 }
 
-func (ix *Index) reading(v RecordView) *ackIndex {
-	p := &ackIndex{rev: v.RecordRev()}
+func (ix *Index) build(v RecordView) *snapshot {
+	snap := &snapshot{rev: v.RecordRev()}
 	var all []*model.Ack
 	for r := range v.Records(model.RecordAck) {
 		a, err := model.AckOf(r)
@@ -165,15 +165,15 @@ func (ix *Index) reading(v RecordView) *ackIndex {
 		all = append(all, a)
 	}
 	if len(all) == 0 {
-		return p
+		return snap
 	}
 	slices.SortFunc(all, func(x, y *model.Ack) int { return cmp.Or(cmp.Compare(y.At, x.At), cmp.Compare(x.ID, y.ID)) })
-	p.of, p.byID = make(map[model.AlertHash][]*model.Ack), make(map[string]*model.Ack, len(all))
+	snap.byAlert, snap.byID = make(map[model.AlertHash][]*model.Ack), make(map[string]*model.Ack, len(all))
 	for _, a := range all {
-		p.byID[a.ID] = a
+		snap.byID[a.ID] = a
 		for _, h := range a.Alerts {
-			p.of[h] = append(p.of[h], a)
+			snap.byAlert[h] = append(snap.byAlert[h], a)
 		}
 	}
-	return p
+	return snap
 }

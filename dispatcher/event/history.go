@@ -69,25 +69,25 @@ type History struct {
 	mu sync.Mutex // guards the fields below
 	// chunks holds the changes, oldest first. Entries are never modified, so readers need the lock
 	// only to copy the list.
-	pages []page
-	bytes int
+	chunks []chunk
+	bytes  int
 	// No change after since is missing. lastPost and lastPostFrom describe the latest post of
 	// alerts.
-	since, last time.Time
-	from        string
+	since, lastPost time.Time
+	lastPostFrom    string
 }
 
 // chunk is a batch of changes that are dropped together.
-type page struct {
+type chunk struct {
 	changes []entry
 	bytes   int
 }
 
 // entry stores a Change in a third of its size, because nearly every alert has one.
 type entry struct {
-	at, began int64
-	hash      model.AlertHash
-	labels    alert.Labels
+	at, startsAt int64
+	hash         model.AlertHash
+	labels       alert.Labels
 	*cause
 }
 
@@ -98,25 +98,25 @@ type cause struct {
 	source              alert.Labels
 }
 
-func (p *page) add(c *Change) {
-	var o *cause
+func (p *chunk) add(c *Change) {
+	var shared *cause
 	if n := len(p.changes); n > 0 {
-		o = p.changes[n-1].cause
+		shared = p.changes[n-1].cause
 	}
-	if o == nil || o.kind != c.Kind || o.by != c.By || o.receiver != c.Receiver || o.group != c.Group || !o.source.Equal(c.Source) {
-		o = &cause{c.Kind, c.By, c.Receiver, c.Group, c.Source}
+	if shared == nil || shared.kind != c.Kind || shared.by != c.By || shared.receiver != c.Receiver || shared.group != c.Group || !shared.source.Equal(c.Source) {
+		shared = &cause{c.Kind, c.By, c.Receiver, c.Group, c.Source}
 	}
-	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.StartsAt), c.Hash, c.Labels, o})
+	p.changes = append(p.changes, entry{alert.Nanos(c.At), alert.Nanos(c.StartsAt), c.Hash, c.Labels, shared})
 }
 
 func (e *entry) change() Change {
 	return Change{
-		Kind: e.kind, At: alert.Time(e.at), StartsAt: alert.Time(e.began), Hash: e.hash, Labels: e.labels,
+		Kind: e.kind, At: alert.Time(e.at), StartsAt: alert.Time(e.startsAt), Hash: e.hash, Labels: e.labels,
 		By: e.by, Source: e.source, Receiver: e.receiver, Group: e.group,
 	}
 }
 
-const pageLength = 128
+const chunkLength = 128
 
 // NewHistory returns an empty History. r may be nil.
 func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
@@ -127,57 +127,57 @@ func NewHistory(now func() time.Time, r prometheus.Registerer) *History {
 }
 
 // Add records a change. It does no I/O.
-func (m *History) Add(c Change) {
-	if m == nil {
+func (h *History) Add(c Change) {
+	if h == nil {
 		return
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if n := len(m.pages); n == 0 || len(m.pages[n-1].changes) == pageLength {
-		m.forget()
-		m.pages = append(m.pages, page{changes: make([]entry, 0, pageLength)})
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if n := len(h.chunks); n == 0 || len(h.chunks[n-1].changes) == chunkLength {
+		h.trim()
+		h.chunks = append(h.chunks, chunk{changes: make([]entry, 0, chunkLength)})
 	}
-	p, size := &m.pages[len(m.pages)-1], c.size()
+	p, size := &h.chunks[len(h.chunks)-1], c.size()
 	p.add(&c)
 	p.bytes += size
-	m.bytes += size
+	h.bytes += size
 }
 
 // trim drops the oldest chunks while they are too old or the history is too large. The caller must
 // hold h.mu.
-func (m *History) forget() {
-	old := m.now().Add(-HistoryRetention)
-	for len(m.pages) > 0 {
-		p := m.pages[0]
+func (h *History) trim() {
+	cutoff := h.now().Add(-HistoryRetention)
+	for len(h.chunks) > 0 {
+		p := h.chunks[0]
 		newest := alert.Time(p.changes[len(p.changes)-1].at)
-		if m.bytes <= maxBytes && newest.After(old) {
+		if h.bytes <= maxBytes && newest.After(cutoff) {
 			return
 		}
-		if newest.After(old) {
-			m.dropped.Add(float64(len(p.changes)))
+		if newest.After(cutoff) {
+			h.dropped.Add(float64(len(p.changes)))
 		}
-		if newest.After(m.since) {
-			m.since = newest
+		if newest.After(h.since) {
+			h.since = newest
 		}
-		m.bytes -= p.bytes
-		m.pages[0] = page{}
-		m.pages = m.pages[1:]
+		h.bytes -= p.bytes
+		h.chunks[0] = chunk{}
+		h.chunks = h.chunks[1:]
 	}
 }
 
 // All yields the changes of the last 24 hours, in the order in which they were added.
-func (m *History) All() iter.Seq[Change] {
+func (h *History) All() iter.Seq[Change] {
 	return func(yield func(Change) bool) {
-		if m == nil {
+		if h == nil {
 			return
 		}
-		m.mu.Lock()
-		pages := append([]page(nil), m.pages...)
-		m.mu.Unlock()
-		old := m.now().Add(-HistoryRetention)
-		for _, p := range pages {
+		h.mu.Lock()
+		chunks := append([]chunk(nil), h.chunks...)
+		h.mu.Unlock()
+		cutoff := h.now().Add(-HistoryRetention)
+		for _, p := range chunks {
 			for i := range p.changes {
-				if c := p.changes[i].change(); c.At.After(old) && !yield(c) {
+				if c := p.changes[i].change(); c.At.After(cutoff) && !yield(c) {
 					return
 				}
 			}
@@ -186,55 +186,55 @@ func (m *History) All() iter.Seq[Change] {
 }
 
 // Since returns the time from which the history is complete.
-func (m *History) Since() time.Time {
-	if m == nil {
+func (h *History) Since() time.Time {
+	if h == nil {
 		return time.Time{}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if old := m.now().Add(-HistoryRetention); m.since.Before(old) {
-		return old
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if cutoff := h.now().Add(-HistoryRetention); h.since.Before(cutoff) {
+		return cutoff
 	}
-	return m.since
+	return h.since
 }
 
 // AddPost records the firing alerts that a post from the given address brought: new alerts, alerts
 // that fire again, and alerts that only other nodes had received so far.
-func (m *History) AddPost(from string, res *alert.PutResult) {
-	if m == nil {
+func (h *History) AddPost(from string, res *alert.PutResult) {
+	if h == nil {
 		return
 	}
-	now := m.now()
-	m.mu.Lock()
-	m.last, m.from = now, from
-	m.mu.Unlock()
-	came := func(a *alert.Alert) {
+	now := h.now()
+	h.mu.Lock()
+	h.lastPost, h.lastPostFrom = now, from
+	h.mu.Unlock()
+	addReceived := func(a *alert.Alert) {
 		if !a.Resolved(now) {
-			m.Add(Change{Kind: Received, At: now, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels, By: from})
+			h.Add(Change{Kind: Received, At: now, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels, By: from})
 		}
 	}
 	for _, c := range res.Changes {
 		if c.Old == nil || c.Old.Resolved(now) {
-			came(c.New)
+			addReceived(c.New)
 		}
 	}
 	for _, r := range res.Confirmed {
-		came(r.Load())
+		addReceived(r.Load())
 	}
 }
 
 // LastPost returns the time and the source address of the latest post to this node. The time is
 // zero if there was none since the start.
-func (m *History) LastPost() (at time.Time, from string) {
-	if m == nil {
+func (h *History) LastPost() (at time.Time, from string) {
+	if h == nil {
 		return time.Time{}, ""
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.last, m.from
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.lastPost, h.lastPostFrom
 }
 
 // AddEnd records that an alert ended. kind is Resolved or TimedOut.
-func (m *History) AddEnd(kind Kind, at time.Time, a *alert.Alert) {
-	m.Add(Change{Kind: kind, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
+func (h *History) AddEnd(kind Kind, at time.Time, a *alert.Alert) {
+	h.Add(Change{Kind: kind, At: at, StartsAt: alert.Time(a.StartsAt), Hash: a.Hash, Labels: a.Labels})
 }

@@ -122,7 +122,7 @@ func (r *Recorder) Silenced(ids []string, a *alert.Alert) {
 		r.record(func() eventrecorder.EventData {
 			s := &silencepb.Silence{Id: id}
 			if known, ok := r.opts.Silence(id); ok {
-				s = silenceOf(known)
+				s = toProto(known)
 			}
 			u := a.ToUpstream()
 			return eventrecorder.NewSilenceMutedAlertEvent(s, u.Fingerprint(), u.Labels)
@@ -148,9 +148,9 @@ func (r *Recorder) SilenceSet(s *model.Silence, created bool) {
 	}
 	r.record(func() eventrecorder.EventData {
 		if created {
-			return eventrecorder.NewSilenceCreatedEvent(silenceOf(s))
+			return eventrecorder.NewSilenceCreatedEvent(toProto(s))
 		}
-		return eventrecorder.NewSilenceUpdatedEvent(silenceOf(s))
+		return eventrecorder.NewSilenceUpdatedEvent(toProto(s))
 	})
 }
 
@@ -171,9 +171,9 @@ var matcherTypes = map[labels.MatchType]silencepb.Matcher_Type{
 	labels.MatchNotRegexp: silencepb.Matcher_NOT_REGEXP,
 }
 
-func silenceOf(s *model.Silence) *silencepb.Silence {
+func toProto(s *model.Silence) *silencepb.Silence {
 	out := &silencepb.Silence{
-		Id: s.ID, StartsAt: stamp(s.StartsAt), EndsAt: stamp(s.EndsAt), UpdatedAt: stamp(s.UpdatedAt), CreatedBy: s.CreatedBy, Comment: s.Comment,
+		Id: s.ID, StartsAt: toTimestamp(s.StartsAt), EndsAt: toTimestamp(s.EndsAt), UpdatedAt: toTimestamp(s.UpdatedAt), CreatedBy: s.CreatedBy, Comment: s.Comment,
 	}
 	for _, set := range s.MatcherSets {
 		ms := &silencepb.MatcherSet{}
@@ -185,13 +185,13 @@ func silenceOf(s *model.Silence) *silencepb.Silence {
 	return out
 }
 
-func stamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Time()) }
+func toTimestamp(t model.Millis) *timestamppb.Timestamp { return timestamppb.New(t.Time()) }
 
 // Recorder writes events to the configured outputs. It is safe for concurrent use, and the methods
 // of a nil Recorder do nothing.
 type Recorder struct {
-	opts RecorderOptions
-	to   eventrecorder.Recorder
+	opts     RecorderOptions
+	upstream eventrecorder.Recorder
 	// ctx enables recording in Alertmanager's package.
 	ctx context.Context
 }
@@ -212,7 +212,7 @@ type RecorderOptions struct {
 func NewRecorder(o RecorderOptions) *Recorder {
 	return &Recorder{
 		opts: o, ctx: eventrecorder.WithEventRecording(context.Background()),
-		to: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
+		upstream: eventrecorder.NewRecorderFromConfig(eventrecorder.Config{}, o.Instance, o.Logger, o.Registerer),
 	}
 }
 
@@ -227,7 +227,7 @@ func (r *Recorder) Apply(c eventrecorder.Config) {
 			*path = filepath.Join(r.opts.Dir, *path)
 		}
 	}
-	r.to.ApplyConfig(c)
+	r.upstream.ApplyConfig(c)
 }
 
 // Close flushes the queued events and closes the outputs.
@@ -235,10 +235,10 @@ func (r *Recorder) Close() error {
 	if r == nil {
 		return nil
 	}
-	return r.to.Close()
+	return r.upstream.Close()
 }
 
-func (r *Recorder) record(build func() eventrecorder.EventData) { r.to.RecordEvent(r.ctx, build) }
+func (r *Recorder) record(build func() eventrecorder.EventData) { r.upstream.RecordEvent(r.ctx, build) }
 
 // CountOutputs returns the number of outputs in c.
 func CountOutputs(c eventrecorder.Config) int {

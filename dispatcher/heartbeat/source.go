@@ -17,25 +17,25 @@ import (
 
 // source is one sender of a heartbeat.
 type source struct {
-	of *watched
+	heartbeat *heartbeat
 	// marker is pinned in the store. beat is its content as last read.
 	marker *alert.Record
 	beat   beat
 	// since is the monotonic time from which the source counts as silent.
 	since time.Time
 	// lostLabels are the labels of the alert that is raised when the source is lost.
-	lost alert.Labels
+	lostLabels alert.Labels
 }
 
 // isWatched reports whether the source can be lost. A heartbeat that was never received has one
 // placeholder source without labels.
-func (s *source) watched() bool {
-	return s.beat.event == heard || s.beat.event == added && s.of.sources == 0
+func (s *source) isWatched() bool {
+	return s.beat.event == eventReceived || s.beat.event == eventAdded && s.heartbeat.sources == 0
 }
 
 func (s *source) status() model.Heartbeat {
-	h := model.Heartbeat{Name: s.of.Name, Labels: byValues(s.of.Heartbeat, s.marker.Load().Labels), After: model.Seconds(s.of.After.Seconds()), From: s.beat.from}
-	if s.beat.event == heard {
+	h := model.Heartbeat{Name: s.heartbeat.Name, Labels: byValues(s.heartbeat.Heartbeat, s.marker.Load().Labels), After: model.Seconds(s.heartbeat.After.Seconds()), From: s.beat.from}
+	if s.beat.event == eventReceived {
 		h.Last = model.At(s.beat.at)
 	}
 	return h
@@ -43,17 +43,17 @@ func (s *source) status() model.Heartbeat {
 
 const (
 	// stallThreshold is the gap between two checks above which the process counts as suspended.
-	stalled = 3 * time.Second
+	stallThreshold = 3 * time.Second
 	// partitionFactor multiplies the timeout while the node is partitioned, and for catchUpDelay
 	// afterwards, during which the missed beats arrive.
-	cutOffFactor = 3
-	catchUp      = 5 * time.Second
+	partitionFactor = 3
+	catchUpDelay    = 5 * time.Second
 	// startGrace is the maximum time after a start in which no source is lost. If it were longer,
 	// restarts could hide that a nightly job is missing.
 	startGrace = 10 * time.Minute
 	// forgottenTTL is how long a forgotten source keeps its marker, so that absent nodes learn of
 	// it.
-	keepForgotten = 7 * 24 * time.Hour
+	forgottenTTL = 7 * 24 * time.Hour
 )
 
 // Check raises and resolves the HeartbeatLost alerts. Call it every second, once there is a
@@ -62,30 +62,30 @@ func (w *Watcher) Check() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	if gap := now.Sub(w.checked); gap > stalled && !w.checked.IsZero() {
+	if gap := now.Sub(w.lastCheck); gap > stallThreshold && !w.lastCheck.IsZero() {
 		for _, s := range w.sources {
 			s.resume(now, gap)
 		}
 	}
-	w.read(now)
-	if w.checked = now; len(w.sources)+len(w.raised) == 0 {
+	w.drainInbox(now)
+	if w.lastCheck = now; len(w.sources)+len(w.raised) == 0 {
 		return
 	}
 	if !w.opts.Connected() {
-		w.cutOffAt = now
+		w.lastPartitioned = now
 	}
 	lost := make(map[model.AlertHash]bool)
 	for _, s := range w.sources {
-		if s.watched() && w.judge(s, now) {
-			lost[s.lost.Hash()] = true
-		} else if s.beat.event != added || !s.watched() {
-			lost[s.lost.Hash()] = false
+		if s.isWatched() && w.checkSource(s, now) {
+			lost[s.lostLabels.Hash()] = true
+		} else if s.beat.event != eventAdded || !s.isWatched() {
+			lost[s.lostLabels.Hash()] = false
 		}
-		if s.beat.event == forgotten && now.Sub(s.since) > keepForgotten {
-			w.drop(s.marker)
+		if s.beat.event == eventForgotten && now.Sub(s.since) > forgottenTTL {
+			w.dropMarker(s.marker)
 		}
 	}
-	w.resolveAllBut(lost)
+	w.resolveRecovered(lost)
 }
 
 // resume excludes a suspension of the process from the source's silence. If the source became
@@ -93,79 +93,79 @@ func (w *Watcher) Check() {
 // start.
 func (s *source) resume(now time.Time, gap time.Duration) {
 	silent := now.Sub(s.since)
-	left := s.of.After - max(0, silent-gap)
-	if left > 0 && silent >= s.of.After {
-		left = max(left, min(s.of.After, startGrace))
+	left := s.heartbeat.After - max(0, silent-gap)
+	if left > 0 && silent >= s.heartbeat.After {
+		left = max(left, min(s.heartbeat.After, startGrace))
 	}
-	s.since = now.Add(left - s.of.After)
+	s.since = now.Add(left - s.heartbeat.After)
 }
 
 // drainInbox processes the store's changes since the last check.
-func (w *Watcher) read(now time.Time) {
+func (w *Watcher) drainInbox(now time.Time) {
 	w.inboxMu.Lock()
 	in := w.inbox
 	w.inbox = newInbox()
 	w.inboxMu.Unlock()
 	for r := range in.own {
 		if r.Load().IsMarker() {
-			w.adopt(r)
+			w.trackMarker(r)
 		} else {
 			w.raised[r] = struct{}{}
 		}
 	}
 	w.countSources()
-	for _, h := range *w.watched.Load() {
+	for _, h := range *w.heartbeats.Load() {
 		for r := range in.beats {
 			if a := r.Load(); h.matches(a) {
-				w.hear(h, a)
+				w.recordPost(h, a)
 			}
 		}
 		h.since = cmp.Or(h.since, now)
 		if labels := sourceLabels(h.Heartbeat, alert.Labels{}); h.sources == 0 && w.sources[labels.Hash()] == nil {
 			// Use the oldest possible timestamp, so that it never replaces a beat that another node
 			// has.
-			a := beat{event: added, at: w.opts.Now()}.marker(labels)
+			a := beat{event: eventAdded, at: w.opts.Now()}.marker(labels)
 			a.UpdatedAt = 1
-			w.put(a)
+			w.putMarker(a)
 		}
 	}
 }
 
 func (w *Watcher) countSources() {
-	for _, h := range *w.watched.Load() {
+	for _, h := range *w.heartbeats.Load() {
 		h.sources = 0
 	}
 	for _, s := range w.sources {
-		if s.beat.event == heard {
-			s.of.sources++
+		if s.beat.event == eventReceived {
+			s.heartbeat.sources++
 		}
 	}
 }
 
 // writeBeat replaces the marker of a source, even if the clock was set back.
-func (w *Watcher) write(labels alert.Labels, b beat) {
+func (w *Watcher) writeBeat(labels alert.Labels, b beat) {
 	a := b.marker(labels)
 	a.UpdatedAt = alert.Nanos(b.at)
 	if r, ok := w.opts.Store.Get(a.Hash); ok {
 		a.UpdatedAt = max(a.UpdatedAt, r.Load().UpdatedAt+1)
 	}
-	w.put(a)
+	w.putMarker(a)
 }
 
-func (w *Watcher) put(marker alert.Alert) {
+func (w *Watcher) putMarker(marker alert.Alert) {
 	w.opts.Raise(marker)
 	if r, ok := w.opts.Store.Get(marker.Hash); ok {
-		w.adopt(r)
+		w.trackMarker(r)
 	}
 }
 
 // trackMarker updates a source from its marker, and pins the marker while its heartbeat is
 // configured.
-func (w *Watcher) adopt(marker *alert.Record) {
+func (w *Watcher) trackMarker(marker *alert.Record) {
 	a := marker.Load()
-	h := w.named(a.Labels.Get(nameLabel))
+	h := w.find(a.Labels.Get(nameLabel))
 	if h == nil || !a.IsMarker() || !a.Labels.Equal(sourceLabels(h.Heartbeat, a.Labels)) {
-		w.drop(marker)
+		w.dropMarker(marker)
 		return
 	}
 	s := w.sources[a.Hash]
@@ -176,8 +176,8 @@ func (w *Watcher) adopt(marker *alert.Record) {
 		s = &source{marker: marker}
 		w.sources[a.Hash] = s
 	}
-	s.of, s.lost = h, lostLabels(h.Heartbeat, a.Labels)
-	if b := beatOf(a); b != s.beat {
+	s.heartbeat, s.lostLabels = h, lostLabels(h.Heartbeat, a.Labels)
+	if b := parseBeat(a); b != s.beat {
 		s.beat, s.since = b, time.Now()
 		if h.since.IsZero() { // the beat is from before the start
 			s.since = s.since.Add(min(0, b.at.Sub(w.opts.Now())))
@@ -185,7 +185,7 @@ func (w *Watcher) adopt(marker *alert.Record) {
 	}
 }
 
-func (w *Watcher) drop(marker *alert.Record) {
+func (w *Watcher) dropMarker(marker *alert.Record) {
 	if hash := marker.Load().Hash; w.sources[hash] != nil && w.sources[hash].marker == marker {
 		delete(w.sources, hash)
 		marker.Release()
@@ -195,8 +195,8 @@ func (w *Watcher) drop(marker *alert.Record) {
 // firingAlert returns the HeartbeatLost alert of s if it fires and refers to the source's last
 // beat, and nil otherwise. An alert that is newer than the marker may have overtaken a later
 // marker, or may come from a partitioned node. The times of the beats distinguish these cases.
-func (w *Watcher) loss(s *source) *alert.Alert {
-	r, ok := w.opts.Store.Get(s.lost.Hash())
+func (w *Watcher) firingAlert(s *source) *alert.Alert {
+	r, ok := w.opts.Store.Get(s.lostLabels.Hash())
 	if !ok {
 		return nil
 	}
@@ -211,23 +211,23 @@ func (w *Watcher) loss(s *source) *alert.Alert {
 }
 
 // checkSource reports whether s is lost, and raises or refreshes its alert if so.
-func (w *Watcher) judge(s *source, now time.Time) (lost bool) {
-	wall, cutOff := w.opts.Now(), now.Sub(w.cutOffAt) < catchUp
-	if a := w.loss(s); a != nil {
-		if alert.Time(a.EndsAt).Sub(wall) < lostLasts/2 {
-			w.opts.Raise(s.lostAlert(wall, cutOff))
+func (w *Watcher) checkSource(s *source, now time.Time) (lost bool) {
+	wall, partitioned := w.opts.Now(), now.Sub(w.lastPartitioned) < catchUpDelay
+	if a := w.firingAlert(s); a != nil {
+		if alert.Time(a.EndsAt).Sub(wall) < lostAlertTTL/2 {
+			w.opts.Raise(s.lostAlert(wall, partitioned))
 		}
 		return true
 	}
-	wait := s.of.After
-	if cutOff {
-		wait *= cutOffFactor
+	wait := s.heartbeat.After
+	if partitioned {
+		wait *= partitionFactor
 	}
-	if now.Sub(s.since) < wait || now.Sub(s.of.since) < min(wait, startGrace) {
+	if now.Sub(s.since) < wait || now.Sub(s.heartbeat.since) < min(wait, startGrace) {
 		return false
 	}
-	w.opts.Logger.Warn("Heartbeat lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", cutOff)
-	w.opts.Raise(s.lostAlert(wall, cutOff))
+	w.opts.Logger.Warn("Heartbeat lost", "heartbeat", s.status().Source(), "last", s.beat.String(), "cut_off", partitioned)
+	w.opts.Raise(s.lostAlert(wall, partitioned))
 	return true
 }
 
@@ -235,14 +235,14 @@ func (w *Watcher) judge(s *source, now time.Time) (lost bool) {
 // longer configured. lost has no key for a source that this node has never seen. A partitioned node
 // leaves the alerts of such sources alone, because its configuration may be old, or the marker
 // still in transit.
-func (w *Watcher) resolveAllBut(lost map[model.AlertHash]bool) {
+func (w *Watcher) resolveRecovered(lost map[model.AlertHash]bool) {
 	now := w.opts.Now()
 	for r := range w.raised {
 		a := *r.Load()
 		switch isLost, known := lost[a.Hash]; {
-		case a.Resolved(now) || !raisedHere(&a):
+		case a.Resolved(now) || !isOwnLostAlert(&a):
 			delete(w.raised, r)
-		case isLost, !known && time.Since(w.cutOffAt) < catchUp:
+		case isLost, !known && time.Since(w.lastPartitioned) < catchUpDelay:
 		default:
 			a.EndsAt, a.UpdatedAt = alert.Nanos(now), max(alert.Nanos(now), a.UpdatedAt+1)
 			a.StartsAt = min(a.StartsAt, a.EndsAt)
@@ -259,16 +259,16 @@ const (
 )
 
 // sourceLabels returns the labels of the marker for an alert that matches h.
-func sourceLabels(h *config.Heartbeat, of alert.Labels) alert.Labels {
-	m := byValues(h, of)
+func sourceLabels(h *config.Heartbeat, ls alert.Labels) alert.Labels {
+	m := byValues(h, ls)
 	m[nameLabel], m[byLabel] = h.Name, strings.Join(slices.Sorted(slices.Values(h.By)), ",")
 	return alert.NewLabels(m)
 }
 
-func byValues(h *config.Heartbeat, of alert.Labels) map[string]string {
+func byValues(h *config.Heartbeat, ls alert.Labels) map[string]string {
 	m := make(map[string]string)
 	for _, name := range h.By {
-		if value := of.Get(name); value != "" {
+		if value := ls.Get(name); value != "" {
 			m[name] = value
 		}
 	}
@@ -285,23 +285,23 @@ type beat struct {
 type event string
 
 const (
-	added     event = "added" // configured, but never received
-	heard     event = "heard"
-	forgotten event = "forgotten"
+	eventAdded     event = "added" // configured, but never received
+	eventReceived  event = "heard"
+	eventForgotten event = "forgotten"
 )
 
 func (b beat) marker(labels alert.Labels) alert.Alert {
 	return alert.NewMarker(labels, map[string]string{"event": string(b.event), "at": b.at.UTC().Format(time.RFC3339Nano), "from": b.from})
 }
 
-func beatOf(marker *alert.Alert) beat {
+func parseBeat(marker *alert.Alert) beat {
 	at, _ := time.Parse(time.RFC3339Nano, marker.Annotations.Get("at")) // written by marker
 	return beat{event(marker.Annotations.Get("event")), at, marker.Annotations.Get("from")}
 }
 
 // String returns the value for config.LastBeatAnnotation.
 func (b beat) String() string {
-	if b.event != heard {
+	if b.event != eventReceived {
 		return "never"
 	}
 	return b.at.Format(time.RFC3339Nano)
@@ -309,7 +309,7 @@ func (b beat) String() string {
 
 // lostAlertTTL is the timeout of a HeartbeatLost alert. A beat resolves the alert, so this only has
 // to exceed any outage of the whole cluster.
-const lostLasts = 30 * 24 * time.Hour
+const lostAlertTTL = 30 * 24 * time.Hour
 
 func lostLabels(h *config.Heartbeat, source alert.Labels) alert.Labels {
 	m := byValues(h, source)
@@ -319,22 +319,22 @@ func lostLabels(h *config.Heartbeat, source alert.Labels) alert.Labels {
 }
 
 // lostAlert returns the HeartbeatLost alert for s.
-func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
-	b, a := s.beat, alert.FromLabels(s.lost)
-	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now), alert.Nanos(now), alert.Nanos(now.Add(lostLasts))
+func (s *source) lostAlert(now time.Time, partitioned bool) alert.Alert {
+	b, a := s.beat, alert.FromLabels(s.lostLabels)
+	a.StartsAt, a.UpdatedAt, a.EndsAt = alert.Nanos(now), alert.Nanos(now), alert.Nanos(now.Add(lostAlertTTL))
 	at := b.at.Format(time.DateTime + " UTC")
 	description := "It was added at " + at + ", and was never heard."
-	if b.event == heard {
+	if b.event == eventReceived {
 		description = strings.TrimSuffix("Last heard at "+at+" from "+b.from, " from ") + "."
 	}
-	if cutOff {
+	if partitioned {
 		description += " The reporting node is cut off from the other nodes, which may still receive it."
 	}
 	if strings.Contains(b.from, "://") {
 		a.GeneratorURL = b.from
 	}
 	a.Annotations = alert.NewAnnotations(map[string]string{
-		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.of.After)),
+		"summary":     fmt.Sprintf("Heartbeat %s was not heard for %s", s.status().Source(), prommodel.Duration(s.heartbeat.After)),
 		"description": description, config.LastBeatAnnotation: b.String(),
 	})
 	return a
@@ -342,6 +342,6 @@ func (s *source) lostAlert(now time.Time, cutOff bool) alert.Alert {
 
 // isOwnLostAlert reports whether a is a HeartbeatLost alert of this cluster, as opposed to one that
 // another cluster has forwarded.
-func raisedHere(a *alert.Alert) bool {
+func isOwnLostAlert(a *alert.Alert) bool {
 	return a.Name() == config.HeartbeatLost && a.Annotations.Get(config.LastBeatAnnotation) != "" && a.Annotations.Get(alert.PathAnnotation) == ""
 }

@@ -22,7 +22,7 @@ func TestHeartbeatAfterAStall(t *testing.T) {
 				Store: store, Raise: func(a alert.Alert) { store.Raise(time.Now(), a) },
 				Connected: func() bool { return true }, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 			})
-			w.Use([]config.Heartbeat{{Name: "job", After: time.Minute}})
+			w.Apply([]config.Heartbeat{{Name: "job", After: time.Minute}})
 			w.Check()
 			if err := w.Beat("job", "here"); err != nil {
 				t.Fatal(err)

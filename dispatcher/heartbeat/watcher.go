@@ -35,14 +35,14 @@ const MaxSources = 1000
 
 // Errors of Beat and Forget.
 var (
-	ErrUnknown   = errors.New("there is no such heartbeat: `tocsin heartbeat list` shows those that are watched")
-	ErrNotCalled = errors.New("this heartbeat has matchers: it is fed by alerts, and cannot be called")
+	ErrUnknown     = errors.New("there is no such heartbeat: `tocsin heartbeat list` shows those that are watched")
+	ErrNotCallable = errors.New("this heartbeat has matchers: it is fed by alerts, and cannot be called")
 )
 
 // Watcher watches the heartbeats of a configuration. It is safe for concurrent use.
 type Watcher struct {
-	opts    Options
-	watched atomic.Pointer[[]*watched]
+	opts       Options
+	heartbeats atomic.Pointer[[]*heartbeat]
 
 	// inbox has its own lock, because the store also reports the updates that are made under mu.
 	inboxMu sync.Mutex
@@ -55,7 +55,7 @@ type Watcher struct {
 	raised  map[*alert.Record]struct{}
 	// lastCheck is when Check last ran, and lastPartitioned is when it last found the node
 	// disconnected.
-	checked, cutOffAt time.Time
+	lastCheck, lastPartitioned time.Time
 }
 
 // inbox collects the changed records between two checks. The size of the store limits it.
@@ -70,7 +70,7 @@ func newInbox() inbox {
 }
 
 // heartbeat is the state of one configured heartbeat.
-type watched struct {
+type heartbeat struct {
 	*config.Heartbeat
 	// since is when this process first checked the heartbeat. sources counts the sources that have
 	// sent a beat and are not forgotten. full is set once there were too many. All are guarded by
@@ -80,31 +80,31 @@ type watched struct {
 	full    bool
 }
 
-func (h *watched) called() bool { return h.Matchers.Empty() }
+func (h *heartbeat) isCallable() bool { return h.Matchers.Empty() }
 
-func (h *watched) matches(a *alert.Alert) bool {
-	return !h.called() && h.Matchers.Match(a.Labels) && a.Name() != config.HeartbeatLost
+func (h *heartbeat) matches(a *alert.Alert) bool {
+	return !h.isCallable() && h.Matchers.Match(a.Labels) && a.Name() != config.HeartbeatLost
 }
 
 // New returns a Watcher that watches nothing until Apply. It must be called before any alert is
 // stored.
 func New(opts Options) *Watcher {
 	w := &Watcher{opts: opts, inbox: newInbox(), sources: make(map[model.AlertHash]*source), raised: make(map[*alert.Record]struct{})}
-	w.watched.Store(new([]*watched))
-	opts.Store.Subscribe(w.changed)
+	w.heartbeats.Store(new([]*heartbeat))
+	opts.Store.Subscribe(w.onStoreChange)
 	return w
 }
 
 // onStoreChange queues the updates that concern heartbeats. Only a post to this node counts as a
 // beat: an alert from a peer may be old, and that peer sends its marker too.
-func (w *Watcher) changed(changes []alert.Change, from alert.Origin) {
+func (w *Watcher) onStoreChange(changes []alert.Change, from alert.Origin) {
 	for _, c := range changes {
 		switch a := c.New; {
-		case c.Kind != alert.Refreshed && (a.IsMarker() || raisedHere(a)):
+		case c.Kind != alert.Refreshed && (a.IsMarker() || isOwnLostAlert(a)):
 			w.inboxMu.Lock()
 			w.inbox.own[c.Record] = struct{}{}
 			w.inboxMu.Unlock()
-		case from == alert.Posted && w.Hears(a) && !a.Resolved(w.opts.Now()):
+		case from == alert.Posted && w.IsBeat(a) && !a.Resolved(w.opts.Now()):
 			w.inboxMu.Lock()
 			w.inbox.beats[c.Record] = struct{}{}
 			w.inboxMu.Unlock()
@@ -113,38 +113,38 @@ func (w *Watcher) changed(changes []alert.Change, from alert.Origin) {
 }
 
 // IsBeat reports whether a post of a counts as a beat.
-func (w *Watcher) Hears(a *alert.Alert) bool {
-	return slices.ContainsFunc(*w.watched.Load(), func(h *watched) bool { return h.matches(a) })
+func (w *Watcher) IsBeat(a *alert.Alert) bool {
+	return slices.ContainsFunc(*w.heartbeats.Load(), func(h *heartbeat) bool { return h.matches(a) })
 }
 
 // Apply sets the heartbeats to watch. Heartbeats that were already watched keep their timers.
-func (w *Watcher) Use(heartbeats []config.Heartbeat) {
+func (w *Watcher) Apply(heartbeats []config.Heartbeat) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := make([]*watched, len(heartbeats))
+	all := make([]*heartbeat, len(heartbeats))
 	for i := range heartbeats {
-		all[i] = &watched{Heartbeat: &heartbeats[i]}
-		if old := w.named(all[i].Name); old != nil {
+		all[i] = &heartbeat{Heartbeat: &heartbeats[i]}
+		if old := w.find(all[i].Name); old != nil {
 			all[i].since = old.since
 		}
 	}
-	w.watched.Store(&all)
+	w.heartbeats.Store(&all)
 	for _, s := range w.sources {
-		w.adopt(s.marker)
+		w.trackMarker(s.marker)
 	}
 	if len(all) > 0 {
 		// Markers may have come from nodes that had this configuration first.
 		for r := range w.opts.Store.All() {
 			if r.Load().IsMarker() {
-				w.adopt(r)
+				w.trackMarker(r)
 			}
 		}
 	}
 	w.countSources()
 }
 
-func (w *Watcher) named(name string) *watched {
-	for _, h := range *w.watched.Load() {
+func (w *Watcher) find(name string) *heartbeat {
+	for _, h := range *w.heartbeats.Load() {
 		if h.Name == name {
 			return h
 		}
@@ -158,21 +158,21 @@ func (w *Watcher) named(name string) *watched {
 func (w *Watcher) Beat(name, from string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch h := w.named(name); {
+	switch h := w.find(name); {
 	case h == nil:
 		return fmt.Errorf("call %q: %w", name, ErrUnknown)
-	case !h.called():
-		return fmt.Errorf("call %q: %w", name, ErrNotCalled)
+	case !h.isCallable():
+		return fmt.Errorf("call %q: %w", name, ErrNotCallable)
 	default:
-		w.write(sourceLabels(h.Heartbeat, alert.Labels{}), beat{heard, w.opts.Now(), from})
+		w.writeBeat(sourceLabels(h.Heartbeat, alert.Labels{}), beat{eventReceived, w.opts.Now(), from})
 		return nil
 	}
 }
 
 // recordPost records the beat of a posted alert.
-func (w *Watcher) hear(h *watched, a *alert.Alert) {
+func (w *Watcher) recordPost(h *heartbeat, a *alert.Alert) {
 	labels := sourceLabels(h.Heartbeat, a.Labels)
-	if s := w.sources[labels.Hash()]; s == nil || s.beat.event != heard {
+	if s := w.sources[labels.Hash()]; s == nil || s.beat.event != eventReceived {
 		if h.sources >= MaxSources {
 			if !h.full {
 				w.opts.Logger.Warn("Heartbeat has too many sources; ignoring new ones, use fewer labels in `by`", "heartbeat", h.Name, "limit", MaxSources)
@@ -182,11 +182,11 @@ func (w *Watcher) hear(h *watched, a *alert.Alert) {
 		}
 		h.sources++
 	}
-	b := beat{event: heard, at: w.opts.Now()}
+	b := beat{event: eventReceived, at: w.opts.Now()}
 	if u, err := url.Parse(a.GeneratorURL); err == nil && u.Host != "" {
 		b.from = u.Scheme + "://" + u.Host // the rest of the URL may contain a password
 	}
-	w.write(labels, b)
+	w.writeBeat(labels, b)
 }
 
 // Forget stops watching the sources of a heartbeat that have all the given labels, until their next
@@ -199,18 +199,18 @@ func (w *Watcher) Forget(name string, labels map[string]string) ([]model.Heartbe
 	for _, s := range w.sources {
 		with := s.status().Labels
 		maps.Copy(with, labels)
-		if s.of.Name == name && s.watched() && maps.Equal(with, s.status().Labels) {
+		if s.heartbeat.Name == name && s.isWatched() && maps.Equal(with, s.status().Labels) {
 			gone = append(gone, s.status())
-			w.write(s.marker.Load().Labels, beat{event: forgotten, at: w.opts.Now()})
+			w.writeBeat(s.marker.Load().Labels, beat{event: eventForgotten, at: w.opts.Now()})
 		}
 	}
 	if len(gone) == 0 {
 		return nil, fmt.Errorf("forget %q: %w", model.Heartbeat{Name: name, Labels: labels}.Source(), ErrUnknown)
 	}
-	if w.countSources(); w.named(name).sources == 0 {
-		w.write(sourceLabels(w.named(name).Heartbeat, alert.Labels{}), beat{event: added, at: w.opts.Now()})
+	if w.countSources(); w.find(name).sources == 0 {
+		w.writeBeat(sourceLabels(w.find(name).Heartbeat, alert.Labels{}), beat{event: eventAdded, at: w.opts.Now()})
 	}
-	return sorted(gone), nil
+	return sortBySource(gone), nil
 }
 
 // List returns all watched sources, sorted by name and labels.
@@ -219,16 +219,16 @@ func (w *Watcher) List() []model.Heartbeat {
 	defer w.mu.Unlock()
 	var all []model.Heartbeat
 	for _, s := range w.sources {
-		if s.watched() {
+		if s.isWatched() {
 			h := s.status()
-			h.Lost = w.loss(s) != nil
+			h.Lost = w.firingAlert(s) != nil
 			all = append(all, h)
 		}
 	}
-	return sorted(all)
+	return sortBySource(all)
 }
 
-func sorted(all []model.Heartbeat) []model.Heartbeat {
+func sortBySource(all []model.Heartbeat) []model.Heartbeat {
 	slices.SortFunc(all, func(a, b model.Heartbeat) int { return cmp.Compare(a.Source(), b.Source()) })
 	return all
 }
@@ -238,7 +238,7 @@ func (w *Watcher) Lost(name string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range w.sources {
-		if s.of.Name == name && s.watched() && w.loss(s) != nil {
+		if s.heartbeat.Name == name && s.isWatched() && w.firingAlert(s) != nil {
 			return true
 		}
 	}

@@ -50,21 +50,21 @@ func (ih *Inhibitor) Observe(r *alert.Record) {
 		return
 	}
 	ls := r.Load().Labels
-	var room [16]int
-	var text [128]byte
+	var buf [16]int
+	var keyBuf [128]byte
 	var budget match.Budget
-	for _, i := range ih.sources.AppendCandidates(room[:0], ls) {
+	for _, i := range ih.sources.AppendCandidates(buf[:0], ls) {
 		if rule := ih.rules[i]; rule.source.MatchWithin(&budget, ls) {
-			rule.sources.add(rule.key(text[:0], ls), r, rule.target.MatchWithin(&budget, ls) || budget.Exceeded())
+			rule.sources.add(rule.appendKey(keyBuf[:0], ls), r, rule.target.MatchWithin(&budget, ls) || budget.Exceeded())
 		}
 	}
 }
 
 // IsTarget reports whether any rule could inhibit an alert with these labels.
 func (ih *Inhibitor) IsTarget(ls alert.Labels) bool {
-	var room [16]int
+	var buf [16]int
 	var budget match.Budget
-	return slices.ContainsFunc(ih.targets.AppendCandidates(room[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Exceeded()
+	return slices.ContainsFunc(ih.targets.AppendCandidates(buf[:0], ls), func(i int) bool { return ih.rules[i].target.MatchWithin(&budget, ls) }) || budget.Exceeded()
 }
 
 // Inhibits returns an alert that inhibits a at now, from the first rule that has one.
@@ -74,24 +74,24 @@ func (ih *Inhibitor) Inhibits(a *alert.Alert, now time.Time) (by *alert.Alert, o
 }
 
 // Find is like Inhibits, but also returns the index of the rule.
-func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, number int, ok bool) {
+func (ih *Inhibitor) Find(a *alert.Alert, now time.Time) (by *alert.Alert, index int, ok bool) {
 	if len(ih.rules) == 0 {
 		return nil, 0, false
 	}
-	var room [16]int
-	var text [128]byte
-	candidates := ih.targets.AppendCandidates(room[:0], a.Labels)
+	var buf [16]int
+	var keyBuf [128]byte
+	candidates := ih.targets.AppendCandidates(buf[:0], a.Labels)
 	slices.Sort(candidates)
 	var budget match.Budget
 	for _, i := range candidates {
 		rule := ih.rules[i]
-		if rule.sources.empty() || !rule.target.MatchWithin(&budget, a.Labels) {
+		if rule.sources.isEmpty() || !rule.target.MatchWithin(&budget, a.Labels) {
 			continue
 		}
 		// If matching is too expensive, assume that the alert is on both sides, so that it cannot
 		// inhibit itself.
 		both := rule.source.MatchWithin(&budget, a.Labels) || budget.Exceeded()
-		if by, ok := rule.sources.find(rule.key(text[:0], a.Labels), now, both); ok {
+		if by, ok := rule.sources.find(rule.appendKey(keyBuf[:0], a.Labels), now, both); ok {
 			return by, i, true
 		}
 	}
@@ -110,24 +110,24 @@ func (ih *Inhibitor) Sweep(now time.Time) {
 type rule struct {
 	source, target match.Set
 	equal          []string
-	sources        *sources
+	sources        *sourceIndex
 }
 
 func newRule(r amcommon.InhibitRule) (*rule, error) {
-	source, err := matchersOf(r.SourceMatch, r.SourceMatchRE, r.SourceMatchers)
+	source, err := joinMatchers(r.SourceMatch, r.SourceMatchRE, r.SourceMatchers)
 	if err != nil {
 		return nil, err
 	}
-	target, err := matchersOf(r.TargetMatch, r.TargetMatchRE, r.TargetMatchers)
+	target, err := joinMatchers(r.TargetMatch, r.TargetMatchRE, r.TargetMatchers)
 	if err != nil {
 		return nil, err
 	}
 	equal := slices.Compact(slices.Sorted(slices.Values(r.Equal)))
-	return &rule{source: match.NewSet(source), target: match.NewSet(target), equal: equal, sources: newSources()}, nil
+	return &rule{source: match.NewSet(source), target: match.NewSet(target), equal: equal, sources: newSourceIndex()}, nil
 }
 
 // joinMatchers merges the deprecated match and match_re forms with the matchers form.
-func matchersOf(equal map[string]string, regexps amcommon.MatchRegexps, ms amcommon.Matchers) ([]*labels.Matcher, error) {
+func joinMatchers(equal map[string]string, regexps amcommon.MatchRegexps, ms amcommon.Matchers) ([]*labels.Matcher, error) {
 	var out []*labels.Matcher
 	add := func(t labels.MatchType, name, value string) error {
 		m, err := labels.NewMatcher(t, name, value)
@@ -149,7 +149,7 @@ func matchersOf(equal map[string]string, regexps amcommon.MatchRegexps, ms amcom
 
 // appendKey appends to b the values of the rule's equal labels, with "" for a missing label. A long
 // key is replaced by its hash, because each rule keeps a copy.
-func (r *rule) key(b []byte, ls alert.Labels) []byte {
+func (r *rule) appendKey(b []byte, ls alert.Labels) []byte {
 	const longestKey = 256
 	start := len(b)
 	for _, n := range r.equal {
@@ -185,10 +185,10 @@ func Explain(rule int, equal []string, target, source alert.Labels) string {
 
 // resolvedTTL is how long a resolved source stays indexed. It is long enough for any update in
 // flight to arrive first.
-const stale = 5 * time.Minute
+const resolvedTTL = 5 * time.Minute
 
 // sourceIndex holds the source alerts of one rule, keyed by the values of its equal labels.
-type sources struct {
+type sourceIndex struct {
 	mu      sync.RWMutex
 	buckets map[string]*bucket
 }
@@ -196,21 +196,21 @@ type sources struct {
 // bucket holds the sources with one key. Sources that also match the rule's target side are in
 // twoSided.
 type bucket struct {
-	mu    sync.Mutex
-	pure  side
-	mixed side
+	mu         sync.Mutex
+	sourceOnly recordSet
+	twoSided   recordSet
 }
 
 // recordSet is a set of sources. hint is the source that was firing at the last query.
-type side struct {
+type recordSet struct {
 	records map[*alert.Record]struct{}
 	hint    *alert.Record
 }
 
-func newSources() *sources { return &sources{buckets: make(map[string]*bucket)} }
+func newSourceIndex() *sourceIndex { return &sourceIndex{buckets: make(map[string]*bucket)} }
 
 // add indexes a record. twoSided is true if it also matches the target side.
-func (s *sources) add(key []byte, r *alert.Record, mixed bool) {
+func (s *sourceIndex) add(key []byte, r *alert.Record, twoSided bool) {
 	s.mu.Lock()
 	b := s.buckets[string(key)]
 	if b == nil {
@@ -221,19 +221,19 @@ func (s *sources) add(key []byte, r *alert.Record, mixed bool) {
 	b.mu.Lock()
 	s.mu.Unlock()
 	defer b.mu.Unlock()
-	sd := &b.pure
-	if mixed {
-		sd = &b.mixed
+	set := &b.sourceOnly
+	if twoSided {
+		set = &b.twoSided
 	}
-	if sd.records == nil {
-		sd.records = make(map[*alert.Record]struct{})
+	if set.records == nil {
+		set.records = make(map[*alert.Record]struct{})
 	}
-	sd.records[r] = struct{}{}
+	set.records[r] = struct{}{}
 }
 
 // find returns a source that fires at now. If sourceOnly is set, it skips sources that also match
 // the target side.
-func (s *sources) find(key []byte, now time.Time, pureOnly bool) (*alert.Alert, bool) {
+func (s *sourceIndex) find(key []byte, now time.Time, sourceOnly bool) (*alert.Alert, bool) {
 	s.mu.RLock()
 	b := s.buckets[string(key)]
 	s.mu.RUnlock()
@@ -242,39 +242,39 @@ func (s *sources) find(key []byte, now time.Time, pureOnly bool) (*alert.Alert, 
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if a, ok := b.pure.find(now); ok || pureOnly {
+	if a, ok := b.sourceOnly.find(now); ok || sourceOnly {
 		return a, ok
 	}
-	return b.mixed.find(now)
+	return b.twoSided.find(now)
 }
 
-func (d *side) find(now time.Time) (*alert.Alert, bool) {
-	if d.hint != nil {
-		if a := d.hint.Load(); !a.Resolved(now) {
+func (s *recordSet) find(now time.Time) (*alert.Alert, bool) {
+	if s.hint != nil {
+		if a := s.hint.Load(); !a.Resolved(now) {
 			return a, true
 		}
-		d.hint = nil
+		s.hint = nil
 	}
-	for r := range d.records {
+	for r := range s.records {
 		a := r.Load()
 		if !a.Resolved(now) {
-			d.hint = r
+			s.hint = r
 			return a, true
 		}
-		if a.Resolved(now.Add(-stale)) {
-			delete(d.records, r)
+		if a.Resolved(now.Add(-resolvedTTL)) {
+			delete(s.records, r)
 		}
 	}
 	return nil, false
 }
 
 // sweep drops the sources that resolved more than resolvedTTL ago.
-func (s *sources) sweep(now time.Time) {
+func (s *sourceIndex) sweep(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, b := range s.buckets {
 		b.mu.Lock()
-		if b.pure.sweep(now)+b.mixed.sweep(now) == 0 {
+		if b.sourceOnly.sweep(now)+b.twoSided.sweep(now) == 0 {
 			delete(s.buckets, key)
 		}
 		b.mu.Unlock()
@@ -282,20 +282,20 @@ func (s *sources) sweep(now time.Time) {
 }
 
 // sweep drops the sources that resolved more than resolvedTTL ago, and returns how many remain.
-func (d *side) sweep(now time.Time) int {
-	for r := range d.records {
-		if r.Load().Resolved(now.Add(-stale)) {
-			delete(d.records, r)
-			if d.hint == r {
-				d.hint = nil
+func (s *recordSet) sweep(now time.Time) int {
+	for r := range s.records {
+		if r.Load().Resolved(now.Add(-resolvedTTL)) {
+			delete(s.records, r)
+			if s.hint == r {
+				s.hint = nil
 			}
 		}
 	}
-	return len(d.records)
+	return len(s.records)
 }
 
 // isEmpty reports whether there are no sources.
-func (s *sources) empty() bool {
+func (s *sourceIndex) isEmpty() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return len(s.buckets) == 0

@@ -11,7 +11,7 @@ import (
 func TestRulesDoNotCopyLongValues(t *testing.T) {
 	r := rule{equal: []string{"x"}}
 	key := func(end string) []byte {
-		return r.key(nil, alert.NewLabels(map[string]string{"x": strings.Repeat("a", 100_000) + end}))
+		return r.appendKey(nil, alert.NewLabels(map[string]string{"x": strings.Repeat("a", 100_000) + end}))
 	}
 	if one := key("1"); len(one) > 100 || !bytes.Equal(one, key("1")) || bytes.Equal(one, key("2")) {
 		t.Errorf("the key has %d bytes: %.100q", len(one), one)

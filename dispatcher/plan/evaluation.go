@@ -40,7 +40,7 @@ type group struct {
 	firing, muted model.AlertSet
 	example       *alert.Alert // one of firing
 	// unacked is set if an alert in firing is not acknowledged.
-	unattended bool
+	unacked bool
 }
 
 // evaluate routes the records with c. A nil c has no routes.
@@ -63,13 +63,13 @@ func evaluate(in *Input, c *config.Config, records []*alert.Record) (*evaluation
 	for _, r := range records {
 		inhibitor.Observe(r)
 	}
-	ev.fill(in, inhibitor, records)
+	ev.routeAlerts(in, inhibitor, records)
 	return ev, nil
 }
 
 // routeAlerts assigns the firing records to their places and groups.
-func (ev *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
-	hours := make(map[*route.Route]string)
+func (ev *evaluation) routeAlerts(in *Input, inhibitor *inhibit.Inhibitor, records []*alert.Record) {
+	intervalReasons := make(map[*route.Route]string)
 	sets := make(map[*group]*hashes)
 	for _, r := range records {
 		a := r.Load()
@@ -79,17 +79,17 @@ func (ev *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*a
 		ev.alerts[a.Hash] = a
 		_, inhibited := inhibitor.Inhibits(a, in.Now)
 		silenced := in.Silenced(a, in.Now)
-		for _, taken := range ev.config.Routes.Match(a.Labels) {
-			muted, known := hours[taken]
+		for _, rt := range ev.config.Routes.Match(a.Labels) {
+			muted, known := intervalReasons[rt]
 			if !known {
-				muted = byHours(ev.config, taken, in.Now)
-				hours[taken] = muted
+				muted = intervalMuteReason(ev.config, rt, in.Now)
+				intervalReasons[rt] = muted
 			}
 			if inhibited {
 				muted = "inhibition"
 			}
-			ev.place(a, taken, muted)
-			ev.file(sets, a, taken, muted != "" || silenced, in.Acked(a, in.Now))
+			ev.addPlace(a, rt, muted)
+			ev.addToGroup(sets, a, rt, muted != "" || silenced, in.Acked(a, in.Now))
 		}
 	}
 	for g, s := range sets {
@@ -100,14 +100,14 @@ func (ev *evaluation) fill(in *Input, inhibitor *inhibit.Inhibitor, records []*a
 // hashes collects the sets of a group.
 type hashes struct{ firing, muted []model.AlertHash }
 
-func (ev *evaluation) place(a *alert.Alert, r *route.Route, muted string) {
+func (ev *evaluation) addPlace(a *alert.Alert, r *route.Route, muted string) {
 	ev.places[a.Hash] = append(ev.places[a.Hash], Place{
 		Receiver: r.Receiver, Group: r.GroupKey(r.GroupLabels(a.Labels)), Muted: muted,
 	})
 }
 
 // addToGroup adds an alert to its group on route r.
-func (ev *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Route, muted, acked bool) {
+func (ev *evaluation) addToGroup(sets map[*group]*hashes, a *alert.Alert, r *route.Route, muted, acked bool) {
 	key := groupKey{r.Receiver, r.LedgerKey(r.GroupLabels(a.Labels))}
 	g := ev.groups[key]
 	if g == nil {
@@ -122,7 +122,7 @@ func (ev *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Rou
 		return
 	}
 	s.firing = append(s.firing, a.Hash)
-	g.unattended = g.unattended || !acked
+	g.unacked = g.unacked || !acked
 	if g.example == nil || alert.CompareLabels(a.Labels, g.example.Labels) < 0 {
 		g.example = a
 	}
@@ -130,7 +130,7 @@ func (ev *evaluation) file(sets map[*group]*hashes, a *alert.Alert, r *route.Rou
 
 // intervalMuteReason returns Alertmanager's name for the reason why the time intervals of r mute
 // it, or "".
-func byHours(c *config.Config, r *route.Route, now time.Time) string {
+func intervalMuteReason(c *config.Config, r *route.Route, now time.Time) string {
 	if len(r.ActiveTimeIntervals) > 0 {
 		if active, _, err := c.Intervals.Mutes(r.ActiveTimeIntervals, now); err == nil && !active {
 			return "active_time_interval"
@@ -145,7 +145,7 @@ func byHours(c *config.Config, r *route.Route, now time.Time) string {
 }
 
 // findNotifications returns the notifications that the change would cause, sorted by key.
-func notifications(in *Input, before, after *evaluation) []Notification {
+func findNotifications(in *Input, before, after *evaluation) []Notification {
 	var out []Notification
 	open := make(openEntries)
 	for e := range in.Entries {
@@ -157,8 +157,8 @@ func notifications(in *Input, before, after *evaluation) []Notification {
 	for key, g := range after.groups {
 		for _, i := range after.integrations(key.receiver) {
 			full := model.DeliveryKey{Group: key.ledger, Receiver: key.receiver, Integration: i.Identity()}
-			reason := due(in, g, i, after.known(in, open, g, full))
-			if reason == model.ReasonNone || before.dueAnyway(in, open, g, full, i) {
+			reason := dueReason(in, g, i, after.knownEntry(in, open, g, full))
+			if reason == model.ReasonNone || before.isDueAnyway(in, open, g, full, i) {
 				continue
 			}
 			out = append(out, Notification{Key: full, Reason: reason, Firing: len(g.firing), Example: g.example.Labels})
@@ -169,13 +169,13 @@ func notifications(in *Input, before, after *evaluation) []Notification {
 }
 
 // dueReason returns why a notification of the group would be due for an integration now.
-func due(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.Reason {
+func dueReason(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.Reason {
 	if len(g.firing) == 0 {
 		return model.ReasonNone
 	}
 	now := model.MillisOf(in.Now)
 	return dispatcher.NeedsUpdate(entry, dispatcher.Situation{
-		Firing: g.firing, Muted: g.muted, SendResolved: i.SendResolved(), Acked: !g.unattended,
+		Firing: g.firing, Muted: g.muted, SendResolved: i.SendResolved(), Acked: !g.unacked,
 		Repeat: g.route.RepeatInterval, Tick: now, Now: now,
 	})
 }
@@ -184,7 +184,7 @@ func due(in *Input, g *group, i *notify.Integration, entry *model.Entry) model.R
 type openEntries map[dispatcher.Audience][]*model.Entry
 
 // knownEntry returns what the integration of key knows about a group, under any ledger key.
-func (ev *evaluation) known(in *Input, open openEntries, g *group, key model.DeliveryKey) *model.Entry {
+func (ev *evaluation) knownEntry(in *Input, open openEntries, g *group, key model.DeliveryKey) *model.Entry {
 	var known model.Entry
 	if e, ok := in.Entry(key); ok {
 		known = *e
@@ -204,23 +204,23 @@ func (ev *evaluation) known(in *Input, open openEntries, g *group, key model.Del
 
 // isDueAnyway reports whether the same notification would be sent without the change. ev is the
 // evaluation of the old configuration.
-func (ev *evaluation) dueAnyway(in *Input, open openEntries, g *group, key model.DeliveryKey, i *notify.Integration) bool {
-	return ev.has(key.Receiver, key.Integration) && slices.ContainsFunc(ev.audiences[g.audience], func(old *group) bool {
+func (ev *evaluation) isDueAnyway(in *Input, open openEntries, g *group, key model.DeliveryKey, i *notify.Integration) bool {
+	return ev.hasIntegration(key.Receiver, key.Integration) && slices.ContainsFunc(ev.audiences[g.audience], func(old *group) bool {
 		key.Group = old.ledgerKey
-		return g.firing.SubsetOf(old.firing) && due(in, old, i, ev.known(in, open, old, key)) != model.ReasonNone
+		return g.firing.SubsetOf(old.firing) && dueReason(in, old, i, ev.knownEntry(in, open, old, key)) != model.ReasonNone
 	})
 }
 
 // findMissedResolved returns the integrations that were notified of alerts that still fire, and
 // would never get the resolved notification, sorted by key.
-func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
+func findMissedResolved(in *Input, before, after *evaluation) []MissedResolved {
 	var out []MissedResolved
 	for e := range in.Entries {
 		// Forwarded alerts expire at the target.
 		if !e.IsOpen() || notify.IsForward(e.Key.Integration) {
 			continue
 		}
-		if lost := before.resolves(e).Minus(after.resolves(e)); len(lost) > 0 {
+		if lost := before.resolvable(e).Minus(after.resolvable(e)); len(lost) > 0 {
 			out = append(out, MissedResolved{Key: e.Key, Alerts: len(lost), Example: before.alerts[lost[0]].Labels})
 		}
 	}
@@ -230,9 +230,9 @@ func missedResolved(in *Input, before, after *evaluation) []MissedResolved {
 
 // resolvable returns the firing alerts of an entry for which its receiver would get a resolved
 // notification.
-func (ev *evaluation) resolves(e *model.Entry) model.AlertSet {
+func (ev *evaluation) resolvable(e *model.Entry) model.AlertSet {
 	open := e.Must.Union(e.Maybe)
-	if ev.config != nil && ev.extensions().ResolvesMuted(e.Key) && closes(ev.config.Integrations(e.Key.Receiver), e.Key) {
+	if ev.config != nil && ev.extensions().ResolvesMuted(e.Key) && closesIncident(ev.config.Integrations(e.Key.Receiver), e.Key) {
 		return slices.DeleteFunc(slices.Clone(open), func(h model.AlertHash) bool { return ev.alerts[h] == nil })
 	}
 	if !ev.getsResolved(e.Key) {
@@ -252,7 +252,7 @@ func (ev *evaluation) integrations(receiver string) []*notify.Integration {
 	return ev.config.Receivers[receiver].Integrations
 }
 
-func (ev *evaluation) has(receiver, identity string) bool {
+func (ev *evaluation) hasIntegration(receiver, identity string) bool {
 	return slices.ContainsFunc(ev.integrations(receiver), func(i *notify.Integration) bool { return i.Identity() == identity })
 }
 
@@ -269,7 +269,7 @@ func (ev *evaluation) getsResolved(key model.DeliveryKey) bool {
 
 // closesIncident reports whether an incident under key is certain to be resolved: by its
 // integration, or because that integration has only gained a twin, which extends its identity.
-func closes(all []*notify.Integration, key model.DeliveryKey) bool {
+func closesIncident(all []*notify.Integration, key model.DeliveryKey) bool {
 	return sendsResolved(all, key) || slices.ContainsFunc(all, func(i *notify.Integration) bool {
 		return strings.HasPrefix(i.Identity(), key.Integration+"-") && i.SendResolved()
 	})
@@ -282,13 +282,13 @@ func sendsResolved(all []*notify.Integration, key model.DeliveryKey) bool {
 }
 
 // findWarnings describes the effects of changes to tocsin.yml and to incident keys.
-func warnings(in *Input, before, after *evaluation) []string {
-	return slices.Concat(escalations(in, before, after), heartbeats(before, after), limits(in, before, after), changedKeys(in, before, after))
+func findWarnings(in *Input, before, after *evaluation) []string {
+	return slices.Concat(escalationWarnings(in, before, after), heartbeatWarnings(before, after), limitWarnings(in, before, after), keyWarnings(in, before, after))
 }
 
 // keyWarnings warns of open incidents whose integration gets another routing key or API key. A
 // rotated key cannot be distinguished from the key of another service.
-func changedKeys(in *Input, before, after *evaluation) (all []string) {
+func keyWarnings(in *Input, before, after *evaluation) (all []string) {
 	open := make(map[string]int)
 	for e := range in.Entries {
 		is := func(i *notify.Integration) bool { return i.Identity() == e.Key.Integration }
@@ -312,11 +312,11 @@ func (ev *evaluation) extensions() config.Extensions {
 
 // escalationWarnings warns of receivers that would be notified at once, because escalation timers
 // do not restart with a new configuration.
-func escalations(in *Input, before, after *evaluation) (all []string) {
+func escalationWarnings(in *Input, before, after *evaluation) (all []string) {
 	groups := make(map[string]int)
 	for key := range after.groups {
-		was := before.escalated(in, key)
-		for _, to := range after.escalated(in, key) {
+		was := before.escalatedTo(in, key)
+		for _, to := range after.escalatedTo(in, key) {
 			if !slices.Contains(was, to) {
 				groups[to]++
 			}
@@ -329,7 +329,7 @@ func escalations(in *Input, before, after *evaluation) (all []string) {
 }
 
 // escalatedTo returns the receivers that a group would have been escalated to by now.
-func (ev *evaluation) escalated(in *Input, key groupKey) (to []string) {
+func (ev *evaluation) escalatedTo(in *Input, key groupKey) (to []string) {
 	g, stages := ev.groups[key], dispatcher.Stages(ev.extensions().Receivers, key.receiver)
 	if g == nil || len(stages) == 0 {
 		return nil
@@ -355,7 +355,7 @@ func (ev *evaluation) escalated(in *Input, key groupKey) (to []string) {
 }
 
 // heartbeatWarnings warns of new and changed heartbeats that nothing would keep alive.
-func heartbeats(before, after *evaluation) (all []string) {
+func heartbeatWarnings(before, after *evaluation) (all []string) {
 	alerts := slices.Collect(maps.Values(after.alerts))
 	for _, h := range after.extensions().Heartbeats {
 		same := func(o config.Heartbeat) bool { return o.Name == h.Name && o.Matchers.String() == h.Matchers.String() }
@@ -372,7 +372,7 @@ func heartbeats(before, after *evaluation) (all []string) {
 
 // limitWarnings counts the messages of the last day that exceeded a new or changed limit. The
 // history has no labels, so exempt alerts are counted too.
-func limits(in *Input, before, after *evaluation) (all []string) {
+func limitWarnings(in *Input, before, after *evaluation) (all []string) {
 	policies := after.extensions().Receivers
 	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		limit, old := policies[name].Limit, before.extensions().Receivers[name].Limit

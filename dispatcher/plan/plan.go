@@ -90,7 +90,7 @@ type Input struct {
 
 // Compute returns the effects of replacing in.Old with in.New. It fails only if an inhibition rule
 // does not compile.
-func Of(in Input) (Plan, error) {
+func Compute(in Input) (Plan, error) {
 	records := slices.Collect(in.Alerts)
 	before, err := evaluate(&in, in.Old, records)
 	if err != nil {
@@ -101,16 +101,16 @@ func Of(in Input) (Plan, error) {
 		return Plan{}, err
 	}
 	p := Plan{Alerts: len(after.alerts)}
-	p.Moves = moves(before, after)
-	p.Notifications = notifications(&in, before, after)
-	p.MissedResolved = missedResolved(&in, before, after)
-	p.Added, p.Removed, p.Changed = receivers(in.Old, in.New)
-	p.Warnings = warnings(&in, before, after)
+	p.Moves = findMoves(before, after)
+	p.Notifications = findNotifications(&in, before, after)
+	p.MissedResolved = findMissedResolved(&in, before, after)
+	p.Added, p.Removed, p.Changed = diffReceivers(in.Old, in.New)
+	p.Warnings = findWarnings(&in, before, after)
 	return p, nil
 }
 
 // findMoves returns the alerts whose places differ, grouped by their old and new places.
-func moves(before, after *evaluation) []Move {
+func findMoves(before, after *evaluation) []Move {
 	type way struct{ from, to string }
 	by := make(map[way]*Move)
 	for h, a := range after.alerts {
@@ -118,7 +118,7 @@ func moves(before, after *evaluation) []Move {
 		if slices.Equal(from, to) {
 			continue
 		}
-		w := way{textOf(from), textOf(to)}
+		w := way{placesKey(from), placesKey(to)}
 		m := by[w]
 		if m == nil {
 			m = &Move{Example: a.Labels, From: from, To: to}
@@ -139,7 +139,7 @@ func moves(before, after *evaluation) []Move {
 	return out
 }
 
-func textOf(places []Place) string {
+func placesKey(places []Place) string {
 	var out []byte
 	for _, p := range places {
 		for _, part := range []string{p.Receiver, p.Group, p.Muted} {
@@ -150,8 +150,8 @@ func textOf(places []Place) string {
 }
 
 // diffReceivers compares the receivers of two configurations by name.
-func receivers(before, after *config.Config) (added, removed, changed []string) {
-	old, now := integrations(before), integrations(after)
+func diffReceivers(before, after *config.Config) (added, removed, changed []string) {
+	old, now := identitiesByReceiver(before), identitiesByReceiver(after)
 	for name, ids := range now {
 		had, ok := old[name]
 		switch {
@@ -174,7 +174,7 @@ func receivers(before, after *config.Config) (added, removed, changed []string) 
 
 // identitiesByReceiver returns the sorted identities of each receiver's integrations. They are nil
 // for a receiver that no route names.
-func integrations(c *config.Config) map[string][]string {
+func identitiesByReceiver(c *config.Config) map[string][]string {
 	out := make(map[string][]string)
 	if c == nil {
 		return out

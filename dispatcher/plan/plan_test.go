@@ -85,7 +85,7 @@ func (m *moment) fires(told bool, pairs ...string) {
 
 func (m *moment) plan(yaml string) plan.Plan {
 	m.t.Helper()
-	p, err := plan.Of(plan.Input{
+	p, err := plan.Compute(plan.Input{
 		Old: m.old, New: m.load(yaml), Alerts: m.alerts.All(), Now: now,
 		Silenced: func(a *alert.Alert, _ time.Time) bool { return m.silent != "" && a.Labels.Get("alertname") == m.silent },
 		Acked:    func(a *alert.Alert, _ time.Time) bool { return a.Labels.Get("team") == m.acked && m.acked != "" },

@@ -48,7 +48,7 @@ func (p *Planner) Plan(_ context.Context, v *model.ConfigVersion) (plan.Plan, er
 		return plan.Plan{}, err
 	}
 	view, now := opts.Machine.View(), opts.Cluster.Now()
-	return plan.Of(plan.Input{
+	return plan.Compute(plan.Input{
 		Old:      p.manager.Running(),
 		New:      next,
 		Alerts:   p.alerts.All(),

@@ -52,7 +52,7 @@ func newCalendar(text string, since time.Time) (calendar, error) {
 		return calendar{}, fmt.Errorf("rule %q: %w", text, err)
 	}
 	c := calendar{zone: since.Location(), until: o.Until}
-	o.Dtstart, o.Until = wallOf(since).Truncate(time.Minute).AddDate(yearsAhead, 0, 0), time.Time{}
+	o.Dtstart, o.Until = toWall(since).Truncate(time.Minute).AddDate(yearsAhead, 0, 0), time.Time{}
 	if c.rule, err = rrule.NewRRule(*o); err != nil {
 		return calendar{}, fmt.Errorf("rule %q: %w", text, err)
 	}
@@ -74,7 +74,7 @@ func parseWeekly(text string) (*rrule.ROption, error) {
 	o := &rrule.ROption{Freq: rrule.WEEKLY, Byhour: []int{at.Hour()}, Byminute: []int{at.Minute()}}
 	for span := range strings.SplitSeq(days, ",") {
 		ends := strings.SplitN(span, "-", 2)
-		first, last := weekday(ends[0]), weekday(ends[len(ends)-1])
+		first, last := parseWeekday(ends[0]), parseWeekday(ends[len(ends)-1])
 		if first < 0 || last < 0 {
 			return nil, errWeekly
 		}
@@ -86,7 +86,7 @@ func parseWeekly(text string) (*rrule.ROption, error) {
 }
 
 // parseWeekday returns the day whose name starts with name, or -1.
-func weekday(name string) time.Weekday {
+func parseWeekday(name string) time.Weekday {
 	for day := range time.Saturday + 1 {
 		if len(name) >= 2 && strings.HasPrefix(strings.ToLower(day.String()), name) {
 			return day
@@ -130,7 +130,7 @@ func (c calendar) starts() iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		next := c.rule.Iterator()
 		for wall, ok := next(); ok; wall, ok = next() {
-			at := momentOf(wall.AddDate(-yearsAhead, 0, 0), c.zone)
+			at := fromWall(wall.AddDate(-yearsAhead, 0, 0), c.zone)
 			if !c.until.IsZero() && at.After(c.until) || !yield(at) {
 				return
 			}
@@ -139,20 +139,20 @@ func (c calendar) starts() iter.Seq[time.Time] {
 }
 
 // toWall returns the wall-clock time of t in its zone, labeled as UTC.
-func wallOf(t time.Time) time.Time {
+func toWall(t time.Time) time.Time {
 	_, offset := t.Zone()
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
 // fromWall returns the time at which clocks in zone show wall. If they show it twice or skip it,
 // the offset from before the transition applies, as in RFC 5545.
-func momentOf(wall time.Time, zone *time.Location) time.Time {
+func fromWall(wall time.Time, zone *time.Location) time.Time {
 	byOffsetOn := func(day int) time.Time {
 		_, offset := wall.AddDate(0, 0, day).In(zone).Zone()
 		return wall.Add(-time.Duration(offset) * time.Second).In(zone)
 	}
 	before, after := byOffsetOn(-1), byOffsetOn(1)
-	if !wallOf(before).Equal(wall) && wallOf(after).Equal(wall) {
+	if !toWall(before).Equal(wall) && toWall(after).Equal(wall) {
 		return after
 	}
 	return before

@@ -17,17 +17,17 @@ import (
 
 // snapshot holds the compiled silences of one view. It is immutable. It consists of layers, so that
 // one change among thousands of silences re-indexes only a few of them.
-type library struct {
+type snapshot struct {
 	rev uint64
 	log *model.SilenceLog
 	// rewinds counts how often the revisions of silences went backwards, as they do when a backup
 	// is restored. Each rewind invalidates the cache.
-	age uint64
+	rewinds uint64
 	// maxRev is the highest revision of a silence, and count is the number of silences.
-	top   uint64
-	count int
+	maxRev uint64
+	count  int
 	// removedRev is the last rev at which a silence was removed.
-	removed uint64
+	removedRev uint64
 	// layers is ordered from the oldest and largest to the newest. A silence shadows silences with
 	// the same ID in older layers.
 	layers []layer
@@ -38,18 +38,18 @@ type layer struct {
 	byID  map[string]*compiled
 	index *match.Index[*compiled]
 	// maxRev is the highest revision in the layer.
-	top uint64
+	maxRev uint64
 }
 
 // layerRatio is the minimum ratio between the sizes of two consecutive layers. 30,000 silences thus
 // need at most four layers, and a change re-indexes about 50 of them on average.
 const layerRatio = 32
 
-func newLibrary() *library { return &library{} }
+func newSnapshot() *snapshot { return &snapshot{} }
 
 // get returns the silence with this ID, or nil.
-func (l *library) get(id string) *compiled {
-	for _, layer := range slices.Backward(l.layers) {
+func (snap *snapshot) get(id string) *compiled {
+	for _, layer := range slices.Backward(snap.layers) {
 		if c := layer.byID[id]; c != nil {
 			return c
 		}
@@ -59,44 +59,44 @@ func (l *library) get(id string) *compiled {
 
 // next returns the snapshot of v, and compiles only the silences that have changed. If logged is
 // set, written lists them. Silences that do not compile mute nothing, and are named in the error.
-func (l *library) next(v View, written []*model.Silence, logged bool) (*library, error) {
+func (snap *snapshot) next(v View, written []*model.Silence, logged bool) (*snapshot, error) {
 	candidates := slices.Values(written)
 	if !logged {
 		candidates = v.Silences()
 	}
 	changed := make(map[string]*compiled)
-	var bad error
-	seen, added, rewound := 0, 0, v.SilenceRev() < l.rev
+	var errs error
+	seen, added, rewound := 0, 0, v.SilenceRev() < snap.rev
 	for s := range candidates {
 		seen++
-		c := l.get(s.ID)
+		c := snap.get(s.ID)
 		if c != nil && c.Rev == s.Rev {
 			continue
 		}
 		if c == nil {
 			added++
 		}
-		rewound = rewound || s.Rev <= l.top
+		rewound = rewound || s.Rev <= snap.maxRev
 		fresh, err := compile(s)
-		bad = errors.Join(bad, err)
+		errs = errors.Join(errs, err)
 		changed[s.ID] = fresh
 	}
-	n := &library{rev: v.SilenceRev(), log: v.SilenceLog(), age: l.age, removed: l.removed, count: l.count + added}
+	n := &snapshot{rev: v.SilenceRev(), log: v.SilenceLog(), rewinds: snap.rewinds, removedRev: snap.removedRev, count: snap.count + added}
 	if rewound {
-		n.age++
+		n.rewinds++
 	}
-	older := l.layers
+	older := snap.layers
 	if gone := !logged && seen != n.count; gone {
 		for s := range v.Silences() {
-			changed[s.ID] = cmp.Or(changed[s.ID], l.get(s.ID))
+			changed[s.ID] = cmp.Or(changed[s.ID], snap.get(s.ID))
 		}
-		older, n.count, n.removed = nil, seen, n.rev
+		older, n.count, n.removedRev = nil, seen, n.rev
 	}
 	n.layers = addLayer(older, changed)
 	for _, layer := range n.layers {
-		n.top = max(n.top, layer.top)
+		n.maxRev = max(n.maxRev, layer.maxRev)
 	}
-	return n, bad
+	return n, errs
 }
 
 // addLayer returns layers plus a new layer with the silences in byID, into which it merges the
@@ -111,74 +111,74 @@ func addLayer(layers []layer, byID map[string]*compiled) []layer {
 		maps.Copy(merged, byID)
 		byID = merged
 	}
-	var top uint64
+	var maxRev uint64
 	entries := make([]match.Entry[*compiled], 0, len(byID))
 	for _, c := range byID {
-		top = max(top, c.Rev)
+		maxRev = max(maxRev, c.Rev)
 		for _, set := range c.sets {
 			entries = append(entries, match.Entry[*compiled]{Set: set, Item: c})
 		}
 	}
-	return append(layers[:n:n], layer{byID, match.NewIndex(entries), top})
+	return append(layers[:n:n], layer{byID, match.NewIndex(entries), maxRev})
 }
 
 // mayMatch reports whether the index has any candidate for the labels.
-func (l *library) touches(ls alert.Labels) bool {
-	return slices.ContainsFunc(l.layers, func(x layer) bool { return x.index.HasCandidates(ls) })
+func (snap *snapshot) mayMatch(ls alert.Labels) bool {
+	return slices.ContainsFunc(snap.layers, func(x layer) bool { return x.index.HasCandidates(ls) })
 }
 
 // matching returns the silences that match the labels and have not expired at t, sorted by ID, and
 // the number of silences that it scanned.
-func (l *library) matching(ls alert.Labels, t model.Millis) (found []*compiled, held int) {
-	cands := make([]*compiled, 0, 16)
-	for _, layer := range l.layers {
-		cands = layer.index.AppendCandidates(cands, ls)
+func (snap *snapshot) matching(ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
+	candidates := make([]*compiled, 0, 16)
+	for _, layer := range snap.layers {
+		candidates = layer.index.AppendCandidates(candidates, ls)
 	}
-	return l.sorted(cands, ls, t)
+	return snap.filter(candidates, ls, t)
 }
 
 // isUnaffected reports whether a cache entry from an older snapshot, with no rewind since, is still
 // valid. It reads only the layers that have changed.
-func (l *library) unaffected(was memo, ls alert.Labels) bool {
+func (snap *snapshot) isUnaffected(cached cacheEntry, ls alert.Labels) bool {
 	replaced := func(x layer) bool {
-		return slices.ContainsFunc(was.found, func(c *compiled) bool { return x.byID[c.ID] != nil })
+		return slices.ContainsFunc(cached.found, func(c *compiled) bool { return x.byID[c.ID] != nil })
 	}
-	return was.rev >= l.removed && !slices.ContainsFunc(l.layers, func(x layer) bool {
-		return x.top > was.top && (x.index.HasCandidates(ls) || replaced(x))
+	return cached.rev >= snap.removedRev && !slices.ContainsFunc(snap.layers, func(x layer) bool {
+		return x.maxRev > cached.maxRev && (x.index.HasCandidates(ls) || replaced(x))
 	})
 }
 
 // matchingSince is like matching, but starts from old, the result of an older snapshot whose
 // highest revision was maxRev. There must have been no rewind since.
-func (l *library) since(old []*compiled, top uint64, ls alert.Labels, t model.Millis) (found []*compiled, held int) {
-	cands := make([]*compiled, 0, 16)
-	for _, layer := range l.layers {
-		if layer.top > top {
-			cands = layer.index.AppendCandidates(cands, ls)
+func (snap *snapshot) matchingSince(old []*compiled, maxRev uint64, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
+	candidates := make([]*compiled, 0, 16)
+	for _, layer := range snap.layers {
+		if layer.maxRev > maxRev {
+			candidates = layer.index.AppendCandidates(candidates, ls)
 		}
 	}
-	cands = slices.DeleteFunc(cands, func(c *compiled) bool { return c.Rev <= top })
-	return l.sorted(append(cands, old...), ls, t)
+	candidates = slices.DeleteFunc(candidates, func(c *compiled) bool { return c.Rev <= maxRev })
+	return snap.filter(append(candidates, old...), ls, t)
 }
 
 // filter returns the candidates that are current, match, and have not expired at t, sorted by ID
 // and without duplicates.
-func (l *library) sorted(cands []*compiled, ls alert.Labels, t model.Millis) (found []*compiled, held int) {
-	for _, c := range cands {
-		if l.get(c.ID) != c || c.State(t) == model.SilenceExpired {
+func (snap *snapshot) filter(candidates []*compiled, ls alert.Labels, t model.Millis) (found []*compiled, scanned int) {
+	for _, c := range candidates {
+		if snap.get(c.ID) != c || c.State(t) == model.SilenceExpired {
 			continue
 		}
-		held++
+		scanned++
 		if c.match(ls) {
 			found = append(found, c)
 		}
 	}
 	slices.SortFunc(found, func(a, b *compiled) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.Compact(found), held
+	return slices.Compact(found), scanned
 }
 
 // activeIDs returns the IDs of the silences that are active at t.
-func active(cs []*compiled, t model.Millis) []string {
+func activeIDs(cs []*compiled, t model.Millis) []string {
 	var ids []string
 	for _, c := range cs {
 		if c.State(t) == model.SilenceActive {
@@ -203,7 +203,7 @@ func compile(s *model.Silence) (*compiled, error) {
 	for _, set := range s.MatcherSets {
 		ms := make([]*labels.Matcher, 0, len(set))
 		for _, m := range set {
-			lm, err := matcherOf(m, &work)
+			lm, err := compileMatcher(m, &work)
 			if err != nil {
 				return c, fmt.Errorf("compile silence %s: %w", s.ID, err)
 			}
@@ -215,7 +215,7 @@ func compile(s *model.Silence) (*compiled, error) {
 	return c, nil
 }
 
-func matcherOf(m model.Matcher, work *match.Work) (*labels.Matcher, error) {
+func compileMatcher(m model.Matcher, work *match.Work) (*labels.Matcher, error) {
 	if m.Type == model.MatchRegexp || m.Type == model.MatchNotRegexp {
 		if err := work.Add(m.Value); err != nil {
 			return nil, err
@@ -231,27 +231,27 @@ func (c *compiled) match(ls alert.Labels) bool {
 
 // matchCache caches the matching silences of each alert. Each shard keeps two generations of
 // entries, and drops the older one when the newer one is full.
-type memory [shards]struct {
+type matchCache [numShards]struct {
 	mu       sync.Mutex
-	cur, old map[model.AlertHash]memo
+	cur, old map[model.AlertHash]cacheEntry
 }
 
 const (
-	shards = 32
+	numShards = 32
 	// maxShardSize limits the cache to 2 * numShards * maxShardSize alerts, about a million.
-	perShard = 16384
+	maxShardSize = 16384
 )
 
 // cacheEntry is the result for one alert in the snapshot with these rewinds, rev and maxRev. It
 // omits the silences that had expired at the time at.
-type memo struct {
-	age, rev, top uint64
-	at            model.Millis
-	found         []*compiled
+type cacheEntry struct {
+	rewinds, rev, maxRev uint64
+	at                   model.Millis
+	found                []*compiled
 }
 
-func (m *memory) get(h model.AlertHash) (memo, bool) {
-	s := &m[h%shards]
+func (m *matchCache) get(h model.AlertHash) (cacheEntry, bool) {
+	s := &m[h%numShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v, ok := s.cur[h]; ok {
@@ -261,15 +261,15 @@ func (m *memory) get(h model.AlertHash) (memo, bool) {
 	return v, ok
 }
 
-func (m *memory) put(h model.AlertHash, v memo) {
-	s := &m[h%shards]
+func (m *matchCache) put(h model.AlertHash, v cacheEntry) {
+	s := &m[h%numShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.cur) >= perShard {
+	if len(s.cur) >= maxShardSize {
 		s.old, s.cur = s.cur, nil
 	}
 	if s.cur == nil {
-		s.cur = make(map[model.AlertHash]memo)
+		s.cur = make(map[model.AlertHash]cacheEntry)
 	}
 	s.cur[h] = v
 }

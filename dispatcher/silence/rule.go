@@ -29,13 +29,13 @@ const (
 )
 
 // ruleAnnotations lists the annotations that make up a rule.
-var ruleNames = []string{model.SilenceRepeat, model.SilenceZone, model.SilenceLength, model.SilenceSince, model.SilenceUntil}
+var ruleAnnotations = []string{model.SilenceRepeat, model.SilenceZone, model.SilenceLength, model.SilenceSince, model.SilenceUntil}
 
 // Window is one period in which a repeating silence is active.
 type Window struct{ Start, End time.Time }
 
 // applyTo sets the times of s to the part of the window that is not before now.
-func (w Window) ApplyTo(s *model.Silence, now time.Time) {
+func (w Window) applyTo(s *model.Silence, now time.Time) {
 	s.StartsAt, s.EndsAt = model.Millis(max(w.Start.UnixMilli(), now.UnixMilli())), model.Millis(w.End.UnixMilli())
 }
 
@@ -65,28 +65,28 @@ func NextWindows(s *model.Silence, now time.Time, n int) ([]Window, error) {
 	if !s.Repeats() {
 		return nil, nil
 	}
-	return windows(s, n, func(w Window) bool {
+	return findWindows(s, n, func(w Window) bool {
 		return w.Start.UnixMilli() > int64(s.StartsAt) && w.End.UnixMilli() > max(int64(s.EndsAt), now.UnixMilli())
 	})
 }
 
 // errLastWindow means that no window follows the current window of a silence.
-var ErrLastWindow = fmt.Errorf("%w: it has no further window, so expire it instead", ErrInvalid)
+var errLastWindow = fmt.Errorf("%w: it has no further window, so expire it instead", ErrInvalid)
 
 // Skip returns s advanced to its next window. It returns an error that wraps ErrInvalid if there is
 // no next window, and another error if the rule is invalid.
 func Skip(s model.Silence, now time.Time) (model.Silence, error) {
 	next, err := NextWindows(&s, now, 1)
 	if len(next) == 0 {
-		return s, cmp.Or(err, ErrLastWindow)
+		return s, cmp.Or(err, errLastWindow)
 	}
-	next[0].ApplyTo(&s, now)
+	next[0].applyTo(&s, now)
 	return s, nil
 }
 
 // findWindows returns the first n windows of the rule of s for which wanted returns true.
-func windows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, error) {
-	days, length, err := readRule(s)
+func findWindows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, error) {
+	days, length, err := parseRule(s)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func windows(s *model.Silence, n int, wanted func(Window) bool) ([]Window, error
 }
 
 // parseRule returns the calendar and the window length of a repeating silence.
-func readRule(s *model.Silence) (calendar, time.Duration, error) {
+func parseRule(s *model.Silence) (calendar, time.Duration, error) {
 	name := s.Annotation(model.SilenceZone)
 	zone, err := time.LoadLocation(name)
 	if err != nil || name == "Local" || name == "localtime" { // these differ between nodes
@@ -130,14 +130,14 @@ func readRule(s *model.Silence) (calendar, time.Duration, error) {
 func applyRule(existing, want *model.Silence, now time.Time) error {
 	same := existing != nil && !existing.IsOver(model.Millis(now.UnixMilli()))
 	if same && len(want.Annotations) == 0 { // the client may not know about annotations
-		for _, name := range ruleNames {
+		for _, name := range ruleAnnotations {
 			annotate(want, name, existing.Annotation(name))
 		}
 	}
-	same = same && !slices.ContainsFunc(ruleNames, func(name string) bool { return want.Annotation(name) != existing.Annotation(name) })
+	same = same && !slices.ContainsFunc(ruleAnnotations, func(name string) bool { return want.Annotation(name) != existing.Annotation(name) })
 	switch {
 	case want.Annotation(model.SilenceUntil) != "":
-		return checkUntil(want, now)
+		return validateUntil(want, now)
 	case want.Annotation(model.SilenceRepeat) == "", same && int64(want.EndsAt) > now.UnixMilli():
 		return nil
 	default:
@@ -146,7 +146,7 @@ func applyRule(existing, want *model.Silence, now time.Time) error {
 	}
 }
 
-func checkUntil(s *model.Silence, now time.Time) error {
+func validateUntil(s *model.Silence, now time.Time) error {
 	switch {
 	case !IsUntilResolved(s):
 		return fmt.Errorf("annotation %s can only be %q", model.SilenceUntil, model.UntilResolved)
@@ -168,7 +168,7 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 	if from.Before(now) {
 		from = now
 	}
-	all, err := windows(s, checkedWindows, func(w Window) bool { return w.End.After(from) })
+	all, err := findWindows(s, checkedWindows, func(w Window) bool { return w.End.After(from) })
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func FirstWindows(s *model.Silence, now time.Time) ([]Window, error) {
 			return nil, fmt.Errorf("the window of %s lasts until the next begins: make them shorter, or fewer and longer", all[i].Start.Format("Mon Jan 2 15:04"))
 		}
 	}
-	all[0].ApplyTo(s, from)
+	all[0].applyTo(s, from)
 	return all, nil
 }
 
@@ -196,7 +196,7 @@ func annotate(s *model.Silence, name, value string) {
 // scanInterval is how often the alerts of until-resolved silences are checked. Resolved alerts stay
 // in the store until its next garbage collection, so an alert that fires between two scans is
 // usually seen.
-const scanEvery = 30 * time.Second
+const scanInterval = 30 * time.Second
 
 // Scheduler computes the changes that the rules of silences call for. The leader runs it. A change
 // of leader hands nothing over: windows follow from the replicated state, and a new Scheduler waits
@@ -209,8 +209,8 @@ type Scheduler struct {
 	log   *model.SilenceLog
 	ruled []*model.Silence
 	// lastFiring is when an alert of each until-resolved silence last fired, as of lastScan.
-	fired   map[string]time.Time
-	scanned time.Time
+	lastFiring map[string]time.Time
+	lastScan   time.Time
 }
 
 // NewScheduler returns a Scheduler. Each iteration over alerts must yield the current alerts,
@@ -224,7 +224,7 @@ func NewScheduler(alerts iter.Seq[*alert.Alert], logger *slog.Logger) *Scheduler
 // returned again later.
 func (sch *Scheduler) Due(v View, now time.Time) []model.Silence {
 	if sch.rev != v.SilenceRev() {
-		sch.read(v)
+		sch.refresh(v)
 	}
 	var due []model.Silence
 	for _, s := range sch.ruled {
@@ -232,14 +232,14 @@ func (sch *Scheduler) Due(v View, now time.Time) []model.Silence {
 			due = append(due, sch.advance(s, now))
 		}
 	}
-	if now.Sub(sch.scanned).Abs() >= scanEvery {
-		due = append(due, sch.resolved(now)...)
+	if now.Sub(sch.lastScan).Abs() >= scanInterval {
+		due = append(due, sch.expireResolved(now)...)
 	}
 	return due
 }
 
 // refresh updates sch.ruled from v. It scans all silences only if one with a rule may have changed.
-func (sch *Scheduler) read(v View) {
+func (sch *Scheduler) refresh(v View) {
 	hasRule := func(s *model.Silence) bool { return s.Repeats() || IsUntilResolved(s) }
 	written, logged := v.SilenceLog().Since(sch.log)
 	sch.rev, sch.log = v.SilenceRev(), v.SilenceLog()
@@ -260,10 +260,10 @@ func (sch *Scheduler) read(v View) {
 func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 	next, err := Skip(*s, now)
 	if err != nil {
-		if !errors.Is(err, ErrLastWindow) {
+		if !errors.Is(err, errLastWindow) {
 			sch.logger.Error("Invalid rule; the silence no longer repeats", "id", s.ID, "err", err)
 		}
-		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return slices.Contains(ruleNames, p.Name) })
+		next.Annotations = slices.DeleteFunc(slices.Clone(s.Annotations), func(p model.Pair) bool { return slices.Contains(ruleAnnotations, p.Name) })
 	}
 	// Do not use now: the later of two changes wins, and that must be a user who expired the
 	// silence on a partitioned node.
@@ -273,18 +273,18 @@ func (sch *Scheduler) advance(s *model.Silence, now time.Time) model.Silence {
 
 // expireResolved returns expired versions of the silences whose alerts have not fired for
 // ResolveDelay.
-func (sch *Scheduler) resolved(now time.Time) (due []model.Silence) {
-	at, before := model.Millis(now.UnixMilli()), sch.fired
-	sch.scanned, sch.fired = now, make(map[string]time.Time)
+func (sch *Scheduler) expireResolved(now time.Time) (due []model.Silence) {
+	at, before := model.Millis(now.UnixMilli()), sch.lastFiring
+	sch.lastScan, sch.lastFiring = now, make(map[string]time.Time)
 	for _, s := range sch.ruled {
 		if !IsUntilResolved(s) || s.State(at) != model.SilenceActive {
 			continue
 		}
-		sch.fired[s.ID] = now
+		sch.lastFiring[s.ID] = now
 		if last, known := before[s.ID]; known {
-			sch.fired[s.ID] = sch.lastFired(s, last, now)
+			sch.lastFiring[s.ID] = sch.lastFired(s, last, now)
 		}
-		if now.Sub(sch.fired[s.ID]) >= ResolveDelay {
+		if now.Sub(sch.lastFiring[s.ID]) >= ResolveDelay {
 			ended := *s
 			ended.EndsAt, ended.UpdatedAt = at, at
 			due = append(due, ended)

@@ -154,7 +154,7 @@ func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newI
 	if err := applyRule(existing, &want, now); err != nil {
 		return Change{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if existing != nil && keepsID(existing, &want, at) {
+	if existing != nil && canUpdate(existing, &want, at) {
 		want.ID = existing.ID
 		return Change{ID: want.ID, Put: want, BaseRev: existing.Rev}, nil
 	}
@@ -168,13 +168,13 @@ func PlanChange(existing *model.Silence, want model.Silence, now time.Time, newI
 }
 
 // canUpdate reports whether old can be changed to want in place.
-func keepsID(old, want *model.Silence, now model.Millis) bool {
+func canUpdate(old, want *model.Silence, now model.Millis) bool {
 	if !slices.EqualFunc(old.MatcherSets, want.MatcherSets, slices.Equal[[]model.Matcher]) {
 		return false
 	}
 	switch old.State(now) {
 	case model.SilenceActive:
-		return seconds(old.StartsAt) == seconds(want.StartsAt) && want.EndsAt >= now
+		return unixSeconds(old.StartsAt) == unixSeconds(want.StartsAt) && want.EndsAt >= now
 	case model.SilencePending:
 		return want.StartsAt >= now
 	default:
@@ -183,7 +183,7 @@ func keepsID(old, want *model.Silence, now model.Millis) bool {
 }
 
 // unixSeconds rounds t down to seconds, because clients often drop the fraction.
-func seconds(t model.Millis) int64 {
+func unixSeconds(t model.Millis) int64 {
 	s := int64(t) / 1000
 	if t < 0 && int64(t)%1000 != 0 {
 		s--

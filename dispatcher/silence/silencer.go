@@ -27,9 +27,9 @@ type Silencer struct {
 	view   func() View
 	logger *slog.Logger
 
-	library atomic.Pointer[library]
-	metrics *metrics
-	memory  memory
+	snapshot atomic.Pointer[snapshot]
+	metrics  *metrics
+	cache    matchCache
 
 	// mu is held while a snapshot is built, and guards the fields below.
 	mu sync.Mutex
@@ -41,24 +41,27 @@ type Silencer struct {
 // NewSilencer returns a Silencer over view, which is called for every query and must be cheap.
 func NewSilencer(view func() View) *Silencer {
 	sr := &Silencer{view: view, logger: slog.New(slog.DiscardHandler)}
-	sr.library.Store(newLibrary())
+	sr.snapshot.Store(newSnapshot())
 	sr.metrics = newMetrics(sr)
 	return sr
 }
 
 // WithLogger sets the logger for silences that do not compile, and returns sr. It must be called
 // before the first query.
-func (sr *Silencer) WithLogger(l *slog.Logger) *Silencer { sr.logger = l; return sr }
+func (sr *Silencer) WithLogger(logger *slog.Logger) *Silencer {
+	sr.logger = logger
+	return sr
+}
 
 // Mutes returns the sorted IDs of the silences that match a and are active at now, or nil.
 func (sr *Silencer) Mutes(a *alert.Alert, now time.Time) []string {
-	l := sr.current()
+	snap := sr.current()
 	sr.metrics.queries.Inc()
-	if !l.touches(a.Labels) {
+	if !snap.mayMatch(a.Labels) {
 		return nil
 	}
 	t := model.Millis(now.UnixMilli())
-	return active(sr.matching(l, a, t), t)
+	return activeIDs(sr.matching(snap, a, t), t)
 }
 
 // EndsAt returns the end of the silence with this ID, or the zero time if there is no such silence.
@@ -86,60 +89,60 @@ func (sr *Silencer) Changed() (ids []string, all bool) {
 
 // matching returns the silences in snap that match a and have not expired at t. It uses and updates
 // the cache.
-func (sr *Silencer) matching(l *library, a *alert.Alert, t model.Millis) []*compiled {
-	was, known := sr.memory.get(a.Hash)
-	known = known && was.at <= t // if the clock was set back, an expired silence may be active again
-	if known && was.age == l.age && (was.rev == l.rev || was.rev < l.rev && l.unaffected(was, a.Labels)) {
-		return was.found
+func (sr *Silencer) matching(snap *snapshot, a *alert.Alert, t model.Millis) []*compiled {
+	cached, known := sr.cache.get(a.Hash)
+	known = known && cached.at <= t // if the clock was set back, an expired silence may be active again
+	if known && cached.rewinds == snap.rewinds && (cached.rev == snap.rev || cached.rev < snap.rev && snap.isUnaffected(cached, a.Labels)) {
+		return cached.found
 	}
 	began := time.Now()
-	now := memo{age: l.age, rev: l.rev, top: l.top, at: t}
-	held := 0
+	now := cacheEntry{rewinds: snap.rewinds, rev: snap.rev, maxRev: snap.maxRev, at: t}
+	scanned := 0
 	switch {
-	case !known || was.age != l.age || was.rev > l.rev:
-		now.found, held = l.matching(a.Labels, t)
+	case !known || cached.rewinds != snap.rewinds || cached.rev > snap.rev:
+		now.found, scanned = snap.matching(a.Labels, t)
 	default:
-		now.found, held = l.since(was.found, was.top, a.Labels, t)
+		now.found, scanned = snap.matchingSince(cached.found, cached.maxRev, a.Labels, t)
 	}
-	sr.metrics.searched(time.Since(began), held, l.count)
-	sr.memory.put(a.Hash, now)
+	sr.metrics.observeQuery(time.Since(began), scanned, snap.count)
+	sr.cache.put(a.Hash, now)
 	return now.found
 }
 
 // current returns the snapshot of the latest view, and builds it if needed.
-func (sr *Silencer) current() *library {
+func (sr *Silencer) current() *snapshot {
 	v := sr.view()
-	if l := sr.library.Load(); l.rev == v.SilenceRev() {
-		return l
+	if snap := sr.snapshot.Load(); snap.rev == v.SilenceRev() {
+		return snap
 	}
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	// Get the view again under the lock, so that an older snapshot never replaces a newer one.
 	v = sr.view()
-	l := sr.library.Load()
-	if l.rev == v.SilenceRev() {
-		return l
+	snap := sr.snapshot.Load()
+	if snap.rev == v.SilenceRev() {
+		return snap
 	}
-	written, logged := v.SilenceLog().Since(l.log)
+	written, logged := v.SilenceLog().Since(snap.log)
 	if sr.anyChanged = sr.anyChanged || !logged || len(sr.changed)+len(written) > maxChanged; !sr.anyChanged {
 		for _, s := range written {
 			sr.changed = append(sr.changed, s.ID)
 		}
 	}
-	next, err := l.next(v, written, logged)
+	next, err := snap.next(v, written, logged)
 	if err != nil {
-		sr.metrics.uncompiled.WithLabelValues("index").Inc()
+		sr.metrics.compileErrors.WithLabelValues("index").Inc()
 		sr.logger.Error("Failed to compile silence; it mutes nothing", "err", err)
 	}
-	sr.library.Store(next)
+	sr.snapshot.Store(next)
 	return next
 }
 
 // metrics holds those of Alertmanager's silence metrics that apply to Tocsin.
 type metrics struct {
 	queries, scanned, skipped prometheus.Counter
-	took                      prometheus.Histogram
-	uncompiled                *prometheus.CounterVec
+	duration                  prometheus.Histogram
+	compileErrors             *prometheus.CounterVec
 	all                       []prometheus.Collector
 }
 
@@ -154,15 +157,15 @@ func newMetrics(sr *Silencer) *metrics {
 	counter("query_errors_total", "How many silence queries failed. Always 0, because silences are in memory.")
 	m.scanned = counter("query_silences_scanned_total", "How many silences were matched against an alert's labels.")
 	m.skipped = counter("query_silences_skipped_total", "How many silences the index excluded from matching.")
-	m.took = prometheus.NewHistogram(prometheus.HistogramOpts{
+	m.duration = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "alertmanager_silences_query_duration_seconds", Help: "Duration of silence queries that missed the cache.",
 		Buckets: []float64{1e-6, 1e-5, 1e-4, 1e-3, 1e-2, .1, 1},
 	})
-	m.uncompiled = prometheus.NewCounterVec(prometheus.CounterOpts{
+	m.compileErrors = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "alertmanager_silences_matcher_compile_errors_total", Help: "How often silences did not compile.",
 	}, []string{"stage"})
-	m.uncompiled.WithLabelValues("index")
-	m.all = append(m.all, m.took, m.uncompiled)
+	m.compileErrors.WithLabelValues("index")
+	m.all = append(m.all, m.duration, m.compileErrors)
 	for name, help := range map[string]string{
 		"state_size":         "How many silences there are, expired ones included.",
 		"matcher_index_size": "How many silences are compiled.",
@@ -174,17 +177,17 @@ func newMetrics(sr *Silencer) *metrics {
 }
 
 // observeQuery records a query that matched scanned out of count silences.
-func (m *metrics) searched(took time.Duration, held, count int) {
-	m.took.Observe(took.Seconds())
-	m.scanned.Add(float64(held))
-	m.skipped.Add(float64(max(0, count-held)))
+func (m *metrics) observeQuery(took time.Duration, scanned, count int) {
+	m.duration.Observe(took.Seconds())
+	m.scanned.Add(float64(scanned))
+	m.skipped.Add(float64(max(0, count-scanned)))
 }
 
 // Register registers the Silencer's metrics with reg, which may be nil, and returns sr. It panics if
 // they are already registered.
-func (sr *Silencer) Register(to prometheus.Registerer) *Silencer {
-	if to != nil {
-		to.MustRegister(sr.metrics.all...)
+func (sr *Silencer) Register(reg prometheus.Registerer) *Silencer {
+	if reg != nil {
+		reg.MustRegister(sr.metrics.all...)
 	}
 	return sr
 }

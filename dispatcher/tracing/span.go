@@ -80,7 +80,7 @@ func StartFromRequest(r *http.Request, name string) *Span {
 // Enabled reports whether tracing is on, which is the case once Exporter.Apply has installed the
 // redacting provider. Unlike the tracer, it does not allocate when tracing is off.
 func Enabled() bool {
-	_, ok := otel.GetTracerProvider().(provider)
+	_, ok := otel.GetTracerProvider().(redactingProvider)
 	return ok
 }
 
@@ -124,7 +124,7 @@ func (s *Span) SetError(text string) {
 	if !s.IsRecording() {
 		return
 	}
-	if d, ok := s.span.(discreetSpan); ok { // always true
+	if d, ok := s.span.(redactingSpan); ok { // always true
 		d.Span.SetStatus(codes.Error, text)
 	}
 }
@@ -147,68 +147,68 @@ func (s *Span) Context(ctx context.Context) context.Context {
 
 // Redact wraps p so that its spans contain no secrets. Alertmanager's HTTP clients create spans
 // too, and would record URLs, headers and error texts in them.
-func Redact(p oteltrace.TracerProvider) oteltrace.TracerProvider { return provider{p} }
+func Redact(p oteltrace.TracerProvider) oteltrace.TracerProvider { return redactingProvider{p} }
 
-type provider struct{ oteltrace.TracerProvider }
+type redactingProvider struct{ oteltrace.TracerProvider }
 
 // Tracer implements oteltrace.TracerProvider.
-func (p provider) Tracer(name string, opts ...oteltrace.TracerOption) oteltrace.Tracer {
-	return discreetTracer{p.TracerProvider.Tracer(name, opts...), p}
+func (p redactingProvider) Tracer(name string, opts ...oteltrace.TracerOption) oteltrace.Tracer {
+	return redactingTracer{p.TracerProvider.Tracer(name, opts...), p}
 }
 
-type discreetTracer struct {
+type redactingTracer struct {
 	oteltrace.Tracer
-	from provider
+	provider redactingProvider
 }
 
 // Start implements oteltrace.Tracer.
-func (t discreetTracer) Start(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) (context.Context, oteltrace.Span) {
+func (t redactingTracer) Start(ctx context.Context, name string, opts ...oteltrace.SpanStartOption) (context.Context, oteltrace.Span) {
 	ctx, span := t.Tracer.Start(ctx, name, opts...)
-	s := discreetSpan{span, t.from}
+	s := redactingSpan{span, t.provider}
 	return oteltrace.ContextWithSpan(ctx, s), s
 }
 
-type discreetSpan struct {
+type redactingSpan struct {
 	oteltrace.Span
-	from provider
+	provider redactingProvider
 }
 
 // allowedPrefixes lists the prefixes of the attributes that may be exported.
-var open = []string{
+var allowedPrefixes = []string{
 	"tocsin.", "error.type", "http.conn.", "http.dns.", "http.local", "http.remote", "http.request.method",
 	"http.response.status_code", "network.", "server.",
 }
 
 // SetAttributes implements oteltrace.Span.
-func (s discreetSpan) SetAttributes(all ...attribute.KeyValue) {
+func (s redactingSpan) SetAttributes(all ...attribute.KeyValue) {
 	s.Span.SetAttributes(slices.DeleteFunc(slices.Clone(all), func(a attribute.KeyValue) bool {
-		return !slices.ContainsFunc(open, func(start string) bool { return strings.HasPrefix(string(a.Key), start) })
+		return !slices.ContainsFunc(allowedPrefixes, func(start string) bool { return strings.HasPrefix(string(a.Key), start) })
 	})...)
 }
 
 // SetStatus implements oteltrace.Span. It drops the description; only Span.SetError can set one.
-func (s discreetSpan) SetStatus(code codes.Code, _ string) { s.Span.SetStatus(code, "") }
+func (s redactingSpan) SetStatus(code codes.Code, _ string) { s.Span.SetStatus(code, "") }
 
 // AddEvent implements oteltrace.Span.
-func (s discreetSpan) AddEvent(name string, _ ...oteltrace.EventOption) { s.Span.AddEvent(name) }
+func (s redactingSpan) AddEvent(name string, _ ...oteltrace.EventOption) { s.Span.AddEvent(name) }
 
 // RecordError implements oteltrace.Span.
-func (s discreetSpan) RecordError(error, ...oteltrace.EventOption) {}
+func (s redactingSpan) RecordError(error, ...oteltrace.EventOption) {}
 
 // TracerProvider implements oteltrace.Span.
-func (s discreetSpan) TracerProvider() oteltrace.TracerProvider { return s.from }
+func (s redactingSpan) TracerProvider() oteltrace.TracerProvider { return s.provider }
 
 // Exporter sends spans to the configured endpoint. It sets OpenTelemetry's global provider, so a
 // process must have only one.
 type Exporter struct {
 	upstream *upstream.Manager
-	folder   string
+	dir      string
 }
 
 // NewExporter returns an Exporter that sends nothing until Apply. dir is the base directory for
 // relative certificate paths.
-func NewExporter(logger *slog.Logger, folder string) *Exporter {
-	return &Exporter{upstream.NewManager(logger), folder}
+func NewExporter(logger *slog.Logger, dir string) *Exporter {
+	return &Exporter{upstream.NewManager(logger), dir}
 }
 
 // Run blocks until Stop is called.
@@ -225,7 +225,7 @@ func (x *Exporter) Apply(c upstream.TracingConfig) error {
 		own := *c.TLSConfig
 		for _, file := range []*string{&own.CAFile, &own.CertFile, &own.KeyFile} {
 			if *file != "" && !filepath.IsAbs(*file) {
-				*file = filepath.Join(x.folder, *file)
+				*file = filepath.Join(x.dir, *file)
 			}
 		}
 		c.TLSConfig = &own

@@ -17,14 +17,14 @@ import (
 )
 
 // lastFiringChanges returns the changes of an alert's latest firing, as seen by one of its groups.
-func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*event.Change {
+func (ex *Explainer) lastFiringChanges(hash model.AlertHash, receiver, group string) []*event.Change {
 	var own []*event.Change
-	for c := range t.opts.Changes.All() {
-		if c.Hash != of || c.Group != "" && (c.Group != group || c.Receiver != receiver) {
+	for c := range ex.opts.Changes.All() {
+		if c.Hash != hash || c.Group != "" && (c.Group != group || c.Receiver != receiver) {
 			continue
 		}
-		if n := len(own); n > 0 && isOver(own[n-1]) {
-			if isOver(&c) {
+		if n := len(own); n > 0 && isEnd(own[n-1]) {
+			if isEnd(&c) {
 				continue // several groups observed the same end
 			}
 			own = nil
@@ -35,30 +35,30 @@ func (t *Explainer) remembered(of model.AlertHash, receiver, group string) []*ev
 	return own
 }
 
-func isOver(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
+func isEnd(c *event.Change) bool { return c.Kind == event.Resolved || c.Kind == event.TimedOut }
 
 // muteSteps describes each time that an alert was muted or unmuted.
-func (t *Explainer) held(all []*event.Change, rt *route.Route) []timeline.Step {
+func (ex *Explainer) muteSteps(all []*event.Change, rt *route.Route) []timeline.Step {
 	var out []timeline.Step
 	for _, c := range all {
 		var s timeline.Step
 		switch c.Kind {
 		case event.Silenced:
 			// The group observed the silence at a tick, or when the previous blocker ended.
-			s = t.silenced(c.By)
+			s = ex.silencedStep(c.By)
 			if s.At.IsZero() || s.At.After(c.At) || len(out) > 0 && s.At.Before(out[len(out)-1].At.Time) {
 				s.At = model.At(c.At)
 			}
 		case event.Inhibited:
-			s = inhibited(c.Source, c.By)
+			s = inhibitedStep(c.Source, c.By)
 			s.At = model.At(c.At)
 		case event.Muted:
 			s = timeline.Step{At: model.At(c.At), Kind: timeline.Held, Text: mutedText(rt, c.By)}
 		case event.Unmuted:
-			if len(out) == 0 || out[len(out)-1].Kind == timeline.Freed {
+			if len(out) == 0 || out[len(out)-1].Kind == timeline.Unmuted {
 				continue
 			}
-			s = freed(&out[len(out)-1], c.At)
+			s = unmutedStep(&out[len(out)-1], c.At)
 		default:
 			continue
 		}
@@ -71,8 +71,8 @@ func (t *Explainer) held(all []*event.Change, rt *route.Route) []timeline.Step {
 }
 
 // unmutedStep describes the end of the muting that was describes.
-func freed(was *timeline.Step, at time.Time) timeline.Step {
-	s := timeline.Step{At: model.At(at), Kind: timeline.Freed, Text: "Not muted any more"}
+func unmutedStep(was *timeline.Step, at time.Time) timeline.Step {
+	s := timeline.Step{At: model.At(at), Kind: timeline.Unmuted, Text: "Not muted any more"}
 	switch {
 	case was.Silence != "":
 		s.Text, s.Silence = "The silence expired", was.Silence
@@ -83,41 +83,41 @@ func freed(was *timeline.Step, at time.Time) timeline.Step {
 }
 
 // currentMuteStep describes what mutes a group now.
-func (t *Explainer) holdNow(g *Group) timeline.Step {
-	a, now := g.Lead, t.opts.Now()
+func (ex *Explainer) currentMuteStep(g *Group) timeline.Step {
+	a, now := g.Lead, ex.opts.Now()
 	switch StateOf(a) {
 	case Inhibited:
-		by, rule, ok := t.opts.Dispatcher.InhibitedBy(a.Alert)
-		rules := t.opts.Dispatcher.RunningConfig().InhibitRules
+		by, rule, ok := ex.opts.Dispatcher.InhibitedBy(a.Alert)
+		rules := ex.opts.Dispatcher.RunningConfig().InhibitRules
 		if !ok || rule >= len(rules) {
 			return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: "Inhibited by another alert"}
 		}
-		s := inhibited(by.Labels, inhibit.Explain(rule, rules[rule].Equal, a.Labels, by.Labels))
+		s := inhibitedStep(by.Labels, inhibit.Explain(rule, rules[rule].Equal, a.Labels, by.Labels))
 		s.At = model.At(later(alert.Time(by.StartsAt), alert.Time(a.StartsAt)))
 		return s
 	case Muted:
-		_, until := t.opts.Dispatcher.MutingIntervals(g.Route)
+		_, until := ex.opts.Dispatcher.MutingIntervals(g.Route)
 		return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: mutedText(g.Route, strings.Join(a.Status.MutedBy, ", ")), Until: model.At(until)}
 	default:
-		last := t.lastSilence(a.Status.SilencedBy)
+		last := ex.lastSilence(a.Status.SilencedBy)
 		if last == nil {
 			return timeline.Step{At: model.At(now), Kind: timeline.Held, Text: "Silenced"}
 		}
-		s := t.silenced(last.ID)
+		s := ex.silencedStep(last.ID)
 		s.Until = model.AtMillis(last.EndsAt)
-		s.Note = withRule(last, now)
+		s.Note = commentWithRule(last, now)
 		return s
 	}
 }
 
 // withCurrentMute appends the current state to the steps from muteSteps. current is nil if nothing
 // mutes the alert. If the last step already describes current, it only gets its end time.
-func joinHold(all []timeline.Step, now *timeline.Step, at time.Time) []timeline.Step {
+func withCurrentMute(all []timeline.Step, now *timeline.Step, at time.Time) []timeline.Step {
 	n := len(all)
 	holds := n > 0 && all[n-1].Kind == timeline.Held
 	switch {
 	case now == nil && holds:
-		return append(all, freed(&all[n-1], at))
+		return append(all, unmutedStep(&all[n-1], at))
 	case now == nil:
 		return all
 	case holds && all[n-1].Text == now.Text:
@@ -134,16 +134,16 @@ func joinHold(all []timeline.Step, now *timeline.Step, at time.Time) []timeline.
 	}
 }
 
-func (t *Explainer) silenced(id string) timeline.Step {
+func (ex *Explainer) silencedStep(id string) timeline.Step {
 	s := timeline.Step{Kind: timeline.Held, Text: "Silenced", Silence: id}
-	if known, ok := t.opts.Silence(id); ok {
+	if known, ok := ex.opts.Silence(id); ok {
 		s.At, s.Text, s.Note = model.AtMillis(known.StartsAt), silencedText(known), known.Comment
 	}
 	return s
 }
 
 // commentWithRule returns the comment of an active silence, followed by what its rule will do.
-func withRule(s *model.Silence, now time.Time) string {
+func commentWithRule(s *model.Silence, now time.Time) string {
 	rule := silence.RuleText(s)
 	switch next, _ := silence.NextWindows(s, now, 1); { // an invalid rule has no next window
 	case rule == "":
@@ -158,8 +158,8 @@ func withRule(s *model.Silence, now time.Time) string {
 	return strings.TrimSpace(s.Comment + " (" + rule + ")")
 }
 
-func inhibited(by alert.Labels, rule string) timeline.Step {
-	return timeline.Step{Kind: timeline.Held, Text: "Inhibited by " + Describe(by), Note: rule, By: by.Map()}
+func inhibitedStep(by alert.Labels, rule string) timeline.Step {
+	return timeline.Step{Kind: timeline.Held, Text: "Inhibited by " + describeAlert(by), Note: rule, By: by.Map()}
 }
 
 // mutedText names the time intervals that mute a route.
@@ -171,16 +171,16 @@ func mutedText(rt *route.Route, by string) string {
 }
 
 // maxDescribedLabels is the maximum number of labels that describeAlert includes.
-const maxDescribed = 3
+const maxDescribedLabels = 3
 
 // describeAlert names an alert in a sentence, by its name and a few distinguishing labels.
-func Describe(ls alert.Labels) string {
+func describeAlert(ls alert.Labels) string {
 	words := []string{"another alert"}
 	if name := ls.Get("alertname"); name != "" {
 		words[0] = name
 	}
 	for n, v := range ls.All() {
-		if n != "alertname" && n != alert.SeverityLabel && len(words) <= maxDescribed {
+		if n != "alertname" && n != alert.SeverityLabel && len(words) <= maxDescribedLabels {
 			words = append(words, n+"="+v)
 		}
 	}
@@ -188,17 +188,17 @@ func Describe(ls alert.Labels) string {
 }
 
 // Verdict returns a summary of who was notified about a group, or why no one is.
-func (t *Explainer) Verdict(g *Group) timeline.Verdict {
+func (ex *Explainer) Verdict(g *Group) timeline.Verdict {
 	if g.Held {
-		return t.heldBy(g)
+		return ex.mutedVerdict(g)
 	}
-	return t.withEscalation(g, verdictOf(g.Receiver, t.opts.Dispatcher.Outlook(g.GroupView), t.opts.Now()))
+	return ex.withEscalation(g, outlookVerdict(g.Receiver, ex.opts.Dispatcher.Outlook(g.GroupView), ex.opts.Now()))
 }
 
 const noOneReached = "No one reached: "
 
 // outlookVerdict summarizes the outlooks of a receiver. Failures take precedence over successes.
-func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
+func outlookVerdict(receiver string, all []dispatcher.Outlook, now time.Time) timeline.Verdict {
 	if len(all) == 0 {
 		return timeline.Verdict{First: "No one is notified", Then: "receiver " + receiver + " has no integrations"}
 	}
@@ -210,7 +210,7 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 	for i := range all {
 		o := &all[i]
 		sending = sending || o.Sending
-		if o.Sending && waited(o.SendingSince, now) {
+		if o.Sending && isSlow(o.SendingSince, now) {
 			if hangs = o.SendingSince; o.Failures > 0 {
 				retryHangs = o.SendingSince
 			}
@@ -227,7 +227,7 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 		}
 	}
 	to := receiver + ": " + strings.Join(names, ", ")
-	retry, retryAt := nextTry(next), model.At(next)
+	retry, retryAt := nextTryText(next), model.At(next)
 	if !retryHangs.IsZero() {
 		retry, retryAt = "trying again, no response for", model.At(retryHangs)
 	}
@@ -258,7 +258,7 @@ func verdictOf(receiver string, all []dispatcher.Outlook, now time.Time) timelin
 }
 
 // nextTryText returns the words before the time of the next attempt, or "" if there is none.
-func nextTry(at time.Time) string {
+func nextTryText(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}
@@ -266,21 +266,21 @@ func nextTry(at time.Time) string {
 }
 
 // mutedVerdict returns the verdict for a muted group.
-func (t *Explainer) heldBy(g *Group) timeline.Verdict {
+func (ex *Explainer) mutedVerdict(g *Group) timeline.Verdict {
 	switch s := g.Lead.Status; StateOf(g.Lead) {
 	case Inhibited:
-		if by, _, ok := t.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
+		if by, _, ok := ex.opts.Dispatcher.InhibitedBy(g.Lead.Alert); ok && by.Name() != "" {
 			return timeline.Verdict{First: "Inhibited by " + by.Name()}
 		}
 		return timeline.Verdict{First: "Inhibited by another alert"}
 	case Muted:
 		v := timeline.Verdict{First: mutedText(g.Route, strings.Join(s.MutedBy, ", "))}
-		if _, until := t.opts.Dispatcher.MutingIntervals(g.Route); !until.IsZero() {
+		if _, until := ex.opts.Dispatcher.MutingIntervals(g.Route); !until.IsZero() {
 			v.Then, v.At = "for another", model.At(until)
 		}
 		return v
 	default:
-		last := t.lastSilence(s.SilencedBy)
+		last := ex.lastSilence(s.SilencedBy)
 		if last == nil {
 			return timeline.Verdict{First: "Silenced"}
 		}
@@ -293,9 +293,9 @@ func (t *Explainer) heldBy(g *Group) timeline.Verdict {
 }
 
 // lastSilence returns the silence that expires last, or nil if none is known.
-func (t *Explainer) lastSilence(ids []string) (last *model.Silence) {
+func (ex *Explainer) lastSilence(ids []string) (last *model.Silence) {
 	for _, id := range ids {
-		if s, ok := t.opts.Silence(id); ok && (last == nil || s.EndsAt > last.EndsAt) {
+		if s, ok := ex.opts.Silence(id); ok && (last == nil || s.EndsAt > last.EndsAt) {
 			last = s
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // serviceNames holds the display names that are not simply the capitalized integration type.
-var services = map[string]string{
+var serviceNames = map[string]string{
 	"pagerduty": "PagerDuty", "opsgenie": "OpsGenie", "victorops": "VictorOps", "sns": "SNS", "msteams": "Teams",
 	"msteamsv2": "Teams", "wechat": "WeChat", "rocketchat": "Rocket.Chat", "incidentio": "incident.io", "jira": "Jira",
 }
@@ -17,7 +17,7 @@ var services = map[string]string{
 // IntegrationName returns the display name for an identity such as "slack/4be1c2".
 func IntegrationName(identity string) string {
 	kind, _, _ := strings.Cut(identity, "/")
-	if name := services[kind]; name != "" || kind == "" {
+	if name := serviceNames[kind]; name != "" || kind == "" {
 		return cmp.Or(name, "Integration")
 	}
 	return strings.ToUpper(kind[:1]) + kind[1:]
@@ -30,10 +30,10 @@ func IntegrationNames(all []dispatcher.Outlook) []string {
 	for i := range all {
 		ids[i] = all[i].Integration
 	}
-	return namesOf(ids)
+	return displayNames(ids)
 }
 
-func namesOf(identities []string) []string {
+func displayNames(identities []string) []string {
 	seen := make(map[string]int)
 	names := make([]string, len(identities))
 	for i, id := range identities {

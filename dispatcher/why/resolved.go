@@ -32,19 +32,19 @@ type Ended struct {
 
 // Ended returns the groups with selected alerts that ended in the last 24 hours according to this
 // node's history, most recent first. The alerts are routed by the current configuration.
-func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
-	routes := t.opts.Dispatcher.RunningConfig().Routes
+func (ex *Explainer) Ended(selects func(alert.Labels) bool) []Ended {
+	routes := ex.opts.Dispatcher.RunningConfig().Routes
 	if routes == nil {
 		return nil
 	}
 	type place struct{ receiver, group string }
 	at := make(map[place]int)
 	var out []Ended
-	changes := t.lastChanges(takes)
-	keys := t.ledgerKeys(changes)
+	changes := ex.lastEnds(selects)
+	keys := ex.ledgerKeys(changes)
 	for _, c := range changes {
 		for _, rt := range routes.Match(c.Labels) {
-			key := place{rt.Receiver, keys.of(routes, rt, c)}
+			key := place{rt.Receiver, keys.groupKey(routes, rt, c)}
 			i, known := at[key]
 			if !known {
 				at[key] = len(out)
@@ -64,12 +64,12 @@ func (t *Explainer) Ended(takes func(alert.Labels) bool) []Ended {
 // ledgerKeys maps each alert to the ledger entries that mention it.
 type ledgerKeys map[model.AlertHash][]*model.Entry
 
-func (t *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
+func (ex *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
 	keys := make(ledgerKeys, len(changes))
 	for _, c := range changes {
 		keys[c.Hash] = nil
 	}
-	for e := range t.opts.Entries() {
+	for e := range ex.opts.Entries() {
 		for _, h := range slices.Concat(e.Must, e.Maybe, e.Resolved) {
 			if entries, wanted := keys[h]; wanted {
 				keys[h] = append(entries, e)
@@ -81,7 +81,7 @@ func (t *Explainer) ledgerKeys(changes []*event.Change) ledgerKeys {
 
 // groupKey returns the ledger key of an alert's group on a route. That is a former key if the alert
 // was notified only before a route edit.
-func (k ledgerKeys) of(routes *route.Tree, rt *route.Route, c *event.Change) string {
+func (k ledgerKeys) groupKey(routes *route.Tree, rt *route.Route, c *event.Change) string {
 	own := rt.LedgerKey(rt.GroupLabels(c.Labels))
 	key, to := own, dispatcher.Audience{Receiver: rt.Receiver, Labels: rt.GroupHash(c.Labels)}
 	for _, e := range k[c.Hash] {
@@ -98,22 +98,22 @@ func (k ledgerKeys) of(routes *route.Tree, rt *route.Route, c *event.Change) str
 
 // lastEnds returns the changes that ended the selected alerts, oldest first. It omits alerts that
 // fire again.
-func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
+func (ex *Explainer) lastEnds(selects func(alert.Labels) bool) []*event.Change {
 	last := make(map[model.AlertHash]*event.Change)
-	for c := range t.opts.Changes.All() {
+	for c := range ex.opts.Changes.All() {
 		was, known := last[c.Hash]
 		switch {
-		case !known && !takes(c.Labels):
+		case !known && !selects(c.Labels):
 			last[c.Hash] = nil
 		case known && was == nil:
-		case known && isOver(was) && isOver(&c):
+		case known && isEnd(was) && isEnd(&c):
 		default:
 			last[c.Hash] = new(c)
 		}
 	}
 	var out []*event.Change
 	for _, c := range last {
-		if c != nil && isOver(c) {
+		if c != nil && isEnd(c) {
 			out = append(out, c)
 		}
 	}
@@ -122,56 +122,56 @@ func (t *Explainer) lastChanges(takes func(alert.Labels) bool) []*event.Change {
 }
 
 // EndedStory returns the story of a group whose alerts have ended.
-func (t *Explainer) OverStory(e *Ended) timeline.Story {
+func (ex *Explainer) EndedStory(e *Ended) timeline.Story {
 	c := e.last
-	running := t.opts.Dispatcher.RunningConfig()
+	running := ex.opts.Dispatcher.RunningConfig()
 	ids := running.Integrations[e.Receiver]
-	names := namesOf(ids)
-	s := timeline.Story{Labels: c.Labels.Map(), More: e.More, State: StateOver, Receiver: e.Receiver, Group: e.Group}
-	known := t.remembered(c.Hash, e.Receiver, e.Group)
-	holds := t.held(known, e.route)
-	s.Steps = append(received(c.StartsAt, known), t.routed(e.route, c.Labels, e.Receiver, names))
-	s.Steps[0].Note = t.Recent().Again(c.Hash, c.StartsAt)
+	names := displayNames(ids)
+	s := timeline.Story{Labels: c.Labels.Map(), More: e.More, State: stateOver, Receiver: e.Receiver, Group: e.Group}
+	known := ex.lastFiringChanges(c.Hash, e.Receiver, e.Group)
+	holds := ex.muteSteps(known, e.route)
+	s.Steps = append(receivedSteps(c.StartsAt, known), ex.routeStep(e.route, c.Labels, e.Receiver, names))
+	s.Steps[0].Note = ex.Recent().Again(c.Hash, c.StartsAt)
 	s.Steps = append(s.Steps, holds...)
-	q := &sendings{receiver: e.Receiver, group: e.Group, since: c.StartsAt, holds: holds, names: make(map[string]string)}
+	q := &sentQuery{receiver: e.Receiver, group: e.Group, since: c.StartsAt, holds: holds, names: make(map[string]string)}
 	for i, id := range ids {
 		q.names[id] = names[i]
 		if running.ResolvesMuted[e.Receiver+"/"+id] {
-			q.over = c.At
+			q.resolvedAt = c.At
 		}
 	}
-	sent := t.sent(q)
+	sent := ex.sentSteps(q)
 	s.Steps = append(s.Steps, sent...)
 	s.Notified = slices.ContainsFunc(sent, func(s timeline.Step) bool {
-		return s.Kind == timeline.Sent && (s.At.Before(c.At) || !heldAt(holds, c.At))
+		return s.Kind == timeline.Sent && (s.At.Before(c.At) || !isMutedAt(holds, c.At))
 	})
 	if len(ids) == 0 {
-		s.Steps = append(s.Steps, nobody(e.Receiver))
+		s.Steps = append(s.Steps, noIntegrationsStep(e.Receiver))
 	}
-	s.Steps = append(s.Steps, ending(c, s.Notified, e.unnotified(holds, ids)))
+	s.Steps = append(s.Steps, endStep(c, s.Notified, e.unnotifiedReason(holds, ids)))
 	for i, id := range ids {
 		if s.Notified && running.NoResolved[e.Receiver+"/"+id] {
 			s.Steps = append(s.Steps, timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " is not notified of that", Note: "It has send_resolved: false."})
-		} else if s.Notified && heldAt(holds, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
+		} else if s.Notified && isMutedAt(holds, c.At) && !running.ResolvesMuted[e.Receiver+"/"+id] {
 			s.Steps = append(s.Steps, timeline.Step{
 				At: model.At(c.At), Kind: timeline.Over, Text: names[i] + " gets no resolved notification",
 				Note: "The alert was muted when it resolved, and the receiver doesn't have resolve_muted: true.",
 			})
 		}
 	}
-	s.Steps = inOrder(s.Steps, c.StartsAt)
-	t.addNotes(&s)
+	s.Steps = sortSteps(s.Steps, c.StartsAt)
+	ex.addNotes(&s)
 	if e.view != nil {
-		s.Steps = append(s.Steps, t.coming(&Group{GroupView: e.view}, nil, t.opts.Dispatcher.Outlook(e.view))...)
+		s.Steps = append(s.Steps, ex.upcomingSteps(&Group{GroupView: e.view}, nil, ex.opts.Dispatcher.Outlook(e.view))...)
 	}
 	return s
 }
 
 // stateOver is the state of an alert that no longer fires.
-const StateOver = "over"
+const stateOver = "over"
 
 // endStep describes the end of an alert and, unless it was notified, the reason why not.
-func ending(c *event.Change, notified bool, unnotified string) timeline.Step {
+func endStep(c *event.Change, notified bool, unnotified string) timeline.Step {
 	s := timeline.Step{At: model.At(c.At), Kind: timeline.Over, Text: "Resolved"}
 	if c.Kind == event.TimedOut {
 		s.Text, s.Note = "Over, because its source stopped sending it", "The source did not report it as resolved."
@@ -184,7 +184,7 @@ func ending(c *event.Change, notified bool, unnotified string) timeline.Step {
 
 // unnotifiedReason explains why no one was notified while the alert fired. It returns "" if other
 // steps explain it.
-func (e *Ended) unnotified(holds []timeline.Step, integrations []string) string {
+func (e *Ended) unnotifiedReason(holds []timeline.Step, integrations []string) string {
 	lasted := e.last.At.Sub(e.last.StartsAt)
 	switch {
 	case len(integrations) == 0:
@@ -201,7 +201,7 @@ func (e *Ended) unnotified(holds []timeline.Step, integrations []string) string 
 
 // endedFromView returns the Ended for a group whose alerts have all ended, but which the dispatcher
 // keeps until all integrations are notified.
-func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
+func endedFromView(v *dispatcher.GroupView, now time.Time) Ended {
 	e := Ended{Receiver: v.Receiver, Group: v.LedgerKey, More: len(v.Alerts) - 1, route: v.Route, view: v}
 	for i := range v.Alerts {
 		a := v.Alerts[i].Alert
@@ -219,22 +219,22 @@ func endedNow(v *dispatcher.GroupView, now time.Time) Ended {
 
 // Recorded explains a group from the delivery history alone. It is for groups whose alerts ended
 // before this node started.
-func (t *Explainer) Recorded(receiver, group string) timeline.Explanation {
-	s := timeline.Story{Labels: route.ParseKeyLabels(group), State: StateOver, Receiver: receiver, Group: group}
-	s.Steps = t.sent(&sendings{receiver: receiver, group: group})
+func (ex *Explainer) Recorded(receiver, group string) timeline.Explanation {
+	s := timeline.Story{Labels: route.ParseKeyLabels(group), State: stateOver, Receiver: receiver, Group: group}
+	s.Steps = ex.sentSteps(&sentQuery{receiver: receiver, group: group})
 	s.Notified = slices.ContainsFunc(s.Steps, func(s timeline.Step) bool { return s.Kind == timeline.Sent })
-	t.addNotes(&s)
+	ex.addNotes(&s)
 	return timeline.Explanation{Story: s, Verdict: timeline.Verdict{First: "Over", Then: "only the notifications of its group are known"}}
 }
 
 // recordedMatches explains the closed groups in the ledger that may have contained a matching
 // alert, most recently notified first. Only the first MaxStories elements are filled in.
-func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
+func (ex *Explainer) recordedMatches(ms []*labels.Matcher) []timeline.Explanation {
 	last := make(map[model.DeliveryKey]time.Time)
-	for e := range t.opts.Entries() {
+	for e := range ex.opts.Entries() {
 		var key model.DeliveryKey
 		key.Receiver, key.Group = e.Key.Routed()
-		if at := model.AtMillis(e.Stamp).Time; !e.IsOpen() && at.After(last[key]) && mayHold(route.ParseKeyLabels(key.Group), ms) {
+		if at := model.AtMillis(e.Stamp).Time; !e.IsOpen() && at.After(last[key]) && mayContain(route.ParseKeyLabels(key.Group), ms) {
 			last[key] = at
 		}
 	}
@@ -248,7 +248,7 @@ func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
 	out := make([]timeline.Explanation, len(keys))
 	for i, key := range keys {
 		if i < MaxStories {
-			out[i] = t.Recorded(key.Receiver, key.Group)
+			out[i] = ex.Recorded(key.Receiver, key.Group)
 		}
 	}
 	return out
@@ -256,10 +256,10 @@ func (t *Explainer) recorded(ms []*labels.Matcher) []timeline.Explanation {
 
 // mayContain reports whether a group with these labels may have contained an alert that matches all
 // matchers. At least one matcher must refer to a label of the group.
-func mayHold(of map[string]string, ms []*labels.Matcher) bool {
+func mayContain(groupLabels map[string]string, ms []*labels.Matcher) bool {
 	some := false
 	for _, m := range ms {
-		if value, has := of[m.Name]; has {
+		if value, has := groupLabels[m.Name]; has {
 			if !match.MatchesValue(m, value) {
 				return false
 			}

@@ -23,7 +23,7 @@ const (
 )
 
 // sentQuery selects the notifications of a group.
-type sendings struct {
+type sentQuery struct {
 	receiver, group string
 	since           time.Time
 	// holds describes when the alert was muted. A message sent at such a time was about other
@@ -31,34 +31,34 @@ type sendings struct {
 	holds []timeline.Step
 	// resolvedAt is when the alert resolved. A later resolved notification is shown even if the
 	// alert was muted. It is zero unless the receiver gets such notifications.
-	over time.Time
+	resolvedAt time.Time
 	// names maps the identities of integrations to their display names.
 	names map[string]string
 }
 
 // sentSteps describes the selected notifications. Consecutive failures of an integration are merged
 // into one step.
-func (t *Explainer) sent(q *sendings) []timeline.Step {
-	rows, err := t.opts.History(model.HistoryQuery{Receiver: q.receiver, Group: q.group, Limit: maxHistory})
+func (ex *Explainer) sentSteps(q *sentQuery) []timeline.Step {
+	deliveries, err := ex.opts.History(model.HistoryQuery{Receiver: q.receiver, Group: q.group, Limit: maxHistory})
 	if err != nil {
-		t.opts.Logger.Error("Failed to read notification history", "err", err)
-		return []timeline.Step{{At: model.At(t.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
+		ex.opts.Logger.Error("Failed to read notification history", "err", err)
+		return []timeline.Step{{At: model.At(ex.opts.Now()), Kind: timeline.Failed, Text: "The history cannot be read", Note: "The reason is in the log of this node."}}
 	}
 	var out []timeline.Step
 	tries := make(map[string]int)    // number of consecutive failures
 	failed := make(map[string]int)   // index of their step
 	first := make(map[string]string) // error of the first failure
-	for _, d := range slices.Backward(rows) {
+	for _, d := range slices.Backward(deliveries) {
 		at, id := model.AtMillis(d.At).Time, d.Key.Integration
-		closes := !q.over.IsZero() && !at.Before(q.over) && d.Firing == 0
-		if at.Before(q.since) || heldAt(q.holds, at) && !closes {
+		closes := !q.resolvedAt.IsZero() && !at.Before(q.resolvedAt) && d.Firing == 0
+		if at.Before(q.since) || isMutedAt(q.holds, at) && !closes {
 			continue
 		}
 		name := cmp.Or(q.names[id], IntegrationName(id))
 		if d.Key.Receiver != q.receiver {
 			id, name = d.Key.String(), IntegrationName(id)+" of receiver "+d.Key.Receiver
 		}
-		s := stepOf(&d, name)
+		s := deliveryStep(&d, name)
 		if s.Kind != timeline.Failed {
 			delete(tries, id)
 			out = append(out, s)
@@ -71,17 +71,17 @@ func (t *Explainer) sent(q *sendings) []timeline.Step {
 		step := &out[failed[id]]
 		step.Text, step.Note = s.Text, s.Note
 		if s.Note != first[id] { // the step has the time of the first failure
-			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", first[id], timeline.Clock(at, t.opts.Now()), s.Note)
+			step.Note = fmt.Sprintf("first error: %s; last error, at %s UTC: %s", first[id], timeline.Clock(at, ex.opts.Now()), s.Note)
 		}
 		if tries[id] += max(1, int(d.Tries)); tries[id] > 1 {
 			step.Text += fmt.Sprintf(" %d times", tries[id])
 		}
 	}
-	return shortened(out)
+	return elideMiddle(out)
 }
 
 // isMutedAt reports whether the alert was muted at the given time.
-func heldAt(holds []timeline.Step, at time.Time) bool {
+func isMutedAt(holds []timeline.Step, at time.Time) bool {
 	held := false
 	for i := range holds {
 		if !holds[i].At.After(at) {
@@ -92,7 +92,7 @@ func heldAt(holds []timeline.Step, at time.Time) bool {
 }
 
 // elideMiddle replaces the middle of a long list with one step.
-func shortened(all []timeline.Step) []timeline.Step {
+func elideMiddle(all []timeline.Step) []timeline.Step {
 	left := len(all) - firstSent - lastSent
 	if left < 2 {
 		return all
@@ -105,7 +105,7 @@ func shortened(all []timeline.Step) []timeline.Step {
 	return slices.Concat(all[:firstSent], []timeline.Step{middle}, all[firstSent+left:])
 }
 
-func stepOf(d *model.Delivery, name string) timeline.Step {
+func deliveryStep(d *model.Delivery, name string) timeline.Step {
 	s := timeline.Step{At: model.AtMillis(d.At), Delivery: d.Seq}
 	switch d.Outcome {
 	case model.OutcomeSent:
@@ -141,7 +141,7 @@ func MessageText(d *model.Delivery) string {
 }
 
 // forwardStep describes the next post of alerts to another cluster.
-func forwarding(o *dispatcher.Outlook) timeline.Step {
+func forwardStep(o *dispatcher.Outlook) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: "Forwarded to " + o.Key.Receiver}
 	if o.Notified {
 		s.Text += " again"
@@ -152,7 +152,7 @@ func forwarding(o *dispatcher.Outlook) timeline.Step {
 
 // partnerSentSteps describes the last messages that the partner cluster sent, which are not in this
 // cluster's history.
-func sentByPartner(out []dispatcher.Outlook) (steps []timeline.Step) {
+func partnerSentSteps(out []dispatcher.Outlook) (steps []timeline.Step) {
 	for i, name := range IntegrationNames(out) {
 		if o := &out[i]; o.Notified && o.Partner.SentLast {
 			steps = append(steps, timeline.Step{At: model.At(o.Last), Kind: timeline.Sent, Text: name + " notified by partner " + o.Partner.Name})
@@ -162,7 +162,7 @@ func sentByPartner(out []dispatcher.Outlook) (steps []timeline.Step) {
 }
 
 // withPartner adds to the step of the next message that the partner will send it, if so.
-func leftToPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
+func withPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step {
 	if p.SendsNext {
 		s.Text += " by partner " + p.Name
 		s.Note = strings.TrimSpace(fmt.Sprintf("%s If %s does not send it, this cluster does, after %s and at most one group_interval.", s.Note, p.Name, timeline.Span(p.After)))
@@ -171,7 +171,7 @@ func leftToPartner(s timeline.Step, p *dispatcher.PartnerOutlook) timeline.Step 
 }
 
 // stageStatus summarizes the integrations of one escalation stage.
-type further struct {
+type stageStatus struct {
 	*dispatcher.Escalation
 	// last is when the stage was last notified, and next is when it first will be. Either may be
 	// zero.
@@ -180,9 +180,9 @@ type further struct {
 }
 
 // stageStatuses returns the status of each stage of a group.
-func (t *Explainer) further(g *Group) (all []further) {
-	for _, e := range t.opts.Dispatcher.Escalations(g.GroupView) {
-		f := further{Escalation: &e}
+func (ex *Explainer) stageStatuses(g *Group) (all []stageStatus) {
+	for _, e := range ex.opts.Dispatcher.Escalations(g.GroupView) {
+		f := stageStatus{Escalation: &e}
 		for _, o := range e.Outlooks {
 			f.failed = f.failed || o.Failures > 0 && !o.Next.IsZero()
 			if o.Notified {
@@ -197,8 +197,8 @@ func (t *Explainer) further(g *Group) (all []further) {
 }
 
 // escalationSteps describes the upcoming escalations and fallbacks.
-func (t *Explainer) escalating(g *Group) (steps []timeline.Step) {
-	for _, f := range t.further(g) {
+func (ex *Explainer) escalationSteps(g *Group) (steps []timeline.Step) {
+	for _, f := range ex.stageStatuses(g) {
 		s := timeline.Step{At: model.At(f.next), Kind: timeline.Next}
 		switch {
 		case f.next.IsZero():
@@ -217,12 +217,12 @@ func (t *Explainer) escalating(g *Group) (steps []timeline.Step) {
 
 // withEscalation adds the next stage to a verdict, or else the last stage that was notified. A
 // failure of the group's own receiver stays in front.
-func (t *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
+func (ex *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdict {
 	if !v.Failed && v.After == "" {
 		return v // the first notification is still to come
 	}
-	var next, last further
-	for _, f := range t.further(g) {
+	var next, last stageStatus
+	for _, f := range ex.stageStatuses(g) {
 		if !f.next.IsZero() && (next.Escalation == nil || f.next.Before(next.next)) {
 			next = f
 		}
@@ -231,7 +231,7 @@ func (t *Explainer) withEscalation(g *Group, v timeline.Verdict) timeline.Verdic
 		}
 	}
 	if v.Failed && last.Escalation != nil {
-		v.First, next = strings.TrimPrefix(v.First, noOneReached), further{}
+		v.First, next = strings.TrimPrefix(v.First, noOneReached), stageStatus{}
 	}
 	switch {
 	case next.failed:
@@ -256,7 +256,7 @@ func limitText(l *config.Limit) string {
 }
 
 // rateLimitStep describes a message that waits for the rate limit of its receiver.
-func limited(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
+func rateLimitStep(name string, o *dispatcher.Outlook, now time.Time) timeline.Step {
 	return timeline.Step{
 		At: model.At(now), Kind: timeline.Paused, Text: name + " waits: " + o.Key.Receiver + " is at " + limitText(o.Limit),
 		Note: "The oldest messages go first. Alerts that match `" + o.Limit.Always.String() + "` never wait.",

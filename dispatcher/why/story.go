@@ -16,58 +16,58 @@ import (
 )
 
 // Story returns the story of a group with firing alerts.
-func (t *Explainer) Story(g *Group) timeline.Story {
-	a, now := g.Lead.Alert, t.opts.Now()
-	out := t.outlook(g)
+func (ex *Explainer) Story(g *Group) timeline.Story {
+	a, now := g.Lead.Alert, ex.opts.Now()
+	out := ex.leadOutlook(g)
 	s := timeline.Story{
 		Labels: a.Labels.Map(), More: len(g.Alerts) - 1, State: StateOf(g.Lead), Receiver: g.Receiver, Group: g.LedgerKey,
 		Notified: slices.ContainsFunc(out, func(o dispatcher.Outlook) bool { return o.Notified }),
 	}
-	known := t.remembered(a.Hash, g.Receiver, g.LedgerKey)
-	if n := len(known); n > 0 && isOver(known[n-1]) {
+	known := ex.lastFiringChanges(a.Hash, g.Receiver, g.LedgerKey)
+	if n := len(known); n > 0 && isEnd(known[n-1]) {
 		known = nil // it fires again, and only another node saw that start
 	}
 	began := alert.Time(a.StartsAt)
-	s.Steps = append(received(began, known), t.routed(g.Route, a.Labels, g.Receiver, IntegrationNames(out)))
-	s.Steps[0].Note = t.Recent().Again(a.Hash, began)
+	s.Steps = append(receivedSteps(began, known), ex.routeStep(g.Route, a.Labels, g.Receiver, IntegrationNames(out)))
+	s.Steps[0].Note = ex.Recent().Again(a.Hash, began)
 	if a.Name() == config.HeartbeatLost {
 		s.Steps[0].Note = a.Annotations.Get("summary") + ". " + a.Annotations.Get("description")
 	}
 	if len(out) == 0 {
-		s.Steps = append(s.Steps, nobody(g.Receiver))
+		s.Steps = append(s.Steps, noIntegrationsStep(g.Receiver))
 	}
 	var hold *timeline.Step
 	if g.Held {
-		hold = new(t.holdNow(g))
+		hold = new(ex.currentMuteStep(g))
 	}
-	holds := joinHold(t.held(known, g.Route), hold, now)
+	holds := withCurrentMute(ex.muteSteps(known, g.Route), hold, now)
 	s.Steps = append(s.Steps, holds...)
 	if len(out) > 0 {
-		q := &sendings{receiver: g.Receiver, group: g.LedgerKey, since: began, holds: holds, names: make(map[string]string)}
+		q := &sentQuery{receiver: g.Receiver, group: g.LedgerKey, since: began, holds: holds, names: make(map[string]string)}
 		for i, name := range IntegrationNames(out) {
 			q.names[out[i].Integration] = name
 		}
-		s.Steps = append(s.Steps, t.sent(q)...)
-		s.Steps = append(s.Steps, sentByPartner(out)...)
+		s.Steps = append(s.Steps, ex.sentSteps(q)...)
+		s.Steps = append(s.Steps, partnerSentSteps(out)...)
 	}
-	ack := t.Ack(g)
+	ack := ex.Ack(g)
 	if ack != nil {
-		s.Steps = append(s.Steps, acked(ack))
+		s.Steps = append(s.Steps, ackStep(ack))
 	}
-	s.Steps = inOrder(s.Steps, began)
-	t.addNotes(&s)
-	coming := append(t.coming(g, ack, out), t.escalating(g)...)
-	slices.SortStableFunc(coming, byTime)
-	s.Steps = append(s.Steps, coming...)
+	s.Steps = sortSteps(s.Steps, began)
+	ex.addNotes(&s)
+	upcoming := append(ex.upcomingSteps(g, ack, out), ex.escalationSteps(g)...)
+	slices.SortStableFunc(upcoming, byTime)
+	s.Steps = append(s.Steps, upcoming...)
 	return s
 }
 
 // sortSteps sorts steps by time, with none before the alert's arrival. If a notification precedes
 // the arrival at this node, as after a restart, the story starts at began, when the alert started
 // firing.
-func inOrder(steps []timeline.Step, began time.Time) []timeline.Step {
+func sortSteps(steps []timeline.Step, began time.Time) []timeline.Step {
 	if slices.ContainsFunc(steps, func(s timeline.Step) bool {
-		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Attended) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
+		return (s.Kind == timeline.Sent || s.Kind == timeline.Failed || s.Kind == timeline.Acked) && !s.At.Before(began) && s.At.Before(steps[0].At.Time)
 	}) {
 		steps = slices.Insert(steps, 0, timeline.Step{At: model.At(began), Kind: timeline.Received, Text: "Started firing", Note: steps[0].Note})
 		steps[1].Note = ""
@@ -86,8 +86,8 @@ func byTime(a, b timeline.Step) int { return a.At.Compare(b.At.Time) }
 
 // leadOutlook returns the group's outlooks from the perspective of its lead alert, which counts as
 // not notified if it joined after the last message.
-func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
-	out := t.opts.Dispatcher.Outlook(g.GroupView)
+func (ex *Explainer) leadOutlook(g *Group) []dispatcher.Outlook {
+	out := ex.opts.Dispatcher.Outlook(g.GroupView)
 	for i := range out {
 		if o := &out[i]; o.Notified && o.Known != nil && !o.Known.Has(g.Lead.Hash) {
 			o.Notified, o.Last = false, time.Time{}
@@ -97,10 +97,10 @@ func (t *Explainer) outlook(g *Group) []dispatcher.Outlook {
 }
 
 // usualReceiveDelay is how soon after its start an alert is normally received.
-const soon = time.Minute
+const usualReceiveDelay = time.Minute
 
 // receivedSteps describes when and from where this node received an alert.
-func received(began time.Time, known []*event.Change) []timeline.Step {
+func receivedSteps(began time.Time, known []*event.Change) []timeline.Step {
 	i := slices.IndexFunc(known, func(c *event.Change) bool { return c.Kind == event.Received })
 	if i < 0 {
 		return []timeline.Step{{At: model.At(began), Kind: timeline.Received, Text: "Started firing"}}
@@ -110,22 +110,22 @@ func received(began time.Time, known []*event.Change) []timeline.Step {
 		from = "this machine"
 	}
 	s := timeline.Step{At: model.At(known[i].At), Kind: timeline.Received, Text: "Received from " + from}
-	if known[i].At.Sub(began) > soon {
+	if known[i].At.Sub(began) > usualReceiveDelay {
 		return []timeline.Step{{At: model.At(began), Kind: timeline.Received, Text: "Started firing"}, s}
 	}
 	return []timeline.Step{s}
 }
 
 // routeStep describes the route that an alert took, and its other receivers.
-func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string, integrations []string) timeline.Step {
+func (ex *Explainer) routeStep(rt *route.Route, labels alert.Labels, receiver string, integrations []string) timeline.Step {
 	s := timeline.Step{Kind: timeline.Routed, Text: "The default route leads to receiver " + receiver, Note: strings.Join(integrations, ", ")}
-	running := t.opts.Dispatcher.RunningConfig()
+	running := ex.opts.Dispatcher.RunningConfig()
 	if running.Routes == nil || rt == nil {
 		return s
 	}
 	if rt.DirectAlertName != "" {
 		s.Text = "Tocsin sends this alert to receiver " + receiver + " only"
-	} else if matchers := trail(running.Routes.Root(), rt); len(matchers) > 0 {
+	} else if matchers := pathMatchers(running.Routes.Root(), rt); len(matchers) > 0 {
 		s.Text = "Route `" + strings.Join(matchers, "`, `") + "` leads to receiver " + receiver
 	}
 	var others []string
@@ -137,17 +137,17 @@ func (t *Explainer) routed(rt *route.Route, labels alert.Labels, receiver string
 	if len(others) > 0 {
 		s.Note = strings.TrimPrefix(s.Note+"; other routes lead to "+strings.Join(others, ", "), "; ")
 	}
-	if t.opts.Teams == nil {
+	if ex.opts.Teams == nil {
 		return s
 	}
-	if team := t.opts.Teams().Owner(labels); team != nil && team.Problem != "" {
+	if team := ex.opts.Teams().Owner(labels); team != nil && team.Problem != "" {
 		s.Note = strings.TrimPrefix(s.Note+"; the file of team "+team.Name+" is left out: "+team.Problem, "; ")
 	}
 	return s
 }
 
 // pathMatchers returns the matchers on the path from one route down to another.
-func trail(from, to *route.Route) []string {
+func pathMatchers(from, to *route.Route) []string {
 	var own []string
 	for _, m := range from.Matchers {
 		own = append(own, m.String())
@@ -156,62 +156,62 @@ func trail(from, to *route.Route) []string {
 		return own
 	}
 	for _, child := range from.Routes {
-		if below := trail(child, to); len(below) > 0 {
+		if below := pathMatchers(child, to); len(below) > 0 {
 			return append(own, below...)
 		}
 	}
 	return nil
 }
 
-func nobody(receiver string) timeline.Step {
+func noIntegrationsStep(receiver string) timeline.Step {
 	return timeline.Step{Kind: timeline.Failed, Text: "Receiver " + receiver + " has no integrations", Note: "Nothing was sent, and nothing will be."}
 }
 
 // upcomingSteps describes the next notifications, assuming that nothing changes.
-func (t *Explainer) coming(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
+func (ex *Explainer) upcomingSteps(g *Group, ack *model.Ack, out []dispatcher.Outlook) []timeline.Step {
 	if len(out) == 0 {
 		return nil
 	}
 	var steps []timeline.Step
-	status := t.opts.Status()
+	status := ex.opts.Status()
 	if node := &status.Node; node.Paused != "" {
-		steps = append(steps, timeline.Step{At: model.At(t.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
+		steps = append(steps, timeline.Step{At: model.At(ex.opts.Now()), Kind: timeline.Paused, Text: "Paused", Note: node.Paused})
 	}
 	names := IntegrationNames(out)
 	for i := range out {
 		o := &out[i]
 		switch {
 		case o.Limit != nil:
-			steps = append(steps, limited(names[i], o, t.opts.Now()))
+			steps = append(steps, rateLimitStep(names[i], o, ex.opts.Now()))
 		case o.Sending:
-			steps = append(steps, sending(names[i], sender(&status, o.Node), o.SendingSince, t.opts.Now()))
+			steps = append(steps, sendingStep(names[i], nodeName(&status, o.Node), o.SendingSince, ex.opts.Now()))
 		case !o.Next.IsZero() && o.ForwardTTL > 0 && o.Failures == 0:
-			steps = append(steps, forwarding(o))
+			steps = append(steps, forwardStep(o))
 		case !o.Next.IsZero():
-			s := next(names[i], o, g)
+			s := nextStep(names[i], o, g)
 			if ack != nil && o.Reason == model.ReasonRepeat {
 				s.Note = "If it still fires, and not before, because " + ack.By + " is on it."
 			}
-			steps = append(steps, leftToPartner(s, &o.Partner))
+			steps = append(steps, withPartner(s, &o.Partner))
 		}
 	}
 	return steps
 }
 
 // sendingStep describes a send that has no result yet.
-func sending(name, node string, began, now time.Time) timeline.Step {
+func sendingStep(name, node string, began, now time.Time) timeline.Step {
 	s := timeline.Step{At: model.At(now), Kind: timeline.Sending, Text: name + " is being notified", Note: "By " + node + "."}
-	if waited(began, now) {
+	if isSlow(began, now) {
 		s.At, s.Note = model.At(began), fmt.Sprintf("By %s, for %s now. The receiver has not responded.", node, timeline.Span(now.Sub(began)))
 	}
 	return s
 }
 
 // isSlow reports whether a send began long enough ago to mention its duration.
-func waited(began, now time.Time) bool { return !began.IsZero() && now.Sub(began) >= time.Second }
+func isSlow(began, now time.Time) bool { return !began.IsZero() && now.Sub(began) >= time.Second }
 
 // nodeName returns the display name of a node.
-func sender(s *model.Status, id model.NodeID) string {
+func nodeName(s *model.Status, id model.NodeID) string {
 	for i := range s.Peers {
 		if p := &s.Peers[i]; p.ID == id {
 			return "node " + p.DisplayName()
@@ -221,7 +221,7 @@ func sender(s *model.Status, id model.NodeID) string {
 }
 
 // nextStep describes the next message to an integration.
-func next(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
+func nextStep(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 	s := timeline.Step{At: model.At(o.Next), Kind: timeline.Next, Text: name + " is notified"}
 	switch {
 	case o.Failures > 0:
@@ -243,33 +243,33 @@ func next(name string, o *dispatcher.Outlook, g *Group) timeline.Step {
 
 // Ack returns the newest acknowledgment of the group's lead alert, or nil unless all unmuted alerts
 // of the group are acknowledged.
-func (t *Explainer) Ack(g *Group) *model.Ack {
-	now := t.opts.Now()
-	idle := func(a dispatcher.GroupedAlert) bool {
-		return StateOf(&a) == Firing && len(t.opts.Acks(a.Alert, now)) == 0
+func (ex *Explainer) Ack(g *Group) *model.Ack {
+	now := ex.opts.Now()
+	isUnacked := func(a dispatcher.GroupedAlert) bool {
+		return StateOf(&a) == Firing && len(ex.opts.Acks(a.Alert, now)) == 0
 	}
-	if g.Held || slices.ContainsFunc(g.Alerts, idle) {
+	if g.Held || slices.ContainsFunc(g.Alerts, isUnacked) {
 		return nil
 	}
-	if all := t.opts.Acks(g.Lead.Alert, now); len(all) > 0 { // it may have just expired
+	if all := ex.opts.Acks(g.Lead.Alert, now); len(all) > 0 { // it may have just expired
 		return all[0]
 	}
 	return nil
 }
 
 // AckVerdict returns the verdict for acknowledged alerts.
-func Acked(a *model.Ack) timeline.Verdict {
+func AckVerdict(a *model.Ack) timeline.Verdict {
 	return timeline.Verdict{First: a.By + " is on it", Then: "acknowledged", At: model.AtMillis(a.At), After: "ago", Note: a.Comment}
 }
 
 // ackStep describes an acknowledgment.
-func acked(a *model.Ack) timeline.Step {
-	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Attended, Text: a.By + " is on it", Note: a.Comment}
+func ackStep(a *model.Ack) timeline.Step {
+	return timeline.Step{At: model.AtMillis(a.At), Kind: timeline.Acked, Text: a.By + " is on it", Note: a.Comment}
 }
 
 // addNotes adds the group's notes to the steps of s. Notes from an earlier firing come first.
-func (t *Explainer) addNotes(s *timeline.Story) {
-	for _, n := range t.opts.Notes(GroupID(s.Receiver, s.Group)) {
+func (ex *Explainer) addNotes(s *timeline.Story) {
+	for _, n := range ex.opts.Notes(GroupID(s.Receiver, s.Group)) {
 		s.Steps = append(s.Steps, timeline.Step{At: model.AtMillis(n.At), Kind: timeline.Noted, Text: "Note by " + n.By, Note: n.Text, NoteID: n.ID})
 	}
 	slices.SortStableFunc(s.Steps, func(a, b timeline.Step) int { return a.At.Compare(b.At.Time) })
@@ -279,20 +279,20 @@ func (t *Explainer) addNotes(s *timeline.Story) {
 // immutable.
 type Recent struct {
 	// starts holds the start of each past firing of an alert, in ascending order.
-	began map[model.AlertHash][]time.Time
+	starts map[model.AlertHash][]time.Time
 	// expired is when a silence stopped muting an alert, or the zero time while it still does.
 	expired map[model.AlertHash]time.Time
 }
 
 // Recent scans the whole history, so call it once per list.
-func (t *Explainer) Recent() *Recent {
+func (ex *Explainer) Recent() *Recent {
 	r := &Recent{make(map[model.AlertHash][]time.Time), make(map[model.AlertHash]time.Time)}
-	for c := range t.opts.Changes.All() {
+	for c := range ex.opts.Changes.All() {
 		switch c.Kind {
 		case event.Resolved, event.TimedOut:
 			// Several groups may observe the same end.
-			if known := r.began[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
-				r.began[c.Hash] = append(known, c.StartsAt)
+			if known := r.starts[c.Hash]; len(known) == 0 || c.StartsAt.After(known[len(known)-1]) {
+				r.starts[c.Hash] = append(known, c.StartsAt)
 			}
 			delete(r.expired, c.Hash)
 		case event.Inhibited, event.Muted:
@@ -310,9 +310,9 @@ func (t *Explainer) Recent() *Recent {
 
 // Again describes how often an alert has fired, up to and including the firing that started at
 // began, for example "9th time in 24 h". It returns "" for the first time.
-func (r *Recent) Again(of model.AlertHash, began time.Time) string {
+func (r *Recent) Again(hash model.AlertHash, began time.Time) string {
 	n := 1
-	for _, earlier := range r.began[of] {
+	for _, earlier := range r.starts[hash] {
 		if earlier.Before(began) {
 			n++
 		}
@@ -329,4 +329,4 @@ func (r *Recent) Again(of model.AlertHash, began time.Time) string {
 
 // SilenceExpired returns when the last silence that muted an alert expired, or the zero time if
 // none has since the alert started.
-func (r *Recent) SilenceExpired(of model.AlertHash) time.Time { return r.expired[of] }
+func (r *Recent) SilenceExpired(hash model.AlertHash) time.Time { return r.expired[hash] }

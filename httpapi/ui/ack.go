@@ -50,7 +50,7 @@ func (l *viewBuilder) offerAck(r *row, groups []*why.Group, params ...string) {
 		}
 		one = one && a.ID == first.ID
 	}
-	r.Acked, r.Verdict = true, why.Acked(first)
+	r.Acked, r.Verdict = true, why.AckVerdict(first)
 	if l.canWrite && one {
 		r.Unack = buildURL("ack-end", append([]string{"ack", first.ID}, params...)...)
 	}

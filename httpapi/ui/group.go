@@ -85,7 +85,7 @@ func (l *viewBuilder) resolvedGroupBody(id string) (groupBody, bool) {
 	b := groupBody{Row: row{ID: id}, CanWrite: l.canWrite, Gone: true, Why: "What happened"}
 	for _, e := range l.ui.svc.Why.Ended(func(alert.Labels) bool { return true }) {
 		if why.GroupID(e.Receiver, e.Group) == id {
-			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), l.ui.svc.Why.OverStory(&e)
+			b.Receiver, b.Row.Title, b.story = clip(e.Receiver), groupTitle(e.Group), l.ui.svc.Why.EndedStory(&e)
 			return b, true
 		}
 	}

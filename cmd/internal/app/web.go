@@ -169,7 +169,7 @@ func (n *Node) awaitConfig(ctx context.Context) {
 func (n *Node) decoder() *alert.Decoder {
 	return alert.NewDecoder(alert.DecoderOptions{
 		Stored:    n.alerts,
-		IsVital:   n.dispatch.Heartbeats().Hears,
+		IsVital:   n.dispatch.Heartbeats().IsBeat,
 		ValidName: func(name string) bool { return compat.IsValidLabelName(prommodel.LabelName(name)) },
 		MaxBytes:  int(n.opts.Settings.Web.MaxBodyBytes),
 	})

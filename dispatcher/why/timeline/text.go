@@ -70,7 +70,7 @@ func (v *Verdict) Text(now time.Time) string {
 		text += ". " + strings.ToUpper(v.Then[:1]) + v.Then[1:]
 	}
 	if rest, coming := strings.CutSuffix(text, " in"); coming && !v.At.IsZero() {
-		text = rest + in(v.At.Sub(now))
+		text = rest + formatDue(v.At.Sub(now))
 	} else if !v.At.IsZero() {
 		text += " " + Span(v.At.Sub(now))
 	}
@@ -87,10 +87,10 @@ func (v *Verdict) Text(now time.Time) string {
 func (s *Step) Sentence(now time.Time) string {
 	text := s.Text
 	if s.Kind == Next {
-		text += in(s.At.Sub(now))
+		text += formatDue(s.At.Sub(now))
 	}
 	if !s.Until.IsZero() {
-		text += " until " + day(s.Until.Time, now) + " UTC (" + Span(s.Until.Sub(now)) + ")"
+		text += " until " + formatDeadline(s.Until.Time, now) + " UTC (" + Span(s.Until.Sub(now)) + ")"
 	}
 	if s.Note == "" {
 		return text
@@ -102,7 +102,7 @@ func (s *Step) Sentence(now time.Time) string {
 }
 
 // formatDue returns the end of a sentence about an event that is due after d.
-func in(d time.Duration) string {
+func formatDue(d time.Duration) string {
 	if d <= time.Second/2 {
 		return " now"
 	}
@@ -118,7 +118,7 @@ func Clock(t, now time.Time) string {
 }
 
 // formatDeadline formats a future time in UTC, to the minute.
-func day(t, now time.Time) string {
+func formatDeadline(t, now time.Time) string {
 	t, now = t.UTC(), now.UTC()
 	switch {
 	case t.YearDay() == now.YearDay() && t.Year() == now.Year():

@@ -75,8 +75,8 @@ const (
 	Received Kind = "received"
 	Routed   Kind = "route"
 	Held     Kind = "held"    // silenced, inhibited or muted
-	Freed    Kind = "freed"   // no longer muted
-	Attended Kind = "acked"   // acknowledged
+	Unmuted  Kind = "freed"   // no longer muted
+	Acked    Kind = "acked"   // acknowledged
 	Noted    Kind = "noted"   // a user wrote a note
 	Sending  Kind = "sending" // a send began, and has no result yet
 	Sent     Kind = "sent"    // an integration was notified
