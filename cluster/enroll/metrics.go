@@ -31,13 +31,12 @@ func (m *trustMetrics) Collect(ch chan<- prometheus.Metric) {
 	if m.ca.opts.Trust == nil {
 		return
 	}
-	if c := m.ca.opts.Trust.Certificate(); c != nil {
-		ch <- prometheus.MustNewConstMetric(m.expiry, prometheus.GaugeValue, float64(c.NotAfter.Unix()), "node")
+	node, signer := m.ca.expiryTimes()
+	if !node.IsZero() {
+		ch <- prometheus.MustNewConstMetric(m.expiry, prometheus.GaugeValue, float64(node.Unix()), "node")
 	}
-	if a, _, ok := m.ca.authorities(); ok {
-		if _, signer, err := a.Open(); err == nil && signer != nil {
-			ch <- prometheus.MustNewConstMetric(m.expiry, prometheus.GaugeValue, float64(signer.Certificate.NotAfter.Unix()), "ca")
-		}
+	if !signer.IsZero() {
+		ch <- prometheus.MustNewConstMetric(m.expiry, prometheus.GaugeValue, float64(signer.Unix()), "ca")
 	}
 	ch <- prometheus.MustNewConstMetric(m.refused, prometheus.CounterValue, float64(m.ca.opts.Refusals.Count()))
 }

@@ -42,10 +42,10 @@ const (
 )
 
 const (
-	// importTime is the timeout of one attempt to import.
+	// importTimeout limits one attempt to import.
 	importTime = time.Minute
-	// claimPatience is how long the import waits for claims on its keys to end, a little longer
-	// than a claim lives. claimPoll is how often it checks.
+	// claimWaitTimeout is how long the import waits for claims on its keys to end; it is a little
+	// longer than a claim lives. claimPollInterval is how often it checks.
 	claimPatience = 12 * time.Second
 	claimPoll     = 100 * time.Millisecond
 )

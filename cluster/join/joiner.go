@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// holdAlerts is how long a node that sees the new cluster keeps its alerts from the other
-	// members, which would notify about them until they have its silences and ledger. The
+	// holdAlertsTimeout is how long a node that sees the new cluster keeps its alerts from the
+	// other members, which would notify about them until they have its silences and ledger. The
 	// node's own dispatcher waits too, as it does at every start until alerts are exchanged.
 	holdAlerts = 30 * time.Second
-	// joinPoll is how long Join waits for a pending join.
+	// pendingJoinTimeout is how long Join waits for a pending join.
 	joinPoll = 2 * time.Second
 )
 

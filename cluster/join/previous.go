@@ -98,7 +98,7 @@ func finalEntries(v *fsm.View, sends []model.Send, overlays []model.Overlay) []m
 	return out
 }
 
-// inherited returns the silences, acknowledgements and notifications that count on this node until they are imported.
+// inherited returns the data that is in effect on this node until it has been imported.
 func (p *previousCluster) inherited() *model.Inherited {
 	in := model.NewInherited()
 	in.Acks = p.acks

@@ -16,8 +16,9 @@ import (
 	"tocsin/fsm/model"
 )
 
-// proofs are what this node knows other nodes by, and proves itself with: the secrets of the
-// active version and of its own file. Callers get the last result and never wait for a disk.
+// Tracker holds the secrets of the active configuration and of this node's own file. The node uses
+// them to authenticate other nodes and itself. Readers get the result of the last Refresh, and
+// never wait for a disk. It is safe for concurrent use.
 type Tracker struct {
 	file    string
 	baseDir string
@@ -26,14 +27,14 @@ type Tracker struct {
 
 	last atomic.Pointer[proofResult]
 
-	renewing    sync.Mutex // guards the rest
+	renewing    sync.Mutex // guards the fields below
 	active, own proven
-	// withdrawn are the secrets that the active main file has replaced, or has overruled in this
+	// withdrawn holds the secrets that the active main file has replaced, or has overruled in this
 	// node's file.
 	withdrawn []string
 	// plain holds the hashes of the stored files that are known to have no secrets.
 	plain map[[sha256.Size]byte]bool
-	// stored: the state had a secret at version storedRev.
+	// stored is set if the replicated state had a secret at version storedRev.
 	stored    bool
 	storedRev uint64
 }
@@ -46,23 +47,23 @@ func New(path, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Track
 	return p
 }
 
-// proofResult is the result of proofs.renew for version rev. It is immutable.
+// snapshot is the result of Refresh for version rev. It is immutable.
 type proofResult struct {
 	rev          uint64
 	active, file *enroll.Proof
 }
 
-// proven is what one configuration proves.
+// configProof is the proof that is derived from one configuration.
 type proven struct {
 	proof *enroll.Proof
-	// sum identifies the texts that the proof was found in. problem is why it was not found the
-	// last time.
+	// sum identifies the files from which proof was derived. problem is the last error in reading
+	// them.
 	sum     [sha256.Size]byte
 	problem string
 }
 
-// Proofs are the proofs for cluster.Security. There are none between the arrival of a version and
-// the next renew, because the version may have replaced the secrets.
+// Proofs returns the proofs of the active version and of this node's file. Both are nil between the
+// arrival of a version and the next Refresh, because that version may have replaced the secrets.
 func (p *Tracker) Proofs() (active, file *enroll.Proof) {
 	r := p.last.Load()
 	if r == nil || r.rev != revOf(p.machine.View().Config()) {
@@ -71,11 +72,11 @@ func (p *Tracker) Proofs() (active, file *enroll.Proof) {
 	return r.active, r.file
 }
 
-// proofRenewInterval is how often the files that hold secrets are read again.
+// refreshInterval is how often the files that hold secrets are read again.
 const proofRenewInterval = time.Minute
 
-// Run renews the proofs with each version, and each minute, because the files that
-// secrets are in change without one.
+// Run calls Refresh for each new version, and periodically, because files with secrets can change
+// on their own. It returns nil when ctx is done.
 func (p *Tracker) Run(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	defer p.machine.Observe(func(ch fsm.Change) {
@@ -100,7 +101,7 @@ func (p *Tracker) Run(ctx context.Context) error {
 	}
 }
 
-// renew looks at the active version and at the node's file again.
+// Refresh reads the secrets of the active version and of the node's file again.
 func (p *Tracker) Refresh() {
 	p.renewing.Lock()
 	defer p.renewing.Unlock()
@@ -108,7 +109,7 @@ func (p *Tracker) Refresh() {
 	if v != nil {
 		p.active.renew(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
 	}
-	if text, err := os.ReadFile(p.file); err == nil { // else the file keeps its proof
+	if text, err := os.ReadFile(p.file); err == nil { // otherwise keep the previous proof
 		second, _ := os.ReadFile(config.ExtensionsPath(p.file)) // it is optional
 		if own := (&model.ConfigVersion{YAML: text, Tocsin: second}); own.Sum() == p.active.sum {
 			p.own = p.active
@@ -142,8 +143,8 @@ func (p *Tracker) newerFile() *enroll.Proof {
 	return &newer
 }
 
-// stateHasSecrets reports whether any file of any kept version has a secret, or may have. A node
-// that joins can read them all. rev is the active version.
+// stateHasSecrets reports whether any stored version may contain a secret. A node that joins can
+// read all of them. rev is the active version.
 func (p *Tracker) stateHasSecrets(rev uint64) bool {
 	if p.storedRev == rev {
 		return p.stored
@@ -180,22 +181,22 @@ func (k *proven) secrets() []string {
 	return k.proof.Secrets
 }
 
-// renew takes the proof of a version. No error leaves fewer secrets than there were, or
-// opens what was closed.
+// update derives the proof of v. An error never reduces the number of secrets, and never opens a
+// cluster that was guarded.
 func (k *proven) renew(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
 	found, err := config.ProofOf(v, baseDir)
 	proof, old := enroll.Proof(found), k.proof
 	if err == nil {
 		k.problem = ""
 		if old != nil && k.sum == v.Sum() && len(proof.Secrets) < len(old.Secrets) {
-			return // somebody is just writing a file that a secret is in
+			return // a file with a secret is being rewritten
 		}
 		k.sum, k.proof = v.Sum(), &proof
 		return
 	}
 	if k.problem != err.Error() {
 		k.problem = err.Error()
-		log.Warn("not all secrets of the configuration can be read; other nodes are known by those that were read before", "err", err)
+		log.Warn("Failed to read secrets of the configuration; authenticating nodes with the previous ones", "err", err)
 	}
 	if old != nil && proof.Guarded && !old.Guarded {
 		k.proof = &enroll.Proof{Secrets: old.Secrets, Guarded: true}

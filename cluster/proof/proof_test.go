@@ -17,7 +17,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-// TestProofsNeverShrinkByAnError breaks the file that a secret is in, in each way.
+// TestErrorsNeverRemoveSecrets damages a file with a secret in several ways.
 func TestProofsNeverShrinkByAnError(t *testing.T) {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestProofsNeverShrinkByAnError(t *testing.T) {
 	}
 }
 
-// TestProofsFollow has a node without a cluster, then with one, and then another file.
+// TestRunTracksChanges starts without a cluster, then joins one, and then changes the file.
 func TestProofsFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const first, second = "7b1c92f04ad84e6fb3350d9ea8c6f217", "c40d1ea97f3b42d58a6e20f7b91c5d38"

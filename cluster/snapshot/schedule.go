@@ -74,7 +74,7 @@ const idleDelay = time.Hour
 func (s *Service) untilNextBackup() time.Duration {
 	schedule := scheduleOf(s.opts.Machine.View())
 	if schedule.EverySeconds <= 0 {
-		s.metrics.lastSuccess.Set(0)
+		s.setLastSuccess(0)
 		return idleDelay
 	}
 	files := s.listBackups(s.backupDir(schedule))
@@ -85,7 +85,7 @@ func (s *Service) untilNextBackup() time.Duration {
 	if err != nil {
 		return s.atLeastMinDelay(0)
 	}
-	s.metrics.lastSuccess.Set(float64(newest.ModTime().Unix()))
+	s.setLastSuccess(newest.ModTime().Unix())
 	s.metrics.lastSize.Set(float64(newest.Size()))
 	every := time.Duration(schedule.EverySeconds) * time.Second
 	return s.atLeastMinDelay(min(every, every-time.Since(newest.ModTime())))
@@ -178,4 +178,18 @@ func validateSchedule(schedule model.BackupSchedule) error {
 		return fmt.Errorf("at most %d recipients are allowed", maxRecipients)
 	}
 	return backup.Key{Recipients: schedule.Recipients}.Check()
+}
+
+// LastSuccess returns the time of this node's last scheduled backup, or the zero time if there is
+// none or no schedule. Unlike Schedule, it does not access the disk.
+func (s *Service) LastSuccess() time.Time {
+	if unix := s.lastSuccess.Load(); unix != 0 {
+		return time.Unix(unix, 0)
+	}
+	return time.Time{}
+}
+
+func (s *Service) setLastSuccess(unix int64) {
+	s.lastSuccess.Store(unix)
+	s.metrics.lastSuccess.Set(float64(unix))
 }

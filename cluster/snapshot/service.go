@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -62,6 +63,8 @@ type Options struct {
 type Service struct {
 	opts    Options
 	metrics metrics
+	// lastSuccess is the Unix time of the last scheduled backup, or 0.
+	lastSuccess atomic.Int64
 
 	mu   sync.Mutex
 	last model.LastBackup // guarded by mu

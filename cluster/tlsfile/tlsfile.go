@@ -83,13 +83,12 @@ func (f *File) Problem() string {
 	return ""
 }
 
-// tlsConfig is the file of --cluster.tls-config, Alertmanager's.
+// tlsConfig is the content of the file.
 type tlsConfig struct {
 	Server *web.TLSConfig       `yaml:"tls_server_config"`
 	Client *commoncfg.TLSConfig `yaml:"tls_client_config"`
 }
 
-// readTLSConfig reads the file.
 func readTLSConfig(path string) (*tlsConfig, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -110,7 +109,7 @@ func readTLSConfig(path string) (*tlsConfig, error) {
 	return &c, nil
 }
 
-// tryTLSConfig reads the file and what it names.
+// tryTLSConfig loads the file and all certificates that it names.
 func tryTLSConfig(path string) error {
 	c, err := readTLSConfig(path)
 	if err != nil {
@@ -129,10 +128,9 @@ func (c *tlsConfig) server() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tls_server_config: %w", err)
 	}
-	// A node that shows no certificate could be anybody, and Raft believes
-	// whoever speaks it.
+	// Raft trusts every peer that connects, so client certificates are mandatory.
 	if cfg.ClientCAs == nil {
-		return nil, errors.New("tls_server_config: name the authority of the nodes' certificates with client_ca_file, " +
+		return nil, errors.New("tls_server_config: name the CA of the nodes' certificates with client_ca_file, " +
 			"and set client_auth_type: RequireAndVerifyClientCert")
 	}
 	cfg.ClientAuth = tls.RequireAndVerifyClientCert

@@ -18,14 +18,12 @@ import (
 )
 
 const (
-	// examineTime bounds gathering this node's facts, askTime those of all.
+	// collectTimeout limits collecting this node's facts, and clusterTimeout those of all nodes.
 	examineTime = 8 * time.Second
 	askTime     = 12 * time.Second
-	// factsGood is how long facts are cached before they are gathered again,
-	// so that no client can make this node dial the others all the time.
+	// factsTTL is how long facts are cached, so that no client can make this node probe the others
+	// continuously.
 	factsGood = 3 * time.Second
-	// examineRows is how many of the newest deliveries are looked at.
-	examineRows = 500
 )
 
 // Peers reaches the other nodes. *cluster.Node implements it.
@@ -45,6 +43,9 @@ type CollectorOptions struct {
 	Losses func() []model.Loss
 	// IsUnprovable reports whether the cluster has secrets, but none that a new node could prove.
 	IsUnprovable func() bool
+	// CertificateExpiry returns the earliest expiry of the node's certificates, and LastBackup the
+	// time of its last scheduled backup. Each returns the zero time if there is none.
+	CertificateExpiry, LastBackup func() time.Time
 	// Gatherer provides the facts that exist only as metrics.
 	Gatherer prometheus.Gatherer
 }
@@ -81,8 +82,8 @@ func (c *Collector) acquireSlot(ctx context.Context) error {
 	}
 }
 
-// Examine is the facts of this node and of all others of the cluster, a list of
-// doctor.Answer.
+// Collect returns the facts of all nodes of the cluster, starting with this node. It may take
+// several seconds.
 func (c *Collector) Collect(ctx context.Context) []doctor.Response {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -117,8 +118,8 @@ func (c *Collector) answerSelf(ctx context.Context, key []byte) doctor.Response 
 	return doctor.Response{Facts: facts}
 }
 
-// HandlePeerRequest is this node's facts for another one, which sent a key for the
-// marks of files.
+// HandlePeerRequest returns this node's facts, as JSON, to another node. key is the key for the
+// file digests.
 func (c *Collector) HandlePeerRequest(ctx context.Context, key []byte) ([]byte, error) {
 	facts, err := c.examineSelf(ctx, key)
 	if err != nil {
@@ -137,7 +138,7 @@ func (c *Collector) examineSelf(ctx context.Context, key []byte) (*doctor.Facts,
 	return &marked, nil
 }
 
-// knownFacts are the last ones, or new ones if those are old.
+// cachedFacts returns the cached facts, and collects them again if they are older than factsTTL.
 func (c *Collector) knownFacts(ctx context.Context) (*doctor.Facts, error) {
 	if err := c.acquireSlot(ctx); err != nil {
 		return nil, err
@@ -147,13 +148,13 @@ func (c *Collector) knownFacts(ctx context.Context) (*doctor.Facts, error) {
 		return c.cached, nil
 	}
 	facts := c.gatherFacts(ctx)
-	if ctx.Err() == nil { // else what was not reached in time is no fact for others
+	if ctx.Err() == nil { // Probes that were canceled would look like failures to the next caller.
 		c.cached, c.cachedAt = facts, time.Now()
 	}
 	return facts, nil
 }
 
-// refusedPosts are whose alerts this node refused lately.
+// rejectedSenders returns the senders whose alerts this node recently rejected.
 func (c *Collector) refusedPosts() []doctor.RejectedSender {
 	var out []doctor.RejectedSender
 	for _, p := range c.reporter.opts.RejectedSenders() {
@@ -169,7 +170,7 @@ func reachOf(r *cluster.ProbeResult) doctor.PeerProbe {
 	}
 }
 
-// targets connects to where the receivers are.
+// probeReceivers connects to the addresses of all integrations.
 func (c *Collector) targets(ctx context.Context) []doctor.Target {
 	running := c.reporter.opts.Configs.Running()
 	if running == nil {
@@ -185,7 +186,7 @@ func (c *Collector) targets(ctx context.Context) []doctor.Target {
 	return out
 }
 
-// firing are the alerts that fire.
+// firingAlerts returns the alerts that are firing now.
 func (c *Collector) firing() iter.Seq[*alert.Alert] {
 	now := c.reporter.opts.Cluster.Now()
 	return func(yield func(*alert.Alert) bool) {
@@ -197,39 +198,29 @@ func (c *Collector) firing() iter.Seq[*alert.Alert] {
 	}
 }
 
-// The metrics that facts are read from, so that who measures them need not know
-// of this.
+// The facts that only metrics record.
 const (
-	certificateMetric = "tocsin_certificate_expiry_timestamp_seconds"
-	backupMetric      = "tocsin_backup_last_success_timestamp_seconds"
-	applyMetric       = "tocsin_fsm_apply_duration_seconds"
-	loopedMetric      = "tocsin_forward_looped_total"
-	// enoughApplied is how many batches make a hundredth worth naming.
-	enoughApplied = 200
+	applyMetric  = "tocsin_fsm_apply_duration_seconds"
+	loopedMetric = "tocsin_forward_looped_total"
+	// minP99Samples is the number of samples needed to report a 99th percentile.
+	minP99Samples = 200
 )
 
-// measured fills in what this node's metrics say.
-func (c *Collector) measured(f *doctor.Facts) {
+// addMetricFacts sets the fields of f that are derived from metrics.
+func (c *Collector) addMetricFacts(f *doctor.Facts) {
 	if c.opts.Gatherer == nil {
 		return
 	}
-	families, _ := c.opts.Gatherer.Gather() // what is there counts, even if something else is not
+	families, _ := c.opts.Gatherer.Gather() // a partial result is still useful
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
 			switch family.GetName() {
-			case certificateMetric:
-				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 && (f.CertificateExpiry == nil || at.Before(*f.CertificateExpiry)) {
-					f.CertificateExpiry = &at
-				}
-			case backupMetric:
-				if at := time.Unix(int64(m.GetGauge().GetValue()), 0); m.GetGauge().GetValue() > 0 {
-					f.LastBackup = &at
-				}
 			case loopedMetric:
 				f.Looped = int(m.GetCounter().GetValue())
 			case applyMetric:
+				total := m.GetHistogram().GetSampleCount()
 				for _, b := range m.GetHistogram().GetBucket() {
-					if total := m.GetHistogram().GetSampleCount(); total >= enoughApplied && float64(b.GetCumulativeCount()) <= 0.99*float64(total) {
+					if total >= minP99Samples && float64(b.GetCumulativeCount()) <= 0.99*float64(total) {
 						f.ApplyP99 = b.GetUpperBound()
 					}
 				}
@@ -238,7 +229,7 @@ func (c *Collector) measured(f *doctor.Facts) {
 	}
 }
 
-// gatherFacts looks at all at once.
+// collectFacts runs all probes concurrently.
 func (c *Collector) gatherFacts(ctx context.Context) *doctor.Facts {
 	ctx, cancel := context.WithTimeout(ctx, examineTime)
 	defer cancel()
@@ -267,12 +258,18 @@ func (c *Collector) gatherFacts(ctx context.Context) *doctor.Facts {
 	for _, s := range r.opts.Dispatcher.SlowSends() {
 		f.SlowSends = append(f.SlowSends, doctor.SlowSend{Receiver: s.Receiver, Integration: s.Integration, Sends: s.Sends, Seconds: int(s.Waiting.Seconds())})
 	}
-	c.measured(f)
+	if t := c.opts.CertificateExpiry(); !t.IsZero() {
+		f.CertificateExpiry = &t
+	}
+	if t := c.opts.LastBackup(); !t.IsZero() {
+		f.LastBackup = &t
+	}
+	c.addMetricFacts(f)
 	wg.Wait()
 	return f
 }
 
-// standing is the facts that need no looking around.
+// statusFacts returns the facts that need no I/O.
 func (c *Collector) standing() *doctor.Facts {
 	r := c.reporter
 	s := r.opts.Cluster.Status()
@@ -298,10 +295,9 @@ func (c *Collector) standing() *doctor.Facts {
 		f.Node.ConfigRev = running.Rev
 	}
 	for _, p := range s.Peers {
-		if !p.Self {
-			continue
+		if p.Self {
+			f.Self = p
 		}
-		f.Self = p
 	}
 	return f
 }

@@ -25,7 +25,7 @@ func TestDial(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed.Close()
-	go func() { // answers TLS with nonsense
+	go func() { // Respond to a TLS handshake with garbage.
 		for {
 			c, err := plain.Accept()
 			if err != nil {
@@ -52,12 +52,12 @@ func TestDial(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if got := Dial(ctx, "127.0.0.1:1", false); got == "" {
-		t.Error("a call that was given up went well")
+		t.Error("dial succeeded with a canceled context")
 	}
 }
 
 func TestIsTimeout(t *testing.T) {
 	if !Silence(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || Silence(errors.New("no")) || Silence(nil) {
-		t.Error("what is silence and what is not")
+		t.Error("isTimeout must be true for an expired deadline only")
 	}
 }

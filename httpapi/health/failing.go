@@ -9,6 +9,9 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
+// historyLimit is the number of recent deliveries that are inspected.
+const examineRows = 500
+
 // failureWindow is the maximum age of the latest failure. Retries are at most a few minutes apart.
 const failureWindow = 15 * time.Minute
 
@@ -51,13 +54,13 @@ func FindFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegr
 	return out
 }
 
-// failing are the integrations of the running configuration that nothing gets through
-// to, by the newest rows of the history. One that was taken out of it or got another
-// address is not tried again.
+// failingIntegrations returns the integrations of the running configuration whose recent
+// notifications have failed. Integrations that were removed or changed are omitted, because they
+// are not retried.
 func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
 	rows, err := r.opts.History(model.HistoryQuery{Limit: examineRows})
 	if err != nil {
-		r.opts.Logger.Warn("the history of deliveries could not be looked at", "err", err)
+		r.opts.Logger.Warn("Failed to read the delivery history", "err", err)
 		return nil
 	}
 	running := r.opts.Configs.Running()

@@ -8,8 +8,7 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// TestFindFailing: an integration fails if nothing has got through to it since,
-// and only if it has been tried lately.
+// An integration is failing if it was tried recently and has not succeeded since.
 func TestFindFailing(t *testing.T) {
 	row := func(receiver string, o model.Outcome, ago time.Duration) model.Delivery {
 		d := model.Delivery{
@@ -39,7 +38,7 @@ func TestFindFailing(t *testing.T) {
 	}
 }
 
-// TestFindPartlyFailing: what reaches some only is said for a day, until all get it.
+// A partial failure is reported for a day, or until a notification reaches all recipients.
 func TestFindPartlyFailing(t *testing.T) {
 	row := func(receiver, problem string, ago time.Duration) model.Delivery {
 		return model.Delivery{

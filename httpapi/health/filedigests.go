@@ -7,17 +7,16 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// The nodes compare the files that the configuration names, such as passwords, without showing
-// them. The node that examines the cluster sends all nodes a new random key, and each answers
-// with marks of its files under that key. The key never leaves the nodes, so the marks in an
-// answer of the API help nobody to guess what is in a file. A node learns nothing that it
-// could not have sent to itself by a configuration.
+// Nodes compare the files that the configuration refers to, such as passwords, without revealing
+// them. The collecting node sends a new random key to all nodes, and each responds with the MACs of
+// its files. The key never leaves the nodes, so the digests in an API response do not help to guess
+// a file. A node learns nothing that it could not have sent to itself with a configuration.
 
-// fileKeyBytes is the size of such a key.
+// fileKeyBytes is the size of the key.
 const fileKeyBytes = 32
 
-// markFiles marks the files that the running configuration names. Marks can be compared
-// within a round, which is named after the key.
+// digestFiles returns the digests of the files that the running configuration refers to. round is
+// derived from key, and identifies the digests that can be compared.
 func (c *Collector) markFiles(key []byte) (round string, marks []doctor.LocalFile) {
 	running := c.reporter.opts.Configs.Running()
 	if len(key) != fileKeyBytes || running == nil {

@@ -8,18 +8,19 @@ import (
 	"tocsin/fsm/model"
 )
 
-// unprovenFor is how long people are reminded of a node that joined without showing anything.
+// unprovenWarningTTL is how long a node that joined without a proof causes a warning.
 const unprovenFor = 24 * time.Hour
 
-// joinWarnings says who may join that should perhaps not, and who has, a sentence each.
+// joinWarnings returns one sentence for a weak join policy, and one for each member that recently
+// joined without a proof.
 func joinWarnings(p model.JoinPolicy, now time.Time) (all []string) {
 	switch {
 	case p.Require == model.RequireNothing:
-		all = append(all, "whoever reaches port 9094 may join the cluster and gets all secrets of the configuration; "+
-			"`tocsin raft token require configuration` ends that")
+		all = append(all, "anyone who reaches port 9094 can join the cluster and gets all secrets of the configuration; "+
+			"to prevent that, run `tocsin raft token require configuration`")
 	case !p.OpenUntil.IsZero():
-		all = append(all, fmt.Sprintf("nodes that know the configuration's secrets, if it has any, may join from any address until %s, or until there are three: "+
-			"this cluster was founded by a node without --cluster.peer. To end it now: `tocsin raft token require on`", p.OpenUntil.UTC().Format("15:04 MST")))
+		all = append(all, fmt.Sprintf("nodes that know the configuration's secrets, if it has any, may join from any address until %s, or until there are three members: "+
+			"this cluster was bootstrapped by a node without --cluster.peer. To end it now: `tocsin raft token require on`", p.OpenUntil.UTC().Format("15:04 MST")))
 	}
 	for _, u := range p.Unproven {
 		if now.Sub(u.At) < unprovenFor {

@@ -12,10 +12,10 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// askTargetsTime bounds the posts of doctor to other clusters.
+// forwardProbeTimeout limits the requests to forwarding targets.
 const askTargetsTime = 4 * time.Second
 
-// forwards asks all addresses that alerts are forwarded to.
+// probeForwards posts an empty list of alerts to every forwarding target.
 func (c *Collector) forwards(ctx context.Context) []doctor.Forward {
 	running := c.reporter.opts.Configs.Running()
 	if running == nil {
@@ -41,7 +41,7 @@ func (c *Collector) forwards(ctx context.Context) []doctor.Forward {
 	return slices.Concat(out...)
 }
 
-// status is nil without a partner.
+// partnerStatus returns the status of the partner cluster, or nil if there is none.
 func (r *Reporter) partnerStatus() *model.PartnerStatus {
 	s, _ := r.opts.Partner.Status()
 	if s != nil {
@@ -51,7 +51,8 @@ func (r *Reporter) partnerStatus() *model.PartnerStatus {
 	return s
 }
 
-// facts compares the two configurations; nil without a partner.
+// partnerFacts compares this cluster's configuration with the partner's. It returns nil if there is
+// no partner.
 func (r *Reporter) partnerFacts() *doctor.Partner {
 	s, theirs := r.opts.Partner.Status()
 	running := r.opts.Configs.Running()
@@ -61,7 +62,7 @@ func (r *Reporter) partnerFacts() *doctor.Partner {
 	f := &doctor.Partner{PartnerStatus: *s, Mutual: len(theirs.Home) > 0, SameRoutes: theirs.Routes == running.RoutesHash()}
 	matchers, err := match.Parse(theirs.Home)
 	if err != nil {
-		f.Error = "its home cannot be read: " + err.Error()
+		f.Error = "its partner.home cannot be parsed: " + err.Error()
 		return f
 	}
 	there := match.NewSet(matchers)

@@ -14,7 +14,7 @@ func TestFindReplicaLabels(t *testing.T) {
 		newAlert(t, "http://p1/graph", "alertname", "Down", "instance", "b", "replica", "p1"),
 		newAlert(t, "http://p2/graph", "alertname", "Down", "instance", "b", "replica", "p2"),
 		newAlert(t, "http://p1/graph", "alertname", "Down", "instance", "c", "replica", "p1"),
-		// Two of these are two troubles.
+		// These differ in labels that do not name a replica.
 		newAlert(t, "http://p1/graph", "alertname", "Full", "instance", "a"),
 		newAlert(t, "http://p2/graph", "alertname", "Full", "instance", "b"),
 		newAlert(t, "http://p1/graph", "alertname", "Watchdog", "cluster", "eu"),
@@ -25,6 +25,6 @@ func TestFindReplicaLabels(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	if got := FindTwins(slices.Values(list[5:])); len(got) != 0 {
-		t.Errorf("where there is nothing: %+v", got)
+		t.Errorf("without replica labels: %+v", got)
 	}
 }

@@ -101,7 +101,7 @@ const refreshInterval = 10 * time.Second
 // notifications or has no cluster. It returns nil when ctx is done.
 func (r *Reporter) Run(ctx context.Context) error {
 	if until := r.opts.Dispatcher.StartDelayEnd(); !until.IsZero() {
-		r.opts.Logger.Info(r.delayed(until))
+		r.opts.Logger.Info("Notifications are paused by --dispatch.start-delay", "until", until.UTC(), "delay", prommodel.Duration(r.opts.StartDelay))
 	}
 	// The loops are separate because reading the history hangs if the disk does.
 	var wg sync.WaitGroup
@@ -125,7 +125,7 @@ func poll(ctx context.Context, f func()) {
 	}
 }
 
-// status is the node and its cluster, as the API answers it.
+// Status returns the status of the node and its cluster, as served by the API.
 func (r *Reporter) Status() model.Status {
 	s := r.opts.Cluster.Status()
 	s.Build = r.opts.Build
@@ -141,74 +141,73 @@ func (r *Reporter) Status() model.Status {
 	return s
 }
 
-// warnings are what else is wrong with this node. Whoever may read them need not know
-// who posts alerts.
+// warnings returns one sentence for each problem that s has no field for. Viewers can read them, so
+// they do not name the senders of alerts.
 func (r *Reporter) warnings(s *model.Status) (all []string) {
 	for _, p := range s.AbsentPeers {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
 	}
 	for _, n := range s.RefusedNodes {
-		all = append(all, fmt.Sprintf("a node at %s wants to join the cluster and is refused: %s", n.Address, withNext(n.Reason, doctor.RefusedNodeFix(n.Next))))
+		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNext(n.Reason, doctor.RefusedNodeFix(n.Next))))
 	}
 	if !r.opts.Admission.UsesExternalCertificates() {
 		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy(), r.opts.Cluster.Now())...)
 	}
 	if p := s.Partner; p != nil && p.TakenOver {
-		all = append(all, "partner "+p.Name+" is not heard, so this cluster notifies its alerts, too; if it still runs, they come twice; `tocsin doctor` says why")
+		all = append(all, "partner "+p.Name+" is unreachable, so this cluster also notifies for its alerts; if it is still running, they are sent twice; run `tocsin doctor` for details")
 	}
 	all = append(all, r.opts.Configs.Teams().SkippedFiles()...)
 	if problem := r.opts.TLSProblem(); problem != "" {
 		all = append(all, problem)
 	}
 	if refused := len(r.opts.RejectedSenders()); refused > 0 {
-		all = append(all, fmt.Sprintf("addresses whose posts of alerts were refused in the last 5 minutes: %d; "+
-			"no one is notified of their alerts; `tocsin doctor` names them, and what to do", refused))
+		all = append(all, fmt.Sprintf("senders whose alerts were rejected in the last 5 minutes: %d; "+
+			"nobody is notified of these alerts; run `tocsin doctor` for details", refused))
 	}
 	for _, p := range r.opts.Dispatcher.Pings() {
 		if p.Held != "" {
-			all = append(all, fmt.Sprintf("no pings go to %s, so it will page: %s", p.Receiver, p.Held))
+			all = append(all, fmt.Sprintf("no pings are sent to %s, so it will raise an alarm: %s", p.Receiver, p.Held))
 		}
 	}
 	return append(all, r.deliveryWarnings()...)
 }
 
-// warnings are a sentence for each.
+// deliveryWarnings returns one sentence for each failing integration.
 func (r *Reporter) deliveryWarnings() (all []string) {
 	found := r.failing.Load()
 	if found == nil {
 		return nil
 	}
 	for _, f := range *found {
-		all = append(all, fmt.Sprintf("nothing gets through to %s/%s since %s, %d times; it is tried again; `tocsin deliveries --outcome failed` says why",
+		all = append(all, fmt.Sprintf("notifications have been failing for %s/%s since %s, %d times; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`",
 			f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times))
 	}
 	return all
 }
 
-// What a node is good for that has no cluster, and what people read of it.
-
+// Errors of Ready.
 var (
-	// errWaiting and errOutside are why a node is not ready to take alerts.
-	errWaiting = errors.New("this node waits to become a member of a cluster")
-	errOutside = errors.New("this node is no member of its cluster any more, and leaves notifications to the others")
+	errWaiting = errors.New("this node is waiting to become a member of a cluster")
+	errOutside = errors.New("this node is no longer a member of its cluster, and leaves notifications to the other nodes")
 )
 
-// readiness is an error while alerts had better go to other nodes, and while a rolling
-// update must not go on. A node that pages by its own file is ready, because where
-// nodes are started one after the other the next would never come. It is not while it
-// learns of a cluster, which it joins or which refuses it, nor before it has its vote there:
-// the update would take down the majority. A node that was a member is ready only while it pages, which it does
-// when it reaches no other that has a quorum: then it may be all that is left.
+// Ready returns an error while alerts should go to other nodes, or while a rolling update must not
+// continue.
+//
+// A node without a cluster is ready once it notifies on its own; otherwise nodes that are started
+// one after the other would never form a cluster. A node that has discovered a cluster is not ready
+// until it has a vote there, because an update could take down the majority. A former member is
+// ready only while it notifies, which it does if it reaches no node with a quorum.
 func (r *Reporter) Ready() error {
 	s := r.opts.Cluster.Status()
 	pages := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil
 	if s.Node.Joining {
-		return fmt.Errorf("%w: it waits for the newest state, and for its vote", errWaiting)
+		return fmt.Errorf("%w: it is waiting for the latest state and for its vote", errWaiting)
 	}
 	switch s.Node.State {
 	case model.StateWaiting:
 		if !pages || s.Node.SeesCluster {
-			return fmt.Errorf("%w: it waits for %s", errWaiting, cmp.Or(s.Node.Waiting, "the others"))
+			return fmt.Errorf("%w: it is waiting for %s", errWaiting, cmp.Or(s.Node.Waiting, "the other nodes"))
 		}
 	case model.StateRemoved, model.StateLeftBehind:
 		if !pages {
@@ -218,13 +217,12 @@ func (r *Reporter) Ready() error {
 	return nil
 }
 
-// withoutCluster is what people read of a node that has no cluster and waits for what
-// waiting says.
+// describeNoCluster explains how a node without a cluster notifies, and what it is waiting for.
 func (r *Reporter) withoutCluster(waiting string) string {
-	return "This node has no cluster. " + r.pagesBy() + ". It waits for: " + cmp.Or(waiting, "the others") + "."
+	return "This node has no cluster. " + r.pagesBy() + ". It is waiting for: " + cmp.Or(waiting, "the other nodes") + "."
 }
 
-// withNext adds the next step to a text, as a sentence of its own.
+// withNextStep appends next to text as a separate sentence.
 func withNext(text, next string) string {
 	if next == "" {
 		return text
@@ -232,11 +230,12 @@ func withNext(text, next string) string {
 	return strings.TrimSuffix(text, ".") + ". " + strings.ToUpper(next[:1]) + next[1:] + "."
 }
 
-// pagesBy says by what configuration a node without a cluster pages, and since when.
+// describeNotifying explains which configuration a node without a cluster uses, and since when it
+// notifies.
 func (r *Reporter) pagesBy() string {
 	running := r.opts.Configs.Running()
 	if running == nil {
-		return "It has not loaded its configuration file yet and notifies nobody; its log says if there is something wrong with it"
+		return "It has not loaded its configuration file yet and sends no notifications; check its log for errors in the file"
 	}
 	by := "its own file"
 	if running.Rev > 0 {
@@ -248,14 +247,13 @@ func (r *Reporter) pagesBy() string {
 	} else if since := r.opts.Dispatcher.DegradedSince(); !since.IsZero() {
 		when = "since " + clockTime(since)
 	}
-	return "It pages by " + by + " " + when + "; others may send the same"
+	return "It notifies using " + by + " " + when + "; other nodes may send duplicates"
 }
 
-// sayWithoutEvery is how often the log says that a node has no cluster, while it waits for
-// the same.
+// noClusterLogInterval is how often an unchanged warning about a missing cluster is repeated.
 const sayWithoutEvery = time.Minute
 
-// sayWithoutCluster says it until ctx ends.
+// logNoCluster logs a warning while the node has no cluster, until ctx is done.
 func (r *Reporter) sayWithoutCluster(ctx context.Context) {
 	var said string
 	var at time.Time
@@ -265,12 +263,12 @@ func (r *Reporter) sayWithoutCluster(ctx context.Context) {
 			return
 		}
 		said, at = s.Node.Waiting, time.Now()
-		r.opts.Logger.Warn(withNext(r.withoutCluster(s.Node.Waiting), s.Node.Next))
+		r.opts.Logger.Warn("This node has no cluster", "waiting_for", s.Node.Waiting, "notifications", r.pagesBy(), "next", s.Node.Next)
 	})
 }
 
-// pausedUntil is until when this node holds all notifications back on purpose; zero if
-// it does not.
+// pausedUntil returns the time until which this node deliberately sends no notifications, or the
+// zero time.
 func (r *Reporter) pausedUntil() time.Time {
 	starts, held := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
 	if starts.After(held) {
@@ -279,16 +277,17 @@ func (r *Reporter) pausedUntil() time.Time {
 	return held
 }
 
-// paused says why, and until when; "" if this node sends.
+// describePause explains why and until when notifications are paused, or returns "" if they are
+// not.
 func (r *Reporter) paused() string {
 	starts, held := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
 	switch {
 	case !starts.IsZero() && !held.After(starts):
 		return r.delayed(starts)
 	case !held.IsZero():
-		return fmt.Sprintf("This node sends no notifications until %s: it waits for a quorum. If there is none by then, it sends without one.", clockTime(held))
+		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", clockTime(held))
 	case r.opts.Dispatcher.DefersToPeers():
-		return "This node has no quorum and leaves notifications to the other nodes, which have one. It sends when it cannot reach them any more."
+		return "This node has no quorum and leaves notifications to the other nodes, which have one. It will send if it can no longer reach them."
 	default:
 		return ""
 	}
@@ -299,10 +298,10 @@ func (r *Reporter) delayed(until time.Time) string {
 		clockTime(until), prommodel.Duration(r.opts.StartDelay))
 }
 
-// farTime is how far off a time is written with its date.
+// timeOnlyWindow is how far from now a time may be and still be written without its date.
 const farTime = 12 * time.Hour
 
-// clockTime is a time for a sentence about now.
+// formatTime formats t for use in a sentence.
 func clockTime(t time.Time) string {
 	if time.Until(t).Abs() > farTime {
 		return t.UTC().Format("2006-01-02 15:04") + " UTC"

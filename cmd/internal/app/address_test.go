@@ -129,7 +129,9 @@ func TestValidate(t *testing.T) {
 		},
 		"advertise a port": {func(s *Settings) { s.Cluster.AdvertiseAddress = ":9094" }, nil},
 		"web": {
-			func(s *Settings) { s.Web.ListenAddresses, s.Web.MaxBodyBytes, s.Web.CORSOrigin = nil, 0, "(" },
+			func(s *Settings) {
+				s.Web.ListenAddresses, s.Web.Server.MaxBodyBytes, s.Web.Server.CORSOrigin = nil, 0, "("
+			},
 			[]string{"--web.listen-address", "--web.cors.origin", "--web.max-body-bytes"},
 		},
 		"systemd": {func(s *Settings) { s.Web.ListenAddresses, s.Web.SystemdSocket = nil, true }, nil},

@@ -8,20 +8,14 @@ import (
 	"tocsin/store"
 )
 
-// keepAlerts takes in the alerts that an earlier process has saved, and has
-// those of this one saved from now on. It comes before anything is heard from
-// peers or sources, and before the first group is formed, so that inhibition
-// holds from the first flush.
+// restoreAlerts loads the alerts that an earlier process saved, and starts saving changes. It runs
+// before any alert arrives and before the first group is formed, so that inhibition applies from
+// the first flush.
 //
-// Groups and their timers are not saved: a restart needs nothing of them that is
-// not known otherwise. What was told, and when, is in the ledger, which lets
-// nobody tell a group again before its group interval is over, whatever the
-// nodes' timers say. A group with an alert that is older than the group wait is
-// looked at at once, as in Alertmanager: what it has to tell that was not told,
-// such as an end that came meanwhile, is told then, or when the ledger allows.
-// From then on it is looked at every group interval. So a new alert of an old
-// group is told no earlier than the ledger allows, and when it does at the
-// latest.
+// Groups and their timers are not saved, because the ledger records what was sent and when, and
+// rejects a notification before its group interval has passed. As in Alertmanager, a group with an
+// alert that is older than group_wait is flushed immediately, and then at every group interval. A
+// new alert in an existing group is therefore sent as soon as the ledger allows.
 func (n *Node) keepAlerts() (*alertlog.Saver, error) {
 	path := filepath.Join(n.opts.Settings.DataDir, alertsFile)
 	file, err := recovered(n, path, func() (*store.AlertLog, error) { return store.OpenAlertLog(path, store.Options{}) })
@@ -31,7 +25,7 @@ func (n *Node) keepAlerts() (*alertlog.Saver, error) {
 	s := alertlog.NewSaver(file, n.alerts, n.cluster.Now, n.opts.Logger, n.opts.Registerer)
 	s.Load(n.dispatch.Merge)
 	cancel := n.alerts.Subscribe(s.Changed)
-	n.background("saving of alerts", closeFile, func(ctx context.Context) error {
+	n.background("alert saver", closeFile, func(ctx context.Context) error {
 		defer cancel()
 		s.Run(ctx)
 		return nil

@@ -18,11 +18,10 @@ import (
 	"tocsin/store"
 )
 
-// leaveCluster bounds handing leadership over, saying good-bye and closing the
-// log.
+// leaveTimeout limits transferring leadership, leaving gossip and closing the log.
 const leaveCluster = 25 * time.Second
 
-// openCluster takes part in the cluster.
+// startCluster starts the cluster layer, and creates the services that write to it.
 func (n *Node) openCluster() error {
 	n.opts.findAddress()
 	opts := n.clusterOptions()
@@ -43,7 +42,7 @@ func (n *Node) openCluster() error {
 	n.cluster = node
 	n.closers.push("cluster files", closeFile, func(context.Context) error { return node.Close() })
 	n.background("cluster", leaveCluster, node.Run)
-	// What comes now is judged by the clock: alerts, silences, the first groups.
+	// The following steps depend on the corrected clock.
 	<-node.Peers.ClockSettled()
 	n.audit = audit.New(n.machine, node.Raft, n.opts.Logger)
 	n.proposer = proposer.New(proposer.Options{
@@ -85,9 +84,9 @@ func (n *Node) clusterOptions() cluster.Options {
 	}
 }
 
-// nodeName is --cluster.peer-name, or the host's name, with the port between nodes where that
-// is not the usual one. It is "", for the node's ID, where these would not be the same at the
-// next start, or on every machine.
+// nodeName returns --cluster.peer-name, or else the host name, with the cluster port if that is not
+// the default. It returns "", which stands for the node's ID, if that name would not be stable or
+// unique.
 func nodeName(c *ClusterSettings) string {
 	host, err := os.Hostname()
 	_, port, _ := net.SplitHostPort(c.ListenAddress)
@@ -101,7 +100,7 @@ func nodeName(c *ClusterSettings) string {
 	}
 }
 
-// apiAddress is the address of the API that this node advertises.
+// apiAddress returns the address of the API that this node advertises.
 func (n *Node) apiAddress() string {
 	if given := n.opts.Settings.Web.AdvertiseAddress; given != "" {
 		return given
@@ -109,11 +108,11 @@ func (n *Node) apiAddress() string {
 	listen := n.WebAddress()
 	_, port, err := net.SplitHostPort(listen)
 	if err != nil {
-		return "" // a socket without a port, or none
+		return "" // no listener, or one without a port
 	}
 	interfaces, err := net.InterfaceAddrs()
 	if err != nil {
-		n.opts.Logger.Warn("could not list this machine's addresses", "err", err)
+		n.opts.Logger.Warn("Failed to list the addresses of this machine", "err", err)
 	}
 	host := advertisedHost("", listen, nil)
 	if host == "" {
@@ -122,8 +121,8 @@ func (n *Node) apiAddress() string {
 	return net.JoinHostPort(host, port)
 }
 
-// explainCluster names the flag that would help: that of the address that
-// somebody else listens on.
+// explainClusterError returns an error that names the flag to change if a listen address is in use,
+// and otherwise wraps err.
 func (o *Options) explainCluster(err error) error {
 	s := &o.Settings
 	for flag, address := range map[string]string{
@@ -137,7 +136,7 @@ func (o *Options) explainCluster(err error) error {
 		if perr != nil {
 			return listenError(flag, address, perr)
 		}
-		l.Close() // it was only tried
+		l.Close() // only a probe
 	}
 	return fmt.Errorf("open the cluster: %w", err)
 }

@@ -12,22 +12,22 @@ import (
 	"tocsin/store"
 )
 
-// The files of the data folder. An Alertmanager's silences and nflog may lie
-// beside them; see importer.
+// The files in the data directory. It may also hold an Alertmanager's silences and nflog; see
+// package amimport.
 const (
 	stateFile  = "state.db"
 	localFile  = "local.db"
 	alertsFile = "alerts.wal"
 )
 
-// closeFile bounds closing a file.
+// closeTimeout limits closing a file or stopping a task, unless it has its own timeout.
 const closeFile = 5 * time.Second
 
-// openData opens the data folder's files and the state machine over them.
+// openData opens the files in the data directory, and the state machine.
 func (n *Node) openData() error {
 	dir := n.opts.Settings.DataDir
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make --storage.path: %w", err)
+		return fmt.Errorf("create --storage.path: %w", err)
 	}
 	if err := n.openState(filepath.Join(dir, stateFile)); err != nil {
 		return err
@@ -65,8 +65,8 @@ func (n *Node) openLocal(path string) error {
 	return nil
 }
 
-// recovered opens a file; a damaged one is set aside and replaced, so that the
-// node can get its content from its peers or its snapshots.
+// openOrReplace opens a file. It moves a damaged file aside and creates a new one, which the node
+// fills from its peers or its snapshots.
 func recovered[F any](n *Node, path string, open func() (F, error)) (F, error) {
 	f, err := open()
 	if !errors.Is(err, store.ErrDamaged) {
@@ -74,23 +74,23 @@ func recovered[F any](n *Node, path string, open func() (F, error)) (F, error) {
 	}
 	aside, aerr := store.SetAside(path, n.opts.Now())
 	if aerr != nil {
-		return f, fmt.Errorf("set the damaged file %s aside: %w", path, aerr)
+		return f, fmt.Errorf("move the damaged file %s aside: %w", path, aerr)
 	}
-	n.opts.Logger.Error("a file is damaged and was set aside; the node goes on with a new one and takes what was in it from its peers or its own snapshots",
+	n.opts.Logger.Error("Damaged file was set aside; recovering from peers or snapshots",
 		"file", path, "set_aside_as", aside, "err", err)
 	f, err = open()
 	return f, explainOpen(path, err)
 }
 
-// explainOpen says what to do about a file that does not open.
+// explainOpenError adds the path and the most likely fix to err, which may be nil.
 func explainOpen(path string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, store.ErrNewerSchema):
-		return fmt.Errorf("open %s: %w: run that version, or give another --storage.path", path, err)
+		return fmt.Errorf("open %s: %w: run that version, or use another --storage.path", path, err)
 	case errors.Is(err, store.ErrLocked):
-		return fmt.Errorf("open %s: %w: stop the other node, or give another --storage.path", path, err)
+		return fmt.Errorf("open %s: %w: stop the other node, or use another --storage.path", path, err)
 	}
 	return fmt.Errorf("open %s: %w", path, err)
 }

@@ -27,20 +27,18 @@ import (
 	"tocsin/fsm/model"
 )
 
-// stopDispatcher is how long sends under way get to finish.
+// dispatcherStopTimeout is how long sends in flight may take when the node stops.
 const stopDispatcher = 5 * time.Second
 
-// final reports whether an error of the ledger is an answer that no repetition
-// would change.
+// isPermanent reports whether a retry cannot fix an error of the ledger.
 func final(err error) bool {
 	return errors.Is(err, consensus.ErrRejected) || errors.Is(err, consensus.ErrTooLarge)
 }
 
-// DegradedSince is since when the node has sent without a quorum; zero if it does
-// not.
+// DegradedSince returns the time since which the node has sent without a quorum, or the zero time.
 func (n *Node) DegradedSince() time.Time { return n.dispatch.DegradedSince() }
 
-// openDispatcher makes the alerts' memory and what sends notifications.
+// startDispatcher starts the alert store, the alert exchange and the dispatcher.
 func (n *Node) openDispatcher() error {
 	s := &n.opts.Settings
 	n.alerts = alert.NewStore(alert.Options{
@@ -77,15 +75,15 @@ func (n *Node) openDispatcher() error {
 		n.cluster.Offline.Writes.Observe(n.dispatch.SilencesChanged)
 		return n.dispatch.Run(ctx)
 	})
-	// Before this node stops sending, the others take over its turns.
-	n.closers.push("turns", closeFile, func(context.Context) error {
+	// Let the other nodes take over this node's turns before it stops sending.
+	n.closers.push("draining", closeFile, func(context.Context) error {
 		n.cluster.Peers.SetDraining(true)
 		return nil
 	})
 	return nil
 }
 
-// dispatcherOptions are what the dispatcher gets of the rest of the node.
+// dispatcherOptions connects the dispatcher to the rest of the node.
 func (n *Node) dispatcherOptions() dispatcher.Options {
 	s := &n.opts.Settings
 	silencer := silence.NewSilencer(n.silences.SilenceView)
@@ -118,10 +116,10 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 	}
 }
 
-// stopExchange bounds sending the last alerts to the peers.
+// exchangeStopTimeout limits sending the last alerts to the peers.
 const stopExchange = 3 * time.Second
 
-// openExchange gives the other nodes the alerts of this one, and takes theirs.
+// startExchange starts exchanging alerts with the other nodes.
 func (n *Node) openExchange() {
 	port := alertsync.NewStore(n.alerts, n.dispatch.Merge, n.cluster.Now)
 	n.exchange = exchange.New(exchange.Options{
@@ -138,7 +136,7 @@ func (n *Node) openExchange() {
 	})
 	cancel := port.Subscribe(n.exchange)
 	n.background("alert exchange", stopExchange, n.exchange.Run)
-	n.closers.push("alert exchange's ear", closeFile, func(context.Context) error {
+	n.closers.push("exchange subscription", closeFile, func(context.Context) error {
 		cancel()
 		return nil
 	})
@@ -153,10 +151,9 @@ func (n *Node) exchangePeers() []exchange.Peer {
 	return out
 }
 
-// swapOverlays is what comes before the alerts where a cut is over: an alert
-// that a node notified without a quorum must not get to nodes that do not know that it did, or
-// they notify it again before its overlay is in the ledger. A node that is too old
-// for it says so, and is not waited for.
+// swapOverlays exchanges overlays with p after a partition heals, before any alerts. Otherwise p
+// could receive an alert that this node has notified without a quorum, and notify it again. If p
+// responds with an error, the alerts are exchanged anyway.
 func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	err := n.cluster.SwapOverlays(ctx, p.Address)
 	if refusal := (*transport.RemoteError)(nil); errors.As(err, &refusal) {
@@ -165,8 +162,8 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	return err
 }
 
-// inStep waits until this node has the others' alerts, as far as possible, and then enables
-// sending. It is false if ctx ended before.
+// awaitAlertSync waits until this node has the alerts of the reachable nodes, and then enables
+// sending. It returns false if ctx is done first.
 func (n *Node) inStep(ctx context.Context) bool {
 	select {
 	case <-n.exchange.Synced():
@@ -177,8 +174,8 @@ func (n *Node) inStep(ctx context.Context) bool {
 	}
 }
 
-// openEvents is ready to write events down, if the feature is asked for, once a
-// configuration says where to.
+// openEvents creates the event recorder, if the feature is enabled. A configuration provides its
+// outputs later.
 func (n *Node) openEvents() error {
 	if !n.opts.Features.EnableEventRecorder() {
 		return nil
@@ -198,7 +195,7 @@ func (n *Node) openEvents() error {
 	return nil
 }
 
-// recordAlerts writes down which alerts are new to this node.
+// recordNewAlerts records an event for each alert that is new to this node.
 func (n *Node) recordAlerts() {
 	if n.events == nil {
 		return
@@ -210,18 +207,18 @@ func (n *Node) recordAlerts() {
 			}
 		}
 	})
-	n.closers.push("events of alerts", closeFile, func(context.Context) error { cancel(); return nil })
+	n.closers.push("alert events", closeFile, func(context.Context) error { cancel(); return nil })
 }
 
-// recordStart writes down that the node runs, when there is where to.
+// recordStart records the start event, once the first configuration has provided the outputs.
 func (n *Node) recordStart() {
 	n.started.Do(func() { n.events.Started(Version(), version.BuildContext()) })
 }
 
-// stopTracing bounds exporting the last spans.
+// tracingStopTimeout limits exporting the last spans.
 const stopTracing = 6 * time.Second
 
-// openTracing is ready to export spans, once a configuration says where to.
+// startTracing starts the span exporter. A configuration provides its endpoint later.
 func (n *Node) openTracing() error {
 	n.tracing = tracing.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
 	done := make(chan struct{})
@@ -237,16 +234,16 @@ func (n *Node) openTracing() error {
 	return nil
 }
 
-// applyConfig has the dispatcher run a configuration. That spans cannot be
-// exported is no reason not to page.
+// applyConfig passes c to every part of the node that uses it. An error in the tracing
+// configuration is only logged, because it must not stop notifications.
 func (n *Node) applyConfig(c *config.Config) error {
-	n.partner.Use(partnerOf(c)) // first, because groups ask it
+	n.partner.Use(partnerOf(c)) // before the dispatcher, whose groups consult the link
 	n.load.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
 	if err := n.dispatch.Apply(c, n.load.Metrics); err != nil {
 		return err
 	}
 	if err := n.tracing.Apply(c.Upstream.TracingConfig); err != nil {
-		n.opts.Logger.Error("spans are not exported as the configuration asks", "err", err)
+		n.opts.Logger.Error("Failed to apply tracing configuration", "err", err)
 	}
 	if n.events == nil && event.CountOutputs(c.Upstream.EventRecorder) > 0 {
 		n.opts.Logger.Warn("event_recorder in the configuration has no effect without --enable-feature=event-recorder")

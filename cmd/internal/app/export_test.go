@@ -11,7 +11,7 @@ import (
 
 // PutUnchecked makes a version the active one without asking whether it loads.
 func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
-	_, err := n.proposer.Propose(ctx, model.Actor{}, command.PutConfig{Token: newToken(), Version: *v.Texts()})
+	_, err := n.proposer.Propose(ctx, model.Actor{}, command.PutConfig{Token: model.Token{0xff}, Version: *v.Texts()})
 	return err
 }
 

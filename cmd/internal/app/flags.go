@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Flags are the command line of `tocsin server`: Alertmanager's flags with
-// Alertmanager's meaning and defaults, and the few that are ours.
+// Flags holds the command line of `tocsin server`. Alertmanager's flags keep their meanings and
+// defaults.
 type Flags struct {
 	Settings Settings
 	Log      Log
@@ -22,8 +22,7 @@ type Flags struct {
 	unused   unused
 }
 
-// unused are flags that are read so that old command lines work, and of which
-// nothing but a warning comes.
+// ignoredFlags holds flags that are accepted only so that existing command lines work.
 type unused struct {
 	insecurePublic bool
 }
@@ -42,38 +41,38 @@ func RegisterFlags(fs *pflag.FlagSet) *Flags {
 
 func (s *Flags) registerData(fs set) {
 	c := &s.Settings
-	fs.text(&c.ConfigFile, "config.file", "Configuration file. It seeds an empty cluster; later, a reload proposes it to the cluster.")
+	fs.text(&c.ConfigFile, "config.file", "Configuration file. A new cluster starts with it; after that, a reload proposes it to the cluster.")
 	fs.text(&c.DataDir, "storage.path", "Base path for data storage.")
 	fs.duration(&c.Retention, "data.retention", "How long to keep expired silences, and the entries and history of the notification log.")
-	fs.duration(&c.MaintenanceInterval, "data.maintenance-interval", "Accepted and not used: what is past its retention is removed every minute.")
+	fs.duration(&c.MaintenanceInterval, "data.maintenance-interval", "Ignored. Expired data is removed every minute.")
 	fs.number(&c.Silences.Max, "silences.max-silences", "Maximum number of silences, including expired ones. If negative or zero, no limit is set.")
 	fs.number(&c.Silences.MaxSizeBytes, "silences.max-silence-size-bytes", "Maximum silence size in bytes. If negative or zero, no limit is set.")
 	fs.toggle(&c.Silences.Log, "log.silences", "Log every change of a silence.")
 	fs.duration(&c.Alerts.GCInterval, "alerts.gc-interval", "Interval between removals of resolved alerts from memory.")
 	fs.number(&c.Alerts.PerNameLimit, "alerts.per-alertname-limit", "Maximum number of alerts per alertname. If negative or zero, no limit is set.")
-	fs.duration(&c.Dispatch.MaintenanceInterval, "dispatch.maintenance-interval", "Accepted and not used: an empty group is removed at once.")
+	fs.duration(&c.Dispatch.MaintenanceInterval, "dispatch.maintenance-interval", "Ignored. Empty groups are removed immediately.")
 	fs.duration(&c.Dispatch.StartDelay, "dispatch.start-delay", "Minimum time after the start of the process before alerts are dispatched. Set it to Prometheus' --rules.alert.resend-delay.")
 	fs.text(&c.Features, "enable-feature", "Comma-separated features to enable. Valid options: "+features())
 	fs.toggle(&c.MemLimit, "auto-gomemlimit", "Set GOMEMLIMIT from the memory limit of the container or the machine.")
-	fs.Float64Var(&c.MemLimitRatio, "auto-gomemlimit.ratio", c.MemLimitRatio, "Share of the memory available to the process that Go may use, with --auto-gomemlimit. Greater than 0, at most 1.")
+	fs.Float64Var(&c.MemLimitRatio, "auto-gomemlimit.ratio", c.MemLimitRatio, "Fraction of the detected memory limit to use as GOMEMLIMIT. Greater than 0, at most 1.")
 	fs.duration(&c.MemLimitRefresh, "auto-gomemlimit.refresh-interval", "Interval at which --auto-gomemlimit detects the limit again. If zero, only at startup.")
 }
 
 func (s *Flags) registerWeb(fs set) {
 	w := &s.Settings.Web
-	fs.texts(&w.ListenAddresses, "web.listen-address", "Address of the API and the status page (may be repeated; vsock://:port too).")
+	fs.texts(&w.ListenAddresses, "web.listen-address", "Address of the API and the web UI, as host:port or vsock://:port. May be repeated.")
 	fs.toggle(&w.SystemdSocket, "web.systemd-socket", "Use systemd's socket activation instead of port listeners (Linux only).")
-	fs.text(&w.ConfigFile, "web.config.file", "Configuration file that can enable TLS or authentication. See https://github.com/prometheus/exporter-toolkit/blob/master/docs/web-configuration.md")
-	fs.text(&w.AdminSocket, "web.admin-socket", "Unix socket on which this machine's administrator may do all. A relative path is below --storage.path; empty: none.")
+	fs.text(&w.Server.ConfigFile, "web.config.file", "Configuration file that can enable TLS or authentication. See https://github.com/prometheus/exporter-toolkit/blob/master/docs/web-configuration.md")
+	fs.text(&w.AdminSocket, "web.admin-socket", "Unix socket that grants the admin role to local users. A relative path is under --storage.path. If empty, no socket is opened.")
 	fs.text(&w.ExternalURL, "web.external-url", "URL under which the node is reachable from outside, for links in notifications. Its path prefixes all endpoints. If empty, it is derived from host name and port.")
-	fs.text(&w.RoutePrefix, "web.route-prefix", "Prefix of the internal routes. Defaults to the path of --web.external-url.")
-	fs.text(&w.AdvertiseAddress, "web.advertise-address", "Host and port at which browsers reach this very node. A page goes on there when its own node dies. If empty, the node's IP address.")
-	fs.text(&w.CookieDomain, "web.cookie-domain", "Domain of the nodes' names, so that one sign-in counts for all of them. Every host in it gets the cookie. If empty, each host needs its own sign-in.")
-	fs.text(&w.CORSOrigin, "web.cors.origin", "Regex of the CORS origins that may call the API, anchored at both ends. If empty, no CORS headers are sent.")
-	fs.number(&w.GetConcurrency, "web.get-concurrency", "Maximum number of GET requests at a time. If negative or zero, GOMAXPROCS or 8, whichever is larger.")
-	fs.duration(&w.Timeout, "web.timeout", "Timeout of HTTP requests. If negative or zero, none.")
-	fs.toggle(&w.EnablePprof, "web.enable-pprof", "Serve Go's profiles under /debug/pprof/. Off by default, other than in Alertmanager.")
-	fs.Int64Var(&w.MaxBodyBytes, "web.max-body-bytes", w.MaxBodyBytes, "Maximum size of a request's body in bytes.")
+	fs.text(&w.Server.RoutePrefix, "web.route-prefix", "Prefix of the internal routes. Defaults to the path of --web.external-url.")
+	fs.text(&w.AdvertiseAddress, "web.advertise-address", "Host and port at which browsers reach this particular node. The web UI switches to it when another node fails. If empty, the node's IP address.")
+	fs.text(&w.Server.CookieDomain, "web.cookie-domain", "Domain of the session cookie, so that one sign-in is valid for all nodes. Every host in the domain receives the cookie. If empty, each host needs its own sign-in.")
+	fs.text(&w.Server.CORSOrigin, "web.cors.origin", "Regex of the CORS origins that may call the API, anchored at both ends. If empty, no CORS headers are sent.")
+	fs.number(&w.Server.GetConcurrency, "web.get-concurrency", "Maximum number of concurrent GET requests. If negative or zero, GOMAXPROCS or 8, whichever is larger.")
+	fs.duration(&w.Server.Timeout, "web.timeout", "Timeout of HTTP requests. If negative or zero, no timeout is set.")
+	fs.toggle(&w.Server.Pprof, "web.enable-pprof", "Serve Go's profiles under /debug/pprof/. Unlike in Alertmanager, this is off by default.")
+	fs.Int64Var(&w.Server.MaxBodyBytes, "web.max-body-bytes", w.Server.MaxBodyBytes, "Maximum size of a request body in bytes.")
 	for _, name := range connectFlags {
 		fs.String(name, "", "")
 		fs.Lookup(name).Hidden = true
@@ -90,35 +89,34 @@ var connectFlags = []string{
 
 func (s *Flags) registerCluster(fs set) {
 	c := &s.Settings.Cluster
-	fs.text(&c.ListenAddress, "cluster.listen-address", "Address for everything between nodes, TCP. Gossip uses UDP as well, and works without. Set it to the empty string to run alone.")
-	fs.text(&c.AdvertiseAddress, "cluster.advertise-address", "IP:port by which the other nodes reach this one.")
-	fs.text(&c.PeerName, "cluster.peer-name", "Name of the node. A new node replaces the dead one of its name. Defaults to the host's, with the port between nodes if that is not 9094.")
-	fs.texts(&c.Peers, "cluster.peer", "Initial peers, host:port of their cluster addresses (may be repeated).")
-	fs.duration(&c.PeerTimeout, "cluster.peer-timeout", "Without a quorum: time to wait for each node before this one in rank, before sending.")
-	fs.duration(&c.Gossip.PeersResolveTimeout, "cluster.peers-resolve-timeout", "Time to resolve peers' names.")
+	fs.text(&c.ListenAddress, "cluster.listen-address", "Listen address for all traffic between nodes. TCP is required; gossip also uses UDP if it can. Set it to the empty string to run a single node.")
+	fs.text(&c.AdvertiseAddress, "cluster.advertise-address", "IP:port at which the other nodes reach this one.")
+	fs.text(&c.PeerName, "cluster.peer-name", "Name of the node. A new node replaces a dead node with the same name. Defaults to the host name, followed by the cluster port if that is not 9094.")
+	fs.texts(&c.Peers, "cluster.peer", "Cluster address of an initial peer, as host:port. May be repeated.")
+	fs.duration(&c.PeerTimeout, "cluster.peer-timeout", "Time to wait for each higher-ranked node before sending a notification without a quorum.")
+	fs.duration(&c.Gossip.PeersResolveTimeout, "cluster.peers-resolve-timeout", "Timeout for resolving the names of peers.")
 	fs.duration(&c.Gossip.GossipInterval, "cluster.gossip-interval", "Interval between gossip messages.")
 	fs.duration(&c.Gossip.PushPullInterval, "cluster.pushpull-interval", "Interval between full exchanges of gossip state.")
-	fs.duration(&c.Gossip.TCPTimeout, "cluster.tcp-timeout", "Timeout of gossip's stream connections.")
-	fs.duration(&c.Gossip.ProbeTimeout, "cluster.probe-timeout", "Time to wait for a probed node's answer before it counts as unhealthy.")
+	fs.duration(&c.Gossip.TCPTimeout, "cluster.tcp-timeout", "Timeout for gossip over TCP.")
+	fs.duration(&c.Gossip.ProbeTimeout, "cluster.probe-timeout", "Time to wait for the response to a probe before the node counts as unhealthy.")
 	fs.duration(&c.Gossip.ProbeInterval, "cluster.probe-interval", "Interval between probes of other nodes.")
-	fs.duration(&c.SettleTimeout, "cluster.settle-timeout", "Accepted and not used: a node waits until it is a member and holds the current state.")
-	fs.duration(&c.Gossip.ReconnectInterval, "cluster.reconnect-interval", "Interval between attempts to reach lost peers again.")
-	fs.duration(&c.Gossip.ReconnectTimeout, "cluster.reconnect-timeout", "How long lost peers are tried.")
-	fs.text(&c.TLSConfigFile, "cluster.tls-config", "File with tls_server_config and tls_client_config, as Alertmanager has it: your own certificates for the port between nodes, instead of the cluster's.")
-	fs.toggle(&s.unused.insecurePublic, "cluster.allow-insecure-public-advertise-address-discovery", "Accepted and not used: give a public address with --cluster.advertise-address.")
+	fs.duration(&c.SettleTimeout, "cluster.settle-timeout", "Ignored. A node waits until it is a member and has the current state.")
+	fs.duration(&c.Gossip.ReconnectInterval, "cluster.reconnect-interval", "Interval between attempts to reconnect to lost peers.")
+	fs.duration(&c.Gossip.ReconnectTimeout, "cluster.reconnect-timeout", "How long to keep trying to reconnect to a lost peer.")
+	fs.text(&c.TLSConfigFile, "cluster.tls-config", "File with tls_server_config and tls_client_config, in Alertmanager's format. Nodes then use your certificates instead of the cluster's CA.")
+	fs.toggle(&s.unused.insecurePublic, "cluster.allow-insecure-public-advertise-address-discovery", "Ignored. Set a public address with --cluster.advertise-address.")
 	fs.text(&c.Label, "cluster.label", "Label on every gossip packet and stream, to keep clusters apart.")
-	fs.text(&c.JoinTokenFile, "cluster.join-token-file", "File with a join token. It lets this node into a closed cluster, or makes the one that it founds closed. See 'tocsin raft token'.")
+	fs.text(&c.JoinTokenFile, "cluster.join-token-file", "File with a join token. It lets this node into a closed cluster, or closes the cluster that this node bootstraps. See 'tocsin raft token'.")
 }
 
 func (s *Flags) registerRaft(fs set) {
 	r := &s.Settings.Raft
-	fs.text(&r.ListenAddress, "raft.listen-address", "Another address, TCP, for everything between nodes except gossip. The members use it; who joins still comes to --cluster.listen-address. By default there is none.")
-	fs.text(&r.AdvertiseAddress, "raft.advertise-address", "host:port by which the other nodes reach --raft.listen-address. Defaults to the host of --cluster.advertise-address and the port of --raft.listen-address.")
-	fs.number(&r.BootstrapExpect, "raft.bootstrap-expect", "Number of nodes that found the cluster, once, if not all that --cluster.peer names are to be there. 1: this node founds it alone.")
+	fs.text(&r.ListenAddress, "raft.listen-address", "Separate TCP listen address for all traffic between members except gossip. Joining nodes still connect to --cluster.listen-address. By default there is none.")
+	fs.text(&r.AdvertiseAddress, "raft.advertise-address", "host:port at which the other nodes reach --raft.listen-address. Defaults to the host of --cluster.advertise-address and the port of --raft.listen-address.")
+	fs.number(&r.BootstrapExpect, "raft.bootstrap-expect", "Number of nodes that bootstrap a new cluster. Defaults to this node and all that --cluster.peer names. If 1, this node bootstraps the cluster alone.")
 }
 
-// Warnings says of every given flag that has no meaning here what to do
-// instead. Call it after parsing.
+// Warnings returns a message for each flag that was set but has no effect. Call it after parsing.
 func (s *Flags) Warnings() []string {
 	var out []string
 	for _, w := range s.meaningless() {
@@ -133,8 +131,8 @@ type warning struct{ flag, instead string }
 
 func (s *Flags) meaningless() []warning {
 	all := []warning{
-		{"data.maintenance-interval", "has no effect: what is past its retention is removed every minute, so the flag can be removed"},
-		{"dispatch.maintenance-interval", "has no effect: an empty group is removed at once, so the flag can be removed"},
+		{"data.maintenance-interval", "has no effect: expired data is removed every minute, so the flag can be removed"},
+		{"dispatch.maintenance-interval", "has no effect: empty groups are removed immediately, so the flag can be removed"},
 		{"cluster.settle-timeout", "has no effect: a node waits until it is a member of the cluster and holds its state, so the flag can be removed"},
 		{"cluster.allow-insecure-public-advertise-address-discovery", "has no effect: name the public address with --cluster.advertise-address"},
 	}
@@ -144,7 +142,7 @@ func (s *Flags) meaningless() []warning {
 	return all
 }
 
-// Log is what --log.level and --log.format say.
+// Log holds the values of --log.level and --log.format.
 type Log struct {
 	level  *promslog.Level
 	format *promslog.Format
@@ -157,12 +155,12 @@ func (l *Log) register(fs *pflag.FlagSet) {
 	fs.Var(word{l.format}, "log.format", "Output format of log messages. One of: "+strings.Join(promslog.FormatFlagOptions, ", "))
 }
 
-// Logger writes to w what the flags ask for. Call it after parsing.
+// Logger returns a logger that writes to w. Call it after parsing.
 func (l *Log) Logger(w io.Writer) *slog.Logger {
 	return promslog.New(&promslog.Config{Level: l.level, Format: l.format, Writer: w})
 }
 
-// word makes a flag of a promslog value.
+// promslogValue adapts a promslog value to pflag.Value.
 type word struct {
 	value interface {
 		String() string
@@ -176,7 +174,7 @@ func (w word) Type() string          { return "string" }
 
 func features() string { return strings.Join(featurecontrol.AllowedFlags, ", ") }
 
-// set registers flags whose defaults are what the variables hold already.
+// flagSet registers flags whose defaults are the current values of their variables.
 type set struct{ *pflag.FlagSet }
 
 func (s set) text(p *string, name, help string)    { s.StringVar(p, name, *p, help) }
@@ -186,8 +184,7 @@ func (s set) duration(p *time.Duration, name, help string) {
 	s.Var((*duration)(p), name, help)
 }
 
-// toggle registers a switch and its --no- form, which Alertmanager's users
-// know. The --no- form is not listed in the help.
+// boolVar registers a flag and, as Alertmanager does, its --no- form. The --no- form is hidden.
 func (s set) toggle(p *bool, name, help string) {
 	s.BoolVar(p, name, *p, help)
 	s.Var(&negation{p}, "no-"+name, "")
@@ -211,8 +208,8 @@ func (n *negation) Set(text string) error {
 	return nil
 }
 
-// duration reads Go's durations, as Alertmanager's flags do ("1h30m", "0"), and
-// Prometheus' as well ("5d").
+// duration accepts Go's durations ("1h30m", "0"), as Alertmanager's flags do, and also Prometheus'
+// ("5d").
 type duration time.Duration
 
 func (d *duration) String() string { return time.Duration(*d).String() }

@@ -55,7 +55,7 @@ func TestParse(t *testing.T) {
 		},
 		"switches": {
 			[]string{"--log.silences", "--web.systemd-socket", "--web.enable-pprof"},
-			func(s *app.Settings) { s.Silences.Log, s.Web.SystemdSocket, s.Web.EnablePprof = true, true, true },
+			func(s *app.Settings) { s.Silences.Log, s.Web.SystemdSocket, s.Web.Server.Pprof = true, true, true },
 		},
 		"switches off": {
 			[]string{"--log.silences", "--no-log.silences", "--no-web.systemd-socket"},
@@ -72,7 +72,7 @@ func TestParse(t *testing.T) {
 		"numbers": {
 			[]string{"--silences.max-silences=-1", "--alerts.per-alertname-limit=7", "--auto-gomemlimit.ratio=0.5", "--web.max-body-bytes=1000"},
 			func(s *app.Settings) {
-				s.Silences.Max, s.Alerts.PerNameLimit, s.MemLimitRatio, s.Web.MaxBodyBytes = -1, 7, 0.5, 1000
+				s.Silences.Max, s.Alerts.PerNameLimit, s.MemLimitRatio, s.Web.Server.MaxBodyBytes = -1, 7, 0.5, 1000
 			},
 		},
 		"raft": {

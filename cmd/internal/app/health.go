@@ -11,7 +11,7 @@ import (
 	"tocsin/httpapi/intake"
 )
 
-// hearSources remembers who posts to this node.
+// trackSenders starts tracking the clients that post alerts to this node.
 func (n *Node) hearSources() {
 	n.sources = health.NewSources()
 	n.posts = access.NewPosterLog(n.cluster.Now)
@@ -43,13 +43,15 @@ func (n *Node) startReporter() error {
 	})
 	n.background("health reporter", closeFile, n.reporter.Run)
 	n.collector.Store(health.NewCollector(n.reporter, health.CollectorOptions{
-		Peers:        n.cluster,
-		DataDir:      n.opts.storagePath(),
-		Alerts:       n.alerts,
-		Sources:      n.sources,
-		Losses:       n.losses.Recent,
-		IsUnprovable: n.proofs.IsUnprovable,
-		Gatherer:     n.opts.Gatherer,
+		Peers:             n.cluster,
+		DataDir:           n.opts.storagePath(),
+		Alerts:            n.alerts,
+		Sources:           n.sources,
+		Losses:            n.losses.Recent,
+		IsUnprovable:      n.proofs.IsUnprovable,
+		CertificateExpiry: n.cluster.CA.CertificateExpiry,
+		LastBackup:        n.backups.LastSuccess,
+		Gatherer:          n.opts.Gatherer,
 	}))
 	return nil
 }

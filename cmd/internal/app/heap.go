@@ -10,8 +10,8 @@ import (
 	"tocsin/cluster/clock"
 )
 
-// paceCollector sets how far the heap may grow between two collections, until ctx ends. GOGC in
-// the environment turns this off.
+// tuneGC adjusts the garbage collector's target to the number of alerts, until ctx is done. It does
+// nothing if GOGC is set.
 func paceCollector(ctx context.Context, alerts func() int) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -26,9 +26,9 @@ func paceCollector(ctx context.Context, alerts func() int) {
 	}
 }
 
-// heapGrowth returns that growth in percent of the live bytes. Go's default is 100. Many alerts
-// stay for hours, and would then take twice their size. A small heap would be collected ten
-// times in a burst of notifications, to save a few megabytes.
+// gcPercent returns the value of GOGC for a heap with live bytes. With Go's default of 100, a large
+// number of long-lived alerts would take twice their size, and a small heap would be collected ten
+// times in one burst of notifications.
 func heapGrowth(alerts int, live uint64) int {
 	const manyAlerts, smallHeap = 20_000, 32 << 20
 	switch {

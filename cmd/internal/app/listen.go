@@ -22,10 +22,10 @@ import (
 	"tocsin/httpapi/doctor"
 )
 
-// ErrNoListeners says that systemd was to hand over sockets and did not.
-var ErrNoListeners = errors.New("systemd handed over no sockets: is there a .socket unit?")
+// errNoSystemdSockets is returned if socket activation is enabled but systemd passed no sockets.
+var ErrNoListeners = errors.New("systemd passed no sockets: is there a .socket unit?")
 
-// listenWeb opens the API's listeners. On an error none stays open.
+// listenWeb opens the API's listeners. After an error, none stays open.
 func listenWeb(w WebSettings) ([]net.Listener, error) {
 	if w.SystemdSocket {
 		ls, err := activation.Listeners()
@@ -66,10 +66,10 @@ func listenOne(address string) (net.Listener, error) {
 	return vsock.Listen(uint32(port), nil)
 }
 
-// listenError names the flag that would help.
+// listenError wraps err with the name of the flag to change.
 func listenError(flag, address string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen on %s=%s: %w: stop the other program, or give another address with %s", flag, address, err, flag)
+		return fmt.Errorf("listen on %s=%s: %w: stop the other program, or set another address with %s", flag, address, err, flag)
 	}
 	return fmt.Errorf("listen on %s=%s: %w", flag, address, err)
 }
@@ -80,12 +80,11 @@ func closeListeners(ls []net.Listener) {
 	}
 }
 
-// resolvePeers bounds looking up the peers' names at the start.
+// resolvePeersTimeout limits resolving the names of the peers at startup.
 const resolvePeers = 3 * time.Second
 
-// findAddress advertises an address of this machine that the others reach, where the
-// flags do not say one. It is looked for at each start, so that machines may get other
-// addresses.
+// detectAdvertiseAddress sets the advertised address to one that the peers can reach, unless the
+// flags specify it. It runs at every start, so a machine's address may change.
 func (o *Options) findAddress() {
 	c := &o.Settings.Cluster
 	interfaces, err := net.InterfaceAddrs()
@@ -95,7 +94,7 @@ func (o *Options) findAddress() {
 	found := facing(addressesOf(c.Peers), addresses(interfaces), sourceTo)
 	_, port, err := net.SplitHostPort(c.AdvertiseAddress)
 	if err != nil {
-		port = "0" // the one that it listens on
+		port = "0" // the listen port
 	}
 	if found.IsValid() {
 		c.AdvertiseAddress = net.JoinHostPort(found.String(), port)
@@ -103,9 +102,9 @@ func (o *Options) findAddress() {
 	}
 }
 
-// facing is the address of this machine that its peers see: the one of a peer that is this
-// machine itself, else the one from which it reaches a peer. It is the zero value if no
-// peer says one.
+// addressFacingPeers returns the address under which the peers see this machine: the address of a
+// peer that is this machine itself, or else the source address of the route to a peer. It returns
+// the zero Addr if there is neither.
 func facing(peers, own []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
 	peers = slices.DeleteFunc(slices.Clone(peers), netip.Addr.IsLoopback)
 	for _, p := range peers {
@@ -121,7 +120,7 @@ func facing(peers, own []netip.Addr, source func(netip.Addr) netip.Addr) netip.A
 	return netip.Addr{}
 }
 
-// sourceTo is the address that packets to another one come from. Nothing is sent.
+// sourceAddress returns the source address of the route to an address. It sends nothing.
 func sourceTo(to netip.Addr) netip.Addr {
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
 	if err != nil {
@@ -131,8 +130,7 @@ func sourceTo(to netip.Addr) netip.Addr {
 	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
-// addressesOf are those that the hosts of peers have, in the order of the peers. A name
-// that is not known has none.
+// resolvePeers returns the IP addresses of peers, in order. It skips names that do not resolve.
 func addressesOf(peers []string) []netip.Addr {
 	ctx, cancel := context.WithTimeout(context.Background(), resolvePeers)
 	defer cancel()
@@ -151,7 +149,7 @@ func addressesOf(peers []string) []netip.Addr {
 	return out
 }
 
-// addresses are those of interfaces.
+// interfaceIPs returns the IP addresses of interfaces.
 func addresses(interfaces []net.Addr) (ips []netip.Addr) {
 	for _, a := range interfaces {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
@@ -161,9 +159,8 @@ func addresses(interfaces []net.Addr) (ips []netip.Addr) {
 	return ips
 }
 
-// advertisedHost is the host to advertise: given's, or bind's, or
-// where bind means every interface a private address of this machine. The
-// empty string means that there is none to advertise.
+// advertisedHost returns the host of given, or else the host of bind, or else a private address of
+// this machine if bind is a wildcard. It returns "" if there is none.
 func advertisedHost(given, bind string, interfaces []net.Addr) string {
 	if host, _, err := net.SplitHostPort(given); err == nil && host != "" {
 		return host
@@ -178,9 +175,8 @@ func advertisedHost(given, bind string, interfaces []net.Addr) string {
 	return privateHost(interfaces)
 }
 
-// privateHost picks the address of this machine that others most likely reach:
-// private IPv4 first, then private IPv6, then loopback where there is nothing
-// else, as on a machine without a network.
+// privateHost returns the address of this machine that others most likely reach. It prefers private
+// IPv4, then private IPv6, then loopback.
 func privateHost(interfaces []net.Addr) string {
 	ips := addresses(interfaces)
 	for _, fits := range []func(netip.Addr) bool{
@@ -195,8 +191,8 @@ func privateHost(interfaces []net.Addr) string {
 	return ""
 }
 
-// externalURL is where people reach the node: what was given, or the host name
-// with the port that the node listens on. Its path has no slash at the end.
+// externalURL parses given, which defaults to the host name with the port of listen. The path of
+// the result has no trailing slash.
 func externalURL(given, listen string) (*url.URL, error) {
 	if given == "" {
 		host, err := os.Hostname()
@@ -227,8 +223,8 @@ func cleanPrefix(path string) string {
 	return "/" + path
 }
 
-// ownURL returns a function that reports whether a URL leads to this node, as far as that shows
-// without the network. Every voter checks a new configuration, so all of them are covered.
+// ownURL returns a function that reports whether a URL leads to this node, as far as it can tell
+// without network access. Every voter checks a new configuration, so all of them are covered.
 func ownURL(external *url.URL, listeners []net.Listener) func(*url.URL) bool {
 	return func(u *url.URL) bool {
 		if u.Host == external.Host && strings.Trim(u.Path, "/") == strings.Trim(external.Path, "/") {
@@ -245,7 +241,7 @@ func listensAt(l net.Listener, u *url.URL) bool {
 	}
 	names := []string{host}
 	if net.ParseIP(host).IsUnspecified() {
-		machine, _ := os.Hostname() // without a name its addresses are left
+		machine, _ := os.Hostname() // after an error, only the addresses are compared
 		names = append(doctor.OwnAddresses(), machine)
 	}
 	if slices.Contains(names, "127.0.0.1") {

@@ -1,20 +1,3 @@
-// Package app puts a node together: store, state machine, cluster, dispatcher
-// and HTTP API, from settings and a few things that tests replace (clock,
-// transports, listeners). The settings come from the flags of `tocsin server` (Flags).
-//
-// It owns the order in which a node starts and stops. Every resource puts its
-// closer on one stack the moment it exists, and the stack is emptied from the
-// top, so whatever was half built when something failed is taken down in
-// order. It must not know any rule of alerting: it only knows which part needs which.
-//
-// What a node remembers for itself is saved by goroutines of its own (store.Journal for what
-// it sends, alertSaver), so that a disk that hangs or is full holds up the file and nothing
-// else. At start the alerts are loaded before requests are served and before groups are
-// formed; see keepAlerts.
-//
-// At stop: HTTP is drained for at most five seconds, the dispatcher finishes or
-// gives back what it holds, leadership is handed over, gossip is left, files
-// are closed.
 package app
 
 import (
@@ -55,14 +38,13 @@ import (
 	"tocsin/store"
 )
 
-// Node is one whole node of Tocsin, running. Its methods may be called from
-// several goroutines.
+// Node is a running Tocsin node. It is safe for concurrent use.
 type Node struct {
 	opts    Options
 	closers closers
 	failed  chan error
 	failure sync.Once
-	left    chan struct{} // closed when the node has left its cluster for good
+	left    chan struct{} // closed when the node has left its cluster
 	leaving sync.Once
 	// restart is closed when the node must be closed and opened again.
 	restart    chan struct{}
@@ -89,7 +71,7 @@ type Node struct {
 	partner   *partner.Link
 	rollout   *rollout.Manager
 	apiConfig atomic.Pointer[backend.Config]
-	inherited atomic.Pointer[model.Inherited] // nil: nothing
+	inherited atomic.Pointer[model.Inherited] // nil unless an import is pending
 	proofs    *proof.Tracker
 	sources   *health.Sources
 	posts     *access.PosterLog
@@ -105,9 +87,9 @@ type Node struct {
 	web       *httpapi.Server
 }
 
-// Open puts a node together and starts it. When it returns, the API answers;
-// whether the node is a member of a cluster yet is reported by Ready. On an error
-// everything that was opened is closed again.
+// Open builds a node and starts it. When it returns, the API is being served; Ready reports when
+// the node has become a member of a cluster. After an error, everything that was opened is closed
+// again.
 func Open(ctx context.Context, o Options) (*Node, error) {
 	o.fill()
 	if err := o.Settings.Validate(); err != nil {
@@ -130,9 +112,9 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.openPartner,
 		n.openDispatcher,
 		n.openConfigs,
-		n.startReporter,
 		n.startJoiner,
 		n.openBackups,
+		n.startReporter,
 		n.startSilenceRules,
 		func() error { return n.openWeb(ctx) },
 	} {
@@ -142,7 +124,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		}
 		if err != nil {
 			if cerr := n.closers.closeAll(context.WithoutCancel(ctx)); cerr != nil {
-				o.Logger.Warn("could not clean up after a failed start", "err", cerr)
+				o.Logger.Warn("Failed to clean up after a failed start", "err", cerr)
 			}
 			return nil, err
 		}
@@ -150,11 +132,11 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	return n, nil
 }
 
-// Close stops the node in order; see the package's comment. It may be called
-// more than once.
+// Close stops the parts of the node in the reverse order of their start. It may be called more than
+// once.
 func (n *Node) Close(ctx context.Context) error { return n.closers.closeAll(ctx) }
 
-// Failed gets an error if the node cannot go on. It gets at most one.
+// Failed receives at most one error, if the node cannot continue.
 func (n *Node) Failed() <-chan error { return n.failed }
 
 // Left is closed when the node has left its cluster and must be stopped.
@@ -164,19 +146,19 @@ func (n *Node) Left() <-chan struct{} { return n.left }
 // to return to a data directory that could not be written.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
-// restartSoon asks the node's owner to restart it.
+// requestRestart asks the node's owner to restart it.
 func (n *Node) restartSoon() { n.restarting.Do(func() { close(n.restart) }) }
 
-// stopSoon asks the node's owner to stop it.
+// requestStop asks the node's owner to stop it.
 func (n *Node) stopSoon() { n.leaving.Do(func() { close(n.left) }) }
 
 // Ready is closed when the node is a member of a cluster and has caught up.
 func (n *Node) Ready() <-chan struct{} { return n.cluster.Ready() }
 
-// Handler answers the API's requests.
+// Handler returns the handler of the HTTP API.
 func (n *Node) Handler() http.Handler { return n.web.Handler() }
 
-// WebAddress is host:port of the first HTTP listener; empty if there is none.
+// WebAddress returns the host:port of the first HTTP listener, or "" if there is none.
 func (n *Node) WebAddress() string {
 	if len(n.listeners) == 0 {
 		return ""
@@ -184,25 +166,24 @@ func (n *Node) WebAddress() string {
 	return n.listeners[0].Addr().String()
 }
 
-// GossipAddress is what other nodes are given as --cluster.peer.
+// GossipAddress returns the address that other nodes use as --cluster.peer.
 func (n *Node) GossipAddress() string { return n.cluster.Peers.GossipAddress() }
 
-// Cluster is the node's part in the cluster.
+// Cluster returns the node's cluster layer.
 func (n *Node) Cluster() *cluster.Node { return n.cluster }
 
-// Machine is the node's replicated state.
+// Machine returns the node's state machine.
 func (n *Node) Machine() *fsm.Machine { return n.machine }
 
-// Reload proposes the configuration file to the cluster, or restarts the
-// groups' timers where the cluster runs what the file says. It returns when
-// this node runs it.
+// Reload proposes the configuration file to the cluster, or restarts the timers of all groups if
+// the file is unchanged. It returns once this node runs the configuration.
 func (n *Node) Reload(ctx context.Context) error {
-	n.proofs.Refresh() // a node that is refused is let in after this
+	n.proofs.Refresh() // the file may now have the secrets that admit this node
 	return n.rollout.Reload(ctx, access.Actor(ctx))
 }
 
-// background runs f until the closer that it pushes is called. If f ends with
-// an error before that, the node has failed.
+// startTask runs f in a goroutine until the node is closed, and then gives it timeout to return. If
+// f returns an error before that, the node has failed.
 func (n *Node) background(name string, within time.Duration, f func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -223,8 +204,8 @@ func (n *Node) fail(err error) {
 	n.failure.Do(func() { n.failed <- err })
 }
 
-// closers is a last-in-first-out stack of what must be taken down. It is safe
-// for use by several goroutines; each closer runs once.
+// closers is a stack of cleanup functions. It is safe for concurrent use, and runs each function
+// once.
 type closers struct {
 	mu    sync.Mutex
 	stack []closer // guarded by mu
@@ -232,24 +213,24 @@ type closers struct {
 
 type closer struct {
 	name string
-	// within bounds how long it may take; then its context ends, and it is left
-	// behind a second after.
+	// timeout is the deadline of the context of close. If close has not returned closeGraceTimeout
+	// later, it is abandoned.
 	within time.Duration
 	close  func(context.Context) error
 }
 
-// closeGrace is what a closer that heeds its context gets to return.
+// closeGraceTimeout is how long a closer may take to return after its context is done.
 const closeGrace = time.Second
 
-// push puts a closer on the stack.
+// push adds a closer to the stack.
 func (c *closers) push(name string, within time.Duration, close func(context.Context) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stack = append(c.stack, closer{name, within, close})
 }
 
-// closeAll empties the stack from the top. One closer's error or delay
-// keeps none of the others from running.
+// closeAll runs all closers, last pushed first. An error or a timeout of one closer does not keep
+// the others from running.
 func (c *closers) closeAll(ctx context.Context) error {
 	var errs []error
 	for {
@@ -291,20 +272,6 @@ func (c *closer) run(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-grace.C:
-		return fmt.Errorf("not done after %s: left behind", c.within+closeGrace)
-	}
-}
-
-// every calls do at each interval until ctx ends.
-func every(ctx context.Context, interval time.Duration, do func()) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			do()
-		}
+		return fmt.Errorf("abandoned after %s", c.within+closeGrace)
 	}
 }

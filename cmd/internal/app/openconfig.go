@@ -17,10 +17,9 @@ import (
 	"tocsin/httpapi/backend"
 )
 
-// checkFirst looks at the configuration file of a node that has no other
-// configuration: it pages by that file until it has a cluster, or founds one with it.
-// The files that it names must be there, as for any version that is proposed. A node
-// that was a member gets the cluster's version back from its log or from the others.
+// checkFirstConfig prepares loading configurations, and validates the file of a node that has no
+// other configuration. Such a node notifies by that file until it has a cluster, or bootstraps one
+// with it. A former member gets the cluster's version from its log or from its peers instead.
 func (n *Node) checkFirst() error {
 	s := &n.opts.Settings
 	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
@@ -34,9 +33,9 @@ func (n *Node) checkFirst() error {
 	return nil
 }
 
-// dropEmptyPeers leaves out what a template without a value makes of
-// --cluster.peer. A new node that would be left without any is not taken for the
-// first of a cluster.
+// dropEmptyPeers removes empty values of --cluster.peer, which a template with a missing variable
+// produces. It fails if that leaves a new node without peers, because the node would bootstrap its
+// own cluster.
 func (o *Options) dropEmptyPeers() error {
 	given := o.Settings.Cluster.Peers
 	peers := slices.DeleteFunc(slices.Clone(given), func(p string) bool { return p == "" })
@@ -44,20 +43,20 @@ func (o *Options) dropEmptyPeers() error {
 		return nil
 	}
 	if len(peers) == 0 && !hasLog(o.Settings.DataDir) {
-		return errors.New("--cluster.peer is empty: give HOST:PORT of another node's cluster address, or leave the flag out on the node that founds the cluster")
+		return errors.New("--cluster.peer is empty: set it to the HOST:PORT of another node's cluster address, or omit the flag on the node that bootstraps the cluster")
 	}
-	o.Logger.Warn("--cluster.peer was given without a value; it is left out", "peers", peers)
+	o.Logger.Warn("Ignoring empty --cluster.peer", "peers", peers)
 	o.Settings.Cluster.Peers = peers
 	return nil
 }
 
-// hasLog reports whether the node took part in a cluster before.
+// hasRaftLog reports whether the node has been part of a cluster before.
 func hasLog(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, "raft"))
 	return err == nil && len(entries) > 0
 }
 
-// openConfigs follows the cluster's configuration.
+// startRollout starts following the cluster's configuration.
 func (n *Node) openConfigs() error {
 	n.rollout = rollout.New(rollout.Options{
 		File:       n.opts.Settings.ConfigFile,
@@ -111,7 +110,7 @@ func (n *Node) vote(ctx context.Context, request []byte) ([]byte, error) {
 	return rollout.Vote(ctx, n.load, request)
 }
 
-// configTarget implements rollout.Dispatcher. It hands a configuration to every part of the node that uses one.
+// configTarget implements rollout.Dispatcher.
 type configTarget struct{ n *Node }
 
 func (t configTarget) Apply(c *config.Config) error {

@@ -7,18 +7,19 @@ import (
 	"tocsin/httpapi/admin"
 )
 
-// openPartner starts the link to the partner cluster. It is idle until a configuration names a partner.
+// startPartner starts the link to the partner cluster. It is idle until a configuration names a
+// partner.
 func (n *Node) openPartner() error {
 	n.partner = partner.New(partner.Options{
 		Self: n.cluster.ID(), Raft: n.cluster.Raft, Quorum: n.cluster.Peers.Quorum, Now: n.cluster.Now,
 		View: n.machine.View, Shared: dispatcher.IsShared, Logger: n.opts.Logger,
 	})
-	n.background("link to the partner", closeFile, n.partner.Run)
+	n.background("partner link", closeFile, n.partner.Run)
 	n.partner.RegisterMetrics(n.opts.Registerer)
 	return nil
 }
 
-// partnerOf is the link's part of a configuration; nil if that has no partner.
+// partnerConfig returns the link's part of c, or nil if c has no partner.
 func partnerOf(c *config.Config) *partner.Config {
 	p := c.Extensions.Partner
 	if p == nil {

@@ -12,7 +12,7 @@ import (
 	"tocsin/cluster/tlsfile"
 )
 
-// security is how this node and the others know each other.
+// clusterSecurity loads the credentials with which nodes authenticate each other.
 func (n *Node) security() (cluster.Security, error) {
 	s := n.opts.Replace.Security
 	n.proofs = proof.New(n.opts.Settings.ConfigFile, n.load.BaseDir, n.machine, n.opts.Logger)
@@ -30,7 +30,7 @@ func (n *Node) security() (cluster.Security, error) {
 		return s, nil
 	}
 	if s.Own != nil {
-		return s, errors.New("--cluster.join-token-file and --cluster.tls-config exclude each other: with your own certificates nobody needs a token")
+		return s, errors.New("--cluster.join-token-file and --cluster.tls-config are mutually exclusive: nodes with your own certificates need no token")
 	}
 	t, err := pki.ReadTokenFile(c.JoinTokenFile)
 	if err == nil {
@@ -39,7 +39,7 @@ func (n *Node) security() (cluster.Security, error) {
 	}
 	err = fmt.Errorf("--cluster.join-token-file: %w", err)
 	if _, statErr := os.Stat(filepath.Join(n.opts.Settings.DataDir, "credentials.json")); statErr == nil {
-		n.opts.Logger.Warn("The join token cannot be read; this node has its certificate already and does without", "err", err)
+		n.opts.Logger.Warn("Failed to read the join token; continuing with the existing certificate", "err", err)
 		return s, nil
 	}
 	if next := pki.Next(err); next != "" {

@@ -16,29 +16,29 @@ import (
 	"tocsin/cluster/datadir"
 	"tocsin/cluster/gossip"
 	"tocsin/dispatcher/config"
+	"tocsin/httpapi"
 )
 
-// Settings are what the operator chose for one node: the flags of
-// `tocsin server`. The zero value is not usable; start from DefaultSettings.
+// Settings holds the flags of `tocsin server`; their help texts describe them. The zero value is
+// not usable, so start from DefaultSettings.
 type Settings struct {
-	// ConfigFile seeds an empty cluster, and is what a reload proposes.
+	// ConfigFile is the first configuration of a new cluster, and the file that a reload proposes.
 	ConfigFile string
-	// DataDir is made with mode 0700 if it is not there.
+	// DataDir is created with mode 0700 if it does not exist.
 	DataDir string
 	// Retention is how long expired silences and the entries and history of
 	// the notification log are kept.
 	Retention time.Duration
-	// MaintenanceInterval is checked and not used: the cluster removes what is
-	// past its retention every minute.
+	// MaintenanceInterval is validated but unused.
 	MaintenanceInterval time.Duration
 	// Features are Alertmanager's feature names, separated by commas.
 	Features string
 	// MemLimit sets GOMEMLIMIT from the memory of the container or the machine.
 	// The feature auto-gomemlimit does the same.
 	MemLimit bool
-	// MemLimitRatio is the share of that memory that Go may use: above 0, at most 1.
+	// MemLimitRatio is the fraction of that memory that Go may use, in the range (0, 1].
 	MemLimitRatio float64
-	// MemLimitRefresh is the interval at which the limit is detected again; 0 is never.
+	// MemLimitRefresh is the interval at which the limit is detected again. 0 means never.
 	MemLimitRefresh time.Duration
 
 	Silences SilenceSettings
@@ -49,101 +49,80 @@ type Settings struct {
 	Raft     RaftSettings
 }
 
-// SilenceSettings bound and log silences. A limit of 0 or less is none.
+// SilenceSettings configures silences. A limit of 0 or less means no limit.
 type SilenceSettings struct {
 	Max          int
 	MaxSizeBytes int
 	Log          bool
 }
 
-// AlertSettings are for the alerts in memory.
+// AlertSettings configures the alert store.
 type AlertSettings struct {
 	GCInterval time.Duration
-	// PerNameLimit bounds the alerts of one alertname; 0 or less is no limit.
+	// PerNameLimit limits the number of alerts with one alertname. 0 or less means no limit.
 	PerNameLimit int
 }
 
-// DispatchSettings are for the groups.
+// DispatchSettings configures the dispatcher.
 type DispatchSettings struct {
-	// MaintenanceInterval is checked and not used: an empty group is removed
-	// at once.
+	// MaintenanceInterval is validated but unused.
 	MaintenanceInterval time.Duration
 	// StartDelay counts from the start of the process.
 	StartDelay time.Duration
 }
 
-// WebSettings are for the HTTP side.
+// WebSettings configures the HTTP server.
 type WebSettings struct {
-	// ListenAddresses are host:port or vsock://:port; not used with
-	// SystemdSocket.
+	// ListenAddresses are host:port or vsock://:port. They are ignored if SystemdSocket is set.
 	ListenAddresses []string
 	SystemdSocket   bool
-	// ConfigFile is exporter-toolkit's TLS and basic-auth file; may be empty.
-	ConfigFile string
-	// AdminSocket is the unix socket for administration; a relative path is below
-	// DataDir, empty is none.
+	// AdminSocket is the path of the admin socket, relative to DataDir. Empty means no socket.
 	AdminSocket string
+	// ExternalURL defaults to the host name and the port of the first listener.
 	ExternalURL string
-	RoutePrefix string
-	CORSOrigin  string
-	// AdvertiseAddress is the host:port at which browsers reach this very node; empty: its IP
-	// address.
+	// AdvertiseAddress is the host:port at which browsers reach this particular node. It defaults to
+	// the node's IP address.
 	AdvertiseAddress string
-	// CookieDomain is the domain in which one sign-in counts for all hosts; may be empty.
-	CookieDomain string
-	// GetConcurrency bounds the GETs under way; 0 or less means GOMAXPROCS or
-	// 8, whichever is larger.
-	GetConcurrency int
-	// Timeout bounds every request; 0 or less is no bound.
-	Timeout time.Duration
-	// EnablePprof serves /debug/pprof.
-	EnablePprof bool
-	// MaxBodyBytes bounds a request's body.
-	MaxBodyBytes int64
+	// Server holds the settings that the HTTP server interprets. Open sets its ExternalURL and
+	// MaxConnections.
+	Server httpapi.Web
 }
 
-// ClusterSettings are for the gossip between nodes.
+// ClusterSettings configures how a node finds and reaches the other nodes.
 type ClusterSettings struct {
-	// ListenAddress is host:port; empty switches clustering off.
+	// ListenAddress is host:port. Empty disables clustering.
 	ListenAddress    string
 	AdvertiseAddress string
 	PeerName         string
 	Peers            []string
-	// PeerTimeout is what a node without a quorum waits for each one before
-	// it in rank.
+	// PeerTimeout is how long a node without a quorum waits for each higher-ranked node.
 	PeerTimeout time.Duration
 	Gossip      gossip.Timing
-	// SettleTimeout is not used: a node waits until it is a member.
+	// SettleTimeout is unused.
 	SettleTimeout time.Duration
 	Label         string
-	// JoinTokenFile holds a join token; empty: none. TLSConfigFile names the
-	// operator's own certificates; empty: the cluster makes its own.
+	// JoinTokenFile and TLSConfigFile are optional, and mutually exclusive.
 	JoinTokenFile string
 	TLSConfigFile string
 }
 
-// RaftSettings are for the replicated state.
+// RaftSettings configures Raft.
 type RaftSettings struct {
-	// ListenAddress is another host:port for what is not gossip; empty means the
-	// cluster's alone.
+	// ListenAddress is an optional second host:port, for all traffic except gossip.
 	ListenAddress    string
 	AdvertiseAddress string
-	// BootstrapExpect is how many empty nodes form the cluster together; 0
-	// means that a node with peers only ever joins.
+	// BootstrapExpect is the number of nodes that bootstrap a new cluster. 0 means this node and all that
+	// ClusterSettings.Peers names.
 	BootstrapExpect int
 }
 
-// DefaultMaxBodyBytes bounds request bodies by default. It is far above what Prometheus sends:
-// 64 alerts a request, some kilobytes each.
-const DefaultMaxBodyBytes = 32 << 20
-
-// usualPort is the port between nodes, where --cluster.listen-address says nothing else.
+// defaultClusterPort is the default port between nodes.
 const usualPort = "9094"
 
-// DefaultAdminSocket is the admin socket's name in the data folder.
+// DefaultAdminSocket is the name of the admin socket in the data directory.
 const DefaultAdminSocket = "admin.sock"
 
-// DefaultSettings are Alertmanager's defaults, and ours for what it has not.
+// DefaultSettings returns the default values of all flags.
 func DefaultSettings() Settings {
 	return Settings{
 		ConfigFile:          "alertmanager.yml",
@@ -155,7 +134,7 @@ func DefaultSettings() Settings {
 		Dispatch:            DispatchSettings{MaintenanceInterval: 30 * time.Second},
 		Web: WebSettings{
 			ListenAddresses: []string{":9093"},
-			MaxBodyBytes:    DefaultMaxBodyBytes,
+			Server:          httpapi.Web{MaxBodyBytes: httpapi.DefaultMaxBodyBytes},
 			AdminSocket:     DefaultAdminSocket,
 		},
 		Cluster: ClusterSettings{
@@ -176,25 +155,24 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Options are what a node is made of. Only Settings is needed.
+// Options configures a [Node]. Only Settings is required.
 type Options struct {
 	Settings Settings
-	// Logger gets the node's log; nil drops it.
+	// Logger defaults to discarding the log.
 	Logger *slog.Logger
-	// Registerer takes the node's metrics, Gatherer serves them. Nodes of one
-	// process need one each. Nil: none.
+	// Registerer and Gatherer may be nil. Each node in a process needs its own.
 	Registerer prometheus.Registerer
 	Gatherer   prometheus.Gatherer
-	// Started is when the process started; the time of Open if zero.
+	// Started is the start time of the process. It defaults to the time of Open.
 	Started time.Time
 	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use the corrected
 	// time instead: cluster.Node.Now.
 	Now func() time.Time
-	// Elapsed is the time that has passed on a clock that nobody sets, what the
-	// machine slept included; nil means the monotonic clock.
+	// Elapsed reads a clock that cannot be set and that keeps running while the machine is
+	// suspended. It defaults to the monotonic clock.
 	Elapsed func() time.Duration
 
-	// Features are what UseFeatures returned; nil: none.
+	// Features is the result of UseFeatures. If it is nil, no feature is enabled.
 	Features featurecontrol.Flagger
 
 	Replace Replace
@@ -205,14 +183,13 @@ type Options struct {
 	temp *datadir.TempCopy
 }
 
-// Replace are the things that tests put in the place of the real ones. The
-// zero value replaces nothing.
+// Overrides lets tests replace parts of a node. The zero value replaces nothing.
 type Replace struct {
-	// NoWeb opens no HTTP listener: requests are made to Node.Handler.
+	// NoWeb disables the HTTP listeners. Use Node.Handler instead.
 	NoWeb bool
-	// Listeners are used instead of opening those of the settings.
+	// Listeners replaces the listeners that the settings name.
 	Listeners []net.Listener
-	// Transports, Timing, LogLimit and Security are the cluster's.
+	// Transports, Timing, LogLimit and Security are passed to cluster.Open.
 	Transports cluster.Transports
 	Timing     consensus.Timing
 	LogLimit   int64
@@ -236,10 +213,9 @@ func (o *Options) fill() {
 	}
 }
 
-// UseFeatures reads Alertmanager's feature names and switches the process's
-// matcher syntax accordingly. That syntax is a global of Alertmanager's
-// library, so all nodes of one process have the same; set it before any node
-// is opened.
+// UseFeatures parses Alertmanager's feature names and sets the matcher syntax accordingly. The
+// syntax is a global variable of Alertmanager's library, so call UseFeatures before opening any
+// node.
 func UseFeatures(names string, logger *slog.Logger) (featurecontrol.Flagger, error) {
 	features, err := featurecontrol.NewFlags(logger, names)
 	if err != nil {
@@ -252,8 +228,8 @@ func UseFeatures(names string, logger *slog.Logger) (featurecontrol.Flagger, err
 	return features, nil
 }
 
-// limitMemory sets GOMEMLIMIT to a share of the container's memory, or else the
-// machine's, and refreshes it until ctx ends. If neither is known, it sets no limit.
+// limitMemory sets GOMEMLIMIT to a fraction of the container's memory, or else the machine's, and
+// refreshes it until ctx is done. If neither is known, it sets no limit.
 func limitMemory(ctx context.Context, s Settings, logger *slog.Logger) {
 	limit, err := memlimit.Set(
 		memlimit.WithRatio(s.MemLimitRatio),
@@ -261,7 +237,7 @@ func limitMemory(ctx context.Context, s Settings, logger *slog.Logger) {
 		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)),
 	)
 	if err != nil {
-		logger.Warn("could not set GOMEMLIMIT: set it in the environment instead", "err", err)
+		logger.Warn("Failed to set GOMEMLIMIT; set it in the environment instead", "err", err)
 		return
 	}
 	logger.Info("GOMEMLIMIT is set", "limit", fmt.Sprintf("%d MiB", limit>>20), "ratio", s.MemLimitRatio)

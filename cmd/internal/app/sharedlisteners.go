@@ -48,7 +48,7 @@ type deadlineListener interface {
 type borrowedListener struct {
 	deadlineListener
 	paused atomic.Bool
-	// parked is closed when Accept has seen paused, and closed by Close.
+	// parked is closed when Accept has seen paused. closed is closed by Close.
 	parked, closed  chan struct{}
 	park, closeOnce sync.Once
 }
@@ -79,7 +79,7 @@ func (l *borrowedListener) Close() error {
 	return l.pause()
 }
 
-// quiesceTime bounds quiesceWeb.
+// quiesceTimeout limits quiesceWeb.
 const quiesceTime = time.Second
 
 // quiesceWeb stops accepting connections and waits until the accepted ones are served. Without it,

@@ -44,7 +44,7 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 	if n, err = Open(ctx, o.withOwnRegistry()); err != nil {
 		return nil, fmt.Errorf("%w\nthe node cannot run on a temporary copy of --storage.path either: %w", cause, err)
 	}
-	n.background("test of the data directory", closeFile, func(ctx context.Context) error {
+	n.background("data directory probe", closeFile, func(ctx context.Context) error {
 		for wait := firstProbe; clock.Sleep(ctx, wait); wait = probeInterval {
 			if temp.Probe(stateFile, localFile, alertsFile) == nil {
 				o.Logger.Info("Data directory is writable again; restarting on it", "dir", temp.Original)
@@ -85,7 +85,7 @@ type dataError struct{ error }
 
 func (e dataError) Unwrap() error { return e.error }
 
-// asDataError marks err if it says that a file cannot be written.
+// asDataError wraps err in a dataError if it means that a file cannot be written.
 func asDataError(err error) error {
 	if datadir.IsUnwritable(err) {
 		return dataError{err}

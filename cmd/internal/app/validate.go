@@ -11,14 +11,14 @@ import (
 	"unicode"
 )
 
-// ErrSettings is wrapped by every complaint of Settings.Validate.
+// ErrSettings is wrapped by every error about an invalid flag.
 var ErrSettings = errors.New("bad flag")
 
-// Clustered reports whether the node talks to others at all.
+// IsClustered reports whether the node listens for other nodes.
 func (s *Settings) Clustered() bool { return s.Cluster.ListenAddress != "" }
 
-// Validate says all that is wrong with the settings, each complaint naming its
-// flag. It looks at no file and no network.
+// Validate returns all problems of the settings, each with the name of its flag. It performs no
+// I/O.
 func (s *Settings) Validate() error {
 	var bad complaints
 	bad.positive("--data.retention", s.Retention)
@@ -34,15 +34,15 @@ func (s *Settings) Validate() error {
 	if s.MemLimitRatio <= 0 || s.MemLimitRatio > 1 {
 		bad.say("--auto-gomemlimit.ratio must be greater than 0 and at most 1, not %v", s.MemLimitRatio)
 	}
-	if _, err := regexp.Compile(s.Web.CORSOrigin); err != nil {
+	if _, err := regexp.Compile(s.Web.Server.CORSOrigin); err != nil {
 		bad.say("--web.cors.origin: %w", err)
 	}
 	bad.browserNames(&s.Web)
-	if s.Web.MaxBodyBytes <= 0 {
-		bad.say("--web.max-body-bytes must be greater than 0, not %d", s.Web.MaxBodyBytes)
+	if s.Web.Server.MaxBodyBytes <= 0 {
+		bad.say("--web.max-body-bytes must be greater than 0, not %d", s.Web.Server.MaxBodyBytes)
 	}
 	if !s.Web.SystemdSocket && len(s.Web.ListenAddresses) == 0 {
-		bad.say("--web.listen-address must name an address, unless --web.systemd-socket is given")
+		bad.say("--web.listen-address must name an address, unless --web.systemd-socket is set")
 	}
 	s.validateCluster(&bad)
 	return errors.Join(bad...)
@@ -79,11 +79,11 @@ func (s *Settings) validateCluster(bad *complaints) {
 		bad.hostPort("--cluster.peer", p)
 	}
 	if r.BootstrapExpect > 1 && len(c.Peers) == 0 {
-		bad.say("--raft.bootstrap-expect=%d needs --cluster.peer to find the others", r.BootstrapExpect)
+		bad.say("--raft.bootstrap-expect=%d needs --cluster.peer to find the other nodes", r.BootstrapExpect)
 	}
 }
 
-// complaints collects what is wrong, so that the operator sees all at once.
+// flagErrors collects errors, so that the operator sees all of them at once.
 type complaints []error
 
 func (c *complaints) say(format string, args ...any) {
@@ -122,12 +122,12 @@ var (
 	domainName  = regexp.MustCompile(`^\.?([A-Za-z0-9][A-Za-z0-9-]*\.)+[A-Za-z][A-Za-z0-9-]*$`)
 )
 
-// browserNames checks the names by which browsers know the nodes.
+// checkBrowserNames checks the names under which browsers reach the nodes.
 func (c *complaints) browserNames(w *WebSettings) {
 	if w.AdvertiseAddress != "" && !hostAndPort.MatchString(w.AdvertiseAddress) {
 		c.say("--web.advertise-address must be a host with its port, such as node1.example.com:9093, not %q", w.AdvertiseAddress)
 	}
-	if w.CookieDomain != "" && !domainName.MatchString(w.CookieDomain) {
-		c.say("--web.cookie-domain must be a domain such as tocsin.example.com, not %q", w.CookieDomain)
+	if w.Server.CookieDomain != "" && !domainName.MatchString(w.Server.CookieDomain) {
+		c.say("--web.cookie-domain must be a domain such as tocsin.example.com, not %q", w.Server.CookieDomain)
 	}
 }

@@ -33,11 +33,11 @@ import (
 	"tocsin/httpapi/intake"
 )
 
-// drainWeb is how long requests under way get at a stop.
+// drainTimeout is how long requests in flight may take when the node stops.
 const drainWeb = 5 * time.Second
 
-// openListeners binds the API's addresses first of all: the others need the
-// port, and a port in use is the most common mistake.
+// openListeners binds the API's addresses. It runs first, because other steps need the port, and a
+// port in use is the most common mistake.
 func (n *Node) openListeners() error {
 	s := &n.opts.Settings
 	n.listeners = n.opts.Replace.Listeners
@@ -60,7 +60,7 @@ func (n *Node) openListeners() error {
 	return nil
 }
 
-// openWeb answers HTTP requests.
+// startWeb starts serving the HTTP API.
 func (n *Node) openWeb(ctx context.Context) error {
 	web, err := httpapi.New(n.webOptions())
 	if err != nil {
@@ -79,7 +79,7 @@ func (n *Node) openWeb(ctx context.Context) error {
 	return nil
 }
 
-// webOptions are what the HTTP API gets of the rest of the node.
+// webOptions connects the HTTP API to the node's services.
 func (n *Node) webOptions() httpapi.Options {
 	svc := &backend.Services{
 		Alerts:     n.alerts,
@@ -126,23 +126,13 @@ func (n *Node) webOptions() httpapi.Options {
 }
 
 func (n *Node) webSettings() httpapi.Web {
-	w := &n.opts.Settings.Web
-	return httpapi.Web{
-		ExternalURL:    n.external,
-		RoutePrefix:    w.RoutePrefix,
-		GetConcurrency: w.GetConcurrency,
-		MaxConnections: maxConnections(),
-		Timeout:        w.Timeout,
-		MaxBodyBytes:   w.MaxBodyBytes,
-		CookieDomain:   w.CookieDomain,
-		CORSOrigin:     w.CORSOrigin,
-		ConfigFile:     w.ConfigFile,
-		Pprof:          w.EnablePprof,
-	}
+	w := n.opts.Settings.Web.Server
+	w.ExternalURL, w.MaxConnections = n.external, maxConnections()
+	return w
 }
 
-// maxConnections leaves half of the files that the process may open to notifications,
-// the other nodes and the disk.
+// maxConnections returns the limit of HTTP connections. It leaves half of the process's file
+// descriptors to notifications, other nodes and the disk.
 func maxConnections() int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
@@ -151,18 +141,17 @@ func maxConnections() int {
 	return int(min(uint64(files.Cur)/2, httpapi.DefaultMaxConnections))
 }
 
-// firstConfig bounds how long a starting node waits for a configuration before
-// it answers requests.
+// firstConfigTimeout limits how long a starting node waits for a configuration before it serves
+// requests.
 const firstConfig = 3 * time.Second
 
-// awaitConfig waits a little for the configuration, so that the first answer
-// to a client is as good as any later one. A node that finds no cluster runs its own
-// file by then.
+// awaitConfig waits briefly for the configuration, so that the first response is as complete as any
+// later one. A node that finds no cluster runs its own file by then.
 func (n *Node) awaitConfig(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstConfig)
 	defer cancel()
 	if err := n.rollout.WaitLoaded(ctx, 0); err != nil {
-		n.opts.Logger.Warn("there is no configuration yet: alerts are taken, and notifications go out once there is one", "err", err)
+		n.opts.Logger.Warn("No configuration yet; accepting alerts, but not sending notifications", "err", err)
 	}
 }
 
@@ -171,11 +160,11 @@ func (n *Node) decoder() *alert.Decoder {
 		Stored:    n.alerts,
 		IsVital:   n.dispatch.Heartbeats().IsBeat,
 		ValidName: func(name string) bool { return compat.IsValidLabelName(prommodel.LabelName(name)) },
-		MaxBytes:  int(n.opts.Settings.Web.MaxBodyBytes),
+		MaxBytes:  int(n.opts.Settings.Web.Server.MaxBodyBytes),
 	})
 }
 
-// serveWeb answers requests on all listeners; socket is the admin's, or nil.
+// serveWeb serves requests on all listeners, and on the admin socket unless it is nil.
 func (n *Node) serveWeb(socket net.Listener) {
 	var serving sync.WaitGroup
 	serve := func(f func() error) {
@@ -193,14 +182,13 @@ func (n *Node) serveWeb(socket net.Listener) {
 		err := n.web.Shutdown(ctx)
 		serving.Wait()
 		if err != nil {
-			return fmt.Errorf("requests were cut off: %w", err)
+			return fmt.Errorf("requests were aborted: %w", err)
 		}
 		return nil
 	})
 }
 
-// Version is the program's version: three numbers, also where the build named
-// none.
+// Version returns the version of Tocsin, or "0.0.0" if the build did not set one.
 func Version() string { return cmp.Or(version.Version, "0.0.0") }
 
 func thisBuild() model.Build {
@@ -214,8 +202,9 @@ func thisBuild() model.Build {
 	}
 }
 
-// Serve runs a node until ctx ends, or the node has left its cluster or cannot go on. Each value of
-// reload makes it reload its configuration file; it may be nil.
+// Serve runs a node until ctx is done, the node leaves its cluster, or it fails. It restarts the
+// node when the node asks for that. Each value received from reload, which may be nil, reloads the
+// configuration file.
 func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 	o.fill()
 	features, err := UseFeatures(o.Settings.Features, o.Logger)
@@ -232,7 +221,7 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 		}
 	}
 	systemd := newSupervisor(o.Logger)
-	systemd.notify("STATUS=opens its files")
+	systemd.notify("STATUS=opening files")
 	o.web = new(sharedListeners)
 	defer o.web.close()
 	for wait := probeInterval; ; {
@@ -269,7 +258,7 @@ func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload 
 	if err != nil {
 		return false, err
 	}
-	n.background("pace of the garbage collector", closeFile, func(ctx context.Context) error {
+	n.background("GC tuning", closeFile, func(ctx context.Context) error {
 		paceCollector(ctx, n.alerts.Len)
 		return nil
 	})
@@ -282,13 +271,13 @@ func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload 
 		systemd.stopping()
 	}
 	if cerr := n.Close(context.WithoutCancel(ctx)); cerr != nil {
-		o.Logger.Warn("the node did not stop cleanly", "err", cerr)
+		o.Logger.Warn("Failed to stop cleanly", "err", cerr)
 	}
 	return n.opts.temp != nil, err
 }
 
-// wait returns when ctx ends, when the node has left its cluster, with errRestart, or with the
-// error that ends the node.
+// wait handles reloads until the node must stop. It returns errRestart, the error that made the
+// node fail, or nil.
 func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *supervisor) error {
 	for {
 		select {
@@ -297,19 +286,19 @@ func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *super
 		case err := <-n.failed:
 			return err
 		case <-n.left:
-			n.opts.Logger.Info("This node has left its cluster, and stops")
+			n.opts.Logger.Info("This node has left its cluster; stopping")
 			return nil
 		case <-n.Restart():
 			return errRestart
 		case <-reload:
 			asked := access.WithActor(ctx, model.Actor{Name: access.Local})
-			systemd.reload(func() error { return n.Reload(asked) }) // logged there
+			systemd.reload(func() error { return n.Reload(asked) }) // Reload logs its error
 		}
 	}
 }
 
-// registerBuildInfo adds this program's version, and beside it that of the
-// Alertmanager which clients take it for.
+// registerBuildInfo registers the version of Tocsin, and the version of Alertmanager that it is
+// compatible with.
 func registerBuildInfo(r prometheus.Registerer) error {
 	for program, version := range map[string]string{"tocsin": Version(), "alertmanager": backend.AlertmanagerVersion} {
 		labels := versioncollector.WithExtraConstLabels(prometheus.Labels{"version": version})
@@ -320,8 +309,8 @@ func registerBuildInfo(r prometheus.Registerer) error {
 	return nil
 }
 
-// openSocket opens the admin socket. A node that cannot have the one that nobody
-// asked for goes without: a path may be too long for a socket.
+// openAdminSocket opens the admin socket, or returns nil if there is none. Failing to open the
+// default socket is not fatal, because the data directory's path may be too long for a socket.
 func (n *Node) openSocket() (net.Listener, error) {
 	settings := n.opts.Settings
 	settings.DataDir = n.opts.storagePath() // where clients look for the socket
@@ -331,17 +320,17 @@ func (n *Node) openSocket() (net.Listener, error) {
 	}
 	l, err := httpapi.ListenSocket(path)
 	if err == nil {
-		n.opts.Logger.Info("Listening for this machine's administrator", "socket", path)
+		n.opts.Logger.Info("Listening on admin socket", "socket", path)
 		return l, nil
 	}
 	if n.opts.Settings.Web.AdminSocket != DefaultAdminSocket {
 		return nil, err
 	}
-	n.opts.Logger.Warn("there is no admin socket; administration is by loopback, and --web.admin-socket names another path", "err", err)
+	n.opts.Logger.Warn("Failed to open admin socket", "err", err, "next", "use a loopback address, or set another path with --web.admin-socket")
 	return nil, nil
 }
 
-// AdminSocket is the path of the admin socket; empty: there is none.
+// AdminSocket returns the path of the admin socket, or "" if it is disabled.
 func (s *Settings) AdminSocket() string {
 	path := s.Web.AdminSocket
 	if path == "" || filepath.IsAbs(path) {
