@@ -43,15 +43,15 @@ const (
 
 const (
 	// importTimeout limits one attempt to import.
-	importTime = time.Minute
+	importTimeout = time.Minute
 	// claimWaitTimeout is how long the import waits for claims on its keys to end; it is a little
 	// longer than a claim lives. claimPollInterval is how often it checks.
-	claimPatience = 12 * time.Second
-	claimPoll     = 100 * time.Millisecond
+	claimWaitTimeout  = 12 * time.Second
+	claimPollInterval = 100 * time.Millisecond
 )
 
-// joinImport is one attempt to import the data of a previous cluster. Attempts are idempotent.
-type joinImport struct {
+// importAttempt is one attempt to import the data of a previous cluster. Attempts are idempotent.
+type importAttempt struct {
 	opts   *Options
 	from   *previousCluster
 	report model.JoinImport
@@ -59,7 +59,7 @@ type joinImport struct {
 
 // importAll imports the previous cluster's data and records the join as done.
 func (j *Joiner) importAll(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, importTime)
+	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
 	from := j.state.previous.Load()
 	// Ready also closes without a leader, but the access policy must be the current one.
@@ -71,17 +71,17 @@ func (j *Joiner) importAll(ctx context.Context) error {
 		return err
 	}
 	active, old := j.opts.Machine.View().Config(), j.state.PreviousConfig()
-	im := joinImport{opts: &j.opts, from: from, report: model.JoinImport{
+	im := importAttempt{opts: &j.opts, from: from, report: model.JoinImport{
 		Cluster: v.Cluster(), KeptIn: from.dir,
 		ConfigVersion: revOf(active), ConfigChanged: old != nil && active != nil && old.Sum() != active.Sum(),
 	}}
 	if from.err != nil {
 		im.refuse(model.RefusedImport{Kind: kindData, ID: from.dir}, from.err)
 	}
-	if err := im.writes(ctx, j.state.current().ImportToken, func(string) bool { return true }); err != nil {
+	if err := im.importWrites(ctx, j.state.current().ImportToken, func(string) bool { return true }); err != nil {
 		return err
 	}
-	if err := im.ledger(ctx, config.SameReceivers(old, active)); err != nil {
+	if err := im.importLedger(ctx, config.SameReceivers(old, active)); err != nil {
 		return err
 	}
 	if err := j.recordImport(im.report); err != nil {
@@ -95,9 +95,9 @@ func (j *Joiner) importAll(ctx context.Context) error {
 
 // importRefused retries the silences and acknowledgements that the last import refused.
 func (j *Joiner) importRefused(ctx context.Context, last model.JoinImport, token string) error {
-	ctx, cancel := context.WithTimeout(ctx, importTime)
+	ctx, cancel := context.WithTimeout(ctx, importTimeout)
 	defer cancel()
-	im := joinImport{opts: &j.opts, from: j.state.readPrevious(), report: last}
+	im := importAttempt{opts: &j.opts, from: j.state.readPrevious(), report: last}
 	if im.from.err != nil {
 		return im.from.err
 	}
@@ -109,7 +109,7 @@ func (j *Joiner) importRefused(ctx context.Context, last model.JoinImport, token
 		retry[r.ID] = r.Kind == kindSilence || r.Kind == kindAck
 		return retry[r.ID]
 	})
-	if err := im.writes(ctx, token, func(id string) bool { return retry[id] }); err != nil {
+	if err := im.importWrites(ctx, token, func(id string) bool { return retry[id] }); err != nil {
 		return err
 	}
 	return j.recordImport(im.report)
@@ -122,13 +122,13 @@ func (j *Joiner) recordImport(report model.JoinImport) error {
 	return j.state.update(func(to *datadir.Join) { to.Phase, to.ImportToken, to.Import = datadir.JoinDone, "", &report })
 }
 
-func (im *joinImport) refuse(item model.RefusedImport, reason error) {
+func (im *importAttempt) refuse(item model.RefusedImport, reason error) {
 	item.Reason = reason.Error()
 	im.report.Refused = append(im.report.Refused, item)
 }
 
-// importWrite is a silence or acknowledgement that the cluster lacks.
-type importWrite struct {
+// plannedWrite is a silence or acknowledgement that the cluster lacks.
+type plannedWrite struct {
 	item    model.RefusedImport
 	command command.Signed
 	// count is incremented if the cluster accepts the write.
@@ -137,12 +137,12 @@ type importWrite struct {
 	check func(oncall.Caller) error
 }
 
-// writes imports the selected silences and acknowledgements with the permissions of token.
-func (im *joinImport) writes(ctx context.Context, token string, selected func(id string) bool) error {
+// importWrites imports the selected silences and acknowledgements with the permissions of token.
+func (im *importAttempt) importWrites(ctx context.Context, token string, selected func(id string) bool) error {
 	caller, denied := im.opts.Authorize(ctx, token)
 	v, now := im.opts.Machine.View(), model.MillisOf(im.opts.Cluster.Now())
-	var allowed []importWrite
-	for _, w := range slices.Concat(im.silences(v, now, selected), im.acks(v, now, selected)) {
+	var allowed []plannedWrite
+	for _, w := range slices.Concat(im.planSilences(v, now, selected), im.planAcks(v, now, selected)) {
 		err := denied
 		if err == nil {
 			err = errors.Join(w.check(caller), command.Validate(w.command.Command))
@@ -177,9 +177,9 @@ func (im *joinImport) writes(ctx context.Context, token string, selected func(id
 	return nil
 }
 
-// silences plans the import of silences. Both clusters have a silence with the same ID if they
+// planSilences plans the import of silences. Both clusters have a silence with the same ID if they
 // imported the same Alertmanager; the later change wins.
-func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []importWrite) {
+func (im *importAttempt) planSilences(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	for _, s := range im.from.silences {
 		have, exists := v.Silence(s.ID)
 		if !selected(s.ID) || s.IsOver(now) && (!exists || have.IsOver(now)) {
@@ -198,7 +198,7 @@ func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id s
 		if exists {
 			put.BaseRev = have.Rev
 		}
-		writes = append(writes, importWrite{
+		writes = append(writes, plannedWrite{
 			item:    model.RefusedImport{Kind: kindSilence, ID: s.ID, Summary: s.MatcherText()},
 			command: command.As(put, "silence.import", s.ID, oncall.DescribeSilence(s)),
 			count:   count,
@@ -213,8 +213,8 @@ func (im *joinImport) silences(v *fsm.View, now model.Millis, selected func(id s
 	return writes
 }
 
-// acks plans the import of acknowledgements.
-func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []importWrite) {
+// planAcks plans the import of acknowledgements.
+func (im *importAttempt) planAcks(v *fsm.View, now model.Millis, selected func(id string) bool) (writes []plannedWrite) {
 	for _, r := range im.from.acks {
 		ack, err := model.AckOf(r)
 		if err != nil || !selected(r.Name) || ack.Until <= now {
@@ -224,7 +224,7 @@ func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id strin
 			im.report.Acks++
 			continue
 		}
-		writes = append(writes, importWrite{
+		writes = append(writes, plannedWrite{
 			item:    model.RefusedImport{Kind: kindAck, ID: r.Name, Summary: "by " + ack.By},
 			command: command.As(command.PutRecord{Record: model.RecordAck, Name: r.Name, Body: r.Body}, "ack.import", r.Name, "by "+ack.By),
 			count:   &im.report.Acks,
@@ -240,11 +240,11 @@ func (im *joinImport) acks(v *fsm.View, now model.Millis, selected func(id strin
 	return writes
 }
 
-// ledger imports the notification log of the given receivers. Any other receiver may lead
+// importLedger imports the notification log of the given receivers. Any other receiver may lead
 // somewhere else in this cluster, and a record would suppress a notification that never got there.
 // It plans again after each round, until nothing is left to do: another node may be importing the
 // same keys.
-func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) error {
+func (im *importAttempt) importLedger(ctx context.Context, receivers map[string]bool) error {
 	entries := slices.DeleteFunc(slices.Clone(im.from.entries), func(e model.Entry) bool { return !receivers[e.Key.Receiver] })
 	began := time.Now()
 	tooLarge := make(map[model.DeliveryKey]bool)
@@ -262,7 +262,7 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 			if !due || tooLarge[old.Key] {
 				continue
 			}
-			if e.Claim != nil && time.Since(began) < claimPatience {
+			if e.Claim != nil && time.Since(began) < claimWaitTimeout {
 				claimed = true // merging now would put the notification in flight in doubt
 				continue
 			}
@@ -283,7 +283,7 @@ func (im *joinImport) ledger(ctx context.Context, receivers map[string]bool) err
 		}
 		if claimed {
 			select {
-			case <-time.After(claimPoll):
+			case <-time.After(claimPollInterval):
 			case <-ctx.Done():
 				return ctx.Err()
 			}

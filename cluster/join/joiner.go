@@ -19,9 +19,9 @@ const (
 	// holdAlertsTimeout is how long a node that sees the new cluster keeps its alerts from the
 	// other members, which would notify about them until they have its silences and ledger. The
 	// node's own dispatcher waits too, as it does at every start until alerts are exchanged.
-	holdAlerts = 30 * time.Second
+	holdAlertsTimeout = 30 * time.Second
 	// pendingJoinTimeout is how long Join waits for a pending join.
-	joinPoll = 2 * time.Second
+	pendingJoinTimeout = 2 * time.Second
 )
 
 // Members admits this node to another cluster. *members.Manager implements it.
@@ -127,7 +127,7 @@ func (j *Joiner) finish(ctx context.Context) {
 // notifications to the other members by then, and a duplicate is better than a miss.
 func (j *Joiner) releaseAlerts(ctx context.Context) {
 	const step = time.Second
-	for seen := time.Duration(0); seen < holdAlerts; {
+	for seen := time.Duration(0); seen < holdAlertsTimeout; {
 		if j.state.await(ctx, step) || ctx.Err() != nil {
 			return
 		}
@@ -153,20 +153,20 @@ func (j *Joiner) Join(ctx context.Context, r model.JoinRequest) (model.JoinResul
 	}
 	switch record := j.state.current(); {
 	case record.Phase == datadir.JoinAdmitted:
-		return admitted(record), nil
+		return admittedResult(record), nil
 	case j.state.IsPending():
 		return j.resume(ctx, r)
 	case j.opts.Members.IsAlone():
 		return j.begin(ctx, r)
 	}
-	did, err := j.opts.Members.JoinAt(ctx, r.Address, r.Token)
+	message, err := j.opts.Members.JoinAt(ctx, r.Address, r.Token)
 	if err != nil {
 		return model.JoinResult{}, err
 	}
-	return j.outcome(ctx, did, r.ImportToken)
+	return j.outcome(ctx, message, r.ImportToken)
 }
 
-func admitted(record datadir.Join) model.JoinResult {
+func admittedResult(record datadir.Join) model.JoinResult {
 	return model.JoinResult{Pending: true, Message: "the cluster at " + record.Address + " has admitted this node, which is restarting to join it"}
 }
 
@@ -184,7 +184,7 @@ func (j *Joiner) begin(ctx context.Context, r model.JoinRequest) (model.JoinResu
 	j.state.mu.Unlock()
 	j.opts.Logger.Info("Admitted to another cluster; restarting to join it", "address", r.Address, "new_id", record.Node)
 	j.opts.Restart()
-	return admitted(record), nil
+	return admittedResult(record), nil
 }
 
 // resume waits briefly for a pending join. A request with another address redirects the join, in
@@ -206,34 +206,34 @@ func (j *Joiner) resume(ctx context.Context, r model.JoinRequest) (model.JoinRes
 			return model.JoinResult{}, err
 		}
 	}
-	if !j.state.await(ctx, joinPoll) && j.opts.Machine.View().Cluster() == "" {
+	if !j.state.await(ctx, pendingJoinTimeout) && j.opts.Machine.View().Cluster() == "" {
 		// The node at the address may have been reinstalled, and needs to admit this one again.
-		again, cancel := context.WithTimeout(ctx, joinPoll)
+		again, cancel := context.WithTimeout(ctx, pendingJoinTimeout)
 		defer cancel()
 		if _, err := j.opts.Members.JoinAt(again, r.Address, r.Token); err != nil {
 			j.opts.Logger.Warn("Failed to repeat the request to join", "address", r.Address, "err", err)
 		}
 	}
 	if j.state.IsPending() {
-		waits := cmp.Or(j.opts.Cluster.Status().Node.Waiting, "the import of its data")
-		return model.JoinResult{Pending: true, Message: "this node is waiting for " + waits}, nil
+		reason := cmp.Or(j.opts.Cluster.Status().Node.Waiting, "the import of its data")
+		return model.JoinResult{Pending: true, Message: "this node is waiting for " + reason}, nil
 	}
 	return j.outcome(ctx, fmt.Sprintf("this node is a member of cluster %s now", j.opts.Machine.View().Cluster()), r.ImportToken)
 }
 
 // outcome returns the result of a finished join. Given a token, it first retries the refused imports.
-func (j *Joiner) outcome(ctx context.Context, did, token string) (model.JoinResult, error) {
+func (j *Joiner) outcome(ctx context.Context, message, token string) (model.JoinResult, error) {
 	report := j.state.current().Import
 	if report == nil || report.Cluster != j.opts.Machine.View().Cluster() {
-		return model.JoinResult{Message: did}, nil
+		return model.JoinResult{Message: message}, nil
 	}
 	if token != "" && len(report.Refused) > 0 {
 		if err := j.importRefused(ctx, *report, token); err != nil {
 			return model.JoinResult{}, err
 		}
 		if len(j.state.current().Import.Refused) < len(report.Refused) {
-			did = "imported items that the cluster had refused before"
+			message = "imported items that the cluster had refused before"
 		}
 	}
-	return model.JoinResult{Message: did, Import: j.state.current().Import}, nil
+	return model.JoinResult{Message: message, Import: j.state.current().Import}, nil
 }

@@ -25,10 +25,10 @@ type Tracker struct {
 	machine *fsm.Machine
 	log     *slog.Logger
 
-	last atomic.Pointer[proofResult]
+	last atomic.Pointer[snapshot]
 
-	renewing    sync.Mutex // guards the fields below
-	active, own proven
+	mu          sync.Mutex // guards the fields below
+	active, own configProof
 	// withdrawn holds the secrets that the active main file has replaced, or has overruled in this
 	// node's file.
 	withdrawn []string
@@ -48,13 +48,13 @@ func New(path, baseDir string, machine *fsm.Machine, logger *slog.Logger) *Track
 }
 
 // snapshot is the result of Refresh for version rev. It is immutable.
-type proofResult struct {
+type snapshot struct {
 	rev          uint64
 	active, file *enroll.Proof
 }
 
 // configProof is the proof that is derived from one configuration.
-type proven struct {
+type configProof struct {
 	proof *enroll.Proof
 	// sum identifies the files from which proof was derived. problem is the last error in reading
 	// them.
@@ -73,7 +73,7 @@ func (p *Tracker) Proofs() (active, file *enroll.Proof) {
 }
 
 // refreshInterval is how often the files that hold secrets are read again.
-const proofRenewInterval = time.Minute
+const refreshInterval = time.Minute
 
 // Run calls Refresh for each new version, and periodically, because files with secrets can change
 // on their own. It returns nil when ctx is done.
@@ -88,7 +88,7 @@ func (p *Tracker) Run(ctx context.Context) error {
 		default:
 		}
 	})()
-	tick := time.NewTicker(proofRenewInterval)
+	tick := time.NewTicker(refreshInterval)
 	defer tick.Stop()
 	for {
 		p.Refresh()
@@ -103,24 +103,24 @@ func (p *Tracker) Run(ctx context.Context) error {
 
 // Refresh reads the secrets of the active version and of the node's file again.
 func (p *Tracker) Refresh() {
-	p.renewing.Lock()
-	defer p.renewing.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	v, before := p.machine.View().Config(), p.active
 	if v != nil {
-		p.active.renew(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
+		p.active.update(&model.ConfigVersion{YAML: v.YAML, Tocsin: v.Tocsin}, p.baseDir, p.log)
 	}
 	if text, err := os.ReadFile(p.file); err == nil { // otherwise keep the previous proof
 		second, _ := os.ReadFile(config.ExtensionsPath(p.file)) // it is optional
 		if own := (&model.ConfigVersion{YAML: text, Tocsin: second}); own.Sum() == p.active.sum {
 			p.own = p.active
 		} else {
-			p.own.renew(own, p.baseDir, p.log)
+			p.own.update(own, p.baseDir, p.log)
 		}
 	}
 	if p.active.sum != before.sum {
 		p.withdrawn = slices.Concat(before.secrets(), p.own.secrets())
 	}
-	r := &proofResult{rev: revOf(v), active: p.active.proof, file: p.newerFile()}
+	r := &snapshot{rev: revOf(v), active: p.active.proof, file: p.newerFile()}
 	if v != nil && r.active == nil {
 		r.active = r.file // the version's secrets cannot be read here
 	}
@@ -174,7 +174,7 @@ func (p *Tracker) IsUnprovable() bool {
 	return active != nil && active.Guarded && len(active.Secrets) == 0 && active.Passwords == ""
 }
 
-func (k *proven) secrets() []string {
+func (k *configProof) secrets() []string {
 	if k.proof == nil {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (k *proven) secrets() []string {
 
 // update derives the proof of v. An error never reduces the number of secrets, and never opens a
 // cluster that was guarded.
-func (k *proven) renew(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
+func (k *configProof) update(v *model.ConfigVersion, baseDir string, log *slog.Logger) {
 	found, err := config.ProofOf(v, baseDir)
 	proof, old := enroll.Proof(found), k.proof
 	if err == nil {

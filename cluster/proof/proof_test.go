@@ -18,7 +18,7 @@ import (
 )
 
 // TestErrorsNeverRemoveSecrets damages a file with a secret in several ways.
-func TestProofsNeverShrinkByAnError(t *testing.T) {
+func TestErrorsNeverRemoveSecrets(t *testing.T) {
 	if err := config.InitMode(config.ModeDefault, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -31,44 +31,44 @@ func TestProofsNeverShrinkByAnError(t *testing.T) {
 	}
 	const key = "7b1c92f04ad84e6fb3350d9ea8c6f217"
 	named := []byte("route: {receiver: r}\nreceivers: [{name: r, pagerduty_configs: [{routing_key_file: " + path + "}]}]\n")
-	var k proven
-	look := func(text []byte) { k.renew(&model.ConfigVersion{YAML: text}, "", slog.New(slog.DiscardHandler)) }
+	var k configProof
+	update := func(text []byte) { k.update(&model.ConfigVersion{YAML: text}, "", slog.New(slog.DiscardHandler)) }
 
-	look(named)
+	update(named)
 	if k.proof != nil {
 		t.Fatal("there is a proof without the file")
 	}
 	write(key)
-	look(named)
+	update(named)
 	for name, destroy := range map[string]func(){
 		"cut off": func() { write(key[:9]) },
 		"empty":   func() { write("") },
 		"gone":    func() { os.Remove(path) },
 	} {
 		destroy()
-		look(named)
+		update(named)
 		if p := k.proof; p == nil || len(p.Secrets) != 1 || !p.Guarded {
 			t.Errorf("%s: %v", name, p)
 		}
 	}
-	look([]byte("route: {"))
+	update([]byte("route: {"))
 	if p := k.proof; len(p.Secrets) != 1 {
 		t.Errorf("a broken text: %v", p)
 	}
 
 	open := []byte("route: {receiver: r}\nreceivers: [{name: r}]\n")
-	look(open)
+	update(open)
 	if p := k.proof; p.Guarded || len(p.Secrets) != 0 {
 		t.Errorf("a version without secrets: %v", p)
 	}
 	os.Remove(path)
-	if look(named); !k.proof.Guarded {
+	if update(named); !k.proof.Guarded {
 		t.Error("a version whose secret cannot be read leaves the cluster open")
 	}
 }
 
 // TestRunTracksChanges starts without a cluster, then joins one, and then changes the file.
-func TestProofsFollow(t *testing.T) {
+func TestRunTracksChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const first, second = "7b1c92f04ad84e6fb3350d9ea8c6f217", "c40d1ea97f3b42d58a6e20f7b91c5d38"
 		text := func(key string) string {
@@ -92,7 +92,7 @@ func TestProofsFollow(t *testing.T) {
 		b.applyFile()
 		have("with a cluster", first, first)
 		b.write(text(second))
-		time.Sleep(proofRenewInterval)
+		time.Sleep(refreshInterval)
 		have("a minute after the file was changed", first, second)
 		b.applyFile()
 		have("after a reload", second, second)

@@ -19,11 +19,11 @@ import (
 
 const (
 	// collectTimeout limits collecting this node's facts, and clusterTimeout those of all nodes.
-	examineTime = 8 * time.Second
-	askTime     = 12 * time.Second
+	collectTimeout = 8 * time.Second
+	clusterTimeout = 12 * time.Second
 	// factsTTL is how long facts are cached, so that no client can make this node probe the others
 	// continuously.
-	factsGood = 3 * time.Second
+	factsTTL = 3 * time.Second
 )
 
 // Peers reaches the other nodes. *cluster.Node implements it.
@@ -85,14 +85,14 @@ func (c *Collector) acquireSlot(ctx context.Context) error {
 // Collect returns the facts of all nodes of the cluster, starting with this node. It may take
 // several seconds.
 func (c *Collector) Collect(ctx context.Context) []doctor.Response {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	key := make([]byte, fileKeyBytes)
 	rand.Read(key) // never fails
 	var others []cluster.Examination
 	var wg sync.WaitGroup
 	wg.Go(func() { others = c.opts.Peers.Examine(ctx, key) })
-	out := []doctor.Response{c.answerSelf(ctx, key)}
+	out := []doctor.Response{c.ownResponse(ctx, key)}
 	wg.Wait()
 	for _, x := range others {
 		a := doctor.Response{ID: string(x.ID), Name: x.Name, Removed: x.Removed}
@@ -102,15 +102,15 @@ func (c *Collector) Collect(ctx context.Context) []doctor.Response {
 		}
 		if err != nil {
 			a.Facts, a.Error = nil, err.Error()
-			a.TimedOut = Silence(err)
+			a.TimedOut = isTimeout(err)
 		}
 		out = append(out, a)
 	}
 	return out
 }
 
-func (c *Collector) answerSelf(ctx context.Context, key []byte) doctor.Response {
-	facts, err := c.examineSelf(ctx, key)
+func (c *Collector) ownResponse(ctx context.Context, key []byte) doctor.Response {
+	facts, err := c.ownFacts(ctx, key)
 	if err != nil {
 		self := c.reporter.opts.Cluster.Status().Node
 		return doctor.Response{ID: string(self.ID), Name: self.Name, Error: err.Error()}
@@ -121,33 +121,33 @@ func (c *Collector) answerSelf(ctx context.Context, key []byte) doctor.Response 
 // HandlePeerRequest returns this node's facts, as JSON, to another node. key is the key for the
 // file digests.
 func (c *Collector) HandlePeerRequest(ctx context.Context, key []byte) ([]byte, error) {
-	facts, err := c.examineSelf(ctx, key)
+	facts, err := c.ownFacts(ctx, key)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(facts)
 }
 
-func (c *Collector) examineSelf(ctx context.Context, key []byte) (*doctor.Facts, error) {
-	facts, err := c.knownFacts(ctx)
+func (c *Collector) ownFacts(ctx context.Context, key []byte) (*doctor.Facts, error) {
+	facts, err := c.cachedFacts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	marked := *facts
-	marked.Round, marked.Files = c.markFiles(key)
-	return &marked, nil
+	withFiles := *facts
+	withFiles.Round, withFiles.Files = c.digestFiles(key)
+	return &withFiles, nil
 }
 
 // cachedFacts returns the cached facts, and collects them again if they are older than factsTTL.
-func (c *Collector) knownFacts(ctx context.Context) (*doctor.Facts, error) {
+func (c *Collector) cachedFacts(ctx context.Context) (*doctor.Facts, error) {
 	if err := c.acquireSlot(ctx); err != nil {
 		return nil, err
 	}
 	defer func() { <-c.slot }()
-	if c.cached != nil && time.Since(c.cachedAt) <= factsGood {
+	if c.cached != nil && time.Since(c.cachedAt) <= factsTTL {
 		return c.cached, nil
 	}
-	facts := c.gatherFacts(ctx)
+	facts := c.collectFacts(ctx)
 	if ctx.Err() == nil { // Probes that were canceled would look like failures to the next caller.
 		c.cached, c.cachedAt = facts, time.Now()
 	}
@@ -155,7 +155,7 @@ func (c *Collector) knownFacts(ctx context.Context) (*doctor.Facts, error) {
 }
 
 // rejectedSenders returns the senders whose alerts this node recently rejected.
-func (c *Collector) refusedPosts() []doctor.RejectedSender {
+func (c *Collector) rejectedSenders() []doctor.RejectedSender {
 	var out []doctor.RejectedSender
 	for _, p := range c.reporter.opts.RejectedSenders() {
 		out = append(out, doctor.RejectedSender{Address: p.Address, Posts: p.Posts, Last: p.Last, Reason: p.Reason})
@@ -163,7 +163,7 @@ func (c *Collector) refusedPosts() []doctor.RejectedSender {
 	return out
 }
 
-func reachOf(r *cluster.ProbeResult) doctor.PeerProbe {
+func toPeerProbe(r *cluster.ProbeResult) doctor.PeerProbe {
 	return doctor.PeerProbe{
 		ID: string(r.Peer.ID), Name: r.Peer.Name, Alive: r.Peer.Alive, Raft: r.Peer.Raft, Gossip: r.Peer.Gossip,
 		RaftTCP: doctor.DescribeNetError(r.RaftTCP), GossipTCP: doctor.DescribeNetError(r.GossipTCP), GossipUDP: doctor.DescribeNetError(r.GossipUDP),
@@ -171,7 +171,7 @@ func reachOf(r *cluster.ProbeResult) doctor.PeerProbe {
 }
 
 // probeReceivers connects to the addresses of all integrations.
-func (c *Collector) targets(ctx context.Context) []doctor.Target {
+func (c *Collector) probeReceivers(ctx context.Context) []doctor.Target {
 	running := c.reporter.opts.Configs.Running()
 	if running == nil {
 		return nil
@@ -182,12 +182,12 @@ func (c *Collector) targets(ctx context.Context) []doctor.Target {
 			Receiver: t.Receiver, Integration: t.Integration, Address: t.Address, TLS: t.TLS, Proxy: t.Proxy, Error: t.Problem,
 		})
 	}
-	DialAll(ctx, out)
+	dialTargets(ctx, out)
 	return out
 }
 
 // firingAlerts returns the alerts that are firing now.
-func (c *Collector) firing() iter.Seq[*alert.Alert] {
+func (c *Collector) firingAlerts() iter.Seq[*alert.Alert] {
 	now := c.reporter.opts.Cluster.Now()
 	return func(yield func(*alert.Alert) bool) {
 		for r := range c.opts.Alerts.All() {
@@ -230,23 +230,23 @@ func (c *Collector) addMetricFacts(f *doctor.Facts) {
 }
 
 // collectFacts runs all probes concurrently.
-func (c *Collector) gatherFacts(ctx context.Context) *doctor.Facts {
-	ctx, cancel := context.WithTimeout(ctx, examineTime)
+func (c *Collector) collectFacts(ctx context.Context) *doctor.Facts {
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	r, f := c.reporter, c.standing()
+	r, f := c.reporter, c.statusFacts()
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Machine = doctor.InspectMachine(ctx, c.opts.DataDir) })
 	wg.Go(func() {
 		for _, p := range c.opts.Peers.ProbePeers(ctx) {
-			f.Peers = append(f.Peers, reachOf(&p))
+			f.Peers = append(f.Peers, toPeerProbe(&p))
 		}
 	})
-	wg.Go(func() { f.Receivers = c.targets(ctx) })
-	wg.Go(func() { f.Forwards = c.forwards(ctx) })
-	wg.Go(func() { f.ReplicaLabels = FindTwins(c.firing()) })
+	wg.Go(func() { f.Receivers = c.probeReceivers(ctx) })
+	wg.Go(func() { f.Forwards = c.probeForwards(ctx) })
+	wg.Go(func() { f.ReplicaLabels = findReplicaLabels(c.firingAlerts()) })
 	f.Partner = r.partnerFacts()
 	f.Sources = c.opts.Sources.List()
-	f.Rejected = c.refusedPosts()
+	f.Rejected = c.rejectedSenders()
 	f.Losses = append(c.opts.Losses(), r.opts.Dispatcher.Overflows()...)
 	f.OwnAddresses = doctor.OwnAddresses()
 	file := r.opts.Configs.FileStatus()
@@ -270,7 +270,7 @@ func (c *Collector) gatherFacts(ctx context.Context) *doctor.Facts {
 }
 
 // statusFacts returns the facts that need no I/O.
-func (c *Collector) standing() *doctor.Facts {
+func (c *Collector) statusFacts() *doctor.Facts {
 	r := c.reporter
 	s := r.opts.Cluster.Status()
 	f := &doctor.Facts{
@@ -278,7 +278,7 @@ func (c *Collector) standing() *doctor.Facts {
 		RefusedNodes: s.RefusedNodes, OtherClusterNodes: s.OtherClusterNodes, DuplicateNodes: s.DuplicateNodes, AbsentPeers: s.AbsentPeers,
 	}
 	f.Node.Started = model.At(r.opts.Started)
-	f.Node.Paused, f.Node.PausedUntil = r.paused(), model.At(r.pausedUntil())
+	f.Node.Paused, f.Node.PausedUntil = r.describePause(), model.At(r.pausedUntil())
 	if !r.opts.Admission.UsesExternalCertificates() {
 		policy := r.opts.Admission.JoinPolicy()
 		f.JoinWarnings = joinWarnings(policy, r.opts.Cluster.Now())
@@ -288,7 +288,7 @@ func (c *Collector) standing() *doctor.Facts {
 		}
 	}
 	if s.Node.State == model.StateWaiting {
-		f.Node.NoCluster = r.withoutCluster(s.Node.Waiting)
+		f.Node.NoCluster = r.describeNoCluster(s.Node.Waiting)
 	}
 	f.TLSProblem = r.opts.TLSProblem()
 	if running := r.opts.Configs.Running(); running != nil {

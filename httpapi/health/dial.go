@@ -17,7 +17,7 @@ const dialTimeout = 3 * time.Second
 // dial connects to address, performs a TLS handshake if withTLS is set, and closes the connection.
 // It returns a description of the error, or "". It does not verify certificates, because the
 // trusted CAs depend on the integration.
-func Dial(ctx context.Context, address string, withTLS bool) string {
+func dial(ctx context.Context, address string, withTLS bool) string {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
@@ -37,7 +37,7 @@ func Dial(ctx context.Context, address string, withTLS bool) string {
 }
 
 // isTimeout reports whether err is a timeout.
-func Silence(err error) bool {
+func isTimeout(err error) bool {
 	var late interface{ Timeout() bool }
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &late) && late.Timeout()
 }
@@ -46,7 +46,7 @@ func Silence(err error) bool {
 const maxDials = 16
 
 // dialTargets connects to each distinct address once, and stores the errors in targets.
-func DialAll(ctx context.Context, targets []doctor.Target) {
+func dialTargets(ctx context.Context, targets []doctor.Target) {
 	type place struct {
 		address string
 		tls     bool
@@ -63,7 +63,7 @@ func DialAll(ctx context.Context, targets []doctor.Target) {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			*result = Dial(ctx, p.address, p.tls)
+			*result = dial(ctx, p.address, p.tls)
 		})
 	}
 	wg.Wait()

@@ -43,7 +43,7 @@ func TestDial(t *testing.T) {
 		{Address: plain.Addr().String(), TLS: true},
 		{Error: "its address is a template"},
 	}
-	DialAll(t.Context(), targets)
+	dialTargets(t.Context(), targets)
 	for i, want := range []string{"", "", "connection refused", "was wrong before", "TLS: ", "its address is a template"} {
 		if got := targets[i].Error; got != want && !(want == "TLS: " && strings.HasPrefix(got, want)) {
 			t.Errorf("%d: %q, want %q", i, got, want)
@@ -51,13 +51,13 @@ func TestDial(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got := Dial(ctx, "127.0.0.1:1", false); got == "" {
+	if got := dial(ctx, "127.0.0.1:1", false); got == "" {
 		t.Error("dial succeeded with a canceled context")
 	}
 }
 
 func TestIsTimeout(t *testing.T) {
-	if !Silence(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || Silence(errors.New("no")) || Silence(nil) {
+	if !isTimeout(fmt.Errorf("tls handshake: %w", context.DeadlineExceeded)) || isTimeout(errors.New("no")) || isTimeout(nil) {
 		t.Error("isTimeout must be true for an expired deadline only")
 	}
 }

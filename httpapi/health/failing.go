@@ -10,7 +10,7 @@ import (
 )
 
 // historyLimit is the number of recent deliveries that are inspected.
-const examineRows = 500
+const historyLimit = 500
 
 // failureWindow is the maximum age of the latest failure. Retries are at most a few minutes apart.
 const failureWindow = 15 * time.Minute
@@ -20,7 +20,7 @@ const failureWindow = 15 * time.Minute
 const partialFailureWindow = 24 * time.Hour
 
 // findFailing returns the failing integrations in a delivery history that is sorted newest first.
-func FindFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegration {
+func findFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegration {
 	type way struct{ receiver, integration string }
 	resolved, failing := map[way]bool{}, map[way]*doctor.FailingIntegration{}
 	for i := range history {
@@ -58,13 +58,13 @@ func FindFailing(history []model.Delivery, now time.Time) []doctor.FailingIntegr
 // notifications have failed. Integrations that were removed or changed are omitted, because they
 // are not retried.
 func (r *Reporter) failingIntegrations() []doctor.FailingIntegration {
-	rows, err := r.opts.History(model.HistoryQuery{Limit: examineRows})
+	history, err := r.opts.History(model.HistoryQuery{Limit: historyLimit})
 	if err != nil {
 		r.opts.Logger.Warn("Failed to read the delivery history", "err", err)
 		return nil
 	}
 	running := r.opts.Configs.Running()
-	return slices.DeleteFunc(FindFailing(rows, r.opts.Now()), func(f doctor.FailingIntegration) bool {
+	return slices.DeleteFunc(findFailing(history, r.opts.Now()), func(f doctor.FailingIntegration) bool {
 		return running == nil || !running.HasIntegration(f.Receiver, f.Integration)
 	})
 }

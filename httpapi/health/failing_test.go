@@ -19,7 +19,7 @@ func TestFindFailing(t *testing.T) {
 		}
 		return d
 	}
-	got := FindFailing([]model.Delivery{
+	got := findFailing([]model.Delivery{
 		row("broken", model.OutcomeFailed, time.Minute),
 		row("mended", model.OutcomeSent, 2*time.Minute),
 		row("mended", model.OutcomeFailed, 3*time.Minute),
@@ -46,7 +46,7 @@ func TestFindPartlyFailing(t *testing.T) {
 			Stamp: model.Millis(now.Add(-ago).UnixMilli()), Error: problem,
 		}
 	}
-	got := FindFailing([]model.Delivery{
+	got := findFailing([]model.Delivery{
 		row("mended", "", time.Hour), row("mended", "not gone@example.org", 2*time.Hour),
 		row("dead", "not gone@example.org", 4*time.Hour), row("dead", "not gone@example.org", 8*time.Hour), row("dead", "", 12*time.Hour),
 		row("old", "not gone@example.org", 48*time.Hour),

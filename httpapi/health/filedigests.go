@@ -17,22 +17,22 @@ const fileKeyBytes = 32
 
 // digestFiles returns the digests of the files that the running configuration refers to. round is
 // derived from key, and identifies the digests that can be compared.
-func (c *Collector) markFiles(key []byte) (round string, marks []doctor.LocalFile) {
+func (c *Collector) digestFiles(key []byte) (round string, files []doctor.LocalFile) {
 	running := c.reporter.opts.Configs.Running()
 	if len(key) != fileKeyBytes || running == nil {
 		return "", nil
 	}
 	for _, f := range running.Files {
 		m := doctor.LocalFile{Path: f.Path, Name: f.Name}
-		mark, err := f.MAC(key)
+		digest, err := f.MAC(key)
 		switch {
 		case err != nil:
 			m.Error = err.Error()
 		case !f.PerNode:
-			m.Digest = mark
+			m.Digest = digest
 		}
-		marks = append(marks, m)
+		files = append(files, m)
 	}
 	sum := sha256.Sum256(key)
-	return hex.EncodeToString(sum[:8]), marks
+	return hex.EncodeToString(sum[:8]), files
 }

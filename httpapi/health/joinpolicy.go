@@ -9,7 +9,7 @@ import (
 )
 
 // unprovenWarningTTL is how long a node that joined without a proof causes a warning.
-const unprovenFor = 24 * time.Hour
+const unprovenWarningTTL = 24 * time.Hour
 
 // joinWarnings returns one sentence for a weak join policy, and one for each member that recently
 // joined without a proof.
@@ -23,7 +23,7 @@ func joinWarnings(p model.JoinPolicy, now time.Time) (all []string) {
 			"this cluster was bootstrapped by a node without --cluster.peer. To end it now: `tocsin raft token require on`", p.OpenUntil.UTC().Format("15:04 MST")))
 	}
 	for _, u := range p.Unproven {
-		if now.Sub(u.At) < unprovenFor {
+		if now.Sub(u.At) < unprovenWarningTTL {
 			all = append(all, fmt.Sprintf("node %s joined from %s without a proof. If it is yours: `tocsin raft admit %s`. If not: `tocsin raft remove-peer %s`, "+
 				"and replace the secrets of the configuration", cmp.Or(u.Name, string(u.Node)), u.Address, u.Node, u.Node))
 		}

@@ -8,7 +8,7 @@ import (
 	"tocsin/fsm/model"
 )
 
-func TestOpenDoors(t *testing.T) {
+func TestJoinWarnings(t *testing.T) {
 	now := time.Date(2026, 1, 2, 15, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		policy model.JoinPolicy

@@ -13,15 +13,15 @@ import (
 )
 
 // forwardProbeTimeout limits the requests to forwarding targets.
-const askTargetsTime = 4 * time.Second
+const forwardProbeTimeout = 4 * time.Second
 
 // probeForwards posts an empty list of alerts to every forwarding target.
-func (c *Collector) forwards(ctx context.Context) []doctor.Forward {
+func (c *Collector) probeForwards(ctx context.Context) []doctor.Forward {
 	running := c.reporter.opts.Configs.Running()
 	if running == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTargetsTime)
+	ctx, cancel := context.WithTimeout(ctx, forwardProbeTimeout)
 	defer cancel()
 	out := make([][]doctor.Forward, len(running.Receivers))
 	var probes sync.WaitGroup
@@ -65,12 +65,12 @@ func (r *Reporter) partnerFacts() *doctor.Partner {
 		f.Error = "its partner.home cannot be parsed: " + err.Error()
 		return f
 	}
-	there := match.NewSet(matchers)
+	theirHome := match.NewSet(matchers)
 	home, away := r.opts.Dispatcher.SharedGroups()
-	if i := slices.IndexFunc(home, there.Match); i >= 0 {
+	if i := slices.IndexFunc(home, theirHome.Match); i >= 0 {
 		f.HomeInBoth = home[i].String()
 	}
-	if rest := slices.DeleteFunc(away, there.Match); len(rest) > 0 {
+	if rest := slices.DeleteFunc(away, theirHome.Match); len(rest) > 0 {
 		f.HomeInNeither = rest[0].String()
 	}
 	return f

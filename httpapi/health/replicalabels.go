@@ -32,7 +32,7 @@ type duplicateSet struct {
 
 // findReplicaLabels returns the replica labels in which otherwise identical alerts differ, most
 // duplicates first. Prometheus should drop such labels with alert_relabel_configs.
-func FindTwins(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
+func findReplicaLabels(alerts iter.Seq[*alert.Alert]) []doctor.ReplicaLabel {
 	groups := map[duplicateKey]*duplicateSet{}
 	n := 0
 	for a := range alerts {

@@ -20,11 +20,11 @@ func TestFindReplicaLabels(t *testing.T) {
 		newAlert(t, "http://p1/graph", "alertname", "Watchdog", "cluster", "eu"),
 		newAlert(t, "http://p2/graph", "alertname", "Watchdog", "cluster", "us"),
 	}
-	got := FindTwins(slices.Values(list))
+	got := findReplicaLabels(slices.Values(list))
 	if len(got) != 1 || got[0].Label != "replica" || !slices.Equal(got[0].Values, []string{"p1", "p2"}) || got[0].Alerts != 2 || got[0].Example != "Down" {
 		t.Errorf("got %+v", got)
 	}
-	if got := FindTwins(slices.Values(list[5:])); len(got) != 0 {
+	if got := findReplicaLabels(slices.Values(list[5:])); len(got) != 0 {
 		t.Errorf("without replica labels: %+v", got)
 	}
 }

@@ -105,7 +105,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 	}
 	// The loops are separate because reading the history hangs if the disk does.
 	var wg sync.WaitGroup
-	wg.Go(func() { r.sayWithoutCluster(ctx) })
+	wg.Go(func() { r.logNoCluster(ctx) })
 	poll(ctx, func() { r.failing.Store(new(r.failingIntegrations())) })
 	wg.Wait()
 	return nil
@@ -131,13 +131,13 @@ func (r *Reporter) Status() model.Status {
 	s.Build = r.opts.Build
 	s.Node.Started = model.At(r.opts.Started)
 	s.Node.PendingDeliveries, s.Node.DegradedSince = r.opts.Dispatcher.Pending(), model.At(r.opts.Dispatcher.DegradedSince())
-	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.paused()
+	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.describePause()
 	s.Partner = r.partnerStatus()
 	s.Node.Warnings = r.warnings(&s)
 	if s.Node.State == model.StateWaiting {
-		s.Node.NoCluster = withNext(r.withoutCluster(s.Node.Waiting), s.Node.Next)
+		s.Node.NoCluster = withNextStep(r.describeNoCluster(s.Node.Waiting), s.Node.Next)
 	}
-	s.Node.Waiting = withNext(s.Node.Waiting, s.Node.Next)
+	s.Node.Waiting = withNextStep(s.Node.Waiting, s.Node.Next)
 	return s
 }
 
@@ -148,7 +148,7 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
 	}
 	for _, n := range s.RefusedNodes {
-		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNext(n.Reason, doctor.RefusedNodeFix(n.Next))))
+		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNextStep(n.Reason, doctor.RefusedNodeFix(n.Next))))
 	}
 	if !r.opts.Admission.UsesExternalCertificates() {
 		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy(), r.opts.Cluster.Now())...)
@@ -160,9 +160,9 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 	if problem := r.opts.TLSProblem(); problem != "" {
 		all = append(all, problem)
 	}
-	if refused := len(r.opts.RejectedSenders()); refused > 0 {
+	if rejected := len(r.opts.RejectedSenders()); rejected > 0 {
 		all = append(all, fmt.Sprintf("senders whose alerts were rejected in the last 5 minutes: %d; "+
-			"nobody is notified of these alerts; run `tocsin doctor` for details", refused))
+			"nobody is notified of these alerts; run `tocsin doctor` for details", rejected))
 	}
 	for _, p := range r.opts.Dispatcher.Pings() {
 		if p.Held != "" {
@@ -174,11 +174,11 @@ func (r *Reporter) warnings(s *model.Status) (all []string) {
 
 // deliveryWarnings returns one sentence for each failing integration.
 func (r *Reporter) deliveryWarnings() (all []string) {
-	found := r.failing.Load()
-	if found == nil {
+	failing := r.failing.Load()
+	if failing == nil {
 		return nil
 	}
-	for _, f := range *found {
+	for _, f := range *failing {
 		all = append(all, fmt.Sprintf("notifications have been failing for %s/%s since %s, %d times; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`",
 			f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times))
 	}
@@ -187,8 +187,8 @@ func (r *Reporter) deliveryWarnings() (all []string) {
 
 // Errors of Ready.
 var (
-	errWaiting = errors.New("this node is waiting to become a member of a cluster")
-	errOutside = errors.New("this node is no longer a member of its cluster, and leaves notifications to the other nodes")
+	errWaiting   = errors.New("this node is waiting to become a member of a cluster")
+	errNotMember = errors.New("this node is no longer a member of its cluster, and leaves notifications to the other nodes")
 )
 
 // Ready returns an error while alerts should go to other nodes, or while a rolling update must not
@@ -200,30 +200,30 @@ var (
 // ready only while it notifies, which it does if it reaches no node with a quorum.
 func (r *Reporter) Ready() error {
 	s := r.opts.Cluster.Status()
-	pages := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil
+	notifying := !r.opts.Dispatcher.DegradedSince().IsZero() && !r.opts.Dispatcher.DefersToPeers() && r.opts.Configs.Running() != nil
 	if s.Node.Joining {
 		return fmt.Errorf("%w: it is waiting for the latest state and for its vote", errWaiting)
 	}
 	switch s.Node.State {
 	case model.StateWaiting:
-		if !pages || s.Node.SeesCluster {
+		if !notifying || s.Node.SeesCluster {
 			return fmt.Errorf("%w: it is waiting for %s", errWaiting, cmp.Or(s.Node.Waiting, "the other nodes"))
 		}
 	case model.StateRemoved, model.StateLeftBehind:
-		if !pages {
-			return errOutside
+		if !notifying {
+			return errNotMember
 		}
 	}
 	return nil
 }
 
 // describeNoCluster explains how a node without a cluster notifies, and what it is waiting for.
-func (r *Reporter) withoutCluster(waiting string) string {
-	return "This node has no cluster. " + r.pagesBy() + ". It is waiting for: " + cmp.Or(waiting, "the other nodes") + "."
+func (r *Reporter) describeNoCluster(waiting string) string {
+	return "This node has no cluster. " + r.describeNotifying() + ". It is waiting for: " + cmp.Or(waiting, "the other nodes") + "."
 }
 
 // withNextStep appends next to text as a separate sentence.
-func withNext(text, next string) string {
+func withNextStep(text, next string) string {
 	if next == "" {
 		return text
 	}
@@ -232,7 +232,7 @@ func withNext(text, next string) string {
 
 // describeNotifying explains which configuration a node without a cluster uses, and since when it
 // notifies.
-func (r *Reporter) pagesBy() string {
+func (r *Reporter) describeNotifying() string {
 	running := r.opts.Configs.Running()
 	if running == nil {
 		return "It has not loaded its configuration file yet and sends no notifications; check its log for errors in the file"
@@ -243,49 +243,49 @@ func (r *Reporter) pagesBy() string {
 	}
 	when := "once it reaches no other node that has a quorum"
 	if until := r.pausedUntil(); !until.IsZero() {
-		when = "from " + clockTime(until) + " on"
+		when = "from " + formatTime(until) + " on"
 	} else if since := r.opts.Dispatcher.DegradedSince(); !since.IsZero() {
-		when = "since " + clockTime(since)
+		when = "since " + formatTime(since)
 	}
 	return "It notifies using " + by + " " + when + "; other nodes may send duplicates"
 }
 
 // noClusterLogInterval is how often an unchanged warning about a missing cluster is repeated.
-const sayWithoutEvery = time.Minute
+const noClusterLogInterval = time.Minute
 
 // logNoCluster logs a warning while the node has no cluster, until ctx is done.
-func (r *Reporter) sayWithoutCluster(ctx context.Context) {
-	var said string
-	var at time.Time
+func (r *Reporter) logNoCluster(ctx context.Context) {
+	var loggedReason string
+	var loggedAt time.Time
 	poll(ctx, func() {
 		s := r.opts.Cluster.Status()
-		if s.Node.State != model.StateWaiting || s.Node.Waiting == said && time.Since(at) < sayWithoutEvery {
+		if s.Node.State != model.StateWaiting || s.Node.Waiting == loggedReason && time.Since(loggedAt) < noClusterLogInterval {
 			return
 		}
-		said, at = s.Node.Waiting, time.Now()
-		r.opts.Logger.Warn("This node has no cluster", "waiting_for", s.Node.Waiting, "notifications", r.pagesBy(), "next", s.Node.Next)
+		loggedReason, loggedAt = s.Node.Waiting, time.Now()
+		r.opts.Logger.Warn("This node has no cluster", "waiting_for", s.Node.Waiting, "notifications", r.describeNotifying(), "next", s.Node.Next)
 	})
 }
 
 // pausedUntil returns the time until which this node deliberately sends no notifications, or the
 // zero time.
 func (r *Reporter) pausedUntil() time.Time {
-	starts, held := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
-	if starts.After(held) {
-		return starts
+	delayEnd, pauseEnd := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
+	if delayEnd.After(pauseEnd) {
+		return delayEnd
 	}
-	return held
+	return pauseEnd
 }
 
 // describePause explains why and until when notifications are paused, or returns "" if they are
 // not.
-func (r *Reporter) paused() string {
-	starts, held := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
+func (r *Reporter) describePause() string {
+	delayEnd, pauseEnd := r.opts.Dispatcher.StartDelayEnd(), r.opts.Dispatcher.PausedUntil()
 	switch {
-	case !starts.IsZero() && !held.After(starts):
-		return r.delayed(starts)
-	case !held.IsZero():
-		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", clockTime(held))
+	case !delayEnd.IsZero() && !pauseEnd.After(delayEnd):
+		return r.describeStartDelay(delayEnd)
+	case !pauseEnd.IsZero():
+		return fmt.Sprintf("This node sends no notifications until %s: it is waiting for a quorum. If there is none by then, it sends without one.", formatTime(pauseEnd))
 	case r.opts.Dispatcher.DefersToPeers():
 		return "This node has no quorum and leaves notifications to the other nodes, which have one. It will send if it can no longer reach them."
 	default:
@@ -293,17 +293,17 @@ func (r *Reporter) paused() string {
 	}
 }
 
-func (r *Reporter) delayed(until time.Time) string {
+func (r *Reporter) describeStartDelay(until time.Time) string {
 	return fmt.Sprintf("This node sends no notifications until %s, because of --dispatch.start-delay=%s.",
-		clockTime(until), prommodel.Duration(r.opts.StartDelay))
+		formatTime(until), prommodel.Duration(r.opts.StartDelay))
 }
 
 // timeOnlyWindow is how far from now a time may be and still be written without its date.
-const farTime = 12 * time.Hour
+const timeOnlyWindow = 12 * time.Hour
 
 // formatTime formats t for use in a sentence.
-func clockTime(t time.Time) string {
-	if time.Until(t).Abs() > farTime {
+func formatTime(t time.Time) string {
+	if time.Until(t).Abs() > timeOnlyWindow {
 		return t.UTC().Format("2006-01-02 15:04") + " UTC"
 	}
 	return t.UTC().Format("15:04:05") + " UTC"

@@ -94,7 +94,7 @@ func TestFacing(t *testing.T) {
 		{ips("127.0.0.1"), "invalid IP"},
 		{nil, "invalid IP"},
 	} {
-		if got := facing(c.peers, own, source).String(); got != c.want {
+		if got := addressFacingPeers(c.peers, own, source).String(); got != c.want {
 			t.Errorf("facing(%v) = %s, want %s", c.peers, got, c.want)
 		}
 	}

@@ -16,16 +16,16 @@ import (
 // rejects a notification before its group interval has passed. As in Alertmanager, a group with an
 // alert that is older than group_wait is flushed immediately, and then at every group interval. A
 // new alert in an existing group is therefore sent as soon as the ledger allows.
-func (n *Node) keepAlerts() (*alertlog.Saver, error) {
+func (n *Node) restoreAlerts() (*alertlog.Saver, error) {
 	path := filepath.Join(n.opts.Settings.DataDir, alertsFile)
-	file, err := recovered(n, path, func() (*store.AlertLog, error) { return store.OpenAlertLog(path, store.Options{}) })
+	file, err := openOrReplace(n, path, func() (*store.AlertLog, error) { return store.OpenAlertLog(path, store.Options{}) })
 	if err != nil {
 		return nil, asDataError(err)
 	}
 	s := alertlog.NewSaver(file, n.alerts, n.cluster.Now, n.opts.Logger, n.opts.Registerer)
-	s.Load(n.dispatch.Merge)
+	s.Load(n.dispatcher.Merge)
 	cancel := n.alerts.Subscribe(s.Changed)
-	n.background("alert saver", closeFile, func(ctx context.Context) error {
+	n.startTask("alert saver", closeTimeout, func(ctx context.Context) error {
 		defer cancel()
 		s.Run(ctx)
 		return nil

@@ -6,8 +6,8 @@ import (
 	"tocsin/cluster/snapshot"
 )
 
-// openBackups starts the service that saves and restores backups.
-func (n *Node) openBackups() error {
+// startBackups starts the service that saves and restores backups.
+func (n *Node) startBackups() error {
 	n.backups = snapshot.New(snapshot.Options{
 		DataDir:    n.opts.Settings.DataDir,
 		Version:    Version(),
@@ -19,7 +19,7 @@ func (n *Node) openBackups() error {
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
 	})
-	n.background("backups", closeFile, func(ctx context.Context) error {
+	n.startTask("backups", closeTimeout, func(ctx context.Context) error {
 		n.backups.Run(ctx)
 		return nil
 	})

@@ -19,14 +19,14 @@ import (
 )
 
 // leaveTimeout limits transferring leadership, leaving gossip and closing the log.
-const leaveCluster = 25 * time.Second
+const leaveTimeout = 25 * time.Second
 
 // startCluster starts the cluster layer, and creates the services that write to it.
-func (n *Node) openCluster() error {
-	n.opts.findAddress()
+func (n *Node) startCluster() error {
+	n.opts.detectAdvertiseAddress()
 	opts := n.clusterOptions()
 	var err error
-	if opts.Security, err = n.security(); err != nil {
+	if opts.Security, err = n.clusterSecurity(); err != nil {
 		return err
 	}
 	if n.opts.temp != nil {
@@ -37,11 +37,11 @@ func (n *Node) openCluster() error {
 		return dataError{err}
 	}
 	if err != nil {
-		return n.opts.explainCluster(err)
+		return n.opts.explainClusterError(err)
 	}
 	n.cluster = node
-	n.closers.push("cluster files", closeFile, func(context.Context) error { return node.Close() })
-	n.background("cluster", leaveCluster, node.Run)
+	n.closers.push("cluster files", closeTimeout, func(context.Context) error { return node.Close() })
+	n.startTask("cluster", leaveTimeout, node.Run)
 	// The following steps depend on the corrected clock.
 	<-node.Peers.ClockSettled()
 	n.audit = audit.New(n.machine, node.Raft, n.opts.Logger)
@@ -68,19 +68,19 @@ func (n *Node) clusterOptions() cluster.Options {
 		RaftAdvertise:   s.Raft.AdvertiseAddress,
 		APIAddress:      n.apiAddress(),
 		Gossip:          c.Gossip,
-		Timing:          n.opts.Replace.Timing,
-		LogLimit:        n.opts.Replace.LogLimit,
+		Timing:          n.opts.Overrides.Timing,
+		LogLimit:        n.opts.Overrides.LogLimit,
 		Retention:       s.Retention,
 		Question:        n.vote,
 		Examine:         n.examineForPeer,
-		Authorize:       n.authorizeWaiting(),
+		Authorize:       n.offlineAuthorizer(),
 		Machine:         n.machine,
 		Local:           n.local,
 		Logger:          n.opts.Logger,
 		Registerer:      n.opts.Registerer,
 		Now:             n.opts.Now,
 		Elapsed:         n.opts.Elapsed,
-		Transports:      n.opts.Replace.Transports,
+		Transports:      n.opts.Overrides.Transports,
 	}
 }
 
@@ -93,7 +93,7 @@ func nodeName(c *ClusterSettings) string {
 	switch {
 	case c.PeerName != "", err != nil, strings.HasPrefix(host, "localhost"), port == "0":
 		return c.PeerName
-	case port == usualPort, port == "":
+	case port == defaultClusterPort, port == "":
 		return host
 	default:
 		return net.JoinHostPort(host, port)
@@ -123,13 +123,13 @@ func (n *Node) apiAddress() string {
 
 // explainClusterError returns an error that names the flag to change if a listen address is in use,
 // and otherwise wraps err.
-func (o *Options) explainCluster(err error) error {
+func (o *Options) explainClusterError(err error) error {
 	s := &o.Settings
 	for flag, address := range map[string]string{
 		"--cluster.listen-address": s.Cluster.ListenAddress,
 		"--raft.listen-address":    s.Raft.ListenAddress,
 	} {
-		if address == "" || o.Replace.Transports.Stream != nil {
+		if address == "" || o.Overrides.Transports.Stream != nil {
 			continue
 		}
 		l, perr := net.Listen("tcp", address)

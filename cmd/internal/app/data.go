@@ -21,7 +21,7 @@ const (
 )
 
 // closeTimeout limits closing a file or stopping a task, unless it has its own timeout.
-const closeFile = 5 * time.Second
+const closeTimeout = 5 * time.Second
 
 // openData opens the files in the data directory, and the state machine.
 func (n *Node) openData() error {
@@ -36,41 +36,41 @@ func (n *Node) openData() error {
 }
 
 func (n *Node) openState(path string) error {
-	state, err := recovered(n, path, func() (*store.State, error) {
+	state, err := openOrReplace(n, path, func() (*store.State, error) {
 		return store.OpenState(path, store.Options{Logger: n.opts.Logger})
 	})
 	if err != nil {
 		return err
 	}
 	n.state = state
-	n.closers.push(stateFile, closeFile, func(context.Context) error { return state.Close() })
+	n.closers.push(stateFile, closeTimeout, func(context.Context) error { return state.Close() })
 
 	n.machine, err = fsm.Open(fsm.Options{State: state, Logger: n.opts.Logger, Registerer: n.opts.Registerer})
 	if err != nil {
 		return fmt.Errorf("read the state in %s: %w", path, err)
 	}
-	n.closers.push("state machine", closeFile, func(context.Context) error { return n.machine.Close() })
+	n.closers.push("state machine", closeTimeout, func(context.Context) error { return n.machine.Close() })
 	return nil
 }
 
 func (n *Node) openLocal(path string) error {
-	local, err := recovered(n, path, func() (*store.Local, error) {
+	local, err := openOrReplace(n, path, func() (*store.Local, error) {
 		return store.OpenLocal(path, store.Options{Now: n.opts.Now, Logger: n.opts.Logger, Registerer: n.opts.Registerer})
 	})
 	if err != nil {
 		return err
 	}
 	n.local = local
-	n.closers.push(localFile, closeFile, func(context.Context) error { return local.Close() })
+	n.closers.push(localFile, closeTimeout, func(context.Context) error { return local.Close() })
 	return nil
 }
 
 // openOrReplace opens a file. It moves a damaged file aside and creates a new one, which the node
 // fills from its peers or its snapshots.
-func recovered[F any](n *Node, path string, open func() (F, error)) (F, error) {
+func openOrReplace[F any](n *Node, path string, open func() (F, error)) (F, error) {
 	f, err := open()
 	if !errors.Is(err, store.ErrDamaged) {
-		return f, explainOpen(path, err)
+		return f, explainOpenError(path, err)
 	}
 	aside, aerr := store.SetAside(path, n.opts.Now())
 	if aerr != nil {
@@ -79,11 +79,11 @@ func recovered[F any](n *Node, path string, open func() (F, error)) (F, error) {
 	n.opts.Logger.Error("Damaged file was set aside; recovering from peers or snapshots",
 		"file", path, "set_aside_as", aside, "err", err)
 	f, err = open()
-	return f, explainOpen(path, err)
+	return f, explainOpenError(path, err)
 }
 
 // explainOpenError adds the path and the most likely fix to err, which may be nil.
-func explainOpen(path string, err error) error {
+func explainOpenError(path string, err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -28,18 +28,18 @@ import (
 )
 
 // dispatcherStopTimeout is how long sends in flight may take when the node stops.
-const stopDispatcher = 5 * time.Second
+const dispatcherStopTimeout = 5 * time.Second
 
 // isPermanent reports whether a retry cannot fix an error of the ledger.
-func final(err error) bool {
+func isPermanent(err error) bool {
 	return errors.Is(err, consensus.ErrRejected) || errors.Is(err, consensus.ErrTooLarge)
 }
 
 // DegradedSince returns the time since which the node has sent without a quorum, or the zero time.
-func (n *Node) DegradedSince() time.Time { return n.dispatch.DegradedSince() }
+func (n *Node) DegradedSince() time.Time { return n.dispatcher.DegradedSince() }
 
 // startDispatcher starts the alert store, the alert exchange and the dispatcher.
-func (n *Node) openDispatcher() error {
+func (n *Node) startDispatcher() error {
 	s := &n.opts.Settings
 	n.alerts = alert.NewStore(alert.Options{
 		PerAlertnameLimit: s.Alerts.PerNameLimit,
@@ -50,33 +50,33 @@ func (n *Node) openDispatcher() error {
 	})
 	n.acks = ack.NewIndex(n.silences.AckView, n.opts.Logger)
 	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
-	n.dispatch = dispatcher.New(n.dispatcherOptions())
-	n.hearSources()
-	n.recordAlerts()
-	saver, err := n.keepAlerts()
+	n.dispatcher = dispatcher.New(n.dispatcherOptions())
+	n.trackSenders()
+	n.recordNewAlerts()
+	saver, err := n.restoreAlerts()
 	if err != nil {
 		return err
 	}
-	n.openExchange()
-	n.background("alerts", closeFile, func(ctx context.Context) error {
+	n.startExchange()
+	n.startTask("alerts", closeTimeout, func(ctx context.Context) error {
 		n.alerts.Run(ctx, saver.Collected)
 		return nil
 	})
-	n.closers.push("dispatcher", stopDispatcher, n.dispatch.Stop)
-	n.background("dispatcher loop", stopDispatcher, func(ctx context.Context) error {
-		if !n.inStep(ctx) {
+	n.closers.push("dispatcher", dispatcherStopTimeout, n.dispatcher.Stop)
+	n.startTask("dispatcher loop", dispatcherStopTimeout, func(ctx context.Context) error {
+		if !n.awaitAlertSync(ctx) {
 			return nil
 		}
 		defer n.machine.Observe(func(c fsm.Change) {
 			if c.Silences {
-				n.dispatch.SilencesChanged()
+				n.dispatcher.SilencesChanged()
 			}
 		})()
-		n.cluster.Offline.Writes.Observe(n.dispatch.SilencesChanged)
-		return n.dispatch.Run(ctx)
+		n.cluster.Offline.Writes.Observe(n.dispatcher.SilencesChanged)
+		return n.dispatcher.Run(ctx)
 	})
 	// Let the other nodes take over this node's turns before it stops sending.
-	n.closers.push("draining", closeFile, func(context.Context) error {
+	n.closers.push("draining", closeTimeout, func(context.Context) error {
 		n.cluster.Peers.SetDraining(true)
 		return nil
 	})
@@ -100,7 +100,7 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 		Outbox:            n.local,
 		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
 		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
-		IsPermanent:       final,
+		IsPermanent:       isPermanent,
 		InSync:            func() bool { return n.exchange.InStep() },
 		IsBehind:          func(err error) bool { return errors.Is(err, consensus.ErrBehind) },
 		ClusterID:         func() model.ClusterID { return n.machine.View().Cluster() },
@@ -117,14 +117,14 @@ func (n *Node) dispatcherOptions() dispatcher.Options {
 }
 
 // exchangeStopTimeout limits sending the last alerts to the peers.
-const stopExchange = 3 * time.Second
+const exchangeStopTimeout = 3 * time.Second
 
 // startExchange starts exchanging alerts with the other nodes.
-func (n *Node) openExchange() {
-	port := alertsync.NewStore(n.alerts, n.dispatch.Merge, n.cluster.Now)
+func (n *Node) startExchange() {
+	alerts := alertsync.NewStore(n.alerts, n.dispatcher.Merge, n.cluster.Now)
 	n.exchange = exchange.New(exchange.Options{
 		Self:       string(n.cluster.ID()),
-		Store:      port,
+		Store:      alerts,
 		Peers:      n.exchangePeers,
 		Expected:   len(n.opts.Settings.Cluster.Peers) > 0 || n.joinState.IsPending(),
 		Before:     n.swapOverlays,
@@ -134,9 +134,9 @@ func (n *Node) openExchange() {
 		Logger:     n.cluster.WithNodeNames(n.opts.Logger),
 		Registerer: n.opts.Registerer,
 	})
-	cancel := port.Subscribe(n.exchange)
-	n.background("alert exchange", stopExchange, n.exchange.Run)
-	n.closers.push("exchange subscription", closeFile, func(context.Context) error {
+	cancel := alerts.Subscribe(n.exchange)
+	n.startTask("alert exchange", exchangeStopTimeout, n.exchange.Run)
+	n.closers.push("exchange subscription", closeTimeout, func(context.Context) error {
 		cancel()
 		return nil
 	})
@@ -156,7 +156,7 @@ func (n *Node) exchangePeers() []exchange.Peer {
 // responds with an error, the alerts are exchanged anyway.
 func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 	err := n.cluster.SwapOverlays(ctx, p.Address)
-	if refusal := (*transport.RemoteError)(nil); errors.As(err, &refusal) {
+	if remote := (*transport.RemoteError)(nil); errors.As(err, &remote) {
 		return nil
 	}
 	return err
@@ -164,7 +164,7 @@ func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
 
 // awaitAlertSync waits until this node has the alerts of the reachable nodes, and then enables
 // sending. It returns false if ctx is done first.
-func (n *Node) inStep(ctx context.Context) bool {
+func (n *Node) awaitAlertSync(ctx context.Context) bool {
 	select {
 	case <-n.exchange.Synced():
 		n.cluster.Peers.EnableSending()
@@ -187,8 +187,8 @@ func (n *Node) openEvents() error {
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
 	})
-	n.load.Events = n.events
-	n.closers.push("events", closeFile, func(context.Context) error {
+	n.loadOpts.Events = n.events
+	n.closers.push("events", closeTimeout, func(context.Context) error {
 		n.events.Stopped()
 		return n.events.Close()
 	})
@@ -196,7 +196,7 @@ func (n *Node) openEvents() error {
 }
 
 // recordNewAlerts records an event for each alert that is new to this node.
-func (n *Node) recordAlerts() {
+func (n *Node) recordNewAlerts() {
 	if n.events == nil {
 		return
 	}
@@ -207,26 +207,26 @@ func (n *Node) recordAlerts() {
 			}
 		}
 	})
-	n.closers.push("alert events", closeFile, func(context.Context) error { cancel(); return nil })
+	n.closers.push("alert events", closeTimeout, func(context.Context) error { cancel(); return nil })
 }
 
 // recordStart records the start event, once the first configuration has provided the outputs.
 func (n *Node) recordStart() {
-	n.started.Do(func() { n.events.Started(Version(), version.BuildContext()) })
+	n.startEventOnce.Do(func() { n.events.Started(Version(), version.BuildContext()) })
 }
 
 // tracingStopTimeout limits exporting the last spans.
-const stopTracing = 6 * time.Second
+const tracingStopTimeout = 6 * time.Second
 
 // startTracing starts the span exporter. A configuration provides its endpoint later.
-func (n *Node) openTracing() error {
+func (n *Node) startTracing() error {
 	n.tracing = tracing.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		n.tracing.Run()
 	}()
-	n.closers.push("tracing", stopTracing, func(context.Context) error {
+	n.closers.push("tracing", tracingStopTimeout, func(context.Context) error {
 		n.tracing.Stop()
 		<-done
 		return nil
@@ -237,9 +237,9 @@ func (n *Node) openTracing() error {
 // applyConfig passes c to every part of the node that uses it. An error in the tracing
 // configuration is only logged, because it must not stop notifications.
 func (n *Node) applyConfig(c *config.Config) error {
-	n.partner.Use(partnerOf(c)) // before the dispatcher, whose groups consult the link
-	n.load.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
-	if err := n.dispatch.Apply(c, n.load.Metrics); err != nil {
+	n.partner.Use(partnerConfig(c)) // before the dispatcher, whose groups consult the link
+	n.loadOpts.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
+	if err := n.dispatcher.Apply(c, n.loadOpts.Metrics); err != nil {
 		return err
 	}
 	if err := n.tracing.Apply(c.Upstream.TracingConfig); err != nil {

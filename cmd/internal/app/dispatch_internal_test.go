@@ -19,7 +19,7 @@ func TestFinalErrors(t *testing.T) {
 		context.DeadlineExceeded:              false,
 		fmt.Errorf("%w", consensus.ErrClosed): false,
 	} {
-		if got := final(err); got != want {
+		if got := isPermanent(err); got != want {
 			t.Errorf("%v: %v", err, got)
 		}
 	}

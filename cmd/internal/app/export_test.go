@@ -17,7 +17,7 @@ func (n *Node) PutUnchecked(ctx context.Context, v *model.ConfigVersion) error {
 
 // OpenOrCopy opens a node as Serve does.
 func OpenOrCopy(ctx context.Context, o Options) (*Node, error) {
-	o.fill()
+	o.setDefaults()
 	return openOrCopy(ctx, o, probeInterval)
 }
 

@@ -19,11 +19,11 @@ type Flags struct {
 	Settings Settings
 	Log      Log
 	set      *pflag.FlagSet
-	unused   unused
+	ignored  ignoredFlags
 }
 
 // ignoredFlags holds flags that are accepted only so that existing command lines work.
-type unused struct {
+type ignoredFlags struct {
 	insecurePublic bool
 }
 
@@ -31,47 +31,47 @@ type unused struct {
 func RegisterFlags(fs *pflag.FlagSet) *Flags {
 	s := &Flags{Settings: DefaultSettings(), set: fs}
 	fs.SortFlags = false
-	s.registerData(set{fs})
-	s.registerWeb(set{fs})
-	s.registerCluster(set{fs})
-	s.registerRaft(set{fs})
+	s.registerData(flagSet{fs})
+	s.registerWeb(flagSet{fs})
+	s.registerCluster(flagSet{fs})
+	s.registerRaft(flagSet{fs})
 	s.Log.register(fs)
 	return s
 }
 
-func (s *Flags) registerData(fs set) {
+func (s *Flags) registerData(fs flagSet) {
 	c := &s.Settings
-	fs.text(&c.ConfigFile, "config.file", "Configuration file. A new cluster starts with it; after that, a reload proposes it to the cluster.")
-	fs.text(&c.DataDir, "storage.path", "Base path for data storage.")
-	fs.duration(&c.Retention, "data.retention", "How long to keep expired silences, and the entries and history of the notification log.")
-	fs.duration(&c.MaintenanceInterval, "data.maintenance-interval", "Ignored. Expired data is removed every minute.")
-	fs.number(&c.Silences.Max, "silences.max-silences", "Maximum number of silences, including expired ones. If negative or zero, no limit is set.")
-	fs.number(&c.Silences.MaxSizeBytes, "silences.max-silence-size-bytes", "Maximum silence size in bytes. If negative or zero, no limit is set.")
-	fs.toggle(&c.Silences.Log, "log.silences", "Log every change of a silence.")
-	fs.duration(&c.Alerts.GCInterval, "alerts.gc-interval", "Interval between removals of resolved alerts from memory.")
-	fs.number(&c.Alerts.PerNameLimit, "alerts.per-alertname-limit", "Maximum number of alerts per alertname. If negative or zero, no limit is set.")
-	fs.duration(&c.Dispatch.MaintenanceInterval, "dispatch.maintenance-interval", "Ignored. Empty groups are removed immediately.")
-	fs.duration(&c.Dispatch.StartDelay, "dispatch.start-delay", "Minimum time after the start of the process before alerts are dispatched. Set it to Prometheus' --rules.alert.resend-delay.")
-	fs.text(&c.Features, "enable-feature", "Comma-separated features to enable. Valid options: "+features())
-	fs.toggle(&c.MemLimit, "auto-gomemlimit", "Set GOMEMLIMIT from the memory limit of the container or the machine.")
+	fs.stringVar(&c.ConfigFile, "config.file", "Configuration file. A new cluster starts with it; after that, a reload proposes it to the cluster.")
+	fs.stringVar(&c.DataDir, "storage.path", "Base path for data storage.")
+	fs.durationVar(&c.Retention, "data.retention", "How long to keep expired silences, and the entries and history of the notification log.")
+	fs.durationVar(&c.MaintenanceInterval, "data.maintenance-interval", "Ignored. Expired data is removed every minute.")
+	fs.intVar(&c.Silences.Max, "silences.max-silences", "Maximum number of silences, including expired ones. If negative or zero, no limit is set.")
+	fs.intVar(&c.Silences.MaxSizeBytes, "silences.max-silence-size-bytes", "Maximum silence size in bytes. If negative or zero, no limit is set.")
+	fs.boolVar(&c.Silences.Log, "log.silences", "Log every change of a silence.")
+	fs.durationVar(&c.Alerts.GCInterval, "alerts.gc-interval", "Interval between removals of resolved alerts from memory.")
+	fs.intVar(&c.Alerts.PerNameLimit, "alerts.per-alertname-limit", "Maximum number of alerts per alertname. If negative or zero, no limit is set.")
+	fs.durationVar(&c.Dispatch.MaintenanceInterval, "dispatch.maintenance-interval", "Ignored. Empty groups are removed immediately.")
+	fs.durationVar(&c.Dispatch.StartDelay, "dispatch.start-delay", "Minimum time after the start of the process before alerts are dispatched. Set it to Prometheus' --rules.alert.resend-delay.")
+	fs.stringVar(&c.Features, "enable-feature", "Comma-separated features to enable. Valid options: "+featureNames())
+	fs.boolVar(&c.MemLimit, "auto-gomemlimit", "Set GOMEMLIMIT from the memory limit of the container or the machine.")
 	fs.Float64Var(&c.MemLimitRatio, "auto-gomemlimit.ratio", c.MemLimitRatio, "Fraction of the detected memory limit to use as GOMEMLIMIT. Greater than 0, at most 1.")
-	fs.duration(&c.MemLimitRefresh, "auto-gomemlimit.refresh-interval", "Interval at which --auto-gomemlimit detects the limit again. If zero, only at startup.")
+	fs.durationVar(&c.MemLimitRefresh, "auto-gomemlimit.refresh-interval", "Interval at which --auto-gomemlimit detects the limit again. If zero, only at startup.")
 }
 
-func (s *Flags) registerWeb(fs set) {
+func (s *Flags) registerWeb(fs flagSet) {
 	w := &s.Settings.Web
-	fs.texts(&w.ListenAddresses, "web.listen-address", "Address of the API and the web UI, as host:port or vsock://:port. May be repeated.")
-	fs.toggle(&w.SystemdSocket, "web.systemd-socket", "Use systemd's socket activation instead of port listeners (Linux only).")
-	fs.text(&w.Server.ConfigFile, "web.config.file", "Configuration file that can enable TLS or authentication. See https://github.com/prometheus/exporter-toolkit/blob/master/docs/web-configuration.md")
-	fs.text(&w.AdminSocket, "web.admin-socket", "Unix socket that grants the admin role to local users. A relative path is under --storage.path. If empty, no socket is opened.")
-	fs.text(&w.ExternalURL, "web.external-url", "URL under which the node is reachable from outside, for links in notifications. Its path prefixes all endpoints. If empty, it is derived from host name and port.")
-	fs.text(&w.Server.RoutePrefix, "web.route-prefix", "Prefix of the internal routes. Defaults to the path of --web.external-url.")
-	fs.text(&w.AdvertiseAddress, "web.advertise-address", "Host and port at which browsers reach this particular node. The web UI switches to it when another node fails. If empty, the node's IP address.")
-	fs.text(&w.Server.CookieDomain, "web.cookie-domain", "Domain of the session cookie, so that one sign-in is valid for all nodes. Every host in the domain receives the cookie. If empty, each host needs its own sign-in.")
-	fs.text(&w.Server.CORSOrigin, "web.cors.origin", "Regex of the CORS origins that may call the API, anchored at both ends. If empty, no CORS headers are sent.")
-	fs.number(&w.Server.GetConcurrency, "web.get-concurrency", "Maximum number of concurrent GET requests. If negative or zero, GOMAXPROCS or 8, whichever is larger.")
-	fs.duration(&w.Server.Timeout, "web.timeout", "Timeout of HTTP requests. If negative or zero, no timeout is set.")
-	fs.toggle(&w.Server.Pprof, "web.enable-pprof", "Serve Go's profiles under /debug/pprof/. Unlike in Alertmanager, this is off by default.")
+	fs.stringsVar(&w.ListenAddresses, "web.listen-address", "Address of the API and the web UI, as host:port or vsock://:port. May be repeated.")
+	fs.boolVar(&w.SystemdSocket, "web.systemd-socket", "Use systemd's socket activation instead of port listeners (Linux only).")
+	fs.stringVar(&w.Server.ConfigFile, "web.config.file", "Configuration file that can enable TLS or authentication. See https://github.com/prometheus/exporter-toolkit/blob/master/docs/web-configuration.md")
+	fs.stringVar(&w.AdminSocket, "web.admin-socket", "Unix socket that grants the admin role to local users. A relative path is under --storage.path. If empty, no socket is opened.")
+	fs.stringVar(&w.ExternalURL, "web.external-url", "URL under which the node is reachable from outside, for links in notifications. Its path prefixes all endpoints. If empty, it is derived from host name and port.")
+	fs.stringVar(&w.Server.RoutePrefix, "web.route-prefix", "Prefix of the internal routes. Defaults to the path of --web.external-url.")
+	fs.stringVar(&w.AdvertiseAddress, "web.advertise-address", "Host and port at which browsers reach this particular node. The web UI switches to it when another node fails. If empty, the node's IP address.")
+	fs.stringVar(&w.Server.CookieDomain, "web.cookie-domain", "Domain of the session cookie, so that one sign-in is valid for all nodes. Every host in the domain receives the cookie. If empty, each host needs its own sign-in.")
+	fs.stringVar(&w.Server.CORSOrigin, "web.cors.origin", "Regex of the CORS origins that may call the API, anchored at both ends. If empty, no CORS headers are sent.")
+	fs.intVar(&w.Server.GetConcurrency, "web.get-concurrency", "Maximum number of concurrent GET requests. If negative or zero, GOMAXPROCS or 8, whichever is larger.")
+	fs.durationVar(&w.Server.Timeout, "web.timeout", "Timeout of HTTP requests. If negative or zero, no timeout is set.")
+	fs.boolVar(&w.Server.Pprof, "web.enable-pprof", "Serve Go's profiles under /debug/pprof/. Unlike in Alertmanager, this is off by default.")
 	fs.Int64Var(&w.Server.MaxBodyBytes, "web.max-body-bytes", w.Server.MaxBodyBytes, "Maximum size of a request body in bytes.")
 	for _, name := range connectFlags {
 		fs.String(name, "", "")
@@ -87,39 +87,39 @@ var connectFlags = []string{
 	"api.connect.send-max-bytes", "api.connect.max-request-body-bytes",
 }
 
-func (s *Flags) registerCluster(fs set) {
+func (s *Flags) registerCluster(fs flagSet) {
 	c := &s.Settings.Cluster
-	fs.text(&c.ListenAddress, "cluster.listen-address", "Listen address for all traffic between nodes. TCP is required; gossip also uses UDP if it can. Set it to the empty string to run a single node.")
-	fs.text(&c.AdvertiseAddress, "cluster.advertise-address", "IP:port at which the other nodes reach this one.")
-	fs.text(&c.PeerName, "cluster.peer-name", "Name of the node. A new node replaces a dead node with the same name. Defaults to the host name, followed by the cluster port if that is not 9094.")
-	fs.texts(&c.Peers, "cluster.peer", "Cluster address of an initial peer, as host:port. May be repeated.")
-	fs.duration(&c.PeerTimeout, "cluster.peer-timeout", "Time to wait for each higher-ranked node before sending a notification without a quorum.")
-	fs.duration(&c.Gossip.PeersResolveTimeout, "cluster.peers-resolve-timeout", "Timeout for resolving the names of peers.")
-	fs.duration(&c.Gossip.GossipInterval, "cluster.gossip-interval", "Interval between gossip messages.")
-	fs.duration(&c.Gossip.PushPullInterval, "cluster.pushpull-interval", "Interval between full exchanges of gossip state.")
-	fs.duration(&c.Gossip.TCPTimeout, "cluster.tcp-timeout", "Timeout for gossip over TCP.")
-	fs.duration(&c.Gossip.ProbeTimeout, "cluster.probe-timeout", "Time to wait for the response to a probe before the node counts as unhealthy.")
-	fs.duration(&c.Gossip.ProbeInterval, "cluster.probe-interval", "Interval between probes of other nodes.")
-	fs.duration(&c.SettleTimeout, "cluster.settle-timeout", "Ignored. A node waits until it is a member and has the current state.")
-	fs.duration(&c.Gossip.ReconnectInterval, "cluster.reconnect-interval", "Interval between attempts to reconnect to lost peers.")
-	fs.duration(&c.Gossip.ReconnectTimeout, "cluster.reconnect-timeout", "How long to keep trying to reconnect to a lost peer.")
-	fs.text(&c.TLSConfigFile, "cluster.tls-config", "File with tls_server_config and tls_client_config, in Alertmanager's format. Nodes then use your certificates instead of the cluster's CA.")
-	fs.toggle(&s.unused.insecurePublic, "cluster.allow-insecure-public-advertise-address-discovery", "Ignored. Set a public address with --cluster.advertise-address.")
-	fs.text(&c.Label, "cluster.label", "Label on every gossip packet and stream, to keep clusters apart.")
-	fs.text(&c.JoinTokenFile, "cluster.join-token-file", "File with a join token. It lets this node into a closed cluster, or closes the cluster that this node bootstraps. See 'tocsin raft token'.")
+	fs.stringVar(&c.ListenAddress, "cluster.listen-address", "Listen address for all traffic between nodes. TCP is required; gossip also uses UDP if it can. Set it to the empty string to run a single node.")
+	fs.stringVar(&c.AdvertiseAddress, "cluster.advertise-address", "IP:port at which the other nodes reach this one.")
+	fs.stringVar(&c.PeerName, "cluster.peer-name", "Name of the node. A new node replaces a dead node with the same name. Defaults to the host name, followed by the cluster port if that is not 9094.")
+	fs.stringsVar(&c.Peers, "cluster.peer", "Cluster address of an initial peer, as host:port. May be repeated.")
+	fs.durationVar(&c.PeerTimeout, "cluster.peer-timeout", "Time to wait for each higher-ranked node before sending a notification without a quorum.")
+	fs.durationVar(&c.Gossip.PeersResolveTimeout, "cluster.peers-resolve-timeout", "Timeout for resolving the names of peers.")
+	fs.durationVar(&c.Gossip.GossipInterval, "cluster.gossip-interval", "Interval between gossip messages.")
+	fs.durationVar(&c.Gossip.PushPullInterval, "cluster.pushpull-interval", "Interval between full exchanges of gossip state.")
+	fs.durationVar(&c.Gossip.TCPTimeout, "cluster.tcp-timeout", "Timeout for gossip over TCP.")
+	fs.durationVar(&c.Gossip.ProbeTimeout, "cluster.probe-timeout", "Time to wait for the response to a probe before the node counts as unhealthy.")
+	fs.durationVar(&c.Gossip.ProbeInterval, "cluster.probe-interval", "Interval between probes of other nodes.")
+	fs.durationVar(&c.SettleTimeout, "cluster.settle-timeout", "Ignored. A node waits until it is a member and has the current state.")
+	fs.durationVar(&c.Gossip.ReconnectInterval, "cluster.reconnect-interval", "Interval between attempts to reconnect to lost peers.")
+	fs.durationVar(&c.Gossip.ReconnectTimeout, "cluster.reconnect-timeout", "How long to keep trying to reconnect to a lost peer.")
+	fs.stringVar(&c.TLSConfigFile, "cluster.tls-config", "File with tls_server_config and tls_client_config, in Alertmanager's format. Nodes then use your certificates instead of the cluster's CA.")
+	fs.boolVar(&s.ignored.insecurePublic, "cluster.allow-insecure-public-advertise-address-discovery", "Ignored. Set a public address with --cluster.advertise-address.")
+	fs.stringVar(&c.Label, "cluster.label", "Label on every gossip packet and stream, to keep clusters apart.")
+	fs.stringVar(&c.JoinTokenFile, "cluster.join-token-file", "File with a join token. It lets this node into a closed cluster, or closes the cluster that this node bootstraps. See 'tocsin raft token'.")
 }
 
-func (s *Flags) registerRaft(fs set) {
+func (s *Flags) registerRaft(fs flagSet) {
 	r := &s.Settings.Raft
-	fs.text(&r.ListenAddress, "raft.listen-address", "Separate TCP listen address for all traffic between members except gossip. Joining nodes still connect to --cluster.listen-address. By default there is none.")
-	fs.text(&r.AdvertiseAddress, "raft.advertise-address", "host:port at which the other nodes reach --raft.listen-address. Defaults to the host of --cluster.advertise-address and the port of --raft.listen-address.")
-	fs.number(&r.BootstrapExpect, "raft.bootstrap-expect", "Number of nodes that bootstrap a new cluster. Defaults to this node and all that --cluster.peer names. If 1, this node bootstraps the cluster alone.")
+	fs.stringVar(&r.ListenAddress, "raft.listen-address", "Separate TCP listen address for all traffic between members except gossip. Joining nodes still connect to --cluster.listen-address. By default there is none.")
+	fs.stringVar(&r.AdvertiseAddress, "raft.advertise-address", "host:port at which the other nodes reach --raft.listen-address. Defaults to the host of --cluster.advertise-address and the port of --raft.listen-address.")
+	fs.intVar(&r.BootstrapExpect, "raft.bootstrap-expect", "Number of nodes that bootstrap a new cluster. Defaults to this node and all that --cluster.peer names. If 1, this node bootstraps the cluster alone.")
 }
 
 // Warnings returns a message for each flag that was set but has no effect. Call it after parsing.
 func (s *Flags) Warnings() []string {
 	var out []string
-	for _, w := range s.meaningless() {
+	for _, w := range s.ignoredFlagWarnings() {
 		if s.set.Changed(w.flag) {
 			out = append(out, "--"+w.flag+" "+w.instead)
 		}
@@ -129,7 +129,7 @@ func (s *Flags) Warnings() []string {
 
 type warning struct{ flag, instead string }
 
-func (s *Flags) meaningless() []warning {
+func (s *Flags) ignoredFlagWarnings() []warning {
 	all := []warning{
 		{"data.maintenance-interval", "has no effect: expired data is removed every minute, so the flag can be removed"},
 		{"dispatch.maintenance-interval", "has no effect: empty groups are removed immediately, so the flag can be removed"},
@@ -151,8 +151,8 @@ type Log struct {
 func (l *Log) register(fs *pflag.FlagSet) {
 	l.level, l.format = promslog.NewLevel(), promslog.NewFormat()
 	_ = l.format.Set("logfmt") // a known format
-	fs.Var(word{l.level}, "log.level", "Only log messages with the given severity or above. One of: "+strings.Join(promslog.LevelFlagOptions, ", "))
-	fs.Var(word{l.format}, "log.format", "Output format of log messages. One of: "+strings.Join(promslog.FormatFlagOptions, ", "))
+	fs.Var(promslogValue{l.level}, "log.level", "Only log messages with the given severity or above. One of: "+strings.Join(promslog.LevelFlagOptions, ", "))
+	fs.Var(promslogValue{l.format}, "log.format", "Output format of log messages. One of: "+strings.Join(promslog.FormatFlagOptions, ", "))
 }
 
 // Logger returns a logger that writes to w. Call it after parsing.
@@ -161,31 +161,31 @@ func (l *Log) Logger(w io.Writer) *slog.Logger {
 }
 
 // promslogValue adapts a promslog value to pflag.Value.
-type word struct {
+type promslogValue struct {
 	value interface {
 		String() string
 		Set(string) error
 	}
 }
 
-func (w word) String() string        { return w.value.String() }
-func (w word) Set(text string) error { return w.value.Set(text) }
-func (w word) Type() string          { return "string" }
+func (w promslogValue) String() string        { return w.value.String() }
+func (w promslogValue) Set(text string) error { return w.value.Set(text) }
+func (w promslogValue) Type() string          { return "string" }
 
-func features() string { return strings.Join(featurecontrol.AllowedFlags, ", ") }
+func featureNames() string { return strings.Join(featurecontrol.AllowedFlags, ", ") }
 
 // flagSet registers flags whose defaults are the current values of their variables.
-type set struct{ *pflag.FlagSet }
+type flagSet struct{ *pflag.FlagSet }
 
-func (s set) text(p *string, name, help string)    { s.StringVar(p, name, *p, help) }
-func (s set) texts(p *[]string, name, help string) { s.StringArrayVar(p, name, *p, help) }
-func (s set) number(p *int, name, help string)     { s.IntVar(p, name, *p, help) }
-func (s set) duration(p *time.Duration, name, help string) {
+func (s flagSet) stringVar(p *string, name, help string)    { s.StringVar(p, name, *p, help) }
+func (s flagSet) stringsVar(p *[]string, name, help string) { s.StringArrayVar(p, name, *p, help) }
+func (s flagSet) intVar(p *int, name, help string)          { s.IntVar(p, name, *p, help) }
+func (s flagSet) durationVar(p *time.Duration, name, help string) {
 	s.Var((*duration)(p), name, help)
 }
 
 // boolVar registers a flag and, as Alertmanager does, its --no- form. The --no- form is hidden.
-func (s set) toggle(p *bool, name, help string) {
+func (s flagSet) boolVar(p *bool, name, help string) {
 	s.BoolVar(p, name, *p, help)
 	s.Var(&negation{p}, "no-"+name, "")
 	no := s.Lookup("no-" + name)

@@ -12,16 +12,16 @@ import (
 )
 
 // trackSenders starts tracking the clients that post alerts to this node.
-func (n *Node) hearSources() {
+func (n *Node) trackSenders() {
 	n.sources = health.NewSources()
-	n.posts = access.NewPosterLog(n.cluster.Now)
+	n.posters = access.NewPosterLog(n.cluster.Now)
 	n.losses = intake.NewLosses(n.cluster.Now, n.opts.Registerer)
 	cancel := n.alerts.Subscribe(func(changes []alert.Change, from alert.Origin) {
 		if from == alert.Posted && len(changes) > 0 {
 			n.sources.Record(changes[0].New, n.cluster.Now())
 		}
 	})
-	n.closers.push("sources", closeFile, func(context.Context) error { cancel(); return nil })
+	n.closers.push("sources", closeTimeout, func(context.Context) error { cancel(); return nil })
 }
 
 // startReporter starts reporting the node's readiness and status.
@@ -29,19 +29,19 @@ func (n *Node) startReporter() error {
 	n.reporter = health.NewReporter(health.ReporterOptions{
 		Cluster:         n.cluster,
 		Admission:       n.cluster.CA,
-		Dispatcher:      n.dispatch,
+		Dispatcher:      n.dispatcher,
 		Configs:         n.rollout,
 		Partner:         n.partner,
 		History:         n.machine.History,
-		RejectedSenders: n.posts.Refused,
+		RejectedSenders: n.posters.Refused,
 		TLSProblem:      n.tlsFile.Problem,
-		Build:           thisBuild(),
+		Build:           buildInfo(),
 		Started:         n.opts.Started,
 		StartDelay:      n.opts.Settings.Dispatch.StartDelay,
 		Now:             n.opts.Now,
 		Logger:          n.opts.Logger,
 	})
-	n.background("health reporter", closeFile, n.reporter.Run)
+	n.startTask("health reporter", closeTimeout, n.reporter.Run)
 	n.collector.Store(health.NewCollector(n.reporter, health.CollectorOptions{
 		Peers:             n.cluster,
 		DataDir:           n.opts.storagePath(),

@@ -15,7 +15,7 @@ import (
 // are opened, because it may move them.
 func (n *Node) resumeJoin() error {
 	dir := n.opts.Settings.DataDir
-	record, err := recovered(n, filepath.Join(dir, datadir.JoinFile), func() (datadir.Join, error) { return datadir.ResumeJoin(dir) })
+	record, err := openOrReplace(n, filepath.Join(dir, datadir.JoinFile), func() (datadir.Join, error) { return datadir.ResumeJoin(dir) })
 	if err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (n *Node) resumeJoin() error {
 
 // startJoiner creates the Joiner, which completes a pending join in the background.
 func (n *Node) startJoiner() error {
-	tokens := n.keys()
+	tokens := n.newAccessStore()
 	n.joiner = join.New(n.joinState, join.Options{
 		Cluster:    n.cluster,
 		Members:    n.cluster.Members,
@@ -44,11 +44,11 @@ func (n *Node) startJoiner() error {
 			return access.Caller(ctx), nil
 		},
 		MaxSilences:     uint32(max(0, n.opts.Settings.Silences.Max)),
-		SilencesChanged: n.dispatch.SilencesChanged,
-		Restart:         n.restartSoon,
+		SilencesChanged: n.dispatcher.SilencesChanged,
+		Restart:         n.requestRestart,
 		Logger:          n.opts.Logger,
 	})
-	n.background("import after a join", closeFile, n.joiner.Run)
+	n.startTask("import after a join", closeTimeout, n.joiner.Run)
 	return nil
 }
 

@@ -170,7 +170,7 @@ func TestThreeLoneNodesBecomeOneCluster(t *testing.T) {
 	for _, tls := range []bool{true, false} {
 		t.Run(fmt.Sprint("tls=", tls), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := newLoneNodes(t, 3, func(n *labNode) { n.opts.Replace.Security.OverInjected = tls })
+				l := newLoneNodes(t, 3, func(n *labNode) { n.opts.Overrides.Security.OverInjected = tls })
 				first := l.nodes[0]
 				for _, n := range l.nodes {
 					n.mute(t, "alertname", "Muted"+n.ip)

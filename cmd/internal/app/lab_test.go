@@ -85,7 +85,7 @@ func newLabOf(t *testing.T, size int, change func(*labNode)) *lab {
 }
 
 // secured has a node speak TLS with the others, as outside of tests.
-func secured(n *labNode) { n.opts.Replace.Security.OverInjected = true }
+func secured(n *labNode) { n.opts.Overrides.Security.OverInjected = true }
 
 func (l *lab) newNode(i, size int, file string) *labNode {
 	ip := fmt.Sprintf("10.0.0.%d", i+1)
@@ -124,9 +124,9 @@ func (l *lab) start(n *labNode) {
 		l.t.Fatal(err)
 	}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return n.host.Dial(ctx, address) }
-	n.opts.Replace.NoWeb = true
-	n.opts.Replace.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.dialByName, Resolve: n.host.Resolve}
-	n.opts.Replace.ReceiverDial = dial
+	n.opts.Overrides.NoWeb = true
+	n.opts.Overrides.Transports = cluster.Transports{Stream: stream, Packets: packets, Dial: n.dialByName, Resolve: n.host.Resolve}
+	n.opts.Overrides.ReceiverDial = dial
 	if n.Node, err = app.OpenOrCopy(l.t.Context(), n.opts); err != nil {
 		l.t.Fatalf("open %s: %v", n.ip, err)
 	}

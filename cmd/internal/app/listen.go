@@ -23,7 +23,7 @@ import (
 )
 
 // errNoSystemdSockets is returned if socket activation is enabled but systemd passed no sockets.
-var ErrNoListeners = errors.New("systemd passed no sockets: is there a .socket unit?")
+var errNoSystemdSockets = errors.New("systemd passed no sockets: is there a .socket unit?")
 
 // listenWeb opens the API's listeners. After an error, none stays open.
 func listenWeb(w WebSettings) ([]net.Listener, error) {
@@ -32,7 +32,7 @@ func listenWeb(w WebSettings) ([]net.Listener, error) {
 		// A descriptor that is not a stream socket comes as nil.
 		ls = slices.DeleteFunc(ls, func(l net.Listener) bool { return l == nil })
 		if err == nil && len(ls) == 0 {
-			err = ErrNoListeners
+			err = errNoSystemdSockets
 		}
 		if err != nil {
 			return nil, fmt.Errorf("--web.systemd-socket: %w", err)
@@ -81,17 +81,17 @@ func closeListeners(ls []net.Listener) {
 }
 
 // resolvePeersTimeout limits resolving the names of the peers at startup.
-const resolvePeers = 3 * time.Second
+const resolvePeersTimeout = 3 * time.Second
 
 // detectAdvertiseAddress sets the advertised address to one that the peers can reach, unless the
 // flags specify it. It runs at every start, so a machine's address may change.
-func (o *Options) findAddress() {
+func (o *Options) detectAdvertiseAddress() {
 	c := &o.Settings.Cluster
 	interfaces, err := net.InterfaceAddrs()
-	if err != nil || len(c.Peers) == 0 || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Replace.Transports.Stream != nil {
+	if err != nil || len(c.Peers) == 0 || advertisedHost(c.AdvertiseAddress, c.ListenAddress, nil) != "" || o.Overrides.Transports.Stream != nil {
 		return
 	}
-	found := facing(addressesOf(c.Peers), addresses(interfaces), sourceTo)
+	found := addressFacingPeers(resolvePeers(c.Peers), interfaceIPs(interfaces), sourceAddress)
 	_, port, err := net.SplitHostPort(c.AdvertiseAddress)
 	if err != nil {
 		port = "0" // the listen port
@@ -105,7 +105,7 @@ func (o *Options) findAddress() {
 // addressFacingPeers returns the address under which the peers see this machine: the address of a
 // peer that is this machine itself, or else the source address of the route to a peer. It returns
 // the zero Addr if there is neither.
-func facing(peers, own []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
+func addressFacingPeers(peers, own []netip.Addr, source func(netip.Addr) netip.Addr) netip.Addr {
 	peers = slices.DeleteFunc(slices.Clone(peers), netip.Addr.IsLoopback)
 	for _, p := range peers {
 		if slices.Contains(own, p) {
@@ -121,7 +121,7 @@ func facing(peers, own []netip.Addr, source func(netip.Addr) netip.Addr) netip.A
 }
 
 // sourceAddress returns the source address of the route to an address. It sends nothing.
-func sourceTo(to netip.Addr) netip.Addr {
+func sourceAddress(to netip.Addr) netip.Addr {
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
 	if err != nil {
 		return netip.Addr{}
@@ -131,8 +131,8 @@ func sourceTo(to netip.Addr) netip.Addr {
 }
 
 // resolvePeers returns the IP addresses of peers, in order. It skips names that do not resolve.
-func addressesOf(peers []string) []netip.Addr {
-	ctx, cancel := context.WithTimeout(context.Background(), resolvePeers)
+func resolvePeers(peers []string) []netip.Addr {
+	ctx, cancel := context.WithTimeout(context.Background(), resolvePeersTimeout)
 	defer cancel()
 	found := make([][]netip.Addr, len(peers))
 	var lookups sync.WaitGroup
@@ -150,7 +150,7 @@ func addressesOf(peers []string) []netip.Addr {
 }
 
 // interfaceIPs returns the IP addresses of interfaces.
-func addresses(interfaces []net.Addr) (ips []netip.Addr) {
+func interfaceIPs(interfaces []net.Addr) (ips []netip.Addr) {
 	for _, a := range interfaces {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
 			ips = append(ips, p.Addr().Unmap())
@@ -178,7 +178,7 @@ func advertisedHost(given, bind string, interfaces []net.Addr) string {
 // privateHost returns the address of this machine that others most likely reach. It prefers private
 // IPv4, then private IPv6, then loopback.
 func privateHost(interfaces []net.Addr) string {
-	ips := addresses(interfaces)
+	ips := interfaceIPs(interfaces)
 	for _, fits := range []func(netip.Addr) bool{
 		func(ip netip.Addr) bool { return ip.Is4() && ip.IsPrivate() },
 		func(ip netip.Addr) bool { return ip.IsPrivate() },

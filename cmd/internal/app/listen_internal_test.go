@@ -17,7 +17,7 @@ func TestListenFailsAsAWhole(t *testing.T) {
 			t.Errorf("%s: no error", bad)
 		}
 	}
-	if _, err := listenWeb(WebSettings{SystemdSocket: true}); !errors.Is(err, ErrNoListeners) {
+	if _, err := listenWeb(WebSettings{SystemdSocket: true}); !errors.Is(err, errNoSystemdSockets) {
 		t.Errorf("without systemd: got %v", err)
 	}
 }

@@ -40,58 +40,58 @@ import (
 
 // Node is a running Tocsin node. It is safe for concurrent use.
 type Node struct {
-	opts    Options
-	closers closers
-	failed  chan error
-	failure sync.Once
-	left    chan struct{} // closed when the node has left its cluster
-	leaving sync.Once
+	opts      Options
+	closers   closers
+	failed    chan error
+	failOnce  sync.Once
+	left      chan struct{} // closed when the node has left its cluster
+	leaveOnce sync.Once
 	// restart is closed when the node must be closed and opened again.
-	restart    chan struct{}
-	restarting sync.Once
-	joinState  *join.State
-	joiner     *join.Joiner
+	restart     chan struct{}
+	restartOnce sync.Once
+	joinState   *join.State
+	joiner      *join.Joiner
 
-	listeners  []net.Listener
-	external   *url.URL
-	load       config.Options
-	crashGuard *rollout.CrashGuard
+	listeners   []net.Listener
+	externalURL *url.URL
+	loadOpts    config.Options
+	crashGuard  *rollout.CrashGuard
 
-	state     *store.State
-	local     *store.Local
-	machine   *fsm.Machine
-	cluster   *cluster.Node
-	proposer  *proposer.Proposer
-	audit     *audit.Log
-	silences  *oncall.Store
-	alerts    *alert.Store
-	dispatch  *dispatcher.Dispatcher
-	acks      *ack.Index
-	exchange  *exchange.Exchange
-	partner   *partner.Link
-	rollout   *rollout.Manager
-	apiConfig atomic.Pointer[backend.Config]
-	inherited atomic.Pointer[model.Inherited] // nil unless an import is pending
-	proofs    *proof.Tracker
-	sources   *health.Sources
-	posts     *access.PosterLog
-	losses    *intake.Losses
-	reporter  *health.Reporter
-	collector atomic.Pointer[health.Collector]
-	tlsFile   *tlsfile.File // nil without --cluster.tls-config
-	backups   *snapshot.Service
-	tracing   *tracing.Exporter
-	events    *event.Recorder
-	changes   *event.History
-	started   sync.Once
-	web       *httpapi.Server
+	state          *store.State
+	local          *store.Local
+	machine        *fsm.Machine
+	cluster        *cluster.Node
+	proposer       *proposer.Proposer
+	audit          *audit.Log
+	silences       *oncall.Store
+	alerts         *alert.Store
+	dispatcher     *dispatcher.Dispatcher
+	acks           *ack.Index
+	exchange       *exchange.Exchange
+	partner        *partner.Link
+	rollout        *rollout.Manager
+	apiConfig      atomic.Pointer[backend.Config]
+	inherited      atomic.Pointer[model.Inherited] // nil unless an import is pending
+	proofs         *proof.Tracker
+	sources        *health.Sources
+	posters        *access.PosterLog
+	losses         *intake.Losses
+	reporter       *health.Reporter
+	collector      atomic.Pointer[health.Collector]
+	tlsFile        *tlsfile.File // nil without --cluster.tls-config
+	backups        *snapshot.Service
+	tracing        *tracing.Exporter
+	events         *event.Recorder
+	changes        *event.History
+	startEventOnce sync.Once
+	web            *httpapi.Server
 }
 
 // Open builds a node and starts it. When it returns, the API is being served; Ready reports when
 // the node has become a member of a cluster. After an error, everything that was opened is closed
 // again.
 func Open(ctx context.Context, o Options) (*Node, error) {
-	o.fill()
+	o.setDefaults()
 	if err := o.Settings.Validate(); err != nil {
 		return nil, err
 	}
@@ -104,19 +104,19 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.openListeners,
 		func() error { return asDataError(n.resumeJoin()) },
 		func() error { return asDataError(n.openData()) },
-		n.checkFirst,
-		n.openCluster,
-		n.openTracing,
+		n.checkFirstConfig,
+		n.startCluster,
+		n.startTracing,
 		n.openEvents,
 		n.openSilences,
-		n.openPartner,
-		n.openDispatcher,
-		n.openConfigs,
+		n.startPartner,
+		n.startDispatcher,
+		n.startRollout,
 		n.startJoiner,
-		n.openBackups,
+		n.startBackups,
 		n.startReporter,
 		n.startSilenceRules,
-		func() error { return n.openWeb(ctx) },
+		func() error { return n.startWeb(ctx) },
 	} {
 		err := step()
 		if err == nil {
@@ -147,10 +147,10 @@ func (n *Node) Left() <-chan struct{} { return n.left }
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
 // requestRestart asks the node's owner to restart it.
-func (n *Node) restartSoon() { n.restarting.Do(func() { close(n.restart) }) }
+func (n *Node) requestRestart() { n.restartOnce.Do(func() { close(n.restart) }) }
 
 // requestStop asks the node's owner to stop it.
-func (n *Node) stopSoon() { n.leaving.Do(func() { close(n.left) }) }
+func (n *Node) requestStop() { n.leaveOnce.Do(func() { close(n.left) }) }
 
 // Ready is closed when the node is a member of a cluster and has caught up.
 func (n *Node) Ready() <-chan struct{} { return n.cluster.Ready() }
@@ -184,7 +184,7 @@ func (n *Node) Reload(ctx context.Context) error {
 
 // startTask runs f in a goroutine until the node is closed, and then gives it timeout to return. If
 // f returns an error before that, the node has failed.
-func (n *Node) background(name string, within time.Duration, f func(context.Context) error) {
+func (n *Node) startTask(name string, timeout time.Duration, f func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -193,7 +193,7 @@ func (n *Node) background(name string, within time.Duration, f func(context.Cont
 			n.fail(fmt.Errorf("%s: %w", name, err))
 		}
 	}()
-	n.closers.push(name, within, func(context.Context) error {
+	n.closers.push(name, timeout, func(context.Context) error {
 		cancel()
 		<-done
 		return nil
@@ -201,7 +201,7 @@ func (n *Node) background(name string, within time.Duration, f func(context.Cont
 }
 
 func (n *Node) fail(err error) {
-	n.failure.Do(func() { n.failed <- err })
+	n.failOnce.Do(func() { n.failed <- err })
 }
 
 // closers is a stack of cleanup functions. It is safe for concurrent use, and runs each function
@@ -215,18 +215,18 @@ type closer struct {
 	name string
 	// timeout is the deadline of the context of close. If close has not returned closeGraceTimeout
 	// later, it is abandoned.
-	within time.Duration
-	close  func(context.Context) error
+	timeout time.Duration
+	close   func(context.Context) error
 }
 
 // closeGraceTimeout is how long a closer may take to return after its context is done.
-const closeGrace = time.Second
+const closeGraceTimeout = time.Second
 
 // push adds a closer to the stack.
-func (c *closers) push(name string, within time.Duration, close func(context.Context) error) {
+func (c *closers) push(name string, timeout time.Duration, cleanup func(context.Context) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stack = append(c.stack, closer{name, within, close})
+	c.stack = append(c.stack, closer{name, timeout, cleanup})
 }
 
 // closeAll runs all closers, last pushed first. An error or a timeout of one closer does not keep
@@ -257,7 +257,7 @@ func (c *closers) pop() (closer, bool) {
 }
 
 func (c *closer) run(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, c.within)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- c.close(ctx) }()
@@ -266,12 +266,12 @@ func (c *closer) run(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 	}
-	grace := time.NewTimer(closeGrace)
+	grace := time.NewTimer(closeGraceTimeout)
 	defer grace.Stop()
 	select {
 	case err := <-done:
 		return err
 	case <-grace.C:
-		return fmt.Errorf("abandoned after %s", c.within+closeGrace)
+		return fmt.Errorf("abandoned after %s", c.timeout+closeGraceTimeout)
 	}
 }

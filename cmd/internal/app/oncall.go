@@ -33,7 +33,7 @@ func (n *Node) openSilences() error {
 // startSilenceRules starts the leader's loop for silences that repeat or last until resolved.
 func (n *Node) startSilenceRules() error {
 	isLeader := func() bool { return n.cluster.Status().Node.State == model.StateLeader }
-	n.background("silence rules", closeFile, func(ctx context.Context) error {
+	n.startTask("silence rules", closeTimeout, func(ctx context.Context) error {
 		return n.silences.RunSilenceRules(ctx, n.alerts, isLeader)
 	})
 	return nil

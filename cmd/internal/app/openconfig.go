@@ -20,14 +20,14 @@ import (
 // checkFirstConfig prepares loading configurations, and validates the file of a node that has no
 // other configuration. Such a node notifies by that file until it has a cluster, or bootstraps one
 // with it. A former member gets the cluster's version from its log or from its peers instead.
-func (n *Node) checkFirst() error {
+func (n *Node) checkFirstConfig() error {
 	s := &n.opts.Settings
 	n.crashGuard = rollout.OpenCrashGuard(s.DataDir, n.opts.Logger)
-	n.load = n.loadOptions()
+	n.loadOpts = n.loadOptions()
 	if n.machine.View().Config() != nil || datadir.WasMember(s.DataDir) || n.joinState.PreviousConfig() != nil {
 		return nil
 	}
-	if _, err := rollout.ReadNew(s.ConfigFile, nil, n.load, n.opts.Logger); err != nil {
+	if _, err := rollout.ReadNew(s.ConfigFile, nil, n.loadOpts, n.opts.Logger); err != nil {
 		return fmt.Errorf("--config.file=%s cannot be the first configuration of this node:\n%w", s.ConfigFile, err)
 	}
 	return nil
@@ -42,7 +42,7 @@ func (o *Options) dropEmptyPeers() error {
 	if len(peers) == len(given) {
 		return nil
 	}
-	if len(peers) == 0 && !hasLog(o.Settings.DataDir) {
+	if len(peers) == 0 && !hasRaftLog(o.Settings.DataDir) {
 		return errors.New("--cluster.peer is empty: set it to the HOST:PORT of another node's cluster address, or omit the flag on the node that bootstraps the cluster")
 	}
 	o.Logger.Warn("Ignoring empty --cluster.peer", "peers", peers)
@@ -51,16 +51,16 @@ func (o *Options) dropEmptyPeers() error {
 }
 
 // hasRaftLog reports whether the node has been part of a cluster before.
-func hasLog(dir string) bool {
+func hasRaftLog(dir string) bool {
 	entries, err := os.ReadDir(filepath.Join(dir, "raft"))
 	return err == nil && len(entries) > 0
 }
 
 // startRollout starts following the cluster's configuration.
-func (n *Node) openConfigs() error {
+func (n *Node) startRollout() error {
 	n.rollout = rollout.New(rollout.Options{
 		File:       n.opts.Settings.ConfigFile,
-		Load:       n.load,
+		Load:       n.loadOpts,
 		Previous:   n.joinState.PreviousConfig(),
 		Machine:    n.machine,
 		Proposer:   n.proposer,
@@ -72,7 +72,7 @@ func (n *Node) openConfigs() error {
 		Logger:     n.opts.Logger,
 		Registerer: n.opts.Registerer,
 	})
-	n.background("configuration", closeFile, func(ctx context.Context) error {
+	n.startTask("configuration", closeTimeout, func(ctx context.Context) error {
 		// Start returns once Alertmanager's silences are in effect here, so no configuration runs without them.
 		imported := n.importer().Start(ctx)
 		n.rollout.Run(ctx, imported)
@@ -86,7 +86,7 @@ func (n *Node) openConfigs() error {
 func (n *Node) importer() *amimport.Importer {
 	s := &n.opts.Settings
 	return amimport.New(amimport.Options{
-		DataDir: s.DataDir, Retention: s.Retention, ConfigFile: s.ConfigFile, Load: n.load,
+		DataDir: s.DataDir, Retention: s.Retention, ConfigFile: s.ConfigFile, Load: n.loadOpts,
 		Machine: n.machine, Proposer: n.cluster.Raft, Overlays: n.cluster.Offline, Ready: n.cluster.Ready(),
 		Inherited: &n.inherited, Now: n.opts.Now, Logger: n.opts.Logger,
 	})
@@ -95,19 +95,19 @@ func (n *Node) importer() *amimport.Importer {
 func (n *Node) loadOptions() config.Options {
 	return config.Options{
 		BaseDir:     filepath.Dir(n.opts.Settings.ConfigFile),
-		ExternalURL: n.external,
+		ExternalURL: n.externalURL,
 		Active:      func() *model.ConfigVersion { return n.machine.View().Config() },
 		LeaveOut:    n.crashGuard.LeaveOut,
-		OwnURL:      ownURL(n.external, n.listeners),
+		OwnURL:      ownURL(n.externalURL, n.listeners),
 		Logger:      n.opts.Logger,
-		Dial:        n.opts.Replace.ReceiverDial,
+		Dial:        n.opts.Overrides.ReceiverDial,
 		Metrics:     notify.NewMetrics(notify.MetricsOptions{Registerer: n.opts.Registerer, ReceiverNames: n.opts.Features.EnableReceiverNamesInMetrics()}),
 	}
 }
 
 // vote checks a version of the configuration that another node is about to propose.
 func (n *Node) vote(ctx context.Context, request []byte) ([]byte, error) {
-	return rollout.Vote(ctx, n.load, request)
+	return rollout.Vote(ctx, n.loadOpts, request)
 }
 
 // configTarget implements rollout.Dispatcher.
@@ -122,7 +122,7 @@ func (t configTarget) Apply(c *config.Config) error {
 }
 
 func (t configTarget) Renumber(c *config.Config) {
-	t.n.dispatch.SetConfigRev(c.Rev)
+	t.n.dispatcher.SetConfigRev(c.Rev)
 	t.n.apiConfig.Store(apiConfigOf(c))
 }
 

@@ -9,18 +9,18 @@ import (
 
 // startPartner starts the link to the partner cluster. It is idle until a configuration names a
 // partner.
-func (n *Node) openPartner() error {
+func (n *Node) startPartner() error {
 	n.partner = partner.New(partner.Options{
 		Self: n.cluster.ID(), Raft: n.cluster.Raft, Quorum: n.cluster.Peers.Quorum, Now: n.cluster.Now,
 		View: n.machine.View, Shared: dispatcher.IsShared, Logger: n.opts.Logger,
 	})
-	n.background("partner link", closeFile, n.partner.Run)
+	n.startTask("partner link", closeTimeout, n.partner.Run)
 	n.partner.RegisterMetrics(n.opts.Registerer)
 	return nil
 }
 
 // partnerConfig returns the link's part of c, or nil if c has no partner.
-func partnerOf(c *config.Config) *partner.Config {
+func partnerConfig(c *config.Config) *partner.Config {
 	p := c.Extensions.Partner
 	if p == nil {
 		return nil

@@ -13,10 +13,10 @@ import (
 )
 
 // clusterSecurity loads the credentials with which nodes authenticate each other.
-func (n *Node) security() (cluster.Security, error) {
-	s := n.opts.Replace.Security
-	n.proofs = proof.New(n.opts.Settings.ConfigFile, n.load.BaseDir, n.machine, n.opts.Logger)
-	n.background("proofs", closeFile, n.proofs.Run)
+func (n *Node) clusterSecurity() (cluster.Security, error) {
+	s := n.opts.Overrides.Security
+	n.proofs = proof.New(n.opts.Settings.ConfigFile, n.loadOpts.BaseDir, n.machine, n.opts.Logger)
+	n.startTask("proofs", closeTimeout, n.proofs.Run)
 	s.Proofs = n.proofs.Proofs
 	c := &n.opts.Settings.Cluster
 	if c.TLSConfigFile != "" {
@@ -62,6 +62,6 @@ func (n *Node) ownCertificates(path string) (*pki.Own, error) {
 		n.opts.Logger.Error("Failed to load --cluster.tls-config; notifying without a quorum",
 			"err", err, "next", "restore the files; they are read for each connection, so no restart is needed")
 	}
-	n.background("TLS file check", closeFile, n.tlsFile.Run)
+	n.startTask("TLS file check", closeTimeout, n.tlsFile.Run)
 	return &pki.Own{ServerConfig: n.tlsFile.ServerConfig, ClientConfig: n.tlsFile.ClientConfig}, nil
 }

@@ -102,7 +102,7 @@ func onLoopbackWith(t *testing.T, logger *slog.Logger, change func(*app.Settings
 	}
 	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
 	change(&s)
-	n, err := app.Open(t.Context(), app.Options{Settings: s, Logger: logger, Replace: app.Replace{NoWeb: true}})
+	n, err := app.Open(t.Context(), app.Options{Settings: s, Logger: logger, Overrides: app.Overrides{NoWeb: true}})
 	if err == nil {
 		t.Cleanup(func() { _ = n.Close(context.Background()) })
 	}

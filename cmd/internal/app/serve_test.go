@@ -23,7 +23,7 @@ func TestStopWhileStarting(t *testing.T) {
 	s.Cluster.ListenAddress, s.Raft.ListenAddress = "127.0.0.1:0", "127.0.0.1:0"
 	s.Cluster.Peers = []string{"127.0.0.1:1"}
 	serve := func(ctx context.Context, log *lines) error {
-		return app.Serve(ctx, app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(log, nil)), Replace: app.Replace{NoWeb: true}}, nil)
+		return app.Serve(ctx, app.Options{Settings: s, Logger: slog.New(slog.NewTextHandler(log, nil)), Overrides: app.Overrides{NoWeb: true}}, nil)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

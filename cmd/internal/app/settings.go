@@ -117,7 +117,7 @@ type RaftSettings struct {
 }
 
 // defaultClusterPort is the default port between nodes.
-const usualPort = "9094"
+const defaultClusterPort = "9094"
 
 // DefaultAdminSocket is the name of the admin socket in the data directory.
 const DefaultAdminSocket = "admin.sock"
@@ -138,7 +138,7 @@ func DefaultSettings() Settings {
 			AdminSocket:     DefaultAdminSocket,
 		},
 		Cluster: ClusterSettings{
-			ListenAddress: "0.0.0.0:" + usualPort,
+			ListenAddress: "0.0.0.0:" + defaultClusterPort,
 			PeerTimeout:   15 * time.Second,
 			Gossip: gossip.Timing{
 				PeersResolveTimeout: 15 * time.Second,
@@ -175,7 +175,7 @@ type Options struct {
 	// Features is the result of UseFeatures. If it is nil, no feature is enabled.
 	Features featurecontrol.Flagger
 
-	Replace Replace
+	Overrides Overrides
 
 	// web holds the HTTP listeners across restarts of the node; nil if the node owns them.
 	web *sharedListeners
@@ -184,7 +184,7 @@ type Options struct {
 }
 
 // Overrides lets tests replace parts of a node. The zero value replaces nothing.
-type Replace struct {
+type Overrides struct {
 	// NoWeb disables the HTTP listeners. Use Node.Handler instead.
 	NoWeb bool
 	// Listeners replaces the listeners that the settings name.
@@ -198,7 +198,7 @@ type Replace struct {
 	ReceiverDial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-func (o *Options) fill() {
+func (o *Options) setDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -80,12 +80,12 @@ func (l *borrowedListener) Close() error {
 }
 
 // quiesceTimeout limits quiesceWeb.
-const quiesceTime = time.Second
+const quiesceTimeout = time.Second
 
 // quiesceWeb stops accepting connections and waits until the accepted ones are served. Without it,
 // http.Server.Shutdown would drop a connection whose request it has not read yet.
 func (n *Node) quiesceWeb(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, quiesceTime)
+	ctx, cancel := context.WithTimeout(ctx, quiesceTimeout)
 	defer cancel()
 	for _, l := range n.listeners {
 		if b, ok := l.(*borrowedListener); ok && b.pause() == nil {

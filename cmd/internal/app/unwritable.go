@@ -44,11 +44,11 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 	if n, err = Open(ctx, o.withOwnRegistry()); err != nil {
 		return nil, fmt.Errorf("%w\nthe node cannot run on a temporary copy of --storage.path either: %w", cause, err)
 	}
-	n.background("data directory probe", closeFile, func(ctx context.Context) error {
+	n.startTask("data directory probe", closeTimeout, func(ctx context.Context) error {
 		for wait := firstProbe; clock.Sleep(ctx, wait); wait = probeInterval {
 			if temp.Probe(stateFile, localFile, alertsFile) == nil {
 				o.Logger.Info("Data directory is writable again; restarting on it", "dir", temp.Original)
-				n.restartSoon()
+				n.requestRestart()
 				break
 			}
 		}
@@ -61,7 +61,7 @@ func openOrCopy(ctx context.Context, o Options, firstProbe time.Duration) (*Node
 // without a quorum, to be copied back when the node has closed its files.
 func (n *Node) closeTempCopy() error {
 	if temp := n.opts.temp; temp != nil {
-		n.closers.push("temporary copy of the data directory", closeFile, func(context.Context) error {
+		n.closers.push("temporary copy of the data directory", closeTimeout, func(context.Context) error {
 			if err := temp.Close(localFile, alertsFile); err != nil {
 				n.opts.Logger.Warn("Failed to save recent alerts and notifications; some may be sent again", "err", err)
 			}

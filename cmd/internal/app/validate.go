@@ -15,97 +15,97 @@ import (
 var ErrSettings = errors.New("bad flag")
 
 // IsClustered reports whether the node listens for other nodes.
-func (s *Settings) Clustered() bool { return s.Cluster.ListenAddress != "" }
+func (s *Settings) IsClustered() bool { return s.Cluster.ListenAddress != "" }
 
 // Validate returns all problems of the settings, each with the name of its flag. It performs no
 // I/O.
 func (s *Settings) Validate() error {
-	var bad complaints
-	bad.positive("--data.retention", s.Retention)
-	bad.positive("--data.maintenance-interval", s.MaintenanceInterval)
-	bad.positive("--alerts.gc-interval", s.Alerts.GCInterval)
-	bad.positive("--dispatch.maintenance-interval", s.Dispatch.MaintenanceInterval)
+	var errs flagErrors
+	errs.checkPositive("--data.retention", s.Retention)
+	errs.checkPositive("--data.maintenance-interval", s.MaintenanceInterval)
+	errs.checkPositive("--alerts.gc-interval", s.Alerts.GCInterval)
+	errs.checkPositive("--dispatch.maintenance-interval", s.Dispatch.MaintenanceInterval)
 	if s.DataDir == "" {
-		bad.say("--storage.path must not be empty")
+		errs.addf("--storage.path must not be empty")
 	}
 	if s.MemLimitRefresh < 0 {
-		bad.say("--auto-gomemlimit.refresh-interval must not be negative")
+		errs.addf("--auto-gomemlimit.refresh-interval must not be negative")
 	}
 	if s.MemLimitRatio <= 0 || s.MemLimitRatio > 1 {
-		bad.say("--auto-gomemlimit.ratio must be greater than 0 and at most 1, not %v", s.MemLimitRatio)
+		errs.addf("--auto-gomemlimit.ratio must be greater than 0 and at most 1, not %v", s.MemLimitRatio)
 	}
 	if _, err := regexp.Compile(s.Web.Server.CORSOrigin); err != nil {
-		bad.say("--web.cors.origin: %w", err)
+		errs.addf("--web.cors.origin: %w", err)
 	}
-	bad.browserNames(&s.Web)
+	errs.checkBrowserNames(&s.Web)
 	if s.Web.Server.MaxBodyBytes <= 0 {
-		bad.say("--web.max-body-bytes must be greater than 0, not %d", s.Web.Server.MaxBodyBytes)
+		errs.addf("--web.max-body-bytes must be greater than 0, not %d", s.Web.Server.MaxBodyBytes)
 	}
 	if !s.Web.SystemdSocket && len(s.Web.ListenAddresses) == 0 {
-		bad.say("--web.listen-address must name an address, unless --web.systemd-socket is set")
+		errs.addf("--web.listen-address must name an address, unless --web.systemd-socket is set")
 	}
-	s.validateCluster(&bad)
-	return errors.Join(bad...)
+	s.validateCluster(&errs)
+	return errors.Join(errs...)
 }
 
-func (s *Settings) validateCluster(bad *complaints) {
+func (s *Settings) validateCluster(errs *flagErrors) {
 	c, r := &s.Cluster, &s.Raft
 	if r.BootstrapExpect < 0 {
-		bad.say("--raft.bootstrap-expect must not be negative, not %d", r.BootstrapExpect)
+		errs.addf("--raft.bootstrap-expect must not be negative, not %d", r.BootstrapExpect)
 	}
-	if !s.Clustered() {
+	if !s.IsClustered() {
 		if len(c.Peers) > 0 || r.BootstrapExpect > 1 {
-			bad.say("--cluster.peer and --raft.bootstrap-expect need a --cluster.listen-address")
+			errs.addf("--cluster.peer and --raft.bootstrap-expect need a --cluster.listen-address")
 		}
 		return
 	}
-	bad.positive("--cluster.peer-timeout", c.PeerTimeout)
-	bad.positive("--cluster.peers-resolve-timeout", c.Gossip.PeersResolveTimeout)
-	bad.positive("--cluster.gossip-interval", c.Gossip.GossipInterval)
-	bad.positive("--cluster.pushpull-interval", c.Gossip.PushPullInterval)
-	bad.positive("--cluster.tcp-timeout", c.Gossip.TCPTimeout)
-	bad.positive("--cluster.probe-timeout", c.Gossip.ProbeTimeout)
-	bad.positive("--cluster.probe-interval", c.Gossip.ProbeInterval)
-	bad.positive("--cluster.reconnect-interval", c.Gossip.ReconnectInterval)
-	bad.positive("--cluster.reconnect-timeout", c.Gossip.ReconnectTimeout)
-	bad.hostPort("--cluster.listen-address", c.ListenAddress)
-	bad.ipPort("--cluster.advertise-address", c.AdvertiseAddress)
-	bad.hostPort("--raft.listen-address", r.ListenAddress)
-	bad.hostPort("--raft.advertise-address", r.AdvertiseAddress)
+	errs.checkPositive("--cluster.peer-timeout", c.PeerTimeout)
+	errs.checkPositive("--cluster.peers-resolve-timeout", c.Gossip.PeersResolveTimeout)
+	errs.checkPositive("--cluster.gossip-interval", c.Gossip.GossipInterval)
+	errs.checkPositive("--cluster.pushpull-interval", c.Gossip.PushPullInterval)
+	errs.checkPositive("--cluster.tcp-timeout", c.Gossip.TCPTimeout)
+	errs.checkPositive("--cluster.probe-timeout", c.Gossip.ProbeTimeout)
+	errs.checkPositive("--cluster.probe-interval", c.Gossip.ProbeInterval)
+	errs.checkPositive("--cluster.reconnect-interval", c.Gossip.ReconnectInterval)
+	errs.checkPositive("--cluster.reconnect-timeout", c.Gossip.ReconnectTimeout)
+	errs.checkHostPort("--cluster.listen-address", c.ListenAddress)
+	errs.checkIPPort("--cluster.advertise-address", c.AdvertiseAddress)
+	errs.checkHostPort("--raft.listen-address", r.ListenAddress)
+	errs.checkHostPort("--raft.advertise-address", r.AdvertiseAddress)
 	if strings.ContainsFunc(c.PeerName, unicode.IsControl) {
-		bad.say("--cluster.peer-name %q has a control character", c.PeerName)
+		errs.addf("--cluster.peer-name %q has a control character", c.PeerName)
 	}
 	for _, p := range c.Peers {
-		bad.hostPort("--cluster.peer", p)
+		errs.checkHostPort("--cluster.peer", p)
 	}
 	if r.BootstrapExpect > 1 && len(c.Peers) == 0 {
-		bad.say("--raft.bootstrap-expect=%d needs --cluster.peer to find the other nodes", r.BootstrapExpect)
+		errs.addf("--raft.bootstrap-expect=%d needs --cluster.peer to find the other nodes", r.BootstrapExpect)
 	}
 }
 
 // flagErrors collects errors, so that the operator sees all of them at once.
-type complaints []error
+type flagErrors []error
 
-func (c *complaints) say(format string, args ...any) {
+func (c *flagErrors) addf(format string, args ...any) {
 	*c = append(*c, fmt.Errorf("%w: "+format, append([]any{ErrSettings}, args...)...))
 }
 
-func (c *complaints) positive(flag string, d time.Duration) {
+func (c *flagErrors) checkPositive(flag string, d time.Duration) {
 	if d <= 0 {
-		c.say("%s must be greater than 0, not %s", flag, d)
+		c.addf("%s must be greater than 0, not %s", flag, d)
 	}
 }
 
-func (c *complaints) hostPort(flag, address string) {
+func (c *flagErrors) checkHostPort(flag, address string) {
 	if address == "" {
 		return
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		c.say("%s %q is not host:port", flag, address)
+		c.addf("%s %q is not host:port", flag, address)
 	}
 }
 
-func (c *complaints) ipPort(flag, address string) {
+func (c *flagErrors) checkIPPort(flag, address string) {
 	if address == "" {
 		return
 	}
@@ -113,7 +113,7 @@ func (c *complaints) ipPort(flag, address string) {
 		return // only the port is given; the host is detected
 	}
 	if _, err := netip.ParseAddrPort(address); err != nil {
-		c.say("%s %q is not IP:port (a host name is not enough: peers need an address)", flag, address)
+		c.addf("%s %q is not IP:port (a host name is not enough: peers need an address)", flag, address)
 	}
 }
 
@@ -123,11 +123,11 @@ var (
 )
 
 // checkBrowserNames checks the names under which browsers reach the nodes.
-func (c *complaints) browserNames(w *WebSettings) {
+func (c *flagErrors) checkBrowserNames(w *WebSettings) {
 	if w.AdvertiseAddress != "" && !hostAndPort.MatchString(w.AdvertiseAddress) {
-		c.say("--web.advertise-address must be a host with its port, such as node1.example.com:9093, not %q", w.AdvertiseAddress)
+		c.addf("--web.advertise-address must be a host with its port, such as node1.example.com:9093, not %q", w.AdvertiseAddress)
 	}
 	if w.Server.CookieDomain != "" && !domainName.MatchString(w.Server.CookieDomain) {
-		c.say("--web.cookie-domain must be a domain such as tocsin.example.com, not %q", w.Server.CookieDomain)
+		c.addf("--web.cookie-domain must be a domain such as tocsin.example.com, not %q", w.Server.CookieDomain)
 	}
 }

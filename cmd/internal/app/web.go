@@ -34,20 +34,20 @@ import (
 )
 
 // drainTimeout is how long requests in flight may take when the node stops.
-const drainWeb = 5 * time.Second
+const drainTimeout = 5 * time.Second
 
 // openListeners binds the API's addresses. It runs first, because other steps need the port, and a
 // port in use is the most common mistake.
 func (n *Node) openListeners() error {
 	s := &n.opts.Settings
-	n.listeners = n.opts.Replace.Listeners
-	if n.listeners == nil && !n.opts.Replace.NoWeb {
+	n.listeners = n.opts.Overrides.Listeners
+	if n.listeners == nil && !n.opts.Overrides.NoWeb {
 		ls, err := n.opts.web.open(s.Web)
 		if err != nil {
 			return err
 		}
 		n.listeners = ls
-		n.closers.push("HTTP listeners", closeFile, func(context.Context) error {
+		n.closers.push("HTTP listeners", closeTimeout, func(context.Context) error {
 			closeListeners(ls)
 			return nil
 		})
@@ -56,12 +56,12 @@ func (n *Node) openListeners() error {
 	if err != nil {
 		return err
 	}
-	n.external = external
+	n.externalURL = external
 	return nil
 }
 
 // startWeb starts serving the HTTP API.
-func (n *Node) openWeb(ctx context.Context) error {
+func (n *Node) startWeb(ctx context.Context) error {
 	web, err := httpapi.New(n.webOptions())
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (n *Node) openWeb(ctx context.Context) error {
 		return nil
 	}
 	n.awaitConfig(ctx)
-	socket, err := n.openSocket()
+	socket, err := n.openAdminSocket()
 	if err != nil {
 		return err
 	}
@@ -83,39 +83,39 @@ func (n *Node) openWeb(ctx context.Context) error {
 func (n *Node) webOptions() httpapi.Options {
 	svc := &backend.Services{
 		Alerts:     n.alerts,
-		Dispatcher: n.dispatch,
+		Dispatcher: n.dispatcher,
 		Silences:   oncall.NewSilences(n.silences, n.proposer.CatchUp, n.opts.Settings.Silences.MaxSizeBytes, n.cluster.Now),
 		Acks:       oncall.NewAcks(n.acks, n.silences, n.proposer.CatchUp, n.cluster.Now),
 		Notes:      oncall.NewNotes(func() ack.RecordView { return n.machine.View() }, n.silences, n.cluster.Now),
 		Config:     n.apiConfig.Load,
 		Status:     n.reporter.Status,
 		Versions:   n.rollout,
-		Planner:    rollout.NewPlanner(n.rollout, n.alerts, n.dispatch, n.acks),
-		Members:    members.NewAdmin(n.cluster.Members, n.audit, n.stopSoon),
+		Planner:    rollout.NewPlanner(n.rollout, n.alerts, n.dispatcher, n.acks),
+		Members:    members.NewAdmin(n.cluster.Members, n.audit, n.requestStop),
 		CatchUp:    n.proposer.CatchUp,
 		LacksState: n.cluster.LacksState,
 		Joining:    n.cluster.CA,
 		Admit:      n.cluster.Members.Admit,
 		Join:       n.joiner.Join,
 		Ledger:     ledgerview.NewHistory(n.machine, n.cluster.Offline.All),
-		Revision:   func() uint64 { return n.dispatch.Revision() + n.machine.View().Index() },
+		Revision:   func() uint64 { return n.dispatcher.Revision() + n.machine.View().Index() },
 		Partner:    func(sums []byte) (any, error) { return n.partner.Report(sums) },
 		Doctor:     func(ctx context.Context) any { return n.Examine(ctx) },
 		Audit:      n.audit,
-		Receivers:  oncall.NewReceivers(n.dispatch, n.audit),
-		Heartbeats: oncall.NewHeartbeats(n.dispatch, n.audit),
-		Access:     n.keys(),
-		Posters:    n.posts,
+		Receivers:  oncall.NewReceivers(n.dispatcher, n.audit),
+		Heartbeats: oncall.NewHeartbeats(n.dispatcher, n.audit),
+		Access:     n.newAccessStore(),
+		Posters:    n.posters,
 		Backups:    n.backups,
 		Reload:     n.Reload,
 		Ready:      n.reporter.Ready,
 	}
 	svc.Ingester = intake.New(intake.Options{
-		Decoder: n.decoder(), Dispatcher: n.dispatch, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
+		Decoder: n.newDecoder(), Dispatcher: n.dispatcher, ResolveTimeout: svc.ResolveTimeout, Changes: n.changes, Losses: n.losses,
 		Registerer: n.opts.Registerer, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
 	svc.Why = why.New(why.Options{
-		Dispatcher: n.dispatch, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
+		Dispatcher: n.dispatcher, Silence: svc.Silences.Silence, Acks: svc.Acks.Of, Notes: svc.Notes.Of, Teams: svc.Teams,
 		History: svc.Ledger.Deliveries, Entries: svc.Ledger.Entries, Changes: n.changes, Losses: n.losses.Recent,
 		Status: svc.Status, Logger: n.opts.Logger, Now: n.cluster.Now,
 	})
@@ -127,7 +127,7 @@ func (n *Node) webOptions() httpapi.Options {
 
 func (n *Node) webSettings() httpapi.Web {
 	w := n.opts.Settings.Web.Server
-	w.ExternalURL, w.MaxConnections = n.external, maxConnections()
+	w.ExternalURL, w.MaxConnections = n.externalURL, maxConnections()
 	return w
 }
 
@@ -143,22 +143,22 @@ func maxConnections() int {
 
 // firstConfigTimeout limits how long a starting node waits for a configuration before it serves
 // requests.
-const firstConfig = 3 * time.Second
+const firstConfigTimeout = 3 * time.Second
 
 // awaitConfig waits briefly for the configuration, so that the first response is as complete as any
 // later one. A node that finds no cluster runs its own file by then.
 func (n *Node) awaitConfig(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, firstConfig)
+	ctx, cancel := context.WithTimeout(ctx, firstConfigTimeout)
 	defer cancel()
 	if err := n.rollout.WaitLoaded(ctx, 0); err != nil {
 		n.opts.Logger.Warn("No configuration yet; accepting alerts, but not sending notifications", "err", err)
 	}
 }
 
-func (n *Node) decoder() *alert.Decoder {
+func (n *Node) newDecoder() *alert.Decoder {
 	return alert.NewDecoder(alert.DecoderOptions{
 		Stored:    n.alerts,
-		IsVital:   n.dispatch.Heartbeats().IsBeat,
+		IsVital:   n.dispatcher.Heartbeats().IsBeat,
 		ValidName: func(name string) bool { return compat.IsValidLabelName(prommodel.LabelName(name)) },
 		MaxBytes:  int(n.opts.Settings.Web.Server.MaxBodyBytes),
 	})
@@ -178,7 +178,7 @@ func (n *Node) serveWeb(socket net.Listener) {
 	if socket != nil {
 		serve(func() error { return n.web.ServeSocket(socket) })
 	}
-	n.closers.push("HTTP server", drainWeb, func(ctx context.Context) error {
+	n.closers.push("HTTP server", drainTimeout, func(ctx context.Context) error {
 		err := n.web.Shutdown(ctx)
 		serving.Wait()
 		if err != nil {
@@ -191,7 +191,7 @@ func (n *Node) serveWeb(socket net.Listener) {
 // Version returns the version of Tocsin, or "0.0.0" if the build did not set one.
 func Version() string { return cmp.Or(version.Version, "0.0.0") }
 
-func thisBuild() model.Build {
+func buildInfo() model.Build {
 	return model.Build{
 		Version:   Version(),
 		Revision:  version.GetRevision(),
@@ -206,7 +206,7 @@ func thisBuild() model.Build {
 // node when the node asks for that. Each value received from reload, which may be nil, reloads the
 // configuration file.
 func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
-	o.fill()
+	o.setDefaults()
 	features, err := UseFeatures(o.Settings.Features, o.Logger)
 	if err != nil {
 		return err
@@ -220,7 +220,7 @@ func Serve(ctx context.Context, o Options, reload <-chan os.Signal) error {
 			return err
 		}
 	}
-	systemd := newSupervisor(o.Logger)
+	systemd := newSystemdNotifier(o.Logger)
 	systemd.notify("STATUS=opening files")
 	o.web = new(sharedListeners)
 	defer o.web.close()
@@ -250,7 +250,7 @@ func (o Options) withOwnRegistry() Options {
 
 // serveOnce opens a node, runs it and closes it. onCopy reports whether the node ran on a temporary
 // copy of its data directory.
-func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload <-chan os.Signal, systemd *supervisor) (onCopy bool, err error) {
+func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload <-chan os.Signal, systemd *systemdNotifier) (onCopy bool, err error) {
 	n, err := openOrCopy(ctx, o, firstProbe)
 	if cause := ctx.Err(); cause != nil && errors.Is(err, cause) {
 		return false, nil // asked to stop while it was starting
@@ -258,8 +258,8 @@ func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload 
 	if err != nil {
 		return false, err
 	}
-	n.background("GC tuning", closeFile, func(ctx context.Context) error {
-		paceCollector(ctx, n.alerts.Len)
+	n.startTask("GC tuning", closeTimeout, func(ctx context.Context) error {
+		tuneGC(ctx, n.alerts.Len)
 		return nil
 	})
 	systemd.ready(n)
@@ -278,7 +278,7 @@ func serveOnce(ctx context.Context, o Options, firstProbe time.Duration, reload 
 
 // wait handles reloads until the node must stop. It returns errRestart, the error that made the
 // node fail, or nil.
-func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *supervisor) error {
+func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *systemdNotifier) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -291,8 +291,8 @@ func (n *Node) wait(ctx context.Context, reload <-chan os.Signal, systemd *super
 		case <-n.Restart():
 			return errRestart
 		case <-reload:
-			asked := access.WithActor(ctx, model.Actor{Name: access.Local})
-			systemd.reload(func() error { return n.Reload(asked) }) // Reload logs its error
+			asLocal := access.WithActor(ctx, model.Actor{Name: access.Local})
+			systemd.reload(func() error { return n.Reload(asLocal) }) // Reload logs its error
 		}
 	}
 }
@@ -311,11 +311,11 @@ func registerBuildInfo(r prometheus.Registerer) error {
 
 // openAdminSocket opens the admin socket, or returns nil if there is none. Failing to open the
 // default socket is not fatal, because the data directory's path may be too long for a socket.
-func (n *Node) openSocket() (net.Listener, error) {
+func (n *Node) openAdminSocket() (net.Listener, error) {
 	settings := n.opts.Settings
 	settings.DataDir = n.opts.storagePath() // where clients look for the socket
 	path := settings.AdminSocket()
-	if path == "" || n.opts.Replace.Listeners != nil {
+	if path == "" || n.opts.Overrides.Listeners != nil {
 		return nil, nil
 	}
 	l, err := httpapi.ListenSocket(path)

@@ -95,7 +95,7 @@ func (r *findings) checkWeb(s *app.Settings) {
 }
 
 func (r *findings) checkPorts(s *app.Settings) {
-	if !s.Clustered() {
+	if !s.IsClustered() {
 		r.add(Same, "ports", "", "clustering is off (--cluster.listen-address is empty), so only the API port is used")
 		return
 	}
@@ -103,7 +103,7 @@ func (r *findings) checkPorts(s *app.Settings) {
 }
 
 func (r *findings) checkCluster(s *app.Settings, set *pflag.FlagSet) {
-	if !s.Clustered() {
+	if !s.IsClustered() {
 		return
 	}
 	if n := len(s.Cluster.Peers); n > 0 {

@@ -54,8 +54,8 @@ func (h *host) open(o app.Options) (*app.Node, error) {
 	}
 	o.Settings.DataDir, o.Settings.Cluster.ListenAddress, o.Settings.Cluster.PeerTimeout = h.folder(), on.Address(clusterPort), peerTimeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return on.Dial(ctx, address) }
-	o.Replace = app.Replace{
-		NoWeb: true, LogLimit: o.Replace.LogLimit, ReceiverDial: dial,
+	o.Overrides = app.Overrides{
+		NoWeb: true, LogLimit: o.Overrides.LogLimit, ReceiverDial: dial,
 		Transports: cluster.Transports{Stream: stream, Packets: packets, Dial: on.Dial, Resolve: on.Resolve},
 	}
 	node, err := app.Open(context.Background(), o)
@@ -127,7 +127,7 @@ func (m *member) start() {
 	var err error
 	p := m.newProcess()
 	p.run(func() {
-		node, err = m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Replace: app.Replace{LogLimit: limit}})
+		node, err = m.open(app.Options{Settings: s, Now: m.now, Logger: m.logger(), Overrides: app.Overrides{LogLimit: limit}})
 	})
 	if err != nil {
 		m.w.violate("start", "%s did not start: %v", m.name, err)
