@@ -170,22 +170,6 @@ func toPeerProbe(r *cluster.ProbeResult) doctor.PeerProbe {
 	}
 }
 
-// probeReceivers connects to the addresses of all integrations.
-func (c *Collector) probeReceivers(ctx context.Context) []doctor.Target {
-	running := c.reporter.opts.Configs.Running()
-	if running == nil {
-		return nil
-	}
-	var out []doctor.Target
-	for _, t := range running.Targets() {
-		out = append(out, doctor.Target{
-			Receiver: t.Receiver, Integration: t.Integration, Address: t.Address, TLS: t.TLS, Proxy: t.Proxy, Error: t.Problem,
-		})
-	}
-	dialTargets(ctx, out)
-	return out
-}
-
 // firingAlerts returns the alerts that are firing now.
 func (c *Collector) firingAlerts() iter.Seq[*alert.Alert] {
 	now := c.reporter.opts.Cluster.Now()
@@ -193,37 +177,6 @@ func (c *Collector) firingAlerts() iter.Seq[*alert.Alert] {
 		for r := range c.opts.Alerts.All() {
 			if a := r.Load(); !a.Resolved(now) && !yield(a) {
 				return
-			}
-		}
-	}
-}
-
-// The facts that only metrics record.
-const (
-	applyMetric  = "tocsin_fsm_apply_duration_seconds"
-	loopedMetric = "tocsin_forward_looped_total"
-	// minP99Samples is the number of samples needed to report a 99th percentile.
-	minP99Samples = 200
-)
-
-// addMetricFacts sets the fields of f that are derived from metrics.
-func (c *Collector) addMetricFacts(f *doctor.Facts) {
-	if c.opts.Gatherer == nil {
-		return
-	}
-	families, _ := c.opts.Gatherer.Gather() // a partial result is still useful
-	for _, family := range families {
-		for _, m := range family.GetMetric() {
-			switch family.GetName() {
-			case loopedMetric:
-				f.Looped = int(m.GetCounter().GetValue())
-			case applyMetric:
-				total := m.GetHistogram().GetSampleCount()
-				for _, b := range m.GetHistogram().GetBucket() {
-					if total >= minP99Samples && float64(b.GetCumulativeCount()) <= 0.99*float64(total) {
-						f.ApplyP99 = b.GetUpperBound()
-					}
-				}
 			}
 		}
 	}

@@ -115,7 +115,7 @@ func TestStatusNamesNoAddresses(t *testing.T) {
 			t.Fatalf("%d %s", w.Code, w.Body)
 		}
 		body := n.ask("GET", "/api/tocsin/v1/status", "").Body.String()
-		if !strings.Contains(body, "refused in the last 5 minutes: 1;") || !strings.Contains(body, "tocsin doctor") || strings.Contains(body, "10.0.0.77") {
+		if !strings.Contains(body, "rejected in the last 5 minutes: 1;") || !strings.Contains(body, "tocsin doctor") || strings.Contains(body, "10.0.0.77") {
 			t.Errorf("the status is %s", body)
 		}
 	})

@@ -89,7 +89,7 @@ func TestAuditOfWhoHangsUp(t *testing.T) {
 			t.Errorf("asked of a node that is behind: %d", code)
 		}
 		stop()
-		if strings.Contains(log.String(), "has no row") {
+		if strings.Contains(log.String(), "Failed to record action in the audit log") {
 			t.Errorf("the log says\n%s", log.String())
 		}
 	})

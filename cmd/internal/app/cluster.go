@@ -100,27 +100,6 @@ func nodeName(c *ClusterSettings) string {
 	}
 }
 
-// apiAddress returns the address of the API that this node advertises.
-func (n *Node) apiAddress() string {
-	if given := n.opts.Settings.Web.AdvertiseAddress; given != "" {
-		return given
-	}
-	listen := n.WebAddress()
-	_, port, err := net.SplitHostPort(listen)
-	if err != nil {
-		return "" // no listener, or one without a port
-	}
-	interfaces, err := net.InterfaceAddrs()
-	if err != nil {
-		n.opts.Logger.Warn("Failed to list the addresses of this machine", "err", err)
-	}
-	host := advertisedHost("", listen, nil)
-	if host == "" {
-		host = advertisedHost(n.opts.Settings.Cluster.AdvertiseAddress, listen, interfaces)
-	}
-	return net.JoinHostPort(host, port)
-}
-
 // explainClusterError returns an error that names the flag to change if a listen address is in use,
 // and otherwise wraps err.
 func (o *Options) explainClusterError(err error) error {

@@ -265,7 +265,7 @@ func TestMetricsAndSilenceLog(t *testing.T) {
 		}
 	}
 	shut(t, n)
-	if !strings.Contains(logged.String(), `msg="a silence was set"`) {
+	if !strings.Contains(logged.String(), `msg="Silence set"`) {
 		t.Errorf("--log.silences logged\n%s", logged.String())
 	}
 }

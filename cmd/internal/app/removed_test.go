@@ -90,7 +90,7 @@ func TestLeave(t *testing.T) {
 		time.Sleep(time.Minute)
 		leader, others := l.leader()
 		w := leader.do(http.MethodPost, "/api/tocsin/v1/raft/leave", "")
-		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "has left the cluster, and stops") {
+		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "has left the cluster and is stopping") {
 			t.Fatalf("leave: %d %s", w.Code, w.Body)
 		}
 		if !isClosed(leader.Left()) {

@@ -181,7 +181,7 @@ func TestBadSecurityFlags(t *testing.T) {
 		"no such file":                 {token: filepath.Join(dir, "none")},
 		"a token begins with":          {token: write("noise", "hello")},
 		"typing error":                 {token: write("typo", "tocsin-join-1-aaaa")},
-		"exclude each other":           {token: write("both", "x"), tls: good},
+		"mutually exclusive":           {token: write("both", "x"), tls: good},
 		"no tls_server_config":         {tls: write("empty", "{}")},
 		"client_ca_file":               {tls: from("noca.yml", "  client_ca_file: ca.pem\n  client_auth_type: VerifyClientCertIfGiven\n", "")},
 		"name this node's certificate": {tls: from("noclient.yml", "tls_client_config:\n  cert_file: node.pem\n  key_file: node.key\n", "tls_client_config:\n")},

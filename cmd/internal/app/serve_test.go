@@ -62,7 +62,7 @@ func TestPeersWithoutAValue(t *testing.T) {
 	start := func(log *lines, peers ...string) (*app.Node, error) {
 		return onLoopbackWith(t, slog.New(slog.NewTextHandler(log, nil)), func(s *app.Settings) { s.DataDir, s.Cluster.Peers = folder, peers })
 	}
-	if _, err := start(&lines{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: give HOST:PORT") {
+	if _, err := start(&lines{}, "", ""); err == nil || !strings.Contains(err.Error(), "--cluster.peer is empty: set it to the HOST:PORT") {
 		t.Fatalf("a new node with an empty peer: %v", err)
 	}
 	n, err := start(&lines{})
@@ -78,7 +78,7 @@ func TestPeersWithoutAValue(t *testing.T) {
 		t.Fatalf("a member with an empty peer: %v", err)
 	}
 	<-n.Ready()
-	if !strings.Contains(log.String(), "without a value") || strings.Contains(log.String(), "Ignoring invalid peer address") {
+	if !strings.Contains(log.String(), "Ignoring empty --cluster.peer") || strings.Contains(log.String(), "Ignoring invalid peer address") {
 		t.Errorf("it says:\n%s", log.String())
 	}
 }

@@ -1,21 +1,10 @@
 package app
 
 import (
-	"context"
-	"fmt"
-	"log/slog"
-	"net"
+	"path/filepath"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/prometheus/alertmanager/featurecontrol"
-	"github.com/prometheus/client_golang/prometheus"
-
-	"tocsin/cluster"
-	"tocsin/cluster/consensus"
-	"tocsin/cluster/datadir"
 	"tocsin/cluster/gossip"
-	"tocsin/dispatcher/config"
 	"tocsin/httpapi"
 )
 
@@ -155,90 +144,14 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Options configures a [Node]. Only Settings is required.
-type Options struct {
-	Settings Settings
-	// Logger defaults to discarding the log.
-	Logger *slog.Logger
-	// Registerer and Gatherer may be nil. Each node in a process needs its own.
-	Registerer prometheus.Registerer
-	Gatherer   prometheus.Gatherer
-	// Started is the start time of the process. It defaults to the time of Open.
-	Started time.Time
-	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use the corrected
-	// time instead: cluster.Node.Now.
-	Now func() time.Time
-	// Elapsed reads a clock that cannot be set and that keeps running while the machine is
-	// suspended. It defaults to the monotonic clock.
-	Elapsed func() time.Duration
-
-	// Features is the result of UseFeatures. If it is nil, no feature is enabled.
-	Features featurecontrol.Flagger
-
-	Overrides Overrides
-
-	// web holds the HTTP listeners across restarts of the node; nil if the node owns them.
-	web *sharedListeners
-	// temp is set if Settings.DataDir is a temporary copy of --storage.path.
-	temp *datadir.TempCopy
+// AdminSocket returns the path of the admin socket, or "" if it is disabled.
+func (s *Settings) AdminSocket() string {
+	path := s.Web.AdminSocket
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(s.DataDir, path)
 }
 
-// Overrides lets tests replace parts of a node. The zero value replaces nothing.
-type Overrides struct {
-	// NoWeb disables the HTTP listeners. Use Node.Handler instead.
-	NoWeb bool
-	// Listeners replaces the listeners that the settings name.
-	Listeners []net.Listener
-	// Transports, Timing, LogLimit and Security are passed to cluster.Open.
-	Transports cluster.Transports
-	Timing     consensus.Timing
-	LogLimit   int64
-	Security   cluster.Security
-	// ReceiverDial opens all connections to receivers.
-	ReceiverDial func(ctx context.Context, network, address string) (net.Conn, error)
-}
-
-func (o *Options) setDefaults() {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	if o.Features == nil {
-		o.Features = featurecontrol.NoopFlags{}
-	}
-	if o.Started.IsZero() {
-		o.Started = time.Now()
-	}
-}
-
-// UseFeatures parses Alertmanager's feature names and sets the matcher syntax accordingly. The
-// syntax is a global variable of Alertmanager's library, so call UseFeatures before opening any
-// node.
-func UseFeatures(names string, logger *slog.Logger) (featurecontrol.Flagger, error) {
-	features, err := featurecontrol.NewFlags(logger, names)
-	if err != nil {
-		return nil, fmt.Errorf("%w: --enable-feature=%s: %w", ErrSettings, names, err)
-	}
-	if features.EnableMutedAlertsInNflog() {
-		logger.Warn("Feature has no effect in Tocsin", "feature", featurecontrol.FeatureMutedAlertsInNflog)
-	}
-	config.UseMatcherSyntax(features, logger)
-	return features, nil
-}
-
-// limitMemory sets GOMEMLIMIT to a fraction of the container's memory, or else the machine's, and
-// refreshes it until ctx is done. If neither is known, it sets no limit.
-func limitMemory(ctx context.Context, s Settings, logger *slog.Logger) {
-	limit, err := memlimit.Set(
-		memlimit.WithRatio(s.MemLimitRatio),
-		memlimit.WithRefreshInterval(ctx, s.MemLimitRefresh),
-		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)),
-	)
-	if err != nil {
-		logger.Warn("Failed to set GOMEMLIMIT; set it in the environment instead", "err", err)
-		return
-	}
-	logger.Info("GOMEMLIMIT is set", "limit", fmt.Sprintf("%d MiB", limit>>20), "ratio", s.MemLimitRatio)
-}
+// IsClustered reports whether the node listens for other nodes.
+func (s *Settings) IsClustered() bool { return s.Cluster.ListenAddress != "" }

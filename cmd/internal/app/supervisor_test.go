@@ -93,7 +93,7 @@ func TestSystemdIsToldHowTheNodeIs(t *testing.T) {
 	reload, stop := serve(t, alone(t, hookConfig(url)))
 
 	// At once, or when it has what a busy machine makes it wait for.
-	if told := sd.await("STATUS=serves alone"); !strings.Contains(strings.Join(told, "\n"), "READY=1") {
+	if told := sd.await("STATUS=serving as a single node"); !strings.Contains(strings.Join(told, "\n"), "READY=1") {
 		t.Errorf("told %q before it is ready", told)
 	}
 	sd.await("WATCHDOG=1")
@@ -117,7 +117,7 @@ func TestSystemdIsToldWhatANodeWaitsFor(t *testing.T) {
 	o.Settings.Cluster.Peers = []string{"127.0.0.1:1"}
 	_, stop := serve(t, o)
 	defer stop()
-	sd.await("READY=1", "STATUS=waits for ")
+	sd.await("READY=1", "STATUS=waiting for ")
 }
 
 func TestSystemdIsToldThatAReloadFailed(t *testing.T) {

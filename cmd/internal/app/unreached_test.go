@@ -25,7 +25,7 @@ func TestRemovedReceiverIsNotWarnedOf(t *testing.T) {
 			}
 		}
 		warned := func() bool {
-			return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "nothing gets through to team/")
+			return strings.Contains(n.do(http.MethodGet, "/api/tocsin/v1/status", "").Body.String(), "notifications have been failing for team/")
 		}
 		config("10.0.0.99:80")
 		l.post(`{"alertname":"a"}`, time.Now().Add(time.Hour))

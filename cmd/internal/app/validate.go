@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -13,9 +16,6 @@ import (
 
 // ErrSettings is wrapped by every error about an invalid flag.
 var ErrSettings = errors.New("bad flag")
-
-// IsClustered reports whether the node listens for other nodes.
-func (s *Settings) IsClustered() bool { return s.Cluster.ListenAddress != "" }
 
 // Validate returns all problems of the settings, each with the name of its flag. It performs no
 // I/O.
@@ -130,4 +130,27 @@ func (c *flagErrors) checkBrowserNames(w *WebSettings) {
 	if w.Server.CookieDomain != "" && !domainName.MatchString(w.Server.CookieDomain) {
 		c.addf("--web.cookie-domain must be a domain such as tocsin.example.com, not %q", w.Server.CookieDomain)
 	}
+}
+
+// dropEmptyPeers removes empty values of --cluster.peer, which a template with a missing variable
+// produces. It fails if that leaves a new node without peers, because the node would bootstrap its
+// own cluster.
+func (o *Options) dropEmptyPeers() error {
+	given := o.Settings.Cluster.Peers
+	peers := slices.DeleteFunc(slices.Clone(given), func(p string) bool { return p == "" })
+	if len(peers) == len(given) {
+		return nil
+	}
+	if len(peers) == 0 && !hasRaftLog(o.Settings.DataDir) {
+		return errors.New("--cluster.peer is empty: set it to the HOST:PORT of another node's cluster address, or omit the flag on the node that bootstraps the cluster")
+	}
+	o.Logger.Warn("Ignoring empty --cluster.peer", "peers", peers)
+	o.Settings.Cluster.Peers = peers
+	return nil
+}
+
+// hasRaftLog reports whether the node has been part of a cluster before.
+func hasRaftLog(dir string) bool {
+	entries, err := os.ReadDir(filepath.Join(dir, "raft"))
+	return err == nil && len(entries) > 0
 }

@@ -17,9 +17,9 @@ func TestWaitingNodeSaysSo(t *testing.T) {
 		first := l.nodes[0]
 		l.start(first)
 		first.wantReady(t, 10*time.Second, false)
-		first.wantStatus(t, `"no_cluster":"This node has no cluster. It pages by its own file from 00:00:1`)
+		first.wantStatus(t, `"no_cluster":"This node has no cluster. It notifies using its own file from 00:00:1`)
 		first.wantReady(t, 20*time.Second, true)
-		first.wantStatus(t, `"no_cluster":"This node has no cluster. It pages by its own file since 00:00:1`, `others may send the same. It waits for: `)
+		first.wantStatus(t, `"no_cluster":"This node has no cluster. It notifies using its own file since 00:00:1`, `other nodes may send duplicates. It is waiting for:`)
 		if w := first.do(http.MethodGet, "/api/tocsin/v1/config", ""); !strings.Contains(w.Body.String(), `"comment":"this node's own file, until it has a cluster"`) {
 			t.Errorf("what runs: %d %s", w.Code, w.Body)
 		}
@@ -55,7 +55,7 @@ func TestNotReadyBeforeItJoins(t *testing.T) {
 		time.Sleep(time.Minute)
 		l.start(late)
 		late.wantReady(t, time.Minute, false)
-		late.wantStatus(t, `It pages by its own file since`)
+		late.wantStatus(t, `It notifies using its own file since`)
 		if s := late.Cluster().Status(); !strings.Contains(s.Node.Next, "tocsin help recover") {
 			t.Errorf("it waits for %s, and the next step is %q", s.Node.Waiting, s.Node.Next)
 		}

@@ -90,7 +90,7 @@ func TestWaitsForItsPeers(t *testing.T) {
 	if agreed, r := n.Agree(testkit.Mute("a", "b", time.Hour)); agreed || r.Code != http.StatusOK {
 		t.Errorf("POST silence to a waiting node: %v (agreed on: %v), want an emergency silence", r, agreed)
 	}
-	if _, said := n.Log.Wait(15*time.Second, testkit.Containing("It waits for", "no response from "+host+":9094")); !said {
+	if _, said := n.Log.Wait(15*time.Second, testkit.Containing("This node has no cluster", "no response from "+host+":9094")); !said {
 		t.Error("it does not say within 15 s what it waits for")
 	}
 	first := testkit.StartNode(t, testkit.NodeOptions{

@@ -86,7 +86,7 @@ alerting: {alertmanagers: [{static_configs: [{targets: ["node1:9093", "node2:909
 	if m := d.notified("oncall", "HeartbeatLost", "firing"); m.CommonLabels["cluster"] != "eu" || !strings.Contains(m.CommonAnnotations["description"], " from http://") {
 		t.Errorf("the page is %+v", m)
 	}
-	d.says("node2", "tocsin status", "no pings go to snitch")
+	d.says("node2", "tocsin status", "no pings are sent to snitch")
 	d.shows("node3", "/cluster", `class="bad">lost`)
 	pings := len(d.sinks["snitch"].Accepted())
 	d.must("node3", "tocsin heartbeat forget prometheus cluster=eu")

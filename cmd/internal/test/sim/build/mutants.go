@@ -69,7 +69,7 @@ var mutants = []mutant{
 		{"dispatcher/decision.go", "c != nil && !sentDespite(dec.overlays, c) {", "c != nil && (c.Rev == 0 || !sentDespite(nil, c)) {"},
 	}},
 	{"alerts-are-not-exchanged", "reach", 3, []change{
-		{"cmd/internal/app/dispatch.go", "NewStore(n.alerts, n.dispatch.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
+		{"cmd/internal/app/exchange.go", "NewStore(n.alerts, n.dispatcher.Merge", "NewStore(n.alerts, func([]alert.Alert) alert.PutResult { return alert.PutResult{} }"},
 	}},
 	{"emergency-silence-is-forgotten", "emergency", 3, []change{
 		{"cluster/offline/writes.go", "	if !news {\n", "	if news || !news {\n"},

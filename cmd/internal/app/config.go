@@ -2,15 +2,15 @@ package app
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
+	"maps"
 	"path/filepath"
 	"slices"
 
 	"tocsin/cluster/datadir"
 	"tocsin/dispatcher/amimport"
 	"tocsin/dispatcher/config"
+	"tocsin/dispatcher/event"
 	"tocsin/dispatcher/notify"
 	"tocsin/dispatcher/rollout"
 	"tocsin/fsm/model"
@@ -31,29 +31,6 @@ func (n *Node) checkFirstConfig() error {
 		return fmt.Errorf("--config.file=%s cannot be the first configuration of this node:\n%w", s.ConfigFile, err)
 	}
 	return nil
-}
-
-// dropEmptyPeers removes empty values of --cluster.peer, which a template with a missing variable
-// produces. It fails if that leaves a new node without peers, because the node would bootstrap its
-// own cluster.
-func (o *Options) dropEmptyPeers() error {
-	given := o.Settings.Cluster.Peers
-	peers := slices.DeleteFunc(slices.Clone(given), func(p string) bool { return p == "" })
-	if len(peers) == len(given) {
-		return nil
-	}
-	if len(peers) == 0 && !hasRaftLog(o.Settings.DataDir) {
-		return errors.New("--cluster.peer is empty: set it to the HOST:PORT of another node's cluster address, or omit the flag on the node that bootstraps the cluster")
-	}
-	o.Logger.Warn("Ignoring empty --cluster.peer", "peers", peers)
-	o.Settings.Cluster.Peers = peers
-	return nil
-}
-
-// hasRaftLog reports whether the node has been part of a cluster before.
-func hasRaftLog(dir string) bool {
-	entries, err := os.ReadDir(filepath.Join(dir, "raft"))
-	return err == nil && len(entries) > 0
 }
 
 // startRollout starts following the cluster's configuration.
@@ -133,4 +110,23 @@ func apiConfigOf(c *config.Config) *backend.Config {
 		receivers = append(receivers, backend.Receiver{Name: r.Name, Labels: r.Labels})
 	}
 	return &backend.Config{Rev: c.Rev, Original: c.Masked(), Receivers: receivers, ResolveTimeout: c.ResolveTimeout, Teams: c.Extensions.Teams}
+}
+
+// applyConfig passes c to every part of the node that uses it. An error in the tracing
+// configuration is only logged, because it must not stop notifications.
+func (n *Node) applyConfig(c *config.Config) error {
+	n.partner.Use(partnerConfig(c)) // before the dispatcher, whose groups consult the link
+	n.loadOpts.Metrics.Prepare(slices.Collect(maps.Values(c.Receivers)))
+	if err := n.dispatcher.Apply(c, n.loadOpts.Metrics); err != nil {
+		return err
+	}
+	if err := n.tracing.Apply(c.Upstream.TracingConfig); err != nil {
+		n.opts.Logger.Error("Failed to apply tracing configuration", "err", err)
+	}
+	if n.events == nil && event.CountOutputs(c.Upstream.EventRecorder) > 0 {
+		n.opts.Logger.Warn("event_recorder in the configuration has no effect without --enable-feature=event-recorder")
+	}
+	n.events.Apply(c.Upstream.EventRecorder)
+	n.recordStart()
+	return nil
 }

@@ -2,10 +2,14 @@ package app
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"tocsin/cluster/clock"
 )
@@ -39,4 +43,19 @@ func gcPercent(alerts int, live uint64) int {
 	default:
 		return 100
 	}
+}
+
+// limitMemory sets GOMEMLIMIT to a fraction of the container's memory, or else the machine's, and
+// refreshes it until ctx is done. If neither is known, it sets no limit.
+func limitMemory(ctx context.Context, s Settings, logger *slog.Logger) {
+	limit, err := memlimit.Set(
+		memlimit.WithRatio(s.MemLimitRatio),
+		memlimit.WithRefreshInterval(ctx, s.MemLimitRefresh),
+		memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)),
+	)
+	if err != nil {
+		logger.Warn("Failed to set GOMEMLIMIT; set it in the environment instead", "err", err)
+		return
+	}
+	logger.Info("GOMEMLIMIT is set", "limit", fmt.Sprintf("%d MiB", limit>>20), "ratio", s.MemLimitRatio)
 }

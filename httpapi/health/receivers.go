@@ -73,3 +73,19 @@ func dialTargets(ctx context.Context, targets []doctor.Target) {
 		}
 	}
 }
+
+// probeReceivers connects to the addresses of all integrations.
+func (c *Collector) probeReceivers(ctx context.Context) []doctor.Target {
+	running := c.reporter.opts.Configs.Running()
+	if running == nil {
+		return nil
+	}
+	var out []doctor.Target
+	for _, t := range running.Targets() {
+		out = append(out, doctor.Target{
+			Receiver: t.Receiver, Integration: t.Integration, Address: t.Address, TLS: t.TLS, Proxy: t.Proxy, Error: t.Problem,
+		})
+	}
+	dialTargets(ctx, out)
+	return out
+}

@@ -3,82 +3,18 @@ package app
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
-
-	"github.com/coreos/go-systemd/v22/activation"
-	"github.com/mdlayher/vsock"
 
 	"tocsin/httpapi/doctor"
 )
-
-// errNoSystemdSockets is returned if socket activation is enabled but systemd passed no sockets.
-var errNoSystemdSockets = errors.New("systemd passed no sockets: is there a .socket unit?")
-
-// listenWeb opens the API's listeners. After an error, none stays open.
-func listenWeb(w WebSettings) ([]net.Listener, error) {
-	if w.SystemdSocket {
-		ls, err := activation.Listeners()
-		// A descriptor that is not a stream socket comes as nil.
-		ls = slices.DeleteFunc(ls, func(l net.Listener) bool { return l == nil })
-		if err == nil && len(ls) == 0 {
-			err = errNoSystemdSockets
-		}
-		if err != nil {
-			return nil, fmt.Errorf("--web.systemd-socket: %w", err)
-		}
-		return ls, nil
-	}
-	var open []net.Listener
-	for _, address := range w.ListenAddresses {
-		l, err := listenOne(address)
-		if err != nil {
-			closeListeners(open)
-			return nil, listenError("--web.listen-address", address, err)
-		}
-		open = append(open, l)
-	}
-	return open, nil
-}
-
-func listenOne(address string) (net.Listener, error) {
-	if !strings.HasPrefix(address, "vsock://") {
-		return net.Listen("tcp", address)
-	}
-	u, err := url.Parse(address)
-	if err != nil {
-		return nil, err
-	}
-	port, err := strconv.ParseUint(u.Port(), 10, 32)
-	if err != nil {
-		return nil, fmt.Errorf("port %q is not a number", u.Port())
-	}
-	return vsock.Listen(uint32(port), nil)
-}
-
-// listenError wraps err with the name of the flag to change.
-func listenError(flag, address string, err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen on %s=%s: %w: stop the other program, or set another address with %s", flag, address, err, flag)
-	}
-	return fmt.Errorf("listen on %s=%s: %w", flag, address, err)
-}
-
-func closeListeners(ls []net.Listener) {
-	for _, l := range ls {
-		l.Close() // nothing was served on it
-	}
-}
 
 // resolvePeersTimeout limits resolving the names of the peers at startup.
 const resolvePeersTimeout = 3 * time.Second
@@ -248,4 +184,25 @@ func listensAt(l net.Listener, u *url.URL) bool {
 		names = append(names, "localhost")
 	}
 	return slices.Contains(names, u.Hostname())
+}
+
+// apiAddress returns the address of the API that this node advertises.
+func (n *Node) apiAddress() string {
+	if given := n.opts.Settings.Web.AdvertiseAddress; given != "" {
+		return given
+	}
+	listen := n.WebAddress()
+	_, port, err := net.SplitHostPort(listen)
+	if err != nil {
+		return "" // no listener, or one without a port
+	}
+	interfaces, err := net.InterfaceAddrs()
+	if err != nil {
+		n.opts.Logger.Warn("Failed to list the addresses of this machine", "err", err)
+	}
+	host := advertisedHost("", listen, nil)
+	if host == "" {
+		host = advertisedHost(n.opts.Settings.Cluster.AdvertiseAddress, listen, interfaces)
+	}
+	return net.JoinHostPort(host, port)
 }

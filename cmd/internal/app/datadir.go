@@ -76,7 +76,7 @@ func openOrReplace[F any](n *Node, path string, open func() (F, error)) (F, erro
 	if aerr != nil {
 		return f, fmt.Errorf("move the damaged file %s aside: %w", path, aerr)
 	}
-	n.opts.Logger.Error("Damaged file was set aside; recovering from peers or snapshots",
+	n.opts.Logger.Error("File is damaged and was set aside; recovering from peers or snapshots",
 		"file", path, "set_aside_as", aside, "err", err)
 	f, err = open()
 	return f, explainOpenError(path, err)

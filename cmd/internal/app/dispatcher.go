@@ -1,0 +1,107 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/ledgerview"
+	"tocsin/dispatcher"
+	"tocsin/dispatcher/ack"
+	"tocsin/dispatcher/alert"
+	"tocsin/dispatcher/event"
+	"tocsin/dispatcher/silence"
+	"tocsin/fsm"
+	"tocsin/fsm/model"
+)
+
+// dispatcherStopTimeout is how long sends in flight may take when the node stops.
+const dispatcherStopTimeout = 5 * time.Second
+
+// isPermanent reports whether a retry cannot fix an error of the ledger.
+func isPermanent(err error) bool {
+	return errors.Is(err, consensus.ErrRejected) || errors.Is(err, consensus.ErrTooLarge)
+}
+
+// DegradedSince returns the time since which the node has sent without a quorum, or the zero time.
+func (n *Node) DegradedSince() time.Time { return n.dispatcher.DegradedSince() }
+
+// startDispatcher starts the alert store, the alert exchange and the dispatcher.
+func (n *Node) startDispatcher() error {
+	s := &n.opts.Settings
+	n.alerts = alert.NewStore(alert.Options{
+		PerAlertnameLimit: s.Alerts.PerNameLimit,
+		GCInterval:        s.Alerts.GCInterval,
+		Registerer:        n.opts.Registerer,
+		NamesInMetrics:    n.opts.Features.EnableAlertNamesInMetrics(),
+		Now:               n.cluster.Now,
+	})
+	n.acks = ack.NewIndex(n.silences.AckView, n.opts.Logger)
+	n.changes = event.NewHistory(n.cluster.Now, n.opts.Registerer)
+	n.dispatcher = dispatcher.New(n.dispatcherOptions())
+	n.trackSenders()
+	n.recordNewAlerts()
+	saver, err := n.restoreAlerts()
+	if err != nil {
+		return err
+	}
+	n.startExchange()
+	n.startTask("alerts", closeTimeout, func(ctx context.Context) error {
+		n.alerts.Run(ctx, saver.Collected)
+		return nil
+	})
+	n.closers.push("dispatcher", dispatcherStopTimeout, n.dispatcher.Stop)
+	n.startTask("dispatcher loop", dispatcherStopTimeout, func(ctx context.Context) error {
+		if !n.awaitAlertSync(ctx) {
+			return nil
+		}
+		defer n.machine.Observe(func(c fsm.Change) {
+			if c.Silences {
+				n.dispatcher.SilencesChanged()
+			}
+		})()
+		n.cluster.Offline.Writes.Observe(n.dispatcher.SilencesChanged)
+		return n.dispatcher.Run(ctx)
+	})
+	// Let the other nodes take over this node's turns before it stops sending.
+	n.closers.push("draining", closeTimeout, func(context.Context) error {
+		n.cluster.Peers.SetDraining(true)
+		return nil
+	})
+	return nil
+}
+
+// dispatcherOptions connects the dispatcher to the rest of the node.
+func (n *Node) dispatcherOptions() dispatcher.Options {
+	s := &n.opts.Settings
+	silencer := silence.NewSilencer(n.silences.SilenceView)
+	return dispatcher.Options{
+		Ledger:            n.cluster.Ledger,
+		Peers:             n.cluster.Peers,
+		Overlay:           ledgerview.WithExternal(n.cluster.Offline, n.partner, n.inherited.Load, n.machine.View),
+		Silences:          silencer.WithLogger(n.opts.Logger).Register(n.opts.Registerer),
+		Acks:              n.acks,
+		Partner:           n.partner,
+		Store:             n.alerts,
+		Node:              n.cluster.ID(),
+		BootCount:         n.cluster.Epoch(),
+		Outbox:            n.local,
+		Entries:           func() iter.Seq[*model.Entry] { return n.machine.View().Entries() },
+		Claims:            func() iter.Seq[*model.Entry] { return n.machine.View().Claims() },
+		IsPermanent:       isPermanent,
+		InSync:            func() bool { return n.exchange.InStep() },
+		IsBehind:          func(err error) bool { return errors.Is(err, consensus.ErrBehind) },
+		ClusterID:         func() model.ClusterID { return n.machine.View().Cluster() },
+		StartTime:         n.cluster.Now().Add(-time.Since(n.opts.Started)),
+		StartDelay:        s.Dispatch.StartDelay,
+		PeerTimeout:       s.Cluster.PeerTimeout,
+		Events:            n.events,
+		History:           n.changes,
+		GroupKeyInMetrics: n.opts.Features.EnableGroupKeyInMetrics(),
+		Now:               n.cluster.Now,
+		Logger:            n.opts.Logger,
+		Registerer:        n.opts.Registerer,
+	}
+}

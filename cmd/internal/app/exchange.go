@@ -1,0 +1,69 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"tocsin/cluster/exchange"
+	"tocsin/cluster/transport"
+	"tocsin/dispatcher/alertsync"
+)
+
+// exchangeStopTimeout limits sending the last alerts to the peers.
+const exchangeStopTimeout = 3 * time.Second
+
+// startExchange starts exchanging alerts with the other nodes.
+func (n *Node) startExchange() {
+	alerts := alertsync.NewStore(n.alerts, n.dispatcher.Merge, n.cluster.Now)
+	n.exchange = exchange.New(exchange.Options{
+		Self:       string(n.cluster.ID()),
+		Store:      alerts,
+		Peers:      n.exchangePeers,
+		Expected:   len(n.opts.Settings.Cluster.Peers) > 0 || n.joinState.IsPending(),
+		Before:     n.swapOverlays,
+		Dial:       n.joinState.GateDial(n.cluster.DialExchange),
+		Listener:   n.joinState.GateListener(n.cluster.ExchangeListener()),
+		Now:        n.cluster.Now,
+		Logger:     n.cluster.WithNodeNames(n.opts.Logger),
+		Registerer: n.opts.Registerer,
+	})
+	cancel := alerts.Subscribe(n.exchange)
+	n.startTask("alert exchange", exchangeStopTimeout, n.exchange.Run)
+	n.closers.push("exchange subscription", closeTimeout, func(context.Context) error {
+		cancel()
+		return nil
+	})
+}
+
+func (n *Node) exchangePeers() []exchange.Peer {
+	peers := n.cluster.ExchangePeers()
+	out := make([]exchange.Peer, len(peers))
+	for i, p := range peers {
+		out[i] = exchange.Peer{ID: string(p.ID), Address: p.Address}
+	}
+	return out
+}
+
+// swapOverlays exchanges overlays with p after a partition heals, before any alerts. Otherwise p
+// could receive an alert that this node has notified without a quorum, and notify it again. If p
+// responds with an error, the alerts are exchanged anyway.
+func (n *Node) swapOverlays(ctx context.Context, p exchange.Peer) error {
+	err := n.cluster.SwapOverlays(ctx, p.Address)
+	if remote := (*transport.RemoteError)(nil); errors.As(err, &remote) {
+		return nil
+	}
+	return err
+}
+
+// awaitAlertSync waits until this node has the alerts of the reachable nodes, and then enables
+// sending. It returns false if ctx is done first.
+func (n *Node) awaitAlertSync(ctx context.Context) bool {
+	select {
+	case <-n.exchange.Synced():
+		n.cluster.Peers.EnableSending()
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,121 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/coreos/go-systemd/v22/activation"
+	"github.com/mdlayher/vsock"
+
+	"tocsin/httpapi"
+)
+
+// errNoSystemdSockets is returned if socket activation is enabled but systemd passed no sockets.
+var errNoSystemdSockets = errors.New("systemd passed no sockets: is there a .socket unit?")
+
+// listenWeb opens the API's listeners. After an error, none stays open.
+func listenWeb(w WebSettings) ([]net.Listener, error) {
+	if w.SystemdSocket {
+		ls, err := activation.Listeners()
+		// A descriptor that is not a stream socket comes as nil.
+		ls = slices.DeleteFunc(ls, func(l net.Listener) bool { return l == nil })
+		if err == nil && len(ls) == 0 {
+			err = errNoSystemdSockets
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--web.systemd-socket: %w", err)
+		}
+		return ls, nil
+	}
+	var open []net.Listener
+	for _, address := range w.ListenAddresses {
+		l, err := listenOne(address)
+		if err != nil {
+			closeListeners(open)
+			return nil, listenError("--web.listen-address", address, err)
+		}
+		open = append(open, l)
+	}
+	return open, nil
+}
+
+func listenOne(address string) (net.Listener, error) {
+	if !strings.HasPrefix(address, "vsock://") {
+		return net.Listen("tcp", address)
+	}
+	u, err := url.Parse(address)
+	if err != nil {
+		return nil, err
+	}
+	port, err := strconv.ParseUint(u.Port(), 10, 32)
+	if err != nil {
+		return nil, fmt.Errorf("port %q is not a number", u.Port())
+	}
+	return vsock.Listen(uint32(port), nil)
+}
+
+// listenError wraps err with the name of the flag to change.
+func listenError(flag, address string, err error) error {
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("listen on %s=%s: %w: stop the other program, or set another address with %s", flag, address, err, flag)
+	}
+	return fmt.Errorf("listen on %s=%s: %w", flag, address, err)
+}
+
+func closeListeners(ls []net.Listener) {
+	for _, l := range ls {
+		l.Close() // nothing was served on it
+	}
+}
+
+// openListeners binds the API's addresses. It runs first, because other steps need the port, and a
+// port in use is the most common mistake.
+func (n *Node) openListeners() error {
+	s := &n.opts.Settings
+	n.listeners = n.opts.Overrides.Listeners
+	if n.listeners == nil && !n.opts.Overrides.NoWeb {
+		ls, err := n.opts.web.open(s.Web)
+		if err != nil {
+			return err
+		}
+		n.listeners = ls
+		n.closers.push("HTTP listeners", closeTimeout, func(context.Context) error {
+			closeListeners(ls)
+			return nil
+		})
+	}
+	external, err := externalURL(s.Web.ExternalURL, n.WebAddress())
+	if err != nil {
+		return err
+	}
+	n.externalURL = external
+	return nil
+}
+
+// openAdminSocket opens the admin socket, or returns nil if there is none. Failing to open the
+// default socket is not fatal, because the data directory's path may be too long for a socket.
+func (n *Node) openAdminSocket() (net.Listener, error) {
+	settings := n.opts.Settings
+	settings.DataDir = n.opts.storagePath() // where clients look for the socket
+	path := settings.AdminSocket()
+	if path == "" || n.opts.Overrides.Listeners != nil {
+		return nil, nil
+	}
+	l, err := httpapi.ListenSocket(path)
+	if err == nil {
+		n.opts.Logger.Info("Opened admin socket", "socket", path)
+		return l, nil
+	}
+	if n.opts.Settings.Web.AdminSocket != DefaultAdminSocket {
+		return nil, err
+	}
+	n.opts.Logger.Warn("Failed to open admin socket", "err", err, "next", "use a loopback address, or set another path with --web.admin-socket")
+	return nil, nil
+}

@@ -1,0 +1,83 @@
+package app
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/prometheus/alertmanager/featurecontrol"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tocsin/cluster"
+	"tocsin/cluster/consensus"
+	"tocsin/cluster/datadir"
+)
+
+// Options configures a [Node]. Only Settings is required.
+type Options struct {
+	Settings Settings
+	// Logger defaults to discarding the log.
+	Logger *slog.Logger
+	// Registerer and Gatherer may be nil. Each node in a process needs its own.
+	Registerer prometheus.Registerer
+	Gatherer   prometheus.Gatherer
+	// Started is the start time of the process. It defaults to the time of Open.
+	Started time.Time
+	// Now is the machine's wall clock; nil means time.Now. Alerts and silences use the corrected
+	// time instead: cluster.Node.Now.
+	Now func() time.Time
+	// Elapsed reads a clock that cannot be set and that keeps running while the machine is
+	// suspended. It defaults to the monotonic clock.
+	Elapsed func() time.Duration
+
+	// Features is the result of UseFeatures. If it is nil, no feature is enabled.
+	Features featurecontrol.Flagger
+
+	Overrides Overrides
+
+	// web holds the HTTP listeners across restarts of the node; nil if the node owns them.
+	web *sharedListeners
+	// temp is set if Settings.DataDir is a temporary copy of --storage.path.
+	temp *datadir.TempCopy
+}
+
+// Overrides lets tests replace parts of a node. The zero value replaces nothing.
+type Overrides struct {
+	// NoWeb disables the HTTP listeners. Use Node.Handler instead.
+	NoWeb bool
+	// Listeners replaces the listeners that the settings name.
+	Listeners []net.Listener
+	// Transports, Timing, LogLimit and Security are passed to cluster.Open.
+	Transports cluster.Transports
+	Timing     consensus.Timing
+	LogLimit   int64
+	Security   cluster.Security
+	// ReceiverDial opens all connections to receivers.
+	ReceiverDial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+func (o *Options) setDefaults() {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Features == nil {
+		o.Features = featurecontrol.NoopFlags{}
+	}
+	if o.Started.IsZero() {
+		o.Started = time.Now()
+	}
+}
+
+// withOwnRegistry returns o with a new registry for one node. A node's collectors stay registered
+// when it closes.
+func (o Options) withOwnRegistry() Options {
+	if o.Registerer != nil && o.Gatherer != nil {
+		own := prometheus.NewRegistry()
+		o.Registerer, o.Gatherer = own, prometheus.Gatherers{o.Gatherer, own}
+	}
+	return o
+}

@@ -1,0 +1,28 @@
+package app
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"tocsin/dispatcher/tracing"
+)
+
+// tracingStopTimeout limits exporting the last spans.
+const tracingStopTimeout = 6 * time.Second
+
+// startTracing starts the span exporter. A configuration provides its endpoint later.
+func (n *Node) startTracing() error {
+	n.tracing = tracing.NewExporter(n.opts.Logger, filepath.Dir(n.opts.Settings.ConfigFile))
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		n.tracing.Run()
+	}()
+	n.closers.push("tracing", tracingStopTimeout, func(context.Context) error {
+		n.tracing.Stop()
+		<-done
+		return nil
+	})
+	return nil
+}

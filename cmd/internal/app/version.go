@@ -1,0 +1,39 @@
+package app
+
+import (
+	"cmp"
+	"runtime"
+
+	"github.com/prometheus/client_golang/prometheus"
+	versioncollector "github.com/prometheus/client_golang/prometheus/collectors/version"
+	"github.com/prometheus/common/version"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/backend"
+)
+
+// Version returns the version of Tocsin, or "0.0.0" if the build did not set one.
+func Version() string { return cmp.Or(version.Version, "0.0.0") }
+
+func buildInfo() model.Build {
+	return model.Build{
+		Version:   Version(),
+		Revision:  version.GetRevision(),
+		Branch:    version.Branch,
+		BuildUser: version.BuildUser,
+		BuildDate: version.BuildDate,
+		GoVersion: runtime.Version(),
+	}
+}
+
+// registerBuildInfo registers the version of Tocsin, and the version of Alertmanager that it is
+// compatible with.
+func registerBuildInfo(r prometheus.Registerer) error {
+	for program, version := range map[string]string{"tocsin": Version(), "alertmanager": backend.AlertmanagerVersion} {
+		labels := versioncollector.WithExtraConstLabels(prometheus.Labels{"version": version})
+		if err := r.Register(versioncollector.NewCollector(program, labels)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

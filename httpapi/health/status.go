@@ -1,0 +1,100 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"tocsin/fsm/model"
+	"tocsin/httpapi/doctor"
+)
+
+// Status returns the status of the node and its cluster, as served by the API.
+func (r *Reporter) Status() model.Status {
+	s := r.opts.Cluster.Status()
+	s.Build = r.opts.Build
+	s.Node.Started = model.At(r.opts.Started)
+	s.Node.PendingDeliveries, s.Node.DegradedSince = r.opts.Dispatcher.Pending(), model.At(r.opts.Dispatcher.DegradedSince())
+	s.Node.PausedUntil, s.Node.Paused = model.At(r.pausedUntil()), r.describePause()
+	s.Partner = r.partnerStatus()
+	s.Node.Warnings = r.warnings(&s)
+	if s.Node.State == model.StateWaiting {
+		s.Node.NoCluster = withNextStep(r.describeNoCluster(s.Node.Waiting), s.Node.Next)
+	}
+	s.Node.Waiting = withNextStep(s.Node.Waiting, s.Node.Next)
+	return s
+}
+
+// warnings returns one sentence for each problem that s has no field for. Viewers can read them, so
+// they do not name the senders of alerts.
+func (r *Reporter) warnings(s *model.Status) (all []string) {
+	for _, p := range s.AbsentPeers {
+		all = append(all, fmt.Sprintf("--cluster.peer: %s; correct it, or remove it if that machine is gone", p))
+	}
+	for _, n := range s.RefusedNodes {
+		all = append(all, fmt.Sprintf("a node at %s was refused admission to the cluster: %s", n.Address, withNextStep(n.Reason, doctor.RefusedNodeFix(n.Next))))
+	}
+	if !r.opts.Admission.UsesExternalCertificates() {
+		all = append(all, joinWarnings(r.opts.Admission.JoinPolicy(), r.opts.Cluster.Now())...)
+	}
+	if p := s.Partner; p != nil && p.TakenOver {
+		all = append(all, "partner "+p.Name+" is unreachable, so this cluster also notifies for its alerts; if it is still running, they are sent twice; run `tocsin doctor` for details")
+	}
+	all = append(all, r.opts.Configs.Teams().SkippedFiles()...)
+	if problem := r.opts.TLSProblem(); problem != "" {
+		all = append(all, problem)
+	}
+	if rejected := len(r.opts.RejectedSenders()); rejected > 0 {
+		all = append(all, fmt.Sprintf("senders whose alerts were rejected in the last 5 minutes: %d; "+
+			"nobody is notified of these alerts; run `tocsin doctor` for details", rejected))
+	}
+	for _, p := range r.opts.Dispatcher.Pings() {
+		if p.Held != "" {
+			all = append(all, fmt.Sprintf("no pings are sent to %s, so it will raise an alarm: %s", p.Receiver, p.Held))
+		}
+	}
+	return append(all, r.deliveryWarnings()...)
+}
+
+// deliveryWarnings returns one sentence for each failing integration.
+func (r *Reporter) deliveryWarnings() (all []string) {
+	failing := r.failing.Load()
+	if failing == nil {
+		return nil
+	}
+	for _, f := range *failing {
+		all = append(all, fmt.Sprintf("notifications have been failing for %s/%s since %s, %d times; Tocsin keeps retrying; see `tocsin deliveries --outcome failed`",
+			f.Receiver, f.Integration, f.Since.UTC().Format(time.DateTime+" UTC"), f.Times))
+	}
+	return all
+}
+
+// withNextStep appends next to text as a separate sentence.
+func withNextStep(text, next string) string {
+	if next == "" {
+		return text
+	}
+	return strings.TrimSuffix(text, ".") + ". " + strings.ToUpper(next[:1]) + next[1:] + "."
+}
+
+// Summarize describes a node's status in one line, as shown by `systemctl status`.
+func Summarize(s model.Status) string {
+	q := s.Cluster.Quorum
+	switch {
+	case s.Node.Storage != "":
+		return "notifying without the cluster: the disk failed: " + s.Node.Storage
+	case s.Node.State == model.StateRemoved:
+		return "removed from the cluster"
+	case s.Node.Waiting != "":
+		return "waiting for " + s.Node.Waiting
+	case !s.Cluster.Enabled:
+		return "serving as a single node"
+	case !q.Held:
+		return fmt.Sprintf("no quorum: %d of %d voters reachable", q.Reachable, q.Voters)
+	}
+	role := "serving"
+	if s.Node.State == model.StateLeader {
+		role = "leading"
+	}
+	return fmt.Sprintf("%s: %d of %d voters respond to the leader", role, q.Reachable, q.Voters)
+}
