@@ -14,23 +14,23 @@ import (
 func advice(at *yaml.Node, text string, p place) string {
 	switch {
 	case isUnquotedTemplate(at):
-		return "a text that begins with {{ needs quotes; if Jinja or Helm should have replaced it, it was not rendered"
+		return "a string that begins with {{ needs quotes; if it is meant for Jinja or Helm, render the file first"
 	case placeholder.MatchString(at.Value):
 		return placeholderMessage(at, p)
 	case isURL(p.typ) && at.Kind == yaml.ScalarNode && !strings.Contains(at.Value, ":/"):
-		return "needs http:// or https:// at its beginning"
+		return "must begin with http:// or https://"
 	case strings.Contains(text, "start time cannot be equal or greater than end time"):
 		from, to := lookup(at, "start_time"), lookup(at, "end_time")
 		if to != nil && to.Value == "00:00" {
-			return "a window that ends at midnight has the end_time 24:00"
+			return "use end_time 24:00 for a window that ends at midnight"
 		}
 		if from != nil && to != nil && from.Value > to.Value {
-			return fmt.Sprintf("a window over midnight takes two entries, %s to 24:00 and 00:00 to %s", from.Value, to.Value)
+			return fmt.Sprintf("a window that spans midnight needs two entries, %s to 24:00 and 00:00 to %s", from.Value, to.Value)
 		}
 	}
 	for _, r := range wrappingRanges {
 		if from, to, ok := strings.Cut(at.Value, ":"); ok && strings.Contains(text, r.complaint) {
-			return fmt.Sprintf("%s goes on beyond the last one; write two entries, %s:%s and %s:%s", at.Value, from, r.last, r.first, to)
+			return fmt.Sprintf("%s wraps around; write two entries, %s:%s and %s:%s", at.Value, from, r.last, r.first, to)
 		}
 	}
 	return ""
@@ -60,11 +60,11 @@ func placeholderMessage(n *yaml.Node, p place) string {
 	if p.hasFileKey {
 		or = fmt.Sprintf(", or use %s_file", p.key)
 	}
-	return fmt.Sprintf("%s is not replaced, because no environment variables are read here; fill it in before (envsubst does)%s", placeholder.FindString(n.Value), or)
+	return fmt.Sprintf("%s is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst)%s", placeholder.FindString(n.Value), or)
 }
 
 // unrenderedText is the message for a file that another tool should have rendered first.
-const unrenderedText = "this looks like a template of Jinja or Helm that was not rendered"
+const unrenderedText = "this looks like an unrendered Jinja or Helm template; render it first"
 
 var (
 	tabbed     = regexp.MustCompile(`^ *(- *)?\t`)
@@ -76,13 +76,13 @@ var (
 func syntaxAdvice(line, parserError string) string {
 	switch m := unquoted.FindStringSubmatch(line); {
 	case tabbed.MatchString(line):
-		return "there is a tab in the indentation; YAML wants spaces"
+		return "there is a tab in the indentation; YAML requires spaces"
 	case unrendered.MatchString(line):
 		return unrenderedText
 	case m != nil:
-		return fmt.Sprintf("a text that begins with %s needs quotes", m[1])
+		return fmt.Sprintf("a string that begins with %s needs quotes", m[1])
 	case strings.HasPrefix(parserError, "mapping values are not allowed"):
-		return "a text with a colon and a blank in it needs quotes"
+		return "a string that contains a colon followed by a space needs quotes"
 	}
 	return ""
 }

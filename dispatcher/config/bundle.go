@@ -122,7 +122,7 @@ func LostTemplates(name, dir string, v, before *model.ConfigVersion) Problems {
 		}
 		if had := countMatches(dir, n.Value, before.Templates); had > 0 {
 			out = append(out, d.problem(n, fmt.Sprintf(
-				"%s matches no file, but %d in version %d, which runs: copy them to where this file was read; if they are no longer needed, remove this line, too",
+				"%s matches no file, but matches %d in the active version %d; copy the templates to the machine that read this file, or remove this line if they are no longer needed",
 				n.Value, had, before.Rev)))
 		}
 	}

@@ -11,6 +11,9 @@ import (
 	"tocsin/dispatcher/route"
 )
 
+// The checks in this file compare tocsin.yml with the routes. They reject a proposed version, but
+// Load skips them so that an active version still loads.
+
 // crossCheck checks a valid tocsin.yml against a valid main file.
 func (c *checker) crossCheck() {
 	tree, err := route.New(c.upstream.Route)
@@ -33,7 +36,7 @@ func (c *checker) checkLossNotified(tree *route.Tree, h *Heartbeat, at *yaml.Nod
 	lost := alert.NewLabels(set)
 	routes := tree.Match(lost)
 	if !slices.ContainsFunc(routes, func(r *route.Route) bool { return c.notifies(r.Receiver) || c.forwards(r.Receiver) }) {
-		c.extWalker.report(at, "no one would be notified of its loss: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
+		c.extWalker.report(at, "no one would be notified if this heartbeat is lost: %s goes to the receiver %q, which has no integrations; add labels here, or a route for it", lost, routes[0].Receiver)
 	}
 }
 

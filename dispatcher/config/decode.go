@@ -106,7 +106,7 @@ func decode(n *yaml.Node, t reflect.Type) (err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the parser of Alertmanager breaks on this, most often because a key is missing that another one needs (%v)", p)
+			err = fmt.Errorf("Alertmanager's parser crashed on this; most likely a key that another key requires is missing (%v)", p)
 		}
 	}()
 	return yamlv2.UnmarshalStrict(text, reflect.New(t).Interface())
@@ -119,17 +119,17 @@ var (
 
 // kindNames translates the parser's YAML tags for error messages.
 var kindNames = map[string]string{
-	"str": "a text", "int": "a number", "float": "a number", "bool": "true or false",
-	"map": "keys with values", "seq": "a list", "null": "nothing", "timestamp": "a date",
+	"str": "a string", "int": "a number", "float": "a number", "bool": "true or false",
+	"map": "a mapping", "seq": "a list", "null": "null", "timestamp": "a date",
 }
 
 // explain rewrites a parser's error for the author of the file.
 func explain(err error, p place) string {
 	text := strings.TrimSpace(parserPrefix.ReplaceAllString(err.Error(), ""))
 	if m := wrongKind.FindStringSubmatch(text); m != nil {
-		text = "this may not be " + cmp.Or(kindNames[m[1]], "what it is")
+		text = "this must not be " + cmp.Or(kindNames[m[1]], "a value of this type")
 		if p.typ != nil {
-			text = fmt.Sprintf("needs %s, not %s", describeType(p.typ), cmp.Or(kindNames[m[1]], "this"))
+			text = fmt.Sprintf("must be %s, not %s", describeType(p.typ), cmp.Or(kindNames[m[1]], "a value of this type"))
 		}
 		return withKey(p.key, text)
 	}
@@ -237,7 +237,7 @@ func parseIntegration(global *yaml.Node, list string, entry *yaml.Node) error {
 func parseUpstream(text []byte) (c *amconfig.Config, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			c, err = nil, fmt.Errorf("the parser of Alertmanager breaks on this, most often because a key is missing that another one needs (%v)", p)
+			c, err = nil, fmt.Errorf("Alertmanager's parser crashed on this; most likely a key that another key requires is missing (%v)", p)
 		}
 	}()
 	return amconfig.Load(string(text))

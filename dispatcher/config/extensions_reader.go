@@ -149,7 +149,7 @@ func (r *extensionsReader) checkCycles() {
 		}
 		for _, to := range r.steps[from] {
 			if i := slices.Index(path, to.Value); i >= 0 {
-				r.w.report(to, "this makes a circle, %s → %s; name another receiver", strings.Join(path[i:], " → "), to.Value)
+				r.w.report(to, "this creates a cycle, %s → %s; name another receiver", strings.Join(path[i:], " → "), to.Value)
 				continue
 			}
 			follow(append(path, to.Value))
@@ -185,7 +185,7 @@ func (r *extensionsReader) heartbeat(n *yaml.Node) Heartbeat {
 	if lookup(n, "matchers") != nil {
 		h.Matchers = r.requiredMatchers(n, "matchers", `[alertname="Watchdog"]`)
 	} else if key, _ := pair(n, "by"); key != nil {
-		r.w.report(key, "a heartbeat without matchers is called by HTTP and has no labels to watch by; add matchers or remove by")
+		r.w.report(key, "a heartbeat without matchers is sent over HTTP and has no labels; add matchers or remove by")
 	}
 	names := slices.Clone(r.items(n, "by", maxLabels))
 	for _, label := range names {
@@ -231,7 +231,7 @@ func (r *extensionsReader) partner(n *yaml.Node) *Partner {
 // receiver returns the name at n, and checks that the main file defines it.
 func (r *extensionsReader) receiver(n *yaml.Node) string {
 	if t := r.teams.byPrefix(n.Value); t != nil {
-		r.w.report(n, "only receivers of the team %s can lead to %q; name a receiver of %s", t.Name, n.Value, MainFile)
+		r.w.report(n, "only receivers of the team %s may refer to %q; name a receiver of %s", t.Name, n.Value, MainFile)
 	} else if r.main != nil && receiverNode(r.main, n.Value) == r.main {
 		var names []string
 		for _, e := range elements(lookup(r.main, "receivers")) {

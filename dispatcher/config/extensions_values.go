@@ -47,7 +47,7 @@ func isBlank(text []byte) bool {
 }
 
 func tooLarge(file string, size, limit int) Problem {
-	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to %d", size, limit)}
+	return Problem{File: file, Message: fmt.Sprintf("the file has %d bytes; shorten it to at most %d", size, limit)}
 }
 
 // valueOf decodes a node. It returns the zero value if n is nil or invalid, which the walker has
@@ -123,7 +123,7 @@ func (r *extensionsReader) checkUnique(texts []*yaml.Node) {
 			continue
 		}
 		if line, ok := lines[n.Value]; ok {
-			r.w.report(n, "%s is in line %d already; keep one of the two", n.Value, line)
+			r.w.report(n, "%s already appears in line %d; keep one of the two", n.Value, line)
 		}
 		lines[n.Value] = n.Line
 	}
@@ -167,7 +167,7 @@ func (r *extensionsReader) requiredMatchers(n *yaml.Node, key, example string) M
 
 func (r *extensionsReader) label(n *yaml.Node) string {
 	if len(n.Value) > maxLabelBytes || !compat.IsValidLabelName(prommodel.LabelName(n.Value)) {
-		r.w.report(n, "this is no name for a label; write one such as cluster")
+		r.w.report(n, "this is not a valid label name; write a name such as cluster")
 	}
 	return n.Value
 }
@@ -205,7 +205,7 @@ func (r *extensionsReader) urls(n *yaml.Node) []string {
 		case strings.HasSuffix(u.Path, "/api/v2/alerts"):
 			r.w.report(e, "write the URL without /api/v2/alerts")
 		case slices.Contains(all, address):
-			r.w.report(e, "this address is in the list already; keep one of the two")
+			r.w.report(e, "this URL is already in the list; keep one of the two")
 		}
 		all = append(all, address)
 	}

@@ -68,11 +68,11 @@ func (w *walker) stopped() bool {
 // evaluate.
 func (w *walker) checkTeamLimits(c *amconfig.Config) {
 	if n := len(c.InhibitRules); n > maxTeamInhibitRules {
-		w.report(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, and a team's file may have %d; combine some of them", n, maxTeamInhibitRules)
+		w.report(entry(w.doc.root, "inhibit_rules", maxTeamInhibitRules), "there are %d inhibition rules, but a team's file may have at most %d; combine some of them", n, maxTeamInhibitRules)
 	}
 	at := lookup(w.doc.root, "route")
 	if size := route.EstimateSize(c.Route); size > maxTeamRouteBytes {
-		w.report(at, "these routes need %d bytes, and a team's may need %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
+		w.report(at, "these routes need %d bytes of memory, but the limit for a team is %d: each route repeats the matchers and labels of its parents; use fewer routes or shorter matchers", size, maxTeamRouteBytes)
 	}
 	integrations := make(map[string]int)
 	for _, r := range c.Receivers {
@@ -83,7 +83,7 @@ func (w *walker) checkTeamLimits(c *amconfig.Config) {
 		}
 	}
 	if n := maxDeliveries(c.Route, "", integrations); n > maxTeamDeliveries {
-		w.report(at, "one alert can cause %d notifications, and a team's file may cause %d; use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
+		w.report(at, "one alert can cause %d notifications, but the limit for a team is %d; use fewer integrations, or fewer routes with continue", n, maxTeamDeliveries)
 	}
 }
 

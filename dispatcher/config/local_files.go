@@ -151,6 +151,6 @@ func (w *walker) requireFiles(files []File) {
 		if at == nil {
 			at = w.doc.root
 		}
-		w.report(at, "%v: put it there on every node first, readable by the user that tocsin runs as", f.Err)
+		w.report(at, "%v: create the file on every node first, readable by the user that tocsin runs as", f.Err)
 	}
 }

@@ -212,9 +212,9 @@ func (w *walker) checkMaskedValue(p place) {
 	case p.node.Kind != yaml.ScalarNode:
 	case isSecret(p.typ) && p.node.Value == secretMark:
 		// Alertmanager would use the placeholder as the secret, and every notification would fail.
-		w.report(p.node, "%s: replace the placeholder %s by the real value", p.key, secretMark)
+		w.report(p.node, "%s: replace the placeholder %s with the real value", p.key, secretMark)
 	case isURL(p.typ) && strings.Contains(p.node.Value, ":"+urlMark+"@"):
-		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" by the real password"))
+		w.doc.warnings = append(w.doc.warnings, w.doc.problem(p.node, p.key+": replace the placeholder "+urlMark+" with the real password"))
 	}
 }
 

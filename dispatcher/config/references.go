@@ -16,7 +16,7 @@ func (w *walker) checkReferences() {
 	intervals := w.uniqueNames([]string{"mute_time_intervals", "time_intervals"}, "time interval")
 	_, root := pair(w.doc.root, "route")
 	if root == nil || isNull(root) {
-		w.report(w.doc.root, "there is no route; add route: with a receiver: that gets what no other route takes")
+		w.report(w.doc.root, "there is no route; add route: with a default receiver:")
 		return
 	}
 	if root.Kind != yaml.MappingNode {
@@ -42,7 +42,7 @@ func (w *walker) uniqueNames(lists []string, kind string) []string {
 	var all []string
 	for _, name := range found {
 		if line, ok := lines[name.Value]; ok {
-			w.report(name, "there is a %s %q in line %d already; give this one another name", kind, name.Value, line)
+			w.report(name, "%s %q is already defined in line %d; rename one of them", kind, name.Value, line)
 			continue
 		}
 		lines[name.Value] = name.Line
@@ -54,20 +54,20 @@ func (w *walker) uniqueNames(lists []string, kind string) []string {
 // checkRootRoute checks the rules that apply only to the root route.
 func (w *walker) checkRootRoute(root *yaml.Node) {
 	if r := lookup(root, "receiver"); r == nil || isNull(r) || r.Kind == yaml.ScalarNode && r.Value == "" {
-		w.report(root, "the first route needs a receiver; it gets what no other route takes")
+		w.report(root, "the root route needs a receiver for the alerts that match no other route; add receiver:")
 	}
 	for _, key := range []string{"match", "match_re", "matchers"} {
 		if k, v := pair(root, key); k != nil && len(v.Content) > 0 {
-			w.report(k, "the first route takes every alert and cannot have %s; put it on a route under routes", key)
+			w.report(k, "the root route matches every alert and cannot have %s; move it to a route under routes", key)
 		}
 	}
 	for _, key := range []string{"mute_time_intervals", "active_time_intervals"} {
 		if k, v := pair(root, key); k != nil && len(v.Content) > 0 {
-			w.report(k, "the first route cannot have %s; put it on a route under routes", key)
+			w.report(k, "the root route cannot have %s; move it to a route under routes", key)
 		}
 	}
 	if k, v := pair(root, "continue"); k != nil && decode(v, boolType) == nil && parseBool(v) {
-		w.report(k, "the first route cannot have continue; there is nothing beside it to go on to")
+		w.report(k, "the root route cannot have continue, because it has no siblings; remove it")
 	}
 }
 

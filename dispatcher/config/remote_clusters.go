@@ -24,7 +24,7 @@ func (r *extensionsReader) checkForwarders() {
 		}
 		for _, to := range r.steps[name.Value] {
 			if r.optional(lookup(lookup(r.w.doc.root, "receivers"), to.Value), "forward") != nil {
-				r.w.report(to, "the receiver %q forwards, and only a route can lead to it; name one that has integrations", to.Value)
+				r.w.report(to, "the receiver %q forwards, so only a route may refer to it; name a receiver that has integrations", to.Value)
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func (w *walker) checkRemoteCluster(n *yaml.Node, client *commoncfg.HTTPClientCo
 	}
 	for _, to := range elements(lookup(n, "to")) {
 		if u, err := url.Parse(to.Value); err == nil && o.OwnURL(u) {
-			w.report(to, "%s is a node of this cluster; write the addresses of the other one", u.Host)
+			w.report(to, "%s is a node of this cluster; list the addresses of the other cluster", u.Host)
 		}
 	}
 }

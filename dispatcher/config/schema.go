@@ -133,13 +133,13 @@ func describeType(t reflect.Type) string {
 	case reflect.Float32, reflect.Float64:
 		return "a number"
 	case reflect.String:
-		return "a text"
+		return "a string"
 	case reflect.Slice, reflect.Array:
 		return "a list"
 	case reflect.Struct, reflect.Map:
-		return "keys with values"
+		return "a mapping"
 	default:
-		return "something else"
+		return "a value of another type"
 	}
 }
 

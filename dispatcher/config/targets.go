@@ -80,7 +80,7 @@ func targetOf(conf reflect.Value) Target {
 	case err != nil:
 		return Target{Problem: err.Error()}
 	case raw == "":
-		return Target{Problem: "its configuration names no address"}
+		return Target{Problem: "its configuration has no URL"}
 	}
 	return targetOfURL(raw, fields["http_config"])
 }
@@ -99,7 +99,7 @@ func urlIn(fields map[string]reflect.Value) (string, error) {
 		}
 		text, err := os.ReadFile(f.String())
 		if err != nil {
-			return "", fmt.Errorf("read the file of its address: %w", err)
+			return "", fmt.Errorf("read its URL file: %w", err)
 		}
 		return strings.TrimSpace(string(text)), nil
 	}
@@ -127,11 +127,11 @@ func textOf(f reflect.Value) string {
 // targetOfURL returns the target for a URL, or for the client's proxy if it has one.
 func targetOfURL(raw string, client reflect.Value) Target {
 	if strings.Contains(raw, "{{") {
-		return Target{Problem: "its address is a template"}
+		return Target{Problem: "its URL is a template"}
 	}
 	u, err := url.Parse(raw)
 	if err != nil || u.Hostname() == "" {
-		return Target{Problem: "its address cannot be read"} // the parser's error would reveal the URL
+		return Target{Problem: "its URL is invalid"} // the parser's error would reveal the URL
 	}
 	t := Target{TLS: u.Scheme == "https"}
 	if client.IsValid() {

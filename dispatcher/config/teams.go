@@ -99,9 +99,9 @@ func (r *extensionsReader) readTeams(root *yaml.Node) Teams {
 		switch i := slices.IndexFunc(before, func(o *Team) bool { return !route.Disjoint(t.Matchers.List, o.Matchers.List) }); {
 		case t.Matchers.Empty():
 		case t.Matchers.Match(alert.Labels{}):
-			r.w.report(lookup(n, "matchers"), `these match alerts that have none of the labels; add a matcher such as team=%q`, t.Name)
+			r.w.report(lookup(n, "matchers"), `these matchers also match alerts without any of their labels; add a matcher such as team=%q`, t.Name)
 		case i >= 0:
-			r.w.report(lookup(n, "matchers"), "these may match alerts of the team %s, too; give the two different values or prefixes of one label", before[i].Name)
+			r.w.report(lookup(n, "matchers"), "these matchers may also match alerts of the team %s; give the two teams different values or prefixes for one label", before[i].Name)
 		default:
 			before = append(before, t)
 		}
@@ -113,7 +113,7 @@ func (r *extensionsReader) checkPrefixUnused(t *Team, at *yaml.Node) {
 	for _, list := range []string{"receivers", "time_intervals", "mute_time_intervals"} {
 		for _, e := range elements(lookup(r.main, list)) {
 			if name := lookup(e, "name"); name != nil && t.Owns(name.Value) {
-				r.w.report(at, "names that begin with %s/ are this team's; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
+				r.w.report(at, "names that begin with %s/ are reserved for this team; rename %q in line %d of %s", t.Name, name.Value, name.Line, MainFile)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 	w.reportSecondDocument(text)
 	w.checkTeamLimits(c.upstream)
 	if len(namedFiles(c.upstream)) > 0 {
-		w.report(w.doc.root, "a team's file cannot name files of the nodes; write the values here")
+		w.report(w.doc.root, "a team's file cannot refer to files on the nodes; write the values here")
 	}
 	for _, r := range c.upstream.Receivers {
 		for _, sns := range r.SNSConfigs {
@@ -87,9 +87,9 @@ func newTeamChecker(ctx context.Context, name string, text []byte) *checker {
 func forbiddenForTeams(parent, p place) string {
 	switch {
 	case parent.typ == configType && !slices.Contains(teamSections, p.key):
-		return "only the main file can have " + p.key + "; write what a receiver needs into the receiver"
+		return "only the main file can have " + p.key + "; put the settings that a receiver needs in the receiver"
 	case namesFile(p.key), strings.HasSuffix(p.key, "_ref"):
-		return p.key + ": a team's file cannot name files of the nodes; write the value here"
+		return p.key + ": a team's file cannot refer to files on the nodes; write the value here"
 	case p.key == "proxy_from_environment":
 		return "a team's file cannot use the nodes' environment; write proxy_url"
 	case p.key == "group_interval" || p.key == "repeat_interval":
@@ -109,7 +109,7 @@ func (w *walker) checkTeamScope(t *Team, c *amconfig.Config) {
 			all = append(all, &labels.Matcher{Name: name, Value: value})
 		}
 		if route.Disjoint(all, t.Matchers.List) {
-			w.report(at, "this asks for alerts that are not of the team %s, which has %s; remove it", t.Name, t.Matchers)
+			w.report(at, "this matches no alert of the team %s, whose matchers are %s; remove it", t.Name, t.Matchers)
 		}
 	}
 	var visit func(r *amconfig.Route, at *yaml.Node)

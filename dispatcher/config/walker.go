@@ -205,7 +205,7 @@ func (w *walker) checkDuplicateKeys(n *yaml.Node) {
 			continue
 		}
 		if before := first[key.Value]; before != nil {
-			w.report(key, "key %s is in line %d already; keep one of the two", key.Value, before.Line)
+			w.report(key, "key %s already appears in line %d; keep one of the two", key.Value, before.Line)
 			w.discard(key)
 			continue
 		}

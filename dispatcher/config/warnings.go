@@ -46,7 +46,7 @@ func Warnings(name string, v *model.ConfigVersion) Problems {
 // reportSecondDocument reports a second YAML document in text.
 func (w *walker) reportSecondDocument(text []byte) {
 	if n := secondDocument(text); n != nil {
-		w.report(n, "from here on nothing is read, because only the first document of a file counts; remove the line --- above")
+		w.report(n, "everything from here on is ignored, because only the first YAML document is read; remove the --- line above")
 	}
 }
 
@@ -80,9 +80,6 @@ func isLiteral(n *yaml.Node) bool {
 	return n != nil && n.Kind == yaml.ScalarNode && n.Value != "" && !strings.Contains(n.Value, "{{")
 }
 
-// The checks in this file compare tocsin.yml with the routes. They reject a proposed version, but
-// Load skips them so that an active version still loads.
-
 // minHeartbeatAfter is twice Prometheus's default resend interval.
 const minHeartbeatAfter = 2 * time.Minute
 
@@ -96,7 +93,7 @@ func (c *checker) warnExtensions() {
 	for i, n := range elements(lookup(w.doc.root, "heartbeats")) {
 		h := &c.extensions.Heartbeats[i]
 		if !h.Matchers.Empty() && h.After < minHeartbeatAfter {
-			w.report(lookup(n, "after"), "Prometheus sends an alert again only every minute or two, so this may page for nothing; write 2m or more")
+			w.report(lookup(n, "after"), "Prometheus resends an alert only every minute or two, so this may cause false alerts; write 2m or more")
 		}
 		c.checkLossNotified(tree, h, n) // only a warning if the labels in by can change the route
 	}
@@ -137,7 +134,7 @@ func (c *checker) warnMixedGroups(label string, r *route.Route, n, from *yaml.No
 		from = key
 	}
 	if !r.GroupByAll && !slices.Contains(r.GroupBy, label) && c.notifies(r.Receiver) {
-		c.walker.report(from, "a group can have alerts of this cluster and of its partner, and then both may notify; add %s to group_by", label)
+		c.walker.report(from, "a group can mix alerts of this cluster and its partner, so both may notify; add %s to group_by", label)
 	}
 	for i, child := range r.Routes {
 		c.warnMixedGroups(label, child, entry(n, "routes", i), from)

@@ -283,7 +283,7 @@ func TestMailFailures(t *testing.T) {
 		{"{to: refused@example.com}", "send to refused@example.com: 550", false},
 		{"{to: 'refused@example.com, busy@example.com'}", "send to busy@example.com: 451", true},
 		{"{to: a@example.com, auth_password: hush-wrong}", "log in: 535", true},
-		{"{to: '{{ .Status }}'}", "read to: ", false},
+		{"{to: '{{ .Status }}'}", "parse to: ", false},
 		{"{to: a@example.com, from: 'a@example.com, b@example.com'}", "2 addresses", false},
 		{"{to: a@example.com, tls_config: {server_name: other.example.com}}", "start TLS", true},
 		{"{to: a@example.com, tls_config: {ca_file: /not/there}}", "TLS configuration", false},
