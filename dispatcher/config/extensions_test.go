@@ -99,22 +99,22 @@ route: {}
 	v.YAML = append(v.YAML, "  - {name: nobody}\nheartbeats: []\n---\npings: []\n"...)
 	refused(t, config.CheckVersion("d/a.yml", v, config.Options{}),
 		"d/a.yml:10:1: unknown key heartbeats; it belongs in tocsin.yml",
-		"d/a.yml:12:1: only the first document of a file is read; move this to tocsin.yml",
+		"d/a.yml:12:1: only the first YAML document is read; move this to tocsin.yml",
 		`d/tocsin.yml:2:3: there is no receiver "oncal"; did you mean oncall?`,
 		"d/tocsin.yml:2:29: messages: write a number from 1",
 		"d/tocsin.yml:2:37: per: ",
 		`d/tocsin.yml:4:31: the receiver "nobody" has no integrations`,
 		"d/tocsin.yml:5:49: every step counts from the first notification",
-		"d/tocsin.yml:5:57: leads is in line 5 already",
+		"d/tocsin.yml:5:57: leads already appears in line 5",
 		"d/tocsin.yml:7:23: write a duration from 1s",
-		"d/tocsin.yml:7:33: this makes a circle, oncall → leads → oncall",
+		"d/tocsin.yml:7:33: this creates a cycle, oncall → leads → oncall",
 		"d/tocsin.yml:8:27: write a URL",
 		"d/tocsin.yml:8:32: write the URL without a user",
 		"d/tocsin.yml:10:12: write a name",
 		"d/tocsin.yml:10:17: a heartbeat without matchers",
 		"d/tocsin.yml:11:25: matchers: write 1 to",
 		"d/tocsin.yml:11:38: the alert HeartbeatLost sets the label alertname",
-		`d/tocsin.yml:12:12: there is a heartbeat "p" in line 11`,
+		`d/tocsin.yml:12:12: heartbeat "p" is already defined in line 11`,
 		"d/tocsin.yml:12:15: unknown key timeout; the keys here are after, by,",
 		`d/tocsin.yml:13:36: there is no heartbeat "q"`,
 		"d/tocsin.yml:13:51: after one outage of snitch",
@@ -125,7 +125,7 @@ route: {}
 func TestExtensionsThatCannotWorkHere(t *testing.T) {
 	o := config.Options{BaseDir: t.TempDir(), NeedFiles: true}
 	for text, want := range map[string]string{
-		"heartbeats: [{name: a}, {name: b, labels: {severity: info}}]":                                 ":1:25: no one would be notified of its loss",
+		"heartbeats: [{name: a}, {name: b, labels: {severity: info}}]":                                 ":1:25: no one would be notified if this heartbeat is lost",
 		"partner: {name: us, to: ['http://b'], home: [a=b], http_config:\n {bearer_token_file: gone}}": ":2:22: read file",
 		"heartbeats: [{name: a, matchers: ['a=~\"" + strings.Repeat("(.*a){999}", 20) + "\"']}]":       ":1:35: regular expression is too costly",
 		"pings: [" + strings.Repeat("{},", 1001) + "]":                                                 ":1:3009: pings has 1001 entries",
@@ -147,10 +147,10 @@ partner: {name: us, to: ["http://b"], home: [region=eu]}
 `)
 	v.YAML = []byte(strings.Replace(extended, "]}", "], routes: [{receiver: global, continue: true}]}", 1))
 	warned(t, v,
-		"f.yml:1:27: a group can have alerts of this cluster and of its partner",
+		"f.yml:1:27: a group can mix alerts of this cluster and its partner",
 		`f.yml:1:59: alerts that take this route are forwarded, and "oncall" is not notified`,
 		"tocsin.yml:2:3: no route leads to",
-		"tocsin.yml:4:48: Prometheus sends an alert again only")
+		"tocsin.yml:4:48: Prometheus resends an alert only")
 }
 
 // A value of the wrong kind is a problem wherever it stands, and no panic.

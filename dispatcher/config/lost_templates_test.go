@@ -21,8 +21,8 @@ func TestLostTemplates(t *testing.T) {
 		v    *model.ConfigVersion
 		want string
 	}{
-		{version("t/*.tmpl, /usr/share/*.tmpl", "/usr/share/c.tmpl"), "1:13: t/*.tmpl matches no file, but 2 in version 7, which runs"},
-		{version("/etc/am/t/*.tmpl"), "1:13: /etc/am/t/*.tmpl matches no file, but 2 in version 7"},
+		{version("t/*.tmpl, /usr/share/*.tmpl", "/usr/share/c.tmpl"), "1:13: t/*.tmpl matches no file, but matches 2 in the active version 7;"},
+		{version("/etc/am/t/*.tmpl"), "1:13: /etc/am/t/*.tmpl matches no file, but matches 2 in the active version 7"},
 		{version("t/*.tmpl", "t/a.tmpl"), ""},
 		{version(""), ""},
 		{version("new/*.tmpl"), ""},

@@ -12,7 +12,7 @@ func TestSitesThatAreRefused(t *testing.T) {
 	o := config.Options{NeedFiles: true, OwnURL: func(u *url.URL) bool { return u.Host == "self" }}
 	for text, want := range map[string]string{
 		`receivers: {sms: {forward: {to: ["http://a"]}}}`:                                              `1:13: the receiver "sms" forwards, so it cannot have integrations`,
-		`receivers: {sms: {fallback: {after: 1m, to: global}}, global: {forward: {to: ["http://a"]}}}`: `1:45: the receiver "global" forwards, and only a route`,
+		`receivers: {sms: {fallback: {after: 1m, to: global}}, global: {forward: {to: ["http://a"]}}}`: `1:45: the receiver "global" forwards, so only a route`,
 		`receivers: {global: {forward: {to: ["http://self"]}}}`:                                        `1:37: self is a node of this cluster`,
 		`partner: {name: us, to: ["http://self"], home: [alertname="a"]}`:                              `1:26: self is a node of this cluster`,
 		`receivers: {global: {forward: {to: ["http://a"], http_config: {tls_config: {ca: no PEM}}}}}`:  `1:31: http_config: `,

@@ -64,9 +64,9 @@ receivers:
 		"all webhook[0] hook.test:8080 tls=false proxy=false ",
 		"all webhook[1] hook.test:443 tls=true proxy=false ",
 		"all webhook[2] from.file.test:443 tls=true proxy=false ",
-		"all webhook[3]  tls=false proxy=false read the file of its address: open /does/not/exist: no such file or directory",
+		"all webhook[3]  tls=false proxy=false read its URL file: open /does/not/exist: no such file or directory",
 		"all webhook[4] proxy.test:3128 tls=false proxy=true ",
-		"all webhook[5]  tls=false proxy=false its address is a template",
+		"all webhook[5]  tls=false proxy=false its URL is a template",
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {

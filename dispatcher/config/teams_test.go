@@ -94,18 +94,18 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 		"{":                              "not valid YAML",
 		strings.Repeat("#", 128<<10+1):   "shorten it",
 		"route: {receiver: central}":     `no receiver "central"`,
-		teamFile + "---\nx: y":           "nothing is read",
+		teamFile + "---\nx: y":           "is ignored",
 		teamFile + "global: {}":          "only the main file",
 		teamFile + "templates: [/etc/*]": "only the main file",
 		teamFile + "event_recorder: {}":  "only the main file",
-		teamFile + "inhibit_rules: [{target_match: {team: a}}]":                               "not of the team b",
-		strings.Replace(teamFile, "]}", "], routes: [{matchers: [team=a]}]}", 1):              "not of the team b",
+		teamFile + "inhibit_rules: [{target_match: {team: a}}]":                               "no alert of the team b",
+		strings.Replace(teamFile, "]}", "], routes: [{matchers: [team=a]}]}", 1):              "no alert of the team b",
 		strings.Replace(teamFile, "]}", "], group_interval: 1ms}", 1):                         "1s or more",
 		teamHead + "  opsgenie_configs: [{api_url: 'http://x'}]":                              "no global OpsGenie",
 		teamHead + "  sns_configs: [{topic_arn: x}]":                                          "AWS identity",
 		teamHead + `  slack_configs: [{api_url: 'http://x', title: '{{ template "gone" }}'}]`: "no template",
-		client("bearer_token_file: /etc/passwd"):                                              "files of the nodes",
-		client("<<: {http_headers: {X: {files: [/etc/passwd]}}}"):                             "files of the nodes",
+		client("bearer_token_file: /etc/passwd"):                                              "files on the nodes",
+		client("<<: {http_headers: {X: {files: [/etc/passwd]}}}"):                             "files on the nodes",
 		client("!!binary YmVhcmVyX3Rva2VuX2ZpbGU=: /etc/passwd"):                              "unknown key",
 		client("proxy_from_environment: true"):                                                "environment",
 		client("tls_config: {ca: x}"):                                                         "CA cert",
@@ -133,19 +133,19 @@ func TestOneOfThreeFilesIsBroken(t *testing.T) {
 func TestTeamsShareNoAlert(t *testing.T) {
 	for other, want := range map[string][]string{
 		`ns=web`: nil, `ns=~"web|www"`: nil, `ns=~"web-.*"`: nil,
-		`ns=db-1`:         {"tocsin.yml:2:16: these may match alerts of the team db"},
-		`ns=~"d.*"`:       {"tocsin.yml:2:16: these may"},
-		`ns=~"web|db-1"`:  {"tocsin.yml:2:16: these may"},
-		`ns=~"(?i)DB-.*"`: {"tocsin.yml:2:16: these may"},
-		`team=web`:        {"tocsin.yml:2:16: these may"},
-		`ns=""`:           {"tocsin.yml:2:16: these match alerts that have none"},
+		`ns=db-1`:         {"tocsin.yml:2:16: these matchers may also match alerts of the team db"},
+		`ns=~"d.*"`:       {"tocsin.yml:2:16: these matchers may"},
+		`ns=~"web|db-1"`:  {"tocsin.yml:2:16: these matchers may"},
+		`ns=~"(?i)DB-.*"`: {"tocsin.yml:2:16: these matchers may"},
+		`team=web`:        {"tocsin.yml:2:16: these matchers may"},
+		`ns=""`:           {"tocsin.yml:2:16: these matchers also match alerts without any"},
 	} {
 		refused(t, config.CheckExtensions("tocsin.yml", fmt.Appendf(nil, "teams: {db: {matchers: ['ns=~\"db-.*\"']},\n w: {matchers: ['%s']}}", other)), want...)
 	}
 }
 
 func TestMaxAlertsOfATeam(t *testing.T) {
-	for value, want := range map[string]string{"0": "max_alerts must be at least 1", "-1": "max_alerts must be at least 1", "many": "needs a whole number"} {
+	for value, want := range map[string]string{"0": "max_alerts must be at least 1", "-1": "max_alerts must be at least 1", "many": "must be a whole number"} {
 		problems := config.CheckExtensions("tocsin.yml", []byte("teams: {db: {matchers: [team=db], max_alerts: "+value+"}}"))
 		if len(problems) != 1 || !strings.Contains(problems[0].String(), want) {
 			t.Errorf("%s: %v, want %q", value, problems, want)

@@ -51,8 +51,8 @@ receivers:
 ---
 route: {receiver: other}
 `)},
-		"f.yml:4:39: routing_key: ${PAGERDUTY_KEY} is not replaced, because no environment variables are read here; fill it in before (envsubst does), or use routing_key_file",
-		"f.yml:6:1: from here on nothing is read")
+		"f.yml:4:39: routing_key: ${PAGERDUTY_KEY} is not replaced, because environment variables are not expanded; substitute it first (for example with envsubst), or use routing_key_file",
+		"f.yml:6:1: everything from here on is ignored")
 	warned(t, &model.ConfigVersion{YAML: []byte("---\nroute: {receiver: r}\nreceivers: [{name: r}]\n---\n")})
 }
 

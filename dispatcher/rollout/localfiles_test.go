@@ -181,7 +181,7 @@ func TestReloadWithoutTheTemplates(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.write(templates + secondYAML)
-		if err := n.reload(); err == nil || !strings.Contains(err.Error(), n.file+":1:13: t/*.tmpl matches no file, but 1 in version 2") {
+		if err := n.reload(); err == nil || !strings.Contains(err.Error(), n.file+":1:13: t/*.tmpl matches no file, but matches 1 in the active version 2") {
 			t.Errorf("Reload returned %v", err)
 		}
 		n.wantActive(2, templates+firstYAML)

@@ -41,10 +41,10 @@ func TestDial(t *testing.T) {
 		{Address: closed.Addr().String()},
 		{Address: closed.Addr().String(), Error: "was wrong before"},
 		{Address: plain.Addr().String(), TLS: true},
-		{Error: "its address is a template"},
+		{Error: "its URL is a template"},
 	}
 	dialTargets(t.Context(), targets)
-	for i, want := range []string{"", "", "connection refused", "was wrong before", "TLS: ", "its address is a template"} {
+	for i, want := range []string{"", "", "connection refused", "was wrong before", "TLS: ", "its URL is a template"} {
 		if got := targets[i].Error; got != want && !(want == "TLS: " && strings.HasPrefix(got, want)) {
 			t.Errorf("%d: %q, want %q", i, got, want)
 		}

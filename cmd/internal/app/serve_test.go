@@ -94,7 +94,7 @@ func TestFirstConfigurationNeedsItsFiles(t *testing.T) {
 	}
 	_, err := start()
 	if err == nil || !strings.Contains(err.Error(), "cannot be the first configuration") ||
-		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "put it there") {
+		!strings.Contains(err.Error(), file+":5:19: read file: open "+hook) || !strings.Contains(err.Error(), "create the file on every node") {
 		t.Fatalf("it founds a cluster without a file that it needs: %v", err)
 	}
 	put(t, hook, "http://127.0.0.1:1/")
